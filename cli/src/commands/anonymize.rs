@@ -292,6 +292,7 @@ impl Args {
         // Pseudonyms are random, so a higher level gains little.
         let options = ExportOptions {
             level: 1,
+            is_reusable: false,
             ..ExportOptions::default()
         };
         let snapshot = self.encryption.snapshot(context, Some(home));

@@ -181,6 +181,14 @@ impl<'a, 'd> Collector<'a, 'd> {
         }
     }
 
+    /// Returns the store if later exports can use records of this one.
+    fn store_for_records(&self) -> Option<&'d store::Store> {
+        match self.collected.destination {
+            Destination::Store(store) if self.segment_sealer.options.is_reusable => Some(store),
+            _ => None,
+        }
+    }
+
     fn is_ready(&self, placed: &Placed) -> bool {
         let is_sealed = |place: &Place| match place {
             Place::Stored(_) => true,
@@ -320,7 +328,7 @@ impl<'a, 'd> Collector<'a, 'd> {
         ranges: &[StoredRange],
     ) -> Result<(), ExportError> {
         let source = self.stream(number).source;
-        if let Destination::Store(store) = &self.collected.destination {
+        if let Some(store) = self.store_for_records() {
             let record = ChunkRecord {
                 content,
                 rows,
@@ -359,7 +367,7 @@ impl<'a, 'd> Collector<'a, 'd> {
         let source = stream.source;
         stream.content += unit.content;
         let chunks = std::mem::take(&mut stream.unit);
-        if let (Some(key), Destination::Store(store)) = (unit.key, &self.collected.destination)
+        if let (Some(key), Some(store)) = (unit.key, self.store_for_records())
             && chunks.len() <= UNIT_CHUNKS_MAX
         {
             let key = unit_key(self.chunks_key, &key);
@@ -408,7 +416,7 @@ impl<'a, 'd> Collector<'a, 'd> {
             stream.lists.bytes += list.bytes;
             stream.lists.done.insert(0, list);
         }
-        if let Destination::Store(store) = &self.collected.destination {
+        if let Some(store) = self.store_for_records() {
             let key = self.opened.outline_key(number, stream.source);
             self.uncommitted +=
                 reuse::replace_outline(store, &key, &stream.outline, stream.source)? as u64;
@@ -470,7 +478,7 @@ impl<'a, 'd> Collector<'a, 'd> {
                 let sealed = self.segment_sealer.seal(&mut self.sealer, text, 0)?;
                 let record = sealed.record;
                 self.put(sealed)?;
-                if let Destination::Store(store) = &self.collected.destination {
+                if let Some(store) = self.store_for_records() {
                     let ranges = vec![SegmentRange {
                         block: record.segment.block,
                         offset: 0,

@@ -110,6 +110,8 @@ pub struct ExportOptions {
     pub purge_deleted: PurgeDeleted,
     /// Date of the export in days since 1970.
     pub today: u32,
+    /// Stores fingerprints and records of chunks, for later exports with the same secrets.
+    pub is_reusable: bool,
 }
 
 /// Time after which data that the source no longer has must not be in new snapshots.
@@ -134,6 +136,7 @@ impl Default for ExportOptions {
             commit_every: COMMIT_EVERY,
             purge_deleted: PurgeDeleted::Default,
             today: clock::today(),
+            is_reusable: true,
         }
     }
 }
@@ -211,7 +214,7 @@ pub fn export(
         // Other processes can only write to the store after the epoch of `keys` is committed.
         store.commit()?;
     }
-    let store = destination.reusable_store();
+    let store = destination.reusable_store().filter(|_| options.is_reusable);
     let recorded = sources
         .iter()
         .map(|s| RecordedSource::new(&destination, &**s));
@@ -226,7 +229,7 @@ pub fn export(
         keys,
         options,
         private: &private,
-        keeps_fingerprints: !matches!(destination, Destination::Car(_)),
+        keeps_fingerprints: options.is_reusable && !matches!(destination, Destination::Car(_)),
     };
     let content_key = ContentKey::new(secrets.content);
     let snapshot = SnapshotMeta {
