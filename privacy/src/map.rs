@@ -50,6 +50,8 @@ pub(crate) struct Reference {
     pub(crate) path: Option<JsonPath>,
     pub(crate) when: Vec<(usize, String)>,
     pub(crate) is_owned: bool,
+    /// The database declares the reference, so each key has one parent.
+    pub(crate) is_constraint: bool,
     /// A rule removes the values, so the copy does not need the parents.
     pub(crate) is_cut: bool,
 }
@@ -236,6 +238,7 @@ impl DeclaredReference {
                 path: self.path.as_deref().map(str::parse).transpose()?,
                 when: when.collect::<Result<_, Problem>>()?,
                 is_owned: self.owned.unwrap_or(true),
+                is_constraint: false,
                 is_cut: false,
             })
         };
@@ -309,6 +312,7 @@ impl Reference {
             path: None,
             when: Vec::new(),
             is_owned: true,
+            is_constraint: true,
             is_cut: false,
         }))
     }

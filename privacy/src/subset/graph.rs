@@ -235,6 +235,11 @@ impl<'a> Keys<'a> {
                 parents.push(end.row);
                 return Ok(());
             }
+            let reference = &self.references[end.reference];
+            if parents.len() > 1 && reference.is_constraint {
+                let problem = Problem::new("cannot tell the keys of two parents apart, such as 7 and '7'", "give all keys of the parent table the same type, or exclude the table that refers to it");
+                return Err(problem.at(reference.label(self.schema)).into());
+            }
             if parents.is_empty() {
                 up.push([end.row, Neighbour { row: ABSENT, ..end }.pack()])?;
             }

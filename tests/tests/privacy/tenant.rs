@@ -203,3 +203,16 @@ fn odd_columns_and_paths_bring_in_no_other_tenant() {
     );
     run(&sandbox, "export sqlite:a.db --tenant tenant=a").failed(2, "the column is generated");
 }
+
+#[test]
+fn refuses_keys_that_differ_only_in_their_type() {
+    let sandbox = Sandbox::new();
+    sqlite(
+        &sandbox,
+        "a.db",
+        "CREATE TABLE p (id PRIMARY KEY, tenant INT); INSERT INTO p VALUES (7, 1), ('7', 2);
+        CREATE TABLE c (p REFERENCES p); INSERT INTO c VALUES ('7')",
+    );
+    run(&sandbox, "export sqlite:a.db --tenant tenant=1")
+        .failed(2, "cannot tell the keys of two parents apart");
+}
