@@ -130,8 +130,13 @@ impl<'a> Row<'a> {
         split.map(|()| row).map_err(|error| row.malformed(error))
     }
 
+    /// Returns the position of a field in the line.
+    pub(crate) fn span(&self, column: usize) -> Range<usize> {
+        self.fields[column].clone()
+    }
+
     pub(crate) fn field(&self, column: usize) -> &'a [u8] {
-        &self.line[self.fields[column].clone()]
+        &self.line[self.span(column)]
     }
 
     #[inline]

@@ -1,6 +1,8 @@
 //! Processes batches of rows in several threads, and keeps their order.
 
-use std::{mem, thread};
+use std::{collections::VecDeque, mem, thread};
+
+use crossbeam_channel::{Sender, bounded};
 
 use crate::PrivacyError;
 
@@ -46,17 +48,29 @@ pub(super) fn process<T: Send, R>(
         .map_or(1, usize::from)
         .min(THREADS_MAX);
     thread::scope(|scope| {
-        let (mut running, work) = (std::collections::VecDeque::new(), &work);
+        // The threads live as long as the table: with a thread for each batch, the allocator would keep free memory in many arenas.
+        let (queue, batches) = bounded::<(Batch, Sender<_>)>(threads + 1);
+        let (mut running, mut unstarted, work) = (VecDeque::new(), 0..threads, &work);
         let mut start = |batch: Batch, running_max: usize| {
-            running.extend((batch.size() > 0).then(|| scope.spawn(move || work(&batch))));
+            if batch.size() > 0 {
+                if unstarted.next().is_some() {
+                    let batches = batches.clone();
+                    scope.spawn(move || {
+                        batches
+                            .iter()
+                            .try_for_each(|(batch, reply)| reply.send(work(&batch)).ok())
+                    });
+                }
+                let (reply, result) = bounded(1);
+                queue
+                    .send((batch, reply))
+                    .expect("this thread has a receiver");
+                running.push_back(result);
+            }
             while running.len() > running_max
                 && let Some(oldest) = running.pop_front()
             {
-                finish(
-                    oldest
-                        .join()
-                        .unwrap_or_else(|panic| std::panic::resume_unwind(panic))?,
-                )?;
+                finish(oldest.recv().expect("a worker replies unless it panics")?)?;
             }
             Ok::<(), PrivacyError>(())
         };

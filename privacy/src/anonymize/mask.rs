@@ -2,6 +2,7 @@
 
 use connectors::database::{RowSyntax, Value, ValueKind};
 use snapshot::progress::Progress;
+use xxhash_rust::xxh3::xxh3_64;
 
 use super::{
     batch::Batch, columns::ColumnRules, constraints::Check, layout::numbered_label, search,
@@ -14,6 +15,9 @@ use crate::{
     sort::{keyed_hash, random_key},
     transform::{Context, Keys, Transformer},
 };
+
+/// Number of harmless fields that are remembered for each column.
+const HARMLESS_FIELDS: usize = 256;
 
 /// Everything that the rules mean for one table.
 #[derive(Debug)]
@@ -50,7 +54,7 @@ pub(crate) struct Masked {
 }
 
 /// Work for one column, which is the same in all rows.
-struct Task<'v> {
+struct Task<'b> {
     /// Position in the copy, unless the column is dropped.
     position: Option<usize>,
     is_searched: bool,
@@ -58,7 +62,9 @@ struct Task<'v> {
     /// Nothing needs the value, so its field is copied.
     is_copied: bool,
     /// New values from a transformer that needs batches.
-    prepared: Option<std::vec::IntoIter<Option<Value<'v>>>>,
+    prepared: Option<std::vec::IntoIter<Option<Value<'static>>>>,
+    /// Recent fields in which the search found nothing, by their hash. Empty unless only the search needs the value.
+    harmless: Vec<&'b [u8]>,
 }
 
 impl Masker<'_> {
@@ -77,8 +83,30 @@ impl Masker<'_> {
             let row = Row::split(self.table, number, line, &mut fields)?;
             self.plan.copy.codec.begin_row(&mut masked.lines);
             for (column, task) in tasks.iter_mut().enumerate() {
+                let field = &line[row.span(column)];
+                let slot =
+                    (!task.harmless.is_empty()).then(|| xxh3_64(field) as usize % HARMLESS_FIELDS);
+                if let Some(position) = task.position
+                    && (task.is_copied || slot.is_some_and(|slot| task.harmless[slot] == field))
+                {
+                    self.plan
+                        .copy
+                        .codec
+                        .write_field(position, field, &mut masked.lines);
+                    continue;
+                }
+                let findings = |task: &Task<'_>, searcher: &Option<Searcher<'_>>| {
+                    (
+                        task.addresses,
+                        searcher.as_ref().map(|searcher| searcher.suspects.len()),
+                    )
+                };
+                let before = findings(task, &searcher);
                 let value =
                     self.write_field(row, column, task, searcher.as_mut(), &mut masked.lines)?;
+                if let Some(slot) = slot.filter(|_| findings(task, &searcher) == before) {
+                    task.harmless[slot] = field;
+                }
                 if evaluator.is_some() {
                     values[column] = value.map(Value::into_owned);
                 }
@@ -109,12 +137,12 @@ impl Masker<'_> {
         Ok(masked)
     }
 
-    fn task(
+    fn task<'b>(
         &self,
         batch: &Batch,
         column: usize,
         promises: &mut Vec<[u64; 3]>,
-    ) -> Result<Task<'static>, PrivacyError> {
+    ) -> Result<Task<'b>, PrivacyError> {
         let rules = &self.plan.columns[column];
         let position = (!rules.is_dropped()).then(|| {
             self.plan.columns[..column]
@@ -126,8 +154,7 @@ impl Masker<'_> {
             && position.is_some_and(|position| {
                 search::can_hold_identifiers(&self.plan.copy.columns[position].domain)
             });
-        let is_needed = is_searched
-            || self.plan.relabelled.contains(&column)
+        let is_needed = self.plan.relabelled.contains(&column)
             || self
                 .plan
                 .checks
@@ -139,11 +166,20 @@ impl Masker<'_> {
         let prepared = batched
             .map(|transformer| self.prepare(batch, column, transformer, promises))
             .transpose()?;
+        let is_unchanged = rules.only().is_some_and(Transformer::is_keep) && !is_needed;
         Ok(Task {
             position,
             addresses: 0,
             is_searched,
-            is_copied: rules.only().is_some_and(Transformer::is_keep) && !is_needed,
+            is_copied: is_unchanged && !is_searched,
+            harmless: vec![
+                &[];
+                if is_unchanged && is_searched {
+                    HARMLESS_FIELDS
+                } else {
+                    0
+                }
+            ],
             prepared: prepared.map(Vec::into_iter),
         })
     }
@@ -213,7 +249,7 @@ impl Masker<'_> {
         column: usize,
         transformer: &Transformer,
         domain: &Domain,
-        task: &mut Task<'static>,
+        task: &mut Task<'_>,
     ) -> Result<Option<Value<'r>>, PrivacyError> {
         let context = Context {
             keys: self.keys,
@@ -252,20 +288,15 @@ impl Masker<'_> {
         &self,
         row: Row<'r>,
         column: usize,
-        task: &mut Task<'static>,
+        task: &mut Task<'_>,
         searcher: Option<&mut Searcher<'_>>,
         out: &mut Vec<u8>,
     ) -> Result<Option<Value<'r>>, PrivacyError> {
         let (Some(position), codec) = (task.position, &self.plan.copy.codec) else {
             return Ok(None);
         };
-        let rule = if task.is_copied {
-            None
-        } else {
-            self.plan.columns[column].for_row(row)?
-        };
-        let Some(rule) = rule else {
-            if !task.is_copied && row.value(column)?.is_some() {
+        let Some(rule) = self.plan.columns[column].for_row(row)? else {
+            if row.value(column)?.is_some() {
                 return Err(row.error_in(column, Problem::new("no [[reference]] matches the row", "declare a reference for each type, or give the column a rule for the other rows")));
             }
             codec.write_field(position, row.field(column), out);

@@ -78,8 +78,7 @@ pub fn find(text: &str) -> Vec<(Range<usize>, Kind)> {
 }
 
 pub(crate) fn emails(text: &str) -> impl Iterator<Item = Range<usize>> {
-    text.match_indices('@')
-        .filter_map(|(at, _)| email_around(text, at))
+    memchr::memchr_iter(b'@', text.as_bytes()).filter_map(|at| email_around(text, at))
 }
 
 pub(crate) fn is_uuid(text: &str) -> bool {

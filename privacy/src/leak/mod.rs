@@ -12,7 +12,7 @@ mod words;
 use std::collections::{BTreeMap, BTreeSet};
 
 use aes::{
-    Aes256Enc,
+    Aes256Enc, Block,
     cipher::{BlockEncrypt, KeyInit},
 };
 use serde::Serialize;
@@ -59,9 +59,12 @@ fn is_timestamp(text: &str) -> bool {
     starts_with_date(text)
         && text.len() <= 35
         && text.get(13..14) == Some(":")
-        && text
-            .bytes()
-            .all(|byte| byte.is_ascii_digit() || b" :.+-TZ".contains(&byte))
+        && text.bytes().all(|byte| {
+            matches!(
+                byte,
+                b'0'..=b'9' | b' ' | b':' | b'.' | b'+' | b'-' | b'T' | b'Z'
+            )
+        })
 }
 
 /// A column or another part of a database, as a position in the names of a [`LeakCheck`].
@@ -180,38 +183,30 @@ impl LeakCheck {
             .entries
             .iter()
             .for_each(|(entry, _)| filter.insert(entry));
-        let record = |(entry, place): &(Entry, Place)| {
-            self.record(
-                Suspect {
-                    hash: entry.hash,
-                    place: *place,
-                    row: 0,
-                },
-                0,
-            )
-        };
-        let records: Vec<_> = found.entries.iter().map(record).collect();
+        // The cipher is several times faster with many blocks at once.
+        let mut hashes: Vec<Block> = found
+            .entries
+            .iter()
+            .map(|(entry, _)| entry.hash.to_le_bytes().into())
+            .collect();
+        self.cipher.encrypt_blocks(&mut hashes);
+        let records: Vec<_> = hashes
+            .into_iter()
+            .zip(&found.entries)
+            .map(|(hash, (_, place))| record(hash, *place, 0))
+            .collect();
         Ok(self.identifiers.append(&records)?)
     }
 
     pub(crate) fn add_suspects(&mut self, suspects: &mut Vec<Suspect>) -> Result<(), PrivacyError> {
         for suspect in suspects.drain(..) {
-            let record = self.record(suspect, OCCURRENCE);
+            let mut hash = suspect.hash.to_le_bytes().into();
+            self.cipher.encrypt_block(&mut hash);
+            let record = record(hash, suspect.place, OCCURRENCE | suspect.row);
             self.suspected.insert(record[0] % SUSPECTED_BITS);
             self.suspects.push(record)?;
         }
         Ok(())
-    }
-
-    fn record(&self, Suspect { hash, place, row }: Suspect, flag: u64) -> [u64; 3] {
-        let mut block = hash.to_le_bytes().into();
-        self.cipher.encrypt_block(&mut block);
-        let hash = u128::from_le_bytes(block.into());
-        [
-            hash as u64,
-            (hash >> 64) as u64,
-            flag | (place.0 as u64) << ROW_BITS | row,
-        ]
     }
 
     /// Compares the suspects with the identifiers.
@@ -263,6 +258,15 @@ impl LeakCheck {
         }
         Ok(summary)
     }
+}
+
+fn record(encrypted_hash: Block, place: Place, flag_and_row: u64) -> [u64; 3] {
+    let hash = u128::from_le_bytes(encrypted_hash.into());
+    [
+        hash as u64,
+        (hash >> 64) as u64,
+        (place.0 as u64) << ROW_BITS | flag_and_row,
+    ]
 }
 
 /// Returns true if the leak check finds an identifier in a text.
