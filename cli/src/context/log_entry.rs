@@ -71,11 +71,8 @@ impl LogEntry {
         action: Action,
         has_followers: Option<bool>,
     ) -> Result<(), CliError> {
-        let is_export = action == Action::EXPORT;
         let pending = PendingEntry {
-            running_export: is_export
-                .then(|| RunningExport::begin(home.path(), self.session))
-                .flatten(),
+            running_export: RunningExport::begin(home.path(), self.session, &action),
             home: Home::open(home.path())?,
             event: Event::success(action),
             has_followers,
@@ -86,16 +83,16 @@ impl LogEntry {
 
     /// Records exports that were killed before they could add an entry. Failures are tried again by the next command.
     fn record_killed_exports(&self, home: &Home) {
-        let record = |session: Uuid, sources: &str| -> Result<(), LogError> {
+        let record = |session: Uuid, action: Action, sources: &str| -> Result<(), LogError> {
             let session = session.into_bytes();
-            if log::has_entry_of_run(home, session, &Action::EXPORT)? {
+            if log::has_entry_of_run(home, session, &action)? {
                 return Ok(());
             }
             let error = "the program was killed, or the machine stopped";
             let event = Event {
                 outcome: Outcome::Failed,
                 details: vec![("error", error.to_owned()), ("source", truncate(sources))],
-                ..Event::success(Action::EXPORT)
+                ..Event::success(action)
             };
             OwnLog::new(home, session).record(now_ms(), &[event])?;
             self.ui

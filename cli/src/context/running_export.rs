@@ -11,12 +11,16 @@ use std::{
 };
 
 use agent::log::LogError;
+use protocol::log::entry::Action;
 use rustix::fs::{FlockOperation, flock};
 use store::file_lock::try_lock;
 use uuid::Uuid;
 
 /// Maximum number of bytes of the sources that are read.
 const SOURCES_SIZE_MAX: u64 = 4096;
+
+/// Actions that count as exports, each with the end of the name of its file.
+const ENDINGS: [(Action, &str); 2] = [(Action::EXPORT, ""), (Action::ANONYMIZE, ".anonymize")];
 
 /// File of a running export, which is deleted when this value is dropped.
 pub(super) struct RunningExport {
@@ -25,16 +29,16 @@ pub(super) struct RunningExport {
 }
 
 impl RunningExport {
-    /// Creates the file. Returns `None` if that is impossible, for example because the disk is full: the export can still
-    /// succeed.
-    pub(super) fn begin(home: &Path, session: Uuid) -> Option<Self> {
+    /// Creates the file. Returns `None` for other actions than exports, and if the disk is full: the export can still succeed.
+    pub(super) fn begin(home: &Path, session: Uuid, action: &Action) -> Option<Self> {
+        let (_, ending) = ENDINGS.into_iter().find(|(known, _)| known == action)?;
         let create = || -> io::Result<Self> {
             let directory = directory(home);
             if !directory.is_dir() {
                 DirBuilder::new().mode(0o700).create(&directory)?;
             }
             // Rename the file after it is locked: `take_killed` ignores other names.
-            let path = directory.join(session.to_string());
+            let path = directory.join(format!("{session}{ending}"));
             let new = path.with_extension("new");
             let (file, _) = try_lock(&new)?;
             fs::rename(&new, &path)?;
@@ -58,17 +62,19 @@ impl Drop for RunningExport {
     }
 }
 
-/// Calls `record` with the session and the sources of each killed export, and then deletes its file.
+/// Calls `record` with the session, the action and the sources of each killed export, and then deletes its file.
 pub(super) fn take_killed(
     home: &Path,
-    record: impl Fn(Uuid, &str) -> Result<(), LogError>,
+    record: impl Fn(Uuid, Action, &str) -> Result<(), LogError>,
 ) -> Result<(), LogError> {
     let Ok(entries) = fs::read_dir(directory(home)) else {
         return Ok(());
     };
     for entry in entries.flatten() {
         let name = entry.file_name();
-        let Some(session) = name.to_str().and_then(|name| name.parse::<Uuid>().ok()) else {
+        let parse =
+            |(action, ending)| Some((name.to_str()?.strip_suffix(ending)?.parse().ok()?, action));
+        let Some((session, action)) = ENDINGS.into_iter().find_map(parse) else {
             continue;
         };
         let Ok(file) = File::open(entry.path()) else {
@@ -81,7 +87,11 @@ pub(super) fn take_killed(
         }
         let mut sources = Vec::new();
         let _ = file.take(SOURCES_SIZE_MAX).read_to_end(&mut sources);
-        record(session, String::from_utf8_lossy(&sources).trim_end())?;
+        record(
+            session,
+            action,
+            String::from_utf8_lossy(&sources).trim_end(),
+        )?;
         let _ = fs::remove_file(entry.path());
     }
     Ok(())

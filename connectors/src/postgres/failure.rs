@@ -33,6 +33,20 @@ impl Failure {
         self.hint.as_deref()
     }
 
+    /// Replaces the message of an error about a value, because the server quotes the value.
+    pub(crate) fn without_value(self) -> Self {
+        match &self.code {
+            Some(code) if code.code().starts_with("22") => Self::new(
+                format!(
+                    "a value does not fit its operation (SQLSTATE {})",
+                    code.code()
+                ),
+                "try the condition in `psql`, which shows the value",
+            ),
+            _ => self,
+        }
+    }
+
     /// Returns true if the server does not have the database.
     pub(crate) fn is_missing_database(&self) -> bool {
         self.code == Some(SqlState::INVALID_CATALOG_NAME)

@@ -387,3 +387,36 @@ fn refuses_rules_that_would_break_computed_values() {
     );
     service.restore(made);
 }
+
+#[test]
+fn error_of_a_condition_shows_no_value() {
+    let refused = Service::new()
+        .anonymize(RULES, "DB --where users=email::int>0")
+        .failed(1, "SQLSTATE 22P02");
+    assert!(!refused.stderr.contains(".test"), "{refused:?}");
+}
+
+#[test]
+fn killed_run_lists_no_snapshot_and_gets_a_log_entry() {
+    let sandbox = Sandbox::new();
+    sqlite(
+        &sandbox,
+        "a.db",
+        "CREATE TABLE t (a); INSERT INTO t VALUES ('value')",
+    );
+    write(
+        &sandbox,
+        "rules.toml",
+        "tables.t.a = { rule = 'command', run = ['sh', '-c', 'kill -9 $PPID'] }",
+    );
+    let mut killed = sandbox.command(&["anonymize", "sqlite:a.db", "--rules", "rules.toml"]);
+    assert_eq!(killed.status().expect("starts").code(), None);
+    assert!(sandbox.snapshot_cids().is_empty());
+    sandbox.ok(&["export", "sqlite:a.db"]);
+    let log = sandbox.ok(&["log", "show"]);
+    assert!(
+        log.lines()
+            .any(|line| line.contains("anonymize") && line.contains("failed")),
+        "{log}"
+    );
+}

@@ -147,6 +147,6 @@ impl Database for PostgresDatabase {
             })?;
             Ok(self.client.batch_execute("SET LOCAL search_path = ''")?)
         };
-        Some(evaluate().map_err(failed))
+        Some(evaluate().map_err(Failure::without_value).map_err(failed))
     }
 }
