@@ -17,11 +17,11 @@ use aes::{
 };
 use serde::Serialize;
 
+use self::words::Words;
 pub(crate) use self::{
     collect::{Collector, Ignored},
     filter::Filter,
 };
-use self::{filter::Entry, words::Words};
 use crate::{
     PrivacyError,
     schema::starts_with_date,
