@@ -38,6 +38,8 @@ pub enum StoreError {
         #[source]
         cause: io::Error,
     },
+    #[error("the home would exceed its quota of {limit} bytes")]
+    OverQuota { limit: u64 },
     /// The disk is full, and the log entry was not stored.
     #[error("no space left for {}", path.display())]
     LogFull {

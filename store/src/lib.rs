@@ -47,6 +47,7 @@ pub mod log;
 mod open_index;
 mod pack;
 mod prune;
+pub mod quota;
 mod scan;
 mod secrets;
 mod socket;

@@ -313,6 +313,10 @@ impl Store {
         let durable = self.catalog.locate(&multihash)?.is_some();
         let is_new = replaces || !(durable || state.block(&multihash).is_some());
         if is_new {
+            // A home over its quota can still repair damage.
+            if !durable {
+                self.writer()?.check_quota(&state, block.bytes().len())?;
+            }
             self.writer()?.check_space(&mut state)?;
             self.write_block(&mut state, &block, durable)?;
         }

@@ -40,6 +40,8 @@ pub(crate) struct Writer {
     pub(crate) packs_dir: PathBuf,
     pub(crate) disk: Arc<Disk>,
     pub(crate) catalog: Arc<Catalog>,
+    /// Maximum size of all blocks in bytes.
+    quota: Option<u64>,
     state: Mutex<WriterState>,
     /// Notified when `WriterState::turn` is no longer `Ending`.
     pub(crate) turn_changed: Condvar,
@@ -75,6 +77,7 @@ impl Writer {
             packs_dir,
             disk,
             catalog,
+            quota: crate::quota::read(home)?,
             state: Mutex::new(state),
             turn_changed: Condvar::new(),
             generation: AtomicU64::new(0),
@@ -91,6 +94,26 @@ impl Writer {
     /// Waits for the running commit, and blocks further ones.
     pub(crate) fn lock_commits(&self) -> MutexGuard<'_, ()> {
         self.committing.lock().expect("no panic while it is held")
+    }
+
+    /// Fails if the quota has no room for a new block of `len` bytes.
+    pub(crate) fn check_quota(&self, state: &WriterState, len: usize) -> Result<(), StoreError> {
+        let Some(limit) = self.quota else {
+            return Ok(());
+        };
+        let staged = state
+            .committing
+            .as_deref()
+            .into_iter()
+            .chain([&state.pending]);
+        let staged: u64 = staged
+            .flat_map(|changes| changes.blocks.values())
+            .map(|block| u64::from(block.location.size))
+            .sum();
+        match state.durable.size_bytes + staged + len as u64 > limit {
+            true => Err(StoreError::OverQuota { limit }),
+            false => Ok(()),
+        }
     }
 
     /// Fails if there is too little free space to commit another block.
