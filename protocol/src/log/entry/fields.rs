@@ -113,6 +113,13 @@ actions! {
     PRUNE = "prune": "The blocks of forgotten snapshots were deleted.";
     ANONYMIZE = "anonymize": "A snapshot with masked rows was made.";
     RUN = "run": "A plan was run. The entries of its stages have the same session.";
+    TOKEN_CREATE = "token.create": "A token of the API was created.";
+    TOKEN_REVOKE = "token.revoke": "A token of the API was revoked, with the tokens that it created.";
+    TENANT_ADD = "tenant.add": "A home was created for a tenant.";
+    TENANT_REMOVE = "tenant.remove": "The home of a tenant is no longer served.";
+    PLAN_SET = "plan.set": "A plan was added or changed through the API.";
+    PLAN_REMOVE = "plan.remove": "A plan was removed through the API.";
+    JOB_CANCEL = "job.cancel": "A job was cancelled.";
 }
 
 impl Action {
