@@ -1,0 +1,198 @@
+//! State that all parts of a server share. Commands open it too, with or without a running server.
+
+use std::{
+    path::{Path, PathBuf},
+    process::{Command, Stdio},
+};
+
+use agent::log::{self, Event, OwnLog, now_ms};
+use crossbeam_channel::{Receiver, Sender, bounded};
+use protocol::log::entry::Action;
+use serde::{Deserialize, Serialize};
+use snapshot::home::Home;
+use store::Disk;
+
+use crate::{
+    Failure, ServeError,
+    config::Config,
+    database::{Database, Record, Tables},
+    error::{Result, at},
+    tenants::{ONLY_TENANT, Tenant, Tenants},
+};
+
+/// Variables that the jobs of hosted tenants inherit. Others can contain the operator's passwords.
+const ENVIRONMENT: [&str; 6] = [
+    "PATH",
+    "LANG",
+    "TZ",
+    "SSL_CERT_FILE",
+    "SSL_CERT_DIR",
+    "LLVM_PROFILE_FILE",
+];
+
+/// The command line, which runs the jobs and words the errors.
+#[derive(Clone, Debug)]
+pub struct Program {
+    pub path: PathBuf,
+    /// Id of this process in the log.
+    pub session: [u8; 16],
+    /// Checks the text of `plans.toml`.
+    pub check_plans: fn(&str) -> Result<(), Failure>,
+    /// Checks the arguments of a command.
+    pub check_arguments: fn(&[String]) -> Result<(), Failure>,
+    pub explain: fn(&ServeError) -> Failure,
+}
+
+pub struct Service {
+    pub config: Config,
+    pub tenants: Tenants,
+    pub(crate) program: Program,
+    pub(crate) database: Database,
+    /// Tells the runner that a job may be ready to start.
+    pub(crate) wake: (Sender<()>, Receiver<()>),
+}
+
+/// Settings of the last server, so that other commands need not repeat its options.
+#[derive(Default, Serialize, Deserialize)]
+pub(crate) struct LastStart {
+    pub(crate) url: Option<String>,
+    pub(crate) tenants: Option<PathBuf>,
+}
+
+impl Record for LastStart {
+    const TABLE: &str = "last_start";
+}
+
+impl Service {
+    /// Opens the state in `HOME/serve`, or creates it.
+    pub fn open(home: &Home, config: Config, program: Program) -> Result<Self> {
+        let create = |path: &Path| {
+            Disk::default()
+                .create_dir(path)
+                .and_then(|()| path.canonicalize())
+                .map_err(at(path))
+        };
+        let own_home = create(home.path())?;
+        let database = Database::open(&create(&own_home.join("serve"))?.join("state.sqlite"))?;
+        let directory = config.tenants.as_deref().map(create).transpose()?;
+        // A forgotten option must not stop the schedules of all tenants.
+        let directory = directory.or(database
+            .read()
+            .first::<LastStart>("true", &[])?
+            .and_then(|last| last.tenants));
+        let tenants = Tenants::new(own_home, directory, program.explain);
+        Ok(Self {
+            config,
+            tenants,
+            program,
+            database,
+            wake: bounded(1),
+        })
+    }
+
+    /// Returns the directory with the homes of the tenants, unless the server serves only its own home.
+    pub fn tenants_directory(&self) -> Option<&Path> {
+        self.tenants.directory.as_deref()
+    }
+
+    pub(crate) fn last_start(&self) -> Result<LastStart> {
+        Ok(self.database.read().first("true", &[])?.unwrap_or_default())
+    }
+
+    pub(crate) fn remember_start(&self, url: Option<String>) -> Result<()> {
+        self.database.write(|tables| {
+            if self.tenants.directory.is_some() && self.tenants.find(ONLY_TENANT).is_err() {
+                forget_tenant(tables, ONLY_TENANT)?;
+            }
+            tables.delete::<LastStart>("true", &[])?;
+            tables.put(&LastStart {
+                url,
+                tenants: self.tenants.directory.clone(),
+            })
+        })
+    }
+
+    /// Returns a path in the directory of the server.
+    pub(crate) fn path(&self, name: &str) -> PathBuf {
+        self.tenants.own_home.join("serve").join(name)
+    }
+
+    pub(crate) fn wake_runner(&self) {
+        // A full channel wakes it already.
+        let _ = self.wake.0.try_send(());
+    }
+
+    pub(crate) fn explain(&self, error: &ServeError) -> Failure {
+        (self.program.explain)(error)
+    }
+
+    /// Logs the error of work that nobody waits for, and that is tried again later.
+    pub(crate) fn report<T>(&self, work: &str, result: Result<T>) -> Option<T> {
+        result
+            .inspect_err(|error| {
+                tracing::error!(error = self.explain(error).error, "cannot {work}")
+            })
+            .ok()
+    }
+
+    /// Returns a command line for the home of a tenant.
+    pub(crate) fn command(&self, tenant: &Tenant) -> Command {
+        let mut command = Command::new(&self.program.path);
+        if self.tenants.directory.is_some() {
+            let inherited = ENVIRONMENT
+                .iter()
+                .filter_map(|name| Some((name, std::env::var_os(name)?)));
+            command
+                .env_clear()
+                .envs(inherited)
+                .env("HOME", &tenant.home);
+        }
+        command
+            .arg("--home")
+            .arg(&tenant.home)
+            .current_dir("/")
+            .stdin(Stdio::null());
+        command
+    }
+
+    /// Appends entries to the log of a home. Callers make their change afterwards, so that no change lacks its entry.
+    pub(crate) fn record(&self, home: &Path, events: &[Event]) -> Result<()> {
+        let home = Home::open(home)?;
+        let has_followers = log::confirm_log(&home)?;
+        log::check_disk_space(&home)?;
+        OwnLog::new(&home, self.program.session).record(now_ms(), events)?;
+        if has_followers && !events.is_empty() {
+            self.report(
+                "submit new log entries",
+                log::submit_log(&home).map_err(Into::into),
+            );
+        }
+        Ok(())
+    }
+}
+
+/// Returns an entry with one detail. `token` is `None` on the command line.
+pub(crate) fn event(
+    action: Action,
+    token: Option<&str>,
+    name: &'static str,
+    detail: &impl Serialize,
+) -> Event {
+    /// A detail has at most 16,384 bytes.
+    const CHARACTERS_MAX: usize = 4096;
+    let text = serde_json::to_string(detail).expect("plain structures serialize");
+    Event {
+        peer: token.map(str::to_owned),
+        details: vec![(name, text.chars().take(CHARACTERS_MAX).collect())],
+        ..Event::success(action)
+    }
+}
+
+/// Deletes everything that the server knows of a tenant, so that a later one with its name inherits nothing.
+pub(crate) fn forget_tenant(tables: Tables<'_>, tenant: &str) -> Result<()> {
+    for table in ["tokens", "jobs", "tasks", "stores", "snapshots", "usage"] {
+        tables.execute(&format!("DELETE FROM {table} WHERE tenant = ?"), &[&tenant])?;
+    }
+    // The monitor ends open incidents. No token can have this name as its tenant.
+    tables.execute("UPDATE incidents SET json = json_set(json, '$.tenant', tenant || ' (removed)') WHERE tenant = ?", &[&tenant])
+}
