@@ -1,0 +1,286 @@
+//! Adds, changes and removes tenants and their plans. Each change gets its log entry first.
+
+use std::{
+    fs::{self, File},
+    path::{Path, PathBuf},
+};
+
+use protocol::log::entry::Action;
+use rustix::fs::{FlockOperation, flock};
+use snapshot::{
+    disk::durable_file,
+    home::{Home, InitOptions},
+    name::Name,
+};
+use store::{Disk, Store, private_file};
+
+use crate::{
+    ServeError, Service, Time,
+    config::{FILE_SIZE_MAX, read_text},
+    error::{Refusal, Result, at, not_found},
+    jobs::{Job, UNFINISHED},
+    plans::{self, Plan, PlanSettings},
+    schedule::Schedule,
+    service::{event, forget_tenant},
+    tenants::{Tenant, TenantSettings, access::Resources},
+    tokens::{Scope, Token},
+};
+
+/// Maximum number of plans of a tenant. This also limits the labels of metrics.
+pub(crate) const PLANS_MAX: usize = 100;
+
+/// Creates the home of a tenant. Without recipients, the home gets an identity. `token` is `None` on the command line.
+pub fn add_tenant(
+    service: &Service,
+    token: Option<&str>,
+    name: &str,
+    recipients: Vec<String>,
+    settings: TenantSettings,
+) -> Result<()> {
+    let directory = directory(service)?;
+    check_name(name)?;
+    check_settings(service, &settings)?;
+    let (path, _lock) = (directory.join(name), lock(&service.path("tenants.lock"))?);
+    if path.symlink_metadata().is_ok() {
+        return Err(Refusal::Conflict.with(
+            format!("there is already a tenant {name}"),
+            "choose another name",
+        ));
+    }
+    // The server must never see half a home.
+    let staging = tempfile::Builder::new()
+        .prefix(".new-")
+        .tempdir_in(directory)
+        .map_err(at(directory))?;
+    let home = Home::init(
+        &staging.path().join(name),
+        &InitOptions {
+            recipients_only: recipients,
+            post_quantum: false,
+        },
+    )?;
+    drop(Store::open(home.path(), "add a tenant")?);
+    service.record(
+        home.path(),
+        &[event(Action::CONFIG, token, "settings", &settings)],
+    )?;
+    settings.write(home.path())?;
+    service.record(
+        &service.tenants.own_home,
+        &[event(Action::TENANT_ADD, token, "tenant", &name)],
+    )?;
+    // Somebody may have removed an earlier tenant of this name by hand.
+    service
+        .database
+        .write(|tables| forget_tenant(tables, name))?;
+    fs::rename(home.path(), &path)
+        .and_then(|()| Disk::default().sync_dir(directory))
+        .map_err(at(&path))?;
+    match service.last_start()?.url {
+        Some(_) => Ok(()),
+        None => service.remember_start(None),
+    }
+}
+
+/// Replaces the settings of a tenant.
+pub fn set_tenant(
+    service: &Service,
+    token: Option<&str>,
+    tenant: &Tenant,
+    settings: TenantSettings,
+) -> Result<()> {
+    check_settings(service, &settings)?;
+    let _lock = lock(&tenant.home.join("plans.lock"))?;
+    service.record(
+        &tenant.home,
+        &[event(Action::CONFIG, token, "settings", &settings)],
+    )?;
+    settings.write(&tenant.home)
+}
+
+/// Returns the path to which [`remove_tenant`] moves a home.
+pub fn path_after_removal(service: &Service, tenant: &Tenant) -> Result<PathBuf> {
+    let path = |second| format!(".removed/{}-{second}", tenant.name);
+    let directory = directory(service)?;
+    Ok((Time::now().0..)
+        .map(|second| directory.join(path(second)))
+        .find(|path| !path.exists())
+        .expect("the range is endless"))
+}
+
+/// Revokes the tokens of a tenant, and moves its home out of the way. Deletes no snapshot and no key.
+pub fn remove_tenant(service: &Service, token: Option<&str>, tenant: &Tenant) -> Result<PathBuf> {
+    let _lock = lock(&service.path("tenants.lock"))?;
+    let target = path_after_removal(service, tenant)?;
+    // Every command has a shared lock on its home.
+    let home = File::open(&tenant.home).map_err(at(&tenant.home))?;
+    let jobs = service
+        .database
+        .read()
+        .count::<Job>(&format!("tenant = ? AND {UNFINISHED}"), &[&tenant.name])?;
+    if jobs > 0 || flock(&home, FlockOperation::NonBlockingLockExclusive).is_err() {
+        let hint = format!(
+            "`souverain tenant suspend {}` stops its jobs and its agent",
+            tenant.name
+        );
+        return Err(
+            Refusal::Conflict.with("a job or another command uses the home of the tenant", hint)
+        );
+    }
+    service.record(
+        &service.tenants.own_home,
+        &[event(Action::TENANT_REMOVE, token, "tenant", &tenant.name)],
+    )?;
+    let disk = Disk::default();
+    disk.create_dir(&target.with_file_name(""))
+        .and_then(|()| fs::rename(&tenant.home, &target))
+        .map_err(at(&target))?;
+    disk.sync_dir(directory(service)?)?;
+    service
+        .database
+        .write(|tables| forget_tenant(tables, &tenant.name))?;
+    Ok(target)
+}
+
+/// Adds, replaces or removes a plan.
+pub(crate) fn set_plan(
+    service: &Service,
+    caller: &Token,
+    tenant: &Tenant,
+    name: &str,
+    settings: Option<PlanSettings>,
+) -> Result<()> {
+    tenant.require_active()?;
+    let (path, _lock) = (
+        tenant.home.join(plans::FILE),
+        lock(&tenant.home.join("plans.lock"))?,
+    );
+    let text = read_text(&path)?;
+    let all = plans::parse(&text)?;
+    match all.get(name) {
+        None if settings.is_none() => return Err(not_found("plan")),
+        None if all.len() >= PLANS_MAX => {
+            return Err(Refusal::Conflict.with(
+                format!("the tenant has {PLANS_MAX} plans"),
+                "a plan can have several sources",
+            ));
+        }
+        None => check_name(name)?,
+        Some(old) if old.is_restricted => {}
+        // Such a plan can select the tenant's rows from a shared database, so even a small change could disclose others.
+        Some(_) => caller.require_operator()?,
+    }
+    let action = if settings.is_some() {
+        Action::PLAN_SET
+    } else {
+        Action::PLAN_REMOVE
+    };
+    let entry = event(action, Some(&caller.id), "plan", &(name, &settings));
+    let plan = settings
+        .map(|settings| authorize(service, caller, tenant, all.get(name), settings))
+        .transpose()?;
+    let text = plans::edit(&text, name, plan.as_ref(), tenant.has_identity)?;
+    if text.len() > FILE_SIZE_MAX {
+        return Err(Refusal::Conflict.with(
+            "the plans of the tenant are larger than 1 MiB",
+            "use fewer patterns",
+        ));
+    }
+    if plan.is_some() {
+        (service.program.check_plans)(&text)
+            .map_err(|failure| ServeError::Refused(Refusal::Invalid, failure))?;
+    }
+    service.record(&tenant.home, &[entry])?;
+    // The file can be a link into a repository of settings.
+    durable_file::replace(
+        path.canonicalize().as_ref().unwrap_or(&path),
+        text.as_bytes(),
+    )
+    .map_err(at(&path))
+}
+
+fn authorize(
+    service: &Service,
+    caller: &Token,
+    tenant: &Tenant,
+    old: Option<&Plan>,
+    settings: PlanSettings,
+) -> Result<Plan> {
+    if settings.sources.is_empty() {
+        return Err(Refusal::Invalid.with(
+            "the plan has no sources",
+            "name a directory or a database in `sources`",
+        ));
+    }
+    let resources = Resources::of_plan(&settings);
+    resources.check_syntax()?;
+    let access = service.tenants.check_access(tenant, &resources);
+    let is_restricted = access.is_ok() && old.is_none_or(|old| old.is_restricted);
+    let schedule = settings
+        .schedule
+        .as_ref()
+        .map(|cron| Schedule::new(cron, settings.time_zone.as_deref()))
+        .transpose()?;
+    if !caller.is_operator() {
+        access?;
+        if schedule.is_some_and(|schedule| schedule.has_seconds) {
+            return Err(Refusal::Forbidden.with(
+                "only the operator may schedule by the second",
+                "write five fields, such as `15 3 * * *`",
+            ));
+        }
+    }
+    // A plan must not do more than its author may. A tag puts snapshots under the rules of the plan with that name.
+    if settings.forget != Default::default() || !settings.export.tag.is_empty() {
+        caller.require(Scope::Forget)?;
+    }
+    if settings.pin != Default::default() {
+        caller.require(Scope::Pin)?;
+    }
+    Ok(Plan {
+        settings,
+        is_restricted,
+    })
+}
+
+fn directory(service: &Service) -> Result<&Path> {
+    service.tenants_directory().ok_or_else(|| {
+        Refusal::Conflict.with(
+            "the server has no directory of tenants",
+            "pass `--tenants DIR`, or set `tenants` in serve.toml",
+        )
+    })
+}
+
+fn check_name(name: &str) -> Result<()> {
+    name.parse::<Name>()
+        .map(drop)
+        .map_err(|error| Refusal::Invalid.with("the name is invalid", error))
+}
+
+fn check_settings(service: &Service, settings: &TenantSettings) -> Result<()> {
+    settings.check()?;
+    let overlaps = |root: &&String| {
+        Path::new(root)
+            .canonicalize()
+            .is_ok_and(|root| service.tenants.overlaps_homes(&root))
+    };
+    match settings.roots.iter().find(overlaps) {
+        Some(root) => Err(Refusal::Invalid.with(
+            format!("the root {root} contains a home, or is in one"),
+            "choose a directory with only the data of the tenant",
+        )),
+        None => Ok(()),
+    }
+}
+
+/// Waits for the lock of a file. Its holders only edit settings.
+fn lock(path: &Path) -> Result<File> {
+    let file = private_file()
+        .create(true)
+        .truncate(false)
+        .open(path)
+        .map_err(at(path))?;
+    flock(&file, FlockOperation::LockExclusive).map_err(|errno| at(path)(errno.into()))?;
+    Ok(file)
+}

@@ -1,0 +1,148 @@
+//! Decides which files and addresses a tenant may name.
+
+use std::path::{Component, Path, PathBuf};
+
+use snapshot::name::Name;
+
+use super::{Tenant, Tenants, settings::refuse_password};
+use crate::{
+    error::{Refusal, Result},
+    plans::{ExportOptions, PinOptions, PlanSettings},
+};
+
+/// Resources outside of the home that a job or a plan names.
+#[derive(Default)]
+pub(crate) struct Resources<'a> {
+    pub(crate) sources: &'a [String],
+    pub(crate) urls: Vec<&'a str>,
+    /// Description of an option that only the operator may use.
+    pub(crate) privileged: Option<&'static str>,
+}
+
+impl<'a> Resources<'a> {
+    pub(crate) fn of_export(sources: &'a [String], options: &ExportOptions) -> Self {
+        let names_files = options.map.is_some() || !options.files.is_empty();
+        Self {
+            sources,
+            urls: Vec::new(),
+            privileged: names_files.then_some("use `files` and `map`"),
+        }
+    }
+
+    pub(crate) fn of_pin(options: &'a PinOptions) -> Self {
+        let urls = options
+            .backend
+            .iter()
+            .map(|backend| backend.strip_prefix("kubo=").unwrap_or(backend));
+        let is_odd = options
+            .pin_service
+            .as_ref()
+            .is_some_and(|name| name.parse::<Name>().is_err());
+        Self {
+            sources: &[],
+            urls: urls.collect(),
+            privileged: is_odd.then_some("name such a pinning service"),
+        }
+    }
+
+    pub(crate) fn of_plan(plan: &'a PlanSettings) -> Self {
+        let (export, pin) = (
+            Self::of_export(&plan.sources, &plan.export),
+            Self::of_pin(&plan.pin),
+        );
+        let hooks = plan
+            .before
+            .as_ref()
+            .or(plan.after.as_ref())
+            .map(|_| "let a plan run commands");
+        Self {
+            urls: pin.urls,
+            privileged: hooks.or(export.privileged).or(pin.privileged),
+            ..export
+        }
+    }
+
+    /// Refuses what not even the operator may name.
+    pub(crate) fn check_syntax(&self) -> Result<()> {
+        for source in self.sources {
+            refuse_password(source)?;
+            if path_of(source).is_some_and(|path| !path.is_absolute()) {
+                return Err(Refusal::Invalid.with(
+                    "a source is not an absolute path",
+                    "write the whole path, as in /srv/data or sqlite:/srv/shop.db",
+                ));
+            }
+        }
+        self.urls.iter().try_for_each(|url| refuse_password(url))
+    }
+}
+
+impl Tenants {
+    /// Fails unless the settings of a tenant allow all resources.
+    pub(crate) fn check_access(&self, tenant: &Tenant, resources: &Resources<'_>) -> Result<()> {
+        if let Some(what) = resources.privileged {
+            return Err(Refusal::Forbidden.with(format!("only the operator may {what}"), "leave this out, or ask the operator; a plan with `restricted = true` has only the rights of its tenant"));
+        }
+        let refuse = |resource: &str, option| {
+            let hint = format!(
+                "the operator can allow it with `souverain tenant set {} {option}`",
+                tenant.name
+            );
+            Err(Refusal::Forbidden.with(format!("the tenant may not use {resource}"), hint))
+        };
+        let (roots, mut urls) = (self.roots(tenant), resources.urls.clone());
+        for source in resources.sources {
+            let Some(path) = path_of(source) else {
+                urls.push(source);
+                continue;
+            };
+            // The end of the path need not exist yet. With `..`, the answer would reveal which other directories exist.
+            let real = path.ancestors().find_map(|start| start.canonicalize().ok());
+            let is_inside =
+                real.is_some_and(|real| roots.iter().any(|root| real.starts_with(root)));
+            if !is_inside || path.components().any(|part| part == Component::ParentDir) {
+                return refuse(source, "--root DIR");
+            }
+        }
+        match urls
+            .into_iter()
+            .find(|url| !tenant.settings.urls.iter().any(|allowed| allowed == url))
+        {
+            Some(url) => refuse(url, "--url URL"),
+            None => Ok(()),
+        }
+    }
+
+    /// Returns the roots of a tenant that exist and overlap no home, without symbolic links.
+    pub(crate) fn roots(&self, tenant: &Tenant) -> Vec<PathBuf> {
+        let all = &tenant.settings.roots;
+        // The tenant could replace a root inside another one by a link.
+        let outermost = all.iter().map(Path::new).filter(|root| {
+            !root
+                .parent()
+                .is_some_and(|parent| all.iter().any(|other| parent.starts_with(other)))
+        });
+        outermost
+            .filter_map(|root| root.canonicalize().ok())
+            .filter(|root| !self.overlaps_homes(root))
+            .collect()
+    }
+
+    /// Returns true if a path without symbolic links contains a home of this server, or is in one.
+    pub(crate) fn overlaps_homes(&self, path: &Path) -> bool {
+        let mut homes = self.directory.iter().chain([&self.own_home]);
+        homes.any(|homes| homes.starts_with(path) || path.starts_with(homes))
+    }
+}
+
+/// Returns the path in a source, or `None` for a database server.
+fn path_of(source: &str) -> Option<&Path> {
+    match source
+        .split_once(':')
+        .filter(|_| connectors::has_prefix(source.as_ref()))
+    {
+        Some((_, rest)) if rest.starts_with("//") => None,
+        Some((_, path)) => Some(Path::new(path)),
+        None => Some(Path::new(source)),
+    }
+}

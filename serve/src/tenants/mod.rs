@@ -1,0 +1,167 @@
+//! Finds the homes of tenants, and reads their settings and plans again whenever the files change.
+
+pub(crate) mod access;
+mod settings;
+
+use std::{
+    collections::{BTreeMap, HashMap},
+    fs,
+    os::unix::fs::MetadataExt,
+    path::{Path, PathBuf},
+    sync::{Arc, Mutex},
+};
+
+use snapshot::name::Name;
+
+pub use self::settings::{Maintenance, Quota, TenantSettings};
+use crate::{
+    Failure, ServeError,
+    config::read_text,
+    database::lock,
+    error::{Result, at, not_found},
+    plans::{self, Plan},
+};
+
+/// Name of the only tenant of a server without a directory of tenants.
+pub(crate) const ONLY_TENANT: &str = "default";
+
+/// Home with its settings at one time.
+#[derive(Debug, Default)]
+pub struct Tenant {
+    pub name: String,
+    pub home: PathBuf,
+    pub settings: TenantSettings,
+    pub plans: BTreeMap<String, Plan>,
+    pub has_identity: bool,
+    /// Reason for which the settings or the plans cannot be read. No job of such a tenant starts.
+    pub problem: Option<Failure>,
+    pub(crate) stamps: Vec<Stamp>,
+}
+
+/// Value that changes with a file.
+pub(crate) type Stamp = Option<(u64, u64, i64, i64)>;
+
+pub(crate) fn stamps(home: &Path, files: &[&str]) -> Vec<Stamp> {
+    let stamp = |found: fs::Metadata| (found.ino(), found.len(), found.ctime(), found.ctime_nsec());
+    files
+        .iter()
+        .map(|file| home.join(file).metadata().ok().map(stamp))
+        .collect()
+}
+
+/// All homes that a server serves.
+pub struct Tenants {
+    /// Home of the server itself.
+    pub(crate) own_home: PathBuf,
+    pub(crate) directory: Option<PathBuf>,
+    explain: fn(&ServeError) -> Failure,
+    loaded: Mutex<HashMap<String, Arc<Tenant>>>,
+}
+
+impl Tenants {
+    pub(crate) fn new(
+        own_home: PathBuf,
+        directory: Option<PathBuf>,
+        explain: fn(&ServeError) -> Failure,
+    ) -> Self {
+        Self {
+            own_home,
+            directory,
+            explain,
+            loaded: Mutex::default(),
+        }
+    }
+
+    /// Returns the tenants in the order of their names, from the first name that `is_wanted` accepts.
+    pub(crate) fn matching(
+        &self,
+        is_wanted: impl Fn(&str) -> bool,
+    ) -> Result<impl Iterator<Item = Arc<Tenant>>> {
+        let mut names = vec![ONLY_TENANT.to_owned()];
+        if let Some(directory) = &self.directory {
+            let entries = fs::read_dir(directory).map_err(at(directory))?;
+            names = entries
+                .filter_map(|entry| entry.ok()?.file_name().into_string().ok())
+                .collect();
+            names.sort();
+        }
+        Ok(names
+            .into_iter()
+            .filter(move |name| is_wanted(name))
+            .filter_map(|name| self.find(&name).ok()))
+    }
+
+    /// Returns all tenants in the order of their names.
+    pub fn all(&self) -> Result<Vec<Arc<Tenant>>> {
+        Ok(self.matching(|_| true)?.collect())
+    }
+
+    pub fn find(&self, name: &str) -> Result<Arc<Tenant>> {
+        let home = match &self.directory {
+            // A name has no slash, and does not begin with a dot.
+            Some(directory) if name.parse::<Name>().is_ok() => directory.join(name),
+            None if name == ONLY_TENANT => self.own_home.clone(),
+            _ => return Err(not_found("tenant")),
+        };
+        let stamps = stamps(
+            &home,
+            &[
+                "node.key",
+                "identity.txt",
+                settings::FILE,
+                "quota",
+                plans::FILE,
+            ],
+        );
+        if stamps[0].is_none() {
+            lock(&self.loaded).remove(name);
+            return Err(not_found("tenant"));
+        }
+        if let Some(tenant) = lock(&self.loaded)
+            .get(name)
+            .filter(|tenant| tenant.stamps == stamps)
+        {
+            return Ok(tenant.clone());
+        }
+        let settings = TenantSettings::read(&home);
+        let plans = read_text(&home.join(plans::FILE)).and_then(|text| plans::parse(&text));
+        let tenant = Arc::new(Tenant {
+            name: name.to_owned(),
+            home,
+            problem: settings
+                .as_ref()
+                .err()
+                .or(plans.as_ref().err())
+                .map(self.explain),
+            settings: settings.unwrap_or_default(),
+            plans: plans.unwrap_or_default(),
+            has_identity: stamps[1].is_some(),
+            stamps,
+        });
+        // The cause of a problem can end without a change of the files.
+        if tenant.problem.is_none() {
+            lock(&self.loaded).insert(name.to_owned(), tenant.clone());
+        }
+        Ok(tenant)
+    }
+}
+
+impl Tenant {
+    /// Fails unless jobs can run, and plans can change.
+    pub(crate) fn require_active(&self) -> Result<()> {
+        match &self.problem {
+            Some(problem) => Err(ServeError::Refused(
+                crate::Refusal::Conflict,
+                problem.clone(),
+            )),
+            None if self.settings.suspended => Err(crate::Refusal::Conflict.with(
+                "the tenant is suspended",
+                format!(
+                    "the operator can run `souverain tenant resume {}`",
+                    self.name
+                ),
+            )),
+            None => Ok(()),
+        }
+    }
+}
