@@ -1,0 +1,284 @@
+//! Jobs, and the queue in which they wait.
+
+pub(crate) mod confine;
+mod request;
+pub(crate) mod usage;
+
+use protocol::log::entry::Action;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use utoipa::ToSchema;
+
+pub(crate) use self::request::{JobRequest, parse_cid};
+use crate::{
+    Failure, ServeError, Service, Time,
+    database::{Record, Tables},
+    error::{Refusal, Result, not_found},
+    process::Process,
+    service::event,
+    tenants::Tenant,
+    tokens::Token,
+};
+
+/// Condition in SQL.
+pub(crate) const UNFINISHED: &str = "state IN ('waiting', 'running')";
+/// Number of finished jobs that are kept for each tenant.
+const KEPT_MAX: usize = 1000;
+/// Default number of unfinished jobs of a tenant.
+const DEFAULT_QUOTA: u32 = 16;
+
+/// Run of a command.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub(crate) struct Job {
+    /// Also the session of its log entries.
+    pub(crate) id: String,
+    pub(crate) tenant: String,
+    pub(crate) request: JobRequest,
+    /// Name of the plan, or `:verify`, `:prune` or `:archive_log`. Jobs of one task never overlap.
+    pub(crate) task: Option<String>,
+    /// Id of the token that asked for the job. Scheduled jobs have none.
+    pub(crate) token: Option<String>,
+    pub(crate) state: JobState,
+    /// True from the request to cancel.
+    pub(crate) cancelling: bool,
+    /// Number of starts. A killed job starts again, unless it may have had its effect.
+    pub(crate) attempts: u32,
+    pub(crate) created: Time,
+    pub(crate) started: Option<Time>,
+    pub(crate) finished: Option<Time>,
+    pub(crate) progress: Option<JobProgress>,
+    /// CID of the snapshot that the job made.
+    pub(crate) snapshot: Option<String>,
+    pub(crate) warnings: u64,
+    pub(crate) failure: Option<Failure>,
+    pub(crate) reason: Option<Reason>,
+    /// Objects that the command printed with `--json`. Lists of jobs leave them out.
+    #[schema(value_type = Option<Vec<std::collections::HashMap<String, Value>>>)]
+    pub(crate) results: Option<Vec<Value>>,
+    /// Number of earlier results that were left out, because all are larger than 128 KiB.
+    pub(crate) results_omitted: u64,
+}
+
+impl Record for Job {
+    const TABLE: &str = "jobs";
+}
+
+/// State of a job. The last three are final.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum JobState {
+    Waiting,
+    Running,
+    Done,
+    Failed,
+    Cancelled,
+}
+
+/// Kind of a failure. `error`, `usage`, `damage` and `bug` are the exit codes 1, 2, 3 and 255.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum Reason {
+    Error,
+    Usage,
+    Damage,
+    Bug,
+    Quota,
+    Killed,
+    Refused,
+}
+
+/// Progress of the present step of a job.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub(crate) struct JobProgress {
+    /// Word such as `exporting` or `verifying`.
+    step: String,
+    bytes: u64,
+    total: Option<u64>,
+    /// Time since the start of the step.
+    seconds: u64,
+}
+
+impl Job {
+    pub(crate) fn new(id: String, tenant: &str, request: JobRequest, now: Time) -> Self {
+        Self {
+            id,
+            tenant: tenant.to_owned(),
+            task: request.task().map(str::to_owned),
+            request,
+            token: None,
+            state: JobState::Waiting,
+            cancelling: false,
+            attempts: 0,
+            created: now,
+            started: None,
+            finished: None,
+            progress: None,
+            snapshot: None,
+            warnings: 0,
+            failure: None,
+            reason: None,
+            results: None,
+            results_omitted: 0,
+        }
+    }
+
+    pub(crate) fn find(tables: Tables<'_>, id: &str) -> Result<Self> {
+        tables
+            .first("id = ?", &[&id])?
+            .ok_or_else(|| not_found("job"))
+    }
+
+    pub(crate) fn process(&self, service: &Service) -> Process {
+        Process(service.path("jobs").join(&self.id))
+    }
+
+    /// Adds the progress that a running job printed last.
+    pub(crate) fn with_progress(mut self, service: &Service) -> Self {
+        if self.state == JobState::Running {
+            self.progress = self
+                .process(service)
+                .tail("stdout")
+                .lines()
+                .rev()
+                .find_map(|line| serde_json::from_str(line).ok());
+        }
+        self
+    }
+
+    pub(crate) fn fail(&mut self, reason: Reason, failure: Failure) {
+        (self.state, self.reason, self.failure) = (JobState::Failed, Some(reason), Some(failure));
+    }
+
+    /// Returns the duration of the last attempt of a finished job.
+    pub(crate) fn seconds(&self) -> i64 {
+        self.finished
+            .zip(self.started)
+            .map_or(0, |(finished, started)| finished - started)
+    }
+
+    /// Adds the job to the queue, and deletes the oldest finished ones of its tenant.
+    pub(crate) fn enqueue(&self, tables: Tables<'_>) -> Result<()> {
+        tables.put(self)?;
+        let old = format!(
+            "tenant = ?1 AND NOT {UNFINISHED} AND id <= (SELECT id FROM jobs WHERE tenant = ?1 ORDER BY id DESC LIMIT 1 OFFSET {KEPT_MAX})"
+        );
+        tables.delete::<Self>(&old, &[&self.tenant])
+    }
+}
+
+/// Queues a job, unless one with this id exists.
+pub(crate) fn submit(
+    service: &Service,
+    caller: &Token,
+    tenant: &Tenant,
+    id: &str,
+    request: JobRequest,
+) -> Result<Job> {
+    if let Some(job) = service.database.read().first("id = ?", &[&id])? {
+        return Ok(job);
+    }
+    request.check_syntax()?;
+    authorize(service, tenant, &request, caller.is_operator())?;
+    (service.program.check_arguments)(&request.arguments(tenant))
+        .map_err(|failure| ServeError::Refused(Refusal::Invalid, failure))?;
+    if request.is_change() {
+        // The command adds the entry. This only shows that it can.
+        service.record(&tenant.home, &[])?;
+    }
+    let job = Job {
+        token: Some(caller.id.clone()),
+        ..Job::new(id.to_owned(), &tenant.name, request, Time::now())
+    };
+    let quota = tenant.settings.quota.jobs.unwrap_or(DEFAULT_QUOTA);
+    service.database.write(|tables| {
+        match tables.count::<Job>(&format!("tenant = ? AND {UNFINISHED}"), &[&tenant.name])?
+            < quota as usize
+        {
+            true => job.enqueue(tables),
+            false => Err(Refusal::TooMany.with(
+                format!("the tenant has reached its quota of {quota} unfinished jobs"),
+                "wait for one of them, or cancel it",
+            )),
+        }
+    })?;
+    service.wake_runner();
+    Ok(job)
+}
+
+/// Checks that a job may run now. Returns true if it must be [confined](confine).
+pub(crate) fn authorize(
+    service: &Service,
+    tenant: &Tenant,
+    request: &JobRequest,
+    is_operator: bool,
+) -> Result<bool> {
+    tenant.require_active()?;
+    let resources = request.resources(tenant)?;
+    resources.check_syntax()?;
+    let is_restricted = match request {
+        JobRequest::Run { plan, .. } => tenant.plans[plan].is_restricted,
+        // Such snapshots would count as runs of the plan, and make it forget the real ones.
+        JobRequest::Export { options, .. }
+            if options.tag.iter().any(|tag| tenant.plans.contains_key(tag)) =>
+        {
+            return Err(Refusal::Conflict.with(
+                "a tag is the name of a plan",
+                "choose another tag, or run the plan",
+            ));
+        }
+        _ => !is_operator,
+    };
+    if is_restricted {
+        service.tenants.check_access(tenant, &resources)?;
+    }
+    Ok(is_restricted && !resources.sources.is_empty())
+}
+
+/// Cancels a waiting job, or asks a running one to stop.
+pub(crate) fn cancel(service: &Service, caller: &Token, job: Job) -> Result<Job> {
+    if job.cancelling {
+        return Ok(job);
+    }
+    if job.finished.is_some() {
+        return Err(Refusal::Conflict.with("the job has ended", "nothing was changed"));
+    }
+    service.record(
+        &service.tenants.find(&job.tenant)?.home,
+        &[event(Action::JOB_CANCEL, Some(&caller.id), "job", &job.id)],
+    )?;
+    service.database.write(|tables| {
+        let mut job = Job {
+            cancelling: true,
+            ..Job::find(tables, &job.id)?
+        };
+        if job.state == JobState::Waiting {
+            (job.state, job.finished) = (JobState::Cancelled, Some(Time::now()));
+        }
+        tables.put(&job).map(|()| job)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{database::Database, time::new_id};
+
+    #[test]
+    fn keeps_the_last_thousand_jobs_of_each_tenant_and_all_unfinished_ones() {
+        let directory = tempfile::tempdir().unwrap();
+        let database = Database::open(&directory.path().join("state")).unwrap();
+        let job = |tenant, state| Job {
+            state,
+            ..Job::new(new_id(), tenant, JobRequest::of_task("plan"), Time(0))
+        };
+        let mut jobs = vec![job("a", JobState::Running), job("b", JobState::Done)];
+        jobs.extend((0..=KEPT_MAX).map(|_| job("a", JobState::Done)));
+        database
+            .write(|tables| jobs.iter().try_for_each(|job| job.enqueue(tables)))
+            .unwrap();
+        let missing: Vec<_> = (0..jobs.len())
+            .filter(|&at| Job::find(database.read(), &jobs[at].id).is_err())
+            .collect();
+        assert_eq!(missing, [2]);
+    }
+}

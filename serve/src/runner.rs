@@ -1,0 +1,300 @@
+//! Starts waiting jobs, follows them, and records how they end.
+
+use std::{
+    collections::VecDeque,
+    fs,
+    sync::Arc,
+    thread,
+    time::{Duration, Instant},
+};
+
+use protocol::log::entry::Outcome;
+use snapshot::home::Home;
+
+use crate::{
+    Service, Time,
+    error::{Refusal, Result},
+    jobs::{self, Job, JobRequest, JobState, Reason, confine, usage::Usage},
+    monitor,
+    process::{self, Process},
+    snapshots,
+    tasks::{self, Task},
+    tenants::Tenant,
+    tokens::Token,
+};
+
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// Interval for looking at the clock, and for retrying to write to the database.
+const TICK: Duration = Duration::from_millis(500);
+/// Time between the request to stop and SIGKILL.
+const STOP_TIMEOUT: Duration = Duration::from_secs(60);
+const ATTEMPTS_MAX: u32 = 5;
+/// Maximum size of the results of a job, in bytes.
+const RESULTS_SIZE_MAX: usize = 128 << 10;
+/// Condition for the next job, with a limit in total and one for each tenant. Tenants with fewer running jobs come first.
+const NEXT: &str = "state = 'waiting' AND (SELECT count(*) FROM jobs WHERE state = 'running') < ?1
+    AND (SELECT count(*) < ?2 AND NOT total(other.task = jobs.task) FROM jobs other WHERE state = 'running' AND tenant = jobs.tenant)
+    ORDER BY (SELECT count(*) FROM jobs other WHERE state = 'running' AND tenant = jobs.tenant), id";
+
+/// Takes over the jobs of the last server, and starts new ones until the process ends.
+pub(crate) fn spawn(service: Arc<Service>) -> Result<()> {
+    let running: Vec<Job> = service.database.read().all("state = 'running'", &[])?;
+    for entry in fs::read_dir(service.path("jobs"))
+        .into_iter()
+        .flatten()
+        .flatten()
+    {
+        if !running.iter().any(|job| entry.file_name() == *job.id) {
+            Process(entry.path()).remove()?;
+        }
+    }
+    for job in running {
+        let service = service.clone();
+        thread::spawn(move || follow(&service, job));
+    }
+    thread::spawn(move || {
+        loop {
+            service.report(
+                "start jobs",
+                queue_due(&service).and_then(|()| start_waiting(&service)),
+            );
+            let _ = service.wake.1.recv_timeout(TICK);
+        }
+    });
+    Ok(())
+}
+
+fn queue_due(service: &Service) -> Result<()> {
+    let now = Time::now();
+    if service.database.read().count::<Task>("due <= ?", &[&now])? == 0 {
+        return Ok(());
+    }
+    service.database.write(|tables| {
+        // The incident must begin before the run that catches up can end it.
+        let tenants = tasks::queue_due(tables, now)?;
+        tenants
+            .iter()
+            .try_for_each(|name| monitor::check_tasks(service, tables, name))
+    })
+}
+
+fn start_waiting(service: &Arc<Service>) -> Result<()> {
+    let total = service.config.jobs.get();
+    let per_tenant = service
+        .tenants_directory()
+        .map_or(total, |_| total.div_ceil(2));
+    while let Some(next) = service
+        .database
+        .read()
+        .first::<Job>(NEXT, &[&total, &per_tenant])?
+    {
+        next.process(service).remove()?;
+        // The job counts as running first. If the server is killed now, the next one finds no process, and starts it again.
+        let claimed = service.database.write(|tables| {
+            let job = tables.first::<Job>("id = ? AND state = 'waiting'", &[&next.id])?;
+            let job = job.map(|job| Job {
+                state: JobState::Running,
+                attempts: job.attempts + 1,
+                started: Some(Time::now()),
+                ..job
+            });
+            job.iter().try_for_each(|job| tables.put(job)).map(|()| job)
+        })?;
+        let (Some(mut job), service) = (claimed, service.clone()) else {
+            continue;
+        };
+        thread::spawn(move || match start(&service, &job) {
+            Ok(()) => follow(&service, job),
+            Err(error) => {
+                match is_cancelled(&service, &job) {
+                    true => job.state = JobState::Cancelled,
+                    false => job.fail(Reason::Refused, service.explain(&error)),
+                }
+                finish(&service, job);
+            }
+        });
+    }
+    Ok(())
+}
+
+/// Checks the rights again, because they can have changed while the job waited, and starts the command.
+fn start(service: &Service, job: &Job) -> Result<()> {
+    let tenant = service.tenants.find(&job.tenant)?;
+    let token: Option<Token> = service.database.read().first("id = ?", &[&job.token])?;
+    if job.token.is_some() && token.is_none() {
+        return Err(Refusal::Forbidden.with(
+            "the token of the job is no longer valid",
+            "start the job again with another token",
+        ));
+    }
+    let is_confined = jobs::authorize(
+        service,
+        &tenant,
+        &job.request,
+        token.is_some_and(|token| token.is_operator()),
+    )?;
+    let (process, mut command, arguments) = (
+        job.process(service),
+        service.command(&tenant),
+        job.request.arguments(&tenant),
+    );
+    command.args(job.token.iter().map(|id| format!("--actor={id}")));
+    process.prepare()?;
+    tracing::info!(
+        tenant = job.tenant,
+        job = job.id,
+        command = arguments[0],
+        "starting a job"
+    );
+    let start = || process.start(command, &job.id, &arguments);
+    if !is_confined {
+        return start();
+    }
+    let mut paths = service.tenants.roots(&tenant);
+    paths.extend([&tenant.home, &process.0, &service.program.path].map(Clone::clone));
+    confine::within(&paths, start)
+}
+
+fn is_cancelled(service: &Service, job: &Job) -> bool {
+    Job::find(service.database.read(), &job.id).is_ok_and(|job| job.cancelling)
+        || service
+            .tenants
+            .find(&job.tenant)
+            .is_ok_and(|tenant| tenant.settings.suspended)
+}
+
+/// Waits until the command of a job has ended.
+fn follow(service: &Service, mut job: Job) {
+    let (process, mut stopped) = (job.process(service), None::<Instant>);
+    while process.is_running() {
+        match stopped {
+            None if is_cancelled(service, &job) && process.stop() => stopped = Some(Instant::now()),
+            Some(time) if time.elapsed() > STOP_TIMEOUT => process.kill(),
+            _ => {}
+        }
+        thread::sleep(POLL_INTERVAL);
+    }
+    read_results(&process, &mut job);
+    let tenant = service.tenants.find(&job.tenant);
+    if let Ok(tenant) = &tenant {
+        service.report("read the snapshots", snapshots::refresh(service, tenant));
+    }
+    if job.state != JobState::Done && (stopped.is_some() || is_cancelled(service, &job)) {
+        (job.state, job.failure, job.reason) = (JobState::Cancelled, None, None);
+    } else if job.state == JobState::Running
+        && let Err(error) = tenant.and_then(|tenant| resume(&tenant, &mut job))
+    {
+        job.fail(Reason::Killed, service.explain(&error));
+    }
+    finish(service, job);
+}
+
+/// Reads the output of an ended command. The job stays in the state `Running` if a signal ended the command.
+fn read_results(process: &Process, job: &mut Job) {
+    let (mut results, mut size) = (VecDeque::new(), 0);
+    (job.warnings, job.results_omitted) = (0, 0);
+    for object in process.objects() {
+        let kind = object["type"].as_str().unwrap_or_default();
+        match kind {
+            "job_done" => job.state = JobState::Done,
+            "warning" => job.warnings += 1,
+            "exported" | "anonymized" => job.snapshot = object["cid"].as_str().map(str::to_owned),
+            _ => {}
+        }
+        if let Some(failure) =
+            process::failure(&object).filter(|failure| failure.error != "interrupted")
+        {
+            let reason = match object["exit"].as_u64() {
+                Some(1) if failure.error.contains("exceed its quota") => Reason::Quota,
+                Some(1) => Reason::Error,
+                Some(2) => Reason::Usage,
+                Some(3) => Reason::Damage,
+                _ => Reason::Bug,
+            };
+            job.fail(reason, failure);
+        }
+        if !kind.starts_with("job_") {
+            size += object.to_string().len();
+            results.push_back(object);
+        }
+        while size > RESULTS_SIZE_MAX
+            && let Some(oldest) = results.pop_front()
+        {
+            size -= oldest.to_string().len();
+            job.results_omitted += 1;
+        }
+    }
+    job.results = Some(results.into());
+}
+
+/// Lets a killed job wait for another attempt. Fails if that could repeat its effect.
+fn resume(tenant: &Tenant, job: &mut Job) -> Result<()> {
+    let refuse = |when: &str| {
+        Err(Refusal::Conflict.with(
+            format!("the job was killed {when}"),
+            "earlier snapshots are intact; start the job again if you need to",
+        ))
+    };
+    if let Some(snapshot) = snapshots::made_by(tenant, &job.id)? {
+        job.snapshot = Some(snapshot.cid);
+        return refuse("after it had stored its snapshot");
+    }
+    let session = job
+        .id
+        .parse::<uuid::Uuid>()
+        .unwrap_or_default()
+        .into_bytes();
+    if agent::log::has_entry_of_run(&Home::open(&tenant.home)?, session, |entry| {
+        entry.outcome == Outcome::Ok
+    })? {
+        return refuse("after it had made its change");
+    }
+    if let JobRequest::Run { plan, .. } = &job.request
+        && tenant
+            .plans
+            .get(plan)
+            .is_some_and(|plan| plan.settings.before.is_some() || plan.settings.after.is_some())
+    {
+        return refuse("and may have run the commands of its plan");
+    }
+    if job.attempts >= ATTEMPTS_MAX {
+        return refuse(&format!("{ATTEMPTS_MAX} times"));
+    }
+    (job.state, job.results) = (JobState::Waiting, None);
+    Ok(())
+}
+
+/// Stores the new state of a job, with its alerts in the same transaction. Tries until the disk has room.
+fn finish(service: &Service, mut job: Job) {
+    let process = job.process(service);
+    let (error, stderr) = (
+        job.failure.as_ref().map(|failure| failure.error.as_str()),
+        process.tail("stderr"),
+    );
+    tracing::info!(tenant = job.tenant, job = job.id, state = ?job.state, error, stderr = Some(stderr.trim()).filter(|text| !text.is_empty()), "a job has ended");
+    job.finished = (job.state != JobState::Waiting).then(Time::now);
+    let mut store = || {
+        service.database.write(|tables| {
+            let Some(stored) = tables.first::<Job>("id = ?", &[&job.id])? else {
+                return Ok(());
+            };
+            job.cancelling = stored.cancelling;
+            tables.put(&job)?;
+            if job.finished.is_some() {
+                Usage::add(tables, &job)?;
+                monitor::synchronize(service, tables, &job.tenant)?;
+                tasks::record_run(tables, &job)?;
+                monitor::check_tasks(service, tables, &job.tenant)?;
+            }
+            Ok(())
+        })
+    };
+    while service.report("record the end of a job", store()).is_none() {
+        thread::sleep(TICK * 10);
+    }
+    // The next attempt may be using the directory already.
+    if job.finished.is_some() {
+        service.report("remove the output of a job", process.remove());
+    }
+    service.wake_runner();
+}
