@@ -1,0 +1,53 @@
+//! Reads the state of the logs in a home.
+
+use std::path::Path;
+
+use agent::log::{self, LogError, OwnPolicy};
+use protocol::{log::cosignature, note::UnverifiedNote};
+use snapshot::home::Home;
+
+use crate::{
+    Time,
+    error::{Refusal, Result},
+};
+
+/// Returns the number of entries in the own log, and the time of the newest cosignature under its checkpoint.
+pub(crate) fn size_and_cosignature(home: &Path) -> Result<(u64, Option<Time>)> {
+    let Some(reader) = log::open_own(home)? else {
+        return Ok((0, None));
+    };
+    let policy = OwnPolicy::read_home(home).map_err(LogError::Policy)?;
+    let witnesses = policy.iter().flat_map(|policy| policy.policy().witnesses());
+    let times = witnesses.filter_map(|witness| {
+        cosignature::verify(
+            &UnverifiedNote::parse(&reader.head().note).ok()?,
+            &witness.key,
+        )
+        .ok()
+    });
+    Ok((
+        reader.head().size,
+        times.max().map(|time| Time(time.cast_signed())),
+    ))
+}
+
+/// Fails if the own log is lost, rolled back or forked, or if a followed log is forked.
+pub(crate) fn check(home: &Path) -> Result<()> {
+    match log::open_own(home)? {
+        Some(reader) => log::check_may_sign(home, reader.head().size)?,
+        None => log::check_not_lost(&Home::open(home)?)?,
+    }
+    match log::stored_forks(home)?
+        .iter()
+        .find(|fork| fork.accuses_log)
+    {
+        Some(fork) => Err(Refusal::Conflict.with(
+            format!(
+                "the log {} is forked: it signed two different histories",
+                fork.origin.as_str()
+            ),
+            "`souverain log fork` prints the proof",
+        )),
+        None => Ok(()),
+    }
+}

@@ -1,0 +1,199 @@
+//! Copies the list of snapshots of each home into the database, so that requests need not open hundreds of stores.
+
+use std::{collections::BTreeMap, fs};
+
+use serde::{Deserialize, Serialize};
+use snapshot::catalog::{self, ListedSnapshot, history, summary};
+use store::Store;
+use utoipa::ToSchema;
+
+use crate::{
+    Service, Time,
+    database::{Record, Tables},
+    error::Result,
+    tenants::Tenant,
+};
+
+/// Finished export.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
+pub(crate) struct Snapshot {
+    pub(crate) tenant: String,
+    pub(crate) cid: String,
+    pub(crate) created: Time,
+    /// Names of the sources.
+    sources: Vec<String>,
+    /// Labels, with the name of the plan.
+    tags: Vec<String>,
+    /// True if the keys stay in the home, so that a download alone cannot be restored.
+    erasable: bool,
+    /// Size of the data.
+    pub(crate) bytes: Option<u64>,
+    /// Encrypted bytes that the export added to the home.
+    pub(crate) written: Option<u64>,
+    pub(crate) rows: Option<u64>,
+    /// Time of the last verification.
+    verified: Option<Time>,
+    damaged: bool,
+    /// Copies outside of the home. The home records only the latest one.
+    pub(crate) copies: Vec<SnapshotCopy>,
+    /// Id of the job that made the snapshot.
+    job: Option<String>,
+}
+
+impl Record for Snapshot {
+    const TABLE: &str = "snapshots";
+}
+
+/// Copy at another holder.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
+pub(crate) struct SnapshotCopy {
+    holder: String,
+    time: Time,
+}
+
+/// Summary of the store of a tenant.
+#[derive(Default, Serialize, Deserialize)]
+pub(crate) struct StoreSummary {
+    tenant: String,
+    /// Counter of commits in the home when the store was read.
+    commits: Option<String>,
+    pub(crate) bytes: u64,
+    pub(crate) snapshots: usize,
+    /// CIDs of damaged snapshots.
+    pub(crate) damaged: Vec<String>,
+    /// CID of the newest undamaged export with each tag.
+    last_good: BTreeMap<String, String>,
+}
+
+impl Record for StoreSummary {
+    const TABLE: &str = "stores";
+}
+
+impl StoreSummary {
+    pub(crate) fn of(tables: Tables<'_>, tenant: &Tenant) -> Result<Self> {
+        Ok(tables
+            .first("tenant = ?", &[&tenant.name])?
+            .unwrap_or_default())
+    }
+
+    /// Returns true if the server has read the store at least once.
+    pub(crate) fn is_known(&self) -> bool {
+        self.commits.is_some()
+    }
+
+    pub(crate) fn last_good(&self, tables: Tables<'_>, plan: &str) -> Result<Option<Snapshot>> {
+        self.last_good.get(plan).map_or(Ok(None), |cid| {
+            tables.first("tenant = ? AND cid = ?", &[&self.tenant, cid])
+        })
+    }
+}
+
+/// Reads the store of a tenant again if it has changed.
+pub(crate) fn refresh(service: &Service, tenant: &Tenant) -> Result<()> {
+    let counter = || Some(fs::read_to_string(tenant.home.join("head")).unwrap_or_default());
+    let (commits, known) = (
+        counter(),
+        StoreSummary::of(service.database.read(), tenant)?.commits,
+    );
+    if commits == known {
+        return Ok(());
+    }
+    let store = Store::open_read(&tenant.home, "serve")?;
+    let mut summary = StoreSummary {
+        tenant: tenant.name.clone(),
+        commits,
+        bytes: store.blocks()?.size_bytes,
+        ..StoreSummary::default()
+    };
+    let mut snapshots = BTreeMap::new();
+    for listed in catalog::listed(&store)? {
+        // Other snapshots were pulled or imported.
+        let is_own = listed.record.epoch > 0;
+        let snapshot = describe(&store, tenant, listed)?;
+        if snapshot.damaged {
+            summary.damaged.push(snapshot.cid.clone());
+        } else if is_own {
+            summary.last_good.extend(
+                snapshot
+                    .tags
+                    .iter()
+                    .map(|tag| (tag.clone(), snapshot.cid.clone())),
+            );
+        }
+        snapshots.insert(snapshot.cid.clone(), snapshot);
+    }
+    drop(store);
+    summary.snapshots = snapshots.len();
+    service.database.write(|tables| {
+        // Another thread may have read a later state meanwhile. The counter has a fixed width.
+        let stored = StoreSummary::of(tables, tenant)?.commits;
+        if stored != known && stored > summary.commits {
+            return Ok(());
+        }
+        for old in tables.all::<Snapshot>("tenant = ?", &[&tenant.name])? {
+            match snapshots.get(&old.cid) {
+                Some(new) if *new == old => drop(snapshots.remove(&old.cid)),
+                _ => tables
+                    .delete::<Snapshot>("tenant = ? AND cid = ?", &[&tenant.name, &old.cid])?,
+            }
+        }
+        snapshots
+            .values()
+            .try_for_each(|snapshot| tables.put(snapshot))?;
+        tables.put(&summary)
+    })
+}
+
+/// Returns the snapshot that a job made. Asks the store itself, whose counter can lag after a kill.
+pub(crate) fn made_by(tenant: &Tenant, job: &str) -> Result<Option<Snapshot>> {
+    let store = Store::open_read(&tenant.home, "serve")?;
+    for listed in catalog::listed(&store)?.into_iter().rev() {
+        if summary::summary(&store, &listed.root)?.is_some_and(|summary| summary.session == job) {
+            return describe(&store, tenant, listed).map(Some);
+        }
+    }
+    Ok(None)
+}
+
+fn describe(
+    store: &Store,
+    tenant: &Tenant,
+    ListedSnapshot { root, record, .. }: ListedSnapshot,
+) -> Result<Snapshot> {
+    let (history, summary) = (
+        history::history(store, &root)?,
+        summary::summary(store, &root)?,
+    );
+    let time = |text: String| text.try_into().unwrap_or_default();
+    Ok(Snapshot {
+        tenant: tenant.name.clone(),
+        cid: root.to_string(),
+        bytes: record.data_size(),
+        created: time(record.created),
+        sources: record.sources,
+        tags: record.tags,
+        erasable: record.mode == protocol::capsule::Mode::Erasable,
+        written: record.written,
+        rows: summary.as_ref().map(|summary| {
+            summary
+                .streams
+                .iter()
+                .filter_map(|stream| stream.rows)
+                .sum()
+        }),
+        damaged: history
+            .verified
+            .as_ref()
+            .is_some_and(|verified| verified.is_damaged),
+        verified: history.verified.map(|verified| time(verified.time)),
+        copies: history
+            .copied
+            .into_iter()
+            .map(|copy| SnapshotCopy {
+                holder: copy.place,
+                time: time(copy.time),
+            })
+            .collect(),
+        job: summary.map(|summary| summary.session),
+    })
+}

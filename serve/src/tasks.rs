@@ -1,0 +1,430 @@
+//! Decides when plans and maintenance run, and remembers how they ended. Callers pass the time, so that tests can simulate it.
+
+use std::fs;
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use crate::{
+    Failure, Time,
+    database::{Record, Tables},
+    error::Result,
+    jobs::{Job, JobRequest, JobState, Reason, UNFINISHED},
+    plans::{Plan, PlanSettings},
+    schedule::Schedule,
+    snapshots::{Snapshot, StoreSummary},
+    tenants::Tenant,
+    time::{new_id, seconds_in},
+};
+
+/// Delay in seconds from which a run counts as missed, although it still takes place.
+const LATE: i64 = 5 * 60;
+
+/// Plan or maintenance of a tenant.
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Task {
+    pub(crate) tenant: String,
+    /// See [`JobRequest::task`].
+    pub(crate) name: String,
+    /// Time from which the server expects runs.
+    since: Time,
+    schedule: Option<String>,
+    time_zone: Option<String>,
+    /// Seconds by which runs start after their time.
+    offset: i64,
+    due: Option<Time>,
+    interval: Option<i64>,
+    pub(crate) missed: Option<MissedRun>,
+    pub(crate) last_run: Option<LastRun>,
+}
+
+impl Record for Task {
+    const TABLE: &str = "tasks";
+}
+
+/// Scheduled run that did not start in time. The next successful run clears it.
+#[derive(Clone, PartialEq, Serialize, Deserialize, ToSchema)]
+pub(crate) struct MissedRun {
+    time: Time,
+    pub(crate) failure: Failure,
+}
+
+/// Last run that succeeded or failed.
+#[derive(Clone, PartialEq, Serialize, Deserialize, ToSchema)]
+pub(crate) struct LastRun {
+    /// Id of the job. Runs on the command line have none.
+    job: Option<String>,
+    finished: Time,
+    pub(crate) seconds: Option<i64>,
+    pub(crate) failure: Option<Failure>,
+    pub(crate) reason: Option<Reason>,
+}
+
+/// Plan with its state.
+#[derive(Serialize, ToSchema)]
+#[schema(as = Plan)]
+pub(crate) struct PlanStatus {
+    pub(crate) tenant: String,
+    pub(crate) name: String,
+    pub(crate) settings: PlanSettings,
+    /// True if the plan has only the rights of its tenant. Only the operator may change other plans.
+    restricted: bool,
+    pub(crate) last_good: Option<Snapshot>,
+    pub(crate) last_run: Option<LastRun>,
+    pub(crate) missed: Option<MissedRun>,
+    /// True if the last good snapshot is older than `max_age`.
+    pub(crate) overdue: bool,
+    /// Value of `max_age`.
+    pub(crate) max_age_seconds: Option<i64>,
+    /// Expected time between runs at this point of the schedule.
+    pub(crate) interval_seconds: Option<i64>,
+    next_run: Option<Time>,
+    /// Id of a waiting or running job.
+    job: Option<String>,
+}
+
+impl Task {
+    fn find(tables: Tables<'_>, tenant: &str, name: &str, now: Time) -> Result<Self> {
+        let found = tables.first("tenant = ? AND name = ?", &[&tenant, &name])?;
+        Ok(found.unwrap_or_else(|| Self {
+            tenant: tenant.to_owned(),
+            name: name.to_owned(),
+            since: now,
+            ..Self::default()
+        }))
+    }
+
+    fn unfinished_job(&self, tables: Tables<'_>) -> Result<Option<Job>> {
+        // The sign keeps SQLite from reading all jobs of the tenant in the order of their ids.
+        tables.first(
+            &format!("{UNFINISHED} AND tenant = ? AND task = ? ORDER BY +id"),
+            &[&self.tenant, &self.name],
+        )
+    }
+
+    /// Sets the time of the first run after `now`.
+    fn reschedule(&mut self, now: Time) {
+        (self.due, self.interval) = (None, None);
+        match self
+            .schedule
+            .as_ref()
+            .map(|cron| Schedule::new(cron, self.time_zone.as_deref()))
+        {
+            None => self.missed = None,
+            Some(Err(error)) => {
+                self.missed = Some(MissedRun {
+                    time: now,
+                    failure: Failure::new(error, "correct the plan"),
+                })
+            }
+            Some(Ok(schedule)) => {
+                let offset = if schedule.has_seconds { 0 } else { self.offset };
+                let next = schedule.next(now + -offset);
+                self.due = next.map(|next| next + offset);
+                self.interval = next.and_then(|next| schedule.interval_before(next));
+            }
+        }
+    }
+}
+
+/// Makes the tasks of a tenant match its files. With `is_spread`, each task has its own second of the minute.
+pub(crate) fn synchronize(
+    tables: Tables<'_>,
+    tenant: &Tenant,
+    is_spread: bool,
+    now: Time,
+) -> Result<()> {
+    if tenant.problem.is_some() {
+        return Ok(());
+    }
+    let all = &tenant.settings.maintenance;
+    let maintenance = [
+        (":verify", &all.verify),
+        (":prune", &all.prune),
+        (":archive_log", &all.archive_log),
+    ];
+    let maintenance = maintenance
+        .into_iter()
+        .filter(|(_, cron)| cron.is_some())
+        .map(|(name, cron)| (name, cron, &all.time_zone));
+    let plans = tenant.plans.iter().map(|(name, plan)| {
+        (
+            name.as_str(),
+            &plan.settings.schedule,
+            &plan.settings.time_zone,
+        )
+    });
+    let mut obsolete: Vec<Task> = tables.all("tenant = ?", &[&tenant.name])?;
+    for (name, cron, zone) in plans.chain(maintenance) {
+        let cron = cron.clone().filter(|_| !tenant.settings.suspended);
+        let old = obsolete.extract_if(.., |task| task.name == name).next();
+        if old.is_some_and(|old| old.schedule == cron && old.time_zone == *zone) {
+            continue;
+        }
+        let hash = blake3::hash(format!("{}/{name}", tenant.name).as_bytes());
+        let offset = if is_spread {
+            i64::from(hash.as_bytes()[0]) % 60
+        } else {
+            0
+        };
+        let mut task = Task {
+            schedule: cron,
+            time_zone: zone.clone(),
+            offset,
+            ..Task::find(tables, &tenant.name, name, now)?
+        };
+        task.reschedule(now);
+        tables.put(&task)?;
+    }
+    obsolete.iter().try_for_each(|task| {
+        tables.delete::<Task>("tenant = ? AND name = ?", &[&task.tenant, &task.name])
+    })
+}
+
+/// Queues one job for each task that is due, however many of its times have passed. Returns the tenants that missed a run.
+pub(crate) fn queue_due(tables: Tables<'_>, now: Time) -> Result<Vec<String>> {
+    let mut tenants = Vec::new();
+    for mut task in tables.all::<Task>("due <= ? ORDER BY due", &[&now])? {
+        let time = task.due.unwrap_or(now);
+        let failure = match task.unfinished_job(tables)? {
+            Some(job) => Some(Failure::new(
+                format!(
+                    "the run of {time} did not start, because the job {} has not ended",
+                    job.id
+                ),
+                "wait for the job, or cancel it; if this happens often, choose a longer interval",
+            )),
+            None => {
+                Job::new(new_id(), &task.tenant, JobRequest::of_task(&task.name), now)
+                    .enqueue(tables)?;
+                (now - time >= LATE).then(|| {
+                    Failure::new(
+                        format!(
+                            "the run of {time} did not start, because the server was not running"
+                        ),
+                        "one run now catches up",
+                    )
+                })
+            }
+        };
+        if let Some(failure) = failure {
+            task.missed = Some(MissedRun { time, failure });
+            tenants.push(task.tenant.clone());
+        }
+        task.reschedule(now);
+        tables.put(&task)?;
+    }
+    tenants.sort();
+    tenants.dedup();
+    Ok(tenants)
+}
+
+/// Moves runs forward that were planned while the clock was ahead.
+pub(crate) fn correct_clock(tables: Tables<'_>, now: Time) -> Result<()> {
+    for mut task in tables.all::<Task>(
+        "unixepoch(due) - (json ->> 'interval') > ?",
+        &[&(now.0 + LATE)],
+    )? {
+        task.reschedule(now);
+        tables.put(&task)?;
+    }
+    Ok(())
+}
+
+/// Records the end of a job in its task.
+pub(crate) fn record_run(tables: Tables<'_>, job: &Job) -> Result<()> {
+    let task: Option<Task> = tables.first("tenant = ? AND name = ?", &[&job.tenant, &job.task])?;
+    let Some((mut task, finished)) = task
+        .zip(job.finished)
+        .filter(|_| job.state != JobState::Cancelled)
+    else {
+        return Ok(());
+    };
+    task.last_run = Some(LastRun {
+        job: Some(job.id.clone()),
+        finished,
+        seconds: Some(job.seconds()),
+        failure: job.failure.clone(),
+        reason: job.reason,
+    });
+    task.missed
+        .take_if(|missed| job.state == JobState::Done && job.started >= Some(missed.time));
+    tables.put(&task)
+}
+
+/// Returns the state of the plans of a tenant whose names `is_wanted` accepts.
+pub(crate) fn plan_statuses(
+    tables: Tables<'_>,
+    tenant: &Tenant,
+    now: Time,
+    is_wanted: impl Fn(&str) -> bool,
+) -> Result<Vec<PlanStatus>> {
+    let store = StoreSummary::of(tables, tenant)?;
+    let status = |(name, plan): (&String, &Plan)| {
+        let task = Task::find(tables, &tenant.name, name, now)?;
+        let (job, last_good) = (task.unfinished_job(tables)?, store.last_good(tables, name)?);
+        let max_age_seconds = plan.settings.max_age.as_deref().and_then(seconds_in);
+        let age = now
+            - last_good
+                .as_ref()
+                .map_or(task.since, |snapshot| snapshot.created);
+        let elsewhere = run_in_home(tenant, name).filter(|run| {
+            job.is_none()
+                && task
+                    .last_run
+                    .as_ref()
+                    .is_none_or(|own| run.finished > own.finished)
+        });
+        Ok(PlanStatus {
+            tenant: task.tenant,
+            name: task.name,
+            settings: plan.settings.clone(),
+            restricted: plan.is_restricted,
+            last_good,
+            last_run: elsewhere.or(task.last_run),
+            missed: task.missed,
+            overdue: store.is_known()
+                && !tenant.settings.suspended
+                && max_age_seconds.is_some_and(|limit| age > limit),
+            max_age_seconds,
+            interval_seconds: task.interval,
+            next_run: task.due,
+            job: job.map(|job| job.id),
+        })
+    };
+    tenant
+        .plans
+        .iter()
+        .filter(|(name, _)| is_wanted(name))
+        .map(status)
+        .collect()
+}
+
+/// Returns the last run according to the home, if it ran on the command line.
+fn run_in_home(tenant: &Tenant, plan: &str) -> Option<LastRun> {
+    #[derive(Deserialize)]
+    struct Recorded {
+        time: Time,
+        error: Option<String>,
+        #[serde(default)]
+        is_job: bool,
+    }
+    let run: Recorded =
+        serde_json::from_slice(&fs::read(tenant.home.join(format!("plans/{plan}.json"))).ok()?)
+            .ok()?;
+    let failure = run
+        .error
+        .map(|error| Failure::new(error, "run the plan again"));
+    (!run.is_job).then_some(LastRun {
+        job: None,
+        finished: run.time,
+        seconds: None,
+        failure,
+        reason: None,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{database::Database, plans, time::DAY};
+
+    /// Runs `test` with plans in Paris that have existed since `start`.
+    fn simulate<T>(
+        cron: &str,
+        plans: usize,
+        start: &str,
+        test: impl FnOnce(Tables<'_>, Time) -> T,
+    ) -> T {
+        let directory = tempfile::tempdir().unwrap();
+        let text: String = (0..plans)
+            .map(|n| format!("p{n} = {{ schedule = '{cron}', time-zone = 'Europe/Paris' }}\n"))
+            .collect();
+        let tenant = Tenant {
+            plans: plans::parse(&text).unwrap(),
+            ..Tenant::default()
+        };
+        let start = format!("{start}T00:00:00Z").try_into().unwrap();
+        Database::open(&directory.path().join("state"))
+            .unwrap()
+            .write(|tables| {
+                synchronize(tables, &tenant, plans > 1, start)?;
+                Ok(test(tables, start))
+            })
+            .unwrap()
+    }
+
+    /// Advances the clock, and returns the number of jobs, which end at once.
+    fn tick(tables: Tables<'_>, now: Time) -> usize {
+        queue_due(tables, now).unwrap();
+        tables
+            .select::<Job>("DELETE FROM jobs RETURNING json", &[])
+            .unwrap()
+            .len()
+    }
+
+    #[test]
+    fn daylight_saving_time_neither_drops_nor_repeats_a_run() {
+        let runs = |cron, day| {
+            simulate(cron, 1, day, |tables, start| {
+                let minutes = (0..3 * DAY).step_by(60).map(|seconds| start + seconds);
+                minutes
+                    .filter(|now| tick(tables, *now) > 0)
+                    .map(|now| now.to_string()[8..16].to_owned())
+                    .collect::<Vec<_>>()
+            })
+        };
+        assert_eq!(
+            runs("30 2 * * *", "2027-03-27"),
+            ["27T01:30", "28T01:00", "29T00:30"]
+        );
+        assert_eq!(
+            runs("30 2 * * *", "2027-10-30"),
+            ["30T00:30", "31T00:30", "01T01:30"]
+        );
+        assert_eq!(runs("30 * * * *", "2027-03-27").len(), 72);
+        assert_eq!(runs("30 * * * *", "2027-10-30").len(), 72);
+    }
+
+    #[test]
+    fn catches_up_with_one_run_and_never_overlaps() {
+        simulate("30 * * * *", 1, "2027-01-01", |tables, start| {
+            for (days, cause) in [(9, "the server was not running"), (10, "has not ended")] {
+                assert_eq!(queue_due(tables, start + days * DAY).unwrap().len(), 1);
+                assert!(
+                    Task::find(tables, "", "p0", start)
+                        .unwrap()
+                        .missed
+                        .unwrap()
+                        .failure
+                        .error
+                        .ends_with(cause)
+                );
+            }
+            assert_eq!(
+                [1, 2, 1800].map(|seconds| tick(tables, start + 10 * DAY + seconds)),
+                [1, 0, 1]
+            );
+        });
+    }
+
+    #[test]
+    fn continues_after_the_clock_was_years_ahead() {
+        simulate("30 * * * *", 1, "2027-01-01", |tables, start| {
+            tick(tables, start + 999 * DAY);
+            correct_clock(tables, start).unwrap();
+            assert_eq!(tick(tables, start + 1800), 1);
+        });
+    }
+
+    #[test]
+    fn spreads_runs_over_the_minute() {
+        let starts: Vec<_> = simulate("30 * * * *", 300, "2027-01-01", |tables, start| {
+            (1800..1860)
+                .map(|second| tick(tables, start + second))
+                .collect()
+        });
+        assert_eq!(starts.iter().sum::<usize>(), 300);
+        assert!(starts.iter().all(|count| *count < 15), "{starts:?}");
+    }
+}
