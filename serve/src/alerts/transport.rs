@@ -1,0 +1,203 @@
+//! Sends one alert. Errors are texts without URLs and secrets.
+
+use std::{
+    error::Error,
+    io::{Seek, Write},
+    os::unix::process::CommandExt,
+    path::Path,
+    process::{Command, Stdio},
+    thread,
+    time::{Duration, Instant},
+};
+
+use lettre::{
+    Message, SmtpTransport, Transport as _,
+    message::{MessageBuilder, header::ContentType},
+    transport::smtp::authentication::Credentials,
+};
+use rustix::process::{Pid, Signal, kill_process_group};
+use secrecy::ExposeSecret;
+use serde_json::json;
+use snapshot::keys::secret_file;
+
+use super::{
+    Incident,
+    webhook::{self, Webhook},
+};
+use crate::config::Transport;
+
+const TIMEOUT: Duration = Duration::from_secs(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+type Result<T, E = Box<dyn Error>> = std::result::Result<T, E>;
+
+pub(super) fn name(transport: &Transport) -> &'static str {
+    match transport {
+        Transport::Webhook { .. } => "webhook",
+        Transport::Slack { .. } => "slack",
+        Transport::Email { .. } => "email",
+        Transport::Command { .. } => "command",
+    }
+}
+
+/// Checks the settings and the secret of a channel, without the network.
+pub(crate) fn check(transport: &Transport) -> Result<(), String> {
+    let checked = || -> Result<()> {
+        match transport {
+            Transport::Webhook {
+                url,
+                secret_file,
+                allow_private,
+            } => Webhook::new(url, *allow_private)
+                .and(webhook::read_key(secret_file))
+                .map(drop),
+            Transport::Slack {
+                url_file,
+                allow_private,
+            } => {
+                Webhook::new(secret_file::read(url_file)?.expose_secret(), *allow_private).map(drop)
+            }
+            Transport::Email {
+                url,
+                from,
+                to,
+                user,
+                password_file,
+            } => {
+                envelope(from, to)?.body(String::new())?;
+                mailer(url, user.as_deref(), password_file.as_deref()).map(drop)
+            }
+            Transport::Command { run } => {
+                run.first().map(drop).ok_or("`run` names no program".into())
+            }
+        }
+    };
+    checked().map_err(|error| describe(&*error))
+}
+
+pub(super) fn send(transport: &Transport, id: &str, incident: &Incident) -> Result<(), String> {
+    let kind = incident
+        .ended
+        .map_or("incident.began", |_| "incident.ended");
+    let event = json!({ "type": kind, "timestamp": incident.ended.unwrap_or(incident.began), "title": incident.title(), "data": incident }).to_string();
+    let sent =
+        || -> Result<()> {
+            match transport {
+                Transport::Webhook {
+                    url,
+                    secret_file,
+                    allow_private,
+                } => {
+                    let headers = webhook::sign(&webhook::read_key(secret_file)?, id, &event);
+                    Webhook::new(url, *allow_private)?.post(&headers, event, TIMEOUT)
+                }
+                Transport::Slack {
+                    url_file,
+                    allow_private,
+                } => {
+                    // The name of a file must not become a link or a mention.
+                    let text = incident
+                        .text()
+                        .replace('&', "&amp;")
+                        .replace('<', "&lt;")
+                        .replace('>', "&gt;");
+                    Webhook::new(secret_file::read(url_file)?.expose_secret(), *allow_private)?
+                        .post(&[], json!({ "text": text }).to_string(), TIMEOUT)
+                }
+                Transport::Email {
+                    url,
+                    from,
+                    to,
+                    user,
+                    password_file,
+                } => {
+                    let message = envelope(from, to)?
+                        .subject(format!("[Souverain] {}", incident.title()))
+                        .message_id(Some(format!("<{id}@souverain>")));
+                    mailer(url, user.as_deref(), password_file.as_deref())?.send(
+                        &message
+                            .header(ContentType::TEXT_PLAIN)
+                            .body(incident.text())?,
+                    )?;
+                    Ok(())
+                }
+                Transport::Command { run } => execute(run, &event),
+            }
+        };
+    sent().map_err(|error| describe(&*error))
+}
+
+fn envelope(from: &str, to: &[String]) -> Result<MessageBuilder> {
+    to.iter()
+        .try_fold(Message::builder().from(from.parse()?), |message, to| {
+            Ok(message.to(to.parse()?))
+        })
+}
+
+fn mailer(url: &str, user: Option<&str>, password_file: Option<&Path>) -> Result<SmtpTransport> {
+    if url.contains('@') {
+        return Err("the URL cannot contain a login: use `user` and `password-file`".into());
+    }
+    let mailer = SmtpTransport::from_url(url)?.timeout(Some(TIMEOUT));
+    match (user, password_file) {
+        (None, None) => Ok(mailer.build()),
+        (Some(user), Some(file)) if url.starts_with("smtps:") || url.ends_with("?tls=required") => {
+            Ok(mailer
+                .credentials(Credentials::new(
+                    user.to_owned(),
+                    secret_file::read(file)?.expose_secret().to_owned(),
+                ))
+                .build())
+        }
+        _ => Err(
+            "a login needs `user`, `password-file`, and a URL with `smtps://` or `?tls=required`"
+                .into(),
+        ),
+    }
+}
+
+/// Runs a program with one line as its standard input.
+fn execute(words: &[String], line: &str) -> Result<()> {
+    let (program, arguments) = words.split_first().ok_or("`run` names no program")?;
+    // Unlike a pipe, a file never blocks its writer.
+    let mut input = std::fs::File::from(rustix::fs::memfd_create(
+        "alert",
+        rustix::fs::MemfdFlags::CLOEXEC,
+    )?);
+    writeln!(input, "{line}").and_then(|()| input.rewind())?;
+    let mut child = Command::new(program)
+        .args(arguments)
+        .stdin(input)
+        .stdout(Stdio::null())
+        .process_group(0)
+        .spawn()?;
+    let deadline = Instant::now() + TIMEOUT;
+    while child.try_wait()?.is_none() {
+        if Instant::now() > deadline {
+            kill_process_group(Pid::from_child(&child), Signal::KILL)?;
+        }
+        thread::sleep(POLL_INTERVAL);
+    }
+    match child.wait()? {
+        status if status.success() => Ok(()),
+        status => Err(format!(
+            "the program failed, or took more than {} s: {status}",
+            TIMEOUT.as_secs()
+        )
+        .into()),
+    }
+}
+
+fn describe(error: &dyn Error) -> String {
+    let causes = std::iter::successors(error.source(), |&error| error.source());
+    let text = causes
+        .map(ToString::to_string)
+        .fold(error.to_string(), |text, cause| {
+            if text.contains(&cause) {
+                text
+            } else {
+                format!("{text}: {cause}")
+            }
+        });
+    network::web::printable(&text)
+}
