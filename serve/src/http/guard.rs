@@ -1,0 +1,238 @@
+//! Checks every request before an operation sees it: its headers, its token, the limits of its client, and its body.
+
+use std::{net::IpAddr, sync::Arc};
+
+use agent::http::{
+    connections::{Client, Network},
+    limits::REQUEST_TIMEOUT,
+};
+use axum::{
+    Router,
+    body::{Body, Bytes, HttpBody, to_bytes},
+    extract::Request,
+    http::{HeaderMap, HeaderValue, Method, header, uri::Authority},
+    response::{IntoResponse, Response},
+};
+use http_body_util::BodyExt;
+use secrecy::SecretString;
+use tower_service::Service as _;
+
+use super::{
+    caller::{Caller, blocking},
+    idempotency::Keyed,
+    input::malformed,
+    limits::{RateLimit, Slots},
+    problem,
+};
+use crate::{
+    ServeError, Service,
+    error::{Refusal, Result},
+    time::new_id,
+    tokens::{self, Token},
+};
+
+/// Path of the only part of the API that needs no token.
+pub(crate) const DESCRIPTION_PATH: &str = "/api/v1/openapi.json";
+/// Maximum size of the body of a request, in bytes.
+const BODY_SIZE_MAX: usize = 64 << 10;
+const FAILURES_PER_MINUTE_MAX: u32 = 60;
+/// Limits for all tokens of one tenant together. Each change makes its log longer.
+const CHANGES_PER_MINUTE_MAX: u32 = 300;
+const REQUESTS_MAX: usize = 32;
+/// Maximum number of requests in progress for a token without a tenant.
+const OPERATOR_REQUESTS_MAX: usize = 256;
+const RESPONSE_HEADERS: [(&str, &str); 5] = [
+    (
+        "content-security-policy",
+        "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'",
+    ),
+    ("x-content-type-options", "nosniff"),
+    ("referrer-policy", "same-origin"),
+    ("cross-origin-resource-policy", "same-origin"),
+    ("cache-control", "no-store"),
+];
+
+pub(crate) struct Guard {
+    service: Arc<Service>,
+    router: Router,
+    slots: Arc<Slots>,
+    failures: RateLimit<Network>,
+    changes: RateLimit<String>,
+}
+
+impl Guard {
+    pub(crate) fn new(service: Arc<Service>, router: Router) -> Self {
+        Self {
+            service,
+            router,
+            slots: Arc::default(),
+            failures: RateLimit::per_minute(FAILURES_PER_MINUTE_MAX),
+            changes: RateLimit::per_minute(CHANGES_PER_MINUTE_MAX),
+        }
+    }
+
+    pub(super) async fn answer(
+        self: Arc<Self>,
+        request: Request,
+        client: Client,
+        network: Network,
+    ) -> Response {
+        let mut response = problem::explain(
+            &self.service,
+            self.admit(request, client, network).await.into_response(),
+        );
+        for (name, value) in RESPONSE_HEADERS {
+            response
+                .headers_mut()
+                .insert(name, HeaderValue::from_static(value));
+        }
+        response
+    }
+
+    async fn admit(&self, request: Request, client: Client, network: Network) -> Result<Response> {
+        check_headers(request.headers(), &self.service.config.hosts)?;
+        let path = request.uri().path().to_owned();
+        if path == DESCRIPTION_PATH || !(path.starts_with("/api/") || path == "/metrics") {
+            return Ok(self.route(request).await);
+        }
+        let (mut head, body) = request.into_parts();
+        let secret = bearer(&head.headers);
+        let token = self.authenticate(secret.clone(), network).await?;
+        let held = (self.reserve(&token, &head.method)?, client.busy());
+        let body = read(body).await?;
+        let key = head
+            .headers
+            .get("idempotency-key")
+            .filter(|key| head.method == Method::POST && !key.is_empty());
+        let keyed = key.map(|key| Keyed {
+            key: key.as_bytes().to_vec(),
+            secret,
+            path,
+            body: body.clone(),
+        });
+        let caller = Caller {
+            service: self.service.clone(),
+            slots: self.slots.clone(),
+            token,
+            request_id: new_id(),
+            is_repeated: false,
+        };
+        let execute = |caller| {
+            head.extensions.insert(caller);
+            self.route(Request::from_parts(head, body.into()))
+        };
+        let response = match keyed {
+            Some(keyed) => keyed.once(caller, execute).await?,
+            None => execute(caller).await,
+        };
+        // A download counts as a request until its end.
+        Ok(response.map(|body| {
+            Body::new(body.map_err(move |error| {
+                let _ = &held;
+                error
+            }))
+        }))
+    }
+
+    async fn route(&self, request: Request) -> Response {
+        let Ok(response) = self.router.clone().call(request).await;
+        response
+    }
+
+    /// Accepts a valid token even from an address over its limit: behind a proxy, attackers and honest clients share one.
+    async fn authenticate(&self, secret: SecretString, network: Network) -> Result<Token> {
+        let service = self.service.clone();
+        match blocking(move || tokens::authenticate(&service, &secret)).await {
+            Err(ServeError::Refused(..)) if !self.failures.admit(network) => Err(Refusal::TooMany
+                .with(
+                    "the token is wrong, like too many others from this address",
+                    "`souverain token create` creates a valid one",
+                )),
+            result => result,
+        }
+    }
+
+    fn reserve(&self, token: &Token, method: &Method) -> Result<Arc<()>> {
+        let slot = match &token.tenant {
+            Some(tenant) if !method.is_safe() && !self.changes.admit(tenant.clone()) => None,
+            Some(tenant) => self
+                .slots
+                .take(format!("requests of {tenant}"), REQUESTS_MAX),
+            None => self.slots.take(token.id.clone(), OPERATOR_REQUESTS_MAX),
+        };
+        slot.ok_or_else(|| Refusal::TooMany.with("too many requests", format!("a tenant can have {REQUESTS_MAX} requests at once, and {CHANGES_PER_MINUTE_MAX} changes per minute")))
+    }
+}
+
+/// Refuses requests that a proxy could read differently, and those that another site makes a browser send.
+fn check_headers(headers: &HeaderMap, hosts: &[String]) -> Result<()> {
+    if headers.contains_key(header::TRANSFER_ENCODING) {
+        return Err(Refusal::LengthRequired.with(
+            "the request has a Transfer-Encoding",
+            "send a Content-Length instead",
+        ));
+    }
+    if ["host", "origin", "authorization", "idempotency-key"]
+        .iter()
+        .any(|name| headers.get_all(*name).iter().count() > 1)
+    {
+        return Err(malformed("a header is repeated"));
+    }
+    let host = headers
+        .get(header::HOST)
+        .and_then(|host| Authority::try_from(host.as_bytes()).ok());
+    let host = host
+        .filter(|host| !host.as_str().contains('@'))
+        .ok_or_else(|| malformed("the Host is missing or invalid"))?;
+    // DNS rebinding needs a name.
+    let is_address = host
+        .host()
+        .trim_matches(['[', ']'])
+        .parse::<IpAddr>()
+        .is_ok();
+    if !is_address
+        && !hosts
+            .iter()
+            .map(String::as_str)
+            .chain(["localhost"])
+            .any(|name| name.eq_ignore_ascii_case(host.host()))
+    {
+        return Err(Refusal::WrongHost.with(
+            "the server does not have this name",
+            "the operator can add the name with `--host NAME`",
+        ));
+    }
+    match headers.get(header::ORIGIN).is_none_or(|origin| {
+        ["http", "https"]
+            .iter()
+            .any(|scheme| *origin == format!("{scheme}://{host}"))
+    }) {
+        true => Ok(()),
+        false => Err(Refusal::Forbidden.with(
+            "the request comes from another site",
+            "a proxy must pass the Host header on unchanged",
+        )),
+    }
+}
+
+fn bearer(headers: &HeaderMap) -> SecretString {
+    let value = headers
+        .get(header::AUTHORIZATION)
+        .and_then(|value| value.to_str().ok()?.split_once(' '));
+    value
+        .filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer"))
+        .map_or("", |(_, secret)| secret)
+        .into()
+}
+
+async fn read(body: Body) -> Result<Bytes> {
+    if body.size_hint().lower() > BODY_SIZE_MAX as u64 {
+        return Err(Refusal::TooLarge.with(
+            "the request is larger than 64 KiB",
+            "requests name data, and do not contain it",
+        ));
+    }
+    let body = tokio::time::timeout(REQUEST_TIMEOUT, to_bytes(body, BODY_SIZE_MAX)).await;
+    body.map_err(|_| Refusal::TooSlow.with("the request did not arrive in time", "send it again"))?
+        .map_err(malformed)
+}

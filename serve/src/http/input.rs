@@ -1,0 +1,100 @@
+//! Decodes paths, queries and bodies. Unlike those of axum, these extractors fail with a problem document.
+
+use axum::{
+    body::Bytes,
+    extract::{self, FromRequest, FromRequestParts, Request},
+    http::request::Parts,
+};
+use serde::{Serialize, de::DeserializeOwned};
+use serde_json::{Value, json};
+
+use crate::{
+    ServeError,
+    error::{Refusal, Result},
+};
+
+pub(crate) struct Path<T>(pub(crate) T);
+pub(crate) struct Query<T>(pub(crate) T);
+pub(crate) struct Input<T>(pub(crate) T);
+
+impl<T: DeserializeOwned + Send, S: Send + Sync> FromRequestParts<S> for Path<T> {
+    type Rejection = ServeError;
+
+    async fn from_request_parts(parts: &mut Parts, state: &S) -> Result<Self> {
+        Ok(Self(
+            extract::Path::from_request_parts(parts, state)
+                .await
+                .map_err(malformed)?
+                .0,
+        ))
+    }
+}
+
+impl<T: DeserializeOwned, S: Sync> FromRequestParts<S> for Query<T> {
+    type Rejection = ServeError;
+
+    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self> {
+        Ok(Self(
+            extract::Query::try_from_uri(&parts.uri)
+                .map_err(malformed)?
+                .0,
+        ))
+    }
+}
+
+impl<T: DeserializeOwned + Serialize, S: Send + Sync> FromRequest<S> for Input<T> {
+    type Rejection = ServeError;
+
+    async fn from_request(request: Request, state: &S) -> Result<Self> {
+        decode(
+            &Bytes::from_request(request, state)
+                .await
+                .map_err(malformed)?,
+        )
+        .map(Self)
+    }
+}
+
+pub(crate) fn decode<T: DeserializeOwned + Serialize>(body: &[u8]) -> Result<T> {
+    let value: Value = serde_json::from_slice(body).map_err(malformed)?;
+    // First, because later errors can quote values.
+    let text = value.to_string().to_ascii_uppercase();
+    if ["AGE-SECRET-KEY-", "AGE-PLUGIN-", "PRIVATE KEY-----"]
+        .iter()
+        .any(|mark| text.contains(mark))
+    {
+        return Err(Refusal::Invalid.with(
+            "the request contains a secret key",
+            "never send an identity to the server; `age-keygen -y` prints its recipient",
+        ));
+    }
+    let decoded = T::deserialize(&value).map_err(malformed)?;
+    if !has_same_types(&value, &json!(decoded)) {
+        return Err(malformed("a value has the wrong type"));
+    }
+    match text.contains("\\U0000") {
+        true => Err(Refusal::Invalid.with("the request contains a NUL character", "remove it")),
+        false => Ok(decoded),
+    }
+}
+
+/// Finds what serde accepts beyond the description: a list for an object, and an object or a number for a name.
+fn has_same_types(given: &Value, decoded: &Value) -> bool {
+    match (given, decoded) {
+        (Value::Object(members), Value::Object(_)) => members
+            .iter()
+            .all(|(name, member)| has_same_types(member, &decoded[name])),
+        (Value::Array(given), Value::Array(decoded)) => given
+            .iter()
+            .zip(decoded)
+            .all(|(given, decoded)| has_same_types(given, decoded)),
+        _ => std::mem::discriminant(given) == std::mem::discriminant(decoded),
+    }
+}
+
+pub(crate) fn malformed(reason: impl std::fmt::Display) -> ServeError {
+    Refusal::Malformed.with(
+        format!("the request is malformed: {reason}"),
+        "/api/v1/openapi.json describes all requests",
+    )
+}

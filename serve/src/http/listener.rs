@@ -1,0 +1,146 @@
+//! Accepts connections, with or without TLS. Connections without an authenticated request make room for new ones.
+
+use std::{convert::Infallible, io, path::Path, sync::Arc};
+
+use agent::http::{
+    connections::{Connection, Connections, Network},
+    limits::{ACCEPT_RETRY_DELAY, HEAD_SIZE_MAX, HEADER_TIMEOUT, HEADERS_MAX, STEP_TIMEOUT},
+    write_timeout::WriteTimeoutStream,
+};
+use axum::body::Body;
+use hyper::{Request, body::Incoming, server::conn::http1, service::service_fn};
+use hyper_util::rt::{TokioIo, TokioTimer};
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use rustls::{
+    ServerConfig,
+    pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject},
+};
+use tokio::{
+    io::{AsyncRead, AsyncWrite},
+    net::TcpListener,
+    time::timeout,
+};
+use tokio_rustls::TlsAcceptor;
+
+use super::guard::Guard;
+use crate::{
+    config::Config,
+    error::{Refusal, Result, at},
+};
+
+const CONNECTIONS_MAX: u64 = 1024;
+
+/// Reads the certificate and its key, if the configuration names them.
+pub(crate) fn tls(config: &Config) -> Result<Option<TlsAcceptor>> {
+    let (certificate, key) = match (&config.tls_cert, &config.tls_key) {
+        (None, None) => return Ok(None),
+        (Some(certificate), Some(key)) => (certificate, key),
+        _ => {
+            return Err(Refusal::Invalid.with(
+                "TLS needs a certificate and its key",
+                "set both `tls-cert` and `tls-key`",
+            ));
+        }
+    };
+    let invalid = |path: &Path, error: &dyn ToString| at(path)(io::Error::other(error.to_string()));
+    let chain = CertificateDer::pem_file_iter(certificate)
+        .and_then(Iterator::collect)
+        .map_err(|error| invalid(certificate, &error))?;
+    let secret = PrivateKeyDer::from_pem_file(key).map_err(|error| invalid(key, &error))?;
+    let builder = ServerConfig::builder_with_details(
+        Arc::new(rustls::crypto::ring::default_provider()),
+        Arc::new(snapshot::clock::TlsClock),
+    );
+    let built = builder
+        .with_safe_default_protocol_versions()
+        .and_then(|builder| {
+            builder
+                .with_no_client_auth()
+                .with_single_cert(chain, secret)
+        });
+    Ok(Some(
+        Arc::new(built.map_err(|error| invalid(certificate, &error))?).into(),
+    ))
+}
+
+/// Serves connections for as long as it is polled.
+pub(crate) async fn serve(listener: TcpListener, tls: Option<TlsAcceptor>, guard: Arc<Guard>) {
+    let connections = Arc::new(Connections::up_to(connections_max()));
+    loop {
+        let Ok((stream, from)) = listener.accept().await else {
+            tokio::time::sleep(ACCEPT_RETRY_DELAY).await;
+            continue;
+        };
+        let Some(connection) = connections.accept(from.ip()) else {
+            continue;
+        };
+        // Send small responses without delay.
+        let _ = stream.set_nodelay(true);
+        let (stream, network) = (
+            WriteTimeoutStream::new(stream, STEP_TIMEOUT),
+            Network::of(from.ip()),
+        );
+        let (tls, guard) = (tls.clone(), guard.clone());
+        tokio::spawn(async move {
+            let serving = async {
+                match tls {
+                    None => answer(stream, &connection, network, guard).await,
+                    Some(tls) => {
+                        answer(
+                            timeout(HEADER_TIMEOUT, tls.accept(stream))
+                                .await
+                                .ok()?
+                                .ok()?,
+                            &connection,
+                            network,
+                            guard,
+                        )
+                        .await
+                    }
+                }
+            };
+            tokio::select! {
+                _ = serving => {}
+                () = connection.closed() => {}
+            }
+        });
+    }
+}
+
+async fn answer(
+    stream: impl AsyncRead + AsyncWrite + Unpin,
+    connection: &Connection,
+    network: Network,
+    guard: Arc<Guard>,
+) -> Option<()> {
+    let answer = |request: Request<Incoming>| {
+        // A task of its own completes a change even if the client disconnects.
+        let task = tokio::spawn(guard.clone().answer(
+            request.map(Body::new),
+            connection.client(),
+            network,
+        ));
+        async { Ok::<_, Infallible>(task.await.unwrap_or_else(|_| super::problem::bug())) }
+    };
+    let mut builder = http1::Builder::new();
+    builder
+        .timer(TokioTimer::new())
+        .header_read_timeout(HEADER_TIMEOUT)
+        .max_buf_size(HEAD_SIZE_MAX)
+        .max_headers(HEADERS_MAX);
+    builder
+        .serve_connection(TokioIo::new(stream), service_fn(answer))
+        .await
+        .ok()
+}
+
+/// Leaves three quarters of the file descriptors to jobs, homes, and connections that are closing.
+fn connections_max() -> usize {
+    let (limit, wanted) = (getrlimit(Resource::Nofile), 4 * CONNECTIONS_MAX);
+    let current = limit
+        .current
+        .map(|current| current.max(wanted.min(limit.maximum.unwrap_or(wanted))));
+    let current = setrlimit(Resource::Nofile, Rlimit { current, ..limit })
+        .map_or(limit.current, |()| current);
+    (current.unwrap_or(wanted).min(wanted) / 4) as usize
+}

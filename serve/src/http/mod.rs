@@ -1,0 +1,10 @@
+//! Everything about HTTP that does not depend on the operation.
+
+pub(crate) mod caller;
+pub(crate) mod console;
+pub(crate) mod guard;
+mod idempotency;
+pub(crate) mod input;
+mod limits;
+pub(crate) mod listener;
+pub(crate) mod problem;

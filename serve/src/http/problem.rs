@@ -1,0 +1,95 @@
+//! Errors as in RFC 9457.
+
+use std::sync::Arc;
+
+use axum::{
+    Extension, Json,
+    http::{HeaderValue, StatusCode, header},
+    response::{IntoResponse, Response},
+};
+use serde::Serialize;
+use snapshot::home::HomeError;
+use utoipa::ToSchema;
+
+use crate::{Failure, Refusal, ServeError, Service};
+
+pub(crate) const MEDIA_TYPE: &str = "application/problem+json";
+
+/// Error as in RFC 9457.
+#[derive(Serialize, ToSchema)]
+pub(crate) struct Problem {
+    r#type: &'static str,
+    title: &'static str,
+    status: u16,
+    /// Message of the command line.
+    detail: String,
+    hint: Option<String>,
+}
+
+/// Leaves the wording to [`explain`], which has the hints.
+impl IntoResponse for ServeError {
+    fn into_response(self) -> Response {
+        let refusal = match self {
+            Self::Refused(refusal, _) => refusal,
+            Self::Home(HomeError::Recipients(_)) => Refusal::Invalid,
+            _ => Refusal::Unavailable,
+        };
+        (
+            StatusCode::from_u16(refusal as u16).expect("all are valid"),
+            Extension(Arc::new(self)),
+        )
+            .into_response()
+    }
+}
+
+/// Adds the body to the response for an error.
+pub(super) fn explain(service: &Service, response: Response) -> Response {
+    let Some(error) = response.extensions().get::<Arc<ServeError>>() else {
+        return response;
+    };
+    let mut problem = render(response.status(), service.explain(error));
+    problem.headers_mut().extend(
+        response
+            .headers()
+            .get(header::ALLOW)
+            .map(|methods| (header::ALLOW, methods.clone())),
+    );
+    problem
+}
+
+pub(super) fn bug() -> Response {
+    render(
+        StatusCode::INTERNAL_SERVER_ERROR,
+        Failure::new(
+            "this is a bug in souverain",
+            "please report it with the output of the server",
+        ),
+    )
+}
+
+fn render(status: StatusCode, Failure { error, hint }: Failure) -> Response {
+    if status.is_server_error() {
+        tracing::error!(error, "a request failed");
+    }
+    let problem = Problem {
+        r#type: "about:blank",
+        title: status.canonical_reason().unwrap_or_default(),
+        status: status.as_u16(),
+        detail: error,
+        hint,
+    };
+    let mut response =
+        (status, [(header::CONTENT_TYPE, MEDIA_TYPE)], Json(problem)).into_response();
+    let (name, value) = match status {
+        StatusCode::UNAUTHORIZED => (header::WWW_AUTHENTICATE, "Bearer"),
+        StatusCode::TOO_MANY_REQUESTS => (header::RETRY_AFTER, "60"),
+        StatusCode::LENGTH_REQUIRED
+        | StatusCode::PAYLOAD_TOO_LARGE
+        | StatusCode::REQUEST_TIMEOUT => (header::CONNECTION, "close"),
+        _ => return response,
+    };
+    response
+        .headers_mut()
+        .insert(name, HeaderValue::from_static(value));
+    response
+}

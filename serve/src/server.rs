@@ -1,0 +1,216 @@
+//! Starts and stops all parts of the server.
+
+use std::{
+    fs::File,
+    io::{self, Read},
+    net::{Ipv4Addr, SocketAddr},
+    os::unix::net::UnixStream,
+    sync::Arc,
+    thread,
+    time::Duration,
+};
+
+use agent::http::HttpAddress;
+use store::file_lock::try_lock;
+use tokio::{
+    net::{TcpListener, TcpSocket},
+    runtime::{Builder, Runtime},
+};
+
+use crate::{
+    Failure, Service,
+    alerts::{outbox, transport},
+    api,
+    config::{Config, read_text},
+    error::{Refusal, Result, at},
+    http::{guard::Guard, listener},
+    jobs::{self, JobRequest, confine},
+    monitor, plans, runner,
+    tenants::Tenant,
+};
+
+/// Maximum number of threads for operations. It is well above the number of requests of one tenant.
+const BLOCKING_THREADS_MAX: usize = 128;
+/// Number of connections that the kernel queues.
+const BACKLOG: u32 = 4096;
+/// Time for running operations at the end.
+const STOP_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Server that answers requests and runs jobs. Its threads end with the process.
+pub struct Server {
+    pub service: Arc<Service>,
+    pub url: String,
+    runtime: Runtime,
+}
+
+impl Server {
+    pub fn start(service: Service) -> Result<Self> {
+        let (service, runtime) = (
+            Arc::new(service),
+            Builder::new_multi_thread()
+                .max_blocking_threads(BLOCKING_THREADS_MAX)
+                .enable_all()
+                .build()?,
+        );
+        let (address, tls) = (
+            check_config(&service.config)?,
+            listener::tls(&service.config)?,
+        );
+        let locks = lock(&service)?;
+        let bound = runtime.block_on(async { bind(address) });
+        let socket = bound.map_err(|cause| {
+            Refusal::Unavailable.with(
+                format!("cannot listen on {address}: {cause}"),
+                "choose another address with `--listen`",
+            )
+        })?;
+        let url = url(&service.config, socket.local_addr()?);
+        service.remember_start(Some(url.clone()))?;
+        // Plans may have changed while no server ran.
+        service.database.write(|tables| {
+            service
+                .tenants
+                .all()?
+                .iter()
+                .try_for_each(|tenant| monitor::synchronize(&service, tables, &tenant.name))
+        })?;
+        // No other server may start while a thread of this one still runs.
+        std::mem::forget(locks);
+        runner::spawn(service.clone())?;
+        for name in service.config.alerts.keys().cloned() {
+            let service = service.clone();
+            thread::spawn(move || outbox::run(&service, &name));
+        }
+        runtime.spawn(listener::serve(
+            socket,
+            tls,
+            Arc::new(Guard::new(service.clone(), api::router())),
+        ));
+        if service.config.tls_cert.is_none() && !address.ip().is_loopback() {
+            tracing::warn!(
+                "tokens travel in clear text to {address}: use TLS, or a proxy with TLS"
+            );
+        }
+        if !confine::is_supported() {
+            tracing::warn!(
+                "the kernel has no Landlock: a tenant that can create symbolic links in its roots could export other files"
+            );
+        }
+        Ok(Self {
+            service,
+            url,
+            runtime,
+        })
+    }
+
+    /// Runs until `stop` becomes readable. Running jobs continue, and the next server takes them over.
+    pub fn run(self, mut stop: UnixStream) {
+        let (running, stopped) = crossbeam_channel::bounded(0);
+        thread::spawn(move || {
+            let _ = stop.read_exact(&mut [0]);
+            drop(running);
+        });
+        monitor::run(&self.service, &stopped);
+        self.runtime.shutdown_timeout(STOP_TIMEOUT);
+    }
+}
+
+/// Checks the configuration, and returns the problem of each tenant that has one.
+pub fn check(service: &Service) -> Result<Vec<(String, Failure)>> {
+    check_config(&service.config)?;
+    listener::tls(&service.config)?;
+    for (name, channel) in &service.config.alerts {
+        if channel
+            .tenant
+            .as_ref()
+            .is_some_and(|tenant| service.tenants.find(tenant).is_err())
+        {
+            return Err(Refusal::Invalid.with(
+                format!("the tenant of the channel {name} does not exist"),
+                "`souverain tenant list` lists the tenants",
+            ));
+        }
+    }
+    let check = |tenant: &Tenant| {
+        let explain = |error| service.explain(&error);
+        (service.program.check_plans)(
+            &read_text(&tenant.home.join(plans::FILE)).map_err(explain)?,
+        )?;
+        tenant.problem.clone().map_or(Ok(()), Err)?;
+        let mut plans = tenant.plans.keys().filter(|_| !tenant.settings.suspended);
+        plans
+            .try_for_each(|plan| {
+                jobs::authorize(service, tenant, &JobRequest::of_task(plan), false).map(drop)
+            })
+            .map_err(explain)
+    };
+    Ok(service
+        .tenants
+        .all()?
+        .iter()
+        .filter_map(|tenant| Some((tenant.name.clone(), check(tenant).err()?)))
+        .collect())
+}
+
+/// Returns the address to listen on.
+fn check_config(config: &Config) -> Result<SocketAddr> {
+    for (name, channel) in &config.alerts {
+        transport::check(&channel.transport).map_err(|reason| {
+            Refusal::Invalid.with(
+                format!("the channel {name} is invalid: {reason}"),
+                "correct it in serve.toml: see docs/serve.md",
+            )
+        })?;
+    }
+    if config.hosts.iter().any(|host| host.contains([':', '/'])) {
+        return Err(Refusal::Invalid.with(
+            "a host has a scheme or a port",
+            "write only the name, such as backup.example.org",
+        ));
+    }
+    Ok(config
+        .listen
+        .parse::<HttpAddress>()
+        .map_err(|error| Refusal::Invalid.with(error, "correct `listen`"))?
+        .0)
+}
+
+/// Keeps other servers away from the home and the tenants, because each would run the schedules.
+fn lock(service: &Service) -> Result<Vec<File>> {
+    let paths = [service.path("lock")].into_iter().chain(
+        service
+            .tenants_directory()
+            .map(|directory| directory.join(".lock")),
+    );
+    paths
+        .map(|path| match try_lock(&path).map_err(at(&path))? {
+            (file, true) => Ok(file),
+            (_, false) => Err(Refusal::Conflict.with(
+                format!("another server has locked {}", path.display()),
+                "stop that server first; its jobs continue",
+            )),
+        })
+        .collect()
+}
+
+fn bind(address: SocketAddr) -> io::Result<TcpListener> {
+    let socket = if address.is_ipv4() {
+        TcpSocket::new_v4()
+    } else {
+        TcpSocket::new_v6()
+    }?;
+    socket.set_reuseaddr(true)?;
+    socket.bind(address)?;
+    socket.listen(BACKLOG)
+}
+
+fn url(config: &Config, mut address: SocketAddr) -> String {
+    if address.ip().is_unspecified() {
+        address.set_ip(Ipv4Addr::LOCALHOST.into());
+    }
+    match (&config.tls_cert, config.hosts.first()) {
+        (None, _) => format!("http://{address}"),
+        (Some(_), None) => format!("https://{address}"),
+        (Some(_), Some(host)) => format!("https://{host}:{}", address.port()),
+    }
+}
