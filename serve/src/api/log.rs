@@ -1,0 +1,86 @@
+//! Reads the log of a tenant. Clients decode the entries from their proofs, so that they show only what they have verified.
+
+use agent::log::{self, LogError};
+use axum::Json;
+use serde::Serialize;
+use utoipa::ToSchema;
+use utoipa_axum::{router::OpenApiRouter, routes};
+
+use super::page::{Page, Paging};
+use crate::{
+    error::{Refusal, Result},
+    http::{
+        caller::Caller,
+        input::{Path, Query},
+    },
+    tokens::Scope,
+};
+
+pub(super) fn routes() -> OpenApiRouter {
+    OpenApiRouter::new().routes(routes!(read_log))
+}
+
+/// Entries of a log. All proofs have the same checkpoint.
+#[derive(Serialize, ToSchema)]
+struct LogPage {
+    /// Number of entries in the log.
+    size: u64,
+    /// Key of the log according to the server. Keep it from the start: a later copy proves nothing.
+    vkey: String,
+    /// The genesis, and all entries that change the key, oldest first.
+    controls: Vec<ProvenEntry>,
+    items: Vec<ProvenEntry>,
+    /// Cursor of the next page: the number of the oldest entry in this one.
+    next: Option<String>,
+}
+
+/// Entry of a log.
+#[derive(Serialize, ToSchema)]
+struct ProvenEntry {
+    seq: u64,
+    /// Text as from `souverain log prove`, with the entry and the signed checkpoint.
+    proof: String,
+}
+
+/// Lists the entries of a log with their proofs, newest first.
+///
+/// Needs the scope `log`.
+#[utoipa::path(get, path = "/tenants/{tenant}/log", tag = "log", params(("tenant" = String, Path), Paging), responses((status = 200, description = "Page of the log", body = LogPage)))]
+async fn read_log(
+    caller: Caller,
+    Path(tenant): Path<String>,
+    Query(paging): Query<Paging>,
+) -> Result<Json<LogPage>> {
+    caller
+        .run(move |caller, _| {
+            let reader = log::open_own(&caller.tenant(&tenant, Scope::Log)?.home)?
+                .ok_or(LogError::Missing)?;
+            let (keys, size) = (log::key_history(&reader)?, reader.head().size);
+            let end = paging.cursor.as_deref().map_or(Ok(size), str::parse);
+            let end = end.map_err(|_| {
+                Refusal::Invalid.with("the cursor is invalid", "pass `next` of the previous page")
+            })?;
+            let prove = |seq| {
+                Ok(ProvenEntry {
+                    seq,
+                    proof: log::prove(&reader, &keys, seq)?.to_string(),
+                })
+            };
+            let Page { items, next } = paging
+                .page((0..end.min(size)).rev().map(prove), |entry| {
+                    entry.seq.to_string()
+                })?;
+            Ok(LogPage {
+                size,
+                vkey: keys.key().to_string(),
+                controls: reader
+                    .marks()?
+                    .into_iter()
+                    .map(prove)
+                    .collect::<Result<_>>()?,
+                items,
+                next,
+            })
+        })
+        .await
+}

@@ -1,0 +1,152 @@
+//! Operations on plans.
+
+use axum::{Json, http::StatusCode};
+use utoipa_axum::{router::OpenApiRouter, routes};
+
+use super::page::{OfTenant, Page, Paging};
+use crate::{
+    Service, Time,
+    error::{Result, not_found},
+    hosting,
+    http::{
+        caller::Caller,
+        input::{Input, Path, Query},
+    },
+    monitor,
+    plans::PlanSettings,
+    tasks::{PlanStatus, plan_statuses},
+    tenants::Tenant,
+    tokens::Scope,
+};
+
+pub(super) fn routes() -> OpenApiRouter {
+    OpenApiRouter::new()
+        .routes(routes!(list_plans))
+        .routes(routes!(read_plan, set_plan, remove_plan))
+}
+
+/// Lists plans by tenant and name.
+///
+/// Needs the scope `read`.
+#[utoipa::path(get, path = "/plans", tag = "plans", params(OfTenant, Paging), responses(Page::<PlanStatus>))]
+async fn list_plans(
+    caller: Caller,
+    Query(of): Query<OfTenant>,
+    Query(paging): Query<Paging>,
+) -> Result<Json<Page<PlanStatus>>> {
+    caller
+        .run(move |caller, service| {
+            let (only, after) = (
+                caller.list_of(of.tenant)?,
+                paging.after().split_once('/').unwrap_or_default(),
+            );
+            let mut plans = Vec::new();
+            for tenant in service
+                .tenants
+                .matching(|name| name >= after.0 && only.as_ref().is_none_or(|only| only == name))?
+            {
+                plans.extend(plan_statuses(
+                    service.database.read(),
+                    &tenant,
+                    Time::now(),
+                    |name| (tenant.name.as_str(), name) > after,
+                )?);
+                if plans.len() >= paging.wanted()? {
+                    break;
+                }
+            }
+            paging.page(
+                plans.into_iter().map(|plan| Ok(visible(caller, plan))),
+                |plan| format!("{}/{}", plan.tenant, plan.name),
+            )
+        })
+        .await
+}
+
+/// Returns a plan.
+///
+/// Needs the scope `read`.
+#[utoipa::path(get, path = "/tenants/{tenant}/plans/{plan}", tag = "plans", params(("tenant" = String, Path), ("plan" = String, Path)), responses((status = 200, description = "Plan", body = PlanStatus)))]
+async fn read_plan(
+    caller: Caller,
+    Path((tenant, plan)): Path<(String, String)>,
+) -> Result<Json<PlanStatus>> {
+    caller
+        .run(move |caller, _| status(caller, &*caller.tenant(&tenant, Scope::Read)?, &plan))
+        .await
+}
+
+/// Adds a plan, or replaces its settings.
+///
+/// Needs the scope `plans`; with `forget` or tags also the scope `forget`, and with `pin` the scope `pin`.
+#[utoipa::path(put, path = "/tenants/{tenant}/plans/{plan}", tag = "plans", params(("tenant" = String, Path), ("plan" = String, Path)), request_body = PlanSettings, responses((status = 200, description = "Plan", body = PlanStatus)))]
+async fn set_plan(
+    caller: Caller,
+    Path((tenant, plan)): Path<(String, String)>,
+    Input(settings): Input<PlanSettings>,
+) -> Result<Json<PlanStatus>> {
+    caller
+        .run(move |caller, service| {
+            change(
+                caller,
+                service,
+                &*caller.tenant(&tenant, Scope::Plans)?,
+                &plan,
+                Some(settings),
+            )?;
+            status(caller, &*service.tenants.find(&tenant)?, &plan)
+        })
+        .await
+}
+
+/// Removes a plan.
+///
+/// Needs the scope `plans`. The snapshots of the plan stay.
+#[utoipa::path(delete, path = "/tenants/{tenant}/plans/{plan}", tag = "plans", params(("tenant" = String, Path), ("plan" = String, Path)), responses((status = 204, description = "Removed")))]
+async fn remove_plan(
+    caller: Caller,
+    Path((tenant, plan)): Path<(String, String)>,
+) -> Result<StatusCode> {
+    let removed = caller.run(move |caller, service| {
+        change(
+            caller,
+            service,
+            &*caller.tenant(&tenant, Scope::Plans)?,
+            &plan,
+            None,
+        )
+    });
+    removed.await.map(|_| StatusCode::NO_CONTENT)
+}
+
+fn change(
+    caller: &Caller,
+    service: &Service,
+    tenant: &Tenant,
+    plan: &str,
+    settings: Option<PlanSettings>,
+) -> Result<()> {
+    hosting::set_plan(service, &caller.token, tenant, plan, settings)?;
+    service
+        .database
+        .write(|tables| monitor::synchronize(service, tables, &tenant.name))
+}
+
+fn status(caller: &Caller, tenant: &Tenant, plan: &str) -> Result<PlanStatus> {
+    let found = plan_statuses(
+        caller.service.database.read(),
+        tenant,
+        Time::now(),
+        |name| name == plan,
+    )?
+    .pop();
+    Ok(visible(caller, found.ok_or_else(|| not_found("plan"))?))
+}
+
+/// Hides the operator's commands from others: they often contain secret URLs.
+fn visible(caller: &Caller, mut plan: PlanStatus) -> PlanStatus {
+    if !caller.token.is_operator() {
+        (plan.settings.before, plan.settings.after) = (None, None);
+    }
+    plan
+}

@@ -1,0 +1,218 @@
+//! Operations on tenants.
+
+use axum::{Json, http::StatusCode};
+use serde::{Deserialize, Serialize};
+use snapshot::keys::RecipientSet;
+use utoipa::{OpenApi, ToSchema};
+use utoipa_axum::{router::OpenApiRouter, routes};
+
+use super::page::{OfTenant, Page, Paging};
+use crate::{
+    Failure, Service, agents,
+    error::{Refusal, Result},
+    hosting,
+    http::{
+        caller::Caller,
+        input::{Input, Path, Query},
+    },
+    jobs::usage::Usage,
+    monitor,
+    snapshots::StoreSummary,
+    tenants::{Tenant, TenantSettings},
+    tokens::Scope,
+};
+
+pub(super) fn routes() -> OpenApiRouter {
+    #[derive(OpenApi)]
+    #[openapi(components(schemas(Usage)))]
+    struct Items;
+    OpenApiRouter::with_openapi(Items::openapi())
+        .routes(routes!(list_tenants, add_tenant))
+        .routes(routes!(read_tenant, set_tenant, remove_tenant))
+        .routes(routes!(list_usage))
+}
+
+/// Home of a tenant.
+#[derive(Serialize, ToSchema)]
+#[schema(as = Tenant)]
+struct TenantStatus {
+    name: String,
+    /// Path on the server. Only the operator gets it.
+    home: Option<String>,
+    /// True if the home has no identity, so that the server cannot decrypt its snapshots.
+    write_only: bool,
+    settings: TenantSettings,
+    /// Reason for which its settings or plans cannot be read.
+    problem: Option<Failure>,
+    /// Size of the encrypted data.
+    stored_bytes: u64,
+    snapshots: usize,
+    /// Multiaddrs of its agent.
+    addresses: Vec<String>,
+}
+
+/// Name and keys of a new tenant.
+#[derive(Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+struct NewTenant {
+    /// Up to 64 characters of a-z, 0-9, `-`, `_` and `.`. Metrics show it, so it should not name a person.
+    name: String,
+    /// Public keys of age or SSH.
+    recipients: Vec<String>,
+    #[serde(default)]
+    settings: TenantSettings,
+}
+
+/// Result of removing a tenant.
+#[derive(Serialize, ToSchema)]
+struct RemovedTenant {
+    /// New path of the home, which is unchanged.
+    moved_to: String,
+}
+
+fn status(caller: &Caller, tenant: &Tenant) -> Result<TenantStatus> {
+    let store = StoreSummary::of(caller.service.database.read(), tenant)?;
+    Ok(TenantStatus {
+        name: tenant.name.clone(),
+        home: caller
+            .token
+            .is_operator()
+            .then(|| tenant.home.display().to_string()),
+        write_only: !tenant.has_identity,
+        settings: tenant.settings.clone(),
+        problem: tenant.problem.clone(),
+        stored_bytes: store.bytes,
+        snapshots: store.snapshots,
+        addresses: agents::addresses(&caller.service, tenant),
+    })
+}
+
+fn status_after_change(caller: &Caller, service: &Service, name: &str) -> Result<TenantStatus> {
+    service
+        .database
+        .write(|tables| monitor::synchronize(service, tables, name))?;
+    status(caller, &*service.tenants.find(name)?)
+}
+
+/// Lists tenants by name.
+///
+/// Needs the scope `read`. A server without a directory of tenants has the tenant `default`.
+#[utoipa::path(get, path = "/tenants", tag = "tenants", params(Paging), responses(Page::<TenantStatus>))]
+async fn list_tenants(
+    caller: Caller,
+    Query(paging): Query<Paging>,
+) -> Result<Json<Page<TenantStatus>>> {
+    caller
+        .run(move |caller, service| {
+            caller.token.require(Scope::Read)?;
+            let tenants = service
+                .tenants
+                .matching(|name| name > paging.after() && caller.token.sees(name))?;
+            paging.page(tenants.map(|tenant| status(caller, &tenant)), |tenant| {
+                tenant.name.clone()
+            })
+        })
+        .await
+}
+
+/// Adds a tenant with a write-only home.
+///
+/// Only for the operator.
+#[utoipa::path(post, path = "/tenants", tag = "tenants", request_body = NewTenant, responses((status = 201, description = "New tenant", body = TenantStatus)))]
+async fn add_tenant(
+    caller: Caller,
+    Input(new): Input<NewTenant>,
+) -> Result<(StatusCode, Json<TenantStatus>)> {
+    let added = caller.run(move |caller, service| {
+        caller.token.require_operator()?;
+        // The parser also takes the names of files.
+        let is_key = |text: &String| text.starts_with("age1") || text.starts_with("ssh-");
+        if !new.recipients.iter().all(is_key) || RecipientSet::parse(&new.recipients).is_err() {
+            return Err(Refusal::Invalid.with(
+                "the recipients are missing or invalid",
+                "the tenant runs `age-keygen`, keeps the file, and sends the public key: age1…",
+            ));
+        }
+        if !(caller.is_repeated && service.tenants.find(&new.name).is_ok()) {
+            hosting::add_tenant(
+                service,
+                Some(&caller.token.id),
+                &new.name,
+                new.recipients,
+                new.settings,
+            )?;
+        }
+        status_after_change(caller, service, &new.name)
+    });
+    Ok((StatusCode::CREATED, added.await?))
+}
+
+/// Returns a tenant.
+///
+/// Needs the scope `read`.
+#[utoipa::path(get, path = "/tenants/{tenant}", tag = "tenants", params(("tenant" = String, Path)), responses((status = 200, description = "Tenant", body = TenantStatus)))]
+async fn read_tenant(caller: Caller, Path(name): Path<String>) -> Result<Json<TenantStatus>> {
+    caller
+        .run(move |caller, _| status(caller, &*caller.tenant(&name, Scope::Read)?))
+        .await
+}
+
+/// Replaces all settings of a tenant.
+///
+/// Only for the operator.
+#[utoipa::path(put, path = "/tenants/{tenant}", tag = "tenants", params(("tenant" = String, Path)), request_body = TenantSettings, responses((status = 200, description = "Changed tenant", body = TenantStatus)))]
+async fn set_tenant(
+    caller: Caller,
+    Path(name): Path<String>,
+    Input(settings): Input<TenantSettings>,
+) -> Result<Json<TenantStatus>> {
+    caller
+        .run(move |caller, service| {
+            let tenant = caller.tenant(&name, Scope::Admin)?;
+            caller.token.require_operator()?;
+            hosting::set_tenant(service, Some(&caller.token.id), &tenant, settings)?;
+            status_after_change(caller, service, &name)
+        })
+        .await
+}
+
+/// Removes a tenant.
+///
+/// Only for the operator. Revokes the tokens of the tenant, and moves its home. Deletes no snapshot and no key.
+#[utoipa::path(delete, path = "/tenants/{tenant}", tag = "tenants", params(("tenant" = String, Path)), responses((status = 200, description = "New place of the home", body = RemovedTenant)))]
+async fn remove_tenant(caller: Caller, Path(name): Path<String>) -> Result<Json<RemovedTenant>> {
+    caller
+        .run(move |caller, service| {
+            let tenant = caller.tenant(&name, Scope::Admin)?;
+            caller.token.require_operator()?;
+            Ok(RemovedTenant {
+                moved_to: hosting::remove_tenant(service, Some(&caller.token.id), &tenant)?
+                    .display()
+                    .to_string(),
+            })
+        })
+        .await
+}
+
+/// Lists the work of each tenant, in total and by day.
+///
+/// Needs the scope `read`.
+#[utoipa::path(get, path = "/usage", tag = "tenants", params(OfTenant, Paging), responses(Page::<Usage>))]
+async fn list_usage(
+    caller: Caller,
+    Query(of): Query<OfTenant>,
+    Query(paging): Query<Paging>,
+) -> Result<Json<Page<Usage>>> {
+    caller
+        .run(move |caller, service| {
+            let only = caller.list_of(of.tenant)?;
+            let tenants = service.tenants.matching(|name| {
+                name > paging.after() && only.as_ref().is_none_or(|only| only == name)
+            })?;
+            paging.page(
+                tenants.map(|tenant| Usage::of(service.database.read(), &tenant.name)),
+                |usage| usage.tenant.clone(),
+            )
+        })
+        .await
+}
