@@ -1,16 +1,20 @@
 //! State of the server in SQLite. Commands such as `token create` change it while the server runs.
 
 use std::{
-    path::Path,
+    path::{Path, PathBuf},
     sync::{Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
 
-use rusqlite::{Connection, ToSql, TransactionBehavior, types::Type};
+use connectors::roots::PRIVATE_DATABASE;
+use rusqlite::{Connection, ErrorCode, ToSql, TransactionBehavior, types::Type};
 use serde::{Serialize, de::DeserializeOwned};
 
 use crate::error::{Refusal, Result, at};
 
+const SCHEMA: &str = include_str!("schema.sql");
+/// Size in bytes of a file that is deleted when the disk is full, so that the server can still store and send an alert.
+const RESERVE_SIZE: u64 = 4 << 20;
 /// Maximum time to wait for another process that writes.
 const BUSY_TIMEOUT: Duration = Duration::from_secs(10);
 /// Number of prepared statements that a connection keeps.
@@ -27,6 +31,7 @@ pub(crate) type Parameters<'a> = &'a [&'a dyn ToSql];
 pub(crate) struct Database {
     reader: Mutex<Connection>,
     writer: Mutex<Connection>,
+    reserve: PathBuf,
 }
 
 /// Access to the tables, for reading or within a transaction.
@@ -58,7 +63,9 @@ impl Database {
         };
         let writer = connect()?;
         match writer.query_row("PRAGMA user_version", [], |row| row.get(0))? {
-            0 => writer.execute_batch(concat!("BEGIN;", include_str!("schema.sql"), "COMMIT"))?,
+            0 => writer.execute_batch(&format!(
+                "BEGIN; PRAGMA application_id = {PRIVATE_DATABASE}; {SCHEMA} COMMIT"
+            ))?,
             1 => {}
             _ => {
                 return Err(Refusal::Unavailable.with(
@@ -70,6 +77,7 @@ impl Database {
         Ok(Self {
             reader: Mutex::new(connect()?),
             writer: Mutex::new(writer),
+            reserve: path.with_file_name("reserve"),
         })
     }
 
@@ -79,6 +87,26 @@ impl Database {
 
     /// Makes changes in one transaction. They are durable on return.
     pub(crate) fn write<T>(&self, change: impl FnOnce(Tables<'_>) -> Result<T>) -> Result<T> {
+        self.transact(change).inspect_err(|error| {
+if matches!(error, crate::ServeError::Database(cause) if cause.sqlite_error_code() == Some(ErrorCode::DiskFull)) { let _ = std::fs::remove_file(&self.reserve); } })
+    }
+
+    /// Sets disk space aside, if there is plenty.
+    pub(crate) fn reserve_space(&self) -> Result<()> {
+        if self.reserve.exists()
+            || store::free_space(&self.reserve.with_file_name("")) < 4 * RESERVE_SIZE
+        {
+            return Ok(());
+        }
+        // A file system could compress zeros.
+        let mut noise = std::io::Read::take(blake3::Hasher::new().finalize_xof(), RESERVE_SIZE);
+        std::fs::File::create(&self.reserve)
+            .and_then(|mut file| std::io::copy(&mut noise, &mut file))
+            .map(drop)
+            .map_err(at(&self.reserve))
+    }
+
+    fn transact<T>(&self, change: impl FnOnce(Tables<'_>) -> Result<T>) -> Result<T> {
         let mut connection = lock(&self.writer);
         let transaction = connection.transaction_with_behavior(TransactionBehavior::Immediate)?;
         let result = change(Tables::Transaction(&transaction))?;

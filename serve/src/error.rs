@@ -93,6 +93,11 @@ pub(crate) fn at(path: &Path) -> impl Fn(io::Error) -> ServeError {
 pub(crate) fn not_found(kind: &str) -> ServeError {
     Refusal::NotFound.with(
         format!("there is no such {kind}"),
-        format!("check the list of {kind}s"),
+        match kind {
+            "tenant" | "token" | "plan" => {
+                format!("`souverain {kind} list` and GET /api/v1/{kind}s list them")
+            }
+            _ => format!("GET /api/v1/{kind}s lists them"),
+        },
     )
 }

@@ -17,12 +17,13 @@ use store::{Disk, Store, private_file};
 use crate::{
     ServeError, Service, Time,
     config::{FILE_SIZE_MAX, read_text},
+    database::Tables,
     error::{Refusal, Result, at, not_found},
     jobs::{Job, UNFINISHED},
     plans::{self, Plan, PlanSettings},
     schedule::Schedule,
-    service::{event, forget_tenant},
-    tenants::{Tenant, TenantSettings, access::Resources},
+    service::event,
+    tenants::{OWN_TENANT, Tenant, TenantSettings, access::Resources},
     tokens::{Scope, Token},
 };
 
@@ -41,7 +42,7 @@ pub fn add_tenant(
     check_name(name)?;
     check_settings(service, &settings)?;
     let (path, _lock) = (directory.join(name), lock(&service.path("tenants.lock"))?);
-    if path.symlink_metadata().is_ok() {
+    if path.symlink_metadata().is_ok() || name == OWN_TENANT {
         return Err(Refusal::Conflict.with(
             format!("there is already a tenant {name}"),
             "choose another name",
@@ -76,30 +77,38 @@ pub fn add_tenant(
     fs::rename(home.path(), &path)
         .and_then(|()| Disk::default().sync_dir(directory))
         .map_err(at(&path))?;
-    match service.last_start()?.url {
+    let last = service.last_start()?;
+    match last.tenants {
         Some(_) => Ok(()),
-        None => service.remember_start(None),
+        None => service.remember_start(last.url),
     }
 }
 
-/// Replaces the settings of a tenant.
-pub fn set_tenant(
+/// Replaces the settings of a tenant by the result of `change`, which gets the present ones.
+pub fn set_tenant<E: From<ServeError>>(
     service: &Service,
     token: Option<&str>,
     tenant: &Tenant,
-    settings: TenantSettings,
-) -> Result<()> {
-    check_settings(service, &settings)?;
+    change: impl FnOnce(Result<TenantSettings>) -> Result<TenantSettings, E>,
+) -> Result<(), E> {
     let _lock = lock(&tenant.home.join("plans.lock"))?;
+    let settings = change(TenantSettings::read(&tenant.home))?;
+    check_settings(service, &settings)?;
     service.record(
         &tenant.home,
         &[event(Action::CONFIG, token, "settings", &settings)],
     )?;
-    settings.write(&tenant.home)
+    Ok(settings.write(&tenant.home)?)
 }
 
 /// Returns the path to which [`remove_tenant`] moves a home.
 pub fn path_after_removal(service: &Service, tenant: &Tenant) -> Result<PathBuf> {
+    if tenant.name == OWN_TENANT {
+        return Err(Refusal::Conflict.with(
+            "cannot remove the home of the server",
+            "remove its plans instead",
+        ));
+    }
     let path = |second| format!(".removed/{}-{second}", tenant.name);
     let directory = directory(service)?;
     Ok((Time::now().0..)
@@ -151,6 +160,10 @@ pub(crate) fn set_plan(
     settings: Option<PlanSettings>,
 ) -> Result<()> {
     tenant.require_active()?;
+    // Before the lock, because some schedules take long to check.
+    settings
+        .iter()
+        .try_for_each(|new| check_scopes(caller, new).and_then(|()| check_schedule(caller, new)))?;
     let (path, _lock) = (
         tenant.home.join(plans::FILE),
         lock(&tenant.home.join("plans.lock"))?,
@@ -166,7 +179,7 @@ pub(crate) fn set_plan(
             ));
         }
         None => check_name(name)?,
-        Some(old) if old.is_restricted => {}
+        Some(old) if old.is_restricted => check_scopes(caller, &old.settings)?,
         // Such a plan can select the tenant's rows from a shared database, so even a small change could disclose others.
         Some(_) => caller.require_operator()?,
     }
@@ -175,7 +188,12 @@ pub(crate) fn set_plan(
     } else {
         Action::PLAN_REMOVE
     };
-    let entry = event(action, Some(&caller.id), "plan", &(name, &settings));
+    let entry = event(
+        action,
+        Some(&caller.id),
+        "plan",
+        &(name, settings.clone().map(without_commands)),
+    );
     let plan = settings
         .map(|settings| authorize(service, caller, tenant, all.get(name), settings))
         .transpose()?;
@@ -216,31 +234,56 @@ fn authorize(
     resources.check_syntax()?;
     let access = service.tenants.check_access(tenant, &resources);
     let is_restricted = access.is_ok() && old.is_none_or(|old| old.is_restricted);
-    let schedule = settings
-        .schedule
-        .as_ref()
-        .map(|cron| Schedule::new(cron, settings.time_zone.as_deref()))
-        .transpose()?;
     if !caller.is_operator() {
         access?;
-        if schedule.is_some_and(|schedule| schedule.has_seconds) {
-            return Err(Refusal::Forbidden.with(
-                "only the operator may schedule by the second",
-                "write five fields, such as `15 3 * * *`",
-            ));
-        }
-    }
-    // A plan must not do more than its author may. A tag puts snapshots under the rules of the plan with that name.
-    if settings.forget != Default::default() || !settings.export.tag.is_empty() {
-        caller.require(Scope::Forget)?;
-    }
-    if settings.pin != Default::default() {
-        caller.require(Scope::Pin)?;
     }
     Ok(Plan {
         settings,
         is_restricted,
     })
+}
+
+/// Fails if a plan does more than the caller may.
+fn check_scopes(caller: &Token, plan: &PlanSettings) -> Result<()> {
+    let needs = [
+        (Scope::Run, plan.schedule.is_some()),
+        (Scope::Share, plan.agent),
+        (Scope::Pin, plan.pin != Default::default()),
+        // A tag puts snapshots under the rules of the plan with that name.
+        (
+            Scope::Forget,
+            plan.forget != Default::default() || !plan.export.tag.is_empty(),
+        ),
+    ];
+    needs
+        .into_iter()
+        .filter(|(_, is_needed)| *is_needed)
+        .try_for_each(|(scope, _)| caller.require(scope))
+}
+
+fn check_schedule(caller: &Token, plan: &PlanSettings) -> Result<()> {
+    match &plan.schedule {
+        Some(cron)
+            if Schedule::new(cron, plan.time_zone.as_deref())?.has_seconds
+                && !caller.is_operator() =>
+        {
+            Err(Refusal::Forbidden.with(
+                "only the operator may schedule by the second",
+                "write five fields, such as `15 3 * * *`",
+            ))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Replaces the operator's commands by their hashes, because the tenant can read its log.
+fn without_commands(plan: PlanSettings) -> PlanSettings {
+    let hash = |command: String| format!("blake3:{}", blake3::hash(command.as_bytes()));
+    PlanSettings {
+        before: plan.before.map(hash),
+        after: plan.after.map(hash),
+        ..plan
+    }
 }
 
 fn directory(service: &Service) -> Result<&Path> {
@@ -283,4 +326,13 @@ fn lock(path: &Path) -> Result<File> {
         .map_err(at(path))?;
     flock(&file, FlockOperation::LockExclusive).map_err(|errno| at(path)(errno.into()))?;
     Ok(file)
+}
+
+/// Deletes everything that the server knows of a tenant, so that a later one with its name inherits nothing.
+fn forget_tenant(tables: Tables<'_>, tenant: &str) -> Result<()> {
+    for table in ["tokens", "jobs", "tasks", "stores", "snapshots", "usage"] {
+        tables.execute(&format!("DELETE FROM {table} WHERE tenant = ?"), &[&tenant])?;
+    }
+    // The monitor ends open incidents. No token can have this name as its tenant.
+    tables.execute("UPDATE incidents SET json = json_set(json, '$.tenant', tenant || ' (removed)') WHERE tenant = ?", &[&tenant])
 }

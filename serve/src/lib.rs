@@ -23,6 +23,7 @@ pub mod schedule;
 mod server;
 mod service;
 mod snapshots;
+mod stores;
 mod tasks;
 pub mod tenants;
 mod time;
@@ -32,7 +33,7 @@ pub use api::description;
 pub use error::{Failure, Refusal, ServeError};
 pub use metrics::{ALERT_RULES, DASHBOARD};
 pub use server::{Server, check};
-pub use service::{Program, Service};
+pub use service::{LastStart, Program, Service};
 pub use time::Time;
 
 /// Decodes the body of a request for a job, and returns the arguments of its command. For fuzzing.

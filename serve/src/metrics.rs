@@ -45,7 +45,10 @@ pub(crate) fn collect(service: &Service, token: &Token) -> Result<String> {
         registry: Registry::with_prefix("souverain"),
         ..Metrics::default()
     };
-    for tenant in service.tenants.matching(|name| token.sees(name))? {
+    for tenant in service
+        .tenants
+        .matching(token.tenant.as_deref(), |_| true)?
+    {
         metrics.add_plans(service, &tenant)?;
         metrics.add_jobs(service, &tenant)?;
         metrics.add_home(service, &tenant)?;

@@ -13,7 +13,7 @@ use crate::{
     alerts::{self, Finding, Incident, Kind},
     database::Tables,
     error::Result,
-    jobs::Reason,
+    jobs::{Job, Reason},
     logs,
     snapshots::{self, StoreSummary},
     tasks::{self, Task},
@@ -26,6 +26,8 @@ const SCAN_INTERVAL: Duration = Duration::from_secs(3);
 /// Interval for checking what changes with time alone, in each home and in the server.
 const TENANT_INTERVAL: Duration = Duration::from_secs(300);
 const SERVER_INTERVAL: Duration = Duration::from_secs(60);
+/// Seconds that a scheduled job can wait without an alert.
+const WAITING_TIME_MAX: i64 = 60 * 60;
 /// Time before the expiry of a token at which its alert is sent, in seconds.
 const EXPIRY_NOTICE: i64 = 7 * DAY;
 
@@ -39,14 +41,25 @@ struct Checked {
 /// Watches until the sender of `stop` is dropped. Then stops the agents.
 pub(crate) fn run(service: &Service, stop: &Receiver<()>) {
     let (mut checked, mut next_server_check) = (HashMap::new(), Instant::now());
+    let mut was_low = false;
     loop {
         let deadline = Instant::now() + SCAN_INTERVAL;
         if let Some(tenants) = service.report("list the tenants", service.tenants.all()) {
             agents::supervise(service, &tenants);
-            if next_server_check <= Instant::now() || checked.len() > tenants.len() {
-                next_server_check = Instant::now() + SERVER_INTERVAL;
+            let is_low =
+                store::free_space(&service.tenants.own_home) < service.config.min_free_space;
+            if next_server_check <= Instant::now()
+                || is_low != was_low
+                || checked.len() > tenants.len()
+            {
                 checked.retain(|name, _| tenants.iter().any(|tenant| tenant.name == *name));
-                service.report("check the server", check_server(service, &tenants));
+                if service
+                    .report("check the server", check_server(service, &tenants))
+                    .is_some()
+                {
+                    (next_server_check, was_low) = (Instant::now() + SERVER_INTERVAL, is_low);
+                }
+                service.report("reserve disk space", service.database.reserve_space());
             }
             scan(service, tenants, &mut checked, deadline);
         }
@@ -101,7 +114,13 @@ fn check_home(
     let failure = |result: Result<()>| result.err().map(|error| service.explain(&error));
     let unreadable = failure(snapshots::refresh(service, tenant));
     let damaged = StoreSummary::of(service.database.read(), tenant)?.damaged;
-    let damaged = damaged.first().map(|cid| Failure::new(format!("damaged snapshots: {}, such as {cid}", damaged.len()), "`souverain pull` or `souverain car import` repairs a snapshot from a copy; then verify it again"));
+    let hint = "`souverain pull` or `souverain car import` repairs a snapshot from a copy; then verify it again";
+    let damaged = damaged.first().map(|cid| {
+        Failure::new(
+            format!("damaged snapshots: {}, such as {cid}", damaged.len()),
+            hint,
+        )
+    });
     let mut checks = vec![
         (Kind::Damage, unreadable.or(damaged)),
         (Kind::LogConflict, failure(logs::check(&tenant.home))),
@@ -130,6 +149,16 @@ fn check_home(
         synchronize(service, tables, &tenant.name)?;
         check_tasks(service, tables, &tenant.name)
     })
+}
+
+/// Applies changed files at once. If this fails, the next scan applies them.
+pub(crate) fn apply_change(service: &Service, name: &str) {
+    service.report(
+        "update the schedules",
+        service
+            .database
+            .write(|tables| synchronize(service, tables, name)),
+    );
 }
 
 /// Makes the tasks of a tenant match its files. Reads them within the transaction, so that no older state replaces a newer one.
@@ -209,9 +238,9 @@ fn check_server(service: &Service, tenants: &[Arc<Tenant>]) -> Result<()> {
         .map(|home| (store::free_space(home), home))
         .min()
         .expect("there is the own home");
-    let log = service
-        .tenants_directory()
-        .and_then(|_| logs::check(own_home).err());
+    let log = logs::check(own_home)
+        .err()
+        .filter(|_| tenants.iter().all(|tenant| tenant.home != *own_home));
     let mut findings = Vec::from_iter(log.map(|error| Finding {
         kind: Kind::LogConflict,
         subject: None,
@@ -238,6 +267,7 @@ fn check_server(service: &Service, tenants: &[Arc<Tenant>]) -> Result<()> {
         tokens::delete_expired(tables, now)?;
         findings.extend(expiring_tokens(tables, now)?);
         findings.extend(missing_homes(service, tables)?);
+        findings.extend(stuck_queue(tables, now)?);
         alerts::update(
             service,
             tables,
@@ -247,11 +277,29 @@ fn check_server(service: &Service, tenants: &[Arc<Tenant>]) -> Result<()> {
                 Kind::LogConflict,
                 Kind::TokenExpires,
                 Kind::InvalidSettings,
+                Kind::RunMissed,
             ],
             findings,
         )?;
         alerts::clean_up(service, tables, now)
     })
+}
+
+/// Finds scheduled jobs for which no slot becomes free.
+fn stuck_queue(tables: Tables<'_>, now: Time) -> Result<Option<Finding>> {
+    let count = tables.count::<Job>(
+        "state = 'waiting' AND json ->> 'token' IS NULL AND json ->> 'created' < ?",
+        &[&(now + -WAITING_TIME_MAX)],
+    )?;
+    let failure = Failure::new(
+        format!("scheduled jobs that have waited for an hour: {count}"),
+        "cancel the jobs that hang, or allow more at once with `--jobs`",
+    );
+    Ok((count > 0).then_some(Finding {
+        kind: Kind::RunMissed,
+        subject: None,
+        failure,
+    }))
 }
 
 /// Finds the tokens that the operator must renew. Short-lived ones are meant to expire.
@@ -288,9 +336,16 @@ fn missing_homes(service: &Service, tables: Tables<'_>) -> Result<Option<Finding
         &[],
     )?;
     names.retain(|name| service.tenants.find(name).is_err());
+    let hint = "put the homes back, and check `--tenants`; if a home is gone for good, add the tenant again and remove it";
     Ok(names.first().map(|name| Finding {
         kind: Kind::InvalidSettings,
         subject: None,
-        failure: Failure::new(format!("tenants with schedules but without a home: {}, such as {name}", names.len()), "put the homes back, and check `--tenants`; if a home is gone for good, add the tenant again and remove it"),
+        failure: Failure::new(
+            format!(
+                "tenants with schedules but without a home: {}, such as {name}",
+                names.len()
+            ),
+            hint,
+        ),
     }))
 }

@@ -54,8 +54,10 @@ impl Process {
                 .open(self.0.join(name))
                 .map_err(at(&self.0))
         };
-        let output = create("stdout")?;
-        flock(&output, FlockOperation::LockExclusive).map_err(io::Error::from)?;
+        let (output, errors) = (create("stdout")?, create("stderr")?);
+        for file in [&output, &errors] {
+            flock(file, FlockOperation::LockExclusive).map_err(io::Error::from)?;
+        }
         // In a group of its own, the command does not get the Ctrl-C that stops the server.
         command
             .args(["--json", "--job", id])
@@ -64,7 +66,7 @@ impl Process {
             .process_group(0);
         let mut child = command
             .stdout(output)
-            .stderr(create("stderr")?)
+            .stderr(errors)
             .spawn()
             .map_err(at(command.get_program().as_ref()))?;
         thread::spawn(move || child.wait());
@@ -73,7 +75,16 @@ impl Process {
 
     /// Returns false only if the command is certainly not running.
     pub(crate) fn is_running(&self) -> bool {
-        match File::open(self.0.join("stdout")) {
+        self.is_locked("stdout")
+    }
+
+    /// Returns true while the commands of a plan run, which inherit only standard error.
+    pub(crate) fn has_descendants(&self) -> bool {
+        self.is_locked("stderr")
+    }
+
+    fn is_locked(&self, name: &str) -> bool {
+        match File::open(self.0.join(name)) {
             Ok(output) => flock(&output, FlockOperation::NonBlockingLockShared).is_err(),
             Err(cause) => cause.kind() != io::ErrorKind::NotFound,
         }

@@ -28,6 +28,10 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 const TICK: Duration = Duration::from_millis(500);
 /// Time between the request to stop and SIGKILL.
 const STOP_TIMEOUT: Duration = Duration::from_secs(60);
+/// Maximum time to wait for the commands that a killed plan leaves behind.
+const ORPHAN_TIMEOUT: Duration = Duration::from_secs(600);
+/// Maximum number of running jobs of a hosted tenant.
+const PER_TENANT_MAX: usize = 2;
 const ATTEMPTS_MAX: u32 = 5;
 /// Maximum size of the results of a job, in bytes.
 const RESULTS_SIZE_MAX: usize = 128 << 10;
@@ -82,7 +86,7 @@ fn start_waiting(service: &Arc<Service>) -> Result<()> {
     let total = service.config.jobs.get();
     let per_tenant = service
         .tenants_directory()
-        .map_or(total, |_| total.div_ceil(2));
+        .map_or(total, |_| total.div_ceil(2).min(PER_TENANT_MAX));
     while let Some(next) = service
         .database
         .read()
@@ -120,7 +124,10 @@ fn start_waiting(service: &Arc<Service>) -> Result<()> {
 /// Checks the rights again, because they can have changed while the job waited, and starts the command.
 fn start(service: &Service, job: &Job) -> Result<()> {
     let tenant = service.tenants.find(&job.tenant)?;
-    let token: Option<Token> = service.database.read().first("id = ?", &[&job.token])?;
+    let token: Option<Token> = service
+        .database
+        .read()
+        .first("id = ? AND expires > ?", &[&job.token, &Time::now()])?;
     if job.token.is_some() && token.is_none() {
         return Err(Refusal::Forbidden.with(
             "the token of the job is no longer valid",
@@ -146,13 +153,18 @@ fn start(service: &Service, job: &Job) -> Result<()> {
         command = arguments[0],
         "starting a job"
     );
-    let start = || process.start(command, &job.id, &arguments);
     if !is_confined {
-        return start();
+        return process.start(command, &job.id, &arguments);
     }
-    let mut paths = service.tenants.roots(&tenant);
-    paths.extend([&tenant.home, &process.0, &service.program.path].map(Clone::clone));
-    confine::within(&paths, start)
+    // The job needs the keys in its home, but its sources must not reach them.
+    let mut paths = [service.tenants.roots(&tenant), vec![process.0.clone()]].concat();
+    command.args(
+        paths
+            .iter()
+            .flat_map(|root| ["--within".as_ref(), root.as_os_str()]),
+    );
+    paths.extend([tenant.home.clone(), service.program.path.clone()]);
+    confine::within(&paths, || process.start(command, &job.id, &arguments))
 }
 
 fn is_cancelled(service: &Service, job: &Job) -> bool {
@@ -166,20 +178,51 @@ fn is_cancelled(service: &Service, job: &Job) -> bool {
 /// Waits until the command of a job has ended.
 fn follow(service: &Service, mut job: Job) {
     let (process, mut stopped) = (job.process(service), None::<Instant>);
+    let limit = service
+        .tenants
+        .find(&job.tenant)
+        .ok()
+        .and_then(|tenant| tenant.job_seconds_max());
+    let is_late = {
+        let end = job
+            .started
+            .zip(limit)
+            .map(|(started, limit)| started + i64::from(limit));
+        move || end.is_some_and(|end| Time::now() > end)
+    };
     while process.is_running() {
         match stopped {
-            None if is_cancelled(service, &job) && process.stop() => stopped = Some(Instant::now()),
+            None if (is_cancelled(service, &job) || is_late()) && process.stop() => {
+                stopped = Some(Instant::now())
+            }
             Some(time) if time.elapsed() > STOP_TIMEOUT => process.kill(),
             _ => {}
         }
         thread::sleep(POLL_INTERVAL);
     }
     read_results(&process, &mut job);
+    let deadline = Instant::now() + ORPHAN_TIMEOUT;
+    while job.state == JobState::Running
+        && process.has_descendants()
+        && Instant::now() < deadline
+        && !is_cancelled(service, &job)
+    {
+        thread::sleep(POLL_INTERVAL);
+    }
     let tenant = service.tenants.find(&job.tenant);
     if let Ok(tenant) = &tenant {
         service.report("read the snapshots", snapshots::refresh(service, tenant));
     }
-    if job.state != JobState::Done && (stopped.is_some() || is_cancelled(service, &job)) {
+    if job.state != JobState::Done && stopped.is_some() && is_late() {
+        let hint = format!(
+            "an export continues in its next run; `souverain tenant set {} --max-time TIME` allows more",
+            job.tenant
+        );
+        job.fail(
+            Reason::Quota,
+            crate::Failure::new("the job reached its time limit", hint),
+        );
+    } else if job.state != JobState::Done && (stopped.is_some() || is_cancelled(service, &job)) {
         (job.state, job.failure, job.reason) = (JobState::Cancelled, None, None);
     } else if job.state == JobState::Running
         && let Err(error) = tenant.and_then(|tenant| resume(&tenant, &mut job))
@@ -223,6 +266,12 @@ fn read_results(process: &Process, job: &mut Job) {
             size -= oldest.to_string().len();
             job.results_omitted += 1;
         }
+    }
+    // An alert must show why a plan did not accept its run.
+    if let Some(failure) = &mut job.failure
+        && let Some(warning) = results.iter().find_map(|object| object["warning"].as_str())
+    {
+        failure.error += &format!(" (warning: {warning:.300})");
     }
     job.results = Some(results.into());
 }

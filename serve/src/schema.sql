@@ -47,6 +47,7 @@ CREATE TABLE snapshots (
     job TEXT AS (json ->> 'job') STORED,
     UNIQUE (tenant, cid)
 );
+CREATE INDEX snapshots_by_tenant ON snapshots (tenant, created, job);
 CREATE INDEX snapshots_by_job ON snapshots (job);
 CREATE INDEX snapshots_by_created ON snapshots (created || tenant || cid);
 
@@ -85,9 +86,5 @@ CREATE TABLE requests (
     UNIQUE (key)
 );
 CREATE INDEX requests_by_created ON requests (created);
-
-CREATE TABLE last_start (
-    json TEXT NOT NULL
-);
 
 PRAGMA user_version = 1;

@@ -93,7 +93,7 @@ impl Server {
         }
         if !confine::is_supported() {
             tracing::warn!(
-                "the kernel has no Landlock: a tenant that can create symbolic links in its roots could export other files"
+                "the kernel has no Landlock: a tenant that can create symbolic links in its roots could export other SQLite databases"
             );
         }
         Ok(Self {

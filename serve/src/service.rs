@@ -14,12 +14,14 @@ use store::Disk;
 
 use crate::{
     Failure, ServeError,
-    config::Config,
-    database::{Database, Record, Tables},
-    error::{Result, at},
-    tenants::{ONLY_TENANT, Tenant, Tenants},
+    config::{Config, parse_toml, read_text},
+    database::Database,
+    error::{Refusal, Result, at},
+    tenants::{OWN_TENANT, Tenant, Tenants},
 };
 
+/// Maximum size of a detail of a log entry, in bytes.
+const DETAIL_SIZE_MAX: usize = 16 << 10;
 /// Variables that the jobs of hosted tenants inherit. Others can contain the operator's passwords.
 const ENVIRONMENT: [&str; 6] = [
     "PATH",
@@ -54,13 +56,18 @@ pub struct Service {
 
 /// Settings of the last server, so that other commands need not repeat its options.
 #[derive(Default, Serialize, Deserialize)]
-pub(crate) struct LastStart {
+pub struct LastStart {
     pub(crate) url: Option<String>,
-    pub(crate) tenants: Option<PathBuf>,
+    pub tenants: Option<PathBuf>,
 }
 
-impl Record for LastStart {
-    const TABLE: &str = "last_start";
+impl LastStart {
+    const FILE: &str = "serve/last-start.toml";
+
+    pub fn read(home: &Path) -> Result<Self> {
+        let path = home.join(Self::FILE);
+        parse_toml(&path, &read_text(&path)?)
+    }
 }
 
 impl Service {
@@ -76,10 +83,17 @@ impl Service {
         let database = Database::open(&create(&own_home.join("serve"))?.join("state.sqlite"))?;
         let directory = config.tenants.as_deref().map(create).transpose()?;
         // A forgotten option must not stop the schedules of all tenants.
-        let directory = directory.or(database
-            .read()
-            .first::<LastStart>("true", &[])?
-            .and_then(|last| last.tenants));
+        let directory = directory.or(LastStart::read(&own_home)?.tenants);
+        if let Some(path) = directory
+            .iter()
+            .map(|directory| directory.join(OWN_TENANT))
+            .find(|path| path.exists())
+        {
+            return Err(Refusal::Conflict.with(
+                format!("{} has a reserved name", path.display()),
+                "rename it: the home of the server has this name",
+            ));
+        }
         let tenants = Tenants::new(own_home, directory, program.explain);
         Ok(Self {
             config,
@@ -96,20 +110,23 @@ impl Service {
     }
 
     pub(crate) fn last_start(&self) -> Result<LastStart> {
-        Ok(self.database.read().first("true", &[])?.unwrap_or_default())
+        LastStart::read(&self.tenants.own_home)
     }
 
     pub(crate) fn remember_start(&self, url: Option<String>) -> Result<()> {
-        self.database.write(|tables| {
-            if self.tenants.directory.is_some() && self.tenants.find(ONLY_TENANT).is_err() {
-                forget_tenant(tables, ONLY_TENANT)?;
-            }
-            tables.delete::<LastStart>("true", &[])?;
-            tables.put(&LastStart {
-                url,
-                tenants: self.tenants.directory.clone(),
-            })
+        let text = toml_edit::ser::to_string(&LastStart {
+            url,
+            tenants: self.tenants.directory.clone(),
         })
+        .map_err(std::io::Error::other)?;
+        let path = self.tenants.own_home.join(LastStart::FILE);
+        // A server must be able to start on a full disk, to report it.
+        match read_text(&path)? == text {
+            true => Ok(()),
+            false => {
+                snapshot::disk::durable_file::replace(&path, text.as_bytes()).map_err(at(&path))
+            }
+        }
     }
 
     /// Returns a path in the directory of the server.
@@ -138,7 +155,7 @@ impl Service {
     /// Returns a command line for the home of a tenant.
     pub(crate) fn command(&self, tenant: &Tenant) -> Command {
         let mut command = Command::new(&self.program.path);
-        if self.tenants.directory.is_some() {
+        if tenant.name != OWN_TENANT {
             let inherited = ENVIRONMENT
                 .iter()
                 .filter_map(|name| Some((name, std::env::var_os(name)?)));
@@ -157,6 +174,16 @@ impl Service {
 
     /// Appends entries to the log of a home. Callers make their change afterwards, so that no change lacks its entry.
     pub(crate) fn record(&self, home: &Path, events: &[Event]) -> Result<()> {
+        if events
+            .iter()
+            .flat_map(|event| &event.details)
+            .any(|(_, text)| text.len() > DETAIL_SIZE_MAX)
+        {
+            return Err(Refusal::Invalid.with(
+                "the change is larger than the 16 KiB that the log can record",
+                "use fewer or shorter values",
+            ));
+        }
         let home = Home::open(home)?;
         let has_followers = log::confirm_log(&home)?;
         log::check_disk_space(&home)?;
@@ -178,21 +205,10 @@ pub(crate) fn event(
     name: &'static str,
     detail: &impl Serialize,
 ) -> Event {
-    /// A detail has at most 16,384 bytes.
-    const CHARACTERS_MAX: usize = 4096;
     let text = serde_json::to_string(detail).expect("plain structures serialize");
     Event {
         peer: token.map(str::to_owned),
-        details: vec![(name, text.chars().take(CHARACTERS_MAX).collect())],
+        details: vec![(name, text)],
         ..Event::success(action)
     }
-}
-
-/// Deletes everything that the server knows of a tenant, so that a later one with its name inherits nothing.
-pub(crate) fn forget_tenant(tables: Tables<'_>, tenant: &str) -> Result<()> {
-    for table in ["tokens", "jobs", "tasks", "stores", "snapshots", "usage"] {
-        tables.execute(&format!("DELETE FROM {table} WHERE tenant = ?"), &[&tenant])?;
-    }
-    // The monitor ends open incidents. No token can have this name as its tenant.
-    tables.execute("UPDATE incidents SET json = json_set(json, '$.tenant', tenant || ' (removed)') WHERE tenant = ?", &[&tenant])
 }

@@ -11,6 +11,7 @@ use crate::{
     Service, Time,
     database::{Record, Tables},
     error::Result,
+    stores,
     tenants::Tenant,
 };
 
@@ -33,7 +34,7 @@ pub(crate) struct Snapshot {
     pub(crate) rows: Option<u64>,
     /// Time of the last verification.
     verified: Option<Time>,
-    damaged: bool,
+    pub(crate) damaged: bool,
     /// Copies outside of the home. The home records only the latest one.
     pub(crate) copies: Vec<SnapshotCopy>,
     /// Id of the job that made the snapshot.
@@ -61,8 +62,6 @@ pub(crate) struct StoreSummary {
     pub(crate) snapshots: usize,
     /// CIDs of damaged snapshots.
     pub(crate) damaged: Vec<String>,
-    /// CID of the newest undamaged export with each tag.
-    last_good: BTreeMap<String, String>,
 }
 
 impl Record for StoreSummary {
@@ -80,50 +79,41 @@ impl StoreSummary {
     pub(crate) fn is_known(&self) -> bool {
         self.commits.is_some()
     }
+}
 
-    pub(crate) fn last_good(&self, tables: Tables<'_>, plan: &str) -> Result<Option<Snapshot>> {
-        self.last_good.get(plan).map_or(Ok(None), |cid| {
-            tables.first("tenant = ? AND cid = ?", &[&self.tenant, cid])
-        })
-    }
+/// Returns the newest undamaged snapshot of a plan whose job, if it had one, succeeded in all stages.
+pub(crate) fn last_good(tables: Tables<'_>, tenant: &str, plan: &str) -> Result<Option<Snapshot>> {
+    // Only exports of this home know how much they wrote.
+    let condition = "tenant = ? AND ? IN (SELECT value FROM json_each(snapshots.json, '$.tags'))
+        AND json ->> 'written' NOT NULL AND NOT json ->> 'damaged'
+        AND NOT EXISTS (SELECT 1 FROM jobs WHERE id = job AND state <> 'done') ORDER BY created DESC, job DESC";
+    tables.first(condition, &[&tenant, &plan])
 }
 
 /// Reads the store of a tenant again if it has changed.
 pub(crate) fn refresh(service: &Service, tenant: &Tenant) -> Result<()> {
-    let counter = || Some(fs::read_to_string(tenant.home.join("head")).unwrap_or_default());
-    let (commits, known) = (
-        counter(),
-        StoreSummary::of(service.database.read(), tenant)?.commits,
-    );
+    let commits = Some(fs::read_to_string(tenant.home.join("head")).unwrap_or_default());
+    let known = StoreSummary::of(service.database.read(), tenant)?.commits;
     if commits == known {
         return Ok(());
     }
-    let store = Store::open_read(&tenant.home, "serve")?;
-    let mut summary = StoreSummary {
+    let (bytes, snapshots) = read(tenant)?;
+    let damaged = snapshots
+        .iter()
+        .filter(|snapshot| snapshot.damaged)
+        .map(|snapshot| snapshot.cid.clone())
+        .collect();
+    let summary = StoreSummary {
         tenant: tenant.name.clone(),
         commits,
-        bytes: store.blocks()?.size_bytes,
-        ..StoreSummary::default()
+        bytes,
+        snapshots: snapshots.len(),
+        damaged,
     };
-    let mut snapshots = BTreeMap::new();
-    for listed in catalog::listed(&store)? {
-        // Other snapshots were pulled or imported.
-        let is_own = listed.record.epoch > 0;
-        let snapshot = describe(&store, tenant, listed)?;
-        if snapshot.damaged {
-            summary.damaged.push(snapshot.cid.clone());
-        } else if is_own {
-            summary.last_good.extend(
-                snapshot
-                    .tags
-                    .iter()
-                    .map(|tag| (tag.clone(), snapshot.cid.clone())),
-            );
-        }
-        snapshots.insert(snapshot.cid.clone(), snapshot);
-    }
-    drop(store);
-    summary.snapshots = snapshots.len();
+    let mut snapshots: BTreeMap<_, _> = snapshots
+        .into_iter()
+        .map(|snapshot| (snapshot.cid.clone(), snapshot))
+        .collect();
     service.database.write(|tables| {
         // Another thread may have read a later state meanwhile. The counter has a fixed width.
         let stored = StoreSummary::of(tables, tenant)?.commits;
@@ -146,18 +136,29 @@ pub(crate) fn refresh(service: &Service, tenant: &Tenant) -> Result<()> {
 
 /// Returns the snapshot that a job made. Asks the store itself, whose counter can lag after a kill.
 pub(crate) fn made_by(tenant: &Tenant, job: &str) -> Result<Option<Snapshot>> {
-    let store = Store::open_read(&tenant.home, "serve")?;
-    for listed in catalog::listed(&store)?.into_iter().rev() {
-        if summary::summary(&store, &listed.root)?.is_some_and(|summary| summary.session == job) {
-            return describe(&store, tenant, listed).map(Some);
-        }
-    }
-    Ok(None)
+    Ok(read(tenant)?
+        .1
+        .into_iter()
+        .find(|snapshot| snapshot.job.as_deref() == Some(job)))
+}
+
+/// Returns the size of a store in bytes, and its snapshots.
+fn read(tenant: &Tenant) -> Result<(u64, Vec<Snapshot>)> {
+    let name = tenant.name.clone();
+    stores::read(tenant, move |store| {
+        let snapshots = catalog::listed(store)?
+            .into_iter()
+            .map(|listed| describe(store, &name, listed));
+        Ok((
+            store.blocks()?.size_bytes,
+            snapshots.collect::<Result<_>>()?,
+        ))
+    })
 }
 
 fn describe(
     store: &Store,
-    tenant: &Tenant,
+    tenant: &str,
     ListedSnapshot { root, record, .. }: ListedSnapshot,
 ) -> Result<Snapshot> {
     let (history, summary) = (
@@ -166,7 +167,7 @@ fn describe(
     );
     let time = |text: String| text.try_into().unwrap_or_default();
     Ok(Snapshot {
-        tenant: tenant.name.clone(),
+        tenant: tenant.to_owned(),
         cid: root.to_string(),
         bytes: record.data_size(),
         created: time(record.created),

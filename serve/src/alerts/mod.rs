@@ -172,6 +172,22 @@ pub(crate) fn update(
             .announce(service, tables)?;
         }
     }
+    if let Some(tenant) = tenant
+        .filter(|name| *name != crate::tenants::OWN_TENANT)
+        .and_then(|name| service.tenants.find(name).ok())
+    {
+        // Otherwise, the operator would run the command in the home of the server.
+        for hint in findings
+            .iter_mut()
+            .filter_map(|finding| finding.failure.hint.as_mut())
+            .filter(|hint| !hint.contains("`souverain tenant ") && !hint.contains("--home"))
+        {
+            *hint = hint.replace(
+                "`souverain ",
+                &format!("`souverain --home {} ", tenant.home.display()),
+            );
+        }
+    }
     findings
         .into_iter()
         .try_for_each(|finding| Incident::new(tenant, finding).announce(service, tables))

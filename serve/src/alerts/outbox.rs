@@ -95,7 +95,8 @@ pub(crate) fn run(service: &Service, channel: &str) {
 
 fn deliver_all(service: &Service, channel: &str) -> Result<()> {
     // An alert that the receiver always refuses must not block others. Only the end of an incident waits for its beginning.
-    let next = "id IN (SELECT min(id) FROM deliveries WHERE channel = ?1 GROUP BY json ->> '$.incident.id') AND channel = ?1 ORDER BY json ->> 'attempts', id";
+    let next = "id IN (SELECT min(id) FROM deliveries WHERE channel = ?1 GROUP BY json ->> '$.incident.id')
+        AND channel = ?1 ORDER BY json ->> 'attempts', id";
     while let Some(delivery) = service
         .database
         .read()

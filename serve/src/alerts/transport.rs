@@ -67,9 +67,11 @@ pub(crate) fn check(transport: &Transport) -> Result<(), String> {
                 envelope(from, to)?.body(String::new())?;
                 mailer(url, user.as_deref(), password_file.as_deref()).map(drop)
             }
-            Transport::Command { run } => {
-                run.first().map(drop).ok_or("`run` names no program".into())
-            }
+            Transport::Command { run } => run
+                .first()
+                .filter(|program| !program.contains('/') || Path::new(program).is_file())
+                .map(drop)
+                .ok_or("`run` names no program".into()),
         }
     };
     checked().map_err(|error| describe(&*error))

@@ -35,7 +35,11 @@ struct IncidentFilter {
 /// Lists incidents, newest first.
 ///
 /// Needs the scope `read`. The server keeps ended incidents for 30 days.
-#[utoipa::path(get, path = "/incidents", tag = "alerts", params(OfTenant, IncidentFilter, Paging), responses(Page::<Incident>))]
+#[utoipa::path(
+    get, path = "/incidents", tag = "alerts",
+    params(OfTenant, IncidentFilter, Paging),
+    responses(Page::<Incident>),
+)]
 async fn list_incidents(
     caller: Caller,
     Query(of): Query<OfTenant>,
@@ -63,7 +67,11 @@ async fn list_incidents(
 /// Lists channels by name.
 ///
 /// Only for the operator.
-#[utoipa::path(get, path = "/channels", tag = "alerts", params(Paging), responses(Page::<ChannelStatus>))]
+#[utoipa::path(
+    get, path = "/channels", tag = "alerts",
+    params(Paging),
+    responses(Page::<ChannelStatus>),
+)]
 async fn list_channels(
     caller: Caller,
     Query(paging): Query<Paging>,
@@ -89,7 +97,11 @@ async fn list_channels(
 /// Sends a test alert.
 ///
 /// Only for the operator. Fails with the status 503 if the channel does not accept the alert.
-#[utoipa::path(post, path = "/channels/{name}/test", tag = "alerts", params(("name" = String, Path)), responses((status = 200, description = "Channel", body = ChannelStatus)))]
+#[utoipa::path(
+    post, path = "/channels/{name}/test", tag = "alerts",
+    params(("name" = String, Path)),
+    responses((status = 200, description = "Channel", body = ChannelStatus)),
+)]
 async fn test_channel(caller: Caller, Path(name): Path<String>) -> Result<Json<ChannelStatus>> {
     caller
         .run(move |caller, service| {

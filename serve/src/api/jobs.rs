@@ -48,26 +48,55 @@ struct JobFilter {
 /// Lists jobs, newest first.
 ///
 /// Needs the scope `read`. The server keeps the last 1,000 jobs of each tenant.
-#[utoipa::path(get, path = "/jobs", tag = "jobs", params(OfTenant, JobFilter, Paging), responses(Page::<Job>))]
+#[utoipa::path(
+    get, path = "/jobs", tag = "jobs",
+    params(OfTenant, JobFilter, Paging),
+    responses(Page::<Job>),
+)]
 async fn list_jobs(
     caller: Caller,
     Query(of): Query<OfTenant>,
     Query(filter): Query<JobFilter>,
     Query(paging): Query<Paging>,
 ) -> Result<Json<Page<Job>>> {
-    caller.run(move |caller, service| {
-        let tenant = caller.list_of(of.tenant)?;
-        let (owner, state) = (of_tenant(tenant.as_ref()), filter.state.map_or("?2 IS NULL", |_| "state = ?2"));
-        let sql = format!("SELECT json_remove(json, '$.results') FROM jobs WHERE {owner} AND {state} AND (?3 IS NULL OR task = ?3) AND id < ?4 ORDER BY id DESC LIMIT ?5");
-        let jobs: Vec<Job> = service.database.read().select(&sql, &[&tenant, &filter.state.map(word), &filter.task, &paging.before(), &paging.wanted()?])?;
-        paging.page(jobs.into_iter().map(|job| Ok(job.with_progress(service))), |job| job.id.clone())
-    }).await
+    caller
+        .run(move |caller, service| {
+            let tenant = caller.list_of(of.tenant)?;
+            let (owner, state) = (
+                of_tenant(tenant.as_ref()),
+                filter.state.map_or("?2 IS NULL", |_| "state = ?2"),
+            );
+            let sql = format!(
+                "SELECT json_remove(json, '$.results') FROM jobs WHERE {owner} AND {state}
+             AND (?3 IS NULL OR task = ?3) AND id < ?4 ORDER BY id DESC LIMIT ?5"
+            );
+            let jobs: Vec<Job> = service.database.read().select(
+                &sql,
+                &[
+                    &tenant,
+                    &filter.state.map(word),
+                    &filter.task,
+                    &paging.before(),
+                    &paging.wanted()?,
+                ],
+            )?;
+            paging.page(
+                jobs.into_iter().map(|job| Ok(job.with_progress(service))),
+                |job| job.id.clone(),
+            )
+        })
+        .await
 }
 
 /// Starts a job.
 ///
 /// Needs the scope with the name of the command; `prove` and `archive_log` need the scope `log`.
-#[utoipa::path(post, path = "/tenants/{tenant}/jobs", tag = "jobs", params(("tenant" = String, Path)), request_body = JobRequest, responses((status = 202, description = "New job", body = Job)))]
+#[utoipa::path(
+    post, path = "/tenants/{tenant}/jobs", tag = "jobs",
+    params(("tenant" = String, Path)),
+    request_body = JobRequest,
+    responses((status = 202, description = "New job", body = Job)),
+)]
 async fn start_job(
     caller: Caller,
     Path(tenant): Path<String>,
@@ -88,15 +117,24 @@ async fn start_job(
 /// Returns a job with its results.
 ///
 /// Needs the scope `read`, or the token that started the job.
-#[utoipa::path(get, path = "/jobs/{id}", tag = "jobs", params(("id" = String, Path)), responses((status = 200, description = "Job", body = Job)))]
+#[utoipa::path(
+    get, path = "/jobs/{id}", tag = "jobs",
+    params(("id" = String, Path)),
+    responses((status = 200, description = "Job", body = Job)),
+)]
 async fn read_job(caller: Caller, Path(id): Path<String>) -> Result<Json<Job>> {
     caller.run(move |caller, _| find(caller, &id)).await
 }
 
 /// Cancels a job.
 ///
-/// Needs the rights to read and to start the job. A running job ends soon afterwards, and can still succeed.
-#[utoipa::path(post, path = "/jobs/{id}/cancel", tag = "jobs", params(("id" = String, Path)), responses((status = 200, description = "Job", body = Job)))]
+/// Needs the rights to read and to start the job. Only the operator can cancel what the operator has scheduled.
+/// A running job ends soon afterwards, and can still succeed.
+#[utoipa::path(
+    post, path = "/jobs/{id}/cancel", tag = "jobs",
+    params(("id" = String, Path)),
+    responses((status = 200, description = "Job", body = Job)),
+)]
 async fn cancel_job(caller: Caller, Path(id): Path<String>) -> Result<Json<Job>> {
     caller
         .run(move |caller, service| {
@@ -110,7 +148,11 @@ async fn cancel_job(caller: Caller, Path(id): Path<String>) -> Result<Json<Job>>
 /// Follows a job until it ends.
 ///
 /// Sends a server-sent event at once, and one for each change. Its name is the state, and its data the job.
-#[utoipa::path(get, path = "/jobs/{id}/events", tag = "jobs", params(("id" = String, Path)), responses((status = 200, description = "Events", content(("text/event-stream")))))]
+#[utoipa::path(
+    get, path = "/jobs/{id}/events", tag = "jobs",
+    params(("id" = String, Path)),
+    responses((status = 200, description = "Events", content(("text/event-stream")))),
+)]
 async fn follow_job(caller: Caller, Path(id): Path<String>) -> Result<impl IntoResponse> {
     let _ = read_job(caller.clone(), Path(id.clone())).await?;
     let events = futures_util::stream::unfold(Some(String::new()), move |last| {

@@ -45,7 +45,11 @@ struct ProvenEntry {
 /// Lists the entries of a log with their proofs, newest first.
 ///
 /// Needs the scope `log`.
-#[utoipa::path(get, path = "/tenants/{tenant}/log", tag = "log", params(("tenant" = String, Path), Paging), responses((status = 200, description = "Page of the log", body = LogPage)))]
+#[utoipa::path(
+    get, path = "/tenants/{tenant}/log", tag = "log",
+    params(("tenant" = String, Path), Paging),
+    responses((status = 200, description = "Page of the log", body = LogPage)),
+)]
 async fn read_log(
     caller: Caller,
     Path(tenant): Path<String>,

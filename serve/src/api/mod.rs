@@ -108,7 +108,10 @@ pub fn description() -> String {
     }
     components["securitySchemes"]["token"] = json!({ "type": "http", "scheme": "bearer" });
     components["schemas"]["Problem"] = json!(Problem::schema());
-    components["responses"]["Problem"] = json!({ "description": "Error", "content": { problem::MEDIA_TYPE: { "schema": { "$ref": "#/components/schemas/Problem" } } } });
+    components["responses"]["Problem"] = json!({
+        "description": "Error",
+        "content": { problem::MEDIA_TYPE: { "schema": { "$ref": "#/components/schemas/Problem" } } },
+    });
     let paths = document["paths"]
         .as_object_mut()
         .into_iter()
@@ -116,7 +119,12 @@ pub fn description() -> String {
     for (method, operation) in paths.filter_map(Value::as_object_mut).flatten() {
         operation["responses"]["default"] = json!({ "$ref": "#/components/responses/Problem" });
         if method == "post" {
-            let key = json!({ "name": "Idempotency-Key", "in": "header", "schema": { "type": "string" }, "description": "Requests of a token with the same key take effect once within 24 hours." });
+            let key = json!({
+                "name": "Idempotency-Key",
+                "in": "header",
+                "schema": { "type": "string" },
+                "description": "Requests of a token with the same key take effect once within 24 hours.",
+            });
             operation["parameters"] = operation["parameters"]
                 .as_array()
                 .into_iter()

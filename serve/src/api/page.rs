@@ -44,7 +44,9 @@ impl<T: ToSchema> utoipa::IntoResponses for Page<T> {
             "next": { "type": ["string", "null"], "description": "Cursor of the next page, unless this is the last one." },
         });
         let schema = serde_json::json!({ "type": "object", "required": ["items", "next"], "properties": properties });
-        serde_json::from_value(serde_json::json!({ "200": { "description": "Page of the list", "content": { "application/json": { "schema": schema } } } })).expect("it is a response")
+        let content = serde_json::json!({ "application/json": { "schema": schema } });
+        let response = serde_json::json!({ "description": "Page of the list", "content": content });
+        serde_json::from_value(serde_json::json!({ "200": response })).expect("it is a response")
     }
 }
 

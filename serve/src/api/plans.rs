@@ -28,7 +28,11 @@ pub(super) fn routes() -> OpenApiRouter {
 /// Lists plans by tenant and name.
 ///
 /// Needs the scope `read`.
-#[utoipa::path(get, path = "/plans", tag = "plans", params(OfTenant, Paging), responses(Page::<PlanStatus>))]
+#[utoipa::path(
+    get, path = "/plans", tag = "plans",
+    params(OfTenant, Paging),
+    responses(Page::<PlanStatus>),
+)]
 async fn list_plans(
     caller: Caller,
     Query(of): Query<OfTenant>,
@@ -43,7 +47,7 @@ async fn list_plans(
             let mut plans = Vec::new();
             for tenant in service
                 .tenants
-                .matching(|name| name >= after.0 && only.as_ref().is_none_or(|only| only == name))?
+                .matching(only.as_deref(), |name| name >= after.0)?
             {
                 plans.extend(plan_statuses(
                     service.database.read(),
@@ -66,7 +70,11 @@ async fn list_plans(
 /// Returns a plan.
 ///
 /// Needs the scope `read`.
-#[utoipa::path(get, path = "/tenants/{tenant}/plans/{plan}", tag = "plans", params(("tenant" = String, Path), ("plan" = String, Path)), responses((status = 200, description = "Plan", body = PlanStatus)))]
+#[utoipa::path(
+    get, path = "/tenants/{tenant}/plans/{plan}", tag = "plans",
+    params(("tenant" = String, Path), ("plan" = String, Path)),
+    responses((status = 200, description = "Plan", body = PlanStatus)),
+)]
 async fn read_plan(
     caller: Caller,
     Path((tenant, plan)): Path<(String, String)>,
@@ -78,8 +86,13 @@ async fn read_plan(
 
 /// Adds a plan, or replaces its settings.
 ///
-/// Needs the scope `plans`; with `forget` or tags also the scope `forget`, and with `pin` the scope `pin`.
-#[utoipa::path(put, path = "/tenants/{tenant}/plans/{plan}", tag = "plans", params(("tenant" = String, Path), ("plan" = String, Path)), request_body = PlanSettings, responses((status = 200, description = "Plan", body = PlanStatus)))]
+/// Needs the scope `plans`, and the scopes for what the old and the new plan do: see docs/api.md.
+#[utoipa::path(
+    put, path = "/tenants/{tenant}/plans/{plan}", tag = "plans",
+    params(("tenant" = String, Path), ("plan" = String, Path)),
+    request_body = PlanSettings,
+    responses((status = 200, description = "Plan", body = PlanStatus)),
+)]
 async fn set_plan(
     caller: Caller,
     Path((tenant, plan)): Path<(String, String)>,
@@ -102,7 +115,11 @@ async fn set_plan(
 /// Removes a plan.
 ///
 /// Needs the scope `plans`. The snapshots of the plan stay.
-#[utoipa::path(delete, path = "/tenants/{tenant}/plans/{plan}", tag = "plans", params(("tenant" = String, Path), ("plan" = String, Path)), responses((status = 204, description = "Removed")))]
+#[utoipa::path(
+    delete, path = "/tenants/{tenant}/plans/{plan}", tag = "plans",
+    params(("tenant" = String, Path), ("plan" = String, Path)),
+    responses((status = 204, description = "Removed")),
+)]
 async fn remove_plan(
     caller: Caller,
     Path((tenant, plan)): Path<(String, String)>,
@@ -127,12 +144,14 @@ fn change(
     settings: Option<PlanSettings>,
 ) -> Result<()> {
     hosting::set_plan(service, &caller.token, tenant, plan, settings)?;
-    service
-        .database
-        .write(|tables| monitor::synchronize(service, tables, &tenant.name))
+    monitor::apply_change(service, &tenant.name);
+    Ok(())
 }
 
 fn status(caller: &Caller, tenant: &Tenant, plan: &str) -> Result<PlanStatus> {
+    if tenant.problem.is_some() {
+        tenant.require_active()?;
+    }
     let found = plan_statuses(
         caller.service.database.read(),
         tenant,

@@ -13,7 +13,6 @@ use cid::Cid;
 use protocol::log::entry::Action;
 use serde::Serialize;
 use snapshot::catalog::summary::summary;
-use store::Store;
 use tokio::sync::mpsc;
 use utoipa::ToSchema;
 use utoipa_axum::{router::OpenApiRouter, routes};
@@ -28,6 +27,7 @@ use crate::{
     },
     jobs::parse_cid,
     snapshots::{self, Snapshot},
+    stores,
     tenants::Tenant,
     tokens::Scope,
 };
@@ -70,7 +70,11 @@ struct CarFile(());
 /// Lists snapshots, newest first.
 ///
 /// Needs the scope `read`. Changes on the command line appear after a few seconds.
-#[utoipa::path(get, path = "/snapshots", tag = "snapshots", params(OfTenant, Paging), responses(Page::<Snapshot>))]
+#[utoipa::path(
+    get, path = "/snapshots", tag = "snapshots",
+    params(OfTenant, Paging),
+    responses(Page::<Snapshot>),
+)]
 async fn list_snapshots(
     caller: Caller,
     Query(of): Query<OfTenant>,
@@ -87,7 +91,11 @@ async fn list_snapshots(
 /// Returns a snapshot with its contents.
 ///
 /// Needs the scope `read`.
-#[utoipa::path(get, path = "/tenants/{tenant}/snapshots/{cid}", tag = "snapshots", params(("tenant" = String, Path), ("cid" = String, Path)), responses((status = 200, description = "Snapshot", body = SnapshotDetails)))]
+#[utoipa::path(
+    get, path = "/tenants/{tenant}/snapshots/{cid}", tag = "snapshots",
+    params(("tenant" = String, Path), ("cid" = String, Path)),
+    responses((status = 200, description = "Snapshot", body = SnapshotDetails)),
+)]
 async fn read_snapshot(
     caller: Caller,
     Path((tenant, cid)): Path<(String, String)>,
@@ -96,7 +104,7 @@ async fn read_snapshot(
         .run(move |caller, service| {
             let tenant = caller.tenant(&tenant, Scope::Read)?;
             let (root, snapshot) = find(service, &tenant, &cid)?;
-            let summary = summary(&Store::open_read(&tenant.home, "serve")?, &root)?;
+            let summary = stores::read(&tenant, move |store| Ok(summary(store, &root)?))?;
             let streams = summary.map(|summary| {
                 summary
                     .streams
@@ -115,8 +123,12 @@ async fn read_snapshot(
 
 /// Downloads a snapshot as an encrypted CAR file.
 ///
-/// Needs the scope `download`, and adds an entry to the log. If the snapshot is damaged, the transfer ends with an error.
-#[utoipa::path(get, path = "/tenants/{tenant}/snapshots/{cid}/car", tag = "snapshots", params(("tenant" = String, Path), ("cid" = String, Path)), responses((status = 200, description = "CAR file", body = CarFile, content_type = "application/octet-stream")))]
+/// Needs the scope `download`, and adds an entry to the log. If it finds damage, the transfer ends with an error.
+#[utoipa::path(
+    get, path = "/tenants/{tenant}/snapshots/{cid}/car", tag = "snapshots",
+    params(("tenant" = String, Path), ("cid" = String, Path)),
+    responses((status = 200, description = "CAR file", body = CarFile, content_type = "application/octet-stream")),
+)]
 async fn download_snapshot(
     caller: Caller,
     Path((tenant, cid)): Path<(String, String)>,
@@ -124,10 +136,16 @@ async fn download_snapshot(
     let (sender, mut parts) = mpsc::channel(2);
     let name = caller.run(move |caller, service| {
         let tenant = caller.tenant(&tenant, Scope::Download)?;
-        let ((root, _), rate) = (
+        let ((root, snapshot), rate) = (
             find(service, &tenant, &cid)?,
             tenant.settings.quota.bandwidth,
         );
+        if snapshot.damaged {
+            return Err(Refusal::Conflict.with(
+                "the snapshot is damaged",
+                "download another one, or export again",
+            ));
+        }
         let own = caller.slots.take(
             format!("downloads of {}", tenant.name),
             rate.map_or(DOWNLOADS_PER_TENANT_MAX, |_| 1),
@@ -156,6 +174,7 @@ async fn download_snapshot(
             let (forwarded, status) = (forward(&mut child, rate, &sender), child.wait());
             drop(slots);
             if forwarded.is_none() || !status.is_ok_and(|status| status.success()) {
+                tracing::warn!(tenant = tenant.name, %root, "a download ended early");
                 let _ = sender.blocking_send(Err(io::Error::other("cannot read the snapshot")));
             }
         });

@@ -29,6 +29,8 @@ pub(super) fn routes() -> OpenApiRouter {
     OpenApiRouter::with_openapi(Items::openapi())
         .routes(routes!(list_tenants, add_tenant))
         .routes(routes!(read_tenant, set_tenant, remove_tenant))
+        .routes(routes!(suspend_tenant))
+        .routes(routes!(resume_tenant))
         .routes(routes!(list_usage))
 }
 
@@ -88,16 +90,18 @@ fn status(caller: &Caller, tenant: &Tenant) -> Result<TenantStatus> {
 }
 
 fn status_after_change(caller: &Caller, service: &Service, name: &str) -> Result<TenantStatus> {
-    service
-        .database
-        .write(|tables| monitor::synchronize(service, tables, name))?;
+    monitor::apply_change(service, name);
     status(caller, &*service.tenants.find(name)?)
 }
 
 /// Lists tenants by name.
 ///
 /// Needs the scope `read`. A server without a directory of tenants has the tenant `default`.
-#[utoipa::path(get, path = "/tenants", tag = "tenants", params(Paging), responses(Page::<TenantStatus>))]
+#[utoipa::path(
+    get, path = "/tenants", tag = "tenants",
+    params(Paging),
+    responses(Page::<TenantStatus>),
+)]
 async fn list_tenants(
     caller: Caller,
     Query(paging): Query<Paging>,
@@ -107,7 +111,7 @@ async fn list_tenants(
             caller.token.require(Scope::Read)?;
             let tenants = service
                 .tenants
-                .matching(|name| name > paging.after() && caller.token.sees(name))?;
+                .matching(caller.token.tenant.as_deref(), |name| name > paging.after())?;
             paging.page(tenants.map(|tenant| status(caller, &tenant)), |tenant| {
                 tenant.name.clone()
             })
@@ -118,7 +122,11 @@ async fn list_tenants(
 /// Adds a tenant with a write-only home.
 ///
 /// Only for the operator.
-#[utoipa::path(post, path = "/tenants", tag = "tenants", request_body = NewTenant, responses((status = 201, description = "New tenant", body = TenantStatus)))]
+#[utoipa::path(
+    post, path = "/tenants", tag = "tenants",
+    request_body = NewTenant,
+    responses((status = 201, description = "New tenant", body = TenantStatus)),
+)]
 async fn add_tenant(
     caller: Caller,
     Input(new): Input<NewTenant>,
@@ -150,7 +158,11 @@ async fn add_tenant(
 /// Returns a tenant.
 ///
 /// Needs the scope `read`.
-#[utoipa::path(get, path = "/tenants/{tenant}", tag = "tenants", params(("tenant" = String, Path)), responses((status = 200, description = "Tenant", body = TenantStatus)))]
+#[utoipa::path(
+    get, path = "/tenants/{tenant}", tag = "tenants",
+    params(("tenant" = String, Path)),
+    responses((status = 200, description = "Tenant", body = TenantStatus)),
+)]
 async fn read_tenant(caller: Caller, Path(name): Path<String>) -> Result<Json<TenantStatus>> {
     caller
         .run(move |caller, _| status(caller, &*caller.tenant(&name, Scope::Read)?))
@@ -160,17 +172,66 @@ async fn read_tenant(caller: Caller, Path(name): Path<String>) -> Result<Json<Te
 /// Replaces all settings of a tenant.
 ///
 /// Only for the operator.
-#[utoipa::path(put, path = "/tenants/{tenant}", tag = "tenants", params(("tenant" = String, Path)), request_body = TenantSettings, responses((status = 200, description = "Changed tenant", body = TenantStatus)))]
+#[utoipa::path(
+    put, path = "/tenants/{tenant}", tag = "tenants",
+    params(("tenant" = String, Path)),
+    request_body = TenantSettings,
+    responses((status = 200, description = "Changed tenant", body = TenantStatus)),
+)]
 async fn set_tenant(
     caller: Caller,
     Path(name): Path<String>,
     Input(settings): Input<TenantSettings>,
 ) -> Result<Json<TenantStatus>> {
+    change(caller, name, |_| Ok(settings)).await
+}
+
+/// Stops the jobs, schedules and agent of a tenant.
+///
+/// Only for the operator. Other settings stay as they are.
+#[utoipa::path(
+    post, path = "/tenants/{tenant}/suspend", tag = "tenants",
+    params(("tenant" = String, Path)),
+    responses((status = 200, description = "Changed tenant", body = TenantStatus)),
+)]
+async fn suspend_tenant(caller: Caller, Path(name): Path<String>) -> Result<Json<TenantStatus>> {
+    change(caller, name, |old| {
+        Ok(TenantSettings {
+            suspended: true,
+            ..old?
+        })
+    })
+    .await
+}
+
+/// Lets a suspended tenant run jobs again.
+///
+/// Only for the operator. Other settings stay as they are.
+#[utoipa::path(
+    post, path = "/tenants/{tenant}/resume", tag = "tenants",
+    params(("tenant" = String, Path)),
+    responses((status = 200, description = "Changed tenant", body = TenantStatus)),
+)]
+async fn resume_tenant(caller: Caller, Path(name): Path<String>) -> Result<Json<TenantStatus>> {
+    change(caller, name, |old| {
+        Ok(TenantSettings {
+            suspended: false,
+            ..old?
+        })
+    })
+    .await
+}
+
+async fn change(
+    caller: Caller,
+    name: String,
+    change: impl FnOnce(Result<TenantSettings>) -> Result<TenantSettings> + Send + 'static,
+) -> Result<Json<TenantStatus>> {
     caller
         .run(move |caller, service| {
             let tenant = caller.tenant(&name, Scope::Admin)?;
             caller.token.require_operator()?;
-            hosting::set_tenant(service, Some(&caller.token.id), &tenant, settings)?;
+            hosting::set_tenant(service, Some(&caller.token.id), &tenant, change)?;
             status_after_change(caller, service, &name)
         })
         .await
@@ -179,7 +240,11 @@ async fn set_tenant(
 /// Removes a tenant.
 ///
 /// Only for the operator. Revokes the tokens of the tenant, and moves its home. Deletes no snapshot and no key.
-#[utoipa::path(delete, path = "/tenants/{tenant}", tag = "tenants", params(("tenant" = String, Path)), responses((status = 200, description = "New place of the home", body = RemovedTenant)))]
+#[utoipa::path(
+    delete, path = "/tenants/{tenant}", tag = "tenants",
+    params(("tenant" = String, Path)),
+    responses((status = 200, description = "New place of the home", body = RemovedTenant)),
+)]
 async fn remove_tenant(caller: Caller, Path(name): Path<String>) -> Result<Json<RemovedTenant>> {
     caller
         .run(move |caller, service| {
@@ -197,7 +262,11 @@ async fn remove_tenant(caller: Caller, Path(name): Path<String>) -> Result<Json<
 /// Lists the work of each tenant, in total and by day.
 ///
 /// Needs the scope `read`.
-#[utoipa::path(get, path = "/usage", tag = "tenants", params(OfTenant, Paging), responses(Page::<Usage>))]
+#[utoipa::path(
+    get, path = "/usage", tag = "tenants",
+    params(OfTenant, Paging),
+    responses(Page::<Usage>),
+)]
 async fn list_usage(
     caller: Caller,
     Query(of): Query<OfTenant>,
@@ -206,9 +275,9 @@ async fn list_usage(
     caller
         .run(move |caller, service| {
             let only = caller.list_of(of.tenant)?;
-            let tenants = service.tenants.matching(|name| {
-                name > paging.after() && only.as_ref().is_none_or(|only| only == name)
-            })?;
+            let tenants = service
+                .tenants
+                .matching(only.as_deref(), |name| name > paging.after())?;
             paging.page(
                 tenants.map(|tenant| Usage::of(service.database.read(), &tenant.name)),
                 |usage| usage.tenant.clone(),

@@ -37,7 +37,10 @@ struct Session {
 /// Returns the time of the server, and the token of the request.
 ///
 /// Needs no scope.
-#[utoipa::path(get, path = "/session", tag = "tokens", responses((status = 200, description = "Session", body = Session)))]
+#[utoipa::path(
+    get, path = "/session", tag = "tokens",
+    responses((status = 200, description = "Session", body = Session)),
+)]
 async fn read_session(caller: Caller) -> Json<Session> {
     Json(Session {
         version: env!("CARGO_PKG_VERSION"),
@@ -50,7 +53,10 @@ async fn read_session(caller: Caller) -> Json<Session> {
 /// Exchanges the token of a login link for one of the operator.
 ///
 /// Each link works once. The new token is valid for 12 hours.
-#[utoipa::path(post, path = "/session", tag = "tokens", responses((status = 201, description = "New token", body = NewToken)))]
+#[utoipa::path(
+    post, path = "/session", tag = "tokens",
+    responses((status = 201, description = "New token", body = NewToken)),
+)]
 async fn log_in(caller: Caller) -> Result<(StatusCode, Json<NewToken>)> {
     Ok((
         StatusCode::CREATED,
@@ -78,7 +84,11 @@ async fn list_tokens(caller: Caller, Query(paging): Query<Paging>) -> Result<Jso
 /// Creates a narrower token.
 ///
 /// The new token ends at the latest when that of the request expires or is revoked.
-#[utoipa::path(post, path = "/tokens", tag = "tokens", request_body = TokenRequest, responses((status = 201, description = "New token", body = NewToken)))]
+#[utoipa::path(
+    post, path = "/tokens", tag = "tokens",
+    request_body = TokenRequest,
+    responses((status = 201, description = "New token", body = NewToken)),
+)]
 async fn create_token(
     caller: Caller,
     Input(request): Input<TokenRequest>,
@@ -96,7 +106,11 @@ async fn create_token(
 /// Revokes a token, and all that were created with it.
 ///
 /// A caller can revoke the tokens that it can list.
-#[utoipa::path(delete, path = "/tokens/{id}", tag = "tokens", params(("id" = String, Path)), responses((status = 204, description = "Revoked")))]
+#[utoipa::path(
+    delete, path = "/tokens/{id}", tag = "tokens",
+    params(("id" = String, Path)),
+    responses((status = 204, description = "Revoked")),
+)]
 async fn revoke_token(caller: Caller, Path(id): Path<String>) -> Result<StatusCode> {
     caller
         .run(move |caller, service| tokens::revoke(service, Some(&caller.token), &id))

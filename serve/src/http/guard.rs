@@ -14,7 +14,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use http_body_util::BodyExt;
-use secrecy::SecretString;
+use secrecy::{ExposeSecret, SecretString};
 use tower_service::Service as _;
 
 use super::{
@@ -44,7 +44,8 @@ const OPERATOR_REQUESTS_MAX: usize = 256;
 const RESPONSE_HEADERS: [(&str, &str); 5] = [
     (
         "content-security-policy",
-        "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'",
+        "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; \
+         base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'",
     ),
     ("x-content-type-options", "nosniff"),
     ("referrer-policy", "same-origin"),
@@ -98,7 +99,8 @@ impl Guard {
         let (mut head, body) = request.into_parts();
         let secret = bearer(&head.headers);
         let token = self.authenticate(secret.clone(), network).await?;
-        let held = (self.reserve(&token, &head.method)?, client.busy());
+        let is_logged = !head.method.is_safe() || path.ends_with("/car");
+        let held = (self.reserve(&token, is_logged)?, client.busy());
         let body = read(body).await?;
         let key = head
             .headers
@@ -141,6 +143,10 @@ impl Guard {
 
     /// Accepts a valid token even from an address over its limit: behind a proxy, attackers and honest clients share one.
     async fn authenticate(&self, secret: SecretString, network: Network) -> Result<Token> {
+        // Such a request is no guess.
+        if !secret.expose_secret().starts_with(tokens::PREFIX) {
+            return Err(tokens::unauthenticated());
+        }
         let service = self.service.clone();
         match blocking(move || tokens::authenticate(&service, &secret)).await {
             Err(ServeError::Refused(..)) if !self.failures.admit(network) => Err(Refusal::TooMany
@@ -152,15 +158,19 @@ impl Guard {
         }
     }
 
-    fn reserve(&self, token: &Token, method: &Method) -> Result<Arc<()>> {
+    fn reserve(&self, token: &Token, is_logged: bool) -> Result<Arc<()>> {
         let slot = match &token.tenant {
-            Some(tenant) if !method.is_safe() && !self.changes.admit(tenant.clone()) => None,
+            Some(tenant) if is_logged && !self.changes.admit(tenant.clone()) => None,
             Some(tenant) => self
                 .slots
                 .take(format!("requests of {tenant}"), REQUESTS_MAX),
             None => self.slots.take(token.id.clone(), OPERATOR_REQUESTS_MAX),
         };
-        slot.ok_or_else(|| Refusal::TooMany.with("too many requests", format!("a tenant can have {REQUESTS_MAX} requests at once, and {CHANGES_PER_MINUTE_MAX} changes per minute")))
+        slot.ok_or_else(|| {
+            let limits =
+                format!("{REQUESTS_MAX} at once, and {CHANGES_PER_MINUTE_MAX} changes per minute");
+            Refusal::TooMany.with("too many requests", format!("a tenant can have {limits}"))
+        })
     }
 }
 

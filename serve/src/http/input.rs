@@ -13,6 +13,9 @@ use crate::{
     error::{Refusal, Result},
 };
 
+/// Names of all parameters of queries. A misspelt filter must not return the items of all tenants.
+const PARAMETERS: [&str; 6] = ["cursor", "limit", "open", "state", "task", "tenant"];
+
 pub(crate) struct Path<T>(pub(crate) T);
 pub(crate) struct Query<T>(pub(crate) T);
 pub(crate) struct Input<T>(pub(crate) T);
@@ -34,6 +37,15 @@ impl<T: DeserializeOwned, S: Sync> FromRequestParts<S> for Query<T> {
     type Rejection = ServeError;
 
     async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self> {
+        let names = parts
+            .uri
+            .query()
+            .unwrap_or_default()
+            .split_terminator('&')
+            .filter_map(|pair| pair.split('=').next());
+        if names.into_iter().any(|name| !PARAMETERS.contains(&name)) {
+            return Err(malformed("a parameter is unknown"));
+        }
         Ok(Self(
             extract::Query::try_from_uri(&parts.uri)
                 .map_err(malformed)?
@@ -56,7 +68,8 @@ impl<T: DeserializeOwned + Serialize, S: Send + Sync> FromRequest<S> for Input<T
 }
 
 pub(crate) fn decode<T: DeserializeOwned + Serialize>(body: &[u8]) -> Result<T> {
-    let value: Value = serde_json::from_slice(body).map_err(malformed)?;
+    let mut value: Value = serde_json::from_slice(body).map_err(malformed)?;
+    make_integers(&mut value);
     // First, because later errors can quote values.
     let text = value.to_string().to_ascii_uppercase();
     if ["AGE-SECRET-KEY-", "AGE-PLUGIN-", "PRIVATE KEY-----"]
@@ -75,6 +88,20 @@ pub(crate) fn decode<T: DeserializeOwned + Serialize>(body: &[u8]) -> Result<T> 
     match text.contains("\\U0000") {
         true => Err(Refusal::Invalid.with("the request contains a NUL character", "remove it")),
         false => Ok(decoded),
+    }
+}
+
+/// Converts numbers such as `5e9`, which are integers in JSON Schema, but not for serde.
+fn make_integers(value: &mut Value) {
+    match value.as_f64() {
+        Some(number) if value.is_f64() && number as u64 as f64 == number => {
+            *value = json!(number as u64)
+        }
+        _ => value
+            .as_object_mut()
+            .into_iter()
+            .flatten()
+            .for_each(|(_, member)| make_integers(member)),
     }
 }
 

@@ -1,7 +1,7 @@
 //! Lets the kernel keep a job away from the files of other tenants.
 //!
-//! The server checks paths before a job starts, but a tenant could then replace a directory by a symbolic link. Landlock checks
-//! each file when it is opened. It exists since Linux 5.13; on older kernels, only the first check applies.
+//! The job itself checks the files that it opens (`connectors::roots`), but SQLite and the programs in rules open files themselves.
+//! Landlock covers them too. It exists since Linux 5.13.
 
 use std::{io, path::PathBuf, thread};
 

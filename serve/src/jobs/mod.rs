@@ -17,7 +17,7 @@ use crate::{
     process::Process,
     service::event,
     tenants::Tenant,
-    tokens::Token,
+    tokens::{Scope, Token},
 };
 
 /// Condition in SQL.
@@ -178,6 +178,9 @@ pub(crate) fn submit(
         return Ok(job);
     }
     request.check_syntax()?;
+    if matches!(request, JobRequest::Forget { prune: true, .. }) {
+        caller.require(Scope::Prune)?;
+    }
     authorize(service, tenant, &request, caller.is_operator())?;
     (service.program.check_arguments)(&request.arguments(tenant))
         .map_err(|failure| ServeError::Refused(Refusal::Invalid, failure))?;
@@ -226,6 +229,14 @@ pub(crate) fn authorize(
                 "choose another tag, or run the plan",
             ));
         }
+        JobRequest::Anonymize { rules, .. }
+            if !tenant.home.join(format!("rules/{rules}.toml")).exists() =>
+        {
+            return Err(Refusal::Invalid.with(
+                format!("the home has no file rules/{rules}.toml"),
+                "the operator can write it: see `souverain anonymize --draft`",
+            ));
+        }
         _ => !is_operator,
     };
     if is_restricted {
@@ -242,8 +253,17 @@ pub(crate) fn cancel(service: &Service, caller: &Token, job: Job) -> Result<Job>
     if job.finished.is_some() {
         return Err(Refusal::Conflict.with("the job has ended", "nothing was changed"));
     }
+    let tenant = service.tenants.find(&job.tenant)?;
+    let is_own_plan = job
+        .task
+        .as_ref()
+        .and_then(|task| tenant.plans.get(task))
+        .is_some_and(|plan| plan.is_restricted);
+    if job.token.is_none() && !is_own_plan {
+        caller.require_operator()?;
+    }
     service.record(
-        &service.tenants.find(&job.tenant)?.home,
+        &tenant.home,
         &[event(Action::JOB_CANCEL, Some(&caller.id), "job", &job.id)],
     )?;
     service.database.write(|tables| {

@@ -187,7 +187,7 @@ impl JobRequest {
         })
     }
 
-    /// Refuses values that the command would take for the name of a file.
+    /// Refuses incomplete requests, and values that the command would take for the name of a file.
     pub(crate) fn check_syntax(&self) -> Result<()> {
         let invalid = |error, hint| Err(Refusal::Invalid.with(error, hint));
         match self {
@@ -207,6 +207,17 @@ impl JobRequest {
             Self::Anonymize { rules, .. } if rules.parse::<Name>().is_err() => invalid(
                 "`rules` is not a name",
                 "write NAME for the file rules/NAME.toml in the home",
+            ),
+            Self::Forget {
+                snapshot: None,
+                rules,
+                ..
+            } if *rules == KeepRules::default() => {
+                invalid("nothing to forget", "name a `snapshot`, or `rules`")
+            }
+            Self::Pin { options, .. } if *options == PinOptions::default() => invalid(
+                "no place for the pin",
+                "set `backend` or `pin_service` in `options`",
             ),
             _ => Ok(()),
         }

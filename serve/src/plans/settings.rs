@@ -20,7 +20,7 @@ pub(crate) struct PlanSettings {
     pub(crate) agent: bool,
     /// Parts of warnings that do not make a run fail.
     #[serde(default)]
-    accept_warnings: Vec<String>,
+    pub(crate) accept_warnings: Vec<String>,
     /// Shell command before the export. Only for the operator.
     pub(crate) before: Option<String>,
     /// Shell command at the end. Only for the operator.
@@ -48,7 +48,7 @@ pub(crate) struct ExportOptions {
     #[serde(default)]
     exclude_table: Vec<String>,
     /// Selects rows by `COLUMN=VALUE`.
-    tenant: Option<String>,
+    pub(crate) tenant: Option<String>,
     #[serde(default)]
     shared: Vec<String>,
     /// Only for the operator.

@@ -1,6 +1,9 @@
 //! Decides which files and addresses a tenant may name.
 
-use std::path::{Component, Path, PathBuf};
+use std::{
+    path::{Component, Path, PathBuf},
+    sync::Arc,
+};
 
 use snapshot::name::Name;
 
@@ -81,11 +84,12 @@ impl Tenants {
     /// Fails unless the settings of a tenant allow all resources.
     pub(crate) fn check_access(&self, tenant: &Tenant, resources: &Resources<'_>) -> Result<()> {
         if let Some(what) = resources.privileged {
-            return Err(Refusal::Forbidden.with(format!("only the operator may {what}"), "leave this out, or ask the operator; a plan with `restricted = true` has only the rights of its tenant"));
+            let hint = "leave this out, or ask the operator; a plan with `restricted = true` has only the rights of its tenant";
+            return Err(Refusal::Forbidden.with(format!("only the operator may {what}"), hint));
         }
         let refuse = |resource: &str, option| {
             let hint = format!(
-                "the operator can allow it with `souverain tenant set {} {option}`",
+                "the operator can give the tenant all of it with `souverain tenant set {} {option}`",
                 tenant.name
             );
             Err(Refusal::Forbidden.with(format!("the tenant may not use {resource}"), hint))
@@ -97,7 +101,10 @@ impl Tenants {
                 continue;
             };
             // The end of the path need not exist yet. With `..`, the answer would reveal which other directories exist.
-            let real = path.ancestors().find_map(|start| start.canonicalize().ok());
+            let real = path
+                .ancestors()
+                .find(|start| start.symlink_metadata().is_ok())
+                .and_then(|start| start.canonicalize().ok());
             let is_inside =
                 real.is_some_and(|real| roots.iter().any(|root| real.starts_with(root)));
             if !is_inside || path.components().any(|part| part == Component::ParentDir) {
@@ -132,6 +139,58 @@ impl Tenants {
     pub(crate) fn overlaps_homes(&self, path: &Path) -> bool {
         let mut homes = self.directory.iter().chain([&self.own_home]);
         homes.any(|homes| homes.starts_with(path) || path.starts_with(homes))
+    }
+}
+
+impl Tenant {
+    /// Describes settings that are valid, but probably a mistake.
+    pub fn doubts(&self, all: &[Arc<Self>]) -> Vec<String> {
+        let own = &self.settings;
+        let paths = own
+            .roots
+            .iter()
+            .chain(self.sources())
+            .filter_map(|source| path_of(source));
+        let mut doubts: Vec<_> = paths
+            .filter(|path| !path.exists())
+            .map(|path| format!("{} does not exist", path.display()))
+            .collect();
+        let may_read = |source: &&String| {
+            path_of(source).map_or(own.urls.contains(source), |path| {
+                own.roots
+                    .iter()
+                    .any(|root| path.starts_with(root) || Path::new(root).starts_with(path))
+            })
+        };
+        for other in all.iter().filter(|other| other.name != self.name) {
+            let shared = other
+                .settings
+                .roots
+                .iter()
+                .chain(other.sources())
+                .find(may_read);
+            doubts.extend(
+                shared.map(|source| {
+                    format!("the tenant can read data of {} in {source}", other.name)
+                }),
+            );
+        }
+        let selecting = self
+            .plans
+            .values()
+            .filter(|plan| plan.settings.export.tenant.is_some());
+        let shared = selecting
+            .flat_map(|plan| &plan.settings.sources)
+            .filter(|source| connectors::has_prefix(source.as_ref()))
+            .find(may_read);
+        doubts.extend(shared.map(|source| {
+            format!("a plan selects rows of {source}, but the tenant can read all of them")
+        }));
+        doubts
+    }
+
+    fn sources(&self) -> impl Iterator<Item = &String> {
+        self.plans.values().flat_map(|plan| &plan.settings.sources)
     }
 }
 

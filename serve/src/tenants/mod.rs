@@ -22,8 +22,8 @@ use crate::{
     plans::{self, Plan},
 };
 
-/// Name of the only tenant of a server without a directory of tenants.
-pub(crate) const ONLY_TENANT: &str = "default";
+/// Name of the home of the server as a tenant. Beside a directory of tenants, the home is one only if it has plans.
+pub(crate) const OWN_TENANT: &str = "default";
 
 /// Home with its settings at one time.
 #[derive(Debug, Default)]
@@ -72,18 +72,18 @@ impl Tenants {
         }
     }
 
-    /// Returns the tenants in the order of their names, from the first name that `is_wanted` accepts.
+    /// Returns one tenant or all, as far as `is_wanted` accepts their names, in the order of the names.
     pub(crate) fn matching(
         &self,
+        only: Option<&str>,
         is_wanted: impl Fn(&str) -> bool,
     ) -> Result<impl Iterator<Item = Arc<Tenant>>> {
-        let mut names = vec![ONLY_TENANT.to_owned()];
-        if let Some(directory) = &self.directory {
+        let mut names = vec![only.unwrap_or(OWN_TENANT).to_owned()];
+        if let (None, Some(directory)) = (only, &self.directory) {
             let entries = fs::read_dir(directory).map_err(at(directory))?;
-            names = entries
-                .filter_map(|entry| entry.ok()?.file_name().into_string().ok())
-                .collect();
+            names.extend(entries.filter_map(|entry| entry.ok()?.file_name().into_string().ok()));
             names.sort();
+            names.dedup();
         }
         Ok(names
             .into_iter()
@@ -93,14 +93,21 @@ impl Tenants {
 
     /// Returns all tenants in the order of their names.
     pub fn all(&self) -> Result<Vec<Arc<Tenant>>> {
-        Ok(self.matching(|_| true)?.collect())
+        Ok(self.matching(None, |_| true)?.collect())
     }
 
     pub fn find(&self, name: &str) -> Result<Arc<Tenant>> {
         let home = match &self.directory {
             // A name has no slash, and does not begin with a dot.
-            Some(directory) if name.parse::<Name>().is_ok() => directory.join(name),
-            None if name == ONLY_TENANT => self.own_home.clone(),
+            Some(directory) if name != OWN_TENANT && name.parse::<Name>().is_ok() => {
+                directory.join(name)
+            }
+            directory
+                if name == OWN_TENANT
+                    && (directory.is_none() || self.own_home.join(plans::FILE).exists()) =>
+            {
+                self.own_home.clone()
+            }
             _ => return Err(not_found("tenant")),
         };
         let stamps = stamps(
@@ -147,6 +154,13 @@ impl Tenants {
 }
 
 impl Tenant {
+    pub(crate) fn job_seconds_max(&self) -> Option<u32> {
+        self.settings
+            .quota
+            .job_seconds
+            .or((self.name != OWN_TENANT).then_some(12 * 60 * 60))
+    }
+
     /// Fails unless jobs can run, and plans can change.
     pub(crate) fn require_active(&self) -> Result<()> {
         match &self.problem {

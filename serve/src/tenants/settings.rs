@@ -47,6 +47,9 @@ pub struct Quota {
     pub bytes: Option<u64>,
     /// Number of waiting and running jobs from which the API refuses more. The default is 16.
     pub jobs: Option<u32>,
+    /// Time after which a job is stopped. The default is 12 hours, and no limit for the home of the server.
+    #[serde(alias = "job-seconds")]
+    pub job_seconds: Option<u32>,
     /// Bytes per second of downloads, of pulls, and of the agent in each direction.
     pub bandwidth: Option<u64>,
 }
@@ -57,13 +60,15 @@ pub struct Quota {
 pub struct Maintenance {
     pub verify: Option<String>,
     pub prune: Option<String>,
+    #[serde(alias = "archive-log")]
     pub archive_log: Option<String>,
     /// The default is UTC.
+    #[serde(alias = "time-zone")]
     pub time_zone: Option<String>,
 }
 
 impl TenantSettings {
-    pub fn read(home: &Path) -> Result<Self> {
+    pub(crate) fn read(home: &Path) -> Result<Self> {
         let mut settings: Self = parse_toml(Path::new(FILE), &read_text(&home.join(FILE))?)?;
         if settings.quota.bytes.is_some() {
             return Err(Refusal::Invalid.with(

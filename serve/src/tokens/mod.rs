@@ -1,6 +1,8 @@
 //! Creates, checks and revokes the tokens of the API.
 
-use std::{collections::BTreeSet, fmt, str::FromStr};
+mod scope;
+
+use std::collections::BTreeSet;
 
 use data_encoding::HEXLOWER;
 use protocol::log::entry::Action;
@@ -9,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use zeroize::Zeroizing;
 
+pub use self::scope::Scope;
 use crate::{
     Service, Time,
     database::{Record, Tables},
@@ -18,7 +21,7 @@ use crate::{
 };
 
 /// Start of each secret, so that scanners can find leaked ones.
-pub const PREFIX: &str = "svt_";
+pub(crate) const PREFIX: &str = "svt_";
 const DEFAULT_LIFETIME: i64 = 90 * DAY;
 /// Lifetimes of a login link and of its session, in seconds.
 const LOGIN_LIFETIME: i64 = 10 * 60;
@@ -29,43 +32,8 @@ const USE_PRECISION: i64 = 60;
 const DESCENDANTS_MAX: usize = 1000;
 const NAME_LEN_MAX: usize = 64;
 /// Condition for the token `?1` and all tokens below it.
-const FAMILY: &str = "id IN (WITH RECURSIVE family (id) AS (SELECT ?1 UNION SELECT tokens.id FROM tokens JOIN family ON parent = family.id) SELECT id FROM family)";
-
-/// Right to an operation. `admin` includes all others but `metrics`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "lowercase")]
-pub enum Scope {
-    Read,
-    Download,
-    Export,
-    Run,
-    Verify,
-    Pull,
-    Share,
-    Pin,
-    Forget,
-    Prune,
-    Anonymize,
-    Log,
-    Plans,
-    Metrics,
-    Admin,
-}
-
-impl FromStr for Scope {
-    type Err = String;
-
-    fn from_str(text: &str) -> Result<Self, String> {
-        serde_json::from_value(text.into())
-            .map_err(|error| error.to_string().replace("variant", "scope"))
-    }
-}
-
-impl fmt::Display for Scope {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&format!("{self:?}").to_lowercase())
-    }
-}
+const FAMILY: &str = "id IN (WITH RECURSIVE family (id) AS (
+    SELECT ?1 UNION SELECT tokens.id FROM tokens JOIN family ON parent = family.id) SELECT id FROM family)";
 
 /// Token without its secret.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
@@ -158,7 +126,13 @@ impl Token {
             true => Ok(()),
             false => Err(Refusal::Forbidden.with(
                 format!("the token lacks the scope `{scope}`"),
-                format!("`souverain token create --scope {scope}` creates a token with it"),
+                format!(
+                    "`souverain token create --scope {scope}{}` creates a token with it",
+                    self.tenant
+                        .as_ref()
+                        .map(|tenant| format!(" --tenant {tenant}"))
+                        .unwrap_or_default()
+                ),
             )),
         }
     }

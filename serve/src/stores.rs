@@ -1,0 +1,45 @@
+//! Opens stores on a few threads of their own. The allocator keeps about 9 MiB for each thread that has ever opened one.
+
+use std::{
+    io,
+    panic::{AssertUnwindSafe, catch_unwind},
+    sync::LazyLock,
+    thread,
+};
+
+use crossbeam_channel::{Sender, bounded};
+use store::Store;
+
+use crate::{error::Result, tenants::Tenant};
+
+const THREADS: usize = 3;
+
+type Work = Box<dyn FnOnce() + Send>;
+
+static QUEUES: LazyLock<[Sender<Work>; THREADS]> = LazyLock::new(|| {
+    std::array::from_fn(|_| {
+        let (queue, works) = bounded::<Work>(0);
+        thread::spawn(move || {
+            works
+                .iter()
+                .for_each(|work| drop(catch_unwind(AssertUnwindSafe(work))))
+        });
+        queue
+    })
+});
+
+/// Calls `read` with the store of a tenant. Each tenant always has the same thread, so the server never opens a store twice at once.
+pub(crate) fn read<T: Send + 'static>(
+    tenant: &Tenant,
+    read: impl FnOnce(&Store) -> Result<T> + Send + 'static,
+) -> Result<T> {
+    let ((reply, result), home) = (bounded(1), tenant.home.clone());
+    let open_and_read = move || read(&Store::open_read(&home, "serve")?);
+    let queue = &QUEUES[tenant.name.bytes().map(usize::from).sum::<usize>() % THREADS];
+    queue
+        .send(Box::new(move || drop(reply.send(open_and_read()))))
+        .expect("the threads never end");
+    result
+        .recv()
+        .map_err(|_| io::Error::other("reading the store ended unexpectedly"))?
+}
