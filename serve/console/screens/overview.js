@@ -1,0 +1,163 @@
+// Shows the age of the last good snapshot of each plan, worst first.
+
+import { actionButton, retryButtons, startJob } from '../actions.js';
+import { list, may, secondsSince } from '../api.js';
+import { age, chart, command, errorWithHint, hidden, longTable, part, sentences, status, timeUntil } from '../components.js';
+import { h } from '../dom.js';
+import { duration, size, t } from '../text.js';
+import { address, chosenTenant, shownTenants, view } from '../view.js';
+import { createButton, editButton } from './plan.js';
+
+/** Position of the limit in its column. The style sheet draws the line there. */
+const LIMIT_PERCENT = 60;
+const CHART_DAYS = 30;
+
+export const scope = 'read';
+export const title = () => t('Overview');
+
+export async function load() {
+  const filter = { tenant: chosenTenant() };
+  const lists = [list('/plans', filter), list('/usage', filter), list('/incidents', { ...filter, open: true })];
+  const [plans, usage, incidents] = await Promise.all(lists);
+  plans.sort((a, b) => b.overdue - a.overdue || Boolean(failureOf(b)) - Boolean(failureOf(a)) || shareOfLimit(b) - shareOfLimit(a));
+  return { plans, usage, incidents, isBusy: plans.some((plan) => plan.job) };
+}
+
+export function draw({ plans, usage, incidents }) {
+  const tenants = shownTenants();
+  const broken = tenants.filter((tenant) => tenant.problem);
+  const groups = { failed: [], missed: [], overdue: [], suspended: [], unused: [], good: [] };
+  for (const plan of plans) groups[conditionOf(plan)].push(plan);
+  const urgent = plans.filter((plan) => plan.overdue || failureOf(plan));
+  return {
+    verdict: verdict(groups, broken),
+    summary: [
+      sentences(t('{n} tenant.|{n} tenants.', { n: tenants.length }), t('{n} plan.|{n} plans.', { n: plans.length })), ' ',
+      incidents.length > 0 && h('a', { href: address('access') }, t('{n} open incident.|{n} open incidents.', { n: incidents.length })),
+    ],
+    content: [
+      broken.length > 0 && part({ title: t('Unreadable settings') },
+        broken.map(({ name, problem }) => h('div.empty', h('h3', name), errorWithHint(problem)))),
+      planPart(urgent, t('Needs attention'), t('Age above its limit, or the last run failed or did not start.')),
+      planPart(groups.unused, t('No snapshot yet')),
+      planPart(groups.good, t('On time'), t('Closest to its limit first.')),
+      planPart(groups.suspended, t('Suspended')),
+      h('p.create', { key: 'create' }, createButton(plans.length === 0 ? 'main' : '')),
+      tenants.length > 0 ? trends(tenants, usage) : command(['souverain tenant add --help']),
+    ],
+  };
+}
+
+const failureOf = (plan) => plan.last_run?.failure ?? plan.missed?.failure;
+const limitOf = (plan) => plan.max_age_seconds && duration(plan.max_age_seconds);
+
+/** Returns the age of the last good snapshot, divided by the limit or else by the interval. */
+function shareOfLimit({ last_good, max_age_seconds, interval_seconds }) {
+  return last_good ? Math.max(0, Math.floor(secondsSince(last_good.created))) / (max_age_seconds ?? interval_seconds ?? Infinity) : 1;
+}
+
+function conditionOf(plan) {
+  if (plan.last_run?.failure) return 'failed';
+  if (plan.missed) return 'missed';
+  if (plan.overdue) return 'overdue';
+  if (view.tenants.find(({ name }) => name === plan.tenant)?.settings.suspended) return 'suspended';
+  return plan.last_good ? 'good' : 'unused';
+}
+
+function verdict({ failed, missed, overdue, suspended, unused, good }, broken) {
+  const problems = sentences(
+    broken.length && t('{n} tenant has unreadable settings.|{n} tenants have unreadable settings.', { n: broken.length }),
+    failed.length && t('{n} plan failed.|{n} plans failed.', { n: failed.length }),
+    missed.length && t('{n} plan missed a run.|{n} plans missed a run.', { n: missed.length }),
+    overdue.length && t('{n} plan is past its limit.|{n} plans are past their limit.', { n: overdue.length }),
+    unused.length && t('{n} plan has no snapshot yet.|{n} plans have no snapshot yet.', { n: unused.length }),
+    suspended.length && t('{n} plan is suspended.|{n} plans are suspended.', { n: suspended.length }));
+  const n = good.length;
+  if (problems) return sentences(problems, n && t('{n} plan is on time.|{n} plans are on time.', { n }));
+  if (shownTenants().length === 0) return t('No tenant yet.');
+  return n > 0 ? t('The plan is on time.|All {n} plans are on time.', { n }) : t('No plan yet.');
+}
+
+function planPart(plans, title, note) {
+  const link = (plan) => h('a', { href: address('runs', { tenant: plan.tenant, task: plan.name }) }, plan.name);
+  const limit = (plan) => limitOf(plan) && h('span.sub.narrow', t('of {limit}', { limit: limitOf(plan) }));
+  const columns = [
+    [t('Last good'), 'num.c-age', (plan) => [age(plan.last_good?.created), limit(plan)]],
+    [t('Age against limit'), 'limit.medium', limitBar],
+    [t('Limit'), 'quiet.medium.c-short', limitOf],
+    [t('Last run'), 'c-status', lastRun],
+    [t('Plan'), 'name', (plan) => [link(plan), h('span.sub.compact', plan.tenant)]],
+    [t('Tenant'), 'wide.c-tenant', (plan) => plan.tenant],
+    [t('Next run'), 'quiet.medium.c-size', (plan) => plan.next_run && timeUntil(plan.next_run)],
+    [t('Size'), 'num.medium.c-size', (plan) => size(plan.last_good?.bytes)],
+    [t('Copies'), 'num.wide.c-short', (plan) => plan.last_good?.copies.length],
+    [hidden(t('Actions')), 'actions', (plan) => !failureOf(plan) && planActions(plan)],
+  ];
+  const options = { label: title, key: (plan) => `${plan.tenant}/${plan.name}`, below: problem, indent: 3 };
+  return plans.length > 0 && part({ title, note, count: plans.length }, longTable(plans, columns, options));
+}
+
+function planActions(plan) {
+  const run = () => startJob(plan.tenant, { command: 'run', plan: plan.name });
+  return [
+    may('run') && !plan.job && actionButton(t('Run'), run, { look: 'plain', 'aria-label': t('Run {name} of {tenant}', plan) }),
+    editButton(plan, t('Edit'), { look: 'plain', 'aria-label': t('Edit {name} of {tenant}', plan) }),
+  ];
+}
+
+function limitBar(plan) {
+  if (!plan.last_good || !plan.max_age_seconds) return null;
+  const share = shareOfLimit(plan);
+  const width = Math.min(95, Math.ceil(share * LIMIT_PERCENT));
+  return [
+    h('svg', { 'aria-hidden': 'true' },
+      h('rect', { y: 8, width: `${Math.min(width, LIMIT_PERCENT)}%`, height: 4 }),
+      share > 1 && h('rect.failed', { x: `${LIMIT_PERCENT}%`, y: 5, width: `${width - LIMIT_PERCENT}%`, height: 10 })),
+    hidden(t('{n} % of the limit', { n: share * 100 })),
+  ];
+}
+
+function lastRun(plan) {
+  if (plan.job) return status('busy', t('Running'));
+  if (plan.last_run?.failure) return status('bad', t('Failed'));
+  if (plan.missed) return status('warn', t('Missed'));
+  if (plan.overdue) return status('bad', t('Too old'));
+  return plan.last_run ? status('ok', t('Done')) : status('none', t('None'));
+}
+
+function problem(plan) {
+  const failure = failureOf(plan);
+  return failure && errorWithHint(failure, {
+    isWarning: !plan.last_run?.failure,
+    actions: [
+      !plan.job && retryButtons({ tenant: plan.tenant, request: { command: 'run', plan: plan.name }, failure }),
+      editButton(plan, t('Edit plan')),
+    ],
+  });
+}
+
+function trends(tenants, usage) {
+  const days = new Map(usage.map((item) => [item.tenant, lastDays(item.days)]));
+  const rows = tenants.filter(({ name }) => days.has(name)).sort((a, b) => b.stored_bytes - a.stored_bytes);
+  const trend = (member, format) => ({ name }) => {
+    const bars = days.get(name).map((work) => ({ value: work[member], failed: member === 'seconds' && work.failed }));
+    const values = bars.map((bar) => bar.value);
+    const total = t('total {value}', { value: format(values.reduce((sum, value) => sum + value)) });
+    const peak = t('peak {value}', { value: format(Math.max(...values)) });
+    return h('div.trend', chart(bars, `${total}, ${peak}`), h('span.sub', { 'aria-hidden': 'true' }, total, h('br'), peak));
+  };
+  const title = t('Last 30 days');
+  return part({ title, note: t('Bars start at zero. Red marks a day with a failed run.') }, longTable(rows, [
+    [t('Tenant'), 'name.c-tenant', (tenant) => [tenant.name, h('span.sub.narrow', size(tenant.stored_bytes))]],
+    [t('Stored'), 'num.medium.c-size', (tenant) => size(tenant.stored_bytes)],
+    [t('Quota'), 'num.quiet.medium.c-size', (tenant) => size(tenant.settings.quota.bytes)],
+    [t('New data per day'), '', trend('written', size)],
+    [t('Duration per day'), '', trend('seconds', duration)],
+  ], { label: title, key: (tenant) => tenant.name }));
+}
+
+/** Returns the work of each day until today. The API leaves out days without jobs. */
+function lastDays(days) {
+  const byAge = new Map(days.map(({ start, work }) => [Math.floor(secondsSince(start) / 86400), work]));
+  return Array.from({ length: CHART_DAYS }, (_, index) => byAge.get(CHART_DAYS - 1 - index) ?? { written: 0, seconds: 0 });
+}
