@@ -24,6 +24,7 @@ pub mod json;
 mod lines;
 pub mod plain;
 pub mod postgres;
+pub mod roots;
 pub mod sqlite;
 pub mod tables;
 

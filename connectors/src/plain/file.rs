@@ -41,6 +41,7 @@ impl TableFile {
 
     pub(crate) fn reader(&self) -> Result<BufReader<File>, SourceError> {
         let file = File::open(&self.path).map_err(|cause| self.unreadable(cause))?;
+        crate::roots::check(&file).map_err(|cause| self.unreadable(cause))?;
         if file.metadata().is_ok_and(|metadata| metadata.is_dir()) {
             return Err(self.unreadable(io::ErrorKind::IsADirectory.into()));
         }

@@ -213,7 +213,7 @@ struct Archiver<'a> {
 
 impl<'a> Archiver<'a> {
     fn new(source: &'a TreeSource, writer: StreamWriter<'a>) -> Result<Self, SourceError> {
-        let root = Root::open(&source.root).map_err(|cause| SourceError::Io {
+        let root = crate::roots::open_directory(&source.root).map_err(|cause| SourceError::Io {
             path: source.root.clone(),
             cause,
         })?;

@@ -142,7 +142,7 @@ impl<'a> Walk<'a> {
             Some((metadata.dev(), metadata.ino()))
         };
         let mut walk = Self {
-            root: Root::open(root)?,
+            root: crate::roots::open_directory(root)?,
             rules,
             device: None,
             started: single_file.is_some(),

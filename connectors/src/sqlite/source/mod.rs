@@ -56,6 +56,10 @@ impl SqliteSource {
     /// There is no database at `path`, or it cannot be read.
     pub fn open(path: &Path, index: u32) -> Result<Self, SourceError> {
         let connection = open_read_only(path, LOCK_WAIT)?;
+        crate::roots::check_database(&connection).map_err(|cause| SourceError::Io {
+            path: path.to_owned(),
+            cause,
+        })?;
         let name = path.file_stem().unwrap_or(path.as_os_str());
         Ok(Self {
             connection,

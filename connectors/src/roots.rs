@@ -1,0 +1,59 @@
+//! Limits the files that all sources of this process can read.
+//!
+//! The check is on the opened file, so it holds whatever symbolic links somebody creates or swaps meanwhile. Sources never follow links
+//! below the directory that they have opened.
+
+use std::{
+    fs, io,
+    os::fd::{AsFd, AsRawFd},
+    path::{Path, PathBuf},
+    sync::OnceLock,
+};
+
+use snapshot::disk::dirs::Root;
+
+/// `application_id` of SQLite databases that no limited process may read. SQLite opens its files itself, so it needs Landlock for
+/// all other files outside of the roots.
+pub const PRIVATE_DATABASE: i32 = i32::from_be_bytes(*b"Svrn");
+
+static ROOTS: OnceLock<Vec<PathBuf>> = OnceLock::new();
+
+/// Allows only sources below these paths, which contain no symbolic links. Only the first call has an effect.
+pub fn limit_to(roots: Vec<PathBuf>) {
+    ROOTS.get_or_init(|| roots);
+}
+
+pub(crate) fn open_directory(path: &Path) -> io::Result<Root> {
+    let mut root = Root::open(path)?;
+    check(root.dir(b"")?).map(|()| root)
+}
+
+pub(crate) fn check(opened: impl AsFd) -> io::Result<()> {
+    let Some(roots) = ROOTS.get() else {
+        return Ok(());
+    };
+    let path = fs::read_link(format!("/proc/self/fd/{}", opened.as_fd().as_raw_fd()))?;
+    roots
+        .iter()
+        .any(|root| path.starts_with(root))
+        .then_some(())
+        .ok_or_else(outside)
+}
+
+pub(crate) fn check_database(database: &rusqlite::Connection) -> io::Result<()> {
+    let id = || {
+        database
+            .query_row("PRAGMA application_id", [], |row| row.get::<_, i32>(0))
+            .map_err(io::Error::other)
+    };
+    (ROOTS.get().is_none() || id()? != PRIVATE_DATABASE)
+        .then_some(())
+        .ok_or_else(outside)
+}
+
+fn outside() -> io::Error {
+    io::Error::new(
+        io::ErrorKind::PermissionDenied,
+        "it is outside of the roots of the tenant",
+    )
+}
