@@ -15,6 +15,7 @@ pub mod litewitness;
 pub mod log;
 pub mod member;
 pub mod node;
+pub mod npm;
 pub mod packs;
 pub mod peer;
 pub mod pinning;
