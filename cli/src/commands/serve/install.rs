@@ -1,0 +1,173 @@
+//! `souverain serve install`: writes a unit for systemd.
+
+use std::{
+    ffi::OsStr,
+    fs::{self, Permissions},
+    io,
+    os::unix::fs::{MetadataExt, PermissionsExt},
+    path::PathBuf,
+};
+
+use serde_json::json;
+use serve::Program;
+use snapshot::disk::durable_file;
+
+use super::options::ServerOptions;
+use crate::{commands::plan::unit_quoted, context::Context, errors::CliError};
+
+/// Start of the first line of a unit. The hash of the other lines follows, so that edits are never overwritten.
+const MARK: &str =
+    "# Written by `souverain serve install`; `systemctl edit` adds settings. Checksum:";
+
+/// Install a hardened systemd unit that runs the server with these options
+///
+/// The service runs as the owner of the home. It can write only to the home, the tenants, and the directories of --writable.
+#[derive(Debug, clap::Args)]
+#[group(id = "install")]
+pub(super) struct Args {
+    #[command(flatten)]
+    options: ServerOptions,
+    /// Let the service write below this directory, for CAR files and SQLite databases in WAL mode; can be repeated
+    #[arg(long, value_name = "DIR")]
+    writable: Vec<PathBuf>,
+    /// Write the unit to this file
+    #[arg(
+        long,
+        value_name = "FILE",
+        default_value = "/etc/systemd/system/souverain.service"
+    )]
+    unit: PathBuf,
+    /// Print the unit, and change nothing
+    #[arg(long)]
+    dry_run: bool,
+}
+
+impl Args {
+    pub(super) fn run(self, context: &Context, program: Program) -> Result<(), CliError> {
+        let (path, text) = (
+            std::path::absolute(&self.unit)?,
+            with_mark(&self.text(context, program)?),
+        );
+        let object = json!({ "file": path.display().to_string(), "text": text });
+        if self.dry_run {
+            return context.ui.print_result("dry_run", &object, text.trim_end());
+        }
+        match fs::read_to_string(&path) {
+            Err(cause) if cause.kind() == io::ErrorKind::NotFound => {}
+            Ok(old)
+                if old
+                    .split_once('\n')
+                    .is_some_and(|(_, rest)| with_mark(rest) == old) => {}
+            _ => {
+                return Err(CliError::failed(format!(
+                    "{} was edited, or not written by this program",
+                    path.display()
+                ))
+                .with_hint("rename it, or choose another file with `--unit`"));
+            }
+        }
+        durable_file::replace(&path, text.as_bytes())
+            .and_then(|()| fs::set_permissions(&path, Permissions::from_mode(0o644)))
+            .map_err(|cause| {
+                CliError::failed(format!("cannot write {}", path.display()))
+                    .with_cause(&cause)
+                    .with_hint("run this command as root, with `--home DIR`")
+            })?;
+        context
+            .ui
+            .print_result("installed", &object, path.display())?;
+        context.ui.note(format!(
+            "`systemctl daemon-reload && systemctl enable --now {}` starts the server",
+            path.display()
+        ));
+        Ok(())
+    }
+
+    /// Writes nothing to the home, because root would own the new files.
+    fn text(&self, context: &Context, program: Program) -> Result<String, CliError> {
+        let resolve = |path: &PathBuf| {
+            path.canonicalize()
+                .map_err(|cause| CliError::cannot_read(path, &cause))
+        };
+        let home = resolve(&context.home()?)?;
+        let owner = home.metadata()?;
+        if owner.uid() == 0 {
+            context.ui.warn(
+                "the service will run as root, who owns the home, but cannot read the private files of other users; a user of its own is safer",
+            )?;
+        }
+        let tenants = self
+            .options
+            .location
+            .config(context)?
+            .tenants
+            .or(serve::LastStart::read(&home)?.tenants);
+        if let Some(directory) = tenants.as_ref().filter(|path| {
+            !path
+                .metadata()
+                .is_ok_and(|found| found.uid() == owner.uid())
+        }) {
+            let directory = directory.display();
+            return Err(CliError::failed(format!(
+                "{directory} is missing, or has another owner than the home"
+            ))
+            .with_hint(format!(
+                "run `install -d -m 700 -o {} {directory}`",
+                owner.uid()
+            )));
+        }
+        let writable = [&home]
+            .into_iter()
+            .chain(&tenants)
+            .chain(&self.writable)
+            .map(resolve)
+            .collect::<Result<Vec<_>, _>>()?;
+        if writable
+            .iter()
+            .chain([&program.path])
+            .any(|path| path.starts_with("/tmp") || path.starts_with("/var/tmp"))
+        {
+            context.ui.warn(
+                "the service has its own /tmp and /var/tmp, and will not find its files there",
+            )?;
+        }
+        let command = [
+            vec![
+                program.path.into(),
+                "--home".into(),
+                home.into(),
+                "serve".into(),
+            ],
+            self.options.arguments()?,
+        ]
+        .concat();
+        // Only commands have variables.
+        let (command, writable) = (quoted(&command)?, quoted(&writable)?.replace("$$", "$"));
+        Ok(format!(
+            "{}User={}\nGroup={}\nReadWritePaths={writable}\nExecStart={command}\n",
+            include_str!("souverain.service"),
+            owner.uid(),
+            owner.gid()
+        ))
+    }
+}
+
+fn with_mark(text: &str) -> String {
+    format!(
+        "{MARK} {:.16}\n{text}",
+        blake3::hash(text.as_bytes()).to_string()
+    )
+}
+
+fn quoted(words: &[impl AsRef<OsStr>]) -> Result<String, CliError> {
+    let words = words.iter().map(|word| {
+        word.as_ref()
+            .to_str()
+            .filter(|word| !word.contains(char::is_control))
+            .map(unit_quoted)
+    });
+    Ok(words
+        .collect::<Option<Vec<_>>>()
+        .ok_or_else(|| CliError::usage("a path cannot be in a unit: it is not plain UTF-8"))?
+        .join(" "))
+}

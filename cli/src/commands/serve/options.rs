@@ -1,0 +1,167 @@
+//! Combines serve.toml, the environment and the options, and opens the state of the server.
+
+use std::{
+    ffi::OsString,
+    num::NonZeroUsize,
+    path::{self, PathBuf},
+};
+
+use serve::{Failure, Program, Service, config::Config};
+use snapshot::home::{Home, InitOptions};
+
+use crate::{commands::plan, context::Context, errors::CliError};
+
+#[derive(Debug, Default, clap::Args)]
+pub(crate) struct Location {
+    /// Read the settings of the server from this file [default: serve.toml in the home]
+    #[arg(
+        long,
+        value_name = "FILE",
+        env = "SOUVERAIN_CONFIG",
+        hide_env_values = true
+    )]
+    config: Option<PathBuf>,
+    /// Use this directory with a home for each tenant [default: that of the last server, if any]
+    #[arg(
+        long,
+        value_name = "DIR",
+        env = "SOUVERAIN_TENANTS",
+        hide_env_values = true
+    )]
+    tenants: Option<PathBuf>,
+}
+
+#[derive(Debug, clap::Args)]
+pub(super) struct ServerOptions {
+    #[command(flatten)]
+    pub(super) location: Location,
+    /// Listen on this address: IP:PORT, or PORT on 127.0.0.1 [default: 127.0.0.1:8480]
+    #[arg(
+        long,
+        value_name = "ADDR",
+        env = "SOUVERAIN_LISTEN",
+        hide_env_values = true
+    )]
+    listen: Option<String>,
+    /// Answer requests for this host name, beside localhost and IP addresses; can be repeated
+    #[arg(
+        long,
+        value_name = "NAME",
+        env = "SOUVERAIN_HOSTS",
+        hide_env_values = true,
+        value_delimiter = ','
+    )]
+    host: Vec<String>,
+    /// Use TLS with the certificates in this PEM file
+    #[arg(
+        long,
+        value_name = "FILE",
+        env = "SOUVERAIN_TLS_CERT",
+        hide_env_values = true
+    )]
+    tls_cert: Option<PathBuf>,
+    /// Use TLS with the key in this PEM file
+    #[arg(
+        long,
+        value_name = "FILE",
+        env = "SOUVERAIN_TLS_KEY",
+        hide_env_values = true
+    )]
+    tls_key: Option<PathBuf>,
+    /// Run at most this many jobs at once; a hosted tenant gets at most half of them, and at most 2 [default: 4]
+    #[arg(long, value_name = "N", env = "SOUVERAIN_JOBS", hide_env_values = true)]
+    jobs: Option<NonZeroUsize>,
+}
+
+impl Location {
+    pub(super) fn open(&self, context: &Context, program: Program) -> Result<Service, CliError> {
+        Ok(Service::open(
+            &context.open_home()?,
+            self.config(context)?,
+            program,
+        )?)
+    }
+
+    /// Creates the home of a server for tenants, which needs one only for its tokens and its own log.
+    pub(super) fn create_home_for_tenants(&self, context: &Context) -> Result<(), CliError> {
+        if self.config(context)?.tenants.is_some() && context.open_home_if_any()?.is_none() {
+            let home = Home::init(&context.home()?, &InitOptions::default())?;
+            drop(store::Store::open(home.path(), "init")?);
+            context.ui.note(format!(
+                "created the home {} for the tokens and the log of the server",
+                home.path().display()
+            ));
+        }
+        Ok(())
+    }
+
+    pub(super) fn config(&self, context: &Context) -> Result<Config, CliError> {
+        let path = match &self.config {
+            Some(path) => path
+                .canonicalize()
+                .map_err(|cause| CliError::cannot_read(path, &cause))?,
+            None => context.home()?.join("serve.toml"),
+        };
+        let mut config = Config::read(&path)?;
+        config.tenants = self.tenants.clone().or(config.tenants);
+        Ok(config)
+    }
+}
+
+impl ServerOptions {
+    pub(super) fn open(&self, context: &Context, program: Program) -> Result<Service, CliError> {
+        let mut config = self.location.config(context)?;
+        config.listen = self.listen.clone().unwrap_or(config.listen);
+        config.hosts = Some(self.host.clone())
+            .filter(|hosts| !hosts.is_empty())
+            .unwrap_or(config.hosts);
+        config.tls_cert = self.tls_cert.clone().or(config.tls_cert);
+        config.tls_key = self.tls_key.clone().or(config.tls_key);
+        config.jobs = self.jobs.unwrap_or(config.jobs);
+        Ok(Service::open(&context.open_home()?, config, program)?)
+    }
+
+    /// Returns the options for a command in another directory.
+    pub(super) fn arguments(&self) -> Result<Vec<OsString>, CliError> {
+        let mut arguments = Vec::new();
+        for (name, path) in [
+            ("--config", &self.location.config),
+            ("--tenants", &self.location.tenants),
+            ("--tls-cert", &self.tls_cert),
+            ("--tls-key", &self.tls_key),
+        ] {
+            if let Some(path) = path {
+                arguments.extend([name.into(), path::absolute(path)?.into()]);
+            }
+        }
+        arguments.extend(
+            self.listen
+                .iter()
+                .map(|address| format!("--listen={address}").into()),
+        );
+        arguments.extend(self.host.iter().map(|host| format!("--host={host}").into()));
+        arguments.extend(self.jobs.map(|jobs| format!("--jobs={jobs}").into()));
+        Ok(arguments)
+    }
+}
+
+/// Describes this program to the server.
+pub(in crate::commands) fn program(
+    context: &Context,
+    check_arguments: fn(&[String]) -> Result<(), Failure>,
+) -> Result<Program, CliError> {
+    Ok(Program {
+        path: std::env::current_exe()?,
+        session: context.session.into_bytes(),
+        check_plans: |text| plan::check_text(text).map_err(failure),
+        check_arguments,
+        explain: |error| failure(error.into()),
+    })
+}
+
+pub(in crate::commands) fn failure(error: CliError) -> Failure {
+    Failure {
+        error: error.to_string(),
+        hint: error.hint().map(str::to_owned),
+    }
+}
