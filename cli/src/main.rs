@@ -22,7 +22,7 @@ use crate::{
     context::Context,
     errors::{CliError, EXIT_BUG},
     input::{secrets, usage_error},
-    output::{Ui, panic, report_error, start_logging},
+    output::{Ui, panic, print_job_event, report_error, start_logging},
 };
 
 fn main() -> ExitCode {
@@ -49,8 +49,9 @@ fn run(ui: &Ui) -> Result<(), CliError> {
         return Ok(());
     };
     let ui = ui.clone().with_options(&arguments.global.output);
-    start_logging(&ui, &arguments.global.output)?;
+    start_logging(&ui, &arguments.global.output, arguments.command.is_server())?;
     let context = Context::new(arguments.global, ui)?;
+    print_job_event(&context.ui, "job_started")?;
     // Error level, so that the log filter never drops the session id.
     let span = tracing::error_span!("run", session = %context.session);
     let _entered = span.enter();
@@ -66,7 +67,7 @@ fn run(ui: &Ui) -> Result<(), CliError> {
             "cannot record this failure in the log: {log_error}"
         ))?;
     }
-    outcome
+    outcome.and_then(|()| print_job_event(&context.ui, "job_done"))
 }
 
 /// Parses the arguments, and locks the files that they name. Returns `None` if help or the version was printed instead.

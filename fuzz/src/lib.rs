@@ -18,6 +18,7 @@ macro_rules! targets {
 }
 
 targets! {
+    api
     bitswap_engine
     bitswap_message
     capsule

@@ -104,6 +104,19 @@ fn decoded(text: &str) -> Cow<'_, str> {
     percent_decode_str(text).decode_utf8_lossy()
 }
 
+/// Returns true if a URL contains a password: `scheme://user:password@…`, or `?password=…`.
+#[must_use]
+pub fn has_password(url: &str) -> bool {
+    let Some((_, rest)) = url.split_once("://") else {
+        return false;
+    };
+    let authority = rest.split(['/', '?']).next().unwrap_or_default();
+    let in_authority = authority
+        .rsplit_once('@')
+        .is_some_and(|(user, _)| user.contains(':'));
+    in_authority || rest.contains("?password=") || rest.contains("&password=")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -182,6 +195,25 @@ mod tests {
         assert_eq!(scheme("s3://bucket"), Some("s3"));
         for path in ["/a:b", "./a:b", "C:\\x", "plain", ":x"] {
             assert_eq!(scheme(path), None, "{path}");
+        }
+    }
+
+    #[test]
+    fn finds_passwords_in_urls() {
+        for with in [
+            "postgres://me:secret@host/db",
+            "postgres://me:se@cret@host",
+            "postgres://host/db?user=me&password=secret",
+        ] {
+            assert!(has_password(with), "{with}");
+        }
+        for without in [
+            "postgres://me@host:5432/db",
+            "postgres://host/db?host=/run/pg",
+            "sqlite:a:b@c.sqlite",
+            "./a:b@c",
+        ] {
+            assert!(!has_password(without), "{without}");
         }
     }
 }

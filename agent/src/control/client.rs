@@ -68,6 +68,15 @@ impl Client {
         }
     }
 
+    /// Returns the metrics of libp2p in the text format of OpenMetrics.
+    pub fn metrics(mut self) -> Result<String, ControlError> {
+        self.ask(&Request::Metrics)?;
+        match self.reply(LINE_TIMEOUT)? {
+            Reply::Metrics(text) => Ok(text),
+            other => Err(unexpected(other)),
+        }
+    }
+
     /// Tells the agent to apply changed access rights. They are in force on return.
     pub fn refresh(mut self) -> Result<(), ControlError> {
         self.ask(&Request::Refresh)?;

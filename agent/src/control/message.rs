@@ -14,6 +14,8 @@ use crate::pull::{PullReport, Scope};
 pub(crate) enum Request {
     /// Return the status of the agent.
     Status,
+    /// Return the metrics of libp2p.
+    Metrics,
     /// Apply changed access rights.
     Refresh,
     /// Announce new entries in the log of the home.
@@ -36,6 +38,7 @@ pub(crate) enum Request {
 #[serde(tag = "say", content = "what", rename_all = "kebab-case")]
 pub(crate) enum Reply {
     Status(Box<Status>),
+    Metrics(String),
     /// The request was executed.
     Done,
     /// Progress of a pull.

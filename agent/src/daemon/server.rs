@@ -152,6 +152,10 @@ async fn read_request(stream: UnixStream) -> io::Result<Call> {
 async fn answer(mut call: Call, service: &Service) -> io::Result<()> {
     let reply = match serde_json::from_slice(&call.request) {
         Ok(Request::Status) => service.status().await,
+        Ok(Request::Metrics) => match service.node.metrics().await {
+            Ok(text) => Reply::Metrics(text),
+            Err(stopped) => Reply::failed(&stopped, FailureKind::Other),
+        },
         Ok(Request::Refresh) => service.refresh().await,
         Ok(Request::Grew) => service.command(FollowerCommand::LogGrew),
         Ok(Request::Federation) => service.federation().await,

@@ -15,10 +15,10 @@ use super::limits::{CARS_MAX, CARS_PER_ADDRESS_MAX, CONNECTIONS_MAX, CONNECTIONS
 
 /// Address of a client for counting. An IPv6 host has a whole /64.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) struct Network(IpAddr);
+pub struct Network(IpAddr);
 
 impl Network {
-    pub(super) fn of(address: IpAddr) -> Self {
+    pub fn of(address: IpAddr) -> Self {
         Self(match address.to_canonical() {
             IpAddr::V6(ip) => IpAddr::V6((u128::from(ip) >> 64 << 64).into()),
             v4 => v4,
@@ -35,9 +35,20 @@ impl Network {
 }
 
 /// Open connections, with their limits.
-#[derive(Debug, Default)]
-pub(super) struct Connections {
+#[derive(Debug)]
+pub struct Connections {
     open: Mutex<Open>,
+    total_max: usize,
+    per_address_max: usize,
+}
+
+impl Default for Connections {
+    fn default() -> Self {
+        Self {
+            per_address_max: CONNECTIONS_PER_ADDRESS_MAX,
+            ..Self::up_to(CONNECTIONS_MAX)
+        }
+    }
 }
 
 #[derive(Debug, Default)]
@@ -61,14 +72,14 @@ struct Entry {
 
 /// Open connection. Dropping it makes room for another one.
 #[derive(Debug)]
-pub(super) struct Connection {
+pub struct Connection {
     client: Client,
     close_signal: Arc<Notify>,
 }
 
 /// Client of a connection. The connection counts as idle and may be closed, unless the client is [`Busy`].
 #[derive(Clone, Debug)]
-pub(super) struct Client {
+pub struct Client {
     id: u64,
     network: Network,
     connections: Arc<Connections>,
@@ -76,7 +87,7 @@ pub(super) struct Client {
 
 /// Client with a request in progress. Its connection is kept open until this is dropped.
 #[derive(Debug)]
-pub(super) struct Busy(Client);
+pub struct Busy(Client);
 
 /// Running CAR download. Dropping it makes room for another one.
 #[derive(Debug)]
@@ -86,14 +97,24 @@ pub(super) struct Download {
 }
 
 impl Connections {
+    /// Returns limits under which one address, such as that of a proxy, can have three quarters of the connections.
+    #[must_use]
+    pub fn up_to(total_max: usize) -> Self {
+        Self {
+            open: Mutex::default(),
+            total_max,
+            per_address_max: total_max / 4 * 3,
+        }
+    }
+
     /// Registers a connection from an address. Returns `None` if busy connections use all of its share.
-    pub(super) fn accept(self: &Arc<Self>, address: IpAddr) -> Option<Connection> {
+    pub fn accept(self: &Arc<Self>, address: IpAddr) -> Option<Connection> {
         let network = Network::of(address);
         let mut open = self.open();
         let of_network = open.connections.values().filter(|e| e.network == network);
-        if of_network.count() >= CONNECTIONS_PER_ADDRESS_MAX {
+        if of_network.count() >= self.per_address_max {
             open.close_idle(|entry| entry.network == network)?;
-        } else if open.connections.len() >= CONNECTIONS_MAX {
+        } else if open.connections.len() >= self.total_max {
             open.close_idle(|_| true)
                 .or_else(|| open.close_of_largest(network))?;
         }
@@ -195,18 +216,18 @@ impl Open {
 
 impl Connection {
     /// Waits until the connection has to make room for another one.
-    pub(super) async fn closed(&self) {
+    pub async fn closed(&self) {
         self.close_signal.notified().await;
     }
 
-    pub(super) fn client(&self) -> Client {
+    pub fn client(&self) -> Client {
         self.client.clone()
     }
 }
 
 impl Client {
     /// Keeps the connection open. Call this when the whole request has arrived.
-    pub(super) fn busy(self) -> Busy {
+    pub fn busy(self) -> Busy {
         if let Some(entry) = self.connections.open().connections.get_mut(&self.id) {
             entry.busy += 1;
         }

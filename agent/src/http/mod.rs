@@ -3,7 +3,7 @@
 //! The [`gateway`] serves `/ipfs/` if it is enabled. `/log/` serves the logs of the node, and `/witness/` the
 //! requests to it as a witness.
 
-mod connections;
+pub mod connections;
 pub mod gateway;
 pub mod limits;
 mod log;
@@ -12,7 +12,7 @@ mod responses;
 #[cfg(test)]
 mod test_witness;
 mod witness;
-mod write_timeout;
+pub mod write_timeout;
 
 use std::{
     convert::Infallible,
@@ -49,7 +49,7 @@ pub struct HttpOptions {
 
 /// Listening address: `IP:PORT`, or `PORT` on loopback.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct HttpAddress(SocketAddr);
+pub struct HttpAddress(pub SocketAddr);
 
 /// Error for an invalid listening address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]

@@ -32,8 +32,9 @@ pub use error::LogError;
 pub use forget::{ForgetError, LogRemoval};
 pub use fork_proofs::{StoredFork, stored_forks};
 pub use own::{
-    Event, OwnLog, Recorded, check_disk_space, check_not_lost, copy_detection::confirm_move,
-    rollback_guard::record_witness_answers,
+    Event, OwnLog, Recorded, check_disk_space, check_not_lost,
+    copy_detection::confirm_move,
+    rollback_guard::{check_may_sign, record_witness_answers},
 };
 pub use paths::{open_followed, open_own};
 pub use policy::{OwnPolicy, PolicyFileError, Witness};

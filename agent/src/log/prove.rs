@@ -112,11 +112,15 @@ pub fn has_exported(home: &Home, root: &Cid) -> Result<bool, LogError> {
     Ok(found.is_some())
 }
 
-/// Returns true if the log of a home has an entry with this action and the session of a run.
+/// Returns true if the log of a home has an entry with the session of a run that `matches` accepts.
 ///
 /// # Errors
 /// The log cannot be read.
-pub fn has_entry_of_run(home: &Home, session: [u8; 16], action: &Action) -> Result<bool, LogError> {
+pub fn has_entry_of_run(
+    home: &Home,
+    session: [u8; 16],
+    matches: impl Fn(&protocol::log::entry::EntryFields) -> bool,
+) -> Result<bool, LogError> {
     let Some(reader) = open_own(home.path())? else {
         return Ok(false);
     };
@@ -128,7 +132,7 @@ pub fn has_entry_of_run(home: &Home, session: [u8; 16], action: &Action) -> Resu
         let entry =
             UnverifiedEntry::parse(bytes).map_err(|reason| LogError::Entry { index, reason })?;
         let fields = entry.fields_unverified();
-        is_found = fields.session.0 == session && fields.action == *action;
+        is_found = fields.session.0 == session && matches(fields);
         Ok(is_found || fields.time_ms < began_ms)
     })?;
     Ok(is_found)

@@ -293,6 +293,7 @@ impl Args {
         let options = ExportOptions {
             level: 1,
             is_reusable: false,
+            keeps_summary: context.ui.is_job(),
             ..ExportOptions::default()
         };
         let snapshot = self.encryption.snapshot(context, Some(home));

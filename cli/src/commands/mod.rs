@@ -30,6 +30,7 @@ mod pull;
 mod quickstart;
 mod recipients;
 mod run;
+mod serve;
 mod share;
 mod show;
 mod stats;
@@ -103,6 +104,13 @@ pub(crate) enum Command {
     Log(log::Command),
     #[command(subcommand)]
     Agent(agent::Command),
+    Serve(Box<serve::Args>),
+    #[command(subcommand)]
+    Tenant(serve::tenant::Command),
+    #[command(subcommand)]
+    Token(serve::token::Command),
+    #[command(subcommand)]
+    Alert(serve::alert::Command),
     Quickstart(quickstart::Args),
     Completions(completions::Args),
     Man(man::Args),
@@ -120,7 +128,16 @@ impl Command {
         }
     }
 
+    pub(crate) fn is_server(&self) -> bool {
+        matches!(self, Self::Serve(_))
+    }
+
     pub(crate) fn run(self, context: &Context) -> Result<(), CliError> {
+        let program = || {
+            serve::program(context, |words| {
+                check_arguments(words).map_err(serve::failure)
+            })
+        };
         match self {
             Self::Init(args) => args.run(context),
             Self::Export(args) => args.run(context),
@@ -152,11 +169,28 @@ impl Command {
             Self::Pin(command) => command.run(context),
             Self::Log(command) => command.run(context),
             Self::Agent(command) => command.run(context),
+            Self::Serve(args) => args.run(context, program()?),
+            Self::Tenant(command) => command.run(context, program()?),
+            Self::Token(command) => command.run(context, program()?),
+            Self::Alert(command) => command.run(context, program()?),
             Self::Quickstart(args) => args.run(context),
             Self::Completions(args) => args.run(context, Arguments::command()),
             Self::Man(args) => args.run(context, Arguments::command()),
         }
     }
+}
+
+/// Checks the arguments of a job before it waits in the queue.
+fn check_arguments(words: &[String]) -> Result<(), CliError> {
+    let parsed = Arguments::command()
+        .no_binary_name(true)
+        .try_get_matches_from(words);
+    parsed.map(drop).map_err(|error| {
+        CliError::usage(plan::first_paragraph(&error)).with_hint(format!(
+            "`souverain help {}` describes the options",
+            words[0]
+        ))
+    })
 }
 
 #[cfg(test)]

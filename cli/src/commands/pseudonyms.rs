@@ -1,15 +1,11 @@
 //! `souverain pseudonyms`: lists pseudonym domains, and destroys their keys.
 
-use std::io::{self, IsTerminal};
-
 use privacy::domain;
 use protocol::log::entry::Action;
 use serde::Serialize;
 use snapshot::name::Name;
 
-use crate::{
-    context::Context, errors::CliError, input::terminal_prompt, output::stderr_is_terminal,
-};
+use crate::{context::Context, errors::CliError, input::is_confirmed};
 
 /// List the pseudonym domains of `souverain anonymize`, or destroy the key of one
 #[derive(Debug, clap::Subcommand)]
@@ -82,15 +78,7 @@ impl DestroyArgs {
             );
         }
         let effect = format!("destroys {key}, so that later copies get other pseudonyms");
-        let ask = || {
-            terminal_prompt(&context.ui).confirm(
-                &format!("This {effect}. Continue?"),
-                "destroy",
-                Some("cancel"),
-            )
-        };
-        if !(self.yes || (io::stdin().is_terminal() && stderr_is_terminal() && ask() == Some(true)))
-        {
+        if !self.yes && !is_confirmed(&context.ui, &effect, "destroy") {
             return Err(CliError::failed("not confirmed; nothing was destroyed")
                 .with_hint(format!("`--yes` {effect}")));
         }

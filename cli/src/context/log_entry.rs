@@ -26,6 +26,8 @@ const PARTS_MAX: usize = 15;
 /// The log entry of the running command.
 pub(crate) struct LogEntry {
     session: Uuid,
+    /// Id of the token that started this command as a job.
+    actor: Option<String>,
     ui: Ui,
     pending: RefCell<Option<PendingEntry>>,
 }
@@ -40,9 +42,10 @@ struct PendingEntry {
 }
 
 impl LogEntry {
-    pub(crate) fn new(session: Uuid, ui: Ui) -> Self {
+    pub(crate) fn new(session: Uuid, actor: Option<String>, ui: Ui) -> Self {
         Self {
             session,
+            actor,
             ui,
             pending: RefCell::new(None),
         }
@@ -74,7 +77,10 @@ impl LogEntry {
         let pending = PendingEntry {
             running_export: RunningExport::begin(home.path(), self.session, &action),
             home: Home::open(home.path())?,
-            event: Event::success(action),
+            event: Event {
+                peer: self.actor.clone(),
+                ..Event::success(action)
+            },
             has_followers,
         };
         *self.pending.borrow_mut() = Some(pending);
@@ -85,7 +91,7 @@ impl LogEntry {
     fn record_killed_exports(&self, home: &Home) {
         let record = |session: Uuid, action: Action, sources: &str| -> Result<(), LogError> {
             let session = session.into_bytes();
-            if log::has_entry_of_run(home, session, &action)? {
+            if log::has_entry_of_run(home, session, |entry| entry.action == action)? {
                 return Ok(());
             }
             let error = "the program was killed, or the machine stopped";

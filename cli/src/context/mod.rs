@@ -64,7 +64,10 @@ pub(crate) struct Context {
 impl Context {
     /// Creates the context of a command, and installs the signal handlers that interrupt it.
     pub(crate) fn new(options: GlobalOptions, ui: Ui) -> Result<Self, CliError> {
-        let session = new_session();
+        let session = options.output.job.unwrap_or_else(new_session);
+        if !options.within.is_empty() {
+            connectors::roots::limit_to(options.within);
+        }
         let progress = Progress::default();
         Ok(Self {
             home_option: options.home,
@@ -76,7 +79,7 @@ impl Context {
                 limit => limit.map(|limit| limit.0).filter(|time| !time.is_zero()),
             },
             session,
-            log_entry: LogEntry::new(session, ui.clone()),
+            log_entry: LogEntry::new(session, options.actor, ui.clone()),
             interrupted: signals::install(&progress.stop)?,
             progress,
             ui,
@@ -306,7 +309,7 @@ impl Context {
 
     /// Warns if a URL in the arguments contains a password.
     pub(crate) fn warn_of_password(&self, url: &str) -> Result<(), CliError> {
-        if has_password(url) {
+        if location::has_password(url) {
             self.ui.warn(
                 "every user of this machine can read the password in the arguments; \
                  use PGPASSFILE or PGPASSWORD",
@@ -348,41 +351,5 @@ pub(crate) fn refuse_log(blocks: &Blocks<'_>, root: &Cid) -> Result<(), CliError
                 "`souverain verify CID` verifies it, and `souverain log bundle FILE` writes entries of a log to a file",
             ),
         ),
-    }
-}
-
-/// Returns true if a URL contains a password: `scheme://user:password@…`, or `?password=…`.
-pub(crate) fn has_password(url: &str) -> bool {
-    let Some((_, rest)) = url.split_once("://") else {
-        return false;
-    };
-    let authority = rest.split(['/', '?']).next().unwrap_or_default();
-    let in_authority = authority
-        .rsplit_once('@')
-        .is_some_and(|(user, _)| user.contains(':'));
-    in_authority || rest.contains("?password=") || rest.contains("&password=")
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn finds_passwords_in_urls() {
-        for with in [
-            "postgres://me:secret@host/db",
-            "postgres://me:se@cret@host",
-            "postgres://host/db?user=me&password=secret",
-        ] {
-            assert!(has_password(with), "{with}");
-        }
-        for without in [
-            "postgres://me@host:5432/db",
-            "postgres://host/db?host=/run/pg",
-            "sqlite:a:b@c.sqlite",
-            "./a:b@c",
-        ] {
-            assert!(!has_password(without), "{without}");
-        }
     }
 }

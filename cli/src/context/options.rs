@@ -17,6 +17,12 @@ pub(crate) struct GlobalOptions {
     /// Fail at once if another command writes to this home
     #[arg(long, global = true, conflicts_with = "wait")]
     pub(crate) no_wait: bool,
+    /// Name this token of `souverain serve` as the actor in the log
+    #[arg(long, value_name = "ID", hide = true, requires = "job")]
+    pub(crate) actor: Option<String>,
+    /// Read sources only below this directory; can be repeated
+    #[arg(long, value_name = "DIR", hide = true)]
+    pub(crate) within: Vec<PathBuf>,
     #[command(flatten)]
     pub(crate) output: OutputOptions,
 }

@@ -28,6 +28,6 @@ pub(crate) use signed_text::read_signed;
 pub(crate) use since::Since;
 pub(crate) use snapshot_ref::{CID_START, Located, SnapshotInput, SnapshotRef, new_tag};
 pub(crate) use source_ref::SourceRef;
-pub(crate) use terminal::terminal_prompt;
+pub(crate) use terminal::{is_confirmed, terminal_prompt};
 pub(crate) use time_limit::TimeLimit;
 pub(crate) use usage_error::usage_error;

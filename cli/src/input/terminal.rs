@@ -65,3 +65,12 @@ impl Prompt for TerminalPrompt {
             .map(|text| SecretString::from(text.as_str()))
     }
 }
+
+/// Asks whether to continue with an effect such as "destroys the key". Returns false without a terminal.
+pub(crate) fn is_confirmed(ui: &Ui, effect: &str, verb: &str) -> bool {
+    let ask =
+        || terminal_prompt(ui).confirm(&format!("This {effect}. Continue?"), verb, Some("cancel"));
+    std::io::IsTerminal::is_terminal(&std::io::stdin())
+        && crate::output::stderr_is_terminal()
+        && ask() == Some(true)
+}

@@ -13,14 +13,19 @@ use crate::errors::{CliError, redact};
 /// - sled, whose problems this program reports as errors with a hint
 const WARNINGS: &str = "warn,libp2p_kad=error,libp2p_yamux=error,yamux=error,sled=off";
 
-/// Starts logging to standard error.
-pub(crate) fn start_logging(ui: &Ui, options: &OutputOptions) -> Result<(), CliError> {
+/// Starts logging to standard error. A server also logs its jobs and alerts, as JSON under systemd or with `--json`.
+pub(crate) fn start_logging(
+    ui: &Ui,
+    options: &OutputOptions,
+    is_server: bool,
+) -> Result<(), CliError> {
     let filter = match (std::env::var("SOUVERAIN_LOG"), options.verbose) {
         (Ok(filter), 0) if !filter.is_empty() => EnvFilter::try_new(&filter).map_err(|cause| {
             CliError::usage("SOUVERAIN_LOG is not a valid log filter")
                 .with_cause(&cause)
                 .with_hint("try `SOUVERAIN_LOG=info` or `SOUVERAIN_LOG=souverain_agent=debug`")
         })?,
+        (_, 0) if is_server => EnvFilter::new(format!("{WARNINGS},souverain_serve=info")),
         (_, 0) => EnvFilter::new(WARNINGS),
         (_, 1) => EnvFilter::new(format!(
             "{WARNINGS},souverain=info,souverain_agent=info,souverain_store=info"
@@ -30,11 +35,18 @@ pub(crate) fn start_logging(ui: &Ui, options: &OutputOptions) -> Result<(), CliE
         }
         _ => EnvFilter::new("trace"),
     };
-    tracing_subscriber::fmt()
+    let subscriber = tracing_subscriber::fmt()
         .with_env_filter(filter)
         .with_ansi(ui.color_on_stderr())
-        .with_writer(LogWriter { ui: ui.clone() })
-        .init();
+        .with_writer(LogWriter { ui: ui.clone() });
+    match is_server && (ui.is_json() || std::env::var_os("JOURNAL_STREAM").is_some()) {
+        true => subscriber
+            .json()
+            .flatten_event(true)
+            .with_span_list(false)
+            .init(),
+        false => subscriber.init(),
+    }
     Ok(())
 }
 

@@ -3,6 +3,7 @@
 mod diagnostics;
 mod error_report;
 mod file;
+mod job;
 mod lines;
 mod options;
 pub(crate) mod panic;
@@ -15,6 +16,7 @@ mod ui;
 pub(crate) use diagnostics::start_logging;
 pub(crate) use error_report::report_error;
 pub(crate) use file::OutputFile;
+pub(crate) use job::print_job_event;
 pub(crate) use lines::Lines;
 pub(crate) use options::OutputOptions;
 pub(crate) use progress_bar::ProgressBar;

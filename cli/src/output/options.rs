@@ -14,4 +14,7 @@ pub(crate) struct OutputOptions {
     /// Hide the progress bar
     #[arg(long, global = true)]
     pub(super) no_progress: bool,
+    /// Run as this job of `souverain serve`: use its id as the session, and also print the start, the progress and the end
+    #[arg(long, value_name = "ID", hide = true)]
+    pub(crate) job: Option<uuid::Uuid>,
 }

@@ -12,7 +12,7 @@ use std::{
 use indicatif::ProgressStyle;
 use snapshot::progress::Progress;
 
-use super::ui::Ui;
+use super::{job::JobProgress, ui::Ui};
 
 /// Interval for reading the counters, in milliseconds.
 const POLL_INTERVAL_MS: u64 = 100;
@@ -31,7 +31,7 @@ pub(crate) struct ProgressBar {
 impl ProgressBar {
     /// Shows a bar with `label` that follows the counters in `progress`.
     pub(crate) fn start(ui: &Ui, label: &'static str, progress: &Progress) -> Self {
-        if !ui.shows_progress() {
+        if !ui.shows_progress() && !ui.is_job() {
             return Self {
                 updater: None,
                 bar: indicatif::ProgressBar::hidden(),
@@ -42,9 +42,13 @@ impl ProgressBar {
         let done = Arc::new(AtomicBool::new(false));
         let updater = std::thread::spawn({
             let (bar, done, progress) = (bar.clone(), done.clone(), progress.clone());
+            let mut job = ui.is_job().then(|| JobProgress::new(ui, label));
             move || {
                 while !done.load(Ordering::Relaxed) {
                     update(&bar, &progress);
+                    if let Some(job) = &mut job {
+                        job.print(bar.position(), bar.length());
+                    }
                     std::thread::park_timeout(Duration::from_millis(POLL_INTERVAL_MS));
                 }
             }

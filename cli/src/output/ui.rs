@@ -20,6 +20,7 @@ const JSON_VERSION: u8 = 1;
 #[derive(Clone, Debug)]
 pub(crate) struct Ui {
     json: bool,
+    job: bool,
     quiet: bool,
     color: bool,
     progress: bool,
@@ -60,6 +61,7 @@ impl Ui {
         let color = std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty());
         Self {
             json,
+            job: false,
             quiet: false,
             color: color && stderr_is_terminal(),
             progress: false,
@@ -91,10 +93,16 @@ impl Ui {
         let hides_progress = options.no_progress || options.quiet || options.json;
         Self {
             json: options.json,
+            job: options.job.is_some(),
             quiet: options.quiet,
             progress: stderr_is_terminal() && !hides_progress,
             ..self
         }
+    }
+
+    /// Returns true if `souverain serve` reads the output.
+    pub(crate) fn is_job(&self) -> bool {
+        self.job
     }
 
     pub(crate) fn is_json(&self) -> bool {

@@ -13,6 +13,7 @@ mod frames;
 mod handshakes;
 pub mod limits;
 mod log_messages;
+mod metrics;
 mod rate_limiter;
 mod read_ahead;
 mod redialer;
@@ -190,6 +191,7 @@ pub fn peer_of(address: &Multiaddr) -> Result<PeerId, NodeError> {
 pub(crate) enum Command {
     /// Report the status of the node.
     Status(oneshot::Sender<Status>),
+    Metrics(oneshot::Sender<String>),
     /// Open a session.
     OpenSession {
         from: Providers,
@@ -246,6 +248,14 @@ impl Handle {
     /// Returns the download budget of the node, which all transfers share.
     pub fn download(&self) -> &Budget {
         &self.download
+    }
+
+    /// Returns the metrics of libp2p in the text format of OpenMetrics.
+    pub async fn metrics(&self) -> Result<String, Stopped> {
+        let (reply, answer) = oneshot::channel();
+        let sent = self.commands.send(Command::Metrics(reply)).await;
+        sent.map_err(|_| Stopped)?;
+        answer.await.map_err(|_| Stopped)
     }
 
     /// Returns the status of the node.

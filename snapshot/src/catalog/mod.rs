@@ -11,6 +11,7 @@ use crate::clock;
 pub mod history;
 pub mod reuse;
 pub mod series;
+pub mod summary;
 
 /// Identifies a source in the home, so that retention rules find its earlier snapshots. Never published.
 ///
@@ -218,6 +219,7 @@ pub fn remove_snapshot(store: &Store, root: &Cid) -> Result<(), StoreError> {
     store.remove(Table::Snapshots, &root)?;
     store.remove(Table::Config, &[KEY_KEPT, &root].concat())?;
     store.remove(Table::Config, &[KEY_PULLED, &root].concat())?;
+    store.remove(Table::Config, &[summary::KEY, &root].concat())?;
     store.remove(Table::Config, &[history::KEY, &root].concat())?;
     let hour = clock::now_hour().to_be_bytes();
     store.set(Table::Config, &[KEY_FORGOTTEN, &root].concat(), &hour)

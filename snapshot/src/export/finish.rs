@@ -10,7 +10,7 @@ use protocol::{
 use store::Store;
 
 use super::{
-    Destination, ExportError, ExportReport, RecordedSource,
+    Destination, ExportError, ExportOptions, ExportReport, RecordedSource,
     collect::{Collected, RangeUse, merge_uses},
     shrinkage,
 };
@@ -19,7 +19,7 @@ use crate::{
     keys::keyring::{ExportKeys, Keyring},
 };
 
-/// Writes the rest of a snapshot whose segments and lists exist. `today` is a number of days since 1970.
+/// Writes the rest of a snapshot whose segments and lists exist.
 pub(super) fn finish(
     collected: Collected<'_>,
     sources: Vec<SourceMeta>,
@@ -27,7 +27,7 @@ pub(super) fn finish(
     snapshot: SnapshotMeta,
     keys: &ExportKeys,
     sealer: &mut Sealer,
-    today: u32,
+    options: &ExportOptions,
 ) -> Result<ExportReport, ExportError> {
     let Collected {
         mut destination,
@@ -97,7 +97,7 @@ pub(super) fn finish(
         Destination::DryRun(_) => return Ok(report),
         Destination::Car(_) => {}
         Destination::Store(store) => {
-            remember_uses(store, &uses, today)?;
+            remember_uses(store, &uses, options.today)?;
             // Commit the blocks first: after a crash between the two commits, there are only unreferenced blocks.
             store.commit()?;
             // Until the snapshot is listed, `forget` can destroy its keys.
@@ -108,6 +108,9 @@ pub(super) fn finish(
                 return Err(ExportError::KeysDestroyed);
             }
             record.written = Some(report.bytes_written);
+            if options.keeps_summary {
+                catalog::summary::set_summary(store, &root, &manifest)?;
+            }
             catalog::set_snapshot(store, &root, &record)?;
             store.commit()?;
         }

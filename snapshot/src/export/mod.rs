@@ -112,6 +112,8 @@ pub struct ExportOptions {
     pub today: u32,
     /// Stores fingerprints and records of chunks, for later exports with the same secrets.
     pub is_reusable: bool,
+    /// Keeps a [summary](crate::catalog::summary) of the snapshot in the home.
+    pub keeps_summary: bool,
 }
 
 /// Time after which data that the source no longer has must not be in new snapshots.
@@ -137,6 +139,7 @@ impl Default for ExportOptions {
             purge_deleted: PurgeDeleted::Default,
             today: clock::today(),
             is_reusable: true,
+            keeps_summary: false,
         }
     }
 }
@@ -319,7 +322,7 @@ pub fn export(
         snapshot,
         keys,
         &mut sealer,
-        options.today,
+        options,
     )?;
     report.bytes_read = progress.bytes_read.load(Ordering::Relaxed);
     Ok(report)

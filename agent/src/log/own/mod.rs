@@ -39,7 +39,7 @@ pub struct Event {
     pub action: Action,
     /// Result of the operation.
     pub outcome: Outcome,
-    /// Id of the peer that caused the operation, or `None` for the owner.
+    /// Id of the peer or the token that caused the operation, or `None` for the owner.
     pub peer: Option<String>,
     /// Snapshots and other roots that the operation concerned.
     pub subject: Vec<Cid>,

@@ -186,7 +186,7 @@ pub(crate) fn newer_size(home: &Path, size: u64) -> Result<Option<u64>, LogError
 ///
 /// # Errors
 /// Others have a newer version of the log, or the log was forked.
-pub(crate) fn check_may_sign(home: &Path, size: u64) -> Result<(), LogError> {
+pub fn check_may_sign(home: &Path, size: u64) -> Result<(), LogError> {
     if let Some(proof) = forked(home) {
         return Err(LogError::Forked { proof });
     }

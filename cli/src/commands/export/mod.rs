@@ -298,6 +298,7 @@ impl Args {
         let options = ExportOptions {
             level: self.level,
             padded: self.pad,
+            keeps_summary: context.ui.is_job(),
             commit_every: self.commit_every << 20,
             // A row that has left a tenant may now belong to another one.
             purge_deleted: match self.tenant.rows.tenant {

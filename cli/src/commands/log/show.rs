@@ -202,6 +202,9 @@ pub(super) fn print_entry(
     for cid in &shown.subject {
         text.push_str(&format!("  {cid}"));
     }
+    if fields.actor.starts_with("token") {
+        text.push_str(&format!("  by {}", fields.actor));
+    }
     for (name, value) in shown.details.iter().flatten() {
         for line in value.lines() {
             text.push_str(&format!(

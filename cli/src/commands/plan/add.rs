@@ -32,6 +32,12 @@ struct PlanArgs {
     /// Let `souverain status` fail if the last good export is older than this, such as 26h
     #[arg(long, value_name = "AGE", default_value = "26h")]
     max_age: Age,
+    /// Let `souverain serve` run the plan by this cron expression, such as '15 3 * * *'; --max-age then has no default
+    #[arg(long, value_name = "CRON")]
+    schedule: Option<String>,
+    /// Read the schedule in this time zone, such as Europe/Paris [default: UTC]
+    #[arg(long, value_name = "ZONE", requires = "schedule")]
+    time_zone: Option<String>,
     /// Verify this random share of the segments of each new snapshot
     #[arg(long, value_name = "PERCENT", default_value = "5%")]
     sample: Percentage,
@@ -111,11 +117,14 @@ impl FromArgMatches for AddArgs {
             .collect();
         for (key, id) in [
             ("max-age", "max_age"),
+            ("schedule", "schedule"),
+            ("time-zone", "time_zone"),
             ("car", "car"),
             ("before", "before"),
             ("after", "after"),
         ] {
-            if matches.contains_id(id) {
+            // The default age is for daily runs. The server knows when a schedule misses a run.
+            if is_given(matches, id) || (id == "max_age" && plan.schedule.is_none()) {
                 settings.push(Setting::new(None, key, matches, id, false));
             }
         }
@@ -283,6 +292,17 @@ impl AddArgs {
             .print_result("plan_added", &added, text.trim_end())?;
         context.ui.note(match self.dry_run {
             true => "nothing was changed".to_owned(),
+            false
+                if self
+                    .settings
+                    .iter()
+                    .any(|setting| setting.key == "schedule") =>
+            {
+                format!(
+                    "added to {}; its schedule works while `souverain serve` runs",
+                    path.display()
+                )
+            }
             false => format!(
                 "added to {}; `souverain run {}` runs the plan",
                 path.display(),

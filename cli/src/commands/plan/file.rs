@@ -23,7 +23,7 @@ use crate::{errors::CliError, input::nearest, output::Printable};
 /// Maximum size of the file in bytes.
 const SIZE_MAX: u64 = 1 << 20;
 /// Keys of a plan, beside the tables of its stages.
-const KEYS: [&str; 8] = [
+const KEYS: [&str; 12] = [
     "sources",
     "max-age",
     "accept-warnings",
@@ -32,6 +32,10 @@ const KEYS: [&str; 8] = [
     "after",
     "hook-timeout",
     "reference",
+    "schedule",
+    "time-zone",
+    "agent",
+    "restricted",
 ];
 
 /// Returns the path of the file with the plans of a home.
@@ -122,6 +126,11 @@ impl Lines<'_> {
                 "before" => plan.before = Some(entry.text()?),
                 "after" => plan.after = Some(entry.text()?),
                 "reference" => plan.references = entry.references()?,
+                // Only `souverain serve` uses these.
+                "schedule" => entry.check_schedule(&entry.text()?, None)?,
+                "time-zone" => entry.check_schedule("@daily", Some(&entry.text()?))?,
+                "agent" | "restricted" if item.is_bool() => {}
+                "agent" | "restricted" => return Err(entry.expected("true or false")),
                 "hook-timeout" => plan.hook_timeout = entry.parsed()?,
                 _ => {
                     let stage = Stage::ALL.into_iter().find(|stage| stage.name() == key);
@@ -223,6 +232,14 @@ impl Entry<'_> {
                 Printable(&text),
                 self.key
             ))
+        })
+    }
+
+    fn check_schedule(&self, cron: &str, zone: Option<&str>) -> Result<(), CliError> {
+        let checked = serve::schedule::Schedule::new(cron, zone).map_err(CliError::from);
+        checked.map(drop).map_err(|error| {
+            self.error(&error)
+                .with_hint(error.hint().unwrap_or_default())
         })
     }
 

@@ -13,7 +13,11 @@ use serde::Serialize;
 
 use crate::{context::Context, errors::CliError, input::nearest, output::Printable};
 
-pub(super) use {settings::Plan, stage::Stage};
+pub(super) use {
+    settings::{Plan, first_paragraph},
+    stage::Stage,
+    timer::unit_quoted,
+};
 
 /// Manage plans: named exports with retention and copies, which `souverain run` executes
 #[derive(Debug, clap::Subcommand)]
@@ -102,6 +106,11 @@ fn split_source(source: &str) -> Option<(&str, &str)> {
 pub(super) fn read(home: &Path) -> Result<Vec<Plan>, CliError> {
     let path = file::path(home);
     file::parse(&path, &file::text(&path)?)
+}
+
+/// Checks a text before it becomes the file of a home.
+pub(super) fn check_text(text: &str) -> Result<(), CliError> {
+    file::parse(&file::path(Path::new("")), text).map(drop)
 }
 
 /// Returns the plan with this name.

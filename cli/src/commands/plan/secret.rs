@@ -2,9 +2,9 @@
 
 use std::ffi::OsStr;
 
-use snapshot::location::redact;
+use snapshot::location::{has_password, redact};
 
-use crate::{context::has_password, input::secrets};
+use crate::input::secrets;
 
 const DATABASE_HINT: &str = "leave the password out, and put it into ~/.pgpass or into the file that PGPASSFILE names; the \
      environment variable PGPASSWORD works too";

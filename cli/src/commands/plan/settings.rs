@@ -167,7 +167,7 @@ impl Plan {
 }
 
 /// Returns the message of the argument parser, without its advice on the usage.
-fn first_paragraph(error: &clap::Error) -> String {
+pub(in crate::commands) fn first_paragraph(error: &clap::Error) -> String {
     let text = error.render().to_string();
     let first = text.split("\n\n").next().unwrap_or_default();
     let words: Vec<&str> = first.split_whitespace().collect();

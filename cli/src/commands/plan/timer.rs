@@ -342,7 +342,7 @@ fn lingers() -> bool {
 }
 
 /// Quotes a word for `ExecStart=`, where `%` begins a specifier and `$` a variable.
-fn unit_quoted(word: &str) -> String {
+pub(in crate::commands) fn unit_quoted(word: &str) -> String {
     let escaped = word.replace('\\', "\\\\").replace('"', "\\\"");
     let escaped = escaped.replace('%', "%%").replace('$', "$$");
     match escaped == word && !word.contains([' ', '\'', ';']) {

@@ -241,6 +241,7 @@ impl Run<'_> {
         }
         let result = LastRun {
             time: context.now(),
+            is_job: context.ui.is_job(),
             error: self.error.as_ref().map(ToString::to_string),
         };
         if let Err(error) = self.lock.record(&result) {

@@ -23,6 +23,9 @@ pub(in crate::commands) struct LastRun {
     pub(in crate::commands) time: String,
     /// `None` if the run succeeded.
     pub(in crate::commands) error: Option<String>,
+    /// True if `souverain serve` started the run, and so knows more about it.
+    #[serde(default)]
+    pub(super) is_job: bool,
 }
 
 impl LastRun {
@@ -30,7 +33,11 @@ impl LastRun {
     pub(in crate::commands) fn read(home: &Path, plan: &str) -> Result<Option<Self>, CliError> {
         if let Some(time) = killed_run(&path(home, plan, "lock")) {
             let error = Some("the run was killed".to_owned());
-            return Ok(Some(Self { time, error }));
+            return Ok(Some(Self {
+                time,
+                error,
+                is_job: false,
+            }));
         }
         let path = path(home, plan, "json");
         let read = match fs::read(&path) {

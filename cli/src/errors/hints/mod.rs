@@ -8,6 +8,7 @@ mod log;
 mod network;
 mod pinning;
 mod privacy;
+mod serve;
 mod snapshot;
 #[cfg(test)]
 mod tests;

@@ -45,6 +45,7 @@ use super::{
         IDLE_TIMEOUT, LISTEN_TIMEOUT, STOP_TIMEOUT, STREAMS_NEGOTIATING_MAX,
     },
     log_messages::{Incoming, LogMessenger},
+    metrics::NodeMetrics,
     redialer::Redialer,
     session::{SessionEvent, Sessions},
     traffic::Traffic,
@@ -102,6 +103,7 @@ pub async fn start(
         peers: HashMap::new(),
         relayed: Relayed::default(),
         traffic,
+        metrics: NodeMetrics::new(),
         started: Instant::now(),
         messenger,
         log_commands,
@@ -138,6 +140,7 @@ struct Task {
     peers: HashMap<PeerId, Peer>,
     relayed: Relayed,
     traffic: Arc<Traffic>,
+    metrics: NodeMetrics,
     started: Instant,
     /// State for log messages, if this node follows any logs.
     messenger: Option<LogMessenger>,
@@ -260,6 +263,7 @@ impl Task {
         match command {
             // Sending fails if the caller no longer waits for the answer.
             Command::Status(reply) => drop(reply.send(self.status())),
+            Command::Metrics(reply) => drop(reply.send(self.metrics.text())),
             Command::OpenSession { from, reply } => self.open_session(from, reply),
             Command::Changed { public } => {
                 self.provide(public);
@@ -280,6 +284,7 @@ impl Task {
     }
 
     fn on_event(&mut self, event: SwarmEvent<BehaviourEvent>) {
+        self.metrics.record(&event);
         match event {
             SwarmEvent::ConnectionEstablished {
                 peer_id,
