@@ -1,0 +1,113 @@
+//! Other programs that use the description of the API, and the console in Chromium. They take long to install and to start.
+
+use std::process::Command;
+
+use souverain_tests::{npm, program::program, python};
+
+use super::{Host, succeed};
+
+const PROJECT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
+
+fn python(host: &Host) -> Command {
+    let mut command = Command::new("python3");
+    let packages = python::install(&["schemathesis==4.32.5", "openapi-python-client==0.29.1"]);
+    command
+        .env("PYTHONPATH", format!("{}:.", packages.display()))
+        .env("NO_PROXY", "*")
+        .current_dir(host.path(""));
+    command
+}
+
+/// Lets a client run the story of the guide, and restores the data of the tenant that leaves.
+fn tell_story(client: impl FnOnce(&Host) -> Command) {
+    let host = Host::new(
+        &[],
+        "alerts.file = { type = 'command', run = ['tee', 'alerts'] }",
+    );
+    host.shell("mkfifo alerts; for name in acme birch cedar; do mkdir -p $name/uploads; echo $name > $name/uploads/file; done");
+    let recipient = host.shell("age-keygen -y home/identity.txt");
+    succeed(
+        client(&host)
+            .args([&host.url(""), recipient.trim()])
+            .env("TOKEN", &host.admin)
+            .current_dir(host.path("")),
+    );
+    host.cli("import cedar.car --into restored");
+    host.shell("cmp restored/file cedar/uploads/file");
+    assert_eq!(host.cli("tenant list").lines().count(), 2);
+}
+
+#[test]
+fn generated_python_client_runs_the_story() {
+    tell_story(|host| {
+        host.write("generator.yml", "post_hooks: []");
+        succeed(python(host).args("-m openapi_python_client generate --meta none --fail-on-warning --config generator.yml --url".split(' ')).arg(host.url("/api/v1/openapi.json")));
+        let mut client = python(host);
+        client.arg(format!("{PROJECT}/tests/api/story.py"));
+        client
+    });
+}
+
+#[test]
+fn description_passes_spectral_and_generated_typescript_client_runs_the_story() {
+    let folder = npm::install("api");
+    succeed(
+        Command::new("npm")
+            .args(["run", "build"])
+            .env("DESCRIPTION", format!("{PROJECT}/docs/openapi.json"))
+            .current_dir(&folder),
+    );
+    tell_story(|_| {
+        let mut client = Command::new("node");
+        client.arg(folder.join("story.js"));
+        client
+    });
+}
+
+/// Random plans of the operator would run random commands, so a limited token changes plans and starts jobs.
+#[test]
+fn schemathesis_finds_no_failure() {
+    let host = Host::new(
+        &["a", "b"],
+        "alerts.x = { type = 'command', run = ['true'] }",
+    );
+    host.call("PUT tenants/a/plans/p {'sources':['~/a']}").ok();
+    let job = host.job("'run','plan':'p'", "done");
+    let limited =
+        host.cli("token create --scope export run verify pull share pin prune anonymize log plans");
+    let spare = host.call("POST tokens {'scopes':['read']}").ok();
+    let variables = [
+        ("SPARE_TOKEN_ID", super::text(&spare["token"]["id"])),
+        ("TOKEN", host.admin.clone()),
+        ("LIMITED_TOKEN", limited),
+        ("JOB", super::text(&job["id"])),
+        ("CID", super::text(&job["snapshot"])),
+    ];
+    let config = format!("{PROJECT}/tests/api/schemathesis.toml");
+    succeed(
+        python(&host)
+            .args([
+                "-m",
+                "schemathesis.cli",
+                "--config-file",
+                &config,
+                "run",
+                &host.url("/api/v1/openapi.json"),
+            ])
+            .envs(variables),
+    );
+    host.call("GET tenants/a").ok();
+}
+
+/// `BLESS=1` updates the screenshots in `docs/screens`.
+#[test]
+fn console_and_verifier_pass_their_tests_in_chromium() {
+    let output = succeed(
+        Command::new("node")
+            .arg("--test")
+            .env("SOUVERAIN", program())
+            .env("PROJECT", PROJECT)
+            .current_dir(npm::install("console")),
+    );
+    assert!(!output.contains("# pass 0"), "{output}");
+}
