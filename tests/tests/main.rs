@@ -37,6 +37,7 @@ mod recover;
 mod rollback;
 mod secrets;
 mod selection;
+mod serve;
 mod vectors;
 mod wire;
 mod witness;
