@@ -12,7 +12,7 @@ use snapshot::{
     home::{Home, InitOptions},
     name::Name,
 };
-use store::{Disk, Store, private_file};
+use store::{Disk, private_file};
 
 use crate::{
     ServeError, Service, Time,
@@ -23,6 +23,7 @@ use crate::{
     plans::{self, Plan, PlanSettings},
     schedule::Schedule,
     service::event,
+    stores,
     tenants::{OWN_TENANT, Tenant, TenantSettings, access::Resources},
     tokens::{Scope, Token},
 };
@@ -60,7 +61,7 @@ pub fn add_tenant(
             post_quantum: false,
         },
     )?;
-    drop(Store::open(home.path(), "add a tenant")?);
+    stores::create(name, home.path().to_owned())?;
     service.record(
         home.path(),
         &[event(Action::CONFIG, token, "settings", &settings)],

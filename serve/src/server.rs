@@ -33,6 +33,7 @@ use crate::{
 const BLOCKING_THREADS_MAX: usize = 128;
 /// Number of connections that the kernel queues.
 const BACKLOG: u32 = 4096;
+const LOCK_RETRY_DELAY: Duration = Duration::from_secs(2);
 /// Time for running operations at the end.
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -56,7 +57,11 @@ impl Server {
             check_config(&service.config)?,
             listener::tls(&service.config)?,
         );
-        let locks = lock(&service)?;
+        // A job that a killed server was just starting holds its locks for a moment.
+        let locks = lock(&service).or_else(|_| {
+            thread::sleep(LOCK_RETRY_DELAY);
+            lock(&service)
+        })?;
         let bound = runtime.block_on(async { bind(address) });
         let socket = bound.map_err(|cause| {
             Refusal::Unavailable.with(
@@ -77,8 +82,8 @@ impl Server {
         // No other server may start while a thread of this one still runs.
         std::mem::forget(locks);
         runner::spawn(service.clone())?;
-        for name in service.config.alerts.keys().cloned() {
-            let service = service.clone();
+        for name in service.config.alerts.keys() {
+            let (service, name) = (service.clone(), name.clone());
             thread::spawn(move || outbox::run(&service, &name));
         }
         runtime.spawn(listener::serve(

@@ -3,6 +3,7 @@
 use std::{
     io,
     panic::{AssertUnwindSafe, catch_unwind},
+    path::PathBuf,
     sync::LazyLock,
     thread,
 };
@@ -33,11 +34,27 @@ pub(crate) fn read<T: Send + 'static>(
     tenant: &Tenant,
     read: impl FnOnce(&Store) -> Result<T> + Send + 'static,
 ) -> Result<T> {
-    let ((reply, result), home) = (bounded(1), tenant.home.clone());
-    let open_and_read = move || read(&Store::open_read(&home, "serve")?);
-    let queue = &QUEUES[tenant.name.bytes().map(usize::from).sum::<usize>() % THREADS];
+    let home = tenant.home.clone();
+    run(&tenant.name, move || {
+        read(&Store::open_read(&home, "serve")?)
+    })
+}
+
+/// Creates the store of a new tenant.
+pub(crate) fn create(tenant: &str, home: PathBuf) -> Result<()> {
+    run(tenant, move || {
+        Ok(Store::open(&home, "add a tenant").map(drop)?)
+    })
+}
+
+fn run<T: Send + 'static>(
+    tenant: &str,
+    work: impl FnOnce() -> Result<T> + Send + 'static,
+) -> Result<T> {
+    let (reply, result) = bounded(1);
+    let queue = &QUEUES[tenant.bytes().map(usize::from).sum::<usize>() % THREADS];
     queue
-        .send(Box::new(move || drop(reply.send(open_and_read()))))
+        .send(Box::new(move || drop(reply.send(work()))))
         .expect("the threads never end");
     result
         .recv()
