@@ -34,6 +34,9 @@ impl Schedule {
         if expression.len() > LEN_MAX || !expression.is_ascii() {
             return Err(invalid(&"it is too long, or not ASCII"));
         }
+        if !expression.starts_with('@') && expression.split_whitespace().count() < 5 {
+            return Err(invalid(&"it has fewer than five fields"));
+        }
         let parser = CronParser::builder()
             .seconds(Seconds::Optional)
             .year(Year::Disallowed)

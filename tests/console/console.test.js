@@ -268,6 +268,7 @@ test('a single home creates, runs, restores and removes a plan', async (context)
   await confirm('Save plan');
   await button('Run notes of default').click();
   await verdict('The plan is on time.');
+  assert.ok((await single.call('GET', '/tenants/default/plans/notes')).last_good.verified);
   await show('snapshots');
   await single.shell(`${await commands()}; cmp notes/numbers restored/numbers; rm notes/numbers`);
   await single.waitFor(await single.call('POST', '/tenants/default/jobs', { command: 'run', plan: 'notes' }));

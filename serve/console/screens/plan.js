@@ -33,7 +33,8 @@ function create() {
     async run(fields) {
       const target = planPath({ tenant: fields.get('tenant'), name: fields.get('name').trim() });
       if (await find(target)) throw new Error(t('a plan with this name exists'));
-      await save(target, {}, fields);
+      // `souverain plan add` has the same default.
+      await save(target, { verify: { sample: '5%' } }, fields);
     },
   });
 }
