@@ -28,6 +28,7 @@ macro_rules! tests {
 }
 
 tests! {
+    api
     bitswap_engine
     bitswap_message
     capsule
