@@ -26,7 +26,7 @@ pub(crate) struct Problem {
     hint: Option<String>,
 }
 
-/// Leaves the wording to [`explain`], which has the hints.
+/// Leaves the wording to `explain`, which has the hints.
 impl IntoResponse for ServeError {
     fn into_response(self) -> Response {
         let refusal = match self {
