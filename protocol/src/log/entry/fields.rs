@@ -120,6 +120,13 @@ actions! {
     PLAN_SET = "plan.set": "A plan was added or changed through the API.";
     PLAN_REMOVE = "plan.remove": "A plan was removed through the API.";
     JOB_CANCEL = "job.cancel": "A job was cancelled.";
+    AUDIT = "audit": "An audit was made. The subject is the digest of its results.";
+    AUDIT_STATE = "audit.state": "A person answered a question of the audit. The subject is the digest of the answer.";
+    IDENTITY_BACKUP = "identity.backup": "A copy of the identity outside the home was tested.";
+    DRILL = "drill": "A snapshot was restored as a test. The subjects are the snapshot and the digest of the statement.";
+    SUBJECT_REQUEST = "subject.request": "A request of a data subject was registered or closed.";
+    SUBJECT_EXPORT = "subject.export": "The data of a person was exported.";
+    SUBJECT_ERASE = "subject.erase": "The data of a person was erased.";
 }
 
 impl Action {
