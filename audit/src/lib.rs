@@ -1,0 +1,1 @@
+//! The sovereignty audit: turns the evidence in a home into findings.
