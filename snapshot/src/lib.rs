@@ -21,6 +21,7 @@ pub mod listing;
 pub mod location;
 pub mod name;
 pub mod open;
+pub mod places;
 pub mod progress;
 pub mod prune;
 pub mod reading;
