@@ -29,7 +29,10 @@ use store::{
     log::{ArchivedDetails, LogReader},
 };
 
-use super::paths::{auditors_file, details_dir, open_own};
+use super::{
+    clear_details,
+    paths::{auditors_file, details_dir, open_own},
+};
 
 /// Maximum size of a sealed block in bytes.
 const SEALED_SIZE_MAX: u64 = 1 << 20;
@@ -105,6 +108,9 @@ pub(super) fn store(home: &Home, details: &Details) -> Result<Cid, DetailsError>
     }
     let sealed = recipients.seal_details(details)?.into_block();
     write_private(&file(home.path(), sealed.cid()), sealed.bytes())?;
+    if let Err(error) = clear_details::append(home.path(), details) {
+        tracing::warn!(%error, "cannot keep the details of an entry for the audit");
+    }
     Ok(*sealed.cid())
 }
 

@@ -6,12 +6,14 @@
 
 mod archive;
 mod bundle;
+pub mod clear_details;
 pub(crate) mod cosigned_checkpoints;
 pub mod details;
 mod error;
 pub(crate) mod follower;
 mod forget;
 mod fork_proofs;
+mod last_cosignatures;
 pub(crate) mod own;
 pub(crate) mod paths;
 mod policy;
@@ -31,6 +33,7 @@ pub use details::{auditors, set_auditors};
 pub use error::LogError;
 pub use forget::{ForgetError, LogRemoval};
 pub use fork_proofs::{StoredFork, stored_forks};
+pub use last_cosignatures::last_quorum_s;
 pub use own::{
     Event, OwnLog, Recorded, check_disk_space, check_not_lost,
     copy_detection::confirm_move,

@@ -220,6 +220,11 @@ pub fn add_cosignatures(
     if note.as_bytes() != reader.head().note {
         writer.publish(note.as_bytes())?;
     }
+    for (key, _) in cosignatures {
+        if let Err(error) = super::last_cosignatures::keep(home, key, &cosigned) {
+            tracing::warn!(%error, "cannot keep a cosignature for the audit");
+        }
+    }
     Ok(Some(cosigned))
 }
 
