@@ -16,6 +16,8 @@ pub struct Progress {
     pub bytes_written: Arc<AtomicU64>,
     /// Total number of bytes to read; 0 until it is known.
     pub bytes_total: Arc<AtomicU64>,
+    /// Number of files and directories that an export has found.
+    pub entries: Arc<AtomicU64>,
     /// Stops the operation when set to true.
     pub stop: Arc<AtomicBool>,
 }
@@ -28,6 +30,7 @@ impl Progress {
             &self.bytes_skipped,
             &self.bytes_written,
             &self.bytes_total,
+            &self.entries,
         ];
         for counter in counters {
             counter.store(0, Ordering::Relaxed);

@@ -182,6 +182,11 @@ impl std::fmt::Debug for SnapshotWriter<'_> {
 }
 
 impl<'a> SnapshotWriter<'a> {
+    /// Counts a file or directory of a tree, whether it is read or reused.
+    pub fn count_entry(&self) {
+        self.progress.entries.fetch_add(1, Ordering::Relaxed);
+    }
+
     /// Creates a writer that sends chunks to `chunks`.
     #[must_use]
     pub fn new(

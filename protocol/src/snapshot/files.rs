@@ -60,6 +60,12 @@ impl SnapshotFiles {
         })
     }
 
+    /// Returns the CID of the snapshot's `recover.sh`.
+    #[must_use]
+    pub fn recover_script(&self) -> Cid {
+        self.root.recover_sh.cid
+    }
+
     /// Replaces the capsule, and returns the new root.
     ///
     /// `emit` receives the blocks of the capsule and of the root. All other blocks stay the same.

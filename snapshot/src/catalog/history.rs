@@ -18,6 +18,9 @@ const FILE_KEY: &[u8] = b"copies-in/";
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct History {
     pub verified: Option<Verification>,
+    /// Time of the last verification that read all blocks and found no damage; RFC 3339 in UTC.
+    #[serde(default)]
+    pub fully_verified: Option<String>,
     pub copied: Option<Copy>,
 }
 
@@ -77,12 +80,14 @@ fn file_key(file: &Path) -> Vec<u8> {
 /// Stages the verification of a snapshot for a copy with other recipients, which has the same segments. An own verification of
 /// the copy stays, unless the original is damaged.
 pub fn copy_verification(store: &Store, original: &Cid, copy: &Cid) -> Result<(), CatalogError> {
-    let Some(verified) = history(store, original)?.verified else {
+    let original = history(store, original)?;
+    let Some(verified) = original.verified else {
         return Ok(());
     };
     let mut history = history(store, copy)?;
     if verified.is_damaged || history.verified.is_none() {
         history.verified = Some(verified);
+        history.fully_verified = original.fully_verified;
         set_history(store, copy, &history)?;
     }
     Ok(())

@@ -10,7 +10,7 @@ use protocol::{
 use store::Store;
 
 use super::{
-    Destination, ExportError, ExportOptions, ExportReport, RecordedSource,
+    Coverage, Destination, ExportError, ExportOptions, ExportReport, RecordedSource,
     collect::{Collected, RangeUse, merge_uses},
     shrinkage,
 };
@@ -42,6 +42,7 @@ pub(super) fn finish(
         .collect();
     streams.sort_by_key(|(position, stream)| (stream.meta.source, *position));
     let streams: Vec<_> = streams.into_iter().map(|(_, stream)| stream).collect();
+    report.coverage = Coverage::of(&sources, &streams);
     let sizes = shrinkage::sizes(&sources, &streams);
     let last = recorded.iter().map(|source| source.series.last_bytes);
     report.shrinkage = shrinkage::warnings(&sources, &streams, last);

@@ -50,6 +50,7 @@ use crate::{
 
 mod collect;
 mod commit;
+mod coverage;
 mod finish;
 mod known;
 mod place;
@@ -58,6 +59,7 @@ mod recognize;
 mod seal;
 mod shrinkage;
 
+pub use coverage::Coverage;
 pub use known::{FileChunk, FoundUnit, KnownFile, KnownUnit, ReusedChunk};
 
 /// Capacity of the channels between threads.
@@ -163,6 +165,7 @@ pub struct ExportReport {
     pub rows: u64,
     /// Parts of the sources that could not be exported unchanged.
     pub warnings: Vec<String>,
+    pub coverage: Coverage,
     /// Warnings about sources that are empty, or much smaller than in their last accepted export.
     pub shrinkage: Vec<String>,
     /// Sizes of the sources. The caller decides whether [`series::accept_sizes`] accepts them.
@@ -324,6 +327,7 @@ pub fn export(
         &mut sealer,
         options,
     )?;
+    report.coverage.items += progress.entries.load(Ordering::Relaxed);
     report.bytes_read = progress.bytes_read.load(Ordering::Relaxed);
     Ok(report)
 }

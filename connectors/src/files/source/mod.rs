@@ -171,6 +171,7 @@ impl Source for TreeSource {
         }
         let mut group = Group::default();
         while let Some(entry) = walk.next(&mut archiver.warnings)? {
+            output.count_entry();
             if matches!(entry.kind, Kind::File) && entry.meta.size >= LARGE_SIZE_MIN {
                 archiver.write_unit(group.take())?;
                 archiver.write_unit(vec![entry])?;

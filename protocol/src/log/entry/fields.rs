@@ -120,7 +120,8 @@ actions! {
     PLAN_SET = "plan.set": "A plan was added or changed through the API.";
     PLAN_REMOVE = "plan.remove": "A plan was removed through the API.";
     JOB_CANCEL = "job.cancel": "A job was cancelled.";
-    AUDIT = "audit": "An audit was made. The subject is the digest of its results.";
+    COPY = "copy": "A snapshot was written to a CAR file or a folder.";
+    AUDIT = "audit": "An audit was made. The first subject is the digest of its results.";
     AUDIT_STATE = "audit.state": "A person answered a question of the audit. The subject is the digest of the answer.";
     IDENTITY_BACKUP = "identity.backup": "A copy of the identity outside the home was tested.";
     DRILL = "drill": "A snapshot was restored as a test. The subjects are the snapshot and the digest of the statement.";

@@ -21,6 +21,16 @@ pub struct CapsuleRecipients {
     pub known: Option<Vec<String>>,
 }
 
+/// Facts about the class identities that the snapshots of one epoch need.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct KeyExposure {
+    pub is_post_quantum: bool,
+    /// Recipients who ever received one of the identities, as far as the home still knows them.
+    pub readers: BTreeSet<String>,
+    /// Numbers of the epochs that began before a recipient was removed from them.
+    pub retired: Vec<u32>,
+}
+
 /// Change to the recipients of a snapshot.
 #[derive(Clone, Debug)]
 pub enum Change {
@@ -40,6 +50,28 @@ impl Keyring<'_> {
             stanzas: stanzas(capsule),
             known,
         })
+    }
+
+    /// Returns who received the identities in the capsule of an epoch, or `None` if this home does not have the epoch.
+    pub fn exposure(&self, epoch: Epoch) -> Result<Option<KeyExposure>, KeyringError> {
+        let Some(newest) = self.stored(epoch)? else {
+            return Ok(None);
+        };
+        let mut exposure = KeyExposure {
+            is_post_quantum: newest.record.kind == KeyKind::Hybrid,
+            ..KeyExposure::default()
+        };
+        for number in newest.record.members {
+            let Some(StoredEpoch { record, .. }) = self.stored(Epoch { number, ..epoch })? else {
+                continue;
+            };
+            exposure.retired.extend(record.retired.then_some(number));
+            exposure.readers.extend(record.others);
+            if let SealedTo::Recipients(recipients) = record.sealed_to {
+                exposure.readers.extend(recipients);
+            }
+        }
+        Ok(Some(exposure))
     }
 
     /// Seals the identities of a capsule to other recipients.

@@ -33,7 +33,7 @@ mod record;
 #[cfg(test)]
 mod tests;
 
-pub use change::{CapsuleRecipients, Change};
+pub use change::{CapsuleRecipients, Change, KeyExposure};
 
 /// Maximum number of identities in a capsule that an export creates.
 pub const CAPSULE_EPOCHS_MAX: usize = 256;
