@@ -49,6 +49,9 @@ pub(crate) struct ExportArgs {
     /// File to create, or - for standard output
     #[arg(value_name = "FILE")]
     file: PathBuf,
+    /// Add no log entry for standard output, because `souverain serve` has added one for the download
+    #[arg(long = "logged", hide = true)]
+    is_logged: bool,
 }
 
 /// Import the snapshots in CAR files (version 1 or 2), and print their CIDs
@@ -99,7 +102,12 @@ impl ExportArgs {
             let bytes = write_car(&Blocks::Store(&store), &root, out, &self.file, context)?;
             drop(bar);
             context.ui.note(format!("{root}  {}", Size(bytes)));
-            return Ok(());
+            if self.is_logged {
+                return Ok(());
+            }
+            return context
+                .log_entry
+                .record_copy(&context.open_home()?, &root, &self.file);
         }
         let file = OutputFile::create(&self.file)?;
         write_file(context, &store, &root, file, &self.file)
@@ -156,7 +164,11 @@ fn write_file(
         path: path.display().to_string(),
         bytes,
     };
-    context.ui.print_result("car", &exported, path.display())
+    let printed = context.ui.print_result("car", &exported, path.display());
+    context
+        .log_entry
+        .record_copy(&context.open_home()?, root, path)?;
+    printed
 }
 
 fn write_car(
@@ -184,6 +196,7 @@ impl ImportArgs {
             context
                 .log_entry
                 .add_detail("file", &file.display().to_string());
+            context.log_entry.add_holder_path(file);
         }
         let bar = ProgressBar::start(&context.ui, "reading", &context.progress);
         let (mut roots, mut damage) = (ReceivedRoots::default(), None);

@@ -61,7 +61,11 @@ impl Args {
             path: path.clone(),
             bytes,
         };
-        context.ui.print_result("folder", &folder, &path)
+        let printed = context.ui.print_result("folder", &folder, &path);
+        context
+            .log_entry
+            .record_copy(&context.open_home()?, &root, &self.directory)?;
+        printed
     }
 }
 

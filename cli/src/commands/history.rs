@@ -20,6 +20,7 @@ pub(super) struct Verified {
     pub(super) is_damaged: bool,
     /// False if parts were left out. Then earlier damage stays recorded.
     pub(super) is_complete: bool,
+    pub(super) is_sample: bool,
 }
 
 /// Records that snapshots were verified, and whether they are damaged.
@@ -27,6 +28,9 @@ pub(super) fn record_verifications(context: &Context, verified: &[Verified]) {
     let change = |place: usize, history: &mut History| {
         let result = &verified[place];
         let was_damaged = (history.verified.as_ref()).is_some_and(|before| before.is_damaged);
+        if !result.is_damaged && !result.is_sample {
+            history.fully_verified = Some(context.now());
+        }
         history.verified = Some(Verification {
             time: context.now(),
             is_damaged: result.is_damaged || (was_damaged && !result.is_complete),

@@ -199,6 +199,7 @@ impl Args {
                 ))?,
             }
         }
+        super::pull::add_holders(context, &done.pulled);
         Ok(done)
     }
 

@@ -158,6 +158,7 @@ impl Args {
                      `--limit-download` and `--stream`",
                 ));
             }
+            context.log_entry.add_holder(self.backend.holder());
             let home = context.open_home()?;
             let (store, _) = Store::open_salvaging(home.path(), "pull", &context.wait_limit())?;
             let bar = ProgressBar::start(&context.ui, "pulling", &context.progress);
@@ -175,6 +176,7 @@ impl Args {
             self.pull_streams(context, &puller)?
         };
         drop((bar, puller));
+        add_holders(context, &report);
         context.describe_imported(&[root], &self.keys);
         print_report(context, &root, report)
     }
@@ -202,6 +204,13 @@ impl Args {
         )?);
         report.add(puller.pull(&Scope::Directories, &context.now(), &arrivals, progress)?);
         Ok(report)
+    }
+}
+
+/// Names the peers and gateways that sent blocks in the log entry: they have a copy.
+pub(super) fn add_holders(context: &Context, report: &PullReport) {
+    for share in report.peers.iter().filter(|share| share.blocks > 0) {
+        context.log_entry.add_holder(&location::redact(&share.peer));
     }
 }
 

@@ -159,6 +159,9 @@ impl Args {
                 context.log_entry.add_detail(name, &grantee.to_string());
             }
         }
+        if self.with.contains(&Grantee::Public) {
+            context.log_entry.add_holder(&Grantee::Public.to_string());
+        }
     }
 
     /// Refuses groups that do not exist: their names are probably misspelt.

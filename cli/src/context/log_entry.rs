@@ -3,9 +3,9 @@
 //! A command calls `begin` before it does anything, and `record_success` or `record_printed` when it is done. If it ends
 //! without that call, `main` records a failure.
 
-use std::{cell::RefCell, error::Error, io, iter};
+use std::{cell::RefCell, error::Error, io, iter, path::Path};
 
-use agent::log::{self, Event, LogError, OwnLog, now_ms};
+use agent::log::{self, Event, LogError, OwnLog, clear_details::HOLDER, now_ms};
 use cid::Cid;
 use privacy::subset::TableCount;
 use protocol::log::entry::{Action, Outcome};
@@ -141,6 +141,27 @@ impl LogEntry {
         }
     }
 
+    /// Names a holder that gets, gives or drops a copy of the subjects. The audit finds it there.
+    pub(crate) fn add_holder(&self, holder: &str) {
+        self.add_detail(HOLDER, &holder.replace('\n', " "));
+    }
+
+    /// Names a file or directory as a holder, or standard input or output for `-`.
+    pub(crate) fn add_holder_path(&self, path: &Path) {
+        if path == Path::new("-") {
+            return self.add_holder("pipe");
+        }
+        // The file may not exist yet.
+        let absolute = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
+        let directory = absolute
+            .parent()
+            .and_then(|parent| parent.canonicalize().ok());
+        let resolved = directory
+            .zip(absolute.file_name())
+            .map(|(directory, name)| directory.join(name));
+        self.add_holder(&resolved.unwrap_or(absolute).to_string_lossy());
+    }
+
     /// Adds the number of rows of each table. Hundreds of tables need several details.
     pub(crate) fn add_counts(&self, counts: &[TableCount]) {
         let mut lines = counts
@@ -184,13 +205,26 @@ impl LogEntry {
 
     /// Records that a restore is done. If the log cannot have an entry now, this only warns: the data is restored.
     pub(crate) fn record_restore(&self) -> Result<(), CliError> {
+        self.record_or_warn("the data is restored")
+    }
+
+    /// Records that a snapshot was written to a file or folder. If the log cannot have an entry now, this only warns: the
+    /// copy may be the rescue from a failing disk.
+    pub(crate) fn record_copy(&self, home: &Home, root: &Cid, path: &Path) -> Result<(), CliError> {
+        self.begin_with_late_check(home, Action::COPY)?;
+        self.add_subject(root);
+        self.add_holder_path(path);
+        self.record_or_warn("the copy is complete")
+    }
+
+    fn record_or_warn(&self, done: &str) -> Result<(), CliError> {
         match self
             .pending
             .take()
             .map_or(Ok(()), |pending| self.record(&pending))
         {
             Err(error) if is_unwritable(&error) || is_unconfirmed(&error) => self.ui.warn(format!(
-                "the data is restored, but the log has no entry for it: {}",
+                "{done}, but the log has no entry for it: {}",
                 CliError::from(error)
             )),
             recorded => recorded.map_err(explain_missing_entry),

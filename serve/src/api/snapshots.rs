@@ -165,7 +165,7 @@ async fn download_snapshot(
         )?;
         let mut child = service
             .command(&tenant)
-            .args(["car", "export", &cid, "-"])
+            .args(["car", "export", &cid, "-", "--logged"])
             .stdout(Stdio::piped())
             .stderr(Stdio::null())
             .spawn()?;

@@ -176,7 +176,7 @@ impl Args {
         if let Some(kubo) = kubo {
             context.log_entry.begin(&home, Action::PIN)?;
             context.log_entry.add_subject(&root);
-            context.log_entry.add_detail("at", self.backend.backend());
+            context.log_entry.add_holder(self.backend.holder());
             let published = pin::publish(context, &kubo, &home, &store, &root).map_err(in_home)?;
             context.log_entry.record_success()?;
             pin::print_published(context, &self.backend, &root, &published, None)?;
@@ -219,8 +219,9 @@ impl Args {
             identities.as_ref(),
             &key_sources,
             // Copies of earlier snapshots contain the deleted data, and would stay readable with the same keys.
-            self.encryption.mode() == Mode::Erasable
-                && self.one_time.purge_deleted() == PurgeDeleted::Now,
+            self.one_time.new_keys
+                || (self.encryption.mode() == Mode::Erasable
+                    && self.one_time.purge_deleted() == PurgeDeleted::Now),
         )?;
         let secrets = home.class_secrets(keys.domain);
         let exported = self.export(context, Some(home), sources, &keys, &secrets, destination);
@@ -261,6 +262,7 @@ impl Args {
         }
         if let Some(home) = &home {
             self.begin_log_entry(context, home)?;
+            context.log_entry.add_holder_path(file);
             log::check_disk_space(home)?;
         }
         let recipients = self.encryption.recipients(context, home.as_ref())?;

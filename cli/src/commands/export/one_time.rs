@@ -12,6 +12,9 @@ pub(in crate::commands) struct OneTimeOptions {
     /// Accept that sources are empty or much smaller than before, and compare the next exports with the new sizes
     #[arg(long)]
     accept_smaller: bool,
+    /// Encrypt all data again with new keys, which removed recipients never had
+    #[arg(long)]
+    pub(super) new_keys: bool,
 }
 
 impl OneTimeOptions {
@@ -20,6 +23,7 @@ impl OneTimeOptions {
         Self {
             purge_deleted: self.purge_deleted.or(plan.purge_deleted),
             accept_smaller: self.accept_smaller || plan.accept_smaller,
+            new_keys: self.new_keys || plan.new_keys,
         }
     }
 

@@ -2,6 +2,7 @@
 
 use std::time::Instant;
 
+use agent::log::clear_details::COVERAGE;
 use cid::Cid;
 use serde::Serialize;
 use snapshot::export::ExportReport;
@@ -65,6 +66,8 @@ pub(super) fn add_to_log(context: &Context, report: &ExportReport, root: &Cid) {
     for (name, count) in counts {
         context.log_entry.add_detail(name, &count.to_string());
     }
+    let coverage = serde_json::to_string(&report.coverage).expect("plain structures serialize");
+    context.log_entry.add_detail(COVERAGE, &coverage);
 }
 
 fn summarize(report: &ExportReport) -> String {

@@ -19,6 +19,7 @@ pub(super) struct Pins {
     /// Pinned snapshots, according to the log.
     logged: BTreeSet<Cid>,
     kubo: Option<(Box<Kubo>, BTreeSet<Cid>)>,
+    kubo_address: String,
     services: Vec<(String, PinningService, BTreeSet<Cid>)>,
 }
 
@@ -60,6 +61,7 @@ impl Pins {
         Ok(Self {
             logged: log::pinned(home, roots)?,
             kubo,
+            kubo_address: backend.holder().to_owned(),
             services,
         })
     }
@@ -91,6 +93,10 @@ impl Pins {
         let mut unpinned = BTreeSet::new();
         if roots.iter().any(|root| !self.places(root).is_empty()) {
             context.log_entry.begin(home, Action::UNPIN)?;
+            let kubo = self.kubo.iter().map(|_| &self.kubo_address);
+            for holder in kubo.chain(self.services.iter().map(|(name, ..)| name)) {
+                context.log_entry.add_holder(holder);
+            }
         }
         for root in roots {
             if let Some((kubo, _)) = self.kubo.as_ref().filter(|(_, pins)| pins.contains(root)) {

@@ -40,6 +40,11 @@ impl KuboOptions {
         &self.backend
     }
 
+    /// Returns the address of the Kubo node, which names it as a holder.
+    pub(crate) fn holder(&self) -> &str {
+        self.backend.strip_prefix("kubo=").unwrap_or(&self.backend)
+    }
+
     /// Connects to the Kubo node. Returns `None` for `embedded`.
     pub(crate) fn connect(&self, context: &Context) -> Result<Option<Kubo>, CliError> {
         let Some(endpoint) = self.endpoint()? else {

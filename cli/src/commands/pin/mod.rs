@@ -140,8 +140,8 @@ impl AddArgs {
         let text = root.to_string();
         let mut text = Some(text.as_str());
         if let Some(kubo) = &kubo {
+            context.log_entry.add_holder(self.backend.holder());
             let published = publish(context, kubo, &home, &store, &root)?;
-            context.log_entry.add_detail("at", self.backend.backend());
             context.log_entry.record_success()?;
             print_published(context, &self.backend, &root, &published, text.take())?;
         }
@@ -198,8 +198,14 @@ impl RemoveArgs {
         context.log_entry.begin(&home, Action::UNPIN)?;
         context.log_entry.add_subject(&root);
         match self.location.holder(context, &home)? {
-            Holder::Kubo(kubo) => kubo.unpin(&root, &home.peer_id())?,
-            Holder::Service(_, service) => service.unpin(&root, &home.peer_id())?,
+            Holder::Kubo(kubo) => {
+                context.log_entry.add_holder(self.location.backend.holder());
+                kubo.unpin(&root, &home.peer_id())?;
+            }
+            Holder::Service(name, service) => {
+                context.log_entry.add_holder(&name.to_string());
+                service.unpin(&root, &home.peer_id())?;
+            }
         }
         context.log_entry.record_success()?;
         let cid = root.to_string();

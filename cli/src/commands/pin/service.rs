@@ -166,6 +166,9 @@ impl PinServiceArgs {
                  peers"
             ))?;
         }
+        if let Some(name) = &self.pin_service {
+            context.log_entry.add_holder(&name.to_string());
+        }
         let wait = self.wait.map_or(SERVICE_TIMEOUT, |limit| limit.0);
         let request = service.pin(root, &home.peer_id(), &origins, wait)?;
         if let (Some(name), PinStatus::Pinned) = (&self.pin_service, request.status) {

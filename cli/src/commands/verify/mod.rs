@@ -131,6 +131,7 @@ impl Args {
                 root,
                 is_damaged,
                 is_complete: self.is_complete(),
+                is_sample: self.sample.is_some(),
             });
         }
         drop(store);
@@ -222,6 +223,7 @@ impl Args {
                     root,
                     is_damaged,
                     is_complete: self.is_complete(),
+                    is_sample: self.sample.is_some(),
                 };
                 history::record_verifications(context, &[result]);
             }
