@@ -110,6 +110,7 @@ actions! {
     AGENT_STOP = "agent.stop": "The agent stopped.";
     ARCHIVE = "archive": "Old entries were archived.";
     FORGET = "forget": "A snapshot was removed from the node's list.";
+    REWRITE = "rewrite": "A snapshot was encrypted again with new keys. The subjects are its new and its old root.";
     PRUNE = "prune": "The blocks of forgotten snapshots were deleted.";
     ANONYMIZE = "anonymize": "A snapshot with masked rows was made.";
     RUN = "run": "A plan was run. The entries of its stages have the same session.";
