@@ -2,6 +2,7 @@
 
 pub mod control;
 pub mod daemon;
+pub mod drill;
 pub mod http;
 pub mod kubo;
 pub mod lock;

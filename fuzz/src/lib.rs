@@ -26,6 +26,7 @@ targets! {
     class_key
     csv
     database
+    drill
     federation
     gateway_request
     json

@@ -36,6 +36,7 @@ tests! {
     class_key
     csv
     database
+    drill
     federation
     gateway_request
     json

@@ -5,7 +5,7 @@
 //! contains the hashes of both the snapshot and the target.
 
 mod read_back;
-mod statement;
+pub(crate) mod statement;
 
 use std::{sync::atomic::Ordering, thread};
 

@@ -23,15 +23,19 @@ pub enum StatementError {
 /// # Errors
 /// The key is not an Ed25519 key, or a name in the statement contains control characters.
 pub fn sign(migration: &Migration, key: &Keypair) -> Result<String, StatementError> {
+    sign_text(&migration.encode(), key)
+}
+
+/// Returns a text as a note that is signed under the peer id of a node.
+pub(crate) fn sign_text(text: &str, key: &Keypair) -> Result<String, StatementError> {
     let signer = verifier(&key.public().to_peer_id().to_string())?;
     let signer_failed = || StatementError::Signer {
         peer: signer.name().to_owned(),
     };
-    let text = migration.encode();
     let signature = key.sign(text.as_bytes()).ok();
     let signature = signature.and_then(|signature| signature.try_into().ok());
     let signature = signature.ok_or_else(signer_failed)?;
-    Ok(note::sign(&text, &signer, |_| signature)?)
+    Ok(note::sign(text, &signer, |_| signature)?)
 }
 
 /// Verifies a statement with the key of the node that it names as the target.
@@ -46,7 +50,7 @@ pub fn verify(note: &[u8]) -> Result<Migration, StatementError> {
 }
 
 /// Returns the key for a node's signatures. The peer id contains the key, and is also its name.
-fn verifier(peer: &str) -> Result<VerifierKey, StatementError> {
+pub(crate) fn verifier(peer: &str) -> Result<VerifierKey, StatementError> {
     let key = || {
         let id: PeerId = peer.parse().ok()?;
         let key = PublicKey::try_decode_protobuf(id.as_ref().digest()).ok()?;
