@@ -45,8 +45,11 @@ pub struct Migrated {
     pub source: String,
     pub kind: StreamKind,
     pub name: String,
-    /// Content according to the snapshot.
+    /// Content according to the snapshot, after the changes that `erased` counts.
     pub snapshot: Content,
+    /// Number of rows that were deleted or overwritten, because they were erased after the snapshot was made.
+    #[serde(skip_serializing_if = "is_zero", default)]
+    pub erased: u64,
     /// Content that was read back from the target. `None` for a stream that is not a table, if only a part of its
     /// source was migrated.
     #[serde(skip_serializing_if = "Option::is_none", default)]
@@ -150,6 +153,10 @@ impl Migration {
     }
 }
 
+fn is_zero(number: &u64) -> bool {
+    *number == 0
+}
+
 fn push_json(out: &mut String, keyword: &str, stream: &impl Serialize) {
     let json = serde_json::to_string(stream).expect("plain structures serialize");
     out.push_str(&format!("{keyword} {json}\n"));
@@ -175,6 +182,7 @@ mod tests {
             kind: StreamKind::Table,
             name: "orders\nof \"today\"".into(),
             snapshot: content.clone(),
+            erased: 0,
             restored: Some(content),
         };
         let after = Migrated {

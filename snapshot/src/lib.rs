@@ -10,6 +10,7 @@ pub mod clock;
 pub mod contents;
 pub mod diff;
 pub mod disk;
+pub mod erased;
 pub mod export;
 pub mod federation;
 pub mod forget;

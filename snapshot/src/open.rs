@@ -11,6 +11,7 @@ use protocol::{
 
 use crate::{
     blocks::{Blocks, BlocksError},
+    erased::ErasedRows,
     keys::Identities,
     source_names,
 };
@@ -22,6 +23,7 @@ pub struct OpenSnapshot {
     pub manifest: Manifest,
     /// Class identities that decrypt the segments.
     pub identities: Vec<ClassIdentity>,
+    pub(crate) erased: ErasedRows,
 }
 
 /// Errors of opening a snapshot.
@@ -129,6 +131,7 @@ pub fn open(
         root: *root,
         manifest,
         identities: class,
+        erased: ErasedRows::default(),
     })
 }
 

@@ -40,7 +40,7 @@ pub fn read_back(
         let mut found = HashMap::new();
         for target in candidate_paths(part) {
             found = contents(snapshot, part, &target, progress)?;
-            if all_same(part, &found) {
+            if all_same(snapshot, part, &found) {
                 break;
             }
         }
@@ -48,7 +48,8 @@ pub fn read_back(
             source: part.source.name.clone(),
             kind: stream.meta.kind,
             name: stream.meta.name.clone(),
-            snapshot: expected_content(stream),
+            snapshot: expected_content(snapshot, stream),
+            erased: snapshot.erased_rows(stream),
             restored: found.remove(&key(
                 &part.source.engine,
                 stream.meta.kind,
@@ -76,19 +77,24 @@ pub fn omitted(snapshot: &OpenSnapshot, planned: &[PlannedSource<'_>]) -> Vec<Om
     omitted.collect()
 }
 
-/// Returns the content of a stream according to the snapshot.
-fn expected_content(stream: &Stream) -> Content {
+/// Returns the content of a stream according to the snapshot, without erased rows.
+fn expected_content(snapshot: &OpenSnapshot, stream: &Stream) -> Content {
+    let meta = snapshot.restored_meta(stream);
     Content {
-        bytes: stream.meta.bytes,
-        rows: stream.meta.rows,
-        hash: stream.meta.content.clone(),
+        bytes: meta.bytes,
+        rows: meta.rows,
+        hash: meta.content.clone(),
     }
 }
 
-fn all_same(part: &PlannedSource<'_>, found: &HashMap<Key, Content>) -> bool {
+fn all_same(
+    snapshot: &OpenSnapshot,
+    part: &PlannedSource<'_>,
+    found: &HashMap<Key, Content>,
+) -> bool {
     part.streams.iter().all(|stream| {
         let key = key(&part.source.engine, stream.meta.kind, &stream.meta.name);
-        found.get(&key) == Some(&expected_content(stream))
+        found.get(&key) == Some(&expected_content(snapshot, stream))
     })
 }
 

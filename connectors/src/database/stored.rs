@@ -109,7 +109,7 @@ impl<'a> StoredDatabase<'a> {
 
     /// Passes the lines between the head and the tail of a stream to `visit`.
     fn read(&self, stream: &Stream, visit: &mut LineVisitor<'_>) -> Result<(), SourceError> {
-        let meta = &stream.meta;
+        let meta = self.snapshot.restored_meta(stream);
         let unreadable = |cause| TargetError::Content {
             stream: meta.name.clone(),
             cause,
@@ -123,7 +123,9 @@ impl<'a> StoredDatabase<'a> {
             |content| {
                 let mut lines = Lines::new(content, ROW_LEN_MAX);
                 lines.read_head(meta.head as usize).map_err(unreadable)?;
-                let mut left = meta.bytes - u64::from(meta.head) - u64::from(meta.tail);
+                let mut left = meta
+                    .bytes
+                    .saturating_sub(u64::from(meta.head) + u64::from(meta.tail));
                 while left > 0 && lines.next().map_err(unreadable)? {
                     left = left.saturating_sub(lines.line.len() as u64);
                     is_abandoned = visit(&lines.line).is_break();

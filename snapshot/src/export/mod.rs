@@ -110,6 +110,9 @@ pub struct ExportOptions {
     pub commit_every: u64,
     /// Time after which data that the source no longer has must not be in new snapshots.
     pub purge_deleted: PurgeDeleted,
+    /// For each source, the time in milliseconds since 1970 at which a person was last erased from it. The export uses no
+    /// parts of segments from before that time.
+    pub last_erasures: Vec<Option<i64>>,
     /// Date of the export in days since 1970.
     pub today: u32,
     /// Stores fingerprints and records of chunks, for later exports with the same secrets.
@@ -139,6 +142,7 @@ impl Default for ExportOptions {
             padded: false,
             commit_every: COMMIT_EVERY,
             purge_deleted: PurgeDeleted::Default,
+            last_erasures: Vec::new(),
             today: clock::today(),
             is_reusable: true,
             keeps_summary: false,
@@ -225,8 +229,11 @@ pub fn export(
         .iter()
         .map(|s| RecordedSource::new(&destination, &**s));
     let recorded: Vec<_> = recorded.collect::<Result<_, _>>()?;
-    let identities: Vec<u64> = (sources.iter().zip(&recorded))
-        .map(|(source, recorded)| source_identity(secrets, &**source, &recorded.series))
+    let identities: Vec<u64> = (sources.iter().zip(&recorded).enumerate())
+        .map(|(index, (source, recorded))| {
+            let last_erasure = options.last_erasures.get(index).copied().flatten();
+            source_identity(secrets, &**source, &recorded.series, last_erasure)
+        })
         .collect();
     let known = known::KnownData::new(store, keys, options.purge_deleted, options.today);
     let recognizer = recognize::Recognizer::new(&known, secrets, &identities);
@@ -422,9 +429,15 @@ fn in_series(mut identity: Vec<u8>, series: &Series) -> Vec<u8> {
 }
 
 /// Returns the number by which the records of the store name a source. Each series has its own, because only exports of the
-/// same source use parts of segments.
-fn source_identity(secrets: &ClassSecrets, source: &dyn Source, series: &Series) -> u64 {
-    let identity = in_series(source.identity(), series);
+/// same source use parts of segments. An erasure changes the number too.
+fn source_identity(
+    secrets: &ClassSecrets,
+    source: &dyn Source,
+    series: &Series,
+    last_erasure: Option<i64>,
+) -> u64 {
+    let mut identity = in_series(source.identity(), series);
+    identity.extend(last_erasure.into_iter().flat_map(i64::to_le_bytes));
     let hash = blake3::keyed_hash(&secrets.chunks, &identity);
     let (words, _) = hash.as_bytes().as_chunks();
     // 0 stands for lists, which belong to no source.

@@ -46,6 +46,8 @@ pub struct RestoredStream {
     pub bytes: u64,
     /// Number of inserted rows.
     pub rows: u64,
+    /// Number of rows that were deleted or overwritten, because they were erased after the snapshot was made.
+    pub erased: u64,
     /// Number of created files, links and directories.
     pub entries: u64,
     /// Skipped parts, each with the reason.
@@ -144,7 +146,7 @@ pub fn import(
                     let damage = sql_damage(blocks, snapshot, excerpt.stream, options, progress)?;
                     let target = target.as_mut();
                     done.push(restore_stream(
-                        target, excerpt, chunks, damage, options, progress,
+                        target, snapshot, excerpt, chunks, damage, options, progress,
                     )?);
                 }
                 reports.push(SourceReport {
@@ -186,7 +188,7 @@ pub fn read<R>(
     let (identities, all) = (&snapshot.identities, &|_: &_, _| true);
     reading::read_streams(blocks, identities, &[excerpt], all, progress, |chunks| {
         let mut content = StreamContent::new(chunks, excerpt, false, progress);
-        let taken = take(&mut content);
+        let taken = take(&mut snapshot.without_erased(excerpt.stream, &mut content));
         let taken = taken.map_err(|refusal| content.explain(refusal))?;
         content.drain()?;
         Ok(taken)
@@ -268,6 +270,7 @@ pub(super) fn read_uncounted<R>(
 /// Restores one stream. With `damage` from [`sql_damage`], none of its SQL runs.
 fn restore_stream(
     target: &mut dyn Target,
+    snapshot: &OpenSnapshot,
     excerpt: Excerpt<'_>,
     chunks: &mut PartReader,
     damage: Option<StreamDamage>,
@@ -275,13 +278,16 @@ fn restore_stream(
     progress: &Progress,
 ) -> Result<RestoredStream, ImportError> {
     let stream = excerpt.stream;
-    let meta = &stream.meta;
+    let (meta, erased) = (
+        &*snapshot.restored_meta(stream),
+        snapshot.erased_rows(stream),
+    );
     // Damage that appears in SQL only now is an error, because some statements have run already.
-    let skip_damaged = options.skip_damaged && (!is_sql(stream) || damage.is_some());
+    let skip_damaged = options.skip_damaged && erased == 0 && (!is_sql(stream) || damage.is_some());
     let mut content = StreamContent::new(chunks, excerpt, skip_damaged, progress);
     let taken = match damage {
         Some(_) => Ok(StreamReport::default()),
-        None => target.stream(meta, &mut content),
+        None => target.stream(meta, &mut snapshot.without_erased(stream, &mut content)),
     };
     let report = match taken {
         Ok(report) => report,
@@ -301,6 +307,7 @@ fn restore_stream(
         kind: meta.kind,
         bytes: meta.bytes,
         rows: report.rows,
+        erased,
         entries: report.entries,
         skipped,
         notes: report.notes,

@@ -136,6 +136,14 @@ impl Identities {
         Self(vec![Box::new(Passphrase::new(Some(passphrase), silent))])
     }
 
+    /// Decrypts the result of [`RecipientSet::encrypt`](super::RecipientSet::encrypt).
+    pub fn decrypt(&self, encrypted: &[u8]) -> Result<Zeroizing<Vec<u8>>, age::DecryptError> {
+        let mut reader = age::Decryptor::new_buffered(encrypted)?.decrypt(self.iter())?;
+        let mut plain = Zeroizing::new(Vec::with_capacity(encrypted.len()));
+        io::Read::read_to_end(&mut reader, &mut plain)?;
+        Ok(plain)
+    }
+
     /// Iterates over the identities in the form that age expects.
     pub fn iter(&self) -> impl Iterator<Item = &dyn age::Identity> {
         self.0

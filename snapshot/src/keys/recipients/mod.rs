@@ -178,6 +178,18 @@ impl RecipientSet {
         Ok(details.seal(recipients.iter().map(|r| &**r as &dyn age::Recipient))?)
     }
 
+    /// Encrypts bytes to the set, as a file that `age -d` decrypts.
+    pub fn encrypt(&self, plain: &[u8]) -> Result<Vec<u8>, RecipientSealError> {
+        let recipients = self.recipients(self.kind().unwrap_or(KeyKind::X25519))?;
+        let recipients = recipients.iter().map(|r| &**r as &dyn age::Recipient);
+        let encryptor = age::Encryptor::with_recipients(recipients).map_err(SealError::Encrypt)?;
+        let mut writer = encryptor
+            .wrap_output(Vec::new())
+            .map_err(SealError::Write)?;
+        std::io::Write::write_all(&mut writer, plain).map_err(SealError::Write)?;
+        Ok(writer.finish().map_err(SealError::Write)?)
+    }
+
     /// Returns the recipients in the form that age expects. For hybrid class keys, a guard makes age refuse
     /// recipients that are not post-quantum.
     fn recipients(
