@@ -3,6 +3,7 @@
 //! An export reads each table once, and does not look into its rows. Selecting and masking rows needs more passes, and the
 //! values of each row.
 
+mod edit;
 mod file;
 mod row;
 pub mod sql;
@@ -13,6 +14,7 @@ use std::ops::ControlFlow;
 use protocol::manifest::{Column, SourceMeta, TableKeys};
 use snapshot::source::SourceError;
 
+pub use edit::{Edit, EditableDatabase, Location, open_to_edit};
 pub(crate) use file::FileDatabase;
 pub use row::{MalformedRow, RowCodec, Value, ValueKind};
 pub use stored::StoredDatabase;
@@ -51,6 +53,34 @@ pub trait Database: Send {
         _visit: &mut dyn FnMut(bool),
     ) -> Option<Result<(), SourceError>> {
         None
+    }
+}
+
+/// Lends a database to code that takes one in a box.
+impl<D: Database + ?Sized> Database for &mut D {
+    fn description(&self) -> &Description {
+        (**self).description()
+    }
+
+    fn read_rows(
+        &mut self,
+        scan: Scan<'_>,
+        visit: &mut LineVisitor<'_>,
+    ) -> Result<(), SourceError> {
+        (**self).read_rows(scan, visit)
+    }
+
+    fn read_large_objects(&mut self, visit: &mut LineVisitor<'_>) -> Result<(), SourceError> {
+        (**self).read_large_objects(visit)
+    }
+
+    fn evaluate(
+        &mut self,
+        table: usize,
+        condition: &str,
+        visit: &mut dyn FnMut(bool),
+    ) -> Option<Result<(), SourceError>> {
+        (**self).evaluate(table, condition, visit)
     }
 }
 

@@ -174,7 +174,7 @@ fn put_json(out: &mut Vec<u8>, text: &str) {
 }
 
 /// Writes text as a CSV value. Only NULL is empty: empty text is `""`.
-fn put_csv(out: &mut Vec<u8>, text: &str) {
+pub fn put_csv(out: &mut Vec<u8>, text: &str) {
     let mut rest = text.as_bytes();
     let is_plain = !rest.is_empty()
         && memchr::memchr3(b',', b'"', b'\n', rest).is_none()

@@ -155,7 +155,8 @@ impl Target for FolderTarget {
 }
 
 /// Returns the name of a table's file: the name of the table, with `%XX` for characters that are special in file names.
-fn file_name(table: &str, format: TableFormat) -> String {
+#[must_use]
+pub fn file_name(table: &str, format: TableFormat) -> String {
     let mut name = String::with_capacity(table.len() + 8);
     for (index, c) in table.chars().enumerate() {
         let is_special = matches!(c, '/' | '%') || c.is_ascii_control() || (index == 0 && c == '.');

@@ -13,7 +13,8 @@ mod object;
 mod sqlite;
 mod table;
 
-pub use folder::FolderTarget;
+pub use encode::put_csv;
+pub use folder::{FolderTarget, file_name};
 pub use table::TableTarget;
 
 use std::ffi::OsStr;

@@ -7,7 +7,7 @@ use super::{Encoding, quoted};
 
 const VIEW: &str = "souverain_rows";
 /// Names of the rowid. A column with the same name hides it.
-const ROWID_NAMES: [&str; 3] = ["rowid", "_rowid_", "oid"];
+pub(super) const ROWID_NAMES: [&str; 3] = ["rowid", "_rowid_", "oid"];
 
 /// Table with its stored columns.
 #[derive(Clone, Debug, PartialEq, Eq)]

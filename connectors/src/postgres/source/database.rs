@@ -12,18 +12,24 @@ use crate::{
 };
 
 /// Makes each query return the rows of a table in their order on disk, whichever columns it needs.
-const STABLE_ORDER: &str = "SET LOCAL enable_seqscan = on; SET LOCAL enable_indexonlyscan = off; SET LOCAL max_parallel_workers_per_gather = 0";
+pub(super) const STABLE_ORDER: &str = "SET LOCAL enable_seqscan = on; SET LOCAL enable_indexonlyscan = off; SET LOCAL max_parallel_workers_per_gather = 0";
 
-struct PostgresDatabase {
-    client: Client,
-    tables: Vec<Table>,
+pub(super) struct PostgresDatabase {
+    pub(super) client: Client,
+    pub(super) tables: Vec<Table>,
     description: Description,
 }
 
 impl PostgresSource {
     /// Begins a transaction, and reads the schema.
-    pub(crate) fn into_database(mut self) -> Result<Box<dyn Database>, SourceError> {
-        let mut transaction = self.begin()?;
+    pub(crate) fn into_database(self) -> Result<Box<dyn Database>, SourceError> {
+        Ok(Box::new(PostgresDatabase::new(self)?))
+    }
+}
+
+impl PostgresDatabase {
+    pub(super) fn new(mut source: PostgresSource) -> Result<Self, SourceError> {
+        let mut transaction = source.begin()?;
         let after = transaction.script_after()?;
         let Transaction {
             leader: mut client,
@@ -40,24 +46,22 @@ impl PostgresSource {
             keys: table.keys.clone(),
         };
         let description = Description {
-            identity: self.identity(),
-            source: self.meta(catalog.warnings, Vec::new()),
+            identity: source.identity(),
+            source: source.meta(catalog.warnings, Vec::new()),
             syntax: RowSyntax::Copy,
             before,
             after,
             tables: catalog.tables.iter().map(describe).collect(),
             has_large_objects: large_objects::warn_if_any(&mut client)?.is_some(),
         };
-        Ok(Box::new(PostgresDatabase {
+        Ok(Self {
             client,
             tables: catalog.tables,
             description,
-        }))
+        })
     }
-}
 
-impl PostgresDatabase {
-    fn select(&self, table: usize, values: &str, limit: Option<u64>) -> String {
+    pub(super) fn select(&self, table: usize, values: &str, limit: Option<u64>) -> String {
         let table = &self.tables[table];
         let (name, condition) = (
             table.name.quoted(),
@@ -67,7 +71,7 @@ impl PostgresDatabase {
         format!("COPY (SELECT {values} FROM ONLY {name} {condition} LIMIT {limit}) TO STDOUT")
     }
 
-    fn copy(
+    pub(super) fn copy(
         &mut self,
         sql: &str,
         is_limited: bool,

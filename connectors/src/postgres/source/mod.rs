@@ -14,6 +14,7 @@ mod access;
 mod catalog;
 mod database;
 mod dump;
+mod edit;
 mod error;
 mod grants;
 mod large_objects;

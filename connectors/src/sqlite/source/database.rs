@@ -8,22 +8,29 @@ use crate::{
     sqlite::{Encoding, quoted},
 };
 
-struct SqliteDatabase {
-    source: SqliteSource,
+pub(super) struct SqliteDatabase {
+    pub(super) source: SqliteSource,
     encoding: Encoding,
-    description: Description,
+    pub(super) description: Description,
 }
 
 impl SqliteSource {
     /// Begins a transaction, and reads the schema.
     pub(crate) fn into_database(self) -> Result<Box<dyn Database>, SourceError> {
         self.begin()?;
-        let (description, encoding) = self.describe()?;
-        Ok(Box::new(SqliteDatabase {
-            source: self,
+        Ok(Box::new(SqliteDatabase::new(self)?))
+    }
+}
+
+impl SqliteDatabase {
+    /// Reads the schema. Needs a transaction.
+    pub(super) fn new(source: SqliteSource) -> Result<Self, SourceError> {
+        let (description, encoding) = source.describe()?;
+        Ok(Self {
+            source,
             encoding,
             description,
-        }))
+        })
     }
 }
 

@@ -5,6 +5,7 @@
 //! like other tables. The virtual table itself is declared at the end.
 
 mod database;
+mod edit;
 mod keys;
 mod rows;
 mod selection;

@@ -1,0 +1,134 @@
+//! Deletes and overwrites rows of PostgreSQL.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::ControlFlow,
+};
+
+use snapshot::source::SourceError;
+
+use super::{
+    PostgresSource,
+    database::{PostgresDatabase, STABLE_ORDER},
+    error::failed,
+};
+use crate::{
+    database::{Edit, EditableDatabase, Value},
+    postgres::{
+        failure::Failure,
+        name::{literal, quote},
+    },
+};
+
+/// Replaces the transaction that read the schema. The new one fails if another session changes the same rows.
+const BEGIN: &str = "ROLLBACK; BEGIN ISOLATION LEVEL REPEATABLE READ READ WRITE; SET LOCAL synchronize_seqscans = off; \
+                     SET LOCAL synchronous_commit = on; SET LOCAL lock_timeout = '60s'";
+
+impl PostgresSource {
+    /// Reads the schema, and begins a transaction that can write.
+    pub(crate) fn into_editable(self) -> Result<Box<dyn EditableDatabase>, SourceError> {
+        let mut database = PostgresDatabase::new(self)?;
+        // Triggers of the application expect its own search path.
+        let sql = format!("{BEGIN}; {STABLE_ORDER}; SET LOCAL search_path TO DEFAULT");
+        database.execute(&sql, "cannot begin to change the database")?;
+        Ok(Box::new(database))
+    }
+}
+
+impl EditableDatabase for PostgresDatabase {
+    /// Applies all edits in one statement, at whose end the server checks the foreign keys. So references can form cycles.
+    fn edit(&mut self, edits: &[Edit]) -> Result<(), SourceError> {
+        let mut addresses = BTreeMap::new();
+        for table in edits.iter().map(|edit| edit.table).collect::<BTreeSet<_>>() {
+            let of_table = edits.iter().filter(|edit| edit.table == table);
+            let wanted = of_table
+                .flat_map(|edit| edit.rows.iter().copied())
+                .collect();
+            addresses.insert(table, self.addresses(table, &wanted)?);
+        }
+        let step = |(number, edit): (usize, &Edit)| {
+            let table = &self.tables[edit.table];
+            let assignment = |(column, value): &(usize, Option<Value<'_>>)| {
+                let value = value
+                    .as_ref()
+                    .map_or_else(|| "NULL".to_owned(), |value| literal(&value.text));
+                format!("{} = {value}", quote(&table.head.columns[*column]))
+            };
+            let action = match &edit.values {
+                Some(values) => {
+                    let assignments: Vec<String> = values.iter().map(assignment).collect();
+                    format!(
+                        "UPDATE ONLY {} SET {}",
+                        table.name.quoted(),
+                        assignments.join(", ")
+                    )
+                }
+                None => format!("DELETE FROM ONLY {}", table.name.quoted()),
+            };
+            let rows = edit
+                .rows
+                .iter()
+                .filter_map(|row| addresses[&edit.table].get(row));
+            let rows: Vec<String> = rows.map(|address| literal(address)).collect();
+            format!(
+                "step{number} AS ({action} WHERE ctid = ANY(ARRAY[{}]::pg_catalog.tid[]))",
+                rows.join(",")
+            )
+        };
+        // The server runs such steps from the last to the first.
+        let steps: Vec<String> = edits.iter().enumerate().rev().map(step).collect();
+        if steps.is_empty() {
+            return Ok(());
+        }
+        self.execute(
+            &format!("WITH {} SELECT", steps.join(", ")),
+            "cannot change the rows",
+        )
+    }
+
+    fn commit(mut self: Box<Self>) -> Result<Vec<String>, SourceError> {
+        self.execute("COMMIT", "cannot commit the changes")
+            .map(|()| Vec::new())
+    }
+}
+
+impl PostgresDatabase {
+    /// Returns the physical addresses of the rows at some positions.
+    fn addresses(
+        &mut self,
+        table: usize,
+        wanted: &BTreeSet<u64>,
+    ) -> Result<BTreeMap<u64, String>, SourceError> {
+        let (mut found, mut position) = (BTreeMap::new(), 0);
+        let sql = self.select(table, "ctid", None);
+        let copied = self.copy(&sql, false, &mut |line| {
+            if wanted.contains(&position) {
+                found.insert(
+                    position,
+                    String::from_utf8_lossy(line.trim_ascii_end()).into_owned(),
+                );
+            }
+            position += 1;
+            ControlFlow::Continue(())
+        });
+        copied.map_err(failed(format!(
+            "cannot read table {}",
+            self.tables[table].name
+        )))?;
+        Ok(found)
+    }
+
+    /// Runs SQL. An error omits the details from the server, because they quote rows.
+    fn execute(&mut self, sql: &str, what: &str) -> Result<(), SourceError> {
+        self.client.batch_execute(sql).map_err(|error| {
+            failed(what)(match error.as_db_error() {
+                Some(refusal) => Failure::new(
+                    refusal.message(),
+                    "the database is unchanged; if another session interfered, run the command again; otherwise check the \
+                     privileges of the role, and the constraints and triggers of the table",
+                ),
+                None => error.into(),
+            })
+        })
+    }
+}

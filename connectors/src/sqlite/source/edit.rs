@@ -1,0 +1,181 @@
+//! Deletes and overwrites rows of SQLite, and removes their old bytes from its files.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use rusqlite::{Connection, OpenFlags, params_from_iter, types::Value as SqlValue};
+use snapshot::source::SourceError;
+
+use super::{SqliteSource, database, database::SqliteDatabase};
+use crate::{
+    database::{Edit, EditableDatabase, TableDescription, Value, ValueKind},
+    sqlite::{connect, message, quoted, table::ROWID_NAMES},
+};
+
+/// Foreign keys are off, so that no cascade changes other rows than those of the edits.
+const BEGIN: &str =
+    "PRAGMA secure_delete=ON; PRAGMA foreign_keys=OFF; PRAGMA synchronous=FULL; BEGIN IMMEDIATE";
+
+/// Table with samples of indexed values, which `ANALYZE` writes.
+const SAMPLES: &str = "sqlite_stat4";
+
+impl SqliteSource {
+    /// Opens the database again for writing, locks it, and reads the schema.
+    pub(crate) fn into_editable(mut self) -> Result<Box<dyn EditableDatabase>, SourceError> {
+        let failed = |cause| database(format!("cannot change {}", self.path.display()), cause);
+        let connection = connect(&self.path, OpenFlags::SQLITE_OPEN_READ_WRITE).map_err(failed)?;
+        connection.execute_batch(BEGIN).map_err(failed)?;
+        self.connection = connection;
+        Ok(Box::new(SqliteDatabase::new(self)?))
+    }
+}
+
+impl EditableDatabase for SqliteDatabase {
+    fn edit(&mut self, edits: &[Edit]) -> Result<(), SourceError> {
+        let (connection, tables) = (&self.source.connection, &self.description.tables);
+        let failed = |table: usize| {
+            move |cause| database(format!("cannot change table {}", tables[table].name), cause)
+        };
+        // Find all rows first, because each change moves the rows behind it.
+        let mut positions = BTreeMap::<usize, BTreeSet<u64>>::new();
+        for edit in edits {
+            positions.entry(edit.table).or_default().extend(&edit.rows);
+        }
+        let mut keys = BTreeMap::new();
+        for (table, rows) in positions {
+            let found = RowKeys::read(connection, &tables[table], &rows);
+            keys.insert(table, found.map_err(failed(table))?);
+        }
+        for edit in edits {
+            let applied = keys[&edit.table].apply(connection, &tables[edit.table], edit);
+            applied.map_err(failed(edit.table))?;
+        }
+        if let Some(table) = tables.iter().position(|table| table.name == SAMPLES) {
+            let deleted = connection.execute_batch(&format!("DELETE FROM {SAMPLES}"));
+            deleted.map_err(failed(table))?;
+        }
+        Ok(())
+    }
+
+    fn commit(self: Box<Self>) -> Result<Vec<String>, SourceError> {
+        let (connection, path) = (&self.source.connection, self.source.path.display());
+        let committed = connection.execute_batch("COMMIT");
+        committed.map_err(|cause| database(format!("cannot change {path}"), cause))?;
+        // Earlier updates can have left copies of the rows in free space, and in the write-ahead log.
+        let checkpoint =
+            |()| connection.query_row("PRAGMA wal_checkpoint(TRUNCATE)", [], |row| row.get(0));
+        let reason = match connection.execute_batch("VACUUM").and_then(checkpoint) {
+            Ok(false) => return Ok(Vec::new()),
+            Ok(true) => "another program reads the database".to_owned(),
+            Err(cause) => message(&cause),
+        };
+        Ok(vec![format!(
+            "the files of {path} may still contain old bytes of the rows: {reason}; run the same command again later"
+        )])
+    }
+}
+
+/// Values that name some rows of a table: the rowid, or else the primary key.
+struct RowKeys {
+    columns: Vec<String>,
+    by_position: BTreeMap<u64, Vec<SqlValue>>,
+}
+
+impl RowKeys {
+    fn read(
+        connection: &Connection,
+        table: &TableDescription,
+        wanted: &BTreeSet<u64>,
+    ) -> rusqlite::Result<Self> {
+        let name = quoted(&table.name);
+        let all = connection.prepare(&format!("SELECT * FROM main.{name}"))?;
+        let is_rowid = |alias: &&str| {
+            all.column_index(alias).is_err()
+                && connection
+                    .prepare(&format!("SELECT {alias} FROM main.{name}"))
+                    .is_ok()
+        };
+        let columns: Vec<String> = match ROWID_NAMES.into_iter().find(is_rowid) {
+            Some(alias) => vec![alias.to_owned()],
+            None => table
+                .keys
+                .primary
+                .iter()
+                .map(|column| quoted(column))
+                .collect(),
+        };
+        // With fewer columns, SQLite could read a table without rowid in the order of another index.
+        let sql = format!(
+            "SELECT {}, * FROM main.{name} NOT INDEXED",
+            columns.join(", ")
+        );
+        let mut select = connection.prepare(&sql)?;
+        let (mut rows, mut position, mut by_position) = (select.query([])?, 0, BTreeMap::new());
+        while let Some(row) = rows.next()? {
+            if wanted.contains(&position) {
+                let key = (0..columns.len()).map(|column| row.get(column));
+                by_position.insert(position, key.collect::<Result<_, _>>()?);
+            }
+            position += 1;
+        }
+        Ok(Self {
+            columns,
+            by_position,
+        })
+    }
+
+    fn apply(
+        &self,
+        connection: &Connection,
+        table: &TableDescription,
+        edit: &Edit,
+    ) -> rusqlite::Result<()> {
+        let name = quoted(&table.name);
+        let values = edit.values.as_deref().unwrap_or_default();
+        let assignments = values
+            .iter()
+            .map(|(column, _)| format!("{} = ?", quoted(&table.columns[*column].name)));
+        let action = match edit.values {
+            // `OR ABORT` overrides `ON CONFLICT REPLACE`, which would delete the rows of others.
+            Some(_) => format!(
+                "UPDATE OR ABORT main.{name} SET {}",
+                assignments.collect::<Vec<_>>().join(", ")
+            ),
+            None => format!("DELETE FROM main.{name}"),
+        };
+        let conditions: Vec<String> = self
+            .columns
+            .iter()
+            .map(|column| format!("{column} = ?"))
+            .collect();
+        let mut statement =
+            connection.prepare(&format!("{action} WHERE {}", conditions.join(" AND ")))?;
+        for key in edit.rows.iter().filter_map(|row| self.by_position.get(row)) {
+            let values = values
+                .iter()
+                .map(|(_, value)| value.as_ref().map_or(SqlValue::Null, to_sql));
+            statement.execute(params_from_iter(values.chain(key.iter().cloned())))?;
+        }
+        Ok(())
+    }
+}
+
+fn to_sql(value: &Value<'_>) -> SqlValue {
+    let text = &*value.text;
+    let converted = match value.kind {
+        ValueKind::Number => text
+            .parse()
+            .map(SqlValue::Integer)
+            .or_else(|_| text.parse().map(SqlValue::Real))
+            .ok(),
+        ValueKind::Binary => text
+            .strip_prefix("\\x")
+            .and_then(|digits| {
+                data_encoding::HEXLOWER_PERMISSIVE
+                    .decode(digits.as_bytes())
+                    .ok()
+            })
+            .map(SqlValue::Blob),
+        ValueKind::Text | ValueKind::Json => None,
+    };
+    converted.unwrap_or_else(|| SqlValue::Text(text.to_owned()))
+}
