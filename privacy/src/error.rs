@@ -3,9 +3,10 @@
 use std::{
     fmt::{self, Write},
     io,
+    path::PathBuf,
 };
 
-use snapshot::{source::SourceError, writing::Stopped};
+use snapshot::{home::HomeError, keys::RecipientSealError, source::SourceError, writing::Stopped};
 
 /// Maximum number of items that a message lists.
 const LISTED_MAX: usize = 30;
@@ -44,6 +45,20 @@ pub enum PrivacyError {
         list(places)
     )]
     Leak { count: u64, places: Vec<String> },
+    /// A request of a person cannot be answered, or an erasure cannot be applied.
+    #[error(transparent)]
+    Subject(Problem),
+    #[error("cannot {verb} {}", path.display())]
+    File {
+        verb: &'static str,
+        path: PathBuf,
+        #[source]
+        cause: io::Error,
+    },
+    #[error(transparent)]
+    Home(#[from] HomeError),
+    #[error(transparent)]
+    Encrypt(#[from] RecipientSealError),
     #[error("cannot use a temporary file")]
     Temporary(#[from] io::Error),
     #[error("the operating system gave no random bytes")]

@@ -1,6 +1,6 @@
-//! Selects the rows of a tenant, and masks personal data.
+//! Selects the rows of a tenant, masks personal data, and answers the requests of persons ([`subject`]).
 //!
-//! Both steps read a [`connectors::database::Database`] several times, and are then the source of an ordinary export:
+//! The first two steps read a [`connectors::database::Database`] several times, and are then the source of an ordinary export:
 //!
 //! ```text
 //! database -> schema -> subset -> tenant ----------------------------> export
@@ -24,6 +24,7 @@ pub mod report;
 pub mod rules;
 pub mod schema;
 mod sort;
+pub mod subject;
 pub mod subset;
 pub mod tenant;
 pub mod transform;

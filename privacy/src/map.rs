@@ -1,4 +1,4 @@
-//! The map of a database: its references, and the tables that are shared or excluded.
+//! The map of a database: its references, the tables that are shared or excluded, and those with personal data.
 
 use std::{collections::BTreeMap, path::Path};
 
@@ -12,6 +12,7 @@ use crate::{
     json::{Json, JsonPath},
     rules::{self, OneOrMany, Scalar},
     schema::{ColumnType, Domain, Schema, Table},
+    subject::PersonalTable,
 };
 
 /// Facts about a database that its schema does not contain.
@@ -24,6 +25,15 @@ pub struct Map {
     pub exclude: Vec<String>,
     #[serde(rename = "reference")]
     pub references: Vec<DeclaredReference>,
+    /// URL of the database, in the maps of a home. This field and the next ones do not change the selection of a tenant.
+    #[serde(skip_serializing)]
+    pub database: Option<String>,
+    /// Rules for the tables with personal data.
+    #[serde(skip_serializing)]
+    pub personal: BTreeMap<String, PersonalTable>,
+    /// Patterns for tables without personal data.
+    #[serde(skip_serializing, rename = "not-personal")]
+    pub not_personal: Vec<String>,
 }
 
 /// A `[[reference]]` table.
@@ -205,7 +215,7 @@ impl Map {
 }
 
 impl DeclaredReference {
-    fn resolve(&self, schema: &Schema) -> Result<Vec<Reference>, Problem> {
+    pub(crate) fn resolve(&self, schema: &Schema) -> Result<Vec<Reference>, Problem> {
         let (from, to) = (self.from.as_slice(), self.to.as_slice());
         if from.is_empty() || from.len() != to.len() || (self.path.is_some() && from.len() > 1) {
             return Err(Problem::new(

@@ -98,6 +98,7 @@ impl Rules {
             shared: self.shared.clone(),
             exclude: self.exclude.clone(),
             references: self.reference.clone(),
+            ..Map::default()
         }
     }
 }

@@ -70,12 +70,12 @@ const NAMES: [(Category, &str); 19] = [
     (Category::Name, "name fullname nombre"),
 ];
 
-pub(super) fn has_word(list: &str, word: &str) -> bool {
+pub(crate) fn has_word(list: &str, word: &str) -> bool {
     list.split(' ').any(|known| known == word)
 }
 
 /// Splits `billingAddress_2` into `billing`, `address` and `2`.
-pub(super) fn words_of(name: &str) -> Vec<String> {
+pub(crate) fn words_of(name: &str) -> Vec<String> {
     let mut spaced = String::new();
     for c in name.chars() {
         if c.is_uppercase() && spaced.ends_with(char::is_lowercase) {

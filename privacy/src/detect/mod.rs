@@ -2,7 +2,7 @@
 
 mod checksum;
 pub(crate) mod column;
-mod column_name;
+pub(crate) mod column_name;
 
 use std::{fmt, net::IpAddr, ops::Range};
 

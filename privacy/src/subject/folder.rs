@@ -1,0 +1,61 @@
+//! The folder `subjects` of a home, with the maps, the requests and the list of erasures.
+
+use std::{
+    fs::{self, DirBuilder, File},
+    io,
+    os::unix::fs::DirBuilderExt,
+    path::{Path, PathBuf},
+};
+
+use rustix::fs::{FlockOperation, flock};
+use snapshot::{disk::durable_file, home::Home};
+
+use crate::PrivacyError;
+
+/// Exclusive right to change the files of the folder. Readers need no lock, because files are replaced atomically.
+pub(super) struct Lock {
+    _folder: File,
+}
+
+pub(super) fn path(home: &Home, name: &str) -> PathBuf {
+    home.path().join("subjects").join(name)
+}
+
+/// Creates the folder, and waits for its lock.
+pub(super) fn lock(home: &Home) -> Result<Lock, PrivacyError> {
+    let folder = path(home, "");
+    let lock = || {
+        DirBuilder::new()
+            .recursive(true)
+            .mode(0o700)
+            .create(&folder)?;
+        File::open(home.path())?.sync_all()?;
+        let file = File::open(&folder)?;
+        flock(&file, FlockOperation::LockExclusive)?;
+        Ok(Lock { _folder: file })
+    };
+    lock().map_err(cannot("lock", &folder))
+}
+
+/// Returns `None` if the file does not exist.
+pub(super) fn read(path: &Path) -> Result<Option<Vec<u8>>, PrivacyError> {
+    match fs::read(path) {
+        Err(cause) if cause.kind() == io::ErrorKind::NotFound => Ok(None),
+        read => read.map(Some).map_err(cannot("read", path)),
+    }
+}
+
+impl Lock {
+    /// Replaces a file of the folder durably.
+    pub(super) fn write(&self, path: &Path, content: &[u8]) -> Result<(), PrivacyError> {
+        durable_file::replace(path, content).map_err(cannot("write", path))
+    }
+}
+
+pub(super) fn cannot(
+    verb: &'static str,
+    path: &Path,
+) -> impl FnOnce(io::Error) -> PrivacyError + use<> {
+    let path = path.to_owned();
+    move |cause| PrivacyError::File { verb, path, cause }
+}

@@ -1,0 +1,363 @@
+//! The part of a map that describes personal data, and its meaning for one schema.
+
+mod names;
+mod propose;
+mod stored;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use connectors::tables::TablePattern;
+use jiff::civil::Date;
+use serde::Deserialize;
+
+pub use stored::{Classification, Decisions, MapUpdate, StoredMap, classification};
+
+use crate::{
+    PrivacyError, Problem,
+    map::{Map, Reference, ResolvedMap, Role},
+    schema::{Schema, Table},
+};
+
+/// A `[personal.TABLE]` table. `docs/subjects.md` describes the keys.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct PersonalTable {
+    identifiers: Vec<String>,
+    via: Vec<String>,
+    about: Vec<String>,
+    shared: bool,
+    provided: Vec<String>,
+    hidden: Vec<String>,
+    language: Option<String>,
+    pub(super) purpose: Option<String>,
+    descriptions: BTreeMap<String, String>,
+    erase: Option<Treatment>,
+    overwrite: Vec<String>,
+    replacements: BTreeMap<String, String>,
+    pub(super) ground: Option<String>,
+    until: Option<String>,
+    years: Option<u8>,
+    since: Option<String>,
+}
+
+/// Effect of an erasure on the rows of a table.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(super) enum Treatment {
+    Delete,
+    Overwrite,
+    Keep,
+}
+
+/// End of the time for which rows are kept.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Retention {
+    Until(Date),
+    /// Some years after the date in a column.
+    Years {
+        years: u8,
+        since: usize,
+    },
+}
+
+/// A [`PersonalTable`] with the positions of its columns.
+#[derive(Debug)]
+pub(super) struct TableRule {
+    pub(super) identifiers: Vec<usize>,
+    pub(super) via: Vec<usize>,
+    pub(super) about: Vec<usize>,
+    pub(super) is_shared: bool,
+    pub(super) provided: Vec<usize>,
+    pub(super) hidden: Vec<usize>,
+    pub(super) language: Option<usize>,
+    pub(super) descriptions: BTreeMap<usize, String>,
+    /// `None` if an erasure leaves the rows of a shared table alone.
+    pub(super) treatment: Option<Treatment>,
+    pub(super) overwrite: Vec<usize>,
+    pub(super) replacements: BTreeMap<usize, String>,
+    pub(super) retention: Option<Retention>,
+    pub(super) declared: PersonalTable,
+}
+
+/// A map whose names were found in a schema.
+#[derive(Debug)]
+pub(super) struct SubjectMap {
+    /// References from and to tables with personal data. Tables without any are excluded.
+    pub(super) links: ResolvedMap,
+    /// Rule of each table, or `None` if it has no personal data or is not classified.
+    pub(super) rules: Vec<Option<TableRule>>,
+}
+
+impl SubjectMap {
+    /// Ignores the rules of tables that do not exist: a mistyped name leaves the real table unclassified.
+    pub(super) fn resolve(map: &Map, schema: &Schema) -> Result<Self, PrivacyError> {
+        let mut links = all_references(map, schema)?;
+        let mut rules: Vec<Option<TableRule>> = schema.tables.iter().map(|_| None).collect();
+        for (name, declared) in &map.personal {
+            for table in schema.find(name).unwrap_or_default() {
+                let rule = declared.resolve(table, &links.references);
+                rules[table.index] =
+                    Some(rule.map_err(|problem| problem.at(format_args!("[personal.{name}]")))?);
+            }
+        }
+        let ends = |reference: &Reference| -> Vec<usize> {
+            reference
+                .parents
+                .iter()
+                .chain([&reference.child])
+                .map(|key| key.table)
+                .collect()
+        };
+        links.references.retain(|reference| {
+            ends(reference)
+                .into_iter()
+                .any(|table| rules[table].is_some())
+        });
+        let linked: BTreeSet<usize> = links.references.iter().flat_map(ends).collect();
+        for (table, role) in links.roles.iter_mut().enumerate() {
+            if rules[table].is_none() && !linked.contains(&table) {
+                *role = Role::Excluded;
+            }
+        }
+        Ok(Self { links, rules })
+    }
+
+    /// Returns true if a row belongs to the person of the row that it refers to in this way.
+    pub(super) fn is_via(&self, reference: usize) -> bool {
+        self.links.references[reference].is_owned && self.uses(reference, |rule| &rule.via)
+    }
+
+    /// Returns true if a row of somebody else is also about the person of the row that it refers to in this way.
+    pub(super) fn is_about(&self, reference: usize) -> bool {
+        self.uses(reference, |rule| &rule.about)
+    }
+
+    fn uses(&self, reference: usize, columns: impl Fn(&TableRule) -> &Vec<usize>) -> bool {
+        let child = &self.links.references[reference].child;
+        let rule = self.rules[child.table].as_ref();
+        rule.is_some_and(|rule| {
+            child
+                .columns
+                .iter()
+                .any(|column| columns(rule).contains(column))
+        })
+    }
+}
+
+impl PersonalTable {
+    fn resolve(&self, table: &Table, references: &[Reference]) -> Result<TableRule, Problem> {
+        self.check(table, references)?;
+        let columns = |names: &[String]| -> Result<Vec<usize>, Problem> {
+            names.iter().map(|name| table.column(name)).collect()
+        };
+        let texts = |texts: &BTreeMap<String, String>| -> Result<BTreeMap<usize, String>, Problem> {
+            texts
+                .iter()
+                .map(|(name, text)| Ok((table.column(name)?, text.clone())))
+                .collect()
+        };
+        Ok(TableRule {
+            identifiers: columns(&self.identifiers)?,
+            via: columns(&self.via)?,
+            about: columns(&self.about)?,
+            is_shared: self.shared,
+            provided: columns(&self.provided)?,
+            hidden: columns(&self.hidden)?,
+            language: self
+                .language
+                .as_ref()
+                .map(|name| table.column(name))
+                .transpose()?,
+            descriptions: texts(&self.descriptions)?,
+            treatment: self.erase.or((!self.shared).then_some(Treatment::Delete)),
+            overwrite: columns(&self.overwrite)?,
+            replacements: texts(&self.replacements)?,
+            retention: self.retention(table)?,
+            declared: self.clone(),
+        })
+    }
+
+    fn check(&self, table: &Table, references: &[Reference]) -> Result<(), Problem> {
+        if table.is_shadow {
+            return Err(Problem::new(
+                "cannot search the rows of a virtual table",
+                "erase its rows in the application, and list it in `not-personal`",
+            ));
+        }
+        for name in self.via.iter().chain(&self.about) {
+            if !is_reference(references, table, table.column(name)?) {
+                return Err(Problem::new(
+                    format!("the column {name} refers to no table"),
+                    "declare a [[reference]] from it: docs/tenants.md",
+                ));
+            }
+        }
+        if self.shared && self.has_links() {
+            return Err(Problem::new(
+                "a shared table has neither `via` nor `identifiers`",
+                "remove `shared` if each row belongs to one person",
+            ));
+        }
+        if !self.overwrite.is_empty() && self.erase != Some(Treatment::Overwrite) {
+            return Err(Problem::new(
+                "`overwrite` has no effect",
+                "add `erase = \"overwrite\"`",
+            ));
+        }
+        Ok(())
+    }
+
+    fn retention(&self, table: &Table) -> Result<Option<Retention>, Problem> {
+        let has_ground = self
+            .ground
+            .as_ref()
+            .is_some_and(|ground| !ground.trim().is_empty());
+        match (
+            self.erase == Some(Treatment::Keep),
+            has_ground,
+            &self.until,
+            self.years,
+            &self.since,
+        ) {
+            (false, false, None, None, None) => Ok(None),
+            (true, true, Some(until), None, None) => match until.parse() {
+                Ok(date) => Ok(Some(Retention::Until(date))),
+                Err(_) => Err(Problem::new(
+                    format!("{until:?} is not a date"),
+                    "write a date such as \"2036-12-31\"",
+                )),
+            },
+            (true, true, None, Some(years), Some(since)) => Ok(Some(Retention::Years {
+                years,
+                since: table.column(since)?,
+            })),
+            _ => Err(Problem::new(
+                "kept rows need `erase = \"keep\"`, a legal ground and an end date",
+                "write `ground`, and either `until = \"2036-12-31\"`, or `years = 10` with `since = \"COLUMN\"`",
+            )),
+        }
+    }
+
+    /// Removes the columns that a table does not have. Returns false if the rule can then find no row.
+    fn adapt(&mut self, table: &Table, references: &[Reference]) -> bool {
+        let exists = |name: &String| table.column(name).is_ok();
+        let refers = |name: &String| {
+            table
+                .column(name)
+                .is_ok_and(|column| is_reference(references, table, column))
+        };
+        let had_links = self.has_links();
+        for names in [
+            &mut self.identifiers,
+            &mut self.provided,
+            &mut self.hidden,
+            &mut self.overwrite,
+        ] {
+            names.retain(exists);
+        }
+        self.via.retain(refers);
+        self.about.retain(refers);
+        self.replacements.retain(|name, _| exists(name));
+        (self.language, self.descriptions) = Default::default();
+        if self.since.take_if(|since| !exists(since)).is_some() {
+            (self.years, self.until) = (None, Some(Date::MAX.to_string()));
+        }
+        self.has_links() || !had_links
+    }
+
+    fn has_links(&self) -> bool {
+        !(self.via.is_empty() && self.identifiers.is_empty())
+    }
+}
+
+/// Returns a map for an older schema of its database. Tables that are not among the `later_tables` get the proposed rules.
+pub(super) fn adapted(
+    mut map: Map,
+    schema: &Schema,
+    later_tables: &[String],
+) -> Result<Map, PrivacyError> {
+    map.references
+        .retain(|reference| reference.resolve(schema).is_ok());
+    let references = all_references(&map, schema)?.references;
+    let mut unusable = Vec::new();
+    for (name, rule) in &mut map.personal {
+        let tables = schema.find(name).unwrap_or_default();
+        if !tables.iter().all(|table| rule.adapt(table, &references)) {
+            unusable.push(name.clone());
+        }
+    }
+    let lost: BTreeMap<String, PersonalTable> = unusable
+        .iter()
+        .filter_map(|name| map.personal.remove_entry(name))
+        .collect();
+    let proposal = propose::propose(&map, schema, &BTreeMap::new())?;
+    for (name, proposed) in proposal.personal {
+        let (identifiers, via) = (proposed.identifiers.clone(), proposed.via.clone());
+        let rule = match lost.get(&name) {
+            // The operator's choice to keep or overwrite the rows still holds.
+            Some(rule) => PersonalTable {
+                identifiers,
+                via,
+                ..rule.clone()
+            },
+            None if later_tables.contains(&name) => continue,
+            None => proposed,
+        };
+        map.personal.insert(name, rule);
+    }
+    for (from, to) in proposal.references {
+        let reference = serde_json::from_value(serde_json::json!({ "from": from, "to": to }));
+        map.references
+            .push(reference.expect("a reference needs no other key"));
+    }
+    Ok(map)
+}
+
+/// Returns the names of all tables, without those of partitions.
+pub(super) fn table_names(schema: &Schema) -> BTreeSet<&str> {
+    schema.user_tables().map(Table::name).collect()
+}
+
+/// Returns the tables that are neither in `personal` nor in `not-personal`.
+pub(super) fn unclassified(map: &Map, schema: &Schema) -> Vec<String> {
+    let names = map.personal.keys().chain(&map.not_personal);
+    let named: BTreeSet<usize> = names
+        .flat_map(|name| schema.find(name).unwrap_or_default())
+        .map(|table| table.index)
+        .collect();
+    let pattern = |text: &String| text.strip_prefix("public.").unwrap_or(text).parse().ok();
+    let patterns: Vec<TablePattern> = map.not_personal.iter().filter_map(pattern).collect();
+    let is_left = |table: &&Table| {
+        !named.contains(&table.index)
+            && !patterns.iter().any(|pattern| pattern.matches(&table.names))
+    };
+    let left: BTreeSet<&str> = schema
+        .user_tables()
+        .filter(is_left)
+        .map(Table::name)
+        .collect();
+    left.into_iter().map(str::to_owned).collect()
+}
+
+/// Returns the references between all tables. The tables that no tenant gets can have personal data too.
+fn all_references(map: &Map, schema: &Schema) -> Result<ResolvedMap, PrivacyError> {
+    let shadows = schema.tables.iter().filter(|table| table.is_shadow);
+    let map = Map {
+        exclude: shadows.map(|table| table.name().to_owned()).collect(),
+        references: map.references.clone(),
+        ..Map::default()
+    };
+    map.resolve(schema)
+}
+
+fn is_reference(references: &[Reference], table: &Table, column: usize) -> bool {
+    reference_count(references, table, column) > 0
+}
+
+/// Returns the number of references that use a column.
+pub(super) fn reference_count(references: &[Reference], table: &Table, column: usize) -> usize {
+    let uses = |reference: &&Reference| {
+        reference.child.table == table.index && reference.child.columns.contains(&column)
+    };
+    references.iter().filter(uses).count()
+}

@@ -1,0 +1,373 @@
+//! The maps in a home, one for each database.
+
+use std::{
+    collections::BTreeMap,
+    fmt::Write,
+    fs, io,
+    path::PathBuf,
+    thread,
+    time::{Duration, Instant},
+};
+
+use connectors::database::{Database, Location};
+use snapshot::home::Home;
+use toml_edit::{Array, ArrayOfTables, DocumentMut, InlineTable, Item, Key};
+
+use super::{PersonalTable, SubjectMap, propose::propose, table_names, unclassified};
+use crate::{
+    PrivacyError, Problem,
+    error::printable,
+    map::Map,
+    rules::{from_toml, read_file},
+    schema::Schema,
+    subject::{failure, folder},
+};
+
+/// Maximum time that [`classification`] waits for the schemas.
+const SCHEMA_WAIT: Duration = Duration::from_secs(10);
+
+const HEADER: &str = "# Map of personal data. docs/subjects.md describes its keys.\n\
+                      # The rules were proposed from the schema: check them. An erasure deletes rows, unless their table has\n\
+                      # `erase = \"overwrite\"`, or `erase = \"keep\"` with a legal ground and an end date.\n";
+
+/// Map in a home.
+#[derive(Clone, Debug)]
+pub struct StoredMap {
+    pub path: PathBuf,
+    /// URL of the database, without a password.
+    pub database: String,
+    pub map: Map,
+    pub(in crate::subject) text: String,
+}
+
+/// Facts about tables that the operator adds to the proposal.
+#[derive(Clone, Debug, Default)]
+pub struct Decisions {
+    pub not_personal: Vec<String>,
+    /// Identity columns, as `TABLE.COLUMN`.
+    pub identifiers: Vec<String>,
+    /// References without a constraint, from one `TABLE.COLUMN` to another.
+    pub references: Vec<(String, String)>,
+}
+
+/// Result of [`StoredMap::update`].
+#[derive(Debug)]
+pub struct MapUpdate {
+    pub path: PathBuf,
+    /// Newly classified tables, each with a description of its rule.
+    pub added: Vec<(String, String)>,
+    pub unclassified: Vec<String>,
+}
+
+/// State of one map, compared with the live schema.
+#[derive(Clone, Debug)]
+pub struct Classification {
+    /// URL of the database, without a password.
+    pub database: String,
+    pub map: PathBuf,
+    /// Number of tables in the database, or 0 if it cannot be read.
+    pub tables: usize,
+    /// Tables that the map does not classify, or the reason why the schema cannot be read.
+    pub unclassified: Result<Vec<String>, String>,
+    /// The unclassified tables for which [`StoredMap::update`] has a proposal.
+    pub proposed: Vec<String>,
+}
+
+/// Compares each map of a home with the schema of its database. Changes nothing, and needs no identity.
+pub fn classification(home: &Home) -> Result<Vec<Classification>, PrivacyError> {
+    let start = |stored: StoredMap| {
+        let (sender, receiver) = crossbeam_channel::bounded(1);
+        let copy = stored.clone();
+        // Nothing can interrupt a connection that hangs, so the thread is never joined.
+        thread::spawn(move || sender.send(copy.classify().map_err(|error| with_causes(&error))));
+        (stored, receiver)
+    };
+    let running: Vec<_> = StoredMap::all(home)?.into_iter().map(start).collect();
+    let deadline = Instant::now() + SCHEMA_WAIT;
+    let results = running.into_iter().map(|(stored, receiver)| {
+        let late = |_| {
+            Err(format!(
+                "the database did not answer within {} seconds",
+                SCHEMA_WAIT.as_secs()
+            ))
+        };
+        receiver
+            .recv_deadline(deadline)
+            .unwrap_or_else(late)
+            .unwrap_or_else(|reason| Classification {
+                database: stored.database,
+                map: stored.path,
+                tables: 0,
+                unclassified: Err(reason),
+                proposed: Vec::new(),
+            })
+    });
+    Ok(results.collect())
+}
+
+impl StoredMap {
+    /// Returns the maps of a home, by the names of their files.
+    pub fn all(home: &Home) -> Result<Vec<Self>, PrivacyError> {
+        let directory = folder::path(home, "");
+        let listed = fs::read_dir(&directory)
+            .and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect());
+        let mut paths: Vec<PathBuf> = match listed {
+            Err(cause) if cause.kind() == io::ErrorKind::NotFound => Vec::new(),
+            listed => listed.map_err(folder::cannot("read", &directory))?,
+        };
+        paths.retain(|path| {
+            path.extension()
+                .is_some_and(|extension| extension == "toml")
+        });
+        paths.sort();
+        paths
+            .into_iter()
+            .map(|path| Self::parse(read_file(&path)?, path))
+            .collect()
+    }
+
+    /// Returns the map of the database with this [identity](Location::identity), if the home has one.
+    pub fn find(home: &Home, identity: &[u8]) -> Result<Option<Self>, PrivacyError> {
+        let is_same = |stored: &Self| {
+            Location::parse(&stored.database).is_ok_and(|own| own.identity == identity)
+        };
+        Ok(Self::all(home)?.into_iter().find(is_same))
+    }
+
+    /// Creates the map of a database, or adds rules for its unclassified tables. Keeps all other lines of the file.
+    pub fn update(
+        home: &Home,
+        url: &str,
+        decisions: &Decisions,
+    ) -> Result<MapUpdate, PrivacyError> {
+        let location = Location::parse(url)?;
+        let description = connectors::open_database(url.as_ref())?
+            .description()
+            .clone();
+        let schema = Schema::read(&description)?;
+        let lock = folder::lock(home)?;
+        let mut stored = match Self::find(home, &location.identity)? {
+            Some(stored) => stored,
+            None => {
+                let text = format!(
+                    "{HEADER}database = {}\n",
+                    toml_edit::Value::from(location.url)
+                );
+                Self::parse(text, free_path(home, &description.source.name))?
+            }
+        };
+        let (named, mut added) = stored.decide(&schema, decisions)?;
+        let proposal = propose(&stored.map, &schema, &named)?;
+        stored.add_to_lists(&proposal.not_personal, &proposal.references)?;
+        let mut text = stored.text;
+        for (name, rule) in &proposal.personal {
+            text += &rule.to_toml(name);
+            added.push((name.clone(), rule.summary()));
+        }
+        added.extend(
+            proposal
+                .not_personal
+                .into_iter()
+                .map(|name| (name, NOT_PERSONAL.to_owned())),
+        );
+        let stored = Self::parse(text, stored.path)?;
+        stored.resolve(&schema)?;
+        lock.write(&stored.path, stored.text.as_bytes())?;
+        Ok(MapUpdate {
+            unclassified: unclassified(&stored.map, &schema),
+            path: stored.path,
+            added,
+        })
+    }
+
+    /// Opens the database for reading.
+    pub(in crate::subject) fn open(&self) -> Result<Box<dyn Database>, PrivacyError> {
+        Location::parse(&self.database)?;
+        Ok(connectors::open_database(self.database.as_ref())?)
+    }
+
+    pub(in crate::subject) fn resolve(&self, schema: &Schema) -> Result<SubjectMap, PrivacyError> {
+        SubjectMap::resolve(&self.map, schema).map_err(|error| match error {
+            PrivacyError::Rules(problems) => PrivacyError::Rules(
+                problems
+                    .into_iter()
+                    .map(|problem| problem.at(self.path.display()))
+                    .collect(),
+            ),
+            error => error,
+        })
+    }
+
+    fn parse(text: String, path: PathBuf) -> Result<Self, PrivacyError> {
+        let map: Map = from_toml(&text).map_err(|problem| problem.at(path.display()))?;
+        let missing = || {
+            Problem::new(
+                "the map names no database",
+                "add `database = \"URL\"` as its first line",
+            )
+        };
+        let database = map
+            .database
+            .clone()
+            .ok_or_else(|| missing().at(path.display()))?;
+        Ok(Self {
+            path,
+            database,
+            map,
+            text,
+        })
+    }
+
+    fn classify(self) -> Result<Classification, PrivacyError> {
+        let schema = Schema::read(self.open()?.description())?;
+        let proposal = propose(&self.map, &schema, &BTreeMap::new()).unwrap_or_default();
+        let personal = proposal.personal.into_iter().map(|(name, _)| name);
+        Ok(Classification {
+            tables: table_names(&schema).len(),
+            unclassified: Ok(unclassified(&self.map, &schema)),
+            proposed: personal.chain(proposal.not_personal).collect(),
+            database: self.database,
+            map: self.path,
+        })
+    }
+
+    /// Adds the operator's decisions. Returns the named columns by table, and the tables that are now classified.
+    fn decide(&mut self, schema: &Schema, decisions: &Decisions) -> Result<Decided, PrivacyError> {
+        let left = unclassified(&self.map, schema);
+        let classified = |name: &str| {
+            failure(
+                format!("the map already classifies the table {name}"),
+                format!("edit {}", self.path.display()),
+            )
+        };
+        let (mut named, mut not_personal) = (BTreeMap::<String, PersonalTable>::new(), Vec::new());
+        for name in &decisions.not_personal {
+            let name = schema.find(name)?[0].name().to_owned();
+            if self.map.personal.contains_key(&name) {
+                return Err(classified(&name));
+            }
+            not_personal
+                .extend((left.contains(&name) && !not_personal.contains(&name)).then_some(name));
+        }
+        let identifiers = decisions.identifiers.iter().map(|name| (name, true));
+        for (name, is_identifier) in
+            identifiers.chain(decisions.references.iter().map(|(from, _)| (from, false)))
+        {
+            let (table, column) = schema.find_column(name)?[0];
+            if !left.iter().any(|left| left == table.name()) {
+                return Err(classified(table.name()));
+            }
+            let rule = named.entry(table.name().to_owned()).or_default();
+            let columns = if is_identifier {
+                &mut rule.identifiers
+            } else {
+                &mut rule.via
+            };
+            columns.push(table.columns[column].name.clone());
+        }
+        self.add_to_lists(&not_personal, &decisions.references)?;
+        Ok((
+            named,
+            not_personal
+                .into_iter()
+                .map(|name| (name, NOT_PERSONAL.to_owned()))
+                .collect(),
+        ))
+    }
+
+    fn add_to_lists(
+        &mut self,
+        not_personal: &[String],
+        references: &[(String, String)],
+    ) -> Result<(), PrivacyError> {
+        let mut document: DocumentMut = self.text.parse().expect("the text was parsed as a map");
+        if !not_personal.is_empty() {
+            let list = document
+                .entry("not-personal")
+                .or_insert(toml_edit::value(Array::new()));
+            list.as_array_mut()
+                .expect("a map has a list there")
+                .extend(not_personal);
+        }
+        for (from, to) in references {
+            let reference = InlineTable::from_iter([("from", from), ("to", to)]);
+            match document
+                .entry("reference")
+                .or_insert(Item::ArrayOfTables(ArrayOfTables::new()))
+            {
+                Item::ArrayOfTables(tables) => tables.push(reference.into_table()),
+                list => list
+                    .as_array_mut()
+                    .expect("a map has a list there")
+                    .push(reference),
+            }
+        }
+        *self = Self::parse(document.to_string(), self.path.clone())?;
+        Ok(())
+    }
+}
+
+type Decided = (BTreeMap<String, PersonalTable>, Vec<(String, String)>);
+
+const NOT_PERSONAL: &str = "not personal";
+
+impl PersonalTable {
+    /// Encodes the keys that a proposal can have.
+    fn to_toml(&self, name: &str) -> String {
+        let mut text = format!("\n[personal.{}]\n", Key::new(name));
+        if self.shared {
+            text += "shared = true\n";
+        }
+        for (key, columns) in [
+            ("identifiers", &self.identifiers),
+            ("via", &self.via),
+            ("about", &self.about),
+            ("provided", &self.provided),
+            ("hidden", &self.hidden),
+        ] {
+            if !columns.is_empty() {
+                let _ = writeln!(text, "{key} = {}", Array::from_iter(columns));
+            }
+        }
+        if let Some(column) = &self.language {
+            let _ = writeln!(text, "language = {}", toml_edit::Value::from(column));
+        }
+        text
+    }
+
+    fn summary(&self) -> String {
+        match (self.via.first(), self.identifiers.join(", ")) {
+            _ if self.shared => "shared: rows of persons refer to it".to_owned(),
+            (Some(via), _) => format!("rows of persons, via {via}"),
+            (None, columns) if columns.is_empty() => "persons".to_owned(),
+            (None, columns) => format!("persons, identified by {columns}"),
+        }
+    }
+}
+
+/// Returns a path for a new map that is named after its database.
+fn free_path(home: &Home, database: &str) -> PathBuf {
+    let name: String = database
+        .chars()
+        .take(48)
+        .map(|c| if c.is_alphanumeric() { c } else { '_' })
+        .collect();
+    let numbered = (2_u64..).map(|number| format!("{name}-{number}"));
+    let mut paths = [name.clone()]
+        .into_iter()
+        .chain(numbered)
+        .map(|name| folder::path(home, &format!("{name}.toml")));
+    paths
+        .find(|path| !path.exists())
+        .expect("there are more numbers than maps")
+}
+
+fn with_causes(error: &dyn std::error::Error) -> String {
+    let chain = std::iter::successors(Some(error), |error| error.source());
+    printable(
+        &chain
+            .map(ToString::to_string)
+            .collect::<Vec<_>>()
+            .join(": "),
+    )
+}
