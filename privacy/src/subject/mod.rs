@@ -1,9 +1,15 @@
 //! Answers the requests of data subjects: access, portability and erasure.
 
 mod folder;
+mod found;
 mod map;
+mod person;
+mod requests;
+mod search;
 
 pub use map::{Classification, Decisions, MapUpdate, PersonalTable, StoredMap, classification};
+pub use person::Who;
+pub use requests::{Register, Request, RequestKind, requests};
 
 use crate::{PrivacyError, Problem};
 

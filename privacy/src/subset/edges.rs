@@ -12,7 +12,7 @@ use crate::{
 /// Number of bits for the position of a reference. The other bits of a word hold the number of a row.
 const REFERENCE_BITS: u32 = 22;
 /// End of a reference whose parent does not exist, or is in an excluded table.
-pub(super) const ABSENT: u64 = u64::MAX >> (REFERENCE_BITS + 1);
+pub(crate) const ABSENT: u64 = u64::MAX >> (REFERENCE_BITS + 1);
 /// Number of edges that are read at once.
 const PAGE_LEN: usize = if cfg!(test) { 4 } else { 512 };
 /// Maximum number of rows that a search visits out of their order. More rows need another round.
@@ -20,19 +20,19 @@ const STACK_MAX: usize = if cfg!(test) { 2 } else { 1 << 16 };
 
 /// End of an edge.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Neighbour {
-    pub(super) row: u64,
+pub(crate) struct Neighbour {
+    pub(crate) row: u64,
     /// Position in the list of references.
-    pub(super) reference: usize,
+    pub(crate) reference: usize,
 }
 
 impl Neighbour {
     /// Returns a word whose highest bit is free.
-    pub(super) fn pack(self) -> u64 {
+    pub(crate) fn pack(self) -> u64 {
         self.row << REFERENCE_BITS | self.reference as u64
     }
 
-    pub(super) fn unpack(word: u64) -> Self {
+    pub(crate) fn unpack(word: u64) -> Self {
         Self {
             row: word >> REFERENCE_BITS & ABSENT,
             reference: (word & !(u64::MAX << REFERENCE_BITS)) as usize,
@@ -42,7 +42,7 @@ impl Neighbour {
 
 /// Edges in one direction, in the order of the rows at which they start.
 #[derive(Debug, Default)]
-pub(super) struct Edges {
+pub(crate) struct Edges {
     file: RecordFile<2>,
     /// Start of the last edge of each page.
     last_rows: Vec<u64>,
@@ -52,7 +52,7 @@ pub(super) struct Edges {
 }
 
 impl Edges {
-    pub(super) fn new(edges: Sorter<2>, progress: &Progress) -> Result<Self, PrivacyError> {
+    pub(crate) fn new(edges: Sorter<2>, progress: &Progress) -> Result<Self, PrivacyError> {
         let mut sorted = Self {
             progress: progress.clone(),
             ..Self::default()
@@ -76,7 +76,7 @@ impl Edges {
         stop_if_asked(&self.progress)
     }
 
-    pub(super) fn neighbours(
+    pub(crate) fn neighbours(
         &mut self,
         row: u64,
         mut visit: impl FnMut(Neighbour),
@@ -103,7 +103,7 @@ impl Edges {
     }
 
     /// Adds all rows that the members of a set lead to over accepted edges. Visits each row once.
-    pub(super) fn spread(
+    pub(crate) fn spread(
         &mut self,
         set: &mut RowSet,
         accepts: impl Fn(Neighbour) -> bool,

@@ -24,18 +24,18 @@ const PARENTS_MAX: usize = 1024;
 
 /// References between rows. The rows of all tables have consecutive numbers.
 #[derive(Debug)]
-pub(super) struct Graph {
+pub(crate) struct Graph {
     /// Numbers of the rows of each table.
-    pub(super) rows: Vec<Range<u64>>,
-    pub(super) to_parents: Edges,
-    pub(super) to_children: Edges,
+    pub(crate) rows: Vec<Range<u64>>,
+    pub(crate) to_parents: Edges,
+    pub(crate) to_children: Edges,
     /// References with `when` or `path` that no row has, although their table has rows.
-    pub(super) unused: BTreeSet<String>,
+    pub(crate) unused: BTreeSet<String>,
 }
 
 impl Graph {
     /// Reads the keys of all tables. Also passes each row to `visit`, with its number and the column that `extra` has for its table.
-    pub(super) fn read(
+    pub(crate) fn read(
         input: &mut Input<'_>,
         schema: &Schema,
         map: &ResolvedMap,
@@ -96,7 +96,7 @@ impl Graph {
     }
 
     /// Returns the table of a row, and the position of the row in it.
-    pub(super) fn locate(&self, row: u64) -> (usize, u64) {
+    pub(crate) fn locate(&self, row: u64) -> (usize, u64) {
         let table = self.rows.partition_point(|rows| rows.end <= row);
         (table, row - self.rows[table].start)
     }

@@ -3,8 +3,8 @@
 //! Memory holds a few bits for each row. Keys and edges are in temporary files.
 
 mod crossings;
-mod edges;
-mod graph;
+pub(crate) mod edges;
+pub(crate) mod graph;
 mod paths;
 mod row_set;
 mod select;

@@ -1,0 +1,192 @@
+//! Names of persons: as the operator gives them, and as hashes that recognise a person in any state of a database.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+    str::FromStr,
+};
+
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    PrivacyError,
+    detect::column::classify,
+    input::Row,
+    schema::{ColumnType, Table},
+};
+
+/// A person, as the value of an identity column (`alice@example.org`) or as a row (`users.id=7`).
+#[derive(Clone)]
+pub struct Who(String);
+
+impl FromStr for Who {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        let who = Self(text.trim().to_owned());
+        match who.value().is_empty() {
+            true => Err("not a person, such as alice@example.org or users.id=7"),
+            false => Ok(who),
+        }
+    }
+}
+
+impl fmt::Debug for Who {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Who")
+    }
+}
+
+impl Who {
+    pub(super) fn text(&self) -> &str {
+        &self.0
+    }
+
+    /// Returns `TABLE.COLUMN`, or `None` for the value of an identity column.
+    pub(super) fn column(&self) -> Option<&str> {
+        self.parts().map(|(column, _)| column)
+    }
+
+    pub(super) fn value(&self) -> &str {
+        self.parts().map_or(&self.0, |(_, value)| value)
+    }
+
+    fn parts(&self) -> Option<(&str, &str)> {
+        self.0
+            .split_once('=')
+            .filter(|(name, _)| name.contains('.') && !name.contains('@'))
+    }
+}
+
+/// First 128 bits of a hash.
+pub(super) type Digest = u128;
+
+/// References to one or more persons in one database.
+#[derive(Clone, Default, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Person {
+    /// Values of identity columns.
+    pub(super) identifiers: BTreeSet<Digest>,
+    /// Rows by their table and their key, each with values that no other row had. A key alone proves nothing: SQLite reuses
+    /// keys, and other databases have the same ones.
+    pub(super) rows: BTreeMap<String, BTreeMap<Digest, BTreeSet<Digest>>>,
+}
+
+impl Person {
+    pub(super) fn is_empty(&self) -> bool {
+        self.identifiers.is_empty() && self.rows.is_empty()
+    }
+
+    pub(super) fn extend(&mut self, other: Self) {
+        self.identifiers.extend(other.identifiers);
+        for (table, rows) in other.rows {
+            let own = self.rows.entry(table).or_default();
+            for (key, evidence) in rows {
+                own.entry(key).or_default().extend(evidence);
+            }
+        }
+    }
+
+    /// Adds what `other` knows about the rows that both have. So a row is still recognised if an earlier erasure overwrote it.
+    pub(super) fn add_evidence(&mut self, other: &Self) {
+        for (table, rows) in &mut self.rows {
+            for (key, evidence) in rows {
+                evidence.extend(
+                    other
+                        .rows
+                        .get(table)
+                        .and_then(|rows| rows.get(key))
+                        .into_iter()
+                        .flatten(),
+                );
+            }
+        }
+    }
+
+    /// Returns references for use in the same transaction, in which keys are enough.
+    pub(super) fn without_evidence(mut self) -> Self {
+        self.rows
+            .values_mut()
+            .flat_map(BTreeMap::values_mut)
+            .for_each(BTreeSet::clear);
+        self
+    }
+
+    pub(super) fn has_row(
+        &self,
+        row: Row<'_>,
+        evidence_columns: &[usize],
+    ) -> Result<bool, PrivacyError> {
+        let Some(rows) = self.rows.get(row.table.name()) else {
+            return Ok(false);
+        };
+        Ok(match rows.get(&key(row)?) {
+            Some(known) => {
+                known.is_empty()
+                    || evidence(row, evidence_columns)?
+                        .iter()
+                        .any(|value| known.contains(value))
+            }
+            None => false,
+        })
+    }
+}
+
+/// Hashes the value of an identity column, whatever its case. Returns `None` for blank text.
+pub(super) fn identifier(text: &str) -> Option<Digest> {
+    let text = text.trim().to_lowercase();
+    (!text.is_empty()).then(|| digest(["identifier", &text]))
+}
+
+/// Hashes the primary key of a row, or all its values if it has none.
+pub(super) fn key(row: Row<'_>) -> Result<Digest, PrivacyError> {
+    let is_key =
+        |column: &usize| row.table.primary.is_empty() || row.table.primary.contains(column);
+    let mut parts = vec![row.table.name().into()];
+    for column in (0..row.table.columns.len()).filter(is_key) {
+        parts.push(
+            row.value(column)?
+                .map(|value| value.text)
+                .unwrap_or_default(),
+        );
+    }
+    Ok(digest(parts))
+}
+
+/// Returns the columns that can tell a row from another one with the same key: names, addresses, secrets, and times of
+/// creation. A city or a role proves nothing, even if only one row has it.
+pub(super) fn evidence_columns(table: &Table, identifiers: &[usize]) -> Vec<usize> {
+    let is_telling = |position: &usize| {
+        let column = &table.columns[*position];
+        let is_creation = column.name.to_lowercase().starts_with("created")
+            && column.domain.sql.starts_with("timestamp");
+        let is_personal = classify(&column.name, &column.domain, &[])
+            .0
+            .is_identifier();
+        is_creation
+            || is_personal
+            || column.domain.kind == ColumnType::Uuid
+            || identifiers.contains(position)
+    };
+    (0..table.columns.len()).filter(is_telling).collect()
+}
+
+/// Hashes the values that a row has in its [`evidence_columns`].
+pub(super) fn evidence(row: Row<'_>, columns: &[usize]) -> Result<Vec<Digest>, PrivacyError> {
+    let mut digests = Vec::new();
+    for &column in columns {
+        let value = row.value(column)?.filter(|value| !value.text.is_empty());
+        digests.extend(value.map(|value| digest([&*row.table.columns[column].name, &value.text])));
+    }
+    Ok(digests)
+}
+
+fn digest(parts: impl IntoIterator<Item = impl AsRef<str>>) -> Digest {
+    let mut hasher = blake3::Hasher::new();
+    hasher.update(b"souverain 1 erased person");
+    for part in parts {
+        // No text contains this byte.
+        hasher.update(&[0xff]).update(part.as_ref().as_bytes());
+    }
+    u128::from_le_bytes(hasher.finalize().as_bytes().as_chunks().0[0])
+}

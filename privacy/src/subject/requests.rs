@@ -1,0 +1,289 @@
+//! The register of requests, with their due dates.
+
+use std::fmt;
+
+use data_encoding::BASE64;
+use jiff::{Timestamp, ToSpan, tz::TimeZone};
+use serde::{Deserialize, Serialize};
+use snapshot::{clock, home::Home, keys::Identities};
+
+use super::{
+    Who, failure,
+    folder::{self, Lock},
+};
+use crate::PrivacyError;
+
+const FILE: &str = "requests.json";
+/// Months to answer a request, and the months after an extension: GDPR, article 12(3).
+const MONTHS: i32 = 1;
+const MONTHS_EXTENDED: i32 = 3;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum RequestKind {
+    Access,
+    Portability,
+    Erasure,
+}
+
+impl fmt::Display for RequestKind {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Access => "access",
+            Self::Portability => "portability",
+            Self::Erasure => "erasure",
+        })
+    }
+}
+
+/// Request of a data subject.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Request {
+    /// Number in the register, from 1.
+    pub id: u64,
+    pub kind: RequestKind,
+    #[serde(with = "as_text")]
+    pub received: Timestamp,
+    #[serde(with = "as_text")]
+    pub due: Timestamp,
+    #[serde(with = "as_text::optional")]
+    pub closed: Option<Timestamp>,
+    /// `None` as soon as the request is closed.
+    person: Option<Requester>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Requester {
+    /// Keyed hash, by which a node without an identity finds the open requests of a person.
+    tag: String,
+    /// Name of the person, encrypted to the recipients of the home, in Base64.
+    encrypted: String,
+}
+
+impl Request {
+    /// Returns the person of an open request, if one of the identities decrypts the name.
+    #[must_use]
+    pub fn who(&self, identities: &Identities) -> Option<String> {
+        let encrypted = BASE64
+            .decode(self.person.as_ref()?.encrypted.as_bytes())
+            .ok()?;
+        String::from_utf8(identities.decrypt(&encrypted).ok()?.to_vec()).ok()
+    }
+
+    fn close(&mut self) {
+        (self.closed, self.person) = (Some(clock::now()), None);
+    }
+}
+
+/// Returns all requests of a home, by their ids. Changes nothing, and needs no identity.
+pub fn requests(home: &Home) -> Result<Vec<Request>, PrivacyError> {
+    let path = folder::path(home, FILE);
+    let Some(json) = folder::read(&path)? else {
+        return Ok(Vec::new());
+    };
+    serde_json::from_slice(&json).map_err(|error| {
+        let what = format!("line {} of {} is malformed", error.line(), path.display());
+        failure(what, "put the file back from a backup of the home")
+    })
+}
+
+/// The requests of a home, locked for changes. Each change is durable on return.
+pub struct Register<'a> {
+    home: &'a Home,
+    lock: Lock,
+    requests: Vec<Request>,
+}
+
+impl<'a> Register<'a> {
+    pub fn open(home: &'a Home) -> Result<Self, PrivacyError> {
+        let lock = folder::lock(home)?;
+        Ok(Self {
+            home,
+            lock,
+            requests: requests(home)?,
+        })
+    }
+
+    pub fn add(
+        &mut self,
+        kind: RequestKind,
+        who: &Who,
+        received: Timestamp,
+    ) -> Result<Request, PrivacyError> {
+        let encrypted = self
+            .home
+            .default_recipients()?
+            .encrypt(who.text().as_bytes())?;
+        let person = Requester {
+            tag: self.tag(who),
+            encrypted: BASE64.encode(&encrypted),
+        };
+        let request = Request {
+            id: self.next_id(),
+            kind,
+            received,
+            due: due_date(received, MONTHS),
+            closed: None,
+            person: Some(person),
+        };
+        self.requests.push(request.clone());
+        self.save().map(|()| request)
+    }
+
+    /// Returns the id of the first request that [`Register::answer`] would close now.
+    #[must_use]
+    pub fn id_to_answer(&self, kind: RequestKind, who: &Who) -> u64 {
+        self.open_ids(kind, who)
+            .first()
+            .copied()
+            .unwrap_or(self.next_id())
+    }
+
+    /// Closes the open requests of a person that have this kind. If there is none, records one. Returns their ids.
+    pub fn answer(&mut self, kind: RequestKind, who: &Who) -> Result<Vec<u64>, PrivacyError> {
+        let mut ids = self.open_ids(kind, who);
+        if ids.is_empty() {
+            ids.push(self.add(kind, who, clock::now())?.id);
+        }
+        let answered = self
+            .requests
+            .iter_mut()
+            .filter(|request| ids.contains(&request.id));
+        answered.for_each(Request::close);
+        self.save().map(|()| ids)
+    }
+
+    pub fn close(&mut self, id: u64) -> Result<Request, PrivacyError> {
+        self.change(id, Request::close)
+    }
+
+    /// Moves the due date to the latest one that the law allows.
+    pub fn extend(&mut self, id: u64) -> Result<Request, PrivacyError> {
+        self.change(id, |request| {
+            request.due = due_date(request.received, MONTHS_EXTENDED)
+        })
+    }
+
+    fn change(
+        &mut self,
+        id: u64,
+        change: impl FnOnce(&mut Request),
+    ) -> Result<Request, PrivacyError> {
+        let is_wanted = |request: &&mut Request| request.id == id && request.closed.is_none();
+        let missing = || {
+            failure(
+                format!("there is no open request {id}"),
+                "`souverain subject requests` lists the requests",
+            )
+        };
+        let request = self
+            .requests
+            .iter_mut()
+            .find(is_wanted)
+            .ok_or_else(missing)?;
+        change(request);
+        let request = request.clone();
+        self.save().map(|()| request)
+    }
+
+    fn open_ids(&self, kind: RequestKind, who: &Who) -> Vec<u64> {
+        let tag = self.tag(who);
+        let is_open = |request: &&Request| {
+            request.kind == kind
+                && request
+                    .person
+                    .as_ref()
+                    .is_some_and(|person| person.tag == tag)
+        };
+        self.requests
+            .iter()
+            .filter(is_open)
+            .map(|request| request.id)
+            .collect()
+    }
+
+    fn next_id(&self) -> u64 {
+        self.requests
+            .last()
+            .map_or(1, |last| last.id.saturating_add(1))
+    }
+
+    fn tag(&self, who: &Who) -> String {
+        let key = self
+            .home
+            .node_key()
+            .derive_secret(b"souverain 1 data subjects");
+        let key = zeroize::Zeroizing::new(key.expect("the key of a node is an Ed25519 key"));
+        blake3::keyed_hash(&key, who.text().to_lowercase().as_bytes()).to_string()
+    }
+
+    fn save(&self) -> Result<(), PrivacyError> {
+        let json = serde_json::to_vec_pretty(&self.requests).expect("plain structures serialize");
+        self.lock.write(&folder::path(self.home, FILE), &json)
+    }
+}
+
+/// Returns the last second of the day in UTC that is some months after `received`.
+fn due_date(received: Timestamp, months: i32) -> Timestamp {
+    let day = TimeZone::UTC
+        .to_datetime(received)
+        .date()
+        .saturating_add(months.months());
+    TimeZone::UTC
+        .to_timestamp(day.at(23, 59, 59, 0))
+        .unwrap_or(Timestamp::MAX)
+}
+
+/// Times in RFC 3339.
+mod as_text {
+    use jiff::Timestamp;
+    use serde::{Deserialize, Deserializer, Serializer, de::Error};
+
+    pub(super) fn serialize<S: Serializer>(time: &Timestamp, out: S) -> Result<S::Ok, S::Error> {
+        out.collect_str(&format_args!("{time:.0}"))
+    }
+
+    pub(super) fn deserialize<'de, D: Deserializer<'de>>(input: D) -> Result<Timestamp, D::Error> {
+        String::deserialize(input)?.parse().map_err(Error::custom)
+    }
+
+    pub(super) mod optional {
+        use super::{Deserialize, Deserializer, Error, Serializer, Timestamp};
+
+        pub(crate) fn serialize<S: Serializer>(
+            time: &Option<Timestamp>,
+            out: S,
+        ) -> Result<S::Ok, S::Error> {
+            match time {
+                Some(time) => super::serialize(time, out),
+                None => out.serialize_none(),
+            }
+        }
+
+        pub(crate) fn deserialize<'de, D: Deserializer<'de>>(
+            input: D,
+        ) -> Result<Option<Timestamp>, D::Error> {
+            let text = Option::<String>::deserialize(input)?;
+            text.map(|text| text.parse().map_err(Error::custom))
+                .transpose()
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn due_date_is_the_end_of_the_same_day_in_a_later_month() {
+        for (received, months, due) in [
+            ("2026-03-05T10:00:00Z", 1, "2026-04-05T23:59:59Z"),
+            ("2026-01-31T10:00:00Z", 1, "2026-02-28T23:59:59Z"),
+            ("2026-11-30T23:59:59Z", 3, "2027-02-28T23:59:59Z"),
+        ] {
+            assert_eq!(due_date(received.parse().unwrap(), months).to_string(), due);
+        }
+    }
+}
