@@ -1,5 +1,6 @@
 //! Answers the requests of data subjects: access, portability and erasure.
 
+mod access;
 mod folder;
 mod found;
 mod map;
@@ -7,6 +8,7 @@ mod person;
 mod requests;
 mod search;
 
+pub use access::{Language, PersonalData, Scope};
 pub use map::{Classification, Decisions, MapUpdate, PersonalTable, StoredMap, classification};
 pub use person::Who;
 pub use requests::{Register, Request, RequestKind, requests};
