@@ -27,6 +27,7 @@ targets! {
     csv
     database
     drill
+    erasures
     federation
     gateway_request
     json

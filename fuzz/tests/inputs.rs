@@ -37,6 +37,7 @@ tests! {
     csv
     database
     drill
+    erasures
     federation
     gateway_request
     json

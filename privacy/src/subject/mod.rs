@@ -1,6 +1,14 @@
-//! Answers the requests of data subjects: access, portability and erasure.
+//! Answers the requests of data subjects: access, portability and erasure. `docs/subjects.md` describes them.
+//!
+//! ```text
+//! map -> search -+-> access: files for the person
+//!                +-> erase: plan -> one transaction -> list of erasures -> restores of older snapshots
+//! ```
+//!
+//! No error, and no file of the home, names a person in clear text.
 
 mod access;
+mod erase;
 mod folder;
 mod found;
 mod map;
@@ -9,6 +17,7 @@ mod requests;
 mod search;
 
 pub use access::{Language, PersonalData, Scope};
+pub use erase::{Action, DatabasePlan, ErasureList, PlannedErasure, Step};
 pub use map::{Classification, Decisions, MapUpdate, PersonalTable, StoredMap, classification};
 pub use person::Who;
 pub use requests::{Register, Request, RequestKind, requests};

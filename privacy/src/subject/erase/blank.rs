@@ -1,0 +1,202 @@
+//! Chooses the columns of a row that an erasure overwrites, and their new values.
+
+use connectors::database::{Value, ValueKind};
+
+use crate::{
+    detect::column::{Category, classify},
+    map::Reference,
+    schema::{ColumnType, ConstraintKind, Domain, Schema, Table},
+    subject::{
+        map::{TableRule, reference_count},
+        person::Digest,
+    },
+};
+
+/// New text of a column that refuses NULL.
+const ERASED: &str = "erased";
+
+/// The constraints on the columns of one table.
+pub(super) struct Columns<'a> {
+    pub(super) schema: &'a Schema,
+    pub(super) references: &'a [Reference],
+    pub(super) table: &'a Table,
+}
+
+impl Columns<'_> {
+    /// Returns true for a column that names the row, or decides on its partition. No erasure changes it.
+    pub(super) fn is_fixed(&self, column: usize) -> bool {
+        let mut keys = self
+            .references
+            .iter()
+            .flat_map(|reference| &reference.parents);
+        self.table.primary.contains(&column)
+            || self.table.columns[column].is_rowid
+            || keys.any(|key| key.table == self.table.index && key.columns.contains(&column))
+            || self.is_in(column, |kind| matches!(kind, ConstraintKind::Partitioning))
+    }
+
+    /// Returns the columns that become NULL to cut a reference from this table, or `None` if that is impossible.
+    pub(super) fn to_unlink(&self, reference: &Reference) -> Option<Vec<usize>> {
+        if reference.path.is_some() {
+            // No constraint looks into JSON, so the key can stay.
+            return Some(Vec::new());
+        }
+        let free = reference
+            .child
+            .columns
+            .iter()
+            .rev()
+            .copied()
+            .filter(|&column| self.is_free(column));
+        // One NULL is enough, and a column such as `tenant_id` belongs to other keys too.
+        free.min_by_key(|&column| reference_count(self.references, self.table, column))
+            .map(|column| vec![column])
+    }
+
+    /// Returns the columns to overwrite if the map names none: all but keys, and required columns such as a status.
+    pub(super) fn personal(&self, rule: &TableRule) -> Vec<usize> {
+        let is_personal = |&position: &usize| {
+            let column = &self.table.columns[position];
+            let has_key = |reference: &Reference| {
+                reference.path.is_none()
+                    && reference.child.table == self.table.index
+                    && reference.child.columns.contains(&position)
+            };
+            match self.references.iter().any(has_key) {
+                true => self.is_free(position) && !rule.via.contains(&position),
+                false => {
+                    !column.domain.is_required
+                        || classify(&column.name, &column.domain, &[]).0 != Category::Harmless
+                }
+            }
+        };
+        (0..self.table.columns.len())
+            .filter(is_personal)
+            .chain(rule.replacements.keys().copied())
+            .collect()
+    }
+
+    /// Returns the new value of a column in the row with this key, in the form in which the database returns it. Returns
+    /// `None` if no value of the type is known.
+    pub(super) fn new_value(
+        &self,
+        rule: &TableRule,
+        position: usize,
+        key: Digest,
+    ) -> Option<Option<Value<'static>>> {
+        let column = &self.table.columns[position];
+        let domain = &column.domain;
+        let is_identifier = rule.identifiers.contains(&position);
+        let is_unique = is_identifier
+            || self
+                .table
+                .description
+                .keys
+                .unique
+                .iter()
+                .any(|key| key.contains(&column.name))
+            || self.is_in(position, |kind| {
+                matches!(kind, ConstraintKind::Unique { .. })
+            });
+        let digits = format!("{key:032x}");
+        let text = match (&domain.kind, rule.replacements.get(&position)) {
+            (_, Some(text)) => text.replace("{key}", &digits[..16]),
+            _ if !domain.is_required => return Some(None),
+            _ if domain.is_text() => {
+                let ending = if column.name.to_lowercase().contains("mail") {
+                    "@example.invalid"
+                } else {
+                    ""
+                };
+                let middle = if is_unique {
+                    format!("-{}", &digits[..16])
+                } else {
+                    String::new()
+                };
+                let fits = |text: &String| domain.len_max.is_none_or(|max| text.len() <= max);
+                let short = || {
+                    digits
+                        .chars()
+                        .take(domain.len_max.unwrap_or_default())
+                        .collect()
+                };
+                Some(format!("{ERASED}{middle}{ending}"))
+                    .filter(fits)
+                    .unwrap_or_else(short)
+            }
+            (ColumnType::Integer { max }, _) if is_unique => {
+                format!("-{}", 1 + key % u128::from(max.unsigned_abs()))
+            }
+            (ColumnType::Uuid, _) if is_unique => [0..8, 8..12, 12..16, 16..20, 20..32]
+                .map(|part| &digits[part])
+                .join("-"),
+            (ColumnType::Binary, _) if is_unique => format!("\\x{digits}"),
+            _ => neutral(domain)?,
+        };
+        Some(Some(typed(domain, text)))
+    }
+
+    fn is_free(&self, column: usize) -> bool {
+        !self.table.columns[column].domain.is_required
+            && !self.is_fixed(column)
+            && !self.is_in(column, |kind| {
+                matches!(kind, ConstraintKind::Check | ConstraintKind::FullMatch)
+            })
+    }
+
+    fn is_in(&self, column: usize, is_wanted: impl Fn(&ConstraintKind) -> bool) -> bool {
+        let mut constraints = self
+            .schema
+            .constraints(self.table)
+            .filter(|constraint| is_wanted(&constraint.kind));
+        constraints.any(|constraint| {
+            self.schema
+                .mentioned(self.table, &constraint.expression)
+                .contains(&column)
+        })
+    }
+}
+
+/// Returns the neutral value of a type as the database writes it, so that a restored row can be compared with it.
+fn neutral(domain: &Domain) -> Option<String> {
+    let (value, sql) = (domain.neutral_value()?, domain.sql.to_lowercase());
+    let zone = if sql.ends_with("with time zone") {
+        "+00"
+    } else {
+        ""
+    };
+    Some(match (&domain.kind, domain.is_strict) {
+        (ColumnType::Decimal { .. }, false)
+            if ["real", "floa", "doub"]
+                .iter()
+                .any(|word| sql.contains(word)) =>
+        {
+            "0.0".to_owned()
+        }
+        (_, false) => value.to_owned(),
+        (ColumnType::Boolean, _) => "f".to_owned(),
+        (ColumnType::Date, _) if sql != "date" => format!("{value} 00:00:00{zone}"),
+        (ColumnType::Decimal { .. }, _) => format!(
+            "{:.*}",
+            usize::try_from(domain.scale.unwrap_or(0)).unwrap_or(0),
+            0.0
+        ),
+        _ if sql == "money" => "$0.00".to_owned(),
+        _ if sql == "cidr" => format!("{value}/32"),
+        _ => format!("{value}{zone}"),
+    })
+}
+
+fn typed(domain: &Domain, text: String) -> Value<'static> {
+    match domain.kind {
+        _ if domain.is_strict && domain.ignores_padding => {
+            Value::text(format!("{text:<0$}", domain.len_max.unwrap_or(0)))
+        }
+        _ if domain.is_strict => Value::text(text),
+        ColumnType::Binary => Value::new(ValueKind::Binary, text),
+        _ if domain.is_number() || domain.kind == ColumnType::Boolean => {
+            Value::new(ValueKind::Number, text)
+        }
+        _ => Value::text(text),
+    }
+}

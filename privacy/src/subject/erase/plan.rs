@@ -1,0 +1,384 @@
+//! Decides what an erasure does to each row.
+//!
+//! No remaining row may refer to a deleted one. Such a reference becomes NULL. If it cannot, or if its row is kept, the row that
+//! it refers to is overwritten instead of deleted. So no cascade of the database ever reaches the rows of others.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use connectors::database::Value;
+use jiff::{Timestamp, ToSpan, civil::Date, tz::TimeZone};
+use serde::Serialize;
+
+use super::blank::Columns;
+use crate::{
+    PrivacyError, Problem,
+    input::Row,
+    schema::{Schema, Table},
+    subject::{
+        found::{Found, neighbours},
+        map::{Retention, SubjectMap, TableRule, Treatment},
+        person,
+        search::Search,
+    },
+    subset::RowSet,
+};
+
+/// Effect of an erasure on a row.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Action {
+    Delete,
+    Overwrite,
+    /// Overwrites a row that cannot be deleted, because remaining rows refer to it.
+    OverwriteNeeded,
+    /// Keeps a row with a legal ground.
+    Keep,
+    /// Keeps a row that has nothing left to overwrite.
+    KeepOverwritten,
+    /// Removes a reference to the person, or an identifier of the person, from a row of somebody else.
+    Unlink,
+    /// Does not change a linked row that may belong to others.
+    Leave,
+}
+
+/// The same action for some rows of a table.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Step {
+    pub table: String,
+    pub action: Action,
+    pub rows: u64,
+    /// Legal ground for keeping the rows.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ground: Option<String>,
+    /// Last day on which one of the rows is kept.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub until: Option<String>,
+}
+
+/// New values of a row by column, or `None` if the row is deleted.
+pub(super) type RowEdit = Option<BTreeMap<usize, Option<Value<'static>>>>;
+
+#[derive(Default)]
+pub(super) struct Plan {
+    /// Changes by the position of their rows, for each table. Tables come before those that they refer to.
+    pub(super) edits: Vec<(usize, BTreeMap<u64, RowEdit>)>,
+    pub(super) steps: Vec<Step>,
+    pub(super) warnings: BTreeSet<String>,
+}
+
+#[derive(Clone, Default)]
+struct Decision {
+    /// `None` for a row of somebody else.
+    action: Option<Action>,
+    until: Option<Date>,
+    /// Columns of references that become NULL.
+    unlinked: Vec<usize>,
+}
+
+type Decisions = BTreeMap<u64, Decision>;
+
+impl Plan {
+    pub(super) fn new(
+        search: &mut Search<'_>,
+        found: &mut Found,
+        now: Timestamp,
+    ) -> Result<Self, PrivacyError> {
+        let mut decisions = by_rules(search, found, TimeZone::UTC.to_datetime(now).date())?;
+        protect_references(&search.schema, &search.map, found, &mut decisions)?;
+        for row in found.parents.iter().chain(found.naming.keys().copied()) {
+            decisions.entry(row).or_default();
+        }
+        let mut wanted = RowSet::default();
+        wanted.extend(decisions.keys().copied());
+        let mut plan = Self::default();
+        for index in children_first(&search.schema, &search.map) {
+            let (table, rule) = (
+                &search.schema.tables[index],
+                search.map.rules[index].as_ref(),
+            );
+            let columns = columns(&search.schema, &search.map, index);
+            let personal = rule.map(|rule| columns.personal(rule)).unwrap_or_default();
+            let mut edits = BTreeMap::new();
+            Search::read(
+                &mut search.input,
+                &found.graph,
+                table,
+                &wanted,
+                |number, row| {
+                    let decision = &decisions[&number];
+                    let overwritten = match (rule, decision.action) {
+                        (Some(rule), Some(Action::Overwrite)) if !rule.overwrite.is_empty() => {
+                            [&rule.overwrite[..], &rule.identifiers].concat()
+                        }
+                        (Some(rule), Some(Action::Overwrite | Action::OverwriteNeeded)) => {
+                            [&personal[..], &rule.identifiers].concat()
+                        }
+                        (Some(rule), None) if rule.treatment != Some(Treatment::Keep) => {
+                            found.naming.get(&number).cloned().unwrap_or_default()
+                        }
+                        _ => Vec::new(),
+                    };
+                    let mut values = plan.new_values(&columns, rule, row, &overwritten)?;
+                    values.extend(decision.unlinked.iter().map(|&column| (column, None)));
+                    let action = match (decision.action, values.is_empty()) {
+                        (None, true) => Action::Leave,
+                        (None, false) => Action::Unlink,
+                        (Some(Action::Overwrite | Action::OverwriteNeeded), true) => {
+                            Action::KeepOverwritten
+                        }
+                        (Some(action), _) => action,
+                    };
+                    plan.count(table, rule, action, decision.until);
+                    if action == Action::Delete || !values.is_empty() {
+                        edits.insert(row.number, (action != Action::Delete).then_some(values));
+                    }
+                    Ok(())
+                },
+            )?;
+            plan.edits
+                .extend((!edits.is_empty()).then_some((index, edits)));
+        }
+        plan.steps.sort_by_key(|step| step.action == Action::Leave);
+        Ok(plan)
+    }
+
+    /// Returns the new values of those columns that do not have them yet.
+    fn new_values(
+        &mut self,
+        columns: &Columns<'_>,
+        rule: Option<&TableRule>,
+        row: Row<'_>,
+        overwritten: &[usize],
+    ) -> Result<BTreeMap<usize, Option<Value<'static>>>, PrivacyError> {
+        let mut values = BTreeMap::new();
+        let Some(rule) = rule else { return Ok(values) };
+        for &column in overwritten {
+            let (Some(old), label) = (row.value(column)?, row.table.label(column)) else {
+                continue;
+            };
+            if columns.is_fixed(column) {
+                if rule.identifiers.contains(&column) || rule.overwrite.contains(&column) {
+                    self.warnings
+                        .insert(format!("{label} keeps its value, because it is a key"));
+                }
+                continue;
+            }
+            // Without a primary key, the hash would depend on the erased values.
+            let key = if row.table.primary.is_empty() {
+                u128::from(fastrand::u64(..)) << 64
+            } else {
+                person::key(row)?
+            };
+            match columns.new_value(rule, column, key) {
+                Some(new) if is_erased(&old, new.as_ref(), row.table) => {}
+                Some(new) => drop(values.insert(column, new)),
+                None => drop(self.warnings.insert(format!(
+                    "{label} keeps its value: give it one in `replacements`"
+                ))),
+            }
+        }
+        Ok(values)
+    }
+
+    fn count(
+        &mut self,
+        table: &Table,
+        rule: Option<&TableRule>,
+        action: Action,
+        until: Option<Date>,
+    ) {
+        let known = self
+            .steps
+            .iter()
+            .rposition(|step| step.table == table.name() && step.action == action);
+        let index = known.unwrap_or_else(|| {
+            let ground = rule
+                .and_then(|rule| rule.declared.ground.clone())
+                .filter(|_| action == Action::Keep);
+            self.steps.push(Step {
+                table: table.name().to_owned(),
+                action,
+                rows: 0,
+                ground,
+                until: None,
+            });
+            self.steps.len() - 1
+        });
+        let step = &mut self.steps[index];
+        step.rows += 1;
+        step.until = step.until.take().max(until.map(|date| date.to_string()));
+    }
+}
+
+/// Returns true if a column already has its new value. In a table without a primary key, new values are random.
+fn is_erased(old: &Value<'_>, new: Option<&Value<'_>>, table: &Table) -> bool {
+    new.is_some_and(|new| {
+        new.text == old.text || (table.primary.is_empty() && old.text.starts_with("erased-"))
+    })
+}
+
+fn columns<'a>(schema: &'a Schema, map: &'a SubjectMap, table: usize) -> Columns<'a> {
+    Columns {
+        schema,
+        references: &map.links.references,
+        table: &schema.tables[table],
+    }
+}
+
+/// Applies the rule of each table to the person's rows.
+fn by_rules(
+    search: &mut Search<'_>,
+    found: &Found,
+    today: Date,
+) -> Result<Decisions, PrivacyError> {
+    let (mut decisions, mut kept) = (Decisions::new(), RowSet::default());
+    for row in found.own.iter().chain(found.unshared.iter()) {
+        let rule = search.map.rules[found.graph.locate(row).0].as_ref();
+        let action = match rule.and_then(|rule| rule.treatment) {
+            Some(Treatment::Delete) => Action::Delete,
+            Some(Treatment::Overwrite) => Action::Overwrite,
+            Some(Treatment::Keep) => {
+                kept.insert(row);
+                continue;
+            }
+            None => continue,
+        };
+        decisions.entry(row).or_default().action = Some(action);
+    }
+    for (table, rule) in search.schema.tables.iter().zip(&search.map.rules) {
+        if let Some(retention) = rule.as_ref().and_then(|rule| rule.retention) {
+            Search::read(
+                &mut search.input,
+                &found.graph,
+                table,
+                &kept,
+                |number, row| {
+                    let until =
+                        Some(last_day(retention, row, today)?).filter(|until| *until >= today);
+                    let action = Some(if until.is_some() {
+                        Action::Keep
+                    } else {
+                        Action::Delete
+                    });
+                    decisions.insert(
+                        number,
+                        Decision {
+                            action,
+                            until,
+                            unlinked: Vec::new(),
+                        },
+                    );
+                    Ok(())
+                },
+            )?;
+        }
+    }
+    Ok(decisions)
+}
+
+/// Returns the last day on which a row must be kept. If its date is NULL, the time has not begun yet.
+fn last_day(retention: Retention, row: Row<'_>, today: Date) -> Result<Date, PrivacyError> {
+    let (years, since) = match retention {
+        Retention::Until(date) => return Ok(date),
+        Retention::Years { years, since } => (years, since),
+    };
+    let start = match row.value(since)? {
+        // A number could count seconds, milliseconds or days, and a wrong guess would delete the row too early.
+        Some(value) => value
+            .text
+            .get(..10)
+            .filter(|date| date.contains('-'))
+            .and_then(|date| date.parse().ok()),
+        None => Some(today),
+    };
+    let malformed = || {
+        Problem::new(
+            "the value is not a date such as 2026-01-31",
+            "use `until` instead of `years` and `since`",
+        )
+    };
+    let start: Date = start.ok_or_else(|| row.error_in(since, malformed()))?;
+    Ok(start.saturating_add(i32::from(years).years()))
+}
+
+/// Changes the decisions so that no remaining row refers to a deleted one.
+fn protect_references(
+    schema: &Schema,
+    map: &SubjectMap,
+    found: &mut Found,
+    decisions: &mut Decisions,
+) -> Result<(), PrivacyError> {
+    let references = map.links.references.iter();
+    let to_unlink: Vec<_> = references
+        .map(|reference| columns(schema, map, reference.child.table).to_unlink(reference))
+        .collect();
+    let action =
+        |decisions: &Decisions, row: u64| decisions.get(&row).and_then(|decision| decision.action);
+    let rows_with = |decisions: &Decisions, wanted: Action| -> Vec<u64> {
+        decisions
+            .keys()
+            .copied()
+            .filter(|&row| action(decisions, row) == Some(wanted))
+            .collect()
+    };
+    let mut pending = rows_with(decisions, Action::Delete);
+    while let Some(row) = pending.pop() {
+        let mut is_needed = false;
+        for child in neighbours(&mut found.graph.to_children, row)? {
+            let action = action(decisions, child.row);
+            if action == Some(Action::Keep)
+                || (action != Some(Action::Delete) && to_unlink[child.reference].is_none())
+            {
+                is_needed = true;
+                decisions.entry(child.row).or_default();
+            }
+        }
+        if is_needed && action(decisions, row) == Some(Action::Delete) {
+            decisions.entry(row).or_default().action = Some(Action::OverwriteNeeded);
+            let parents = neighbours(&mut found.graph.to_parents, row)?
+                .into_iter()
+                .map(|parent| parent.row);
+            pending.extend(
+                parents.filter(|&parent| action(decisions, parent) == Some(Action::Delete)),
+            );
+        }
+    }
+    for row in rows_with(decisions, Action::Delete) {
+        for child in neighbours(&mut found.graph.to_children, row)? {
+            if action(decisions, child.row) != Some(Action::Delete) {
+                decisions
+                    .entry(child.row)
+                    .or_default()
+                    .unlinked
+                    .extend(to_unlink[child.reference].iter().flatten());
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Orders the tables so that each comes before those that it refers to, as far as cycles allow.
+fn children_first(schema: &Schema, map: &SubjectMap) -> Vec<usize> {
+    let mut children = vec![Vec::new(); schema.tables.len()];
+    for reference in &map.links.references {
+        reference
+            .parents
+            .iter()
+            .for_each(|parent| children[parent.table].push(reference.child.table));
+    }
+    let (mut order, mut is_seen) = (Vec::new(), vec![false; children.len()]);
+    // Each entry is a table, and true if its children are done.
+    let mut stack: Vec<(usize, bool)> = (0..children.len())
+        .rev()
+        .map(|table| (table, false))
+        .collect();
+    while let Some((table, is_ready)) = stack.pop() {
+        if is_ready {
+            order.push(table);
+        } else if !std::mem::replace(&mut is_seen[table], true) {
+            stack.push((table, true));
+            stack.extend(children[table].iter().map(|&child| (child, false)));
+        }
+    }
+    order
+}
