@@ -18,7 +18,7 @@ use snapshot::{
     target::{Content, ImportOptions, TableFormat, Target, TargetError},
 };
 
-use super::options::FormatArg;
+use super::options::{ErasureOptions, FormatArg};
 use crate::{
     context::Context,
     errors::CliError,
@@ -49,6 +49,8 @@ pub(crate) struct Args {
     format: Option<FormatArg>,
     #[command(flatten)]
     keys: KeyOptions,
+    #[command(flatten)]
+    erasures: ErasureOptions,
 }
 
 impl Args {
@@ -81,6 +83,17 @@ impl Args {
                 }
             }
             if let Some(table) = table {
+                let has_table = |part: &PlannedSource<'_>| {
+                    part.streams
+                        .iter()
+                        .any(|stream| std::ptr::eq(*stream, table.stream))
+                };
+                let source = sources
+                    .iter()
+                    .find(|part| has_table(part))
+                    .map_or(&[][..], std::slice::from_ref);
+                let erasures = self.erasures.load(context, &self.keys)?;
+                erasures.apply(context, blocks, &snapshot, source)?;
                 write_table(context, blocks, &snapshot, table.stream, selection.format)?;
             }
             context.log_entry.record_restore()

@@ -10,12 +10,16 @@ use snapshot::{
     contents::PathPattern,
     import::{self, PlannedSource, Selection, SourceReport, Targets},
     location,
+    open::OpenSnapshot,
     target::{Existing, ImportOptions, Target, TargetError},
 };
 
 use super::{
     dump::{begin_log_entry, write_selected},
-    options::{FormatArg, ReplaceOptions, TrustOptions, parse_targets, replace, warn_of_parts},
+    options::{
+        ErasureOptions, FormatArg, ReplaceOptions, TrustOptions, parse_targets, replace,
+        warn_of_parts,
+    },
 };
 use crate::{
     context::Context,
@@ -69,6 +73,8 @@ pub(crate) struct Args {
     grants: bool,
     #[command(flatten)]
     trust: TrustOptions,
+    #[command(flatten)]
+    erasures: ErasureOptions,
     /// Print what would be restored and deleted, and write nothing
     #[arg(long)]
     dry_run: bool,
@@ -82,6 +88,7 @@ pub(super) struct Restored<'a> {
     kind: StreamKind,
     bytes: u64,
     rows: u64,
+    erased: u64,
     entries: u64,
     skipped: &'a [String],
     notes: &'a [String],
@@ -129,6 +136,8 @@ impl Args {
             [] => import::plan(&snapshot, into, &selection)?,
             paths => import::plan_files(blocks, &snapshot, into, &selection, paths, progress)?,
         };
+        let erasures = self.erasures.load(context, &self.keys)?;
+        erasures.apply(context, blocks, &snapshot, &planned)?;
         if to_stdout && !self.dry_run {
             write_selected(context, blocks, &snapshot, &planned, &selection)?;
             return context.log_entry.record_restore();
@@ -163,7 +172,7 @@ impl Args {
                     blocks, &snapshot, &planned, targets, options, progress,
                 )?;
             }
-            print_plan(context, &planned)?;
+            print_plan(context, &snapshot, &planned)?;
             return replace::print_deletions(context, &deletions);
         }
         self.replace.confirm(context, &deletions)?;
@@ -229,19 +238,24 @@ fn refuse_linked_files(planned: &[PlannedSource<'_>]) -> Result<(), CliError> {
 }
 
 /// Prints the streams that would be restored, and their targets.
-pub(super) fn print_plan(context: &Context, planned: &[PlannedSource<'_>]) -> Result<(), CliError> {
+pub(super) fn print_plan(
+    context: &Context,
+    snapshot: &OpenSnapshot,
+    planned: &[PlannedSource<'_>],
+) -> Result<(), CliError> {
     for part in planned {
         let target = location::redact(&part.target.to_string_lossy());
         for stream in part.excerpts().into_iter().map(|excerpt| excerpt.stream) {
+            let meta = snapshot.restored_meta(stream);
             let object = WouldRestore {
                 source: &part.source.name,
                 target: &target,
                 stream: &stream.meta.name,
                 kind: stream.meta.kind,
-                bytes: stream.meta.bytes,
-                rows: stream.meta.rows,
+                bytes: meta.bytes,
+                rows: meta.rows,
             };
-            let rows = stream.meta.rows.map(|rows| format!(", {rows} rows"));
+            let rows = meta.rows.map(|rows| format!(", {rows} rows"));
             let text = format!(
                 "would restore {}/{} to {}: {}{}{}",
                 Printable(object.source),
@@ -282,6 +296,7 @@ pub(super) fn print_restored(
                 kind: stream.kind,
                 bytes: stream.bytes,
                 rows: stream.rows,
+                erased: stream.erased,
                 entries: stream.entries,
                 skipped: &stream.skipped,
                 notes: &stream.notes,
@@ -292,8 +307,12 @@ pub(super) fn print_restored(
                 (_, 1) => "1 file or directory, ".to_owned(),
                 (_, entries) => format!("{entries} files and directories, "),
             };
+            let erased = match stream.erased {
+                0 => String::new(),
+                rows => format!("; rows erased again: {rows}"),
+            };
             let text = format!(
-                "restored {}/{} to {}: {what}{}",
+                "restored {}/{} to {}: {what}{}{erased}",
                 Printable(&source.source),
                 Printable(&stream.name),
                 Printable(&source.target),

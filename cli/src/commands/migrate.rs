@@ -5,7 +5,7 @@ use std::{ffi::OsString, path::PathBuf};
 use agent::{
     migrate::{self, MigrationReport, StatementError},
     pull::Scope,
-    puller::Puller,
+    puller::{Puller, pull_streams},
 };
 use protocol::{
     log::entry::Action,
@@ -23,7 +23,10 @@ use store::Store;
 
 use super::{
     import::{print_plan, print_restored},
-    options::{ReplaceOptions, TrustOptions, parse_targets, replace, warn_of_parts},
+    options::{
+        ErasureOptions, Erasures, ReplaceOptions, TrustOptions, parse_targets, replace,
+        warn_of_parts,
+    },
     pull::PullSources,
 };
 use crate::{
@@ -67,6 +70,8 @@ pub(crate) struct Args {
     grants: bool,
     #[command(flatten)]
     trust: TrustOptions,
+    #[command(flatten)]
+    erasures: ErasureOptions,
     /// Write the statement to this new file instead of standard output
     #[arg(long, value_name = "FILE")]
     statement: Option<PathBuf>,
@@ -94,6 +99,7 @@ impl Args {
             context.log_entry.add_subject(&root);
             context.log_entry.add_detail("target", &into.to_string());
         }
+        let erasures = self.fetch_erasures(context)?;
         let puller = self.pull_sources.puller(context, root)?;
         let (arrivals, progress) = (Arrivals::default(), &context.progress);
         puller.pull(&Scope::Top, &began, &arrivals, progress)?;
@@ -119,7 +125,7 @@ impl Args {
             trust.check(context, &blocks, &root, &snapshot, &planned, self.options())?;
         replace::refuse_deletion_of_inputs(&deletions, &self.keys.files())?;
         if self.dry_run {
-            print_plan(context, &planned)?;
+            print_plan(context, &snapshot, &planned)?;
             return replace::print_deletions(context, &deletions);
         }
         warn_of_parts(context, &planned)?;
@@ -129,7 +135,12 @@ impl Args {
             .as_deref()
             .map(OutputFile::create)
             .transpose()?;
-        let done = self.migrate(context, &puller, &store, &snapshot, &planned, options)?;
+        // The search for erased persons needs all tables before the first row is restored.
+        let needed = erasures.needed_streams(&snapshot, &planned);
+        let early = pull_streams(&puller, &snapshot, &needed, &began, &arrivals, progress)?;
+        erasures.apply(context, &blocks, &snapshot, &planned)?;
+        let mut done = self.migrate(context, &puller, &store, &snapshot, &planned, options)?;
+        done.pulled.add(early);
         let bar = ProgressBar::start(&context.ui, "reading back", &Default::default());
         let streams = migrate::read_back(&snapshot, &planned, progress)?;
         drop(bar);
@@ -162,6 +173,20 @@ impl Args {
         drop((store, puller));
         context.describe_imported(&[root], &self.keys);
         self.print_report(context, &done, &migration, &statement, out)
+    }
+
+    /// Reads the lists of erasures, after fetching those that have a CID.
+    fn fetch_erasures(&self, context: &Context) -> Result<Erasures, CliError> {
+        for root in self.erasures.roots() {
+            let puller = self.pull_sources.puller(context, root)?;
+            puller.pull(
+                &Scope::Whole,
+                &context.now(),
+                &Arrivals::default(),
+                &context.progress,
+            )?;
+        }
+        self.erasures.load(context, &self.keys)
     }
 
     fn options(&self) -> ImportOptions {

@@ -35,6 +35,7 @@ mod share;
 mod show;
 mod stats;
 mod status;
+mod subject;
 mod verify;
 
 use clap::{CommandFactory, Parser, Subcommand};
@@ -70,6 +71,8 @@ pub(crate) enum Command {
     Anonymize(anonymize::Args),
     #[command(subcommand)]
     Pseudonyms(pseudonyms::Command),
+    #[command(subcommand)]
+    Subject(subject::Command),
     Run(run::Args),
     #[command(subcommand)]
     Plan(plan::Command),
@@ -143,6 +146,7 @@ impl Command {
             Self::Export(args) => args.run(context),
             Self::Anonymize(args) => args.run(context),
             Self::Pseudonyms(command) => command.run(context),
+            Self::Subject(command) => command.run(context),
             Self::Run(args) => args.run(context),
             Self::Plan(command) => command.run(context),
             Self::Status(args) => args.run(context),

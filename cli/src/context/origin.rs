@@ -6,14 +6,15 @@ use connectors::{
     database::{Database, StoredDatabase},
     files::source::StoredTree,
 };
+use privacy::subject::ErasureList;
 use protocol::manifest::{Engine, StreamKind};
-use snapshot::{home::Home, open::OpenSnapshot};
+use snapshot::{blocks::Blocks, home::Home, open::OpenSnapshot};
 
 use super::Context;
 use crate::{
     errors::CliError,
     input::{KeyOptions, SnapshotInput},
-    output::Printable,
+    output::{Printable, ProgressBar},
 };
 
 impl Context {
@@ -31,6 +32,38 @@ impl Context {
             ))?;
             Ok(false)
         })
+    }
+
+    /// Searches some sources of a snapshot for erased persons, so that nothing reads their rows from it.
+    pub(crate) fn erase_again(
+        &self,
+        list: &ErasureList,
+        blocks: &Blocks<'_>,
+        snapshot: &OpenSnapshot,
+        sources: &[usize],
+        keys: &KeyOptions,
+    ) -> Result<(), CliError> {
+        if !sources
+            .iter()
+            .any(|&source| list.applies_to(snapshot, source))
+        {
+            return Ok(());
+        }
+        let identities = keys.load(self.open_home_if_any()?.as_ref(), &self.ui)?;
+        let _bar = ProgressBar::start(
+            &self.ui,
+            "searching for erased persons",
+            &Default::default(),
+        );
+        list.apply(blocks, snapshot, sources, &identities, &self.progress)?;
+        let rows: u64 = snapshot
+            .manifest
+            .streams
+            .iter()
+            .map(|stream| snapshot.erased_rows(stream))
+            .sum();
+        self.log_entry.add_detail("erased", &rows.to_string());
+        Ok(())
     }
 
     /// Calls `f` with the only database of a snapshot, and with its trees. If there are `names`, only these sources count.
@@ -70,6 +103,12 @@ impl Context {
                 ))
                 .with_hint(hint));
             };
+            // No earlier erasure applies to the new snapshot, so it must not get the erased rows.
+            if let Some(home) = self.open_home_if_any()?
+                && let Some(list) = ErasureList::of_home(&home)?
+            {
+                self.erase_again(&list, blocks, &snapshot, &[index], keys)?;
+            }
             let trees = snapshot.manifest.streams.iter().filter(|stream| {
                 stream.meta.kind == StreamKind::Tree && is_chosen(stream.meta.source as usize)
             });

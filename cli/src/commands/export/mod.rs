@@ -35,7 +35,7 @@ use self::{
 };
 use super::pin;
 use crate::{
-    commands::options::{EncryptionOptions, KuboOptions, Selection},
+    commands::options::{EncryptionOptions, KuboOptions, Selection, last_erasures},
     context::Context,
     errors::CliError,
     input::KeyOptions,
@@ -298,6 +298,7 @@ impl Args {
     ) -> Result<ExportReport, CliError> {
         let snapshot = self.encryption.snapshot(context, home);
         let options = ExportOptions {
+            last_erasures: last_erasures(context, home, &sources)?,
             level: self.level,
             padded: self.pad,
             keeps_summary: context.ui.is_job(),

@@ -6,6 +6,7 @@ use connectors::{SourceOptions, database::Database, has_prefix};
 use privacy::{
     map::{DeclaredReference, Map},
     report,
+    subject::StoredMap,
     subset::{TableCount, Tenant},
     tenant::{FilePattern, TenantSource, Tree},
 };
@@ -155,11 +156,18 @@ impl TenantOptions {
             .iter()
             .map(|pattern| pattern.text().to_owned())
             .collect();
-        let request = self.rows.request(Map {
+        let mut map = match context.open_home_if_any()?.filter(|_| !self.rows.has_map()) {
+            Some(home) => StoredMap::find(&home, &database.description().identity)?
+                .map(|stored| stored.map)
+                .unwrap_or_default(),
+            None => Map::default(),
+        };
+        map.extend(Map {
             exclude,
             references: self.references.clone(),
             ..Map::default()
-        })?;
+        });
+        let request = self.rows.request(map)?;
         let bar = ProgressBar::start(&context.ui, "selecting rows", &context.progress);
         let mut source =
             TenantSource::select(database, tenant.clone(), request, &context.progress)?;

@@ -1,6 +1,7 @@
 //! Options that several commands have.
 
 mod encryption;
+mod erasures;
 mod format;
 mod kubo;
 pub(super) mod replace;
@@ -10,6 +11,7 @@ mod targets;
 mod trust;
 
 pub(crate) use encryption::EncryptionOptions;
+pub(super) use erasures::{ErasureOptions, Erasures, last_erasures, read_list};
 pub(super) use format::FormatArg;
 pub(super) use kubo::{KuboOptions, without_embedded};
 pub(super) use replace::ReplaceOptions;

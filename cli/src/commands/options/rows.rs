@@ -41,6 +41,10 @@ impl RowOptions {
         self.map.is_some() || self.foreign_rows.is_some()
     }
 
+    pub(crate) fn has_map(&self) -> bool {
+        self.map.is_some()
+    }
+
     /// Returns the request, whose map extends `map`.
     pub(crate) fn request(&self, mut map: Map) -> Result<Request, CliError> {
         map.shared.extend_from_slice(&self.shared);

@@ -20,6 +20,7 @@ struct JsonStatement {
     began: String,
     ended: String,
     streams: usize,
+    erased: u64,
     omitted: Vec<String>,
     differing: Vec<String>,
 }
@@ -76,6 +77,14 @@ pub(super) fn verify_statement(context: &Context, path: &Path) -> Result<(), Cli
             ),
         }
     );
+    let erased = migration
+        .streams
+        .iter()
+        .map(|stream| stream.erased)
+        .fold(0, u64::saturating_add);
+    if erased > 0 {
+        text.push_str(&format!("; rows erased again: {erased}"));
+    }
     if !omitted.is_empty() {
         let omitted = omitted.join(", ");
         text.push_str(&format!("; not included: {}", Printable(&omitted)));
@@ -87,6 +96,7 @@ pub(super) fn verify_statement(context: &Context, path: &Path) -> Result<(), Cli
         began: migration.began,
         ended: migration.ended,
         streams: count,
+        erased,
         omitted,
         differing,
     };

@@ -1,0 +1,179 @@
+//! `souverain subject export`: writes the data of one person.
+
+use std::{
+    io::Write,
+    path::{Path, PathBuf},
+};
+
+use privacy::subject::{Language, PersonalData, Register, RequestKind, Scope};
+use protocol::log::entry::Action;
+use serde::Serialize;
+use snapshot::{disk::deletion::refuse_home, home::Home, keys::RecipientSet};
+
+use super::{PersonOptions, log_requests, rows};
+use crate::{
+    context::Context,
+    errors::CliError,
+    input::{passphrase, terminal_prompt},
+    output::{OutputFile, Printable, ProgressBar},
+};
+
+/// Export the data of one person, and print the path of the result
+///
+/// The result is a directory with a page to read (index.html), the rows as JSON and CSV, and a description of the fields. If it
+/// is encrypted, it is a tar archive that `age -d` decrypts. The open requests of the person for this export are closed.
+#[derive(Debug, clap::Args)]
+#[command(after_help = "Examples:\n  \
+    souverain subject export alice@example.org\n  \
+    souverain subject export users.id=7 --portable --to age1… --output alice.tar.age")]
+pub(crate) struct Args {
+    #[command(flatten)]
+    person: PersonOptions,
+    /// Export only the data that the person provided
+    #[arg(long)]
+    portable: bool,
+    /// Write to this new directory, or file if encrypted [default: personal-data-N or personal-data-N.tar.age, after the request]
+    #[arg(long, short = 'o', value_name = "PATH")]
+    output: Option<PathBuf>,
+    /// Write the page in this language [default: that in the person's rows, or else en]
+    #[arg(long, value_name = "en|fr", value_parser = |text: &str| Language::of(text).ok_or("neither en nor fr"))]
+    language: Option<Language>,
+    /// Encrypt only to this recipient, as for `souverain export`; can be repeated
+    #[arg(long, value_name = "RECIPIENT")]
+    to: Vec<String>,
+    /// Encrypt to a passphrase, from SOUVERAIN_PASSPHRASE or the prompt
+    #[arg(long, conflicts_with = "to")]
+    passphrase: bool,
+    /// Encrypt to the passphrase in the first line of this file
+    #[arg(long, value_name = "FILE", conflicts_with = "to")]
+    passphrase_file: Option<PathBuf>,
+}
+
+#[derive(Serialize)]
+struct Count<'a> {
+    database: &'a str,
+    table: &'a str,
+    rows: usize,
+}
+
+#[derive(Serialize)]
+struct Exported<'a> {
+    path: &'a Path,
+    encrypted: bool,
+    requests: &'a [u64],
+}
+
+impl Args {
+    pub(super) fn run(self, context: &Context, home: &Home) -> Result<(), CliError> {
+        let (maps, who, recipients) = (
+            self.person.maps(home)?,
+            &self.person.who,
+            self.recipients(context)?,
+        );
+        let (scope, kind) = match self.portable {
+            true => (Scope::Provided, RequestKind::Portability),
+            false => (Scope::All, RequestKind::Access),
+        };
+        context.log_entry.begin(home, Action::SUBJECT_EXPORT)?;
+        let bar = ProgressBar::start(&context.ui, "searching", &context.progress);
+        let data = PersonalData::collect(&maps, who, scope, &context.progress)?;
+        drop(bar);
+        data.warnings
+            .iter()
+            .try_for_each(|warning| context.ui.warn(Printable(warning)))?;
+        if !data.is_known {
+            return Err(CliError::failed("no database has a row of this person").with_hint(
+                "check the spelling and the maps; if you hold no data, tell the person, and run `souverain subject requests close ID`",
+            ));
+        }
+        let mut register = Register::open(home)?;
+        let extension = if recipients.is_some() { ".tar.age" } else { "" };
+        let default = || {
+            format!(
+                "personal-data-{}{extension}",
+                register.id_to_answer(kind, who)
+            )
+            .into()
+        };
+        let path = self.output.clone().unwrap_or_else(default);
+        write(
+            &data,
+            self.language.or(data.language).unwrap_or_default(),
+            recipients.as_ref(),
+            &path,
+        )?;
+        let requests = register.answer(kind, who)?;
+        drop(register);
+        log_requests(context, &requests);
+        let exported = Exported {
+            path: &path,
+            encrypted: recipients.is_some(),
+            requests: &requests,
+        };
+        context
+            .log_entry
+            .record_printed(print(context, &data, &exported))
+    }
+
+    fn recipients(&self, context: &Context) -> Result<Option<RecipientSet>, CliError> {
+        Ok(if self.passphrase || self.passphrase_file.is_some() {
+            Some(RecipientSet::passphrase(passphrase::choose(
+                self.passphrase_file.as_deref(),
+            )?))
+        } else if self.to.is_empty() {
+            None
+        } else {
+            Some(
+                context
+                    .recipients(&self.to)?
+                    .with_prompt(terminal_prompt(&context.ui)),
+            )
+        })
+    }
+}
+
+fn write(
+    data: &PersonalData,
+    language: Language,
+    recipients: Option<&RecipientSet>,
+    path: &Path,
+) -> Result<(), CliError> {
+    if let Some(recipients) = recipients {
+        let mut file = OutputFile::create(path)?;
+        file.writer()
+            .write_all(&data.encrypt(language, recipients)?)?;
+        return file.publish();
+    }
+    refuse_home(path)?;
+    if path.symlink_metadata().is_ok() {
+        return Err(
+            CliError::failed(format!("{} already exists", path.display()))
+                .with_hint("pass another path with `--output`"),
+        );
+    }
+    Ok(data.write_directory(language, path)?)
+}
+
+fn print(context: &Context, data: &PersonalData, exported: &Exported<'_>) -> Result<(), CliError> {
+    let ui = &context.ui;
+    for (database, table, count) in data.counts() {
+        match ui.is_json() {
+            true => ui.print_object(
+                "subject_table",
+                &Count {
+                    database,
+                    table,
+                    rows: count,
+                },
+            )?,
+            false => ui.note(Printable(&format!(
+                "{database}/{table}: {}",
+                rows(count as u64)
+            ))),
+        }
+    }
+    if !exported.encrypted {
+        ui.note("the files are not encrypted: delete them when the person has them");
+    }
+    ui.print_result("subject_export", exported, exported.path.display())
+}
