@@ -1,0 +1,101 @@
+//! Exports of the data of one person.
+
+use std::{fs, process::Command};
+
+use serde_json::{Value, json};
+use souverain_tests::program::tree;
+
+use super::{Engine, Shop};
+
+fn read(shop: &Shop, path: &str) -> String {
+    fs::read_to_string(shop.sandbox.path(path)).expect("reads")
+}
+
+/// Returns the tables of the only database in an export.
+fn tables(shop: &Shop, directory: &str) -> Value {
+    let data: Value =
+        serde_json::from_str(&read(shop, &format!("{directory}/data.json"))).expect("JSON");
+    data.as_object()
+        .and_then(|databases| databases.values().next())
+        .expect("a database")
+        .clone()
+}
+
+#[test]
+fn person_gets_all_own_rows_and_none_of_others() {
+    for engine in [Engine::Postgres, Engine::Sqlite] {
+        let shop = Shop::new(engine);
+        assert_eq!(
+            shop.ok("subject export canary@example.org"),
+            "personal-data-1"
+        );
+        assert_eq!(shop.ok("subject export users.id=7"), "personal-data-2");
+        let all = tables(&shop, "personal-data-1");
+        assert_eq!(all, tables(&shop, "personal-data-2"));
+        let counts = all
+            .as_object()
+            .expect("tables")
+            .iter()
+            .map(|(name, rows)| (name.clone(), json!(rows.as_array().map(Vec::len))));
+        let expected = json!({
+            "addresses": 1, "users": 1, "orders": 2, "order_items": 2, "invoices": 2, "posts": 2, "comments": 1, "messages": 2,
+            "newsletter": 1, "visits": 2,
+        });
+        assert_eq!(Value::Object(counts.collect()), expected);
+        assert_eq!(all["users"][0]["risk_score"], 4711);
+        let root = shop.sandbox.path("personal-data-1");
+        let files: Vec<String> = tree(&root)
+            .keys()
+            .filter_map(|path| fs::read_to_string(root.join(path)).ok())
+            .collect();
+        assert_eq!(files.len(), 13);
+        assert!(
+            files
+                .iter()
+                .all(|text| !text.contains("other") && !text.contains("canary secret"))
+        );
+        assert!(files.iter().any(|text| text.starts_with(
+            "id,user_id,contact_email,note\n1,7,,\"canary order, \"\"quoted\"\"\"\n"
+        )));
+        let page = read(&shop, "personal-data-1/index.html");
+        assert!(
+            page.contains("<html lang=\"fr\">")
+                && page.contains("canary &#60;b&#62;name")
+                && page.contains("tax law")
+        );
+        assert!(read(&shop, "personal-data-1/fields.json").contains("\"password_hash\""));
+    }
+}
+
+#[test]
+fn portable_export_has_only_provided_data_and_age_decrypts_it() {
+    let shop = Shop::new(Engine::Sqlite);
+    shop.ok("subject export canary@example.org --portable --language en --to home/recipients.txt -o alice.tar.age");
+    let mut unpack = Command::new("sh");
+    unpack
+        .args(["-c", "age -d -i home/identity.txt alice.tar.age | tar -x"])
+        .current_dir(shop.sandbox.path(""));
+    assert!(unpack.status().expect("runs").success());
+    let provided = tables(&shop, "personal-data");
+    assert_eq!(provided["messages"], json!([{ "body": "canary message" }]));
+    assert_eq!(provided["users"][0]["email"], "Canary@example.org");
+    assert!(provided["users"][0].get("risk_score").is_none() && provided.get("invoices").is_none());
+    assert!(read(&shop, "personal-data/index.html").contains("<html lang=\"en\">"));
+}
+
+#[test]
+fn refuses_unclear_persons_and_existing_paths() {
+    let shop = Shop::new(Engine::Sqlite);
+    for (arguments, error) in [
+        ("nobody@example.org", "no database has a row"),
+        ("users.company_id=1", "2 rows have this value"),
+        ("products.id=1", "no table with personal data"),
+        ("users.id=7 -o shop.sqlite", "already exists"),
+        ("users.id=7 -o home/out", "home"),
+        ("users.id=7 --database sqlite:none", "no map of"),
+    ] {
+        shop.run(&format!("subject export {arguments}"))
+            .failed(1, error);
+    }
+    assert_eq!(shop.ok("subject requests"), "");
+}
