@@ -10,7 +10,12 @@ use std::{
     process::{Command, Stdio},
 };
 
-const PAGES: &[&str] = &["README.md", "docs/guide.md"];
+const PAGES: &[&str] = &[
+    "README.md",
+    "docs/guide.md",
+    "docs/subjects.md",
+    "docs/fr/subjects.md",
+];
 /// Replaces the temporary HOME in the pages.
 const HOME: &str = "/home/me";
 const MARK: char = '\u{1}';
