@@ -25,7 +25,7 @@ pub const COVERAGE: &str = "coverage";
 /// Name of the detail with the recipients that a copy of an identity belongs to, one per line.
 pub const BACKUP_OF: &str = "backup-of";
 
-const FILE: &str = "clear-details.jsonl";
+pub const FILE: &str = "clear-details.jsonl";
 
 #[derive(Serialize, Deserialize)]
 struct Line {

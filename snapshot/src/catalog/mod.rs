@@ -56,6 +56,22 @@ pub fn source_location(store: &Store, id: &SourceId) -> Result<Option<String>, S
     }))
 }
 
+/// Returns the argument of `souverain export` for a source, without the name of a user. Returns `None` for standard input, for a
+/// part of a source, and for a source that an earlier version exported.
+pub fn source_argument(store: &Store, id: &SourceId) -> Result<Option<String>, StoreError> {
+    let identity = store.value(Table::Config, &[KEY_SOURCE, id.0.as_bytes()].concat())?;
+    let identity = identity
+        .and_then(|identity| String::from_utf8(identity).ok())
+        .unwrap_or_default();
+    Ok(match identity.split('\0').collect::<Vec<_>>()[..] {
+        ["tree", directory, ""] => Some(directory.to_owned()),
+        ["tree", directory, file] => Some(format!("{directory}/{file}")),
+        ["postgres", address] => Some(format!("postgres://{address}")),
+        [kind @ ("sqlite" | "csv" | "jsonl" | "json"), path] => Some(format!("{kind}:{path}")),
+        _ => None,
+    })
+}
+
 /// A finished snapshot.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SnapshotRecord {
