@@ -1,0 +1,94 @@
+//! Keeps the results of an audit beside its log entry, and finds the last ones.
+
+use agent::log::{self, LogError};
+use cid::Cid;
+use memchr::memmem::Finder;
+use protocol::log::{
+    entry::{Action, Outcome, UnverifiedEntry},
+    keys::Validity,
+};
+use snapshot::home::Home;
+
+use crate::{AuditError, Report, attachments, output::oscal};
+
+/// Number of entries to read at a time.
+const BATCH_SIZE: usize = 256;
+
+/// Audit whose results are in the home.
+#[derive(Debug)]
+pub struct RecordedAudit {
+    pub report: Report,
+    /// Subjects of the log entry: the digests of the OSCAL results, and of the report.
+    pub digests: [Cid; 2],
+}
+
+impl RecordedAudit {
+    /// Stores the results. They count once the caller has added a log entry with the digests.
+    pub fn store(home: &Home, report: Report) -> Result<Self, AuditError> {
+        let encoded = serde_json::to_vec(&report).expect("plain structures serialize");
+        let digests = [
+            attachments::store(home, &oscal::canonical(&oscal::results(&report)))?,
+            attachments::store(home, &encoded)?,
+        ];
+        Ok(Self { report, digests })
+    }
+
+    /// Returns the last audit in the log of a home, or `None` if there was none.
+    pub fn last(home: &Home) -> Result<Option<Self>, AuditError> {
+        last_digests(home)?
+            .map(|digests| Self::read(home, digests))
+            .transpose()
+    }
+
+    pub(crate) fn read(home: &Home, digests: [Cid; 2]) -> Result<Self, AuditError> {
+        let report = parse(home, &digests[1])?;
+        Ok(Self { report, digests })
+    }
+
+    /// Returns the results in OSCAL, as the program that made the audit wrote them.
+    pub fn oscal(&self, home: &Home) -> Result<serde_json::Value, AuditError> {
+        parse(home, &self.digests[0])
+    }
+}
+
+fn parse<T: serde::de::DeserializeOwned>(home: &Home, digest: &Cid) -> Result<T, AuditError> {
+    serde_json::from_slice(&attachments::read(home, digest)?).map_err(|_| AuditError::Attachment {
+        path: attachments::path(home, digest),
+    })
+}
+
+fn last_digests(home: &Home) -> Result<Option<[Cid; 2]>, LogError> {
+    let Some(reader) = log::open_own(home.path())? else {
+        return Ok(None);
+    };
+    let (keys, size) = (log::key_history(&reader)?, reader.head().size);
+    // A fast search, so that only a few entries are parsed.
+    let finder = Finder::new(Action::AUDIT.as_str()).into_owned();
+    for begin in (0..size.div_ceil(BATCH_SIZE as u64))
+        .rev()
+        .map(|batch| batch * BATCH_SIZE as u64)
+    {
+        let entries = reader.entries(begin..size.min(begin + BATCH_SIZE as u64))?;
+        let found = entries
+            .iter()
+            .enumerate()
+            .rev()
+            .find_map(|(offset, bytes)| {
+                let index = begin + offset as u64;
+                finder
+                    .find(bytes)
+                    .filter(|_| keys.validity(index) == Validity::Valid)?;
+                let entry = UnverifiedEntry::parse(bytes)
+                    .ok()?
+                    .verify(keys.key_at(index))
+                    .ok()?;
+                let fields = entry.fields();
+                let is_audit = fields.action == Action::AUDIT && fields.outcome == Outcome::Ok;
+                fields.subject[..].try_into().ok().filter(|_| is_audit)
+            });
+        if found.is_some() {
+            return Ok(found);
+        }
+    }
+    Ok(None)
+}
