@@ -1,0 +1,160 @@
+//! Gathers everything that the checks look at: the settings, the log, the snapshots, and their copies.
+
+pub(crate) mod copies;
+pub(crate) mod log;
+pub(crate) mod series;
+pub(crate) mod snapshots;
+
+use std::{collections::BTreeSet, fmt, path::PathBuf};
+
+use agent::drill::{self, Drill};
+use jiff::Timestamp;
+use snapshot::{federation::Federation, home::Home, places::Places, progress::Progress};
+use store::Store;
+
+use self::{
+    copies::{Copies, Sharing},
+    log::{DrillEntry, LogFacts},
+    series::Series,
+    snapshots::Snapshot,
+};
+use crate::{
+    AuditError,
+    settings::{Limit, Settings},
+};
+
+/// The home, and facts that only the command line knows.
+#[derive(Debug)]
+pub struct Inputs<'a> {
+    pub home: &'a Home,
+    pub now: Timestamp,
+    pub plans: Vec<Plan>,
+    /// Directories outside the home in which the user may keep identities.
+    pub key_directories: Vec<PathBuf>,
+    /// Command that runs this program on the home, quoted for a shell.
+    pub program: String,
+    pub progress: Progress,
+}
+
+#[derive(Clone, Debug)]
+pub struct Plan {
+    pub name: String,
+    /// Replaces the limit for exports.
+    pub max_age: Option<Limit>,
+}
+
+pub(crate) struct Evidence<'a> {
+    pub(crate) inputs: &'a Inputs<'a>,
+    pub(crate) settings: Settings,
+    pub(crate) places: Places,
+    pub(crate) federation: Federation,
+    /// Recipients of the next export.
+    pub(crate) default_recipients: BTreeSet<String>,
+    pub(crate) log: LogFacts,
+    /// Oldest first.
+    pub(crate) snapshots: Vec<Snapshot>,
+    pub(crate) series: Vec<Series>,
+    pub(crate) sharing: Sharing,
+    pub(crate) copies: Copies,
+}
+
+impl<'a> Evidence<'a> {
+    pub(crate) fn gather(inputs: &'a Inputs<'a>) -> Result<Self, AuditError> {
+        let home = inputs.home;
+        let (settings, places) = (Settings::read(home.path())?, Places::read(home.path())?);
+        let default_recipients = home
+            .default_recipients()?
+            .strings()
+            .map(str::to_owned)
+            .collect();
+        let mut log = LogFacts::read(home, &inputs.progress)?;
+        let store = Store::open_read(home.path(), "audit")?;
+        let snapshots = snapshots::read(&store, &log)?;
+        let sharing = Sharing::read(&store, &snapshots)?;
+        Ok(Self {
+            series: series::find(&store, &inputs.plans, &snapshots)?,
+            copies: std::mem::take(&mut log.transfers).into_copies(&snapshots, &sharing, &log),
+            // Without it, findings only lack the names of peers.
+            federation: Federation::load(home.path()).unwrap_or_default(),
+            inputs,
+            settings,
+            places,
+            default_recipients,
+            log,
+            snapshots,
+            sharing,
+        })
+    }
+
+    /// Returns a command of this program.
+    pub(crate) fn command(&self, arguments: impl fmt::Display) -> String {
+        format!("{} {arguments}", self.inputs.program)
+    }
+
+    /// Returns the option that names an identity, if the home has none.
+    pub(crate) fn identity_option(&self) -> &'static str {
+        self.inputs
+            .home
+            .identity_path()
+            .map_or(" -i IDENTITY", |_| "")
+    }
+
+    /// Returns the declared recipients.
+    pub(crate) fn declared(&self) -> &BTreeSet<String> {
+        self.settings
+            .recipients
+            .as_ref()
+            .unwrap_or(&self.default_recipients)
+    }
+
+    /// Iterates over the snapshots that this home exported, newest first.
+    pub(crate) fn exports(&self) -> impl Iterator<Item = &Snapshot> + Clone {
+        self.snapshots
+            .iter()
+            .rev()
+            .filter(|snapshot| snapshot.is_own())
+    }
+
+    /// Iterates over the drills, newest first, with their statements as far as they are in the home.
+    pub(crate) fn drills(&self) -> impl Iterator<Item = (&DrillEntry, Option<Drill>)> {
+        let stored = |digest| drill::stored(self.inputs.home, &digest).ok().flatten();
+        self.log
+            .drills
+            .iter()
+            .rev()
+            .map(move |logged| (logged, logged.statement.and_then(stored)))
+    }
+
+    pub(crate) fn drill_command(&self) -> String {
+        // `latest` could be a snapshot of another home.
+        let is_own = self.snapshots.last().is_none_or(Snapshot::is_own);
+        let newest = self
+            .exports()
+            .next()
+            .filter(|_| !is_own)
+            .map(|snapshot| snapshot.root().to_string());
+        self.command(format!(
+            "drill {}{}",
+            newest.as_deref().unwrap_or("latest"),
+            self.identity_option()
+        ))
+    }
+
+    /// Returns the end of the validity of an event, or `None` if it has ended. An event in the future proves nothing.
+    pub(crate) fn valid_until(&self, time: Timestamp, limit: Limit) -> Option<Timestamp> {
+        const CLOCK_ERROR_MAX: Limit = Limit { hours: 1 };
+        let (now, end) = (self.inputs.now, limit.after(time));
+        (now <= end && time <= CLOCK_ERROR_MAX.after(now)).then_some(end)
+    }
+}
+
+/// Quotes a word for a shell, if necessary.
+#[must_use]
+pub fn quote(word: impl fmt::Display) -> String {
+    let word = word.to_string();
+    let is_plain = |c: char| c.is_ascii_alphanumeric() || "/._-:@=+,".contains(c);
+    match !word.is_empty() && word.chars().all(is_plain) {
+        true => word,
+        false => format!("'{}'", word.replace('\'', r"'\''")),
+    }
+}
