@@ -1,0 +1,294 @@
+//! Each copy is in a declared place that the owner allows. There is one finding for each place, and for each unknown holder.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::Path,
+};
+
+use cid::Cid;
+use snapshot::places::{HOME, Place};
+
+use super::Check;
+use crate::{
+    Finding, Status,
+    evidence::{
+        Evidence,
+        copies::{UNRECORDED, Way},
+        log::EntryRef,
+        quote,
+    },
+    statement::{Claim, Statement},
+    text::{Message, Value, message},
+};
+
+pub(super) const CHECK: Check = Check {
+    id: "places-holders",
+    criteria: &[
+        "gdpr-44",
+        "gdpr-30",
+        "csf-sov-3",
+        "c3a-sov-3",
+        "secnumcloud-19.2",
+        "nis2-4.2",
+    ],
+    run,
+};
+
+/// Evidence that a holder has a snapshot.
+struct Copy<'a> {
+    holder: &'a str,
+    root: Cid,
+    way: Way,
+    entry: Option<EntryRef>,
+}
+
+fn run(evidence: &Evidence<'_>) -> Vec<Finding> {
+    // Places and unknown holders can have the same names.
+    let key = |holder| match evidence.places.find(holder) {
+        Some(place) => (place.name.as_str(), true),
+        None => (directory_or_name(holder), false),
+    };
+    let mut groups: BTreeMap<(&str, bool), Vec<Copy<'_>>> =
+        BTreeMap::from([(key(HOME), Vec::new())]);
+    let mut deleted = BTreeMap::new();
+    let deletions = deletions(evidence);
+    for (holder, copies) in &evidence.copies {
+        let group = key(holder);
+        let deletion = deletions
+            .iter()
+            .rev()
+            .find(|(_, stated, _)| Path::new(holder).starts_with(stated));
+        for (&(root, way), &entry) in copies {
+            match deletion.filter(|(stated, ..)| way != Way::Shared && entry < Some(*stated)) {
+                Some((stated, name, by)) => drop(deleted.insert(*name, (*stated, *by))),
+                None => groups.entry(group).or_default().push(Copy {
+                    holder,
+                    root,
+                    way,
+                    entry,
+                }),
+            }
+        }
+    }
+    let mut findings = Vec::new();
+    for ((name, is_declared), mut copies) in groups {
+        copies.sort_by_key(|copy| std::cmp::Reverse(copy.entry));
+        let has_home = key(HOME) == (name, is_declared);
+        let place = evidence
+            .places
+            .iter()
+            .find(|place| is_declared && place.name == name);
+        let finding = match place {
+            Some(place) => declared(evidence, place, &copies, has_home),
+            None => unknown(evidence, name),
+        };
+        let home = has_home.then(|| message!("place.home", n = evidence.snapshots.len()));
+        findings.push(
+            finding
+                .because(home)
+                .examples(copies.iter().map(|copy| describe(evidence, copy))),
+        );
+    }
+    // A forbidden place is worse than an unknown one.
+    findings.sort_by_key(|finding| finding.title.key != "place.forbidden");
+    findings.extend(deleted.into_iter().filter_map(|(holder, (entry, by))| {
+        let until = evidence.valid_until(entry.time, evidence.settings.limits.statement)?;
+        let answer = message!(
+            "place.deleted",
+            holder = Value::code(label(evidence, holder))
+        );
+        let signed = message!(
+            "statement.signed",
+            by = by,
+            date = Value::date(entry.time),
+            entry = entry.seq
+        );
+        Some(
+            Finding::new(Status::Stated, message!("place.question"))
+                .about(&format!("deleted {holder}"))
+                .because([answer, signed])
+                .until(until),
+        )
+    }));
+    findings
+}
+
+fn declared(
+    evidence: &Evidence<'_>,
+    place: &Place,
+    copies: &[Copy<'_>],
+    has_home: bool,
+) -> Finding {
+    let places = &evidence.places;
+    let facts = message!(
+        "place.facts",
+        place = Value::code(&place.name),
+        operator = place.operator.as_str(),
+        country = place.country.to_string(),
+        control = place.controlled_from.to_string(),
+    );
+    let Some(country) = [&place.country, &place.controlled_from]
+        .into_iter()
+        .find(|country| !places.allows(country))
+    else {
+        let title = message!("place.pass", place = Value::code(&place.name));
+        return Finding::new(Status::Pass, title)
+            .about(&place.name)
+            .because([facts]);
+    };
+    // A pin and a share end with a command of their own.
+    let holders: BTreeSet<&str> = copies
+        .iter()
+        .filter(|copy| !matches!(copy.way, Way::Shared | Way::Pinned) || copy.holder == UNRECORDED)
+        .map(|copy| directory_or_name(copy.holder))
+        .collect();
+    let deletions = holders.into_iter().map(|holder| {
+        format!(
+            "audit deleted {} --by NAME",
+            quote(name_of(evidence, holder))
+        )
+    });
+    let commands = copies
+        .iter()
+        .flat_map(|copy| withdrawal(evidence, copy))
+        .chain(deletions);
+    let commands = commands.chain(has_home.then(|| declaration(&place.name)));
+    Finding::new(Status::Fail, message!("place.forbidden"))
+        .about(&place.name)
+        .because([
+            facts,
+            message!("place.not-allowed", country = country.to_string()),
+        ])
+        .fixed_by(commands.map(|arguments| evidence.command(arguments)))
+        .note(if has_home {
+            message!("place.move-note")
+        } else {
+            message!("place.delete-note")
+        })
+}
+
+fn unknown(evidence: &Evidence<'_>, holder: &str) -> Finding {
+    let name = name_of(evidence, holder);
+    Finding::new(Status::Fail, message!("place.unknown"))
+        .about(&name)
+        .because([message!(
+            "place.undeclared",
+            holder = Value::code(label(evidence, holder))
+        )])
+        .because((holder == UNRECORDED).then(|| message!("place.unrecorded")))
+        .fixed_by([evidence.command(declaration(&name))])
+        .note(message!("place.declare-note"))
+}
+
+fn declaration(name: &str) -> String {
+    format!(
+        "audit place {} --operator OPERATOR --country COUNTRY --controlled-from CONTROLLING_COUNTRY",
+        quote(name)
+    )
+}
+
+/// Returns the arguments of the commands that end the access or the pin of a holder.
+fn withdrawal(
+    evidence: &Evidence<'_>,
+    Copy {
+        holder, root, way, ..
+    }: &Copy<'_>,
+) -> Vec<String> {
+    match way {
+        Way::Shared => {
+            let (Some(share), Ok(peer)) = (evidence.sharing.shares.get(root), holder.parse())
+            else {
+                return Vec::new();
+            };
+            let name = name_of(evidence, holder);
+            let has_peer = |group: &&_| {
+                evidence
+                    .sharing
+                    .groups
+                    .get(*group)
+                    .is_some_and(|peers| peers.contains(&peer))
+            };
+            let groups = share
+                .groups
+                .iter()
+                .filter(has_peer)
+                .map(|group| format!("group {group} --remove {name}"));
+            groups
+                .chain(
+                    share
+                        .peers
+                        .contains(&peer)
+                        .then(|| format!("share {root} --without {name}")),
+                )
+                .collect()
+        }
+        Way::Pinned if holder.contains([':', '/']) => vec![format!(
+            "pin remove {root} --backend {}",
+            quote(format!("kubo={holder}"))
+        )],
+        Way::Pinned if *holder != UNRECORDED => {
+            vec![format!("pin remove {root} --pin-service {}", quote(holder))]
+        }
+        _ => Vec::new(),
+    }
+}
+
+fn describe(evidence: &Evidence<'_>, copy: &Copy<'_>) -> Message {
+    let (holder, cid) = (Value::code(label(evidence, copy.holder)), copy.root);
+    let Some(entry) = copy.entry else {
+        return message!("place.has-access", holder = holder, cid = cid);
+    };
+    let key = match copy.way {
+        Way::Served => "place.served",
+        Way::Pinned => "place.pinned",
+        Way::Shared => "place.shared",
+        Way::Received => "place.received",
+        Way::Written => "place.written",
+    };
+    message!(
+        key,
+        holder = holder,
+        cid = cid,
+        date = Value::date(entry.time),
+        entry = entry.seq
+    )
+}
+
+/// Returns the entry, the holder and the person of each statement about deleted copies.
+fn deletions<'a>(evidence: &'a Evidence<'_>) -> Vec<(EntryRef, &'a str, &'a str)> {
+    let statements = evidence.log.statements.iter();
+    let deletions = statements.filter_map(|(entry, Statement { claim, by, .. })| match claim {
+        Claim::Deleted { holder } => Some((*entry, holder.as_str(), by.as_str())),
+        Claim::Answer { .. } => None,
+    });
+    deletions.collect()
+}
+
+/// All files of a directory are one holder.
+fn directory_or_name(holder: &str) -> &str {
+    let is_multiaddr = ["/ip4/", "/ip6/", "/dns", "/unix/"]
+        .iter()
+        .any(|start| holder.starts_with(start));
+    match holder.rsplit_once('/') {
+        Some((directory, _)) if directory.starts_with('/') && !is_multiaddr => directory,
+        _ => holder,
+    }
+}
+
+/// Returns the name that the home gave to a peer, or else the holder itself.
+fn name_of(evidence: &Evidence<'_>, holder: &str) -> String {
+    let member = evidence
+        .federation
+        .members()
+        .find(|member| member.invite.peer.to_string() == holder);
+    member
+        .and_then(|member| member.name.as_ref())
+        .map_or(holder.to_owned(), ToString::to_string)
+}
+
+fn label(evidence: &Evidence<'_>, holder: &str) -> String {
+    match name_of(evidence, holder) {
+        name if name == holder => name,
+        name => format!("{name} ({holder})"),
+    }
+}

@@ -1,0 +1,36 @@
+//! The log has a single history.
+
+use super::Check;
+use crate::{
+    Finding, Status,
+    evidence::Evidence,
+    text::{Value, message},
+};
+
+pub(super) const CHECK: Check = Check {
+    id: "log-integrity",
+    criteria: &["gdpr-5", "gdpr-30", "gdpr-32"],
+    run,
+};
+
+/// A log that does not verify never gets here: it stops the audit.
+fn run(evidence: &Evidence<'_>) -> Vec<Finding> {
+    let log = &evidence.log;
+    let proofs = log
+        .forks
+        .iter()
+        .map(|fork| message!("log.fork", file = Value::code(fork.path.display())));
+    let finding = if log.forks.is_empty() {
+        Finding::new(Status::Pass, message!("log.pass"))
+            .because([message!("log.verified", log = Value::code(&log.origin))])
+    } else if log.forks.iter().any(|fork| fork.accuses_log) {
+        Finding::new(Status::Fail, message!("log.fail"))
+            .fixed_by([
+                evidence.command("log key recover --recovery-file RECOVERY_KEY --from ENTRY")
+            ])
+            .note(message!("log.note"))
+    } else {
+        Finding::new(Status::NotChecked, message!("log.former"))
+    };
+    vec![finding.examples(proofs)]
+}

@@ -1,0 +1,95 @@
+//! Only declared recipients can decrypt the snapshots.
+
+use std::collections::BTreeMap;
+
+use super::Check;
+use crate::{
+    Finding, Status,
+    evidence::{
+        Evidence, quote,
+        snapshots::{Readers, Snapshot},
+    },
+    text::{Message, Value, message},
+};
+
+pub(super) const CHECK: Check = Check {
+    id: "keys-recipients",
+    criteria: &["gdpr-32", "csf-sov-3", "c3a-sov-3"],
+    run,
+};
+
+fn run(evidence: &Evidence<'_>) -> Vec<Finding> {
+    let mut opened: BTreeMap<&String, Vec<&Snapshot>> = BTreeMap::new();
+    opened.extend(
+        evidence
+            .default_recipients
+            .iter()
+            .map(|recipient| (recipient, Vec::new())),
+    );
+    for snapshot in evidence.snapshots.iter().rev() {
+        for recipient in snapshot.recipients() {
+            opened.entry(recipient).or_default().push(snapshot);
+        }
+    }
+    let is_declared = |recipient: &String| evidence.declared().contains(recipient);
+    let (declared, others): (Vec<_>, Vec<_>) = opened
+        .into_iter()
+        .partition(|(recipient, _)| is_declared(recipient));
+    let removals = others
+        .iter()
+        .filter(|(_, snapshots)| !snapshots.is_empty())
+        .map(|(recipient, _)| {
+            evidence.command(format!(
+                "recipients remove --all {}{}",
+                quote(recipient),
+                evidence.identity_option()
+            ))
+        });
+    let defaults = evidence
+        .default_recipients
+        .iter()
+        .any(|recipient| !is_declared(recipient));
+    let edit = defaults.then(|| {
+        format!(
+            "EDITOR {}",
+            quote(evidence.inputs.home.path().join("recipients.txt").display())
+        )
+    });
+    let known = match others.is_empty() {
+        true => Finding::new(Status::Pass, message!("readers.pass"))
+            .examples(declared.iter().map(describe)),
+        false => Finding::new(Status::Fail, message!("readers.fail"))
+            .examples(others.iter().map(describe))
+            .fixed_by(edit.into_iter().chain(removals))
+            .note(message!("readers.note")),
+    };
+    let unknown = evidence
+        .snapshots
+        .iter()
+        .rev()
+        .filter_map(|snapshot| match snapshot.readers {
+            Readers::Recipients(_) => None,
+            Readers::Passphrase => Some(message!("readers.passphrase", cid = snapshot.root())),
+            Readers::Unknown => Some(message!("readers.foreign", cid = snapshot.root())),
+        });
+    let unknown = Finding::new(Status::NotChecked, message!("readers.unknown"))
+        .about("unknown")
+        .examples(unknown);
+    [known]
+        .into_iter()
+        .chain(Some(unknown).filter(|finding| !finding.evidence.is_empty()))
+        .collect()
+}
+
+fn describe((recipient, snapshots): &(&String, Vec<&Snapshot>)) -> Message {
+    let recipient = Value::code(recipient);
+    match snapshots.first() {
+        Some(newest) => message!(
+            "readers.opens",
+            recipient = recipient,
+            n = snapshots.len(),
+            cid = newest.root()
+        ),
+        None => message!("readers.next", recipient = recipient),
+    }
+}
