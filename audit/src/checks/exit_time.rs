@@ -1,0 +1,75 @@
+//! A full recovery fits into 30 days at the rate of the last drill that restored its data.
+
+use agent::drill::HolderShare;
+
+use super::Check;
+use crate::{
+    Finding, Status,
+    evidence::Evidence,
+    text::{Message, Value, message},
+};
+
+pub(super) const CHECK: Check = Check {
+    id: "portability-exit-time",
+    criteria: &[
+        "data-act-transition",
+        "data-act-charges",
+        "csf-sov-4",
+        "secnumcloud-19.4",
+    ],
+    run,
+};
+
+fn run(evidence: &Evidence<'_>) -> Vec<Finding> {
+    let measured = evidence.drills().find_map(|(logged, drill)| {
+        let drill = drill?;
+        Some((
+            logged.entry,
+            drill.full_recovery_time()?,
+            drill.fits_30_days()?,
+            drill.holders,
+        ))
+    });
+    let limit = evidence.settings.limits.drill;
+    let current = measured
+        .and_then(|measured| Some((evidence.valid_until(measured.0.time, limit)?, measured)));
+    let Some((until, (entry, time, fits, holders))) = current else {
+        return vec![match evidence.exports().next() {
+            Some(_) => Finding::new(Status::NotChecked, message!("exit.unmeasured"))
+                .fixed_by([evidence.drill_command()]),
+            None => Finding::new(Status::NotApplicable, message!("evidence.no-export")),
+        }];
+    };
+    let finding = match fits {
+        true => Finding::new(Status::Pass, message!("exit.pass")).until(until),
+        false => Finding::new(Status::Fail, message!("exit.fail"))
+            .fixed_by([evidence.drill_command()])
+            .note(message!("exit.note")),
+    };
+    let estimate = message!(
+        "exit.estimate",
+        hours = time.as_secs_f64() / 3600.0,
+        entry = entry.seq
+    );
+    vec![
+        finding
+            .because([estimate])
+            .examples(holders.iter().map(cost)),
+    ]
+}
+
+fn cost(share: &HolderShare) -> Message {
+    let holder = Value::code(&share.holder);
+    match &share.cost {
+        Some(cost) => {
+            let cost = format!("{cost} {}", share.currency.as_deref().unwrap_or_default());
+            message!(
+                "exit.cost",
+                holder = holder,
+                bytes = share.bytes,
+                cost = cost.trim_end()
+            )
+        }
+        None => message!("exit.no-price", holder = holder, bytes = share.bytes),
+    }
+}

@@ -1,0 +1,50 @@
+//! A copy of an identity that decrypts the exports was recently tested.
+
+use super::Check;
+use crate::{
+    Finding, Status,
+    evidence::{Evidence, quote},
+    text::message,
+};
+
+pub(super) const CHECK: Check = Check {
+    id: "fresh-key-backup",
+    criteria: &["gdpr-32", "nis2-4.2", "c3a-sov-3"],
+    run,
+};
+
+fn run(evidence: &Evidence<'_>) -> Vec<Finding> {
+    let limit = evidence.settings.limits.key_backup;
+    let mut backups = evidence.log.backups.iter().rev();
+    let last =
+        backups.find(|(_, recipients)| !recipients.is_disjoint(&evidence.default_recipients));
+    let line = match last {
+        Some((entry, _)) => message!(
+            "backup.last",
+            time = entry.time,
+            entry = entry.seq,
+            limit = limit
+        ),
+        None => message!("backup.never"),
+    };
+    if let Some(until) = last.and_then(|(entry, _)| evidence.valid_until(entry.time, limit)) {
+        return vec![
+            Finding::new(Status::Pass, message!("backup.pass"))
+                .because([line])
+                .until(until),
+        ];
+    }
+    let copy = evidence
+        .inputs
+        .home
+        .identity_path()
+        .map(|identity| format!("cp -n {} OFFLINE_COPY", quote(identity.display())));
+    let finding = Finding::new(Status::Fail, message!("backup.fail"))
+        .because([line])
+        .fixed_by(
+            copy.into_iter()
+                .chain([evidence.command("audit backup OFFLINE_COPY")]),
+        )
+        .note(message!("backup.note"));
+    vec![finding]
+}

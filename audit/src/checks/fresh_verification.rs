@@ -1,0 +1,83 @@
+//! No snapshot is known to be damaged, and a snapshot of each plan or source was recently verified in full.
+
+use super::Check;
+use crate::{
+    Finding, Status,
+    evidence::{Evidence, snapshots::Snapshot},
+    text::{Value, message},
+};
+
+pub(super) const CHECK: Check = Check {
+    id: "fresh-verification",
+    criteria: &["gdpr-32", "nis2-4.2"],
+    run,
+};
+
+fn run(evidence: &Evidence<'_>) -> Vec<Finding> {
+    let damaged: Vec<&Snapshot> = evidence
+        .snapshots
+        .iter()
+        .filter(|snapshot| snapshot.listed.is_damaged)
+        .collect();
+    if !damaged.is_empty() {
+        let commands = ["car import UNDAMAGED_COPY".to_owned()].into_iter();
+        let commands = commands.chain(
+            damaged
+                .iter()
+                .map(|snapshot| format!("verify {}", snapshot.root())),
+        );
+        let finding = Finding::new(Status::Fail, message!("verification.damaged"))
+            .examples(
+                damaged
+                    .iter()
+                    .map(|snapshot| message!("verification.found", cid = snapshot.root())),
+            )
+            .fixed_by(commands.map(|arguments| evidence.command(arguments)));
+        return vec![finding];
+    }
+    let limit = evidence.settings.limits.verification;
+    let (mut fresh, mut stale) = (Vec::new(), Vec::new());
+    for series in &evidence.series {
+        let snapshots = || series.snapshots.iter().map(|at| &evidence.snapshots[*at]);
+        let Some(newest) = snapshots().next() else {
+            continue;
+        };
+        let name = Value::code(&series.name);
+        let Some((time, cid)) = snapshots()
+            .filter_map(|snapshot| Some((snapshot.fully_verified?, snapshot.root())))
+            .max()
+        else {
+            stale.push((newest.root(), message!("verification.never", name = name)));
+            continue;
+        };
+        let line = message!(
+            "verification.last",
+            name = name,
+            cid = cid,
+            time = time,
+            limit = limit
+        );
+        match evidence.valid_until(time, limit) {
+            Some(until) => fresh.push((until, line)),
+            None => stale.push((newest.root(), line)),
+        }
+    }
+    let finding = match fresh.iter().map(|(until, _)| *until).min() {
+        Some(until) if stale.is_empty() => {
+            Finding::new(Status::Pass, message!("verification.pass"))
+                .examples(fresh.into_iter().map(|(_, line)| line))
+                .until(until)
+        }
+        None if stale.is_empty() => {
+            Finding::new(Status::NotApplicable, message!("evidence.no-export"))
+        }
+        _ => Finding::new(Status::Fail, message!("verification.fail"))
+            .fixed_by(
+                stale
+                    .iter()
+                    .map(|(root, _)| evidence.command(format!("verify {root}"))),
+            )
+            .examples(stale.into_iter().map(|(_, line)| line)),
+    };
+    vec![finding]
+}

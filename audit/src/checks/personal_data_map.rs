@@ -1,0 +1,93 @@
+//! The map of personal data classifies every table. There is one finding for each database.
+
+use privacy::subject::{self, Classification};
+
+use super::Check;
+use crate::{
+    Finding, Status,
+    evidence::{Evidence, quote},
+    text::{Value, message},
+};
+
+pub(super) const CHECK: Check = Check {
+    id: "subjects-map",
+    criteria: &["gdpr-5", "gdpr-30", "gdpr-15", "gdpr-17"],
+    run,
+};
+
+fn run(evidence: &Evidence<'_>) -> Vec<Finding> {
+    let maps = match subject::classification(evidence.inputs.home) {
+        Ok(maps) => maps,
+        Err(error) => {
+            let cause = message!("evidence.error", error = error.to_string());
+            return vec![
+                Finding::new(Status::Fail, message!("map.unreadable"))
+                    .because([cause])
+                    .fixed_by([evidence.command("subject map DATABASE")]),
+            ];
+        }
+    };
+    if !maps.is_empty() {
+        return maps
+            .iter()
+            .map(|map| classified(evidence, map).about(&map.database))
+            .collect();
+    }
+    let engines = evidence
+        .exports()
+        .filter_map(|snapshot| snapshot.coverage.as_ref())
+        .flat_map(|coverage| &coverage.engines);
+    if !engines
+        .into_iter()
+        .any(|engine| ["postgres", "sqlite"].contains(&engine.as_str()))
+    {
+        return vec![Finding::new(
+            Status::NotApplicable,
+            message!("map.no-database"),
+        )];
+    }
+    let names = evidence.series.iter().map(|series| &series.name);
+    let mut databases: Vec<_> = names
+        .filter(|name| name.starts_with("sqlite:") || name.starts_with("postgres:"))
+        .map(quote)
+        .collect();
+    databases.extend(databases.is_empty().then(|| "DATABASE".to_owned()));
+    let commands = databases
+        .iter()
+        .map(|database| evidence.command(format!("subject map {database}")));
+    vec![Finding::new(Status::NotChecked, message!("map.none")).fixed_by(commands)]
+}
+
+fn classified(evidence: &Evidence<'_>, map: &Classification) -> Finding {
+    let (database, command) = (
+        Value::code(&map.database),
+        evidence.command(format!("subject map {}", quote(&map.database))),
+    );
+    match &map.unclassified {
+        Err(error) => Finding::new(Status::NotChecked, message!("map.unreachable"))
+            .because([message!(
+                "map.error",
+                database = database,
+                error = error.as_str()
+            )])
+            .fixed_by([command]),
+        Ok(tables) if tables.is_empty() => Finding::new(Status::Pass, message!("map.pass"))
+            .because([message!("map.tables", database = database, n = map.tables)]),
+        Ok(tables) => {
+            let others = tables.iter().filter(|table| !map.proposed.contains(table));
+            let options: String = others
+                .map(|table| format!(" --not-personal {}", quote(table)))
+                .collect();
+            Finding::new(Status::Fail, message!("map.fail"))
+                .examples(tables.iter().map(|table| {
+                    message!(
+                        "map.table",
+                        database = database.clone(),
+                        table = Value::code(table)
+                    )
+                }))
+                .fixed_by([command + &options])
+                .note(message!("map.note", file = Value::code(map.map.display())))
+        }
+    }
+}
