@@ -2,6 +2,7 @@
 
 mod agent;
 mod anonymize;
+mod audit;
 mod car;
 mod completions;
 mod diff;
@@ -92,6 +93,7 @@ pub(crate) enum Command {
     Recipients(recipients::Command),
     Pull(pull::Args),
     Migrate(migrate::Args),
+    Audit(audit::Args),
     Forget(forget::Args),
     Prune(prune::Args),
     Stats(stats::Args),
@@ -163,6 +165,7 @@ impl Command {
             Self::Recipients(command) => command.run(context),
             Self::Pull(args) => args.run(context),
             Self::Migrate(args) => args.run(context),
+            Self::Audit(args) => args.run(context),
             Self::Forget(args) => args.run(context),
             Self::Prune(args) => args.run(context),
             Self::Stats(args) => args.run(context),

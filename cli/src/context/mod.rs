@@ -91,6 +91,11 @@ impl Context {
         home_directory(self.home_option.clone())
     }
 
+    /// Returns true if the command finds the home without an option or a variable of its own.
+    pub(crate) fn is_default_home(&self) -> bool {
+        self.home_option.is_none() && std::env::var_os("SOUVERAIN_HOME").is_none()
+    }
+
     pub(crate) fn open_home(&self) -> Result<Home, CliError> {
         let home = self.home()?;
         self.use_home(&home)?;

@@ -45,6 +45,10 @@ pub(super) enum FileKind {
     Fork,
     /// The statement of a migration.
     Statement,
+    /// The OSCAL results of an audit.
+    AuditResults,
+    /// A DSSE envelope: the signature of an audit, or the statement of a person.
+    Envelope,
     /// A file without anything to check.
     Unverifiable(Unverifiable),
 }
@@ -83,6 +87,19 @@ impl FileKind {
                 _ if log::is_bundle(&start) => Self::Log,
                 _ => Self::Car,
             });
+        }
+        // Only the start of a long file was read, which can end inside a character.
+        let compact: Vec<u8> = start
+            .iter()
+            .copied()
+            .filter(|byte| !byte.is_ascii_whitespace())
+            .take(32)
+            .collect();
+        if compact.starts_with(br#"{"assessment-results""#) {
+            return Ok(Self::AuditResults);
+        }
+        if compact.starts_with(br#"{"payload"#) {
+            return Ok(Self::Envelope);
         }
         if is_home_key(path, &start) {
             return Ok(Self::Unverifiable(Unverifiable::HomeKey));

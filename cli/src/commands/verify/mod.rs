@@ -1,5 +1,6 @@
 //! `souverain verify`: checks a snapshot, or any other file that this program wrote.
 
+mod audit_results;
 mod file_kind;
 mod statement;
 
@@ -36,7 +37,8 @@ use crate::{
 /// none is missing, none is unknown. With one, it also checks the content and number of rows of each stream. It reports
 /// damage by stream and segment, and the exit code is then 3. Logs, and the proofs, bundles, archives and checkpoints made
 /// from them, are checked as by `souverain log verify`, and fork proofs as by `souverain log fork`. For the statement of a
-/// migration, it checks the signature, and that source and target have the same data.
+/// migration, it checks the signature, and that source and target have the same data. For the OSCAL results of an audit, it checks
+/// the signature in FILE.dsse.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     /// Snapshot (see `souverain list`), a CAR file, or a folder of `souverain get`; or another file
@@ -195,6 +197,8 @@ impl Args {
             FileKind::Log => verify_path(context, path, &Requirements::default()),
             FileKind::Fork => fork::Args::default().verify(context, path),
             FileKind::Statement => verify_statement(context, path),
+            FileKind::AuditResults => audit_results::verify_results(context, path),
+            FileKind::Envelope => audit_results::verify_envelope(context, path),
             FileKind::Unverifiable(kind) => Err(kind.error(path)),
         }
     }

@@ -3,6 +3,7 @@
 //! Each error type implements [`Explain`](super::advice::Explain) in one of these modules. It matches its variants, and
 //! asks a cause that it carries for the advice of that cause.
 
+mod audit;
 mod keys;
 mod log;
 mod network;

@@ -1,0 +1,38 @@
+//! Hints for errors of the audit.
+
+use audit::AuditError;
+use snapshot::places::PlacesError;
+
+use crate::errors::advice::{Advice, Explain, failed, unverified};
+
+const EDIT: &str = "correct the file; docs/audit.md describes it";
+
+impl Explain for AuditError {
+    fn advice(&self) -> Advice {
+        match self {
+            Self::Home(error) => error.advice(),
+            Self::Store(error) => error.advice(),
+            Self::Catalog(error) => error.advice(),
+            Self::Keyring(error) => error.advice(),
+            Self::Sharing(error) => error.advice(),
+            Self::Log(error) => error.advice(),
+            Self::Places(error) => error.advice(),
+            Self::Unverified(error) if error.is_mismatch() => unverified(
+                "`souverain log verify` names the damage; docs/log-operations.md describes the repair",
+            ),
+            Self::Unverified(error) => error.advice(),
+            Self::Settings { .. } => failed(EDIT),
+            Self::Read { cause, .. } => cause.advice(),
+            Self::Attachment { .. } => unverified("`souverain audit` makes a new audit"),
+        }
+    }
+}
+
+impl Explain for PlacesError {
+    fn advice(&self) -> Advice {
+        match self {
+            Self::Io { cause, .. } => cause.advice(),
+            Self::Invalid { .. } => failed(EDIT),
+        }
+    }
+}
