@@ -15,7 +15,7 @@ use stage::Stage;
 
 use crate::{context::Context, errors::CliError};
 
-/// Run a demo with sample data: encrypt, verify, copy, restore, prove, recover
+/// Run a demo with sample data: encrypt, verify, copy, restore, prove, recover, audit
 ///
 /// The demo uses its own directory and its own homes, and deletes them at the end.
 #[derive(Debug, clap::Args)]

@@ -1,4 +1,4 @@
-//! Short demo: encrypts, verifies, copies, restores, proves and recovers one snapshot.
+//! Short demo: encrypts, verifies, copies, restores, proves, recovers and audits one snapshot.
 
 use serde_json::Value;
 
@@ -35,6 +35,7 @@ pub(super) fn run(stage: &mut Stage<'_>) -> Result<(), CliError> {
     restore(stage, &snapshot)?;
     prove(stage, &snapshot, &log_key)?;
     recover(stage, &snapshot)?;
+    audit(stage)?;
     stage.print_text(NEXT_STEPS)
 }
 
@@ -118,12 +119,51 @@ fn recover(stage: &mut Stage<'_>, snapshot: &str) -> Result<(), CliError> {
     stage.print_summary("Recover the data without this program", &result)
 }
 
+fn audit(stage: &mut Stage<'_>) -> Result<(), CliError> {
+    let audit = ["--home", "here", "audit"];
+    let args = [&audit[..], &["--html", "audit.html"]].concat();
+    let command = stage.command(&[&args[..], &["--json"]].concat());
+    let findings = objects(&stage.run_failing(&shown(&args), command)?)?;
+    let failures = findings
+        .iter()
+        .filter(|finding| finding["status"] == "fail")
+        .count();
+    let place = [
+        "place",
+        "home",
+        "--operator",
+        "Demo",
+        "--country",
+        "FR",
+        "--controlled-from",
+        "FR",
+    ];
+    stage.souverain(&[&audit[..], &place].concat())?;
+    stage.souverain(
+        &[
+            &audit[..],
+            &["state", "law", "--by", "Alice", "--answer", "French"],
+        ]
+        .concat(),
+    )?;
+    let result = format!(
+        "{failures} checks fail, such as the public snapshot; audit.html says how to fix each"
+    );
+    stage.print_summary(
+        "Audit where the data is and who can read it, and declare what no program knows",
+        &result,
+    )
+}
+
 /// Runs this program with `--json`, and returns the objects that it prints.
 ///
 /// The step shows the command without `--json`, as a user would type it.
 fn json(stage: &mut Stage<'_>, args: &[&str]) -> Result<Vec<Value>, CliError> {
     let command = stage.command(&[args, &["--json"]].concat());
-    let output = stage.run(&shown(args), command)?;
+    objects(&stage.run(&shown(args), command)?)
+}
+
+fn objects(output: &str) -> Result<Vec<Value>, CliError> {
     let objects: Result<_, _> = output.lines().map(serde_json::from_str).collect();
     objects
         .map_err(|cause| CliError::failed("cannot read the output of a command").with_cause(&cause))

@@ -146,6 +146,20 @@ impl<'a> Stage<'a> {
         Ok(String::from_utf8_lossy(&output.stdout).into_owned())
     }
 
+    /// Runs a command that must exit with code 1, and returns its standard output.
+    pub(super) fn run_failing(
+        &mut self,
+        shown: &str,
+        command: Command,
+    ) -> Result<String, CliError> {
+        let output = self.output(shown, command)?;
+        let stdout = String::from_utf8_lossy(&output.stdout).into_owned();
+        match output.status.code() == Some(1) && stdout.lines().count() > 1 {
+            true => Ok(stdout),
+            false => Err(self.unexpected(shown, &output)),
+        }
+    }
+
     /// Runs this program, which must exit with code 3 (not verified), and returns its error message.
     pub(super) fn run_rejected(&mut self, args: &[&str]) -> Result<String, CliError> {
         let output = self.output(&shown(args), self.command(args))?;
