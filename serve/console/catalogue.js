@@ -114,6 +114,12 @@ export const FRENCH = {
   // Log
   'Log': 'Journal',
   'Choose a tenant.': 'Choisissez un client.',
+  'Audit': 'Audit',
+  'Each tenant has its own audit.': 'Chaque client a son propre audit.',
+  '{tenant} has no audit yet.': '{tenant} n’a pas encore d’audit.',
+  'First audit': 'Premier audit',
+  'Run this command on the server, with the home of the tenant.': 'Lancez cette commande sur le serveur, avec le répertoire du client.',
+  'Some results have expired': 'Certains résultats ont expiré',
   'Each tenant has its own log.': 'Chaque client a son propre journal.',
   'Enter the key of the log to verify its entries.': 'Saisissez la clé du journal pour vérifier ses entrées.',
   'Log of {tenant}. This browser does the checks, not the server.': 'Journal de {tenant}. C’est ce navigateur qui vérifie, pas le serveur.',

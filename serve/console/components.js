@@ -3,7 +3,7 @@
 import { secondsSince } from './api.js';
 import { h } from './dom.js';
 import { duration, durationParts, fullTime, number, shortTime, t } from './text.js';
-import { announce, choose, refresh, view } from './view.js';
+import { address, announce, choose, navigate, refresh, view } from './view.js';
 
 const ROWS_PER_STEP = 50;
 const COPIED_MS = 2000;
@@ -82,6 +82,15 @@ export function longTable(items, columns, options) {
     refresh();
   }
   return [table(items.slice(0, count), columns, options), items.length > count && h('p.pad', button(t('Show more'), showMore))];
+}
+
+/** Lets the reader choose the tenant of a screen. */
+export function tenantChoice(screen) {
+  const links = view.tenants.map(({ name }) => h('li', h('a.button', { href: address(screen, { tenant: name }) }, name)));
+  // A token without the scope `read` cannot list the tenants.
+  const form = h('form.inline', { onsubmit: submitted((fields) => navigate({ tenant: fields.get('tenant').trim() })) },
+    input('tenant', '', { 'aria-label': t('Name'), required: true }), h('button', t('Find')));
+  return part({ title: t('Tenant') }, links.length > 0 ? h('ul.row.pad', links) : form);
 }
 
 /** Shows a failure from the API or an exception, in the words of the command line. */

@@ -7,6 +7,7 @@ import { call, forgetSession, hasSecret, list, logIn, may, path, readSession, se
 import { button, command, errorWithHint, field, input, part, select, status, submitted } from './components.js';
 import { h, patch } from './dom.js';
 import * as access from './screens/access.js';
+import * as audit from './screens/audit.js';
 import * as log from './screens/log.js';
 import * as overview from './screens/overview.js';
 import * as runs from './screens/runs.js';
@@ -14,7 +15,7 @@ import * as snapshots from './screens/snapshots.js';
 import { duration, language, t } from './text.js';
 import { address, view } from './view.js';
 
-const SCREENS = { overview, runs, snapshots, log, access };
+const SCREENS = { overview, runs, snapshots, log, audit, access };
 /** Pauses between updates: while a job runs, and otherwise. */
 const [BUSY_PAUSE_MS, IDLE_PAUSE_MS] = [1000, 10_000];
 const root = document.documentElement;

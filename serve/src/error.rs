@@ -27,6 +27,8 @@ pub enum ServeError {
     Store(#[from] StoreError),
     #[error(transparent)]
     Catalog(#[from] CatalogError),
+    #[error(transparent)]
+    Audit(#[from] audit::AuditError),
     #[error("cannot use the database of the server")]
     Database(#[from] rusqlite::Error),
     #[error("cannot use {}", path.display())]

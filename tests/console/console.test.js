@@ -285,3 +285,40 @@ test('a single home creates, runs, restores and removes a plan', async (context)
   await confirm('Remove plan');
   await verdict('No plan yet.');
 });
+
+test('the audit of a tenant is shown in both languages, and its HTML file is accessible and loads nothing', () => inNewProfile(async () => {
+  await page.goto(await server.shell('souverain serve login'));
+  await page.locator('main[data-screen=overview][aria-busy=false]').waitFor();
+  await show('audit?tenant=papeterie-huet');
+  await verdict('papeterie-huet has no audit yet.');
+  await server.shell(`export SOUVERAIN_HOME=tenants/papeterie-huet
+    souverain audit state law --by '<b>M. Keller</b>' --answer '<img src=http://127.0.0.1:1/> French law'
+    souverain audit --html audit.html || test $? = 1`);
+  await refresh();
+  await verdict('a copy is in an unknown place');
+  await page.getByText('<b>M. Keller</b>').waitFor();
+  await checkAccessibility();
+  await button('Français').click();
+  await verdict('une copie se trouve dans un lieu inconnu');
+  await page.setViewportSize(PHONE);
+  await checkAccessibility();
+
+  const [file, requests] = [`file://${server.folder}/audit.html`, []];
+  await page.goto('about:blank');
+  page.on('request', (request) => requests.push(request.url()));
+  await page.goto(file);
+  const headings = () => page.getByRole('heading', { level: 2 }).allTextContents();
+  assert.deepEqual((await headings()).map((text) => text.replace(/ \d+$/, '')),
+    ['About', 'Changes', 'Failures', 'Statements', 'Not checked', 'Passed', 'Index by law']);
+  assert.equal(await page.getByRole('table', { name: 'Passed' }).count(), 0);
+  await page.getByText('Show passed checks').click();
+  await checkAccessibility();
+  await page.emulateMedia({ colorScheme: 'dark' });
+  await page.setViewportSize(DESKTOP);
+  await page.getByRole('link', { name: 'Français' }).click();
+  assert.equal((await headings())[0], 'À propos');
+  await checkAccessibility();
+  await page.emulateMedia({ media: 'print' });
+  assert.ok(await page.getByRole('table', { name: 'Réussis' }).isVisible(), 'paper shows the passed checks');
+  assert.deepEqual(requests.filter((url) => !url.startsWith('data:')), [file]);
+}));

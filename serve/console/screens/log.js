@@ -2,7 +2,7 @@
 
 import { path, read } from '../api.js';
 import {
-  age, button, command, errorWithHint, facts, field, hidden, icon, input, part, quote, sentences, status, submitted, table,
+  age, button, command, errorWithHint, facts, field, hidden, icon, input, part, quote, sentences, status, submitted, table, tenantChoice,
 } from '../components.js';
 import { h } from '../dom.js';
 import { number, shortCid, t } from '../text.js';
@@ -31,7 +31,7 @@ export async function load() {
 }
 
 export function draw({ tenant, trust, rows, error }) {
-  if (!tenant) return { verdict: t('Choose a tenant.'), summary: t('Each tenant has its own log.'), content: tenantChoice() };
+  if (!tenant) return { verdict: t('Choose a tenant.'), summary: t('Each tenant has its own log.'), content: tenantChoice('log') };
   return {
     verdict: trust.key ? verdict(rows, error) : t('Enter the key of the log to verify its entries.'),
     summary: t('Log of {tenant}. This browser does the checks, not the server.', { tenant }),
@@ -61,14 +61,6 @@ function verdict(rows, error) {
     revoked && t('{n} entry is revoked.|{n} entries are revoked.', { n: revoked }),
     unknown && t('{n} entry cannot be verified here.|{n} entries cannot be verified here.', { n: unknown }),
     n && t('{n} other on this page verifies.|{n} others on this page verify.', { n }));
-}
-
-function tenantChoice() {
-  const links = view.tenants.map(({ name }) => h('li', h('a.button', { href: address('log', { tenant: name }) }, name)));
-  // A token without the scope `read` cannot list the tenants.
-  const form = h('form.inline', { onsubmit: submitted((fields) => navigate({ tenant: fields.get('tenant').trim() })) },
-    input('tenant', '', { 'aria-label': t('Name'), required: true }), h('button', t('Find')));
-  return part({ title: t('Tenant') }, links.length > 0 ? h('ul.row.pad', links) : form);
 }
 
 function keyForm(tenant, trust, error) {

@@ -1,6 +1,7 @@
 //! Operations of the API, and their description in OpenAPI. The comment of each operation is part of the description.
 
 mod alerts;
+mod audit;
 mod jobs;
 mod log;
 mod page;
@@ -35,7 +36,7 @@ use crate::{
 const TAGS: [(&str, &str); 7] = [
     ("alerts", "Incidents, and the channels that report them."),
     ("jobs", "Commands that run in the background."),
-    ("log", "Signed entries with their proofs."),
+    ("log", "Signed entries with their proofs, and audits."),
     ("plans", "Named exports with schedules."),
     ("snapshots", "Finished exports."),
     ("tenants", "Homes with their rights and limits."),
@@ -45,6 +46,7 @@ const TAGS: [(&str, &str); 7] = [
 fn operations() -> OpenApiRouter {
     let parts = [
         alerts::routes(),
+        audit::routes(),
         jobs::routes(),
         log::routes(),
         plans::routes(),
