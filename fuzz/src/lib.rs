@@ -19,6 +19,7 @@ macro_rules! targets {
 
 targets! {
     api
+    audit
     bitswap_engine
     bitswap_message
     capsule

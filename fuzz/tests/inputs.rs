@@ -29,6 +29,7 @@ macro_rules! tests {
 
 tests! {
     api
+    audit
     bitswap_engine
     bitswap_message
     capsule

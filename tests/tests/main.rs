@@ -1,6 +1,7 @@
 //! End-to-end tests: the program together with real components.
 
 mod age_interop;
+mod audit;
 mod bad_input;
 mod clock;
 mod damage;

@@ -1,0 +1,224 @@
+//! One fault for each check that the lab does not cover.
+
+use std::{fs, os::unix::fs::PermissionsExt};
+
+use souverain_tests::{
+    federation::export, litewitness::Litewitness, pinning::FakeService, program::Sandbox,
+};
+
+use super::{Findings, assert_found_and_fixed, declare, evidence, exported, fix, run_at, shell};
+
+#[test]
+fn public_snapshot_fails_and_later_cannot_pass() {
+    let (sandbox, root) = exported();
+    sandbox.ok(&["log", "publish"]);
+    Findings::of(&sandbox).one("places-public", "pass");
+    sandbox.ok(&["share", &root, "--with", "public"]);
+    assert_found_and_fixed(&sandbox, "places-public", &[&root, "log entry"]);
+    Findings::of(&sandbox).one("places-public", "not-checked");
+}
+
+#[test]
+fn finds_pins_and_disks_without_an_identity() {
+    let (sandbox, root) = exported();
+    let service = FakeService::start("t0ken", &["pinned"]);
+    fs::write(sandbox.path("token"), "t0ken\n").expect("writes");
+    fs::set_permissions(sandbox.path("token"), PermissionsExt::from_mode(0o600))
+        .expect("restricts");
+    fs::remove_file(sandbox.home().join("identity.txt")).expect("removes");
+    sandbox.ok(&[
+        "pin",
+        "service",
+        "add",
+        "cloud",
+        &service.url(),
+        "--token-file",
+        "token",
+    ]);
+    sandbox.ok(&["pin", "add", &root, "--pin-service", "cloud"]);
+    declare(&sandbox, "cloud", "DE", "US");
+    let findings = Findings::of(&sandbox);
+    assert!(
+        evidence(findings.one("places-holders", "fail"))
+            .contains(&format!("cloud was asked to pin {root}"))
+    );
+    fix(&sandbox, findings.one("places-holders", "fail"));
+    assert!(service.requests().is_empty());
+
+    fs::create_dir(sandbox.path("it's a disk")).expect("creates");
+    sandbox.ok(&["car", "export", &root, "it's a disk/1.car"]);
+    sandbox.ok(&["get", &root, "it's a disk/folder"]);
+    sandbox.ok(&["export", "data", "--car", "it's a disk/2.car"]);
+    assert_found_and_fixed(&sandbox, "places-holders", &["1.car", "2.car", "folder"]);
+}
+
+#[test]
+fn changed_name_of_a_holder_counts_as_unknown() {
+    let (sandbox, root) = exported();
+    let _ = shell(
+        &sandbox,
+        &format!("mkdir abroad local; souverain car export {root} abroad/1.car"),
+    )
+    .succeeded();
+    declare(&sandbox, "./local", "FR", "FR");
+    let _ = shell(&sandbox, "sed -i s/abroad/local/ home/clear-details.jsonl").succeeded();
+    assert_eq!(
+        Findings::of(&sandbox).one("places-holders", "fail")["subject"],
+        "unrecorded"
+    );
+}
+
+#[test]
+fn statement_of_deletion_covers_only_earlier_copies() {
+    let (sandbox, root) = exported();
+    let _ = shell(&sandbox, "mkdir usb").succeeded();
+    let _ = sandbox
+        .run(&["audit", "deleted", "./usb", "--by", "Keller"])
+        .failed(2, "names no copy");
+    sandbox.ok(&["car", "export", &root, "usb/1.car"]);
+    sandbox.ok(&["audit", "deleted", "./usb", "--by", "Keller"]);
+    assert!(
+        !Findings::of(&sandbox)
+            .failures()
+            .contains(&"places-holders")
+    );
+    sandbox.ok(&["car", "export", &root, "usb/2.car"]);
+    let found = evidence(Findings::of(&sandbox).one("places-holders", "fail"));
+    assert!(
+        found.contains("2.car") && !found.contains("1.car"),
+        "{found}"
+    );
+}
+
+#[test]
+fn removed_recipient_needs_new_keys() {
+    let (sandbox, root) = exported();
+    let other = shell(&sandbox, "age-keygen | age-keygen -y")
+        .succeeded()
+        .stdout
+        .trim()
+        .to_owned();
+    sandbox.ok(&["recipients", "add", &root, &other]);
+    Findings::of(&sandbox).one("keys-epochs", "pass");
+    assert_found_and_fixed(&sandbox, "keys-recipients", &[&other]);
+    let reusing = export(&sandbox, "later");
+    assert_found_and_fixed(&sandbox, "keys-epochs", &[&other, &reusing]);
+    export(&sandbox, "even later");
+    Findings::of(&sandbox).one("keys-epochs", "pass");
+}
+
+#[test]
+fn post_quantum_keys_fail_only_if_they_are_required() {
+    let (sandbox, root) = exported();
+    Findings::of(&sandbox).one("keys-post-quantum", "not-applicable");
+    fs::write(sandbox.home().join("audit.toml"), "post-quantum = true").expect("writes");
+    let _ = shell(
+        &sandbox,
+        "souverain --home pq init --post-quantum; cp pq/recipients.txt home/",
+    )
+    .succeeded();
+    assert_found_and_fixed(&sandbox, "keys-post-quantum", &[&root]);
+    Findings::of(&sandbox).one("keys-post-quantum", "pass");
+}
+
+#[test]
+fn everything_expires() {
+    let (sandbox, _) = exported();
+    let witness = Litewitness::start("witness.example/lite");
+    let vkey = sandbox.ok(&["log", "vkey"]);
+    witness.add_log(&vkey);
+    witness.write_policy(&sandbox.path("policy.txt"), &vkey);
+    sandbox.ok(&["log", "policy", "policy.txt"]);
+    sandbox.ok(&["verify", "latest", "--sample", "50%"]);
+    assert_found_and_fixed(&sandbox, "fresh-verification", &["No snapshot"]);
+    assert_found_and_fixed(&sandbox, "fresh-key-backup", &["no test"]);
+    sandbox.ok(&["log", "cosign"]);
+    sandbox.ok(&[
+        "audit",
+        "state",
+        "law",
+        "--by",
+        "Keller",
+        "--answer",
+        "French law",
+    ]);
+    sandbox.ok(&["subject", "requests", "add", "access", "a@example.org"]);
+    let checks = [
+        "fresh-export",
+        "fresh-verification",
+        "fresh-key-backup",
+        "fresh-cosignature",
+        "subjects-requests",
+    ];
+    let now = Findings::of(&sandbox);
+    assert!(evidence(now.one("statement-law", "stated")).starts_with("French law\nKeller"));
+    let later = Findings::parse(&run_at("+400d", &sandbox, &["audit", "--json"]));
+    assert!(evidence(later.one("statement-law", "not-checked")).contains("expired"));
+    for check in checks {
+        now.one(check, "pass");
+        later.one(check, "fail");
+    }
+    // Evidence from the future proves nothing.
+    Findings::parse(&run_at("-2d", &sandbox, &["audit", "--json"])).one("fresh-export", "fail");
+}
+
+#[test]
+fn stale_export_and_overdue_request_are_fixed() {
+    let sandbox = Sandbox::new();
+    let _ = shell(&sandbox, "mkdir data; echo a > data/a").succeeded();
+    let root = run_at("-2d", &sandbox, &["export", "data", "--mode", "erasable"])
+        .succeeded()
+        .stdout;
+    assert_found_and_fixed(&sandbox, "fresh-export", &[root.trim(), "26 hours"]);
+    assert_eq!(sandbox.ok(&["list"]).matches("erasable").count(), 2);
+    sandbox.ok(&[
+        "subject",
+        "requests",
+        "add",
+        "erasure",
+        "a@example.org",
+        "--received",
+        "2020-01-31",
+    ]);
+    assert_found_and_fixed(&sandbox, "subjects-requests", &["31 January 2020"]);
+}
+
+#[test]
+fn counts_the_share_that_an_export_left_out() {
+    let sandbox = Sandbox::new();
+    let _ = shell(&sandbox, "mkdir data; touch data/a data/b; printf 'a\\nb\\ngone\\n' > list; souverain export data --files-from list").succeeded();
+    let found = evidence(Findings::of(&sandbox).one("portability-completeness", "fail"));
+    assert!(
+        found.contains(": 3. Missing or incomplete: 1, or 25 %"),
+        "{found}"
+    );
+    fs::write(sandbox.home().join("audit.toml"), "left-out-percent = 25").expect("writes");
+    Findings::of(&sandbox).one("portability-completeness", "pass");
+}
+
+#[test]
+fn identity_stays_unless_its_copy_decrypts_everything() {
+    let (sandbox, _) = exported();
+    let _ = sandbox
+        .run(&["audit", "backup", "home/identity.txt"])
+        .failed(2, "is no backup");
+    let _ = shell(
+        &sandbox,
+        "ln home/identity.txt link; souverain audit backup link",
+    )
+    .failed(2, "is no backup");
+    // A newer key alone does not decrypt the first snapshot.
+    let script = "mkdir offline; age-keygen -o offline/identity.txt; cat offline/identity.txt >> home/identity.txt
+        age-keygen -y offline/identity.txt > home/recipients.txt";
+    let _ = shell(&sandbox, script).succeeded();
+    let findings = Findings::of(&sandbox);
+    let command = findings.one("keys-identity", "fail")["fix"][0]
+        .as_str()
+        .expect("text");
+    let _ = shell(
+        &sandbox,
+        &command.replace("OFFLINE_COPY", "offline/identity.txt"),
+    )
+    .failed(3, "but the identity in the home does");
+    assert!(sandbox.home().join("identity.txt").exists());
+}
