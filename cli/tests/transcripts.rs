@@ -13,6 +13,8 @@ use std::{
 const PAGES: &[&str] = &[
     "README.md",
     "docs/guide.md",
+    "docs/audit.md",
+    "docs/fr/audit.md",
     "docs/subjects.md",
     "docs/fr/subjects.md",
 ];
