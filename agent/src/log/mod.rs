@@ -7,6 +7,7 @@
 mod archive;
 mod bundle;
 pub mod clear_details;
+mod copies;
 pub(crate) mod cosigned_checkpoints;
 pub mod details;
 mod error;
@@ -29,6 +30,7 @@ pub use archive::{
     ArchiveLogError, ArchiveReport, ArchiveSelection, age_to_time_ms, archivable_entries, archive,
 };
 pub use bundle::{BundleFileError, Inclusions, is_bundle, verify_bundle, write_bundle};
+pub use copies::{CopyKind, LoggedCopy, copies};
 pub use details::{auditors, set_auditors};
 pub use error::LogError;
 pub use forget::{ForgetError, LogRemoval};

@@ -82,7 +82,7 @@ pub fn find(reader: &LogReader, cid: &Cid, action: Option<&str>) -> Result<u64, 
 }
 
 /// Returns true if the log of a home says that the home exported this snapshot: an entry of a successful export, signed
-/// by a key of the log and not revoked.
+/// by a key of the log and not revoked. The same holds for a copy of such a snapshot with new keys.
 ///
 /// # Errors
 /// The log cannot be read, or its key is not the home's.
@@ -93,8 +93,8 @@ pub fn has_exported(home: &Home, root: &Cid) -> Result<bool, LogError> {
     let keys = key_history(&reader)?;
     signing_key(home, &keys)?;
     // A fast search, so that only a few of possibly millions of entries are parsed.
-    let root_bytes = root.to_bytes();
-    let finder = Finder::new(&root_bytes);
+    let mut root = *root;
+    let mut finder = Finder::new(&root.to_bytes()).into_owned();
     let found = find_newest(&reader, |index, bytes| {
         let is_about = finder.find(bytes).is_some() && keys.validity(index) == Validity::Valid;
         let entry = is_about
@@ -103,10 +103,17 @@ pub fn has_exported(home: &Home, root: &Cid) -> Result<bool, LogError> {
         let entry = entry.and_then(|entry| entry.verify(keys.key_at(index)).ok());
         Ok(entry.is_some_and(|entry| {
             let fields = entry.fields();
+            // The export of the original is an earlier entry.
+            if let [new, old] = fields.subject[..]
+                && (&fields.action, fields.outcome, new) == (&Action::REWRITE, Outcome::Ok, root)
+            {
+                root = old;
+                finder = Finder::new(&root.to_bytes()).into_owned();
+            }
             // A second subject is a snapshot of others, from which this one was made.
             [Action::EXPORT, Action::ANONYMIZE].contains(&fields.action)
                 && fields.outcome == Outcome::Ok
-                && fields.subject == [*root]
+                && fields.subject == [root]
         }))
     })?;
     Ok(found.is_some())
@@ -171,7 +178,7 @@ pub fn pinned(home: &Home, roots: &BTreeSet<Cid>) -> Result<BTreeSet<Cid>, LogEr
 }
 
 /// Returns the index of the newest entry for which `is_wanted` returns true.
-fn find_newest(
+pub(super) fn find_newest(
     reader: &LogReader,
     mut is_wanted: impl FnMut(u64, &[u8]) -> Result<bool, LogError>,
 ) -> Result<Option<u64>, LogError> {
