@@ -22,12 +22,13 @@ pub enum ForgetError {
 }
 
 /// Returns true for a snapshot, a published log, the root of an interrupted pull, and a snapshot that was forgotten since
-/// the last prune. Other blocks, such as directories in a snapshot, cannot be forgotten.
+/// the last prune or still has its keys. Other blocks, such as directories in a snapshot, cannot be forgotten.
 pub fn is_forgettable(store: &Store, root: &Cid) -> Result<bool, CatalogError> {
     let is_root = |roots: Vec<(Cid, u32)>| roots.iter().any(|(other, _)| other == root);
     Ok(catalog::snapshot(store, root)?.is_some()
         || catalog::kept(store)?.contains(root)
         || is_root(catalog::unfinished_pulls(store)?)
+        || is_root(catalog::unerased(store)?)
         || is_root(catalog::forgotten(store)?))
 }
 

@@ -27,6 +27,7 @@ pub mod progress;
 pub mod prune;
 pub mod reading;
 pub mod retention;
+pub mod rewrite;
 pub mod source;
 pub mod source_names;
 pub mod target;

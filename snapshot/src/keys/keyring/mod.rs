@@ -30,6 +30,7 @@ use record::{EpochRecord, SealedTo};
 mod change;
 mod destroy;
 mod record;
+mod rewrite;
 #[cfg(test)]
 mod tests;
 
