@@ -1,8 +1,12 @@
 //! Pulls through the running agent of the home, or with a temporary node.
 
-use std::{path::PathBuf, sync::Arc};
+use std::{
+    path::{Path, PathBuf},
+    sync::Arc,
+};
 
 use libp2p::{Multiaddr, PeerId};
+use libp2p_identity::Keypair;
 use network::{
     node::{self, Budget, Budgets, Handle, NodeOptions},
     shared_blocks::SharedBlocks,
@@ -73,14 +77,24 @@ impl Puller {
         wanted: PullRequest,
         limit: &WaitLimit,
     ) -> Result<Self, PullerError> {
-        let backend = if Client::connect(home.path()).is_some() {
-            Backend::Agent {
-                home: home.path().to_owned(),
-            }
-        } else {
-            let node = TemporaryNode::start(home, options, &wanted, limit)?;
-            Backend::TemporaryNode(Box::new(node))
-        };
+        if Client::connect(home.path()).is_none() {
+            return Self::in_directory(home.path(), home.node_key(), options, wanted, limit);
+        }
+        let home = home.path().to_owned();
+        let backend = Backend::Agent { home };
+        Ok(Self { wanted, backend })
+    }
+
+    /// Prepares a pull into the store in `directory`, with a temporary node that has this key.
+    pub(crate) fn in_directory(
+        directory: &Path,
+        key: &Keypair,
+        options: &NodeOptions,
+        wanted: PullRequest,
+        limit: &WaitLimit,
+    ) -> Result<Self, PullerError> {
+        let node = TemporaryNode::start(directory, key, options, &wanted, limit)?;
+        let backend = Backend::TemporaryNode(Box::new(node));
         Ok(Self { wanted, backend })
     }
 
@@ -143,14 +157,15 @@ impl Puller {
 
 impl TemporaryNode {
     fn start(
-        home: &Home,
+        directory: &Path,
+        key: &Keypair,
         options: &NodeOptions,
         wanted: &PullRequest,
         limit: &WaitLimit,
     ) -> Result<Self, StartError> {
-        let lock = lock(home.path())?;
+        let lock = lock(directory)?;
         let peers = options.peers_at(&wanted.peers)?;
-        let (store, _) = Store::open_salvaging(home.path(), "pull", limit)?;
+        let (store, _) = Store::open_salvaging(directory, "pull", limit)?;
         let store = Arc::new(store);
         let shared_blocks = Arc::new(SharedBlocks::new(store.clone()));
         let runtime = threads()?;
@@ -158,14 +173,7 @@ impl TemporaryNode {
         let node = if peers.is_empty() {
             None
         } else {
-            let start = node::start(
-                home.node_key(),
-                options,
-                &budgets,
-                shared_blocks,
-                None,
-                lock.after_kill,
-            );
+            let start = node::start(key, options, &budgets, shared_blocks, None, lock.after_kill);
             let (node, _, task) = runtime.block_on(start)?;
             Some((node, task))
         };

@@ -1,0 +1,101 @@
+//! Private directory of a drill, and the means to work in it without a network.
+
+use std::{
+    ffi::{OsStr, OsString},
+    fs::{self, DirBuilder},
+    io,
+    os::unix::fs::DirBuilderExt,
+    path::{Path, PathBuf},
+    process::{Command, Stdio},
+    thread,
+};
+
+use rustix::thread::UnshareFlags;
+use snapshot::disk::staging::StagingDirectory;
+
+use super::{DrillError, Restriction, error::at};
+
+/// Command that runs another one in a network namespace, without privileges.
+const UNSHARE: [&str; 5] = ["unshare", "--user", "--map-current-user", "--net", "--"];
+
+/// Directory for all files of a drill. It is deleted when it is dropped, or after a kill by the next drill.
+#[derive(Debug)]
+pub(super) struct Scratch {
+    staging: StagingDirectory,
+    /// Value of `PATH` for stock tools.
+    pub(super) search_path: OsString,
+    pub(super) restriction: Restriction,
+}
+
+impl Scratch {
+    pub(super) fn create(parent: &Path, search_path: &OsStr) -> Result<Self, DrillError> {
+        let parent = fs::canonicalize(parent).map_err(at(parent))?;
+        let scratch = Self {
+            staging: StagingDirectory::create(&parent, "drill").map_err(at(&parent))?,
+            search_path: search_path.to_owned(),
+            restriction: permitted_restriction(),
+        };
+        scratch.directory("")?;
+        Ok(scratch)
+    }
+
+    /// Returns the outer directory. Other users may be allowed to pass through it, but not through those of [`Scratch::path`].
+    pub(super) fn outer(&self) -> &Path {
+        self.staging.path()
+    }
+
+    pub(super) fn path(&self, name: &str) -> PathBuf {
+        self.outer().join("private").join(name)
+    }
+
+    /// Creates a directory.
+    pub(super) fn directory(&self, name: &str) -> Result<PathBuf, DrillError> {
+        let path = self.path(name);
+        let created = DirBuilder::new().recursive(true).mode(0o700).create(&path);
+        created.map_err(at(&path)).map(|()| path)
+    }
+
+    /// Calls `work` in a thread without a network, if that is permitted. Its threads and processes inherit the restriction.
+    pub(super) fn offline<T: Send>(
+        &self,
+        work: impl FnOnce() -> Result<T, DrillError> + Send,
+    ) -> Result<T, DrillError> {
+        let restricted = || {
+            if self.restriction == Restriction::Namespace {
+                leave_network().map_err(at(Path::new("/proc/self/ns/net")))?;
+            }
+            work()
+        };
+        thread::scope(|threads| threads.spawn(restricted).join())
+            .unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+    }
+
+    /// Returns the words before a program that [`Scratch::offline`] alone cannot restrict.
+    pub(super) fn offline_prefix(&self) -> &'static [&'static str] {
+        match self.restriction {
+            Restriction::ToolsNamespace => &UNSHARE,
+            Restriction::Namespace | Restriction::Program => &[],
+        }
+    }
+}
+
+/// Returns the strongest restriction that works. Without privileges, a network namespace needs a user namespace, which a
+/// process with threads cannot enter.
+fn permitted_restriction() -> Restriction {
+    if matches!(thread::spawn(leave_network).join(), Ok(Ok(()))) {
+        return Restriction::Namespace;
+    }
+    let mut trial = Command::new(UNSHARE[0]);
+    trial.args(&UNSHARE[1..]).arg("true").stderr(Stdio::null());
+    // Root could not start PostgreSQL as another user in such a namespace.
+    match !rustix::process::geteuid().is_root() && trial.status().is_ok_and(|end| end.success()) {
+        true => Restriction::ToolsNamespace,
+        false => Restriction::Program,
+    }
+}
+
+/// Moves the calling thread to a new network namespace, in which no interface is up.
+fn leave_network() -> io::Result<()> {
+    #[expect(deprecated, reason = "only the flag for files makes this call unsafe")]
+    Ok(rustix::thread::unshare(UnshareFlags::NEWNET)?)
+}
