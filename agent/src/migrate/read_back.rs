@@ -111,12 +111,13 @@ fn candidate_paths(part: &PlannedSource<'_>) -> Vec<OsString> {
     candidate_paths
 }
 
-/// Identity of a stream. PostgreSQL has several streams of SQL with fixed names. Otherwise, only tables are compared by
-/// name: other kinds exist once per source, and their name may depend on the source.
+/// Identity of a stream. PostgreSQL has several streams of SQL with fixed names. Otherwise, only the tables of SQLite
+/// are compared by name: other streams exist once per source, and their name may depend on the source.
 type Key = (StreamKind, String);
 
 fn key(engine: &Engine, kind: StreamKind, name: &str) -> Key {
-    let is_named = kind == StreamKind::Table || *engine == Engine::POSTGRES;
+    let is_named =
+        *engine == Engine::POSTGRES || (*engine == Engine::SQLITE && kind == StreamKind::Table);
     (kind, if is_named { name } else { "" }.to_owned())
 }
 

@@ -41,7 +41,8 @@ pub struct Coverage {
 
 impl Coverage {
     /// Counts everything but the entries of file trees, which a manifest does not contain.
-    pub(super) fn of(sources: &[SourceMeta], streams: &[Stream]) -> Self {
+    #[must_use]
+    pub fn of(sources: &[SourceMeta], streams: &[Stream]) -> Self {
         let is_table = |stream: &&Stream| stream.meta.kind == StreamKind::Table;
         let mut coverage = Self {
             items: streams.iter().filter(is_table).count() as u64,

@@ -1,0 +1,228 @@
+//! Compares restored sources with the live ones, which it only reads.
+
+use std::{
+    ffi::{OsStr, OsString},
+    fs,
+    path::Path,
+};
+
+use connectors::files::compare::{Aspect, compare};
+use protocol::manifest::{Engine, SourceMeta};
+use snapshot::{import::Targets, location, progress::Progress};
+
+use super::{
+    Drift, DrillError,
+    error::at,
+    manifest::Expected,
+    postgres::percent_encoded,
+    restore::{Restored, only_file, with_prefix},
+    rows,
+};
+
+/// Locations of the live sources.
+#[derive(Debug)]
+pub enum Live {
+    /// As the user named them.
+    Named(Targets),
+    /// In the order of the manifest: as an export names them, or as the home has recorded them.
+    Known(Vec<Option<String>>),
+}
+
+/// Result of the comparison of one source.
+#[derive(Debug)]
+pub struct LiveReport {
+    pub source: String,
+    /// Path or URL, without secrets.
+    pub location: String,
+    /// Streams that differ, or the reason why the source cannot be read.
+    pub streams: Result<Vec<StreamDrift>, DrillError>,
+}
+
+/// Differences in one table or file tree.
+#[derive(Debug, Default)]
+pub struct StreamDrift {
+    pub stream: String,
+    pub counts: Drift,
+    /// The first rows, by their primary keys, or the first files. They can be personal data.
+    pub named: Vec<(Change, String)>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Change {
+    Changed,
+    OnlySnapshot,
+    OnlyLive,
+}
+
+/// Settings for the comparison of one source.
+#[derive(Clone, Copy)]
+pub(super) struct Limits<'a> {
+    /// Maximum number of rows or files to name for each stream.
+    pub(super) names_max: usize,
+    /// False if the export left out a part of the source. Nothing tells then whether a row is new, or was left out.
+    pub(super) counts_only_live: bool,
+    pub(super) progress: &'a Progress,
+}
+
+impl Live {
+    /// Returns the location of each source, if it is known.
+    pub(super) fn locations(
+        &self,
+        sources: &[SourceMeta],
+    ) -> Result<Vec<Option<OsString>>, DrillError> {
+        let mut locations = vec![None; sources.len()];
+        match self {
+            Self::Named(Targets::Common(location)) => {
+                locations[choose(sources, location)?] = Some(location.clone());
+            }
+            Self::Named(Targets::BySource(named)) => {
+                for (name, location) in named {
+                    let index = sources.iter().position(|source| source.name == *name);
+                    let index = index.ok_or(DrillError::UnknownSource { name: name.clone() })?;
+                    locations[index] = Some(location.clone());
+                }
+            }
+            Self::Known(known) if known.len() == sources.len() => {
+                let known = sources.iter().zip(known);
+                let known = known.map(|(source, text)| recorded(&source.engine, text.as_deref()?));
+                locations = known.collect();
+            }
+            Self::Known(_) => {}
+        }
+        Ok(locations)
+    }
+}
+
+impl LiveReport {
+    /// Compares the source with this position in the manifest.
+    pub(super) fn new(
+        expected: Expected<'_>,
+        index: usize,
+        restored: &Restored,
+        live: &OsStr,
+        limits: Limits<'_>,
+    ) -> Self {
+        let source = &expected.snapshot.manifest.sources[index];
+        let live = with_prefix(&source.engine, live);
+        let streams = match source.engine == Engine::TREE {
+            true => compare_trees(
+                &source.name,
+                restored.location.as_ref(),
+                live.as_ref(),
+                limits,
+            ),
+            false => rows::compare(expected, index, &live, limits),
+        };
+        Self {
+            source: source.name.clone(),
+            location: location::redact(&live.to_string_lossy()),
+            streams: streams.map(|mut streams| {
+                streams.retain(|stream| !stream.counts.is_empty());
+                streams
+            }),
+        }
+    }
+
+    /// Returns the sum of all streams, or `None` if the source cannot be read.
+    #[must_use]
+    pub fn drift(&self) -> Option<Drift> {
+        let mut sum = Drift::default();
+        for StreamDrift { counts, .. } in self.streams.as_ref().ok()? {
+            sum.changed += counts.changed;
+            sum.only_snapshot += counts.only_snapshot;
+            sum.only_live += counts.only_live;
+        }
+        Some(sum)
+    }
+}
+
+impl StreamDrift {
+    /// Counts a difference. Returns false if it does not count.
+    pub(super) fn count(&mut self, change: Change, limits: Limits<'_>) -> bool {
+        match change {
+            Change::Changed => self.counts.changed += 1,
+            Change::OnlySnapshot => self.counts.only_snapshot += 1,
+            Change::OnlyLive if limits.counts_only_live => self.counts.only_live += 1,
+            Change::OnlyLive => return false,
+        }
+        true
+    }
+}
+
+/// Returns the position of the only source that a location can belong to.
+fn choose(sources: &[SourceMeta], location: &OsStr) -> Result<usize, DrillError> {
+    let text = location.to_string_lossy();
+    let fits = |source: &SourceMeta| match location::scheme(&text) {
+        _ if sources.len() == 1 => true,
+        Some("postgresql") => source.engine == Engine::POSTGRES,
+        Some(scheme) => source.engine.to_string() == scheme,
+        None => source.engine == Engine::TREE,
+    };
+    let fitting: Vec<usize> = (0..sources.len())
+        .filter(|&index| fits(&sources[index]))
+        .collect();
+    match fitting[..] {
+        [only] => Ok(only),
+        _ => Err(DrillError::Ambiguous {
+            what: "the live source",
+            count: sources.len(),
+        }),
+    }
+}
+
+/// Converts a known location. Returns `None` for standard input, and for a snapshot that was the source of another one.
+fn recorded(engine: &Engine, text: &str) -> Option<OsString> {
+    if connectors::has_prefix(text.as_ref()) {
+        return Some(text.into());
+    }
+    if *engine != Engine::POSTGRES {
+        return text.starts_with('/').then(|| text.into());
+    }
+    // The home records `HOST:PORT/DATABASE`, where the host can be a directory or an IPv6 address.
+    let (host, rest) = text
+        .rsplit_once(':')
+        .filter(|_| !text.starts_with("snapshot of "))?;
+    let (port, database) = rest.split_once('/')?;
+    let host = match host.contains(':') {
+        true => format!("[{host}]"),
+        false => percent_encoded(host.as_bytes()),
+    };
+    Some(
+        format!(
+            "postgres://{host}:{port}/{}",
+            percent_encoded(database.as_bytes())
+        )
+        .into(),
+    )
+}
+
+fn compare_trees(
+    name: &str,
+    restored: &Path,
+    live: &Path,
+    limits: Limits<'_>,
+) -> Result<Vec<StreamDrift>, DrillError> {
+    let live = fs::canonicalize(live).map_err(at(live))?;
+    // A single file is restored into a directory.
+    let file = only_file(restored).filter(|_| live.is_file());
+    let mut differences = compare(file.as_deref().unwrap_or(restored), &live).map_err(at(&live))?;
+    differences.retain(|difference| !matches!(difference.aspect, Aspect::Modified | Aspect::Mode));
+    let mut drift = StreamDrift {
+        stream: name.to_owned(),
+        ..StreamDrift::default()
+    };
+    for difference in differences {
+        let change = match difference.aspect {
+            Aspect::Missing => Change::OnlySnapshot,
+            Aspect::Added => Change::OnlyLive,
+            _ => Change::Changed,
+        };
+        if drift.count(change, limits) && drift.named.len() < limits.names_max {
+            let path = difference.path.to_string_lossy();
+            let path = if path.is_empty() { name } else { &path };
+            drift.named.push((change, path.to_owned()));
+        }
+    }
+    Ok(vec![drift])
+}

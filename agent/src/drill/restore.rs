@@ -1,0 +1,259 @@
+//! Restores a snapshot in the private directory: with this program, and with `recover.sh` and stock tools.
+
+use std::{
+    ffi::{OsStr, OsString},
+    fs,
+    path::{Path, PathBuf},
+    sync::Arc,
+};
+
+use protocol::{
+    capsule::Capsule,
+    manifest::{Engine, is_safe_file},
+    recover::{RECOVER_SH, RECOVER_SH_NAME},
+};
+use secrecy::ExposeSecret;
+use snapshot::{
+    blocks::Blocks,
+    disk::file_tree,
+    home::write_private,
+    import::{self, ImportError, Selection, Targets},
+    keys::{Identities, NoPrompt},
+    open::{self, OpenSnapshot},
+    progress::Progress,
+    target::ImportOptions,
+    transfer,
+};
+use zeroize::Zeroizing;
+
+use super::{DrillError, Request, error::at, postgres::Server, scratch::Scratch, tool::Tool};
+
+/// Directory in the scratch directory with the result of this program's restore.
+pub(super) const RESTORED: &str = "restored";
+/// Maximum length of a source's name as the name of a file and of a database.
+const NAME_LEN_MAX: usize = 50;
+
+/// Restored source.
+#[derive(Clone, Debug)]
+pub(super) struct Restored {
+    /// Format of the result, which differs from that of the source if `recover.sh` has written a plain table.
+    pub(super) engine: Engine,
+    /// Name of its file, directory or database.
+    pub(super) name: String,
+    /// Path or URL, as for an export.
+    pub(super) location: OsString,
+}
+
+/// Everything that both restores need.
+pub(super) struct Restorer<'a> {
+    pub(super) scratch: &'a Scratch,
+    pub(super) blocks: &'a Blocks<'a>,
+    /// Present if the snapshot has a PostgreSQL source.
+    pub(super) server: Option<&'a Server>,
+    pub(super) is_trusted: bool,
+    pub(super) progress: &'a Progress,
+}
+
+/// Keys for `recover.sh`.
+#[derive(Debug)]
+pub(super) struct StockKeys {
+    identity: PathBuf,
+    /// `None` if `identity` contains the class identities.
+    pub(super) capsule: Option<PathBuf>,
+}
+
+impl Restorer<'_> {
+    /// Restores all sources as `souverain import` does.
+    pub(super) fn import(&self, snapshot: &OpenSnapshot) -> Result<Vec<Restored>, DrillError> {
+        let directory = self.scratch.directory(RESTORED)?;
+        let mut all = Vec::new();
+        for (index, source) in snapshot.manifest.sources.iter().enumerate() {
+            let name = plain_name(&source.name, index);
+            let target = self.target(&source.engine, &directory.join(&name), &name)?;
+            let into = Targets::BySource(vec![(source.name.clone(), target.clone())]);
+            let planned = import::plan(snapshot, &into, &Selection::default())?;
+            let options = ImportOptions {
+                // No other user can reach a setuid program in the private directory.
+                is_trusted: self.is_trusted || source.engine == Engine::TREE,
+                ..ImportOptions::default()
+            };
+            let targets = connectors::open_targets(&planned).map_err(ImportError::from)?;
+            import::import(
+                self.blocks,
+                snapshot,
+                &planned,
+                targets,
+                options,
+                self.progress,
+            )?;
+            let is_plain = planned.iter().any(|part| part.format.is_some());
+            let location = match only_file(Path::new(&target)).filter(|_| is_plain) {
+                Some(file) => with_prefix(&source.engine, file.as_os_str()),
+                None => with_prefix(&source.engine, &target),
+            };
+            all.push(Restored {
+                engine: source.engine.clone(),
+                name,
+                location,
+            });
+        }
+        Ok(all)
+    }
+
+    /// Restores all sources with `recover.sh` and its `load.sh`, below the directory `recovered`.
+    ///
+    /// Call this only after [`Restorer::import`] has accepted the snapshot: stock tools would run hostile commands in its SQL.
+    pub(super) fn recover(
+        &self,
+        snapshot: &OpenSnapshot,
+        keys: &StockKeys,
+    ) -> Result<Vec<Restored>, DrillError> {
+        let directory = self.scratch.directory("recovered")?;
+        let out = directory.join("out");
+        self.run_recover_sh(snapshot, keys, &out)?;
+        let mut all = Vec::new();
+        for (index, source) in snapshot.manifest.sources.iter().enumerate() {
+            let mut streams = snapshot.manifest.streams.iter();
+            let stream = streams.find(|stream| stream.meta.source as usize == index);
+            let file = out.join(stream.map_or("", |stream| &stream.file));
+            // No source has such a name in the first restore.
+            let name = format!("_recovered{index}");
+            let kind = match &source.engine {
+                engine if *engine == Engine::TREE => "tar",
+                engine if *engine == Engine::SQLITE => "sqlite",
+                engine if *engine == Engine::POSTGRES => "postgres",
+                _ => {
+                    let location = with_prefix(&Engine::JSONL, file.as_os_str());
+                    let engine = Engine::JSONL;
+                    all.push(Restored {
+                        engine,
+                        name,
+                        location,
+                    });
+                    continue;
+                }
+            };
+            let target = self.target(&source.engine, &directory.join(&name), &name)?;
+            let load = Tool::new(self.scratch, "load.sh", "sh").without_environment();
+            let load = load.args([out.join("load.sh")]).args([kind]).args([&file]);
+            load.args([&target]).run(self.progress)?;
+            fs::remove_file(&file).map_err(at(&file))?;
+            all.push(Restored {
+                engine: source.engine.clone(),
+                name,
+                location: with_prefix(&source.engine, &target),
+            });
+        }
+        Ok(all)
+    }
+
+    fn run_recover_sh(
+        &self,
+        snapshot: &OpenSnapshot,
+        keys: &StockKeys,
+        out: &Path,
+    ) -> Result<(), DrillError> {
+        let folder = self.scratch.path("folder");
+        transfer::export_directory(self.blocks, &snapshot.root, &folder, self.progress)?;
+        let script = folder.join(RECOVER_SH_NAME);
+        // Whoever made the snapshot has chosen this script.
+        if !self.is_trusted && fs::read(&script).map_err(at(&script))? != RECOVER_SH.as_bytes() {
+            return Err(DrillError::OtherScript);
+        }
+        let capsule = folder.join("capsule.age");
+        if keys.capsule.is_none() && capsule.exists() {
+            fs::remove_file(&capsule).map_err(at(&capsule))?;
+        }
+        // Plugins of age need the environment.
+        let mut recover = Tool::new(self.scratch, RECOVER_SH_NAME, "sh");
+        recover.command.env_remove("CAPSULE");
+        let recover = recover
+            .args([&script, &keys.identity, out])
+            .args(&keys.capsule);
+        recover.run(self.progress)?;
+        file_tree::remove(&folder).map_err(at(&folder))
+    }
+
+    /// Returns `path`, or for PostgreSQL the URL of a new database.
+    fn target(&self, engine: &Engine, path: &Path, name: &str) -> Result<OsString, DrillError> {
+        match self.server.filter(|_| *engine == Engine::POSTGRES) {
+            Some(server) => Ok(server
+                .create_database(self.scratch, name, self.progress)?
+                .into()),
+            None => Ok(path.into()),
+        }
+    }
+}
+
+impl StockKeys {
+    /// Chooses the identity file that opens the capsule without a question. If there is none, writes the class identities
+    /// to a file: `age` asks for passphrases only on a terminal.
+    pub(super) fn choose(
+        request: &Request<'_>,
+        scratch: &Scratch,
+        blocks: &Blocks<'_>,
+        snapshot: &OpenSnapshot,
+    ) -> Result<Self, DrillError> {
+        let capsule = open::layout(blocks, &snapshot.root)?.capsule;
+        let capsule = capsule
+            .or_else(|| request.capsule.clone())
+            .unwrap_or_default();
+        let opens = |file: &&PathBuf| {
+            let identities = || Identities::load(&[file], None, Arc::new(NoPrompt)).ok();
+            let identities = file.is_file().then(identities).flatten();
+            identities.is_some_and(|identities| Capsule::open(identities.iter(), &capsule).is_ok())
+        };
+        let write = |name: &str, content: &[u8]| {
+            let path = scratch.path(name);
+            write_private(&path, content)
+                .map_err(|error| at(&path)(std::io::Error::other(error)))?;
+            Ok::<_, DrillError>(path)
+        };
+        if let Some(identity) = request.identity_files.iter().find(opens) {
+            return Ok(Self {
+                identity: identity.clone(),
+                capsule: Some(write("capsule.age", &capsule)?),
+            });
+        }
+        let lines: Vec<_> = snapshot
+            .identities
+            .iter()
+            .map(|one| one.to_secret_string())
+            .collect();
+        let lines: Vec<&str> = lines.iter().map(ExposeSecret::expose_secret).collect();
+        Ok(Self {
+            identity: write(
+                "class-identities",
+                Zeroizing::new(lines.join("\n")).as_bytes(),
+            )?,
+            capsule: None,
+        })
+    }
+}
+
+/// Returns a location as an export names it: a database in a file begins with its engine.
+pub(super) fn with_prefix(engine: &Engine, location: &OsStr) -> OsString {
+    if [Engine::TREE, Engine::POSTGRES].contains(engine) || connectors::has_prefix(location) {
+        return location.to_owned();
+    }
+    OsString::from_iter([format!("{engine}:").as_ref(), location])
+}
+
+/// Returns the file in a directory that contains nothing else.
+pub(super) fn only_file(directory: &Path) -> Option<PathBuf> {
+    let mut entries = fs::read_dir(directory).ok()?;
+    let only = entries.next()?.ok()?;
+    (entries.next().is_none() && only.file_type().ok()?.is_file()).then(|| only.path())
+}
+
+/// Returns the name of a source if it is safe for a file and a database, and otherwise one with its position.
+fn plain_name(name: &str, index: usize) -> String {
+    let is_reserved = name.starts_with("template")
+        || ["-wal", "-shm", "-journal"]
+            .iter()
+            .any(|end| name.ends_with(end));
+    match is_safe_file(name) && name.len() <= NAME_LEN_MAX && !is_reserved {
+        true => name.to_owned(),
+        false => format!("_source{}", index + 1),
+    }
+}
