@@ -138,7 +138,7 @@ pub struct SourceResult {
 #[serde(deny_unknown_fields)]
 pub struct Comparison {
     pub equal: u64,
-    /// Schemas that the database prints differently, and file trees with the same contents but other owners or attributes.
+    /// Schemas that the database prints differently, partitions that swapped rows, and trees with other owners or attributes.
     pub similar: u64,
     pub different: u64,
 }
@@ -160,7 +160,9 @@ pub struct Completeness {
     pub objects: u64,
     /// Number of them in the streams that this program restored correctly.
     pub restored: u64,
-    /// Number of things that the export left out or changed with a warning.
+    /// Number of tables, files and directories that the export left out or could not read completely, with a warning.
+    pub left_out: u64,
+    /// Number of its other warnings, such as those about owners and privileges.
     pub warnings: u64,
     /// Number of rules by which the user left out data on purpose.
     pub rules: u64,
@@ -218,7 +220,7 @@ impl Drill {
     /// Returns true if no other holder than the home was asked. The drill then says nothing about a loss of the home.
     #[must_use]
     pub fn is_only_from_home(&self) -> bool {
-        matches!(&self.holders[..], [only] if only.holder == super::HOME)
+        matches!(&self.holders[..], [only] if only.holder == snapshot::places::HOME)
     }
 
     /// Encodes the statement without a signature.
@@ -249,9 +251,11 @@ impl Drill {
         Err(malformed(same.take_while(|(a, b)| a == b).count() + 1))
     }
 
-    /// Returns the statement as a note that is signed with the key of [`Drill::signer`].
-    pub fn sign(&self, key: &Keypair) -> Result<String, StatementError> {
-        sign_text(&self.encode(), key)
+    /// Sets [`Drill::signer`], and returns the statement as a signed note. Without the key of a node, signs with a new one.
+    pub fn sign(&mut self, key: Option<&Keypair>) -> Result<String, StatementError> {
+        let key = key.cloned().unwrap_or_else(Keypair::generate_ed25519);
+        self.signer = key.public().to_peer_id().to_string();
+        sign_text(&self.encode(), &key)
     }
 
     /// Parses a signed statement, and verifies it with the key of the node that it names as the signer.
@@ -269,10 +273,10 @@ impl Drill {
 }
 
 impl Completeness {
-    /// Returns the restored share of all objects. Each warning counts as one more object, which is missing.
+    /// Returns the restored share of all objects, including those that were left out with a warning.
     #[must_use]
     pub fn percent(&self) -> f64 {
-        match self.objects.saturating_add(self.warnings) {
+        match self.objects.saturating_add(self.left_out) {
             0 => 0.0,
             all => 100.0 * self.restored as f64 / all as f64,
         }
@@ -280,7 +284,7 @@ impl Completeness {
 
     #[must_use]
     pub fn is_complete(&self) -> bool {
-        self.restored > 0 && self.restored == self.objects && self.warnings == 0
+        self.restored > 0 && self.restored == self.objects && self.left_out == 0
     }
 }
 
@@ -329,7 +333,7 @@ impl fmt::Display for Restriction {
 mod tests {
     use super::*;
 
-    fn example(key: &Keypair) -> Drill {
+    fn example() -> Drill {
         let phases = [
             Phase::Fetch,
             Phase::Restore,
@@ -342,7 +346,6 @@ mod tests {
             time_ms: 500,
         };
         Drill {
-            signer: key.public().to_peer_id().to_string(),
             began: "2026-01-02T03:04:05Z".into(),
             created: Some("2026-01-02T03:00:00Z".into()),
             blocked: vec!["a\n\u{7f}\u{85}é".into()],
@@ -356,11 +359,11 @@ mod tests {
     #[test]
     fn refuses_changed_statements_and_other_encodings() {
         let key = Keypair::generate_ed25519();
-        let drill = example(&key);
-        let note = drill.sign(&key).expect("signs");
+        let mut drill = example();
+        let note = drill.sign(Some(&key)).expect("signs");
         assert_eq!(Drill::verify(note.as_bytes()).expect("holds"), drill);
         assert!(Drill::verify(note.replace(": 500", ": 400").as_bytes()).is_err());
-        let forged = drill.sign(&Keypair::generate_ed25519()).expect("signs");
+        let forged = sign_text(&drill.encode(), &Keypair::generate_ed25519()).expect("signs");
         assert!(Drill::verify(forged.as_bytes()).is_err());
         let text = drill.encode();
         for bad in [
@@ -377,7 +380,7 @@ mod tests {
 
     #[test]
     fn extrapolates_the_measured_rate_to_30_days() {
-        let mut drill = example(&Keypair::generate_ed25519());
+        let mut drill = example();
         assert!(drill.passed());
         assert_eq!(drill.data_age(), Some(Duration::from_secs(245)));
         assert_eq!(drill.recovery_time(), Duration::from_secs(1));

@@ -1,0 +1,293 @@
+//! Runs the phases of a drill, and measures them.
+
+use std::{ffi::OsString, sync::atomic::Ordering, time::Instant};
+
+use protocol::manifest::{Engine, SourceMeta};
+use snapshot::{
+    blocks::Blocks,
+    clock,
+    disk::file_tree,
+    open::{self, OpenSnapshot},
+};
+use store::Store;
+
+use super::{
+    DrillError, LiveReport, Phase, PhaseResult, Report, Request, SourceResult,
+    error::at,
+    fetch::fetch,
+    live::Limits,
+    manifest::{Compared, Expected},
+    postgres::Server,
+    restore::{Restored, Restorer, StockKeys},
+    scratch::Scratch,
+};
+
+/// Maximum number of streams that an error names.
+const NAMED_MAX: usize = 10;
+
+/// Runs a drill. Its private directory is deleted on return.
+///
+/// # Errors
+/// The private directory cannot be created, or the request names a source that the snapshot does not have. All other
+/// failures are part of the report.
+pub fn run(request: &Request<'_>) -> Result<Report, DrillError> {
+    let scratch = Scratch::create(&request.scratch, &request.search_path)?;
+    let mut run = Run {
+        request,
+        scratch: &scratch,
+        report: Report::default(),
+    };
+    let drill = &mut run.report.drill;
+    drill.root = request.root.to_string();
+    drill.began = clock::now_text();
+    drill.restriction = scratch.restriction;
+    let directory = scratch.directory("home")?;
+    let store = run.phase(Phase::Fetch, |report| {
+        fetch(request, &directory, &mut report.drill)?;
+        Ok(Store::open_read(&directory, "drill")?)
+    });
+    if let Some(store) = &store
+        && let blocks = Blocks::Store(store)
+        && let Some(snapshot) = run.decrypt(&blocks)
+    {
+        let locations = request.live.locations(&snapshot.manifest.sources)?;
+        request.checks.validate(&snapshot.manifest.sources)?;
+        run.restore_and_compare(&blocks, &snapshot, &locations);
+    }
+    run.report.drill.ended = clock::now_text();
+    Ok(run.report)
+}
+
+struct Run<'a> {
+    request: &'a Request<'a>,
+    scratch: &'a Scratch,
+    report: Report,
+}
+
+impl Run<'_> {
+    /// Runs and records one phase. Returns `None` if it fails.
+    fn phase<T>(
+        &mut self,
+        phase: Phase,
+        work: impl FnOnce(&mut Report) -> Result<T, DrillError>,
+    ) -> Option<T> {
+        let progress = self.request.progress;
+        progress.reset();
+        (self.request.on_phase)(phase);
+        let began = Instant::now();
+        let result = match progress.stop.load(Ordering::Relaxed) {
+            true => Err(DrillError::Interrupted),
+            false => work(&mut self.report),
+        };
+        self.report.drill.phases.push(PhaseResult {
+            phase,
+            ok: result.is_ok(),
+            time_ms: began.elapsed().as_millis().try_into().unwrap_or(u64::MAX),
+        });
+        result
+            .map_err(|error| self.report.errors.push((phase, error)))
+            .ok()
+    }
+
+    /// Runs a phase that needs no network.
+    fn offline<T: Send>(
+        &mut self,
+        phase: Phase,
+        work: impl FnOnce(&mut Report) -> Result<T, DrillError> + Send,
+    ) -> Option<T> {
+        let scratch = self.scratch;
+        self.phase(phase, |report| scratch.offline(|| work(report)))
+    }
+
+    fn decrypt(&mut self, blocks: &Blocks<'_>) -> Option<OpenSnapshot> {
+        let Request {
+            root,
+            identities,
+            progress,
+            ..
+        } = *self.request;
+        let capsule = self.request.capsule.clone();
+        self.offline(Phase::Decrypt, |Report { drill, .. }| {
+            let snapshot = open::open(blocks, &root, identities, capsule)?;
+            let manifest = &snapshot.manifest;
+            drill.created = Some(manifest.snapshot.created.clone());
+            drill.tags.clone_from(&manifest.snapshot.tags);
+            let bytes = manifest.streams.iter().map(|stream| stream.meta.bytes);
+            drill.bytes = bytes.fold(0, u64::saturating_add);
+            drill.full_bytes = drill.bytes;
+            let result = |source: &SourceMeta| SourceResult {
+                name: source.name.clone(),
+                engine: source.engine.to_string(),
+                ..SourceResult::default()
+            };
+            drill.sources = manifest.sources.iter().map(result).collect();
+            let expected = Expected {
+                blocks,
+                snapshot: &snapshot,
+                progress,
+            };
+            drill.completeness = expected.completeness()?;
+            Ok(snapshot)
+        })
+    }
+
+    /// Runs all phases after the decryption. Returns `None` if it leaves out the rest after a failure.
+    fn restore_and_compare(
+        &mut self,
+        blocks: &Blocks<'_>,
+        snapshot: &OpenSnapshot,
+        locations: &[Option<OsString>],
+    ) -> Option<()> {
+        let (request, scratch) = (self.request, self.scratch);
+        let Request {
+            is_trusted,
+            progress,
+            ..
+        } = *request;
+        self.report.drill.rows_erased_again =
+            self.phase(Phase::Erase, |_| (request.apply_erasures)(blocks, snapshot))?;
+        let sources = &snapshot.manifest.sources;
+        let server = match sources
+            .iter()
+            .find(|source| source.engine == Engine::POSTGRES)
+        {
+            Some(source) => Some(self.offline(Phase::Prepare, |_| {
+                Server::start(scratch, source.version.as_deref(), is_trusted, progress)
+            })?),
+            None => None,
+        };
+        let restorer = &Restorer {
+            scratch,
+            blocks,
+            server: server.as_ref(),
+            is_trusted,
+            progress,
+        };
+        let restored = self.offline(Phase::Restore, |_| restorer.import(snapshot))?;
+        let expected = Expected {
+            blocks,
+            snapshot,
+            progress,
+        };
+        self.offline(Phase::Compare, |Report { drill, .. }| {
+            let compared = expected.compare(&restored)?;
+            drill.completeness.restored = compared.objects;
+            for (source, counts) in drill.sources.iter_mut().zip(&compared.sources) {
+                source.restored = Some(*counts);
+            }
+            require_equal(compared, "this program")
+        });
+        self.recover(restorer);
+        if locations.iter().any(Option::is_some) {
+            self.compare_live(expected, &restored, locations);
+        }
+        if !request.checks.is_empty() {
+            self.check(restorer, sources, &restored);
+        }
+        Some(())
+    }
+
+    fn recover(&mut self, restorer: &Restorer<'_>) -> Option<()> {
+        let Restorer {
+            scratch,
+            blocks,
+            progress,
+            ..
+        } = *restorer;
+        let request = self.request;
+        let (snapshot, recovered) = &self.phase(Phase::Recover, |Report { drill, .. }| {
+            // Open it again: `recover.sh` knows nothing of erasures, so its result must equal the whole snapshot.
+            let snapshot = open::open(
+                blocks,
+                &request.root,
+                request.identities,
+                request.capsule.clone(),
+            )?;
+            let keys = StockKeys::choose(request, scratch, blocks, &snapshot)?;
+            drill.age_opened_capsule = keys.capsule.is_some();
+            let recovered = scratch.offline(|| restorer.recover(&snapshot, &keys))?;
+            Ok((snapshot, recovered))
+        })?;
+        self.offline(Phase::CompareRecovered, |Report { drill, .. }| {
+            let compared = Expected {
+                blocks,
+                snapshot,
+                progress,
+            }
+            .compare(recovered)?;
+            for (source, counts) in drill.sources.iter_mut().zip(&compared.sources) {
+                source.recovered = Some(*counts);
+            }
+            let directory = scratch.path("recovered");
+            file_tree::remove(&directory).map_err(at(&directory))?;
+            require_equal(compared, "recover.sh")
+        })
+    }
+
+    /// Differences are no failure, and neither is a source that cannot be reached: live data changes, and can be gone.
+    fn compare_live(
+        &mut self,
+        expected: Expected<'_>,
+        restored: &[Restored],
+        locations: &[Option<OsString>],
+    ) {
+        let Request {
+            names_max,
+            progress,
+            ..
+        } = *self.request;
+        self.phase(Phase::CompareLive, |report| {
+            for (index, source) in expected.snapshot.manifest.sources.iter().enumerate() {
+                let Some(location) = &locations[index] else {
+                    continue;
+                };
+                let counts_only_live = source.selection.is_everything();
+                let limits = Limits {
+                    names_max,
+                    counts_only_live,
+                    progress,
+                };
+                let live = LiveReport::new(expected, index, &restored[index], location, limits);
+                if source.engine == Engine::POSTGRES {
+                    report.drill.connections.push(without_login(&live.location));
+                }
+                report.drill.sources[index].live = live.drift();
+                report.live.push(live);
+            }
+            match progress.stop.load(Ordering::Relaxed) {
+                true => Err(DrillError::Interrupted),
+                false => Ok(()),
+            }
+        });
+    }
+
+    fn check(&mut self, restorer: &Restorer<'_>, sources: &[SourceMeta], restored: &[Restored]) {
+        let checks = &self.request.checks;
+        self.offline(Phase::Check, |report| {
+            let results = checks.run(restorer, sources, restored);
+            report.drill.checks = results.iter().map(Result::is_ok).collect();
+            let mut errors: Vec<_> = results.into_iter().filter_map(Result::err).collect();
+            let last = errors.pop();
+            report
+                .errors
+                .extend(errors.into_iter().map(|error| (Phase::Check, error)));
+            last.map_or(Ok(()), Err)
+        });
+    }
+}
+
+fn require_equal(compared: Compared, by: &'static str) -> Result<(), DrillError> {
+    let mut streams = compared.different;
+    streams.truncate(NAMED_MAX);
+    match streams.is_empty() {
+        true => Ok(()),
+        false => Err(DrillError::Differs { by, streams }),
+    }
+}
+
+fn without_login(url: &str) -> String {
+    match url.split_once('@') {
+        Some((_, address)) => format!("postgres://{address}"),
+        None => url.to_owned(),
+    }
+}
