@@ -2,6 +2,7 @@
 
 use std::{fs, path::PathBuf, sync::Arc};
 
+use secrecy::SecretString;
 use snapshot::{
     home::Home,
     keys::{Identities, NoPrompt, Prompt},
@@ -43,17 +44,38 @@ impl KeyOptions {
 
     /// Loads the named keys, and the identity of the home if it has one.
     pub(crate) fn load(&self, home: Option<&Home>, ui: &Ui) -> Result<Identities, CliError> {
-        self.load_with(home, terminal_prompt(ui))
+        self.load_with(home, self.given_passphrase()?, terminal_prompt(ui))
+    }
+
+    /// Loads the same keys as [`KeyOptions::load`], and also returns the passphrase. Asks for it if none is given.
+    pub(crate) fn load_with_passphrase(
+        &self,
+        home: Option<&Home>,
+        ui: &Ui,
+    ) -> Result<(Identities, SecretString), CliError> {
+        let passphrase = match self.given_passphrase()? {
+            Some(given) => given,
+            None => passphrase::ask("Passphrase of the snapshots: ")?
+                .as_str()
+                .into(),
+        };
+        let identities = self.load_with(home, Some(passphrase.clone()), terminal_prompt(ui))?;
+        Ok((identities, passphrase))
     }
 
     /// Loads the same keys as [`KeyOptions::load`], but fails instead of asking for a passphrase.
     pub(crate) fn load_without_prompt(&self, home: Option<&Home>) -> Result<Identities, CliError> {
-        self.load_with(home, Arc::new(NoPrompt))
+        self.load_with(home, self.given_passphrase()?, Arc::new(NoPrompt))
+    }
+
+    fn given_passphrase(&self) -> Result<Option<SecretString>, CliError> {
+        passphrase::read_without_prompt(self.passphrase_file.as_deref())
     }
 
     fn load_with(
         &self,
         home: Option<&Home>,
+        passphrase: Option<SecretString>,
         prompt: Arc<dyn Prompt>,
     ) -> Result<Identities, CliError> {
         for file in &self.identities {
@@ -61,7 +83,6 @@ impl KeyOptions {
         }
         let mut files = self.identities.clone();
         files.extend(home.and_then(Home::identity_path));
-        let passphrase = passphrase::read_without_prompt(self.passphrase_file.as_deref())?;
         Ok(Identities::load(&files, passphrase, prompt)?)
     }
 }

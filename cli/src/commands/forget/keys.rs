@@ -52,7 +52,7 @@ pub(super) fn report_kept_keys(
             true => format!("the keys of {roots} stay, so copies stay readable"),
             false => format!(
                 "the keys of {roots} stay, so copies stay readable: {} need the same keys; to destroy the keys, forget these \
-                 too, which makes their copies unreadable as well",
+                 too, or give them new keys with `--erase`; both make their copies unreadable as well",
                 short_cids(needing)
             ),
         };

@@ -1,5 +1,7 @@
 //! `souverain forget`: removes snapshots from the home, by name or by retention rules.
 
+mod copies;
+mod erase;
 pub(super) mod keys;
 mod pins;
 mod report;
@@ -37,7 +39,7 @@ use crate::{
     commands::options::KuboOptions,
     context::Context,
     errors::CliError,
-    input::{CID_START, SnapshotRef, terminal_prompt},
+    input::{CID_START, KeyOptions, SnapshotRef, terminal_prompt},
     output::{Printable, SourceLabels, stderr_is_terminal},
 };
 
@@ -46,12 +48,13 @@ use crate::{
 /// With rules, each group of snapshots that have the same sources is treated separately, and one line for each snapshot
 /// says whether it is kept, and why. Damaged snapshots do not count towards the rules. The newest snapshot of a source and
 /// the newest undamaged one always stay, except with --all. Peers lose access to forgotten snapshots. The keys of forgotten
-/// erasable snapshots are destroyed, unless others need them. With --prune, or when `souverain prune` runs next, their disk
-/// space is freed.
+/// erasable snapshots are destroyed, unless others need them; --erase destroys them in any case. With --prune, or when
+/// `souverain prune` runs next, their disk space is freed.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:\n  \
     souverain forget --keep-daily 7 --keep-weekly 4 --keep-monthly 12 --prune --dry-run\n  \
-    souverain forget CID")]
+    souverain forget CID\n  \
+    souverain forget CID --erase --dry-run")]
 pub(crate) struct Args {
     /// Snapshot to forget: its CID, at least the first 15 characters, or a tag that no other snapshot has
     #[arg(value_name = "CID", conflicts_with = "RuleArgs", value_parser = parse_snapshot)]
@@ -64,6 +67,11 @@ pub(crate) struct Args {
     /// Also forget the newest snapshot of a source
     #[arg(long)]
     all: bool,
+    /// Make all copies of these erasable snapshots unreadable; snapshots with the same keys are written again, and get new CIDs
+    #[arg(long)]
+    erase: bool,
+    #[command(flatten)]
+    keys: KeyOptions,
     /// Also unpin forgotten snapshots, at all pinning services of this home and in the Kubo of --backend
     #[arg(long)]
     unpin: bool,
@@ -121,25 +129,56 @@ impl Args {
             };
             report.add(decision, copies, &labels);
         }
-        let effects = forget::key_effects(&store, &roots)?;
-        if self.dry_run {
-            report.print(context)?;
-            context.ui.note(report.totals("keeps", "forgets"));
-            keys::warn_of_destruction(context, &effects)?;
-            keys::report_kept_keys(context, &effects, self.snapshots.is_empty())?;
-            self.print_freed(context, &store, &roots)?;
-            context.ui.note("nothing was changed");
-            return Ok(());
+        if self.erase {
+            drop(store);
+            self.erase(context, &home, &report, &roots)?;
+        } else if self.dry_run {
+            self.print_plan(context, &store, &report, &roots)?;
+        } else {
+            let effects = forget::key_effects(&store, &roots)?;
+            drop(store);
+            self.confirm_and_forget(context, &home, &pins, report, &roots, &effects)?;
         }
-        drop(store);
+        match self.prune && !self.dry_run {
+            true => prune::run(context, &home, Settings::after_forget(self.leftovers)),
+            false => Ok(()),
+        }
+    }
+
+    fn print_plan(
+        &self,
+        context: &Context,
+        store: &Store,
+        report: &Report,
+        roots: &BTreeSet<Cid>,
+    ) -> Result<(), CliError> {
+        let effects = forget::key_effects(store, roots)?;
+        report.print(context)?;
+        context.ui.note(report.totals("keeps", "forgets"));
+        keys::warn_of_destruction(context, &effects)?;
+        keys::report_kept_keys(context, &effects, self.snapshots.is_empty())?;
+        self.print_freed(context, store, roots)?;
+        context.ui.note("nothing was changed");
+        Ok(())
+    }
+
+    fn confirm_and_forget(
+        &self,
+        context: &Context,
+        home: &Home,
+        pins: &Pins,
+        mut report: Report,
+        roots: &BTreeSet<Cid>,
+        effects: &KeyEffects,
+    ) -> Result<(), CliError> {
         let mut is_shown = false;
         if !roots.is_empty() {
-            keys::report_kept_keys(context, &effects, self.snapshots.is_empty())?;
-            is_shown = self.confirm(context, &report, roots.len(), &effects)?;
+            keys::report_kept_keys(context, effects, self.snapshots.is_empty())?;
+            is_shown = self.confirm(context, &report, roots.len(), effects)?;
         }
-        if let Err(error) = self.forget(context, &home, &pins, &roots) {
+        if let Err(error) = self.forget(context, home, pins, roots) {
             // Some of them may be forgotten already. If the home is unreadable, the first error matters more.
-            if let Ok(forgotten) = forgotten_since_prune(&home) {
+            if let Ok(forgotten) = forgotten_since_prune(home) {
                 report.retain(&forgotten);
                 report.print(context)?;
             }
@@ -149,10 +188,7 @@ impl Args {
             report.print(context)?;
         }
         context.ui.note(report.totals("kept", "forgot"));
-        if self.prune {
-            return prune::run(context, &home, Settings::after_forget(self.leftovers));
-        }
-        if !roots.is_empty() {
+        if !roots.is_empty() && !self.prune {
             let note = "their data still takes disk space, and can be decrypted; `souverain prune` deletes it";
             context.ui.note(note);
         }
@@ -225,10 +261,7 @@ impl Args {
         snapshots: &[ListedSnapshot],
         newest: &BTreeMap<usize, String>,
     ) -> Result<Vec<Decision>, CliError> {
-        let roots = self
-            .snapshots
-            .iter()
-            .map(|named| named.resolve_unique(store));
+        let roots = self.snapshots.iter().map(|named| resolve(named, store));
         let roots = roots.collect::<Result<BTreeSet<Cid>, _>>()?;
         for root in &roots {
             if !forget::is_forgettable(store, root)? {
@@ -385,6 +418,15 @@ fn parse_snapshot(text: &str) -> Result<SnapshotRef, String> {
         }
         parsed => parsed.map_err(|error| error.to_string()),
     }
+}
+
+/// Also finds a snapshot whose blocks were pruned, if its keys still exist.
+fn resolve(named: &SnapshotRef, store: &Store) -> Result<Cid, CliError> {
+    named.resolve_unique(store).or_else(|unknown| {
+        let mut readable = catalog::unerased(store)?.into_iter().map(|(root, _)| root);
+        let found = readable.find(|root| *named == SnapshotRef::Cid(*root));
+        found.ok_or(unknown)
+    })
 }
 
 /// Keeps other `forget` commands from running until the returned file is closed. Waits for a running one.

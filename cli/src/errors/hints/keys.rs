@@ -12,6 +12,7 @@ use snapshot::{
         IdentityError, RecipientError, RecipientSealError, keyring::KeyringError,
         secret_file::SecretFileError,
     },
+    rewrite::RewriteError,
 };
 
 use crate::errors::advice::{
@@ -77,6 +78,30 @@ impl Explain for RecipientsError {
             Self::Seal(cause) => cause.advice(),
             Self::Damaged(_) | Self::PathIndex(_) => unverified(OTHER_COPY),
             _ => NO_HINT,
+        }
+    }
+}
+
+impl Explain for RewriteError {
+    fn advice(&self) -> Advice {
+        match self {
+            Self::Portable { .. } => failed(
+                "only snapshots of `export --mode erasable` can be erased; leave out `--erase` to forget it; nothing was forgotten",
+            ),
+            Self::Foreign { .. } => failed(
+                "erase it in that home, and forget it here without `--erase`; nothing was forgotten",
+            ),
+            Self::Copy { cause, .. } if matches!(**cause, RecipientsError::Damaged(_)) => {
+                unverified(
+                    "repair it with `souverain car import` or `pull`, or name it too, which destroys its data; nothing was forgotten",
+                )
+            }
+            Self::BadCopy { .. } => unverified("check the disk of the home; nothing was forgotten"),
+            Self::Changed => failed("run the same command again; nothing was forgotten"),
+            Self::Copy { cause, .. } => cause.advice(),
+            Self::Forget(cause) => cause.advice(),
+            Self::Catalog(cause) => cause.advice(),
+            Self::Store(cause) => cause.advice(),
         }
     }
 }

@@ -1,0 +1,79 @@
+//! Lists the copies outside the home that `souverain forget --erase` makes unreadable.
+
+use std::collections::BTreeSet;
+
+use agent::log::{self, CopyKind};
+use cid::Cid;
+use network::sharing;
+use serde::Serialize;
+use snapshot::{catalog::history, home::Home};
+use store::Store;
+
+use crate::{context::Context, errors::CliError};
+
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+pub(super) struct OutsideCopy {
+    #[serde(skip)]
+    pub(super) root: Cid,
+    cid: String,
+    /// `written`, `pinned`, `served`, `shared` or `copied`.
+    how: &'static str,
+    /// `None` if the log does not name it in clear text.
+    holder: Option<String>,
+}
+
+/// Returns the copies that the log and the store know of, and everyone who may have fetched one.
+pub(super) fn find(
+    home: &Home,
+    store: &Store,
+    roots: &BTreeSet<Cid>,
+) -> Result<BTreeSet<OutsideCopy>, CliError> {
+    let copy = |root: &Cid, how, holder| OutsideCopy {
+        root: *root,
+        cid: root.to_string(),
+        how,
+        holder,
+    };
+    let mut found = BTreeSet::new();
+    for logged in log::copies(home, roots)? {
+        let how = match logged.kind {
+            CopyKind::File => "written",
+            CopyKind::Pin => "pinned",
+            CopyKind::Served => "served",
+        };
+        found.insert(copy(&logged.root, how, logged.holder));
+    }
+    for root in roots {
+        // Earlier versions did not log files.
+        if found
+            .iter()
+            .all(|copy| copy.root != *root || copy.how == "served")
+            && let Some(last) = history::history(store, root)?.copied
+        {
+            found.insert(copy(root, "copied", Some(last.place)));
+        }
+        let share = sharing::share(store, root)?;
+        let peers = share.peers.iter().map(ToString::to_string);
+        let groups = share.groups.iter().map(ToString::to_string);
+        let grantees = peers
+            .chain(groups)
+            .chain(share.public.then(|| "public".to_owned()));
+        found.extend(grantees.map(|grantee| copy(root, "shared", Some(grantee))));
+    }
+    Ok(found)
+}
+
+pub(super) fn print(context: &Context, copies: &BTreeSet<OutsideCopy>) -> Result<(), CliError> {
+    for copy in copies {
+        let holder = copy.holder.as_deref().map(|holder| context.label(holder));
+        let holder = holder.unwrap_or_else(|| "a place that `souverain log show` names".to_owned());
+        let word = match copy.how {
+            "pinned" => "at",
+            "shared" => "with",
+            _ => "to",
+        };
+        let text = format!("{}  copy elsewhere: {} {word} {holder}", copy.cid, copy.how);
+        context.ui.print_result("copy", copy, text)?;
+    }
+    Ok(())
+}
