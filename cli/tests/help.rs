@@ -118,6 +118,7 @@ const PAGES: &[&str] = &[
     "completions",
     "man",
     "migrate",
+    "drill",
 ];
 
 fn page(words: &str) -> String {

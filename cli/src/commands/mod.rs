@@ -6,6 +6,7 @@ mod audit;
 mod car;
 mod completions;
 mod diff;
+mod drill;
 mod dump;
 mod export;
 mod find;
@@ -94,6 +95,7 @@ pub(crate) enum Command {
     Pull(pull::Args),
     Migrate(migrate::Args),
     Audit(audit::Args),
+    Drill(Box<drill::Args>),
     Forget(forget::Args),
     Prune(prune::Args),
     Stats(stats::Args),
@@ -166,6 +168,7 @@ impl Command {
             Self::Pull(args) => args.run(context),
             Self::Migrate(args) => args.run(context),
             Self::Audit(args) => args.run(context),
+            Self::Drill(args) => args.run(context),
             Self::Forget(args) => args.run(context),
             Self::Prune(args) => args.run(context),
             Self::Stats(args) => args.run(context),

@@ -41,6 +41,9 @@ struct PlanArgs {
     /// Verify this random share of the segments of each new snapshot
     #[arg(long, value_name = "PERCENT", default_value = "5%")]
     sample: Percentage,
+    /// Also run `souverain drill` on the new snapshot if the last passed drill is older than this, such as 30d
+    #[arg(long, value_name = "AGE")]
+    drill_every: Option<Age>,
     /// Run this shell command before the export; if it fails, nothing is exported
     #[arg(long, value_name = "COMMAND")]
     before: Option<String>,
@@ -144,7 +147,22 @@ impl FromArgMatches for AddArgs {
             });
             let given = given.map(|option| Setting::of(stage, option, matches));
             let given: Vec<Setting> = given.collect();
-            if stage != Stage::Forget {
+            if stage == Stage::Drill {
+                if plan.drill_every.is_some() {
+                    settings.push(Setting::new(
+                        Some(stage),
+                        "every",
+                        matches,
+                        "drill_every",
+                        false,
+                    ));
+                    settings.extend(
+                        given
+                            .into_iter()
+                            .filter(|given| given.key == "passphrase-file"),
+                    );
+                }
+            } else if stage != Stage::Forget {
                 settings.extend(given);
             } else if given.iter().any(|setting| setting.key.starts_with("keep-")) {
                 let is_pinned = settings.iter().any(|other| other.stage == Some(Stage::Pin));

@@ -11,7 +11,7 @@ use std::{
 
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, error::ErrorKind};
 
-use crate::commands::{export, forget, pin, verify};
+use crate::commands::{drill, export, forget, pin, verify};
 
 /// Command that `souverain run` executes if the plan has a table with its name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -19,11 +19,18 @@ pub(in crate::commands) enum Stage {
     Export,
     Verify,
     Pin,
+    Drill,
     Forget,
 }
 
 impl Stage {
-    pub(super) const ALL: [Self; 4] = [Self::Export, Self::Verify, Self::Pin, Self::Forget];
+    pub(super) const ALL: [Self; 5] = [
+        Self::Export,
+        Self::Verify,
+        Self::Pin,
+        Self::Drill,
+        Self::Forget,
+    ];
 
     /// Returns the name of the table, and of the command.
     pub(in crate::commands) fn name(self) -> &'static str {
@@ -31,6 +38,7 @@ impl Stage {
             Self::Export => "export",
             Self::Verify => "verify",
             Self::Pin => "pin",
+            Self::Drill => "drill",
             Self::Forget => "forget",
         }
     }
@@ -41,6 +49,7 @@ impl Stage {
             Self::Export => export::Args::augment_args(command),
             Self::Verify => verify::Args::augment_args(command),
             Self::Pin => pin::AddArgs::augment_args(command),
+            Self::Drill => drill::Args::augment_args(command),
             Self::Forget => forget::Args::augment_args(command),
         }
     }
@@ -63,7 +72,16 @@ impl Stage {
             ],
             Self::Verify => &["all"],
             Self::Pin => &[],
-            Self::Forget => &["tag", "yes", "dry-run", "prune"],
+            Self::Drill => &["statement", "differences"],
+            Self::Forget => &[
+                "tag",
+                "yes",
+                "dry-run",
+                "prune",
+                "erase",
+                "identity",
+                "passphrase-file",
+            ],
         }
     }
 

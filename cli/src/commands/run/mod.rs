@@ -16,7 +16,7 @@ use snapshot::{catalog::series, export::ExportReport, home::Home};
 pub(super) use self::state::LastRun;
 use self::{hook::Hook, state::PlanLock};
 use super::{
-    car,
+    car, drill,
     export::{OneTimeOptions, SizeUpdate},
     forget, pin,
     plan::{self, Plan, Stage},
@@ -24,7 +24,7 @@ use super::{
 };
 use crate::{context::Context, errors::CliError, input::TimeLimit, output::Printable};
 
-/// Run a plan: export, verify, copy the snapshot, and forget old ones
+/// Run a plan: export, verify, copy the snapshot, drill, and forget old ones
 ///
 /// If a stage fails, or gives a warning that the plan does not accept, the run keeps all old snapshots and the old CAR file, and ends
 /// with an error.
@@ -153,6 +153,13 @@ impl Run<'_> {
             && self.is_clean()
         {
             self.stage("car", || car::replace_copy(context, home, &root, file));
+        }
+        // After the copies, so that the drill can use them. If it fails, the old snapshots stay.
+        if plan.includes(Stage::Drill) && self.is_clean() {
+            self.stage("drill", || {
+                let drill: drill::Args = plan.arguments(Stage::Drill, &[&cid])?;
+                drill.run_in_plan(context, &plan.sources)
+            });
         }
         if plan.includes(Stage::Forget) && self.is_clean() {
             self.stage("forget", || {

@@ -2,7 +2,7 @@
 
 use std::{fs::File, io::Read, path::Path};
 
-use agent::log;
+use agent::{drill, log};
 use protocol::{
     car,
     log::{
@@ -49,6 +49,8 @@ pub(super) enum FileKind {
     AuditResults,
     /// A DSSE envelope: the signature of an audit, or the statement of a person.
     Envelope,
+    /// The statement of a drill.
+    Drill,
     /// A file without anything to check.
     Unverifiable(Unverifiable),
 }
@@ -142,6 +144,7 @@ impl FileKind {
             PROOF_HEADER => Self::Log,
             FORK_HEADER => Self::Fork,
             STATEMENT_HEADER => Self::Statement,
+            drill::HEADER => Self::Drill,
             _ if words.parse::<VerifierKey>().is_ok() => Self::Unverifiable(Unverifiable::LogKey),
             _ if words.parse::<Invite>().is_ok() => Self::Unverifiable(Unverifiable::Invite),
             // The first line of a checkpoint is the name of its log.

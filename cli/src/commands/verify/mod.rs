@@ -199,6 +199,7 @@ impl Args {
             FileKind::Statement => verify_statement(context, path),
             FileKind::AuditResults => audit_results::verify_results(context, path),
             FileKind::Envelope => audit_results::verify_envelope(context, path),
+            FileKind::Drill => super::drill::verify_statement(context, path),
             FileKind::Unverifiable(kind) => Err(kind.error(path)),
         }
     }

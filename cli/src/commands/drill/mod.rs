@@ -1,0 +1,248 @@
+//! `souverain drill`: restores a snapshot as a test, and signs a statement of the result.
+
+mod home;
+mod report;
+
+use std::{cell::RefCell, ffi::OsString, io::Write, path::PathBuf};
+
+use agent::drill::{self, Checks, Drill, DrillError, HomePart, Live, Report, Request};
+use cid::Cid;
+use protocol::log::entry::Action;
+use snapshot::{blocks::Blocks, disk::deletion::refuse_home, home::Home, open::OpenSnapshot};
+
+use self::home::Known;
+pub(super) use self::report::verify_statement;
+use super::{agent::read_swarm_key, options::parse_targets};
+use crate::{
+    context::Context,
+    errors::CliError,
+    input::{Age, KeyOptions, SnapshotRef, TimeLimit, read_signed},
+    output::{OutputFile, ProgressBar},
+};
+
+/// Maximum size of a capsule file in bytes.
+const CAPSULE_SIZE_MAX: usize = 16 << 20;
+
+/// Restore a snapshot twice as a test, and sign the result
+///
+/// The drill fetches the snapshot into an empty home, and restores it in a private temporary directory: with this program,
+/// and with recover.sh and stock tools. It compares both results with the manifest, names the rows and files that differ in
+/// the live source, and runs your checks. It writes to no existing database, and deletes all restored data at the end.
+///
+/// With --identity, the identity of the home is not used. Differences from the live source do not make the drill fail.
+#[derive(Debug, clap::Args)]
+#[command(after_help = "Examples:\n  \
+    souverain drill latest -i key.txt\n  \
+    souverain drill latest -i key.txt --block home --block 'Big Cloud' --against postgres://me@db/shop\n  \
+    souverain drill bafybei… -i key.txt --from /media/copies --check-sql 'SELECT count(*) > 0 FROM orders'")]
+pub(crate) struct Args {
+    /// Full CID of the snapshot, or its name if this home lists it
+    #[arg(value_name = "CID")]
+    snapshot: SnapshotRef,
+    #[command(flatten)]
+    keys: KeyOptions,
+    /// Fetch from this holder: `home`, a peer, a gateway, a CAR file, a directory, or a place; can be repeated [default: all that the home knows]
+    #[arg(long, value_name = "HOLDER")]
+    from: Vec<String>,
+    /// Do without this provider: a holder, or a place or operator in places.toml; can be repeated
+    #[arg(long, value_name = "PROVIDER")]
+    block: Vec<String>,
+    /// Compare with the live source at this path or URL, or with `none`. With SOURCE=, can be repeated [default: where it was exported from]
+    #[arg(long, value_name = "[SOURCE=]LOCATION")]
+    against: Vec<OsString>,
+    /// Name at most this many differing rows or files of each table or file tree
+    #[arg(long, value_name = "N", default_value_t = 10)]
+    differences: usize,
+    /// Run this query in the restored database; it must return true; can be repeated
+    #[arg(long, value_name = "[SOURCE=]SQL")]
+    check_sql: Vec<String>,
+    /// Run this shell command in the directory of the restored sources; it must succeed; can be repeated
+    #[arg(long, value_name = "COMMAND")]
+    check: Vec<String>,
+    /// Stop each check after this time
+    #[arg(long, value_name = "TIME", default_value = "1h")]
+    check_timeout: TimeLimit,
+    /// Open an erasable snapshot with this capsule, from `souverain get --capsule`, instead of the one in the home
+    #[arg(long, value_name = "FILE")]
+    capsule: Option<PathBuf>,
+    /// Ask peers under the peer id of this home instead of a new one; not possible with a running agent
+    #[arg(long)]
+    as_node: bool,
+    /// Use the private network with this key, as in Kubo's swarm.key
+    #[arg(long, value_name = "FILE")]
+    swarm_key: Option<PathBuf>,
+    /// Trust a snapshot of others: restore PostgreSQL as a superuser, and run the recover.sh of another version
+    #[arg(long)]
+    trust_snapshot: bool,
+    /// Create the private directory in this one [default: $TMPDIR, or /var/tmp if that is in a home]
+    #[arg(long, value_name = "DIR")]
+    scratch: Option<PathBuf>,
+    /// Also write the signed statement to this new file
+    #[arg(long, value_name = "FILE")]
+    statement: Option<PathBuf>,
+    /// Do nothing if a snapshot with the same sources and tags has passed a drill within this time, such as 30d
+    #[arg(long, value_name = "AGE")]
+    every: Option<Age>,
+    /// Sources of the plan that runs the drill.
+    #[arg(skip)]
+    plan_sources: Option<Vec<String>>,
+}
+
+impl Args {
+    /// Runs the drill of a plan. It names no rows: the output of timers and jobs is stored, and keys can be personal.
+    pub(super) fn run_in_plan(
+        mut self,
+        context: &Context,
+        sources: &[String],
+    ) -> Result<(), CliError> {
+        self.differences = 0;
+        self.plan_sources = Some(sources.to_vec());
+        self.run(context)
+    }
+
+    pub(crate) fn run(self, context: &Context) -> Result<(), CliError> {
+        let root = self.snapshot.root(|| context.open_store_to_read("drill"))?;
+        let home = context.open_home_if_any()?;
+        let known = Known::read(home.as_ref(), &root)?;
+        if let Some(last) = self.every.and_then(|age| known.recent_drill(age)) {
+            return report::print_not_due(context, &last);
+        }
+        let out = self
+            .statement
+            .as_deref()
+            .map(OutputFile::create)
+            .transpose()?;
+        let Report {
+            mut drill,
+            errors,
+            live,
+        } = self.drill(context, root, &known)?;
+        drill.blocked.clone_from(&self.block);
+        drill.full_bytes = drill.full_bytes.max(known.full_bytes);
+        let note = drill.sign(home.as_ref().map(Home::node_key))?;
+        let kept = home.as_ref().map(|home| keep(context, home, &drill, &note));
+        let kept = kept.transpose();
+        if let Some(mut out) = out {
+            out.writer().write_all(note.as_bytes())?;
+            out.publish()?;
+        }
+        let file = self
+            .statement
+            .clone()
+            .or_else(|| kept.as_ref().ok()?.clone());
+        report::print(context, &drill, &live, &note, file.as_deref())?;
+        kept?;
+        report::warn_of_unreached(context, &live, !self.against.is_empty())?;
+        let mut errors = errors.into_iter().map(|(_, error)| CliError::from(error));
+        let first = errors.next();
+        errors.try_for_each(|error| context.ui.warn(error))?;
+        first.map_or(Ok(()), Err)
+    }
+
+    /// Begins the log entry, and runs the drill.
+    fn drill(&self, context: &Context, root: Cid, known: &Known<'_>) -> Result<Report, CliError> {
+        let blocked = known.names.block(&self.block)?;
+        let mut holders = known.holders(&self.from, &root)?;
+        holders.retain(|holder| !blocked.includes(holder));
+        let usable = known.home.filter(|_| !blocked.includes_home());
+        let own_identity = usable.filter(|_| !self.keys.is_any_given());
+        let own_identity_file = own_identity.and_then(Home::identity_path);
+        if !self.keys.is_any_given() && own_identity_file.is_none() {
+            return Err(CliError::usage("the drill has no key").with_hint("pass `--identity FILE`"));
+        }
+        if self.as_node && known.home.is_none() {
+            return Err(CliError::usage("cannot use `--as-node` without a home")
+                .with_hint("`souverain init` creates one, and prints its peer id"));
+        }
+        let mut identity_files = self.keys.files();
+        identity_files.extend(
+            own_identity_file
+                .iter()
+                .flat_map(|file| file.canonicalize()),
+        );
+        let own_capsule = usable
+            .and(known.capsule.clone())
+            .filter(|_| self.capsule.is_none());
+        let from_home = [
+            (HomePart::Identity, known.contains_any(&identity_files)),
+            (HomePart::Capsule, own_capsule.is_some()),
+            (HomePart::NodeKey, self.as_node),
+        ];
+        let capsule = self
+            .capsule
+            .as_deref()
+            .map(|path| read_signed(path, CAPSULE_SIZE_MAX));
+        let bar = RefCell::new(None);
+        let request = Request {
+            root,
+            holders,
+            places: &known.names.places,
+            node: known.home.filter(|_| self.as_node),
+            swarm_key: read_swarm_key(self.swarm_key.clone())?,
+            identities: &self.keys.load(own_identity, &context.ui)?,
+            identity_files,
+            capsule: capsule.transpose()?.or(own_capsule),
+            is_trusted: self.trust_snapshot || known.is_own,
+            apply_erasures: &|_: &Blocks<'_>, _: &OpenSnapshot| Ok::<_, DrillError>(0),
+            live: self.live(context, known)?,
+            names_max: self.differences,
+            checks: self.checks(),
+            scratch: self.scratch()?,
+            search_path: std::env::var_os("PATH").unwrap_or_default(),
+            on_phase: &|phase| {
+                drop(bar.take());
+                bar.replace(Some(ProgressBar::start(
+                    &context.ui,
+                    phase.name(),
+                    &context.progress,
+                )));
+            },
+            progress: &context.progress,
+        };
+        if let Some(home) = known.home {
+            context.log_entry.begin(home, Action::DRILL)?;
+            context.log_entry.add_subject(&root);
+        }
+        let mut report = drill::run(&request)?;
+        let used = from_home.into_iter().filter(|(_, is_used)| *is_used);
+        report.drill.from_home = used.map(|(part, _)| part).collect();
+        Ok(report)
+    }
+
+    fn live(&self, context: &Context, known: &Known<'_>) -> Result<Live, CliError> {
+        Ok(match (&self.against[..], &self.plan_sources) {
+            ([], Some(sources)) => Live::Known(sources.iter().cloned().map(Some).collect()),
+            ([], None) => Live::Known(known.locations.clone()),
+            ([only], _) if only == "none" => Live::Known(Vec::new()),
+            (named, _) => Live::Named(parse_targets(context, named)?),
+        })
+    }
+
+    fn checks(&self) -> Checks {
+        Checks {
+            queries: self.check_sql.clone(),
+            commands: self.check.clone(),
+            time_limit: self.check_timeout.0,
+        }
+    }
+
+    /// No restore writes into a home, and the jobs of `souverain serve` have their temporary directory in one.
+    fn scratch(&self) -> Result<PathBuf, CliError> {
+        let usual = Some(std::env::temp_dir()).filter(|path| refuse_home(path).is_ok());
+        let scratch = self.scratch.clone().or(usual).unwrap_or("/var/tmp".into());
+        refuse_home(&scratch)?;
+        Ok(scratch)
+    }
+}
+
+/// Keeps the statement in the home, and names it in the log entry. `main` records the entry of a failed drill.
+fn keep(context: &Context, home: &Home, drill: &Drill, note: &str) -> Result<PathBuf, CliError> {
+    let path = drill::keep(home, note)?;
+    context
+        .log_entry
+        .add_subject(&drill::digest(note.as_bytes()));
+    if drill.passed() {
+        context.log_entry.record_success()?;
+    }
+    Ok(path)
+}

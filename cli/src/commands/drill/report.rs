@@ -1,0 +1,337 @@
+//! Prints the result of a drill, and the content of its statement.
+
+use std::{path::Path, time::Duration};
+
+use agent::drill::{
+    Change, Comparison, Completeness, Drift, Drill, HolderShare, HomePart, LiveReport, digest,
+};
+use protocol::note::NOTE_SIZE_MAX;
+use serde::Serialize;
+
+use crate::{
+    context::Context,
+    errors::CliError,
+    input::read_signed,
+    output::{Printable, Size},
+};
+
+/// The statement, with the numbers that follow from it.
+#[derive(Serialize)]
+struct JsonDrill<'a> {
+    cid: &'a str,
+    passed: bool,
+    recover_sh_worked: bool,
+    recovery_seconds: f64,
+    data_age_seconds: Option<u64>,
+    percent_complete: f64,
+    full_recovery_seconds: Option<f64>,
+    fits_30_days: Option<bool>,
+    #[serde(flatten)]
+    drill: &'a Drill,
+    digest: String,
+    statement: &'a str,
+}
+
+#[derive(Serialize)]
+struct JsonDifference<'a> {
+    source: &'a str,
+    stream: &'a str,
+    change: Change,
+    name: &'a str,
+}
+
+#[derive(Serialize)]
+struct JsonNotDue<'a> {
+    last_cid: &'a str,
+    last_began: &'a str,
+}
+
+/// Prints the result. If no `file` has the statement, prints the statement too.
+pub(super) fn print(
+    context: &Context,
+    drill: &Drill,
+    live: &[LiveReport],
+    note: &str,
+    file: Option<&Path>,
+) -> Result<(), CliError> {
+    let mut lines = describe(context, drill);
+    for report in live {
+        for stream in report.streams.iter().flatten() {
+            let mut name = format!("{}/{}", report.source, stream.stream);
+            name = format!("{}: {}", Printable(&name), drift(&stream.counts));
+            lines.push(line("since then", name));
+            for (change, name) in &stream.named {
+                let sign = match change {
+                    Change::Changed => '~',
+                    Change::OnlySnapshot => '-',
+                    Change::OnlyLive => '+',
+                };
+                lines.push(line("", format!("{sign} {}", Printable(name))));
+                if context.ui.is_json() {
+                    let (source, stream, change) = (&*report.source, &*stream.stream, *change);
+                    let difference = JsonDifference {
+                        source,
+                        stream,
+                        change,
+                        name,
+                    };
+                    context.ui.print_object("drill_difference", &difference)?;
+                }
+            }
+        }
+    }
+    lines.push(match file {
+        Some(file) => line("statement", file.display()),
+        None => format!("\n{}", note.trim_end()),
+    });
+    context
+        .ui
+        .print_result("drill", &json(drill, note), lines.join("\n"))
+}
+
+pub(super) fn print_not_due(context: &Context, last: &Drill) -> Result<(), CliError> {
+    let (last_cid, last_began) = (&*last.root, &*last.began);
+    let text = format!("no drill is due: {last_cid} passed one at {last_began}");
+    let result = JsonNotDue {
+        last_cid,
+        last_began,
+    };
+    context.ui.print_result("drill_not_due", &result, text)
+}
+
+/// Says which live sources cannot be read. This is a warning if the user has named them.
+pub(super) fn warn_of_unreached(
+    context: &Context,
+    live: &[LiveReport],
+    are_named: bool,
+) -> Result<(), CliError> {
+    for report in live {
+        let Err(error) = &report.streams else {
+            continue;
+        };
+        let reason = snapshot::reading::error_chain(error);
+        let text = format!(
+            "cannot compare with the live source {}: {reason}",
+            report.location
+        );
+        match are_named {
+            true => context.ui.warn(Printable(&text))?,
+            false => context.ui.note(format!(
+                "{}; `--against` names another one",
+                Printable(&text)
+            )),
+        }
+    }
+    Ok(())
+}
+
+/// Verifies the statement in a file, and prints its content.
+pub(in crate::commands) fn verify_statement(
+    context: &Context,
+    path: &Path,
+) -> Result<(), CliError> {
+    let note = read_signed(path, NOTE_SIZE_MAX)?;
+    let drill = Drill::verify(&note).map_err(|cause| {
+        CliError::unverified(format!("cannot verify the statement {}", path.display()))
+            .with_cause(&cause)
+            .with_hint("get the original statement, as `souverain drill` wrote it")
+    })?;
+    let mut lines = describe(context, &drill);
+    let signer = format!(
+        "{} at {}",
+        context.label(&drill.signer),
+        Printable(&drill.ended)
+    );
+    lines.insert(1, line("signed by", signer));
+    let note = String::from_utf8_lossy(&note);
+    context
+        .ui
+        .print_result("drill", &json(&drill, &note), lines.join("\n"))?;
+    match drill.passed() {
+        true => Ok(()),
+        false => Err(CliError::unverified(
+            "the signature is valid, but the statement says that the drill failed",
+        )),
+    }
+}
+
+fn json<'a>(drill: &'a Drill, statement: &'a str) -> JsonDrill<'a> {
+    JsonDrill {
+        cid: &drill.root,
+        passed: drill.passed(),
+        recover_sh_worked: drill.recover_sh_worked(),
+        recovery_seconds: drill.recovery_time().as_secs_f64(),
+        data_age_seconds: drill.data_age().map(|age| age.as_secs()),
+        percent_complete: drill.completeness.percent(),
+        full_recovery_seconds: drill.full_recovery_time().map(|time| time.as_secs_f64()),
+        fits_30_days: drill.fits_30_days(),
+        drill,
+        digest: digest(statement.as_bytes()).to_string(),
+        statement,
+    }
+}
+
+/// Returns the lines that describe a statement.
+fn describe(context: &Context, drill: &Drill) -> Vec<String> {
+    let verdict = if drill.passed() { "passed" } else { "failed" };
+    let mut lines = vec![format!("{}  drill {verdict}", Printable(&drill.root))];
+    let mut add = |label: &str, text: String| {
+        lines.extend((!text.is_empty()).then(|| line(label, Printable(&text))));
+    };
+    add("failed", list(drill.failed_phases()));
+    add("blocked", drill.blocked.join(", "));
+    for share in &drill.holders {
+        add(
+            "fetched",
+            fetched(context, share, drill.is_only_from_home()),
+        );
+    }
+    let parts = drill.from_home.iter().map(|part| match part {
+        HomePart::Identity => "identity",
+        HomePart::Capsule => "capsule",
+        HomePart::NodeKey => "node key",
+    });
+    add("from the home", list(parts));
+    add("restriction", drill.restriction.to_string());
+    add("connections", drill.connections.join(", "));
+    for source in &drill.sources {
+        let (own, stock) = (comparison(source.restored), comparison(source.recovered));
+        let live = source
+            .live
+            .as_ref()
+            .map_or("not compared".to_owned(), drift);
+        add(
+            "source",
+            format!(
+                "{}: restore {own}; recover.sh {stock}; live {live}",
+                source.name
+            ),
+        );
+    }
+    if drill.recover_sh_worked() && !drill.age_opened_capsule {
+        add(
+            "note",
+            "this program decrypted the capsule for recover.sh".to_owned(),
+        );
+    }
+    if !drill.checks.is_empty() {
+        let passed = drill.checks.iter().filter(|ok| **ok).count();
+        add(
+            "checks",
+            format!("{passed} of {} passed", drill.checks.len()),
+        );
+    }
+    if drill.rows_erased_again > 0 {
+        add("erased again", format!("{} rows", drill.rows_erased_again));
+    }
+    if let Some((age, created)) = drill.data_age().zip(drill.created.as_ref()) {
+        add(
+            "age of data",
+            format!("{}, exported at {created}", time(age)),
+        );
+        add("completeness", completeness(&drill.completeness));
+    }
+    let phases = drill.phases.iter();
+    let phases =
+        phases.map(|one| format!("{} {}", one.phase, time(Duration::from_millis(one.time_ms))));
+    add("phases", list(phases));
+    if let Some((full, fits)) = drill.full_recovery_time().zip(drill.fits_30_days()) {
+        add(
+            "recovery time",
+            format!("{} for {}", time(drill.recovery_time()), Size(drill.bytes)),
+        );
+        let fits = if fits { "fits" } else { "does not fit" };
+        let size = Size(drill.full_bytes);
+        add(
+            "full recovery",
+            format!(
+                "{} for {size} at this rate: {fits} into 30 days",
+                time(full)
+            ),
+        );
+    }
+    lines
+}
+
+fn line(label: &str, text: impl std::fmt::Display) -> String {
+    format!("{label:<14} {text}")
+}
+
+fn list(items: impl Iterator<Item: ToString>) -> String {
+    items
+        .map(|item| item.to_string())
+        .collect::<Vec<_>>()
+        .join(", ")
+}
+
+fn fetched(context: &Context, share: &HolderShare, is_only_home: bool) -> String {
+    let mut text = format!(
+        "{} from {}",
+        Size(share.bytes),
+        context.label(&share.holder)
+    );
+    if let Some(place) = &share.place {
+        text += &format!(" in {place}");
+    }
+    if let Some((cost, price)) = share.cost.as_ref().zip(share.price_per_gb.as_ref()) {
+        let currency = share.currency.as_ref().map(|name| format!(" {name}"));
+        text += &format!(
+            ", for {cost}{} at {price} per GB",
+            currency.unwrap_or_default()
+        );
+    }
+    if is_only_home {
+        text += "; the home was the only holder";
+    }
+    text
+}
+
+fn comparison(counts: Option<Comparison>) -> String {
+    match counts {
+        None => "has no result".to_owned(),
+        Some(counts) if counts.different > 0 => format!("differs in {} streams", counts.different),
+        Some(counts) if counts.similar > 0 => "has equal data".to_owned(),
+        Some(_) => "is equal".to_owned(),
+    }
+}
+
+fn drift(drift: &Drift) -> String {
+    let counts = [
+        (drift.changed, "changed"),
+        (drift.only_snapshot, "removed"),
+        (drift.only_live, "added"),
+    ];
+    let counts = counts.iter().filter(|(count, _)| *count > 0);
+    match drift.is_empty() {
+        true => "is equal".to_owned(),
+        false => list(counts.map(|(count, what)| format!("{count} {what}"))),
+    }
+}
+
+fn completeness(counts: &Completeness) -> String {
+    // Round down, so that only a complete result shows 100%.
+    let percent = (counts.percent() * 10.0).floor() / 10.0;
+    let mut text = format!(
+        "{percent}%: {} of {} tables, files and directories",
+        counts.restored, counts.objects
+    );
+    for (count, what) in [
+        (counts.left_out, "left out with a warning"),
+        (counts.warnings, "other warnings"),
+        (counts.rules, "rules that leave out data"),
+    ] {
+        if count > 0 {
+            text += &format!("; {what}: {count}");
+        }
+    }
+    text
+}
+
+fn time(time: Duration) -> String {
+    match time.as_secs_f64() {
+        seconds @ ..120.0 => format!("{seconds:.2} s"),
+        seconds @ ..7200.0 => format!("{:.0} min", seconds / 60.0),
+        seconds @ ..172_800.0 => format!("{:.1} h", seconds / 3600.0),
+        seconds => format!("{:.1} days", seconds / 86_400.0),
+    }
+}

@@ -1,0 +1,70 @@
+//! Hints for drills.
+
+use agent::{drill::DrillError, lock::StartError, pull::PullError, puller::PullerError};
+use snapshot::{import::ImportError, open::OpenSnapshotError, target::TargetError};
+
+use crate::errors::advice::{Advice, Explain, NO_HINT, failed, unverified, usage};
+
+const SCRATCH: &str = "a drill needs about four times the size of the data; `--scratch DIR` chooses another directory";
+
+impl Explain for DrillError {
+    fn advice(&self) -> Advice {
+        match self {
+            Self::UnknownProvider { .. } | Self::UnknownHolder { .. } => usage(
+                "pass `home`, a peer, the URL of a gateway, a path with a slash, or a place or operator in places.toml",
+            ),
+            Self::NoHolder => failed(
+                "name a copy with `--from`; `souverain car export`, `share` and `pin add` make copies outside the home",
+            ),
+            Self::Pull(PullerError::Pull(PullError::Missing { .. })) => failed(
+                "a drill has a new peer id; if the holder shares the snapshot only with this node, add `--as-node`; a gateway serves only public snapshots",
+            ),
+            Self::Pull(PullerError::Start(StartError::Running { .. })) => {
+                failed("leave out `--as-node`, or stop the agent")
+            }
+            Self::UnknownSource { .. } | Self::Ambiguous { .. } => {
+                usage("write SOURCE= before the value; `souverain show CID` lists the sources")
+            }
+            Self::NoPostgres | Self::NoPostgresUser => failed(
+                "install the PostgreSQL server (`apt install postgresql`), or add the directory of its `initdb` to PATH",
+            ),
+            Self::OtherScript => {
+                failed("if you trust the creator of the snapshot, pass `--trust-snapshot`")
+            }
+            Self::Tool {
+                tool: "initdb" | "postgres",
+                ..
+            } => failed(
+                "pass `--scratch DIR` with a short path that the user `postgres` can reach, such as /var/tmp",
+            ),
+            Self::Tool { .. } => failed(
+                "a drill needs age, zstd and tar, and for databases sqlite3 or psql; post-quantum keys need age 1.3",
+            ),
+            Self::Differs { .. } => unverified(
+                "to look at the data, restore it with `souverain import`, or with `souverain get` and recover.sh",
+            ),
+            Self::Check { .. } => failed(
+                "correct the check, or look at the data with `souverain import`; checks have no network, and no more time than `--check-timeout`",
+            ),
+            Self::Io { .. } | Self::Import(ImportError::Target(TargetError::NoSpace { .. })) => {
+                failed(SCRATCH)
+            }
+            Self::Import(ImportError::Target(TargetError::Database { .. })) => failed(
+                "the temporary server needs the extensions of the source; for some of them and for roles, a snapshot of another home needs `--trust-snapshot`",
+            ),
+            Self::Open(OpenSnapshotError::NoCapsule { .. }) => failed(
+                "pass `--capsule FILE`; `souverain get CID DIR --capsule FILE` writes it in the home that exported the snapshot",
+            ),
+            Self::Pull(cause) => cause.advice(),
+            Self::Store(cause) => cause.advice(),
+            Self::Blocks(cause) => cause.advice(),
+            Self::Transfer(cause) => cause.advice(),
+            Self::Open(cause) => cause.advice(),
+            Self::Import(cause) => cause.advice(),
+            Self::Contents(cause) => cause.advice(),
+            Self::ReadBack(cause) => cause.advice(),
+            Self::Source(cause) => cause.advice(),
+            Self::Timeout { .. } | Self::Erasures(_) | Self::Interrupted => NO_HINT,
+        }
+    }
+}
