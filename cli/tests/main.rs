@@ -3,6 +3,8 @@
 mod agent;
 mod car;
 mod completions;
+mod drill;
+mod erase;
 mod export;
 mod forget;
 mod help;

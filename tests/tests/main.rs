@@ -6,6 +6,7 @@ mod bad_input;
 mod clock;
 mod damage;
 mod discovery;
+mod drill;
 mod export_faults;
 mod federation;
 mod full_disk;

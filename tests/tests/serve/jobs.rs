@@ -217,3 +217,18 @@ fn snapshot_of_a_failed_run_is_not_the_last_good_one() {
         good["snapshot"]
     );
 }
+
+#[test]
+fn schedules_run_the_drills_of_plans() {
+    let host = Host::new(&["a"], "");
+    let plan = format!(
+        "[p]\nsources = [{:?}]\nschedule = '* * * * * *'\n[p.drill]\nevery = '30d'\nidentity = {:?}\n",
+        host.path("a"),
+        host.path("home/identity.txt")
+    );
+    host.write("tenants/a/plans.toml", &plan);
+    host.until("jobs?state=done&task=p", "/items/0/task", "p");
+    let entries = host.in_home("a", "log show");
+    let drills = entries.iter().filter(|entry| entry["action"] == "drill");
+    assert!(drills.map(|entry| &entry["outcome"]).eq([&json!("ok")]));
+}
