@@ -17,6 +17,9 @@ const PAGES: &[&str] = &[
     "docs/fr/audit.md",
     "docs/subjects.md",
     "docs/fr/subjects.md",
+    "docs/drill.md",
+    "docs/fr/drill.md",
+    "docs/keys.md",
 ];
 /// Replaces the temporary HOME in the pages.
 const HOME: &str = "/home/me";
