@@ -206,3 +206,35 @@ fn runs_the_changed_script_of_a_snapshot_only_if_it_is_trusted() {
     .succeeded();
     assert!(sandbox.path("mark").exists());
 }
+
+#[test]
+fn erases_persons_again_and_counts_their_rows() {
+    let sandbox = Sandbox::new();
+    let database = rusqlite::Connection::open(sandbox.path("app.db")).expect("opens");
+    let fill = "CREATE TABLE users (id INTEGER PRIMARY KEY, email TEXT);
+        CREATE TABLE posts (id INTEGER PRIMARY KEY, user_id INT REFERENCES users, body TEXT);
+        INSERT INTO users VALUES (1, 'canary@corp.test'), (2, 'bob@mail.test');
+        INSERT INTO posts VALUES (1, 1, 'canary one'), (2, 1, 'canary two'), (3, 2, 'stays')";
+    database.execute_batch(fill).expect("runs");
+    let root = sandbox.ok(&["export", "sqlite:app.db"]);
+    sandbox.ok(&["car", "export", &root, "copy.car"]);
+    sandbox.ok(&["subject", "map", "sqlite:app.db"]);
+    sandbox.ok(&["subject", "erase", "canary@corp.test", "--yes"]);
+    sandbox.ok(&["subject", "erasures", "list"]);
+
+    let check = ["--check", "grep -q stays app && ! grep -rq canary .."];
+    let elsewhere = ["--home", "none", "--from", "copy.car", "--erasures", "list"];
+    for options in [&[][..], &elsewhere] {
+        let key = [
+            &root,
+            "-i",
+            "home/identity.txt",
+            "--against",
+            "sqlite:app.db",
+        ];
+        let (output, result) = drill(&sandbox, &[&key[..], &check, options].concat());
+        assert!(!output.succeeded().stdout.contains("canary"));
+        assert_eq!(result["rows_erased_again"], 3);
+        assert_eq!(result["sources"][0]["live"]["only_snapshot"], 0);
+    }
+}

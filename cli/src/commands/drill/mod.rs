@@ -8,11 +8,21 @@ use std::{cell::RefCell, ffi::OsString, io::Write, path::PathBuf};
 use agent::drill::{self, Checks, Drill, DrillError, HomePart, Live, Report, Request};
 use cid::Cid;
 use protocol::log::entry::Action;
-use snapshot::{blocks::Blocks, disk::deletion::refuse_home, home::Home, open::OpenSnapshot};
+use snapshot::{
+    blocks::Blocks,
+    disk::deletion::refuse_home,
+    home::Home,
+    import::{self, Selection},
+    keys::Identities,
+    open::OpenSnapshot,
+};
 
 use self::home::Known;
 pub(super) use self::report::verify_statement;
-use super::{agent::read_swarm_key, options::parse_targets};
+use super::{
+    agent::read_swarm_key,
+    options::{ErasureOptions, parse_targets},
+};
 use crate::{
     context::Context,
     errors::CliError,
@@ -65,6 +75,8 @@ pub(crate) struct Args {
     /// Open an erasable snapshot with this capsule, from `souverain get --capsule`, instead of the one in the home
     #[arg(long, value_name = "FILE")]
     capsule: Option<PathBuf>,
+    #[command(flatten)]
+    erasures: ErasureOptions,
     /// Ask peers under the peer id of this home instead of a new one; not possible with a running agent
     #[arg(long)]
     as_node: bool,
@@ -86,6 +98,13 @@ pub(crate) struct Args {
     /// Sources of the plan that runs the drill.
     #[arg(skip)]
     plan_sources: Option<Vec<String>>,
+}
+
+struct Keys {
+    identities: Identities,
+    identity_files: Vec<PathBuf>,
+    capsule: Option<Vec<u8>>,
+    from_home: Vec<HomePart>,
 }
 
 impl Args {
@@ -144,7 +163,54 @@ impl Args {
         let blocked = known.names.block(&self.block)?;
         let mut holders = known.holders(&self.from, &root)?;
         holders.retain(|holder| !blocked.includes(holder));
-        let usable = known.home.filter(|_| !blocked.includes_home());
+        let keys = self.keys(context, known, blocked.includes_home())?;
+        let bar = RefCell::new(None);
+        let request = Request {
+            root,
+            holders,
+            places: &known.names.places,
+            node: known.home.filter(|_| self.as_node),
+            swarm_key: read_swarm_key(self.swarm_key.clone())?,
+            identities: &keys.identities,
+            identity_files: keys.identity_files,
+            capsule: keys.capsule,
+            is_trusted: self.trust_snapshot || known.is_own,
+            apply_erasures: &|blocks: &Blocks<'_>, snapshot: &OpenSnapshot| {
+                let applied = self.apply_erasures(context, blocks, snapshot);
+                applied.map_err(|error| DrillError::Erasures(error.to_string()))
+            },
+            live: self.live(context, known)?,
+            names_max: self.differences,
+            checks: self.checks(),
+            scratch: self.scratch()?,
+            search_path: std::env::var_os("PATH").unwrap_or_default(),
+            on_phase: &|phase| {
+                drop(bar.take());
+                bar.replace(Some(ProgressBar::start(
+                    &context.ui,
+                    phase.name(),
+                    &context.progress,
+                )));
+            },
+            progress: &context.progress,
+        };
+        if let Some(home) = known.home {
+            context.log_entry.begin(home, Action::DRILL)?;
+            context.log_entry.add_subject(&root);
+        }
+        let mut report = drill::run(&request)?;
+        report.drill.from_home = keys.from_home;
+        Ok(report)
+    }
+
+    /// Loads the named keys. Takes others from the home, unless it is blocked.
+    fn keys(
+        &self,
+        context: &Context,
+        known: &Known<'_>,
+        is_home_blocked: bool,
+    ) -> Result<Keys, CliError> {
+        let usable = known.home.filter(|_| !is_home_blocked);
         let own_identity = usable.filter(|_| !self.keys.is_any_given());
         let own_identity_file = own_identity.and_then(Home::identity_path);
         if !self.keys.is_any_given() && own_identity_file.is_none() {
@@ -172,41 +238,27 @@ impl Args {
             .capsule
             .as_deref()
             .map(|path| read_signed(path, CAPSULE_SIZE_MAX));
-        let bar = RefCell::new(None);
-        let request = Request {
-            root,
-            holders,
-            places: &known.names.places,
-            node: known.home.filter(|_| self.as_node),
-            swarm_key: read_swarm_key(self.swarm_key.clone())?,
-            identities: &self.keys.load(own_identity, &context.ui)?,
+        let used = from_home.into_iter().filter(|(_, is_used)| *is_used);
+        Ok(Keys {
+            identities: self.keys.load(own_identity, &context.ui)?,
             identity_files,
             capsule: capsule.transpose()?.or(own_capsule),
-            is_trusted: self.trust_snapshot || known.is_own,
-            apply_erasures: &|_: &Blocks<'_>, _: &OpenSnapshot| Ok::<_, DrillError>(0),
-            live: self.live(context, known)?,
-            names_max: self.differences,
-            checks: self.checks(),
-            scratch: self.scratch()?,
-            search_path: std::env::var_os("PATH").unwrap_or_default(),
-            on_phase: &|phase| {
-                drop(bar.take());
-                bar.replace(Some(ProgressBar::start(
-                    &context.ui,
-                    phase.name(),
-                    &context.progress,
-                )));
-            },
-            progress: &context.progress,
-        };
-        if let Some(home) = known.home {
-            context.log_entry.begin(home, Action::DRILL)?;
-            context.log_entry.add_subject(&root);
-        }
-        let mut report = drill::run(&request)?;
-        let used = from_home.into_iter().filter(|(_, is_used)| *is_used);
-        report.drill.from_home = used.map(|(part, _)| part).collect();
-        Ok(report)
+            from_home: used.map(|(part, _)| part).collect(),
+        })
+    }
+
+    /// Returns the number of rows that the restore leaves out or overwrites.
+    fn apply_erasures(
+        &self,
+        context: &Context,
+        blocks: &Blocks<'_>,
+        snapshot: &OpenSnapshot,
+    ) -> Result<u64, CliError> {
+        let all = import::select(snapshot, &Selection::default())?;
+        let erasures = self.erasures.load(context, &self.keys)?;
+        erasures.apply(context, blocks, snapshot, &all)?;
+        let streams = snapshot.manifest.streams.iter();
+        Ok(streams.map(|stream| snapshot.erased_rows(stream)).sum())
     }
 
     fn live(&self, context: &Context, known: &Known<'_>) -> Result<Live, CliError> {

@@ -64,7 +64,10 @@ impl Explain for DrillError {
             Self::Contents(cause) => cause.advice(),
             Self::ReadBack(cause) => cause.advice(),
             Self::Source(cause) => cause.advice(),
-            Self::Timeout { .. } | Self::Erasures(_) | Self::Interrupted => NO_HINT,
+            Self::Erasures(_) => failed(
+                "check the list of erasures and its key; `--ignore-erasures` drills without it",
+            ),
+            Self::Timeout { .. } | Self::Interrupted => NO_HINT,
         }
     }
 }
