@@ -58,7 +58,7 @@ impl<'a> Known<'a> {
             home: Some(home),
             names: HolderNames {
                 home: Some(home.path().to_owned()),
-                places: Places::read(home.path()).map_err(CliError::failed)?,
+                places: Places::read(home.path())?,
                 federation: Federation::load(home.path())?,
             },
             capsule: access::kept_capsule(&store, root)?.filter(|_| is_erasable),
