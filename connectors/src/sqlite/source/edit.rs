@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use rusqlite::{Connection, OpenFlags, params_from_iter, types::Value as SqlValue};
 use snapshot::source::SourceError;
 
-use super::{SqliteSource, database, database::SqliteDatabase};
+use super::{Object, SqliteSource, database, database::SqliteDatabase, module};
 use crate::{
     database::{Edit, EditableDatabase, TableDescription, Value, ValueKind},
     sqlite::{connect, message, quoted, table::ROWID_NAMES},
@@ -58,7 +58,8 @@ impl EditableDatabase for SqliteDatabase {
 
     fn commit(self: Box<Self>) -> Result<Vec<String>, SourceError> {
         let (connection, path) = (&self.source.connection, self.source.path.display());
-        let committed = connection.execute_batch("COMMIT");
+        let committed =
+            merge_text_indexes(connection).and_then(|()| connection.execute_batch("COMMIT"));
         committed.map_err(|cause| database(format!("cannot change {path}"), cause))?;
         // Earlier updates can have left copies of the rows in free space, and in the write-ahead log.
         let checkpoint =
@@ -69,9 +70,25 @@ impl EditableDatabase for SqliteDatabase {
             Err(cause) => message(&cause),
         };
         Ok(vec![format!(
-            "the files of {path} may still contain old bytes of the rows: {reason}; run the same command again later"
+            "the files of {path} may still contain old bytes of the rows: {reason}; later, run \
+             `VACUUM; PRAGMA wal_checkpoint(TRUNCATE)` in it"
         )])
     }
+}
+
+/// Removes the words of deleted rows from full-text indexes, which otherwise only mark them as deleted.
+fn merge_text_indexes(connection: &Connection) -> rusqlite::Result<()> {
+    let is_text_index = |object: &&Object| {
+        let module = module(&object.sql).unwrap_or_default().to_lowercase();
+        object.is_virtual() && ["fts3", "fts4", "fts5"].contains(&&*module)
+    };
+    for index in Object::all(connection)?.iter().filter(is_text_index) {
+        let name = quoted(&index.name);
+        connection.execute_batch(&format!(
+            "INSERT INTO main.{name}({name}) VALUES('optimize')"
+        ))?;
+    }
+    Ok(())
 }
 
 /// Values that name some rows of a table: the rowid, or else the primary key.

@@ -152,6 +152,18 @@ fn files_of_sqlite_keep_no_old_bytes() {
 }
 
 #[test]
+fn full_text_index_of_sqlite_keeps_no_deleted_words() {
+    let shop = Shop::new(Engine::Sqlite);
+    shop.sql(
+        "CREATE VIRTUAL TABLE words USING fts5(body, content=messages, content_rowid=id); INSERT INTO words(words) VALUES ('rebuild');
+         CREATE TRIGGER sync AFTER DELETE ON messages BEGIN INSERT INTO words(words, rowid, body) VALUES ('delete', old.id, old.body); END",
+    );
+    shop.ok("subject erase canary@example.org --yes");
+    assert_no_canary_below(&shop.sandbox.path(""));
+    assert_eq!(shop.sql("SELECT rowid FROM words('received')"), "2\n");
+}
+
+#[test]
 fn other_holders_of_a_key_and_later_accounts_stay() {
     let shop = Shop::new(Engine::Sqlite);
     let rename = |email: &str| {
