@@ -209,6 +209,13 @@ impl<'a> Search<'a> {
                 self.matches(&person)?.roots
             }
         };
+        for (table, rows) in roots.iter().filter(|(_, rows)| rows.len() > 1) {
+            self.warnings.push(format!(
+                "{} rows of {} have this identifier; if they are different persons, name one as TABLE.COLUMN=VALUE",
+                rows.len(),
+                self.schema.tables[*table].name()
+            ));
+        }
         person.extend(self.describe(&roots)?);
         Ok(person)
     }

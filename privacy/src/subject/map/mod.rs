@@ -3,6 +3,8 @@
 mod names;
 mod propose;
 mod stored;
+#[cfg(test)]
+mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 

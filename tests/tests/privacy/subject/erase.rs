@@ -80,6 +80,22 @@ fn overwrites_only_the_named_columns() {
 }
 
 #[test]
+fn address_of_two_persons_does_not_link_them() {
+    let shop = Shop::new(Engine::Sqlite);
+    shop.sql("INSERT INTO users (id, email, name) VALUES (10, 'CAROL@example.org', 'brother')");
+    let warned = shop
+        .run("subject erase carol@example.org --dry-run")
+        .succeeded()
+        .stderr;
+    assert!(
+        warned.contains("2 rows of users have this identifier"),
+        "{warned}"
+    );
+    shop.ok("subject erase users.id=9 --yes");
+    assert_eq!(shop.sql("SELECT name FROM users WHERE id > 8"), "brother\n");
+}
+
+#[test]
 fn follows_cycles_partitions_and_triggers_of_postgres() {
     let shop = Shop::new(Engine::Postgres);
     shop.sql(

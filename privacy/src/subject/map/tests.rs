@@ -1,0 +1,108 @@
+use rusqlite::Connection;
+use snapshot::home::{Home, InitOptions};
+
+use super::{Decisions, StoredMap, classification};
+
+/// Returns a line for each table that the proposal for a schema classifies or leaves out.
+fn proposal(schema: &str) -> String {
+    let directory = tempfile::tempdir().unwrap();
+    let home = Home::init(&directory.path().join("home"), &InitOptions::default()).unwrap();
+    let file = directory.path().join("app.sqlite");
+    Connection::open(&file)
+        .unwrap()
+        .execute_batch(schema)
+        .unwrap();
+    let update = StoredMap::update(
+        &home,
+        &format!("sqlite:{}", file.display()),
+        &Decisions::default(),
+    )
+    .unwrap();
+    let added = update
+        .added
+        .iter()
+        .map(|(table, rule)| format!("{table}: {rule}\n"));
+    added
+        .chain(
+            update
+                .unclassified
+                .iter()
+                .map(|table| format!("{table}: ?\n")),
+        )
+        .collect()
+}
+
+#[test]
+fn proposes_no_link_that_would_erase_the_rows_of_others() {
+    let users = "CREATE TABLE users (id INTEGER PRIMARY KEY, email TEXT, account_id REFERENCES accounts);
+                 CREATE TABLE accounts (id INTEGER PRIMARY KEY, billing_email TEXT, owner_id REFERENCES users);";
+    for (table, expected) in [
+        ("", "accounts: shared"),
+        (
+            "customers (email TEXT, owner_id NOT NULL REFERENCES users)",
+            "customers: persons, identified by email",
+        ),
+        (
+            "employees (user_id UNIQUE REFERENCES users)",
+            "employees: rows of persons, via user_id",
+        ),
+        (
+            "team_members (user_id REFERENCES users)",
+            "team_members: rows of persons, via user_id",
+        ),
+        (
+            "sales (seller_id NOT NULL REFERENCES users, buyer_id NOT NULL REFERENCES users)",
+            "sales: rows of persons, via buyer_id",
+        ),
+        (
+            "pages (updated_by_user_id NOT NULL REFERENCES users)",
+            "pages: ?",
+        ),
+        ("tasks (assignee_id REFERENCES users)", "tasks: ?"),
+        ("flags (user_id, user_type)", "flags: ?"),
+        (
+            "schema_migrations (version)",
+            "schema_migrations: not personal",
+        ),
+    ] {
+        let create = if table.is_empty() { "" } else { "CREATE TABLE" };
+        let proposed = proposal(&format!("{users} {create} {table}"));
+        assert!(proposed.contains(expected), "{proposed}");
+    }
+}
+
+#[test]
+fn classification_compares_each_map_with_the_live_schema() {
+    let directory = tempfile::tempdir().unwrap();
+    let home = Home::init(&directory.path().join("home"), &InitOptions::default()).unwrap();
+    assert!(classification(&home).unwrap().is_empty());
+    let file = directory.path().join("app.sqlite");
+    let database = Connection::open(&file).unwrap();
+    database
+        .execute_batch("CREATE TABLE users (id INTEGER PRIMARY KEY)")
+        .unwrap();
+    StoredMap::update(
+        &home,
+        &format!("sqlite:{}", file.display()),
+        &Decisions::default(),
+    )
+    .unwrap();
+    database
+        .execute_batch("CREATE TABLE notes (user_id); CREATE TABLE jobs (state)")
+        .unwrap();
+    let found = classification(&home).unwrap().remove(0);
+    assert_eq!(
+        (found.tables, found.proposed),
+        (3, vec!["notes".to_owned()])
+    );
+    assert_eq!(found.unclassified.unwrap(), ["jobs", "notes"]);
+    std::fs::remove_file(&file).unwrap();
+    assert!(
+        classification(&home)
+            .unwrap()
+            .remove(0)
+            .unclassified
+            .unwrap_err()
+            .contains("cannot read")
+    );
+}
