@@ -15,6 +15,14 @@ pub const FILE: &str = "places.toml";
 /// Name of the home itself as a holder.
 pub const HOME: &str = "home";
 
+/// ISO 3166, and XK for Kosovo.
+const COUNTRIES: &str = "AD AE AF AG AI AL AM AO AQ AR AS AT AU AW AX AZ BA BB BD BE BF BG BH BI BJ BL BM BN BO BQ BR BS BT BV BW BY \
+    BZ CA CC CD CF CG CH CI CK CL CM CN CO CR CU CV CW CX CY CZ DE DJ DK DM DO DZ EC EE EG EH ER ES ET FI FJ FK \
+    FM FO FR GA GB GD GE GF GG GH GI GL GM GN GP GQ GR GS GT GU GW GY HK HM HN HR HT HU ID IE IL IM IN IO IQ IR \
+    IS IT JE JM JO JP KE KG KH KI KM KN KP KR KW KY KZ LA LB LC LI LK LR LS LT LU LV LY MA MC MD ME MF MG MH MK \
+    ML MM MN MO MP MQ MR MS MT MU MV MW MX MY MZ NA NC NE NF NG NI NL NO NP NR NU NZ OM PA PE PF PG PH PK PL PM \
+    PN PR PS PT PW PY QA RE RO RS RU RW SA SB SC SD SE SG SH SI SJ SK SL SM SN SO SR SS ST SV SX SY SZ TC TD TF \
+    TG TH TJ TK TL TM TN TO TR TT TV TW TZ UA UG UM US UY UZ VA VC VE VG VI VN VU WF WS YE YT ZA ZM ZW XK";
 const EU: &str = "AT BE BG CY CZ DE DK EE ES FI FR GR HR HU IE IT LT LU LV MT NL PL PT RO SE SI SK";
 const EEA_WITHOUT_EU: &str = "IS LI NO";
 
@@ -88,8 +96,19 @@ impl Places {
     pub fn read(home: &Path) -> Result<Self, PlacesError> {
         let path = home.join(FILE);
         let text = read_text(&path)?;
-        Self::parse(&text, &federation(home))
-            .map_err(|problem| PlacesError::Invalid { path, problem })
+        let parsed = Self::parse(&text, &federation(home));
+        let mut places = parsed.map_err(|problem| PlacesError::Invalid { path, problem })?;
+        // The log names files without symbolic links. Keep the declared name too: a link can have changed since.
+        for Place { holders, .. } in &mut places.places {
+            let paths = holders
+                .iter()
+                .filter(|holder| holder.starts_with('/'))
+                .flat_map(fs::canonicalize);
+            let paths = paths.map(|path| path.to_string_lossy().into_owned());
+            let paths: Vec<_> = paths.filter(|path| !holders.contains(path)).collect();
+            holders.extend(paths);
+        }
+        Ok(places)
     }
 
     /// Parses the text of `places.toml`. The error describes the first problem.
@@ -223,10 +242,8 @@ impl FromStr for Country {
 
     fn from_str(text: &str) -> Result<Self, CountryError> {
         let code = text.to_ascii_uppercase();
-        let is_code = code.len() == 2 && code.bytes().all(|byte| byte.is_ascii_uppercase());
-        (is_code && code != "EU")
-            .then_some(Self(code))
-            .ok_or(CountryError)
+        let is_code = COUNTRIES.split(' ').any(|known| known == code);
+        is_code.then_some(Self(code)).ok_or(CountryError)
     }
 }
 
@@ -281,8 +298,16 @@ fn federation(home: &Path) -> Federation {
     Federation::load(home).unwrap_or_default()
 }
 
+/// Reads a text file. Refuses other kinds of files: a pipe would block for ever.
+pub fn read_settings(path: &Path) -> io::Result<String> {
+    match fs::metadata(path)?.is_file() {
+        true => fs::read_to_string(path),
+        false => Err(io::Error::other("not a regular file")),
+    }
+}
+
 fn read_text(path: &Path) -> Result<String, PlacesError> {
-    match fs::read_to_string(path) {
+    match read_settings(path) {
         Err(cause) if cause.kind() == io::ErrorKind::NotFound => Ok(String::new()),
         read => read.map_err(|cause| PlacesError::Io {
             verb: "read",
