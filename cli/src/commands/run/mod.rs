@@ -69,6 +69,12 @@ impl Args {
         // Otherwise one run could forget the snapshot that the other one still verifies or copies.
         let lock = PlanLock::take(context, home.path(), &plan.name)?;
         context.ui.accept_warnings(&plan.accepted_warnings());
+        if home.identity_path().is_none() {
+            // Taking the identity offline must not break the plans.
+            context
+                .ui
+                .accept_warnings(&["no key in this home can decrypt the snapshot".to_owned()]);
+        }
         let mut run = Run {
             context,
             home: &home,
