@@ -70,7 +70,7 @@ fn records_each_operation_with_its_outcome() {
     sandbox.ok(&["share", &cid, "--without", "all"]);
     let later = told(&entries(&sandbox, &["--from", "5"]));
     let actions: Vec<&str> = later.iter().map(|(action, _)| action.as_str()).collect();
-    assert_eq!(actions, ["import", "car.import", "unshare"]);
+    assert_eq!(actions, ["import", "copy", "car.import", "unshare"]);
     sandbox.ok(&["log", "verify"]);
 }
 

@@ -81,7 +81,7 @@ fn runs_all_stages_in_order_with_one_session() {
     );
     let ended = actions(&sandbox);
     assert!(
-        ended.ends_with(&["export", "forget", "prune", "run"].map(str::to_owned)),
+        ended.ends_with(&["export", "copy", "forget", "prune", "run"].map(str::to_owned)),
         "{ended:?}"
     );
     let log = sandbox.run(&["log", "show", "--json"]).objects();

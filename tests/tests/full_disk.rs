@@ -232,14 +232,22 @@ fn everything_that_reads_works(
     let vkey = ok(&["log", "vkey"]);
     fs::write(sandbox.path("secret"), "correct horse\n").expect("writes");
     for args in [
+        &["get", new, "folder"][..],
+        &["car", "export", new, "x.car"],
+    ] {
+        let copied = run(args).succeeded();
+        let warning = "Warning: the copy is complete, but the log has no entry for it: ";
+        assert!(copied.stderr.contains(warning), "{copied:#?}");
+        assert!(!copied.stderr.contains(LOG_LINE), "{copied:#?}");
+    }
+    for args in [
         &["show", new][..],
         &["verify", old],
         &["verify", old, "--keyless"],
         &["diff", old, new],
         &["recipients", "list", old],
         &["share", old],
-        &["get", new, "folder"],
-        &["car", "export", new, "x.car"],
+        &["verify", "folder"],
         &["verify", "x.car"],
         &["import", new, "--into", "t", "--dry-run"],
         &["peer", "list"],
