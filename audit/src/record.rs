@@ -33,9 +33,9 @@ impl RecordedAudit {
         Ok(Self { report, digests })
     }
 
-    /// Returns the last audit in the log of a home, or `None` if there was none.
-    pub fn last(home: &Home) -> Result<Option<Self>, AuditError> {
-        last_digests(home)?
+    /// Returns the audit in the log of a home whose OSCAL results have a digest, or else the last one.
+    pub fn find(home: &Home, digest: Option<&Cid>) -> Result<Option<Self>, AuditError> {
+        last_digests(home, digest)?
             .map(|digests| Self::read(home, digests))
             .transpose()
     }
@@ -57,7 +57,7 @@ fn parse<T: serde::de::DeserializeOwned>(home: &Home, digest: &Cid) -> Result<T,
     })
 }
 
-fn last_digests(home: &Home) -> Result<Option<[Cid; 2]>, LogError> {
+fn last_digests(home: &Home, wanted: Option<&Cid>) -> Result<Option<[Cid; 2]>, LogError> {
     let Some(reader) = log::open_own(home.path())? else {
         return Ok(None);
     };
@@ -84,7 +84,12 @@ fn last_digests(home: &Home) -> Result<Option<[Cid; 2]>, LogError> {
                     .ok()?;
                 let fields = entry.fields();
                 let is_audit = fields.action == Action::AUDIT && fields.outcome == Outcome::Ok;
-                fields.subject[..].try_into().ok().filter(|_| is_audit)
+                fields.subject[..]
+                    .try_into()
+                    .ok()
+                    .filter(|[digest, _]: &[Cid; 2]| {
+                        is_audit && wanted.is_none_or(|wanted| wanted == digest)
+                    })
             });
         if found.is_some() {
             return Ok(found);

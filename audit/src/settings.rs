@@ -1,10 +1,10 @@
 //! Limits and declared recipients, from `audit.toml` in the home.
 
-use std::{collections::BTreeSet, fs, io, path::Path};
+use std::{collections::BTreeSet, io, path::Path};
 
 use jiff::{SignedDuration, Span, Timestamp};
 use serde::Deserialize;
-use snapshot::keys::RecipientSet;
+use snapshot::{keys::RecipientSet, places::read_settings};
 
 use crate::AuditError;
 
@@ -67,7 +67,7 @@ impl Settings {
     /// Returns the defaults if the home has no such file.
     pub fn read(home: &Path) -> Result<Self, AuditError> {
         let path = home.join(FILE);
-        let text = match fs::read_to_string(&path) {
+        let text = match read_settings(&path) {
             Err(cause) if cause.kind() == io::ErrorKind::NotFound => return Ok(Self::default()),
             Err(cause) => return Err(AuditError::Read { path, cause }),
             Ok(text) => text,

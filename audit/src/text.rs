@@ -1,6 +1,6 @@
 //! Messages, and their sentences in each language. All sentences are in `catalogue.toml`.
 
-use std::{collections::BTreeMap, fmt, sync::LazyLock};
+use std::{collections::BTreeMap, fmt, sync::LazyLock, time::Duration};
 
 use cid::Cid;
 use jiff::{Timestamp, tz::TimeZone};
@@ -58,6 +58,8 @@ pub enum Value {
     /// Time of which only the day is shown.
     Date(String),
     Hours(i64),
+    /// Measured time.
+    Seconds(f64),
 }
 
 /// Sentence in one language, without control characters.
@@ -152,7 +154,7 @@ impl Value {
                 text.as_str().into()
             }
             Self::Number(number) => (*number).into(),
-            Self::Decimal(number) => (*number).into(),
+            Self::Decimal(number) | Self::Seconds(number) => (*number).into(),
             Self::Hours(hours) => format!("{hours}h").into(),
         }
     }
@@ -173,6 +175,14 @@ impl Value {
                     .to_string()
                     .replace('.', &language.say("format.decimal-mark"))
             }
+            Self::Seconds(seconds) => {
+                let units = [(3600.0, "h"), (60.0, "min")];
+                let (size, unit) = units
+                    .into_iter()
+                    .find(|(size, _)| seconds >= size)
+                    .unwrap_or((1.0, "s"));
+                format!("{} {unit}", Self::Decimal(seconds / size).text(language))
+            }
             Self::Hours(hours) if hours % 24 == 0 => counted("format.days", hours / 24),
             Self::Hours(hours) => counted("format.hours", *hours),
             Self::Time(time) | Self::Date(time) => {
@@ -187,7 +197,11 @@ impl Value {
                     .split(' ')
                     .nth(time.month() as usize - 1)
                     .unwrap_or_default();
-                let date = format!("{} {month} {}", time.day(), time.year());
+                let day = match time.day() {
+                    1 => language.say("format.first-day"),
+                    day => day.to_string(),
+                };
+                let date = format!("{day} {month} {}", time.year());
                 match self {
                     Self::Time(_) => format!("{date}, {} UTC", time.strftime("%H:%M")),
                     _ => date,
@@ -266,6 +280,7 @@ values! {
     u64: |number| Self::Number(number);
     usize: |number| Self::Number(number as u64);
     f64: |number| Self::Decimal(number);
+    Duration: |time| Self::Seconds(time.as_secs_f64());
     Cid: |cid| Self::code(cid);
     Timestamp: |time| Self::Time(rfc_3339(time));
     Limit: |limit| Self::Hours(limit.hours);
@@ -330,11 +345,11 @@ pub(crate) mod tests {
             .filter_map(|key| key.split('.').next())
             .collect();
         let is_key = |word: &&str| {
-            word.split_once('.')
-                .is_some_and(|(area, rest)| areas.contains(area) && !["css", "txt"].contains(&rest))
-                && word
-                    .chars()
-                    .all(|c| c.is_ascii_lowercase() || ".-".contains(c))
+            word.split_once('.').is_some_and(|(area, rest)| {
+                areas.contains(area) && !["", "css", "txt"].contains(&rest)
+            }) && word
+                .chars()
+                .all(|c| c.is_ascii_lowercase() || ".-".contains(c))
         };
         let used: BTreeSet<&str> = code.split('"').filter(is_key).collect();
         // Other tests check the keys that the code builds.

@@ -49,7 +49,7 @@ const PAGES: &[&str] = &[
     "recipients remove",
     "pull",
     "audit",
-    "audit last",
+    "audit show",
     "audit place",
     "audit state",
     "audit deleted",

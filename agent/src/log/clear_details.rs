@@ -17,13 +17,17 @@ use protocol::log::{
     entry::EntryFields,
 };
 use serde::{Deserialize, Serialize};
+use snapshot::{catalog::SourceId, export::Coverage};
 
 /// Name of the detail with the holders that an operation reached, one per line.
 pub const HOLDER: &str = "holder";
-/// Name of the detail with the [`Coverage`](snapshot::export::Coverage) of an export, as JSON.
+/// Name of the detail with the [`ExportFacts`] of an export, as JSON.
 pub const COVERAGE: &str = "coverage";
-/// Name of the detail with the recipients that a copy of an identity belongs to, one per line.
-pub const BACKUP_OF: &str = "backup-of";
+/// Name of the detail with the [`abbreviated`] recipients of a snapshot that the home does not list, or of a copy of an identity.
+pub const READERS: &str = "readers";
+
+/// Number of characters that tell recipients apart. A post-quantum recipient has nearly 2,000.
+const RECIPIENT_LEN_MAX: usize = 100;
 
 pub const FILE: &str = "clear-details.jsonl";
 
@@ -32,6 +36,15 @@ struct Line {
     name: String,
     value: String,
     salt: String,
+}
+
+/// Facts about an export that outlive its snapshot.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct ExportFacts {
+    #[serde(flatten)]
+    pub coverage: Coverage,
+    pub sources: Vec<SourceId>,
+    pub tags: Vec<String>,
 }
 
 /// Values of details by their salted hashes.
@@ -62,10 +75,16 @@ impl ClearDetails {
     }
 }
 
+/// Returns the start of a recipient, for one line of [`READERS`].
+#[must_use]
+pub fn abbreviated(recipient: &str) -> &str {
+    recipient.get(..RECIPIENT_LEN_MAX).unwrap_or(recipient)
+}
+
 /// Appends the details that an audit needs. Durable on return.
 pub(super) fn append(home: &Path, details: &Details) -> io::Result<()> {
     let mut text = Vec::new();
-    for name in [HOLDER, COVERAGE, BACKUP_OF] {
+    for name in [HOLDER, COVERAGE, READERS] {
         let Some(detail) = details.by_name().get(name) else {
             continue;
         };

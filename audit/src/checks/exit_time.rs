@@ -21,8 +21,11 @@ pub(super) const CHECK: Check = Check {
 };
 
 fn run(evidence: &Evidence<'_>) -> Vec<Finding> {
+    let fix = evidence
+        .exports()
+        .next()
+        .map(|newest| evidence.drill_command(&newest.root()));
     let measured = evidence.drills().find_map(|(logged, drill)| {
-        let drill = drill?;
         Some((
             logged.entry,
             drill.full_recovery_time()?,
@@ -35,22 +38,17 @@ fn run(evidence: &Evidence<'_>) -> Vec<Finding> {
         .and_then(|measured| Some((evidence.valid_until(measured.0.time, limit)?, measured)));
     let Some((until, (entry, time, fits, holders))) = current else {
         return vec![match evidence.exports().next() {
-            Some(_) => Finding::new(Status::NotChecked, message!("exit.unmeasured"))
-                .fixed_by([evidence.drill_command()]),
+            Some(_) => Finding::new(Status::NotChecked, message!("exit.unmeasured")).fixed_by(fix),
             None => Finding::new(Status::NotApplicable, message!("evidence.no-export")),
         }];
     };
     let finding = match fits {
         true => Finding::new(Status::Pass, message!("exit.pass")).until(until),
         false => Finding::new(Status::Fail, message!("exit.fail"))
-            .fixed_by([evidence.drill_command()])
+            .fixed_by(fix)
             .note(message!("exit.note")),
     };
-    let estimate = message!(
-        "exit.estimate",
-        hours = time.as_secs_f64() / 3600.0,
-        entry = entry.seq
-    );
+    let estimate = message!("exit.estimate", time = time, entry = entry.seq);
     vec![
         finding
             .because([estimate])

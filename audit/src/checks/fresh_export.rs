@@ -63,10 +63,50 @@ fn run(evidence: &Evidence<'_>) -> Vec<Finding> {
             .examples(stale.into_iter().map(|(_, line)| line)),
     };
     // A node that only keeps copies for others has nothing to export.
-    let is_only_holder = evidence.series.is_empty() && !evidence.snapshots.is_empty();
-    vec![if is_only_holder {
-        Finding::new(Status::NotApplicable, message!("evidence.no-export"))
-    } else {
-        finding
-    }]
+    if evidence.series.is_empty() && !evidence.snapshots.is_empty() {
+        return vec![Finding::new(
+            Status::NotApplicable,
+            message!("evidence.no-export"),
+        )];
+    }
+    vec![
+        failed_runs(evidence)
+            .filter(|_| finding.status == Status::Pass)
+            .unwrap_or(finding),
+    ]
+}
+
+/// A run can export, and then fail to copy. The check of drills reports a run whose drill failed.
+fn failed_runs(evidence: &Evidence<'_>) -> Option<Finding> {
+    let failed = evidence
+        .inputs
+        .plans
+        .iter()
+        .zip(&evidence.series)
+        .filter_map(|(plan, series)| {
+            let newest = series
+                .snapshots
+                .first()
+                .map(|at| evidence.snapshots[*at].root());
+            let is_drill = evidence
+                .log
+                .drills
+                .iter()
+                .any(|drill| !drill.passed && Some(drill.root) == newest);
+            let error = plan.error.as_deref().filter(|_| !is_drill)?;
+            Some((
+                message!(
+                    "export.error",
+                    name = Value::code(&plan.name),
+                    error = error
+                ),
+                evidence.command(&series.export),
+            ))
+        });
+    let (lines, commands): (Vec<_>, Vec<_>) = failed.unzip();
+    (!lines.is_empty()).then(|| {
+        Finding::new(Status::Fail, message!("export.run-failed"))
+            .examples(lines)
+            .fixed_by(commands)
+    })
 }

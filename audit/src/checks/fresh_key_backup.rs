@@ -1,5 +1,7 @@
 //! A copy of an identity that decrypts the exports was recently tested.
 
+use agent::log::clear_details::abbreviated;
+
 use super::Check;
 use crate::{
     Finding, Status,
@@ -16,8 +18,12 @@ pub(super) const CHECK: Check = Check {
 fn run(evidence: &Evidence<'_>) -> Vec<Finding> {
     let limit = evidence.settings.limits.key_backup;
     let mut backups = evidence.log.backups.iter().rev();
-    let last =
-        backups.find(|(_, recipients)| !recipients.is_disjoint(&evidence.default_recipients));
+    let last = backups.find(|(_, recipients)| {
+        evidence
+            .default_recipients
+            .iter()
+            .any(|one| recipients.contains(abbreviated(one)))
+    });
     let line = match last {
         Some((entry, _)) => message!(
             "backup.last",

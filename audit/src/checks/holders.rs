@@ -17,7 +17,6 @@ use crate::{
         log::EntryRef,
         quote,
     },
-    statement::{Claim, Statement},
     text::{Message, Value, message},
 };
 
@@ -50,25 +49,14 @@ fn run(evidence: &Evidence<'_>) -> Vec<Finding> {
     };
     let mut groups: BTreeMap<(&str, bool), Vec<Copy<'_>>> =
         BTreeMap::from([(key(HOME), Vec::new())]);
-    let mut deleted = BTreeMap::new();
-    let deletions = deletions(evidence);
     for (holder, copies) in &evidence.copies {
-        let group = key(holder);
-        let deletion = deletions
-            .iter()
-            .rev()
-            .find(|(_, stated, _)| Path::new(holder).starts_with(stated));
-        for (&(root, way), &entry) in copies {
-            match deletion.filter(|(stated, ..)| way != Way::Shared && entry < Some(*stated)) {
-                Some((stated, name, by)) => drop(deleted.insert(*name, (*stated, *by))),
-                None => groups.entry(group).or_default().push(Copy {
-                    holder,
-                    root,
-                    way,
-                    entry,
-                }),
-            }
-        }
+        let copies = copies.iter().map(|(&(root, way), &entry)| Copy {
+            holder,
+            root,
+            way,
+            entry,
+        });
+        groups.entry(key(holder)).or_default().extend(copies);
     }
     let mut findings = Vec::new();
     for ((name, is_declared), mut copies) in groups {
@@ -91,6 +79,18 @@ fn run(evidence: &Evidence<'_>) -> Vec<Finding> {
     }
     // A forbidden place is worse than an unknown one.
     findings.sort_by_key(|finding| finding.title.key != "place.forbidden");
+    let deleted = evidence
+        .log
+        .deletions()
+        .map(|(entry, holder, by)| (holder, (entry, by)));
+    let mut deleted: BTreeMap<_, _> = deleted.collect();
+    // Later copies make the statement obsolete.
+    deleted.retain(|holder, _| {
+        !evidence
+            .copies
+            .keys()
+            .any(|name| Path::new(name).starts_with(holder))
+    });
     findings.extend(deleted.into_iter().filter_map(|(holder, (entry, by))| {
         let until = evidence.valid_until(entry.time, evidence.settings.limits.statement)?;
         let answer = message!(
@@ -252,16 +252,6 @@ fn describe(evidence: &Evidence<'_>, copy: &Copy<'_>) -> Message {
         date = Value::date(entry.time),
         entry = entry.seq
     )
-}
-
-/// Returns the entry, the holder and the person of each statement about deleted copies.
-fn deletions<'a>(evidence: &'a Evidence<'_>) -> Vec<(EntryRef, &'a str, &'a str)> {
-    let statements = evidence.log.statements.iter();
-    let deletions = statements.filter_map(|(entry, Statement { claim, by, .. })| match claim {
-        Claim::Deleted { holder } => Some((*entry, holder.as_str(), by.as_str())),
-        Claim::Answer { .. } => None,
-    });
-    deletions.collect()
 }
 
 /// All files of a directory are one holder.

@@ -7,15 +7,16 @@ use std::{
     sync::Arc,
 };
 
+use agent::log::clear_details::abbreviated;
 use memchr::memmem;
-use protocol::capsule::Capsule;
+use protocol::{capsule::Capsule, keys::ClassIdentity};
 use snapshot::keys::{Identities, NoPrompt};
 use zeroize::Zeroizing;
 
 use super::Check;
 use crate::{
     Finding, Status,
-    evidence::{Evidence, quote},
+    evidence::{Evidence, quote, snapshots::Snapshot},
     text::{Value, message},
 };
 
@@ -26,40 +27,43 @@ pub(super) const CHECK: Check = Check {
 };
 
 /// Larger files are not read.
-const KEY_FILE_SIZE_MAX: u64 = 64 << 10;
+const KEY_FILE_SIZE_MAX: u64 = 256 << 10;
 /// Maximum number of files that the check looks at in one directory.
 const FILES_MAX: usize = 1000;
+const KEY_START: &str = "AGE-SECRET-KEY-";
 
 fn run(evidence: &Evidence<'_>) -> Vec<Finding> {
     let (home, others) = (evidence.inputs.home, &evidence.inputs.key_directories);
-    let directories: Vec<&Path> = [home.path()]
-        .into_iter()
-        .chain(others.iter().map(PathBuf::as_path))
-        .collect();
     let capsules: BTreeSet<&[u8]> = evidence
         .snapshots
         .iter()
         .filter_map(|snapshot| snapshot.capsule.as_deref())
         .collect();
+    let listed = evidence
+        .snapshots
+        .iter()
+        .flat_map(Snapshot::recipients)
+        .chain(&evidence.default_recipients);
+    let unlisted = evidence
+        .log
+        .unlisted
+        .iter()
+        .flat_map(|(_, readers)| readers);
+    let recipients: BTreeSet<&str> = listed
+        .chain(unlisted)
+        .map(|recipient| abbreviated(recipient))
+        .collect();
     let own = home.identity_path();
-    let files = directories.iter().flat_map(|directory| {
-        fs::read_dir(directory)
-            .into_iter()
-            .flatten()
-            .flatten()
-            .take(FILES_MAX)
-    });
+    let files =
+        home_files(home.path()).chain(others.iter().flat_map(|directory| files_in(directory)));
     let found: BTreeSet<PathBuf> = files
-        .map(|file| file.path())
-        .filter(|path| {
-            has_plain_key(path) && (Some(path) == own.as_ref() || opens_any(path, &capsules))
-        })
+        .filter(|path| is_identity(path, Some(path) == own.as_ref(), &recipients, &capsules))
         .collect();
     if found.is_empty() {
-        let searched: Vec<_> = directories
-            .iter()
-            .map(|path| path.display().to_string())
-            .collect();
+        let searched = [home.path()]
+            .into_iter()
+            .chain(others.iter().map(PathBuf::as_path));
+        let searched: Vec<_> = searched.map(|path| path.display().to_string()).collect();
         let searched = message!(
             "identity.searched",
             directories = Value::code(searched.join(", "))
@@ -88,22 +92,65 @@ fn run(evidence: &Evidence<'_>) -> Vec<Finding> {
     vec![finding]
 }
 
-/// Ignores files with plugins: loading them would start a program, and a hardware key cannot be copied.
-fn has_plain_key(path: &Path) -> bool {
+/// Iterates over the files in a home, and in those of its directories that the program did not make.
+pub(super) fn home_files(home: &Path) -> impl Iterator<Item = PathBuf> {
+    let is_own = |path: &PathBuf| {
+        ["packs", "index", "log", "audits", "drills"]
+            .iter()
+            .any(|name| path.ends_with(name))
+    };
+    let below = files_in(home)
+        .filter(move |path| !is_own(path))
+        .flat_map(|directory| files_in(&directory));
+    files_in(home).chain(below)
+}
+
+fn files_in(directory: &Path) -> impl Iterator<Item = PathBuf> + use<> {
+    fs::read_dir(directory)
+        .into_iter()
+        .flatten()
+        .flatten()
+        .take(FILES_MAX)
+        .map(|file| file.path())
+}
+
+/// Returns true if a file has a secret key, without a passphrase, that decrypts snapshots of the home. `is_own` is true for
+/// `identity.txt`, in which every key counts.
+fn is_identity(
+    path: &Path,
+    is_own: bool,
+    recipients: &BTreeSet<&str>,
+    capsules: &BTreeSet<&[u8]>,
+) -> bool {
     if !path
         .metadata()
-        .is_ok_and(|file| file.is_file() && file.len() <= KEY_FILE_SIZE_MAX)
+        .is_ok_and(|file| file.is_file() && (is_own || file.len() <= KEY_FILE_SIZE_MAX))
     {
         return false;
     }
     let content = Zeroizing::new(fs::read(path).unwrap_or_default());
     let has = |text: &str| memmem::find(&content, text.as_bytes()).is_some();
-    (has("AGE-SECRET-KEY-") || has("PRIVATE KEY-----")) && !has("AGE-PLUGIN-")
-}
-
-fn opens_any(path: &Path, capsules: &BTreeSet<&[u8]>) -> bool {
-    let identities = Identities::load(&[path], None, Arc::new(NoPrompt));
-    identities.is_ok_and(|identities| {
+    if !has(KEY_START) && !has("PRIVATE KEY-----") {
+        return false;
+    }
+    // A key can be anywhere in a file, such as a note or the history of a shell.
+    let mut words = memmem::find_iter(&content, KEY_START).filter_map(|at| {
+        let word = content[at..]
+            .split(|byte| !byte.is_ascii_alphanumeric() && *byte != b'-')
+            .next()?;
+        std::str::from_utf8(word)
+            .ok()?
+            .parse::<ClassIdentity>()
+            .ok()
+    });
+    if is_own || words.any(|key| recipients.contains(abbreviated(&key.to_public().to_string()))) {
+        return true;
+    }
+    // Loading the identity of a plugin would start a program.
+    let identities = (!has("AGE-PLUGIN-"))
+        .then(|| Identities::load(&[path], None, Arc::new(NoPrompt)).ok())
+        .flatten();
+    identities.is_some_and(|identities| {
         capsules
             .iter()
             .any(|capsule| Capsule::open(identities.iter(), capsule).is_ok())

@@ -55,7 +55,14 @@ fn run(evidence: &Evidence<'_>) -> Vec<Finding> {
     let commands = databases
         .iter()
         .map(|database| evidence.command(format!("subject map {database}")));
-    vec![Finding::new(Status::NotChecked, message!("map.none")).fixed_by(commands)]
+    vec![
+        Finding::new(Status::Fail, message!("map.none"))
+            .because([message!(
+                "map.exported",
+                names = Value::code(databases.join(", "))
+            )])
+            .fixed_by(commands),
+    ]
 }
 
 fn classified(evidence: &Evidence<'_>, map: &Classification) -> Finding {

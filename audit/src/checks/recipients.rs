@@ -2,11 +2,15 @@
 
 use std::collections::BTreeMap;
 
+use agent::log::clear_details::abbreviated;
+
 use super::Check;
 use crate::{
     Finding, Status,
     evidence::{
-        Evidence, quote,
+        Evidence,
+        copies::Way,
+        quote,
         snapshots::{Readers, Snapshot},
     },
     text::{Message, Value, message},
@@ -75,10 +79,44 @@ fn run(evidence: &Evidence<'_>) -> Vec<Finding> {
     let unknown = Finding::new(Status::NotChecked, message!("readers.unknown"))
         .about("unknown")
         .examples(unknown);
-    [known]
+    let others = [in_files(evidence), unknown]
         .into_iter()
-        .chain(Some(unknown).filter(|finding| !finding.evidence.is_empty()))
-        .collect()
+        .filter(|finding| !finding.evidence.is_empty());
+    [known].into_iter().chain(others).collect()
+}
+
+/// Reports undeclared recipients of snapshots that were exported directly to files, as long as these files count as copies.
+fn in_files(evidence: &Evidence<'_>) -> Finding {
+    let (mut lines, mut commands) = (Vec::new(), Vec::new());
+    for (root, readers) in &evidence.log.unlisted {
+        let is_declared = |reader: &&String| {
+            evidence
+                .declared()
+                .iter()
+                .any(|declared| abbreviated(declared) == *reader)
+        };
+        let Some(reader) = readers.iter().find(|reader| !is_declared(reader)) else {
+            continue;
+        };
+        for (holder, _) in evidence
+            .copies
+            .iter()
+            .filter(|(_, copies)| copies.contains_key(&(*root, Way::Written)))
+        {
+            lines.push(message!(
+                "readers.file",
+                recipient = Value::code(reader),
+                cid = *root,
+                holder = Value::code(holder)
+            ));
+            commands.push(evidence.command(format!("audit deleted {} --by NAME", quote(holder))));
+        }
+    }
+    Finding::new(Status::Fail, message!("readers.fail"))
+        .about("CAR")
+        .examples(lines)
+        .fixed_by(commands)
+        .note(message!("readers.file-note"))
 }
 
 fn describe((recipient, snapshots): &(&String, Vec<&Snapshot>)) -> Message {

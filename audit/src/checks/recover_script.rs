@@ -27,11 +27,9 @@ fn run(evidence: &Evidence<'_>) -> Vec<Finding> {
     }
     let n = evidence.exports().count();
     let present = message!("script.present", n = n);
-    let tried = evidence.drills().find(|(_, drill)| {
-        drill
-            .as_ref()
-            .is_some_and(|drill| drill.recover_sh_worked())
-    });
+    let tried = evidence
+        .drills()
+        .find(|(_, drill)| drill.recover_sh_worked());
     let finding = match tried {
         _ if n == 0 => Finding::new(Status::NotApplicable, message!("evidence.no-export")),
         Some((logged, _)) => Finding::new(Status::Pass, message!("script.pass")).because([
@@ -44,7 +42,12 @@ fn run(evidence: &Evidence<'_>) -> Vec<Finding> {
         ]),
         None => Finding::new(Status::NotChecked, message!("script.untried"))
             .because([present])
-            .fixed_by([evidence.drill_command()]),
+            .fixed_by(
+                evidence
+                    .exports()
+                    .next()
+                    .map(|newest| evidence.drill_command(&newest.root())),
+            ),
     };
     vec![finding]
 }

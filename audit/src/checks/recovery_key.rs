@@ -1,6 +1,12 @@
 //! The recovery key of the log is not in the home.
 
-use super::Check;
+use std::{collections::BTreeSet, fs, path::PathBuf};
+
+use protocol::log::keys::recovery_commitment;
+use snapshot::keys::log::LogKey;
+use zeroize::Zeroizing;
+
+use super::{Check, identities::home_files};
 use crate::{
     Finding, Status,
     evidence::{Evidence, quote},
@@ -13,22 +19,39 @@ pub(super) const CHECK: Check = Check {
     run,
 };
 
-/// Earlier recovery keys are used up, and do no harm.
+/// Recognises the key under any name. Earlier recovery keys are used up, and do no harm.
 fn run(evidence: &Evidence<'_>) -> Vec<Finding> {
-    let path = evidence
-        .inputs
-        .home
-        .log_recovery_path(evidence.log.recovery_epoch);
-    let file = Value::code(path.display());
-    let finding = match path.symlink_metadata() {
-        Err(_) => Finding::new(Status::Pass, message!("recovery.pass"))
-            .because([message!("recovery.absent", file = file)]),
-        Ok(_) => Finding::new(Status::Fail, message!("recovery.fail"))
-            .because([message!("recovery.found", file = file)])
-            .fixed_by([format!(
-                "mv -n {} OFFLINE_DIRECTORY/",
-                quote(path.display())
-            )]),
+    let home = evidence.inputs.home.path();
+    let is_key = |path: &PathBuf| {
+        let is_seed = path
+            .metadata()
+            .is_ok_and(|file| file.is_file() && file.len() == 32);
+        let seed = is_seed
+            .then(|| fs::read(path).ok().map(Zeroizing::new))
+            .flatten();
+        let seed = seed.and_then(|seed| seed.as_slice().try_into().ok().map(Zeroizing::new));
+        seed.is_some_and(|seed| {
+            recovery_commitment(LogKey::new(&seed).public().as_bytes())
+                == evidence.log.recovery_commitment
+        })
+    };
+    let found: BTreeSet<PathBuf> = home_files(home).filter(is_key).collect();
+    let finding = match found.is_empty() {
+        true => Finding::new(Status::Pass, message!("recovery.pass")).because([message!(
+            "recovery.absent",
+            home = Value::code(home.display())
+        )]),
+        false => Finding::new(Status::Fail, message!("recovery.fail"))
+            .examples(
+                found
+                    .iter()
+                    .map(|path| message!("recovery.found", file = Value::code(path.display()))),
+            )
+            .fixed_by(
+                found
+                    .iter()
+                    .map(|path| format!("mv -n {} OFFLINE_DIRECTORY/", quote(path.display()))),
+            ),
     };
     vec![finding]
 }

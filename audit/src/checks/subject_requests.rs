@@ -1,6 +1,6 @@
 //! No request of a data subject is overdue.
 
-use privacy::subject::{self, Request};
+use privacy::subject::{self, Request, RequestKind};
 
 use super::Check;
 use crate::{
@@ -44,35 +44,45 @@ fn run(evidence: &Evidence<'_>) -> Vec<Finding> {
             due = Value::date(request.due)
         )
     };
-    let finding =
-        if !overdue.is_empty() {
-            Finding::new(Status::Fail, message!("requests.fail"))
-                .examples(overdue.iter().map(describe))
-                .fixed_by(overdue.iter().map(|request| {
-                    evidence.command(format!("subject requests close {}", request.id))
-                }))
-                .note(message!("requests.note"))
-        } else if requests.is_empty() {
-            Finding::new(Status::NotApplicable, message!("requests.none"))
-        } else {
-            let late = requests
-                .iter()
-                .filter(|request| request.closed > Some(request.due))
-                .count();
-            let counts = message!(
-                "requests.counts",
-                closed = requests.len() - open.len(),
-                late = late,
-                open = open.len()
-            );
-            let finding = Finding::new(Status::Pass, message!("requests.pass"))
-                .because([counts])
-                .examples(open.iter().map(describe));
-            open.iter()
-                .map(|request| request.due)
-                .min()
-                .into_iter()
-                .fold(finding, Finding::until)
-        };
+    let finding = if !overdue.is_empty() {
+        Finding::new(Status::Fail, message!("requests.fail"))
+            .examples(overdue.iter().map(describe))
+            .fixed_by(
+                overdue
+                    .iter()
+                    .map(|request| evidence.command(answer(request))),
+            )
+            .note(message!("requests.note"))
+    } else if requests.is_empty() {
+        Finding::new(Status::NotApplicable, message!("requests.none"))
+    } else {
+        let late = requests
+            .iter()
+            .filter(|request| request.closed > Some(request.due))
+            .count();
+        let counts = message!(
+            "requests.counts",
+            closed = requests.len() - open.len(),
+            late = late,
+            open = open.len()
+        );
+        let finding = Finding::new(Status::Pass, message!("requests.pass"))
+            .because([counts])
+            .examples(open.iter().map(describe));
+        open.iter()
+            .map(|request| request.due)
+            .min()
+            .into_iter()
+            .fold(finding, Finding::until)
+    };
     vec![finding]
+}
+
+fn answer(request: &Request) -> String {
+    let command = match request.kind {
+        RequestKind::Access => "export",
+        RequestKind::Portability => "export --portable",
+        RequestKind::Erasure => "erase",
+    };
+    format!("subject {command} PERSON_OF_REQUEST_{}", request.id)
 }

@@ -1,6 +1,9 @@
 //! Finds the holders of copies: in the log, and in the present access rights.
 
-use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::{
+    collections::{BTreeMap, BTreeSet, HashSet},
+    path::Path,
+};
 
 use agent::log::clear_details::{ClearDetails, HOLDER};
 use cid::Cid;
@@ -63,7 +66,7 @@ impl Sharing {
 }
 
 impl Transfers {
-    /// Adds the entry of a successful operation.
+    /// Adds the entry of an operation that may have transferred a snapshot.
     pub(super) fn add(
         &mut self,
         entry: EntryRef,
@@ -83,21 +86,22 @@ impl Transfers {
         let (way, holders) = match fields.action.as_str() {
             "serve" => (Way::Served, fields.actor.as_str()),
             "pin" => (Way::Pinned, holders),
-            "pull" | "migrate" | "car.import" => (Way::Received, holders),
+            "pull" | "migrate" | "car.import" | "drill" => (Way::Received, holders),
             "export" | "anonymize" | "copy" => (Way::Written, holders),
             "recipients.add" | "recipients.remove" | "rewrite" => (Way::Written, ""),
             "unpin" if validity == Validity::Valid => return self.unpin(holders, &fields.subject),
             _ => return,
         };
-        if way != Way::Served {
-            self.roots.extend(&fields.subject);
-        }
-        // An export from a snapshot names that snapshot first.
-        let skipped = if way == Way::Written {
-            fields.subject.len().saturating_sub(1)
-        } else {
-            0
+        let roots = match (way, &fields.subject[..]) {
+            // The second subject is the statement.
+            (_, [root, ..]) if fields.action == Action::DRILL => std::slice::from_ref(root),
+            // An export from a snapshot names that snapshot first.
+            (Way::Written, [.., root]) if !holders.is_empty() => std::slice::from_ref(root),
+            (_, all) => all,
         };
+        if way != Way::Served {
+            self.roots.extend(roots);
+        }
         for holder in holders.lines() {
             let copies = self
                 .copies
@@ -107,11 +111,7 @@ impl Transfers {
                 // The new file has replaced the old one.
                 copies.clear();
             }
-            copies.extend(
-                fields.subject[skipped..]
-                    .iter()
-                    .map(|root| ((*root, way), Some(entry))),
-            );
+            copies.extend(roots.iter().map(|root| ((*root, way), Some(entry))));
         }
     }
 
@@ -125,7 +125,8 @@ impl Transfers {
         }
     }
 
-    /// Adds the peers that have access now. Leaves out copies that nobody can decrypt, and published logs.
+    /// Adds the peers that have access now. Leaves out copies that nobody can decrypt or that are stated to be deleted, and
+    /// published logs.
     pub(super) fn into_copies(
         mut self,
         snapshots: &[Snapshot],
@@ -141,6 +142,13 @@ impl Transfers {
             copies.retain(|(cid, _), _| {
                 (!has_root || self.roots.contains(cid)) && !log.erased.contains(cid)
             });
+        }
+        for (entry, holder, _) in log.deletions() {
+            let deleted = self
+                .copies
+                .iter_mut()
+                .filter(|(name, _)| Path::new(name).starts_with(holder));
+            deleted.for_each(|(_, copies)| copies.retain(|_, copied| *copied > Some(entry)));
         }
         for (root, share) in &sharing.shares {
             let members = share

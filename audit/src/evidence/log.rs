@@ -4,7 +4,7 @@ use std::collections::{BTreeSet, HashMap};
 
 use agent::log::{
     self, Depth, LogError, LogSource, OwnPolicy, StoredFork,
-    clear_details::{BACKUP_OF, COVERAGE, ClearDetails},
+    clear_details::{COVERAGE, ClearDetails, ExportFacts, READERS},
 };
 use cid::Cid;
 use jiff::Timestamp;
@@ -13,11 +13,14 @@ use protocol::log::{
     fork::{Blame, Signer},
     keys::Validity,
 };
-use snapshot::{export::Coverage, home::Home, progress::Progress};
+use snapshot::{home::Home, progress::Progress};
 use store::log::LogReader;
 
 use super::copies::Transfers;
-use crate::{AuditError, statement::Statement};
+use crate::{
+    AuditError,
+    statement::{Claim, Statement},
+};
 
 /// Number of entries to read at a time.
 const BATCH_SIZE: usize = 1024;
@@ -32,7 +35,8 @@ pub(crate) struct EntryRef {
 #[derive(Debug)]
 pub(crate) struct DrillEntry {
     pub(crate) entry: EntryRef,
-    pub(crate) root: Option<Cid>,
+    pub(crate) root: Cid,
+    pub(crate) passed: bool,
     pub(crate) statement: Option<Cid>,
 }
 
@@ -50,12 +54,14 @@ pub(crate) struct LogFacts {
     pub(crate) origin: String,
     pub(crate) size: u64,
     pub(crate) root: [u8; 32],
-    /// Number of the present recovery key.
-    pub(crate) recovery_epoch: u64,
+    /// Hash of the present recovery key.
+    pub(crate) recovery_commitment: [u8; 32],
     /// Proofs that this log has two histories.
     pub(crate) forks: Vec<StoredFork>,
     pub(crate) witnessed: Witnessed,
-    pub(crate) exports: HashMap<Cid, (EntryRef, Option<Coverage>)>,
+    pub(crate) exports: HashMap<Cid, (EntryRef, Option<ExportFacts>)>,
+    /// Abbreviated recipients of snapshots that were exported directly to files.
+    pub(crate) unlisted: Vec<(Cid, BTreeSet<String>)>,
     /// Last entry that shared each snapshot, and that made it public.
     pub(crate) shared: HashMap<Cid, EntryRef>,
     pub(crate) made_public: HashMap<Cid, EntryRef>,
@@ -63,7 +69,7 @@ pub(crate) struct LogFacts {
     pub(crate) erased: BTreeSet<Cid>,
     pub(super) transfers: Transfers,
     pub(crate) drills: Vec<DrillEntry>,
-    /// Tests of copies of identities, with their recipients.
+    /// Tests of copies of identities, with their abbreviated recipients.
     pub(crate) backups: Vec<(EntryRef, BTreeSet<String>)>,
     pub(crate) statements: Vec<(EntryRef, Statement)>,
     pub(crate) last_audit: Option<[Cid; 2]>,
@@ -87,7 +93,7 @@ impl LogFacts {
             origin: keys.origin().to_string(),
             size: verified.size,
             root: verified.root,
-            recovery_epoch: keys.recovery_epoch(),
+            recovery_commitment: *keys.commitment(),
             forks: log::stored_forks(home.path())?,
             witnessed: witnessed(home, &reader)?,
             ..Self::default()
@@ -117,6 +123,16 @@ impl LogFacts {
         Ok(facts)
     }
 
+    /// Iterates over the entry, the holder and the person of each statement about deleted copies.
+    pub(crate) fn deletions(&self) -> impl Iterator<Item = (EntryRef, &str, &str)> {
+        self.statements
+            .iter()
+            .filter_map(|(entry, statement)| match &statement.claim {
+                Claim::Deleted { holder } => Some((*entry, holder.as_str(), statement.by.as_str())),
+                Claim::Answer { .. } => None,
+            })
+    }
+
     fn add(
         &mut self,
         home: &Home,
@@ -136,7 +152,8 @@ impl LogFacts {
             fields.subject.first().copied(),
             fields.outcome == Outcome::Ok,
         );
-        if is_ok {
+        // A drill that failed later has still received its data.
+        if is_ok || *action == Action::DRILL {
             self.transfers.add(entry, fields, validity, details);
         }
         if let Some(root) = first.filter(|_| is_ok && *action == Action::SHARE) {
@@ -150,16 +167,35 @@ impl LogFacts {
         if validity != Validity::Valid {
             return;
         }
-        if *action == Action::DRILL && fields.outcome != Outcome::Refused {
+        if let Some(root) =
+            first.filter(|_| *action == Action::DRILL && fields.outcome != Outcome::Refused)
+        {
+            let statement = fields.subject.get(1).copied();
             self.drills.push(DrillEntry {
                 entry,
-                root: first,
-                statement: fields.subject.get(1).copied(),
+                root,
+                passed: is_ok,
+                statement,
             });
         }
-        if !is_ok {
-            return;
+        if is_ok {
+            self.add_success(home, entry, fields, details);
         }
+    }
+
+    fn add_success(
+        &mut self,
+        home: &Home,
+        entry: EntryRef,
+        fields: &EntryFields,
+        details: &ClearDetails,
+    ) {
+        let (action, first) = (&fields.action, fields.subject.first().copied());
+        let readers = || {
+            details
+                .value(fields, READERS)
+                .map(|lines| lines.lines().map(str::to_owned).collect())
+        };
         if [Action::EXPORT, Action::ANONYMIZE].contains(action) {
             let coverage = details
                 .value(fields, COVERAGE)
@@ -167,6 +203,8 @@ impl LogFacts {
             // An earlier subject is the snapshot from which this one was made.
             self.exports
                 .extend(fields.subject.last().map(|root| (*root, (entry, coverage))));
+            self.unlisted
+                .extend(fields.subject.last().copied().zip(readers()));
         } else if [
             Action::RECIPIENTS_ADD,
             Action::RECIPIENTS_REMOVE,
@@ -184,9 +222,7 @@ impl LogFacts {
         } else if *action == Action::ERASE {
             self.erased.extend(&fields.subject);
         } else if *action == Action::IDENTITY_BACKUP {
-            let recipients = details.value(fields, BACKUP_OF).unwrap_or_default().lines();
-            self.backups
-                .push((entry, recipients.map(str::to_owned).collect()));
+            self.backups.push((entry, readers().unwrap_or_default()));
         } else if *action == Action::AUDIT_STATE {
             let statement = first.and_then(|digest| Statement::read(home, &digest));
             self.statements

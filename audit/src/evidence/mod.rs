@@ -8,6 +8,7 @@ pub(crate) mod snapshots;
 use std::{collections::BTreeSet, fmt, path::PathBuf};
 
 use agent::drill::{self, Drill};
+use cid::Cid;
 use jiff::Timestamp;
 use snapshot::{federation::Federation, home::Home, places::Places, progress::Progress};
 use store::Store;
@@ -41,6 +42,8 @@ pub struct Plan {
     pub name: String,
     /// Replaces the limit for exports.
     pub max_age: Option<Limit>,
+    /// Error of the last run, if that failed.
+    pub error: Option<String>,
 }
 
 pub(crate) struct Evidence<'a> {
@@ -115,29 +118,23 @@ impl<'a> Evidence<'a> {
             .filter(|snapshot| snapshot.is_own())
     }
 
-    /// Iterates over the drills, newest first, with their statements as far as they are in the home.
-    pub(crate) fn drills(&self) -> impl Iterator<Item = (&DrillEntry, Option<Drill>)> {
-        let stored = |digest| drill::stored(self.inputs.home, &digest).ok().flatten();
-        self.log
+    /// Iterates over the drills of this home's exports whose statements are in the home, newest first.
+    pub(crate) fn drills(&self) -> impl Iterator<Item = (&DrillEntry, Drill)> {
+        let own = self
+            .log
             .drills
             .iter()
             .rev()
-            .map(move |logged| (logged, logged.statement.and_then(stored)))
+            .filter(|drill| self.log.exports.contains_key(&drill.root));
+        own.filter_map(|logged| Some((logged, self.statement_of(logged)?)))
     }
 
-    pub(crate) fn drill_command(&self) -> String {
-        // `latest` could be a snapshot of another home.
-        let is_own = self.snapshots.last().is_none_or(Snapshot::is_own);
-        let newest = self
-            .exports()
-            .next()
-            .filter(|_| !is_own)
-            .map(|snapshot| snapshot.root().to_string());
-        self.command(format!(
-            "drill {}{}",
-            newest.as_deref().unwrap_or("latest"),
-            self.identity_option()
-        ))
+    pub(crate) fn statement_of(&self, logged: &DrillEntry) -> Option<Drill> {
+        drill::stored(self.inputs.home, &logged.statement?).ok()?
+    }
+
+    pub(crate) fn drill_command(&self, root: &Cid) -> String {
+        self.command(format!("drill {root}{}", self.identity_option()))
     }
 
     /// Returns the end of the validity of an event, or `None` if it has ended. An event in the future proves nothing.

@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use cid::Cid;
 use protocol::capsule::Mode;
-use snapshot::catalog;
+use snapshot::catalog::{self, SourceId};
 use store::Store;
 
 use super::{
-    Plan, quote,
+    Evidence, Plan, quote,
     snapshots::{Readers, Snapshot},
 };
 use crate::{AuditError, settings::Limit};
@@ -22,6 +23,28 @@ pub(crate) struct Series {
     pub(crate) export: String,
     /// Positions in the list of snapshots, newest first.
     pub(crate) snapshots: Vec<usize>,
+    /// `None` for a plan.
+    source: Option<SourceId>,
+}
+
+impl Series {
+    /// Returns true if a snapshot belongs to the series, even if it is forgotten.
+    pub(crate) fn contains(&self, root: &Cid, evidence: &Evidence<'_>) -> bool {
+        let facts = evidence
+            .log
+            .exports
+            .get(root)
+            .and_then(|(_, facts)| facts.as_ref());
+        let is_logged = facts.is_some_and(|facts| match &self.source {
+            Some(source) => facts.sources.contains(source),
+            None => facts.tags.contains(&self.name),
+        });
+        is_logged
+            || self
+                .snapshots
+                .iter()
+                .any(|at| evidence.snapshots[*at].root() == *root)
+    }
 }
 
 /// In a home with plans, other exports are taken to be single ones, which need no repetition.
@@ -39,6 +62,7 @@ pub(super) fn find(
         let series = plans.iter().map(|plan| Series {
             name: plan.name.clone(),
             max_age: plan.max_age,
+            source: None,
             export: format!("run {}", quote(&plan.name)),
             snapshots: own()
                 .filter(|at| snapshots[*at].listed.record.tags.contains(&plan.name))
@@ -81,6 +105,7 @@ pub(super) fn find(
             ),
             name: argument.unwrap_or_else(|| name.clone()),
             max_age: None,
+            source: Some(id.clone()),
             snapshots: positions,
         });
     }

@@ -91,7 +91,7 @@ pub(super) fn read(store: &Store, log: &LogFacts) -> Result<Vec<Snapshot>, Audit
                 catalog::contains_undamaged(store, &script)
             })?,
             export: export.map(|(entry, _)| *entry),
-            coverage: export.and_then(|(_, coverage)| coverage.clone()),
+            coverage: export.and_then(|(_, facts)| Some(facts.as_ref()?.coverage.clone())),
             capsule,
             listed,
         });

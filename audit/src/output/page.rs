@@ -156,9 +156,12 @@ impl Layout<'_> {
             .text(self.language)
             .to_string()
         });
-        let write = oscal_file
-            .is_none()
-            .then(|| format!("{} audit last --oscal audit.json", report.program));
+        let write = oscal_file.is_none().then(|| {
+            format!(
+                "{} audit show {} --oscal audit.json",
+                report.program, audit.digests[0]
+            )
+        });
         let commands = write.into_iter().chain([format!(
             "souverain verify {}",
             quote(oscal_file.unwrap_or("audit.json"))
@@ -300,12 +303,16 @@ impl Layout<'_> {
                 reason,
             ]
         });
-        self.table(
-            "report.not-checked",
-            &["report.check", "report.reason"],
-            rows.collect(),
-            "report.not-checked.none",
-        )
+        Section {
+            count: Some(self.report.with_status(Status::NotChecked).count()),
+            note: Some(self.text(&message!("report.not-checked.note"))),
+            ..self.table(
+                "report.not-checked",
+                &["report.check", "report.reason"],
+                rows.collect(),
+                "report.not-checked.none",
+            )
+        }
     }
 
     fn passed(&self) -> Section {
@@ -366,7 +373,11 @@ impl Layout<'_> {
                 ))],
                 cell(
                     failures
-                        .map(|(_, number)| number.to_string())
+                        .map(|(_, number)| {
+                            message!("report.number", number = number)
+                                .text(self.language)
+                                .to_string()
+                        })
                         .collect::<Vec<_>>()
                         .join(", "),
                 ),

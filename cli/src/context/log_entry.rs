@@ -5,7 +5,11 @@
 
 use std::{cell::RefCell, error::Error, io, iter, path::Path};
 
-use agent::log::{self, Event, LogError, OwnLog, clear_details::HOLDER, now_ms};
+use agent::log::{
+    self, Event, LogError, OwnLog,
+    clear_details::{HOLDER, READERS, abbreviated},
+    now_ms,
+};
 use cid::Cid;
 use privacy::subset::TableCount;
 use protocol::log::entry::{Action, Outcome};
@@ -144,6 +148,13 @@ impl LogEntry {
     /// Names a holder that gets, gives or drops a copy of the subjects. The audit finds it there.
     pub(crate) fn add_holder(&self, holder: &str) {
         self.add_detail(HOLDER, &holder.replace('\n', " "));
+    }
+
+    /// Names recipients for the audit.
+    pub(crate) fn add_readers<'a>(&self, recipients: impl IntoIterator<Item = &'a str>) {
+        for recipient in recipients {
+            self.add_detail(READERS, abbreviated(recipient));
+        }
     }
 
     /// Names a file or directory as a holder, or standard input or output for `-`.

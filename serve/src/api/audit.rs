@@ -59,7 +59,7 @@ async fn read_audit(
     caller
         .run(move |caller, _| {
             let home = Home::open(&caller.tenant(&tenant, Scope::Log)?.home)?;
-            let audit = RecordedAudit::last(&home)?;
+            let audit = RecordedAudit::find(&home, None)?;
             let audit = audit.ok_or_else(|| {
                 Refusal::NotFound.with(
                     "the tenant has no audit",

@@ -14,7 +14,9 @@ use crate::{
 };
 
 /// Names of all parameters of queries. A misspelt filter must not return the items of all tenants.
-const PARAMETERS: [&str; 6] = ["cursor", "limit", "open", "state", "task", "tenant"];
+const PARAMETERS: [&str; 7] = [
+    "language", "cursor", "limit", "open", "state", "task", "tenant",
+];
 
 pub(crate) struct Path<T>(pub(crate) T);
 pub(crate) struct Query<T>(pub(crate) T);

@@ -171,15 +171,10 @@ fn stale_export_and_overdue_request_are_fixed() {
         .stdout;
     assert_found_and_fixed(&sandbox, "fresh-export", &[root.trim(), "26 hours"]);
     assert_eq!(sandbox.ok(&["list"]).matches("erasable").count(), 2);
-    sandbox.ok(&[
-        "subject",
-        "requests",
-        "add",
-        "erasure",
-        "a@example.org",
-        "--received",
-        "2020-01-31",
-    ]);
+    let script = "sqlite3 app.db \"CREATE TABLE users(id INTEGER PRIMARY KEY, email); INSERT INTO users VALUES (1, 'a@example.org')\"
+        souverain export sqlite:app.db; souverain subject requests add access a@example.org --received 2020-01-31";
+    let _ = shell(&sandbox, script).succeeded();
+    assert_found_and_fixed(&sandbox, "subjects-map", &["app.db"]);
     assert_found_and_fixed(&sandbox, "subjects-requests", &["31 January 2020"]);
 }
 
@@ -207,7 +202,7 @@ fn identity_stays_unless_its_copy_decrypts_everything() {
         "ln home/identity.txt link; souverain audit backup link",
     )
     .failed(2, "is no backup");
-    // A newer key alone does not decrypt the first snapshot.
+    // The copy has only the newer key.
     let script = "mkdir offline; age-keygen -o offline/identity.txt; cat offline/identity.txt >> home/identity.txt
         age-keygen -y offline/identity.txt > home/recipients.txt";
     let _ = shell(&sandbox, script).succeeded();
@@ -219,6 +214,89 @@ fn identity_stays_unless_its_copy_decrypts_everything() {
         &sandbox,
         &command.replace("OFFLINE_COPY", "offline/identity.txt"),
     )
-    .failed(3, "but the identity in the home does");
+    .failed(3, "lacks a key");
     assert!(sandbox.home().join("identity.txt").exists());
+}
+
+#[test]
+fn finds_keys_under_other_names_and_inside_other_files() {
+    let (sandbox, _) = exported();
+    let script = "mkdir home/old; mv home/log-recovery-1.key home/old/spare; mv home/identity.txt home/old/key
+        (printf 'caf\\351: '; grep AGE- home/old/key) > notes.txt; age-keygen -o unrelated.txt";
+    let _ = shell(&sandbox, script).succeeded();
+    assert_found_and_fixed(&sandbox, "keys-recovery", &["old/spare"]);
+    assert_found_and_fixed(&sandbox, "keys-identity", &["old/key", "notes.txt"]);
+    assert!(sandbox.path("unrelated.txt").exists());
+}
+
+#[test]
+fn finds_the_readers_and_the_real_place_of_a_car_file() {
+    let (sandbox, _) = exported();
+    let other = shell(&sandbox, "age-keygen | age-keygen -y")
+        .succeeded()
+        .stdout
+        .trim()
+        .to_owned();
+    let script = format!(
+        "mkdir -p disks/us; ln -s disks/us link; souverain export data --to {other} --car disks/us/1.car"
+    );
+    let _ = shell(&sandbox, &script).succeeded();
+    declare(&sandbox, "./disks", "FR", "FR");
+    let place = format!(
+        "[[place]]\nname = 'us'\nholders = ['{}']\noperator = 'Big'\ncountry = 'US'\ncontrolled-from = 'US'\n",
+        sandbox.path("link").display()
+    );
+    let file = sandbox.home().join("places.toml");
+    fs::write(&file, fs::read_to_string(&file).expect("reads") + &place).expect("writes");
+    assert_eq!(
+        Findings::of(&sandbox).one("places-holders", "fail")["subject"],
+        "us"
+    );
+    assert_found_and_fixed(&sandbox, "keys-recipients", &[&other, "1.car"]);
+}
+
+#[test]
+fn failed_drill_stays_until_the_same_data_passes() {
+    let (sandbox, older) = exported();
+    let newer = export(&sandbox, "later");
+    let other = shell(&sandbox, "echo x > tiny; souverain export tiny")
+        .succeeded()
+        .stdout;
+    let _ = sandbox
+        .run(&["drill", &newer, "--check", "false"])
+        .failed(1, "check");
+    sandbox.ok(&["drill", other.trim()]);
+    sandbox.ok(&["drill", &older]);
+    assert_found_and_fixed(&sandbox, "fresh-drill", &[&newer, "Failed phases: check"]);
+    // The drill still counts when its snapshot is forgotten.
+    export(&sandbox, "even later");
+    sandbox.ok(&["forget", &older, &newer, "--yes"]);
+    Findings::of(&sandbox).one("fresh-drill", "pass");
+}
+
+#[test]
+fn drill_disproves_a_statement_of_deletion() {
+    let (sandbox, root) = exported();
+    let script = format!("mkdir usb; souverain car export {root} usb/1.car; souverain audit deleted ./usb --by Keller
+        cp home/identity.txt key; souverain drill {root} -i key --block home --from usb/1.car");
+    let _ = shell(&sandbox, &script).succeeded();
+    assert!(evidence(Findings::of(&sandbox).one("places-holders", "fail")).contains("1.car"));
+}
+
+#[test]
+fn plan_works_without_the_identity_and_its_failure_is_found() {
+    let sandbox = Sandbox::new();
+    let _ = shell(
+        &sandbox,
+        "mkdir data usb; echo a > data/a; souverain plan add nightly data --car usb/copy.car",
+    )
+    .succeeded();
+    assert_found_and_fixed(&sandbox, "keys-identity", &["identity.txt"]);
+    sandbox.ok(&["run", "nightly"]);
+    let _ = shell(
+        &sandbox,
+        "mv usb gone; ! souverain run nightly; mv gone usb",
+    )
+    .succeeded();
+    assert_found_and_fixed(&sandbox, "fresh-export", &["nightly"]);
 }

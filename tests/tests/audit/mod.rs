@@ -10,7 +10,8 @@ use serde_json::Value;
 use souverain_tests::program::{CommandOutput, Sandbox, program};
 
 /// Values for the words in capitals in the commands of a fix.
-const PLACEHOLDERS: [(&str, &str); 7] = [
+const PLACEHOLDERS: [(&str, &str); 8] = [
+    ("PERSON_OF_REQUEST_1", "a@example.org"),
     ("OFFLINE_COPY", "offline/identity.txt"),
     ("OFFLINE_DIRECTORY", "offline"),
     ("IDENTITY", "offline/identity.txt"),

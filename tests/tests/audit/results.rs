@@ -90,7 +90,7 @@ fn audit_only_adds_its_entry_and_gives_the_same_findings_again() {
         without_expiry(Findings::of(&sandbox))
     );
     assert_eq!(
-        summary(&sandbox, &["audit", "last"])["changes"],
+        summary(&sandbox, &["audit", "show"])["changes"],
         serde_json::json!([])
     );
     sandbox.ok(&["verify", "latest"]);
@@ -184,7 +184,12 @@ fn reports_replace_only_earlier_reports() {
         let _ = sandbox.run(&["audit", option, path]).failed(1, error);
     }
     assert_eq!(own_log_size(&sandbox), size);
-    sandbox.ok(&["audit", "last", "--oscal", "b.json"]);
+    let digest = summary(&sandbox, &["audit", "show"])["digest"]
+        .as_str()
+        .expect("text")
+        .to_owned();
+    Findings::of(&sandbox);
+    sandbox.ok(&["audit", "show", &digest, "--oscal", "b.json"]);
     assert_eq!(
         fs::read(sandbox.path("a.json")).expect("reads"),
         fs::read(sandbox.path("b.json")).expect("reads")
@@ -210,7 +215,7 @@ fn changed_evidence_is_refused() {
     )
     .succeeded();
     let _ = sandbox
-        .run(&["audit", "last"])
+        .run(&["audit", "show"])
         .failed(3, "does not match its log entry");
     Findings::of(&sandbox).one("statement-law", "not-checked");
     let _ = shell(

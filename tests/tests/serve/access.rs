@@ -22,6 +22,7 @@ fn other_tenants_seem_not_to_exist() {
         "PUT tenants/@ {}",
         "DELETE tenants/@",
         "GET tenants/@/log",
+        "GET tenants/@/audit",
         "GET tenants/@/plans/p",
         "DELETE tenants/@/plans/p",
         "PUT tenants/@/plans/p {'sources':[]}",

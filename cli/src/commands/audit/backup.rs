@@ -1,26 +1,21 @@
 //! `souverain audit backup`: tests a copy of the identity, and records the test.
 
-use std::{collections::HashSet, os::unix::fs::MetadataExt, path::PathBuf, slice};
+use std::{fs, os::unix::fs::MetadataExt, path::PathBuf, slice};
 
-use agent::log::clear_details::BACKUP_OF;
-use cid::Cid;
-use protocol::{capsule::Capsule, log::entry::Action};
+use protocol::{keys::ClassIdentity, log::entry::Action};
 use serde::Serialize;
 use snapshot::{
-    access,
-    blocks::Blocks,
-    catalog,
     home::Home,
     keys::{Identities, RecipientSet},
-    open,
 };
+use zeroize::Zeroizing;
 
 use crate::{context::Context, errors::CliError, input::KeyOptions};
 
 /// Test a copy of the identity, and record the test in the log
 ///
 /// The copy must be outside the home, and must decrypt the exports of this home. It can be encrypted with a passphrase. If the home
-/// has an identity, the copy must decrypt everything that this identity does.
+/// has an identity, the copy must contain all its keys.
 #[derive(Debug, clap::Args)]
 pub(super) struct Args {
     /// File with the copy
@@ -58,13 +53,15 @@ impl Args {
             return Err(CliError::unverified(format!("{file} does not decrypt the exports of this home"))
                 .with_hint("the copy must belong to a recipient in recipients.txt in the home; keep the original until a copy passes"));
         }
-        if let Some(cid) = find_lost(context, home, &copy)? {
+        if !self.has_all_keys(home, &copy)? {
             return Err(CliError::unverified(format!(
-                "{file} does not decrypt {cid}, but the identity in the home does"
+                "{file} lacks a key that the identity in the home has"
             ))
-            .with_hint("copy the whole file identity.txt, which can contain several keys"));
+            .with_hint(
+                "copy the whole file identity.txt to a new path: it can contain several keys",
+            ));
         }
-        context.log_entry.add_detail(BACKUP_OF, &opened.join("\n"));
+        context.log_entry.add_readers(opened.iter().copied());
         context.log_entry.record_before_publishing()?;
         if self.file.metadata()?.dev() == home.path().metadata()?.dev() {
             context.ui.warn(
@@ -100,26 +97,37 @@ impl Args {
         }
         Ok(())
     }
-}
 
-/// Returns a snapshot that the identity of the home decrypts, and the copy does not. The user may delete that identity next.
-fn find_lost(context: &Context, home: &Home, copy: &Identities) -> Result<Option<Cid>, CliError> {
-    if home.identity_path().is_none() {
-        return Ok(None);
-    }
-    let original = KeyOptions::default().load_without_prompt(Some(home))?;
-    let (store, mut tried) = (context.open_store_to_read("audit backup")?, HashSet::new());
-    for (root, _) in catalog::snapshots(&store)? {
-        let capsule = open::layout(&Blocks::Store(&store), &root)
-            .ok()
-            .and_then(|files| files.capsule);
-        let Some(capsule) = capsule.or(access::kept_capsule(&store, &root)?) else {
-            continue;
+    /// Returns true if the copy can replace the identity of the home, which the user may delete next.
+    fn has_all_keys(&self, home: &Home, copy: &Identities) -> Result<bool, CliError> {
+        let Some(path) = home.identity_path() else {
+            return Ok(true);
         };
-        let opens = |identities: &Identities| Capsule::open(identities.iter(), &capsule).is_ok();
-        if tried.insert(blake3::hash(&capsule)) && opens(&original) && !opens(copy) {
-            return Ok(Some(root));
+        let read = |path: &PathBuf| {
+            fs::read(path)
+                .map(Zeroizing::new)
+                .map_err(|cause| CliError::cannot_read(path, &cause))
+        };
+        let original = read(&path)?;
+        if self.file.is_file() && original == read(&self.file)? {
+            return Ok(true);
         }
+        // Only the same bytes can replace other kinds of keys.
+        let Ok(text) = std::str::from_utf8(&original) else {
+            return Ok(false);
+        };
+        for line in text
+            .lines()
+            .map(str::trim)
+            .filter(|line| !line.is_empty() && !line.starts_with('#'))
+        {
+            let Ok(key) = line.parse::<ClassIdentity>() else {
+                return Ok(false);
+            };
+            if !RecipientSet::parse(&[key.to_public().to_string()])?.includes_any_of(copy)? {
+                return Ok(false);
+            }
+        }
+        Ok(true)
     }
-    Ok(None)
 }

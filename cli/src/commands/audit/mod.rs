@@ -9,12 +9,13 @@ mod state;
 use std::{env, path::PathBuf};
 
 use audit::{Inputs, RecordedAudit, Status, envelope, quote, text::Language};
+use cid::Cid;
 use protocol::log::entry::Action;
 use serde::Serialize;
 use snapshot::{clock, home::Home};
 
 use self::files::ReportFiles;
-use super::plan;
+use super::{plan, run::LastRun};
 use crate::{context::Context, errors::CliError};
 
 /// Directories below HOME in which people usually keep identities.
@@ -42,10 +43,16 @@ pub(crate) struct Args {
 
 #[derive(Debug, clap::Subcommand)]
 enum Command {
-    /// Print the last audit again, or write its files
+    /// Print an earlier audit again, or write its files
     ///
     /// This checks nothing, and adds no log entry. The exit code is 0 even if a check failed.
-    Last(Output),
+    Show {
+        /// Digest of the audit, as its report or its log entry names it [default: that of the last audit]
+        #[arg(value_name = "DIGEST")]
+        digest: Option<Cid>,
+        #[command(flatten)]
+        output: Output,
+    },
     Place(place::Args),
     State(state::AnswerArgs),
     Deleted(state::DeletedArgs),
@@ -91,7 +98,7 @@ impl Args {
         let home = Home::open(&std::path::absolute(context.open_home()?.path())?)?;
         match self.command {
             None => self.output.audit(context, &home),
-            Some(Command::Last(output)) => output.last(context, &home),
+            Some(Command::Show { digest, output }) => output.show(context, &home, digest.as_ref()),
             Some(Command::Place(args)) => args.run(context, &home),
             Some(Command::State(args)) => args.run(context, &home),
             Some(Command::Deleted(args)) => args.run(context, &home),
@@ -128,7 +135,7 @@ impl Output {
         print::audit(context, &audit, self.language.get())?;
         written.map_err(|error| {
             error
-                .with_more_hints("the audit is in the log; `souverain audit last` writes its files")
+                .with_more_hints("the audit is in the log; `souverain audit show` writes its files")
         })?;
         let message = match audit.report.with_status(Status::Fail).count() {
             0 => return Ok(()),
@@ -139,10 +146,10 @@ impl Output {
             .with_hint("each failure names its fix; replace the words in capitals there"))
     }
 
-    fn last(&self, context: &Context, home: &Home) -> Result<(), CliError> {
-        let audit = RecordedAudit::last(home)?;
+    fn show(&self, context: &Context, home: &Home, digest: Option<&Cid>) -> Result<(), CliError> {
+        let audit = RecordedAudit::find(home, digest)?;
         let audit = audit.ok_or_else(|| {
-            CliError::failed("the log has no audit").with_hint("`souverain audit` makes one")
+            CliError::failed("the log has no such audit").with_hint("`souverain log show --action audit` lists the audits, and `souverain audit` makes one")
         })?;
         ReportFiles::create(self.oscal.as_deref(), self.html.as_deref())?.publish(
             home,
@@ -172,12 +179,13 @@ impl LanguageOption {
 }
 
 fn inputs<'a>(context: &Context, home: &'a Home) -> Result<Inputs<'a>, CliError> {
-    let plans = plan::read(home.path())?
-        .into_iter()
-        .map(|plan| audit::Plan {
+    let plans = plan::read(home.path())?.into_iter().map(|plan| {
+        Ok(audit::Plan {
             max_age: plan.max_age.map(|age| age.0.into()),
+            error: LastRun::read(home.path(), &plan.name)?.and_then(|run| run.error),
             name: plan.name,
-        });
+        })
+    });
     let user = env::var_os("HOME")
         .map(PathBuf::from)
         .filter(|path| path.is_absolute());
@@ -187,7 +195,7 @@ fn inputs<'a>(context: &Context, home: &'a Home) -> Result<Inputs<'a>, CliError>
     Ok(Inputs {
         home,
         now: clock::now(),
-        plans: plans.collect(),
+        plans: plans.collect::<Result<_, CliError>>()?,
         key_directories: directories
             .filter(|directory| directory.is_dir() && directory != home.path())
             .collect(),

@@ -23,7 +23,7 @@ pub(super) struct Args {
     #[arg(long = "holder", value_name = "HOLDER")]
     holders: Vec<String>,
     /// Company or person who runs the machines
-    #[arg(long, value_name = "NAME")]
+    #[arg(long, value_name = "NAME", value_parser = super::state::parse_text)]
     operator: String,
     /// Country of the machines, such as FR
     #[arg(long, value_name = "CODE")]

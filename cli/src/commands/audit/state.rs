@@ -164,10 +164,12 @@ fn record(context: &Context, home: &Home, claim: Claim, by: &str) -> Result<(), 
     context.ui.print_result("statement", &stated, text)
 }
 
-fn parse_text(text: &str) -> Result<String, String> {
+pub(super) fn parse_text(text: &str) -> Result<String, String> {
     let text = text.split_whitespace().collect::<Vec<_>>().join(" ");
     match text.as_str() {
-        "NAME" | "TEXT" => Err("replace the word in capitals with your own text".to_owned()),
+        "NAME" | "OPERATOR" | "TEXT" => {
+            Err("replace the word in capitals with your own text".to_owned())
+        }
         _ if (1..=TEXT_LEN_MAX).contains(&text.chars().count()) => Ok(text),
         _ => Err(format!("the text must have 1 to {TEXT_LEN_MAX} characters")),
     }

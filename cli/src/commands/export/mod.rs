@@ -11,7 +11,7 @@ use agent::log;
 use connectors::{SourceOptions, files::selection::Patterns};
 use protocol::{capsule::Mode, log::entry::Action};
 use snapshot::{
-    catalog::{self, series},
+    catalog::{self, SourceId, series},
     export::{self, Destination, ExportOptions, ExportReport, PurgeDeleted},
     home::{ClassSecrets, Home},
     keys::{
@@ -266,6 +266,7 @@ impl Args {
             log::check_disk_space(home)?;
         }
         let recipients = self.encryption.recipients(context, home.as_ref())?;
+        context.log_entry.add_readers(recipients.strings());
         let keys = ExportKeys::once(self.encryption.kind(&recipients), &recipients)?;
         let secrets = match &home {
             Some(home) => home.class_secrets(keys.domain),
@@ -315,6 +316,10 @@ impl Args {
                 catalog::record_source(store, &source.part_identity())?;
             }
         }
+        let ids = sources
+            .iter()
+            .map(|source| SourceId::new(&source.part_identity()));
+        let (ids, tags) = (ids.collect(), snapshot.tags.clone());
         let hints = sources.iter().map(|source| source.size_hint());
         if let Some(total) = hints.sum() {
             context.progress.bytes_total.store(total, Ordering::Relaxed);
@@ -331,6 +336,7 @@ impl Args {
             progress,
         )?;
         drop(bar);
+        report::add_facts_to_log(context, &report, ids, tags);
         for warning in &report.warnings {
             context.ui.warn(Printable(warning))?;
         }

@@ -2,9 +2,10 @@
 
 use std::time::Instant;
 
-use agent::log::clear_details::COVERAGE;
+use agent::log::clear_details::{COVERAGE, ExportFacts};
 use cid::Cid;
 use serde::Serialize;
+use snapshot::catalog::SourceId;
 use snapshot::export::ExportReport;
 
 use crate::{context::Context, errors::CliError, output::Size};
@@ -66,8 +67,24 @@ pub(super) fn add_to_log(context: &Context, report: &ExportReport, root: &Cid) {
     for (name, count) in counts {
         context.log_entry.add_detail(name, &count.to_string());
     }
-    let coverage = serde_json::to_string(&report.coverage).expect("plain structures serialize");
-    context.log_entry.add_detail(COVERAGE, &coverage);
+}
+
+/// Adds the facts that an audit needs after the snapshot is forgotten.
+pub(super) fn add_facts_to_log(
+    context: &Context,
+    report: &ExportReport,
+    mut sources: Vec<SourceId>,
+    tags: Vec<String>,
+) {
+    // More would not fit into a detail.
+    sources.truncate(40);
+    let facts = ExportFacts {
+        coverage: report.coverage.clone(),
+        sources,
+        tags,
+    };
+    let facts = serde_json::to_string(&facts).expect("plain structures serialize");
+    context.log_entry.add_detail(COVERAGE, &facts);
 }
 
 fn summarize(report: &ExportReport) -> String {
