@@ -243,9 +243,11 @@ impl Parameters {
         ];
         let set = |name: &str| environment(name).filter(|value| !value.is_empty());
         for (name, slot) in table {
-            if slot.as_ref().is_none_or(String::is_empty) {
-                *slot = set(name);
-            }
+            // As in libpq, an empty parameter selects the default, not the variable.
+            *slot = slot
+                .take()
+                .or_else(|| set(name))
+                .filter(|value| !value.is_empty());
         }
         if self.password.is_none() {
             self.password = set("PGPASSWORD").map(SecretString::from);
@@ -430,6 +432,8 @@ mod tests {
             e.password(&e.hosts[0]).expect("given").expose_secret(),
             "pw"
         );
+        let e = Endpoint::parse("postgres:///db?port=", &env).expect("parses");
+        assert_eq!(e.to_string(), "u@h:5432/db");
     }
 
     #[test]
