@@ -54,11 +54,8 @@ fn convert(error: &clap::Error, ui: &Ui) -> CliError {
         // Redact before changing whitespace: a password can contain some.
         return from_text(&redact(error.render().to_string()));
     }
-    let text = if ui.color_on_stderr() {
-        error.render().ansi().to_string()
-    } else {
-        error.render().to_string()
-    };
+    // No colors: the error report escapes all control characters.
+    let text = error.render().to_string();
     // Remove clap's own label: the error report adds one.
     let text = text.trim_end();
     CliError::usage(text.strip_prefix("error: ").unwrap_or(text))

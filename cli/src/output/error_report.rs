@@ -1,8 +1,10 @@
 //! Prints errors as text or as JSON.
 
+use std::fmt::Display;
+
 use serde::Serialize;
 
-use super::ui::Ui;
+use super::{text::printable_lines, ui::Ui};
 use crate::errors::CliError;
 
 #[derive(Serialize)]
@@ -32,20 +34,22 @@ pub(crate) fn report_error(ui: &Ui, error: &CliError) {
     }
 }
 
+/// Escapes control characters: errors quote files, peers and other programs, which must not control the terminal.
 fn text(ui: &Ui, error: &CliError) -> String {
-    let mut out = format!("{} {}\n", ui.red("Error:"), error.message());
+    let line = |label: &dyn Display, text: &str| format!("{label} {}\n", printable_lines(text));
+    let mut out = line(&ui.red("Error:"), error.message());
     match error.causes() {
         [] => {}
-        [cause] => out.push_str(&format!("{} {cause}\n", ui.red("Caused by:"))),
+        [cause] => out.push_str(&line(&ui.red("Caused by:"), cause)),
         causes => {
             out.push_str(&format!("{}\n", ui.red("Caused by:")));
             for (number, cause) in (1..).zip(causes) {
-                out.push_str(&format!("  {number}: {cause}\n"));
+                out.push_str(&line(&format!("  {number}:"), cause));
             }
         }
     }
     if let Some(hint) = error.hint() {
-        out.push_str(&format!("{} {hint}\n", ui.cyan("Hint:")));
+        out.push_str(&line(&ui.cyan("Hint:"), hint));
     }
     out
 }
@@ -75,6 +79,17 @@ mod tests {
         assert_eq!(
             text(&ui, &two),
             "Error: cannot read\nCaused by:\n  1: cannot open entry 41\n  2: no identity matches\n"
+        );
+    }
+
+    #[test]
+    fn escapes_control_characters_except_newlines_and_tabs() {
+        let error = CliError::failed("a\u{1b}[2J\n\tb")
+            .with_cause(&std::io::Error::other("c\r"))
+            .with_hint("d\u{9b}");
+        assert_eq!(
+            text(&Ui::plain(), &error),
+            "Error: a\\u{1b}[2J\n\tb\nCaused by: c\\u{d}\nHint: d\\u{9b}\n"
         );
     }
 

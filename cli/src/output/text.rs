@@ -20,6 +20,15 @@ impl fmt::Display for Printable<'_> {
     }
 }
 
+/// Returns a text like [`Printable`], but keeps its newlines and tabs.
+pub(super) fn printable_lines(text: &str) -> String {
+    let escape = |part: &str| {
+        let content = part.trim_end_matches(['\n', '\t']);
+        format!("{}{}", Printable(content), &part[content.len()..])
+    };
+    text.split_inclusive(['\n', '\t']).map(escape).collect()
+}
+
 fn is_bidi_control(c: char) -> bool {
     matches!(c, '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }

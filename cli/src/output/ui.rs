@@ -10,7 +10,7 @@ use std::{
 use indicatif::MultiProgress;
 use serde::Serialize;
 
-use super::options::OutputOptions;
+use super::{options::OutputOptions, text::printable_lines};
 use crate::errors::CliError;
 
 /// Version of the JSON objects, printed as `v`.
@@ -201,7 +201,7 @@ impl Ui {
         if self.json {
             return self.print_object("warning", &Warning { warning: &text });
         }
-        let line = format!("{} {text}\n", self.yellow("Warning:"));
+        let line = format!("{} {}\n", self.yellow("Warning:"), printable_lines(&text));
         Ok(self.write_stderr(line.as_bytes())?)
     }
 
