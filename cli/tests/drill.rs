@@ -18,7 +18,7 @@ fn sql(sandbox: &Sandbox, sql: &str) {
 }
 
 /// Returns a home with a snapshot of `files` and `shop.db`, and its CID. `key.txt` is a copy of the identity.
-fn exported(options: &[&str]) -> (Sandbox, String) {
+pub(crate) fn exported(options: &[&str]) -> (Sandbox, String) {
     let sandbox = Sandbox::new();
     sandbox.ok(&["init"]);
     write_tree(&sandbox.path("files"));
@@ -30,13 +30,13 @@ fn exported(options: &[&str]) -> (Sandbox, String) {
 }
 
 /// Runs a drill, which must leave no file behind.
-fn drill(sandbox: &Sandbox, args: &[&str]) -> CommandOutput {
+pub(crate) fn drill(sandbox: &Sandbox, args: &[&str]) -> CommandOutput {
     let output = sandbox.run(&[&["drill", "--json", "--scratch", "tmp"], args].concat());
     assert_eq!(fs::read_dir(sandbox.path("tmp")).expect("reads").count(), 0);
     output
 }
 
-fn result(output: &CommandOutput) -> Value {
+pub(crate) fn result(output: &CommandOutput) -> Value {
     let found = output
         .objects()
         .into_iter()
@@ -45,7 +45,7 @@ fn result(output: &CommandOutput) -> Value {
 }
 
 /// Asserts the exit code of a failed drill, and returns the phases that failed.
-fn failure(output: &CommandOutput, code: i32, text: &str) -> Vec<Value> {
+pub(crate) fn failure(output: &CommandOutput, code: i32, text: &str) -> Vec<Value> {
     assert_eq!(output.code, Some(code), "{output:#?}");
     assert!(
         format!("{}{}", output.stdout, output.stderr).contains(text),
@@ -60,7 +60,7 @@ fn failure(output: &CommandOutput, code: i32, text: &str) -> Vec<Value> {
         .collect()
 }
 
-fn last_entry(sandbox: &Sandbox) -> Value {
+pub(crate) fn last_entry(sandbox: &Sandbox) -> Value {
     let entries = sandbox
         .run(&["log", "show", "--json"])
         .succeeded()
@@ -300,16 +300,8 @@ fn needs_no_home_and_compares_plain_tables() {
         failure(&drill(&sandbox, &args), 1, "--capsule"),
         ["decrypt"]
     );
-    let more = [
-        "--capsule",
-        "capsule.age",
-        "--statement",
-        "statement.txt",
-        "--against",
-        "a=gone.csv",
-    ];
-    let output = drill(&sandbox, &[&args[..], &more].concat()).succeeded();
-    assert!(format!("{output:?}").contains("cannot compare with the live source"));
+    let more = ["--capsule", "capsule.age", "--statement", "statement.txt"];
+    let _ = drill(&sandbox, &[&args[..], &more].concat()).succeeded();
     assert!(
         sandbox
             .ok(&["verify", "statement.txt"])

@@ -4,6 +4,7 @@ mod agent;
 mod car;
 mod completions;
 mod drill;
+mod drill_verdicts;
 mod erase;
 mod export;
 mod forget;

@@ -21,6 +21,16 @@ fn drill(sandbox: &Sandbox, args: &[&str]) -> (CommandOutput, Value) {
     let scratch = sandbox.path("tmp");
     fs::create_dir_all(&scratch).expect("creates");
     let mut command = sandbox.command(&[&["drill", "--json"], args].concat());
+    // None of them may reach the server of the drill, or its programs.
+    if !args.contains(&"--against") {
+        command.envs([
+            ("PGHOSTADDR", "127.0.7.1"),
+            ("PGSERVICE", "missing"),
+            ("PGOPTIONS", "-c default_transaction_read_only=on"),
+            ("PGSSLMODE", "require"),
+            ("PGCONNECT_TIMEOUT", "never"),
+        ]);
+    }
     let output = CommandOutput::of(command.env("TMPDIR", &scratch).output().expect("runs"));
     assert_eq!(fs::read_dir(&scratch).expect("reads").count(), 0);
     let result = output
@@ -106,6 +116,8 @@ fn restores_postgres_sqlite_and_files_in_a_server_of_its_own() {
         "copy.car",
         "--check-sql",
         query,
+        "--check",
+        "psql -Xc 'DROP TABLE public.drilled_orders'",
     ];
     let _ = drill(&sandbox, &args).0.succeeded();
 }
@@ -142,6 +154,13 @@ fn connects_only_to_holders_that_are_not_blocked() {
         (&json!(true), &json!(["node-key"]))
     );
     assert!(peer.ends_with(result["holders"][0]["holder"].as_str().expect("a peer")));
+
+    let busy = holder.run(&["drill", &root, "--as-node"]);
+    assert!(
+        busy.code == Some(2) && busy.stderr.contains("stop the agent"),
+        "{busy:#?}"
+    );
+    assert!(!holder.ok(&["log", "show", "--json"]).contains("\"drill\""));
 
     holder.ok(&["share", &root, "--with", "public"]);
     let more = ["--from", &gateway, "--block", peer];

@@ -105,14 +105,13 @@ fn query_tool<'a>(restorer: &Restorer<'a>, database: &Restored, sql: &str) -> To
 
 /// Returns a shell in the directory of the restored sources. Its `psql` reaches the first restored PostgreSQL database.
 fn shell<'a>(restorer: &Restorer<'a>, restored: &[Restored], command: &str) -> Tool<'a> {
-    let mut shell = Tool::new(restorer.scratch, "the command", "sh").args(["-c", command]);
+    let mut shell = Tool::shell(restorer.scratch, "the command", command);
     let command = &mut shell.command;
     command.current_dir(restorer.scratch.path(RESTORED));
     let database = restored
         .iter()
         .find(|source| source.engine == Engine::POSTGRES);
     if let Some((server, database)) = restorer.server.zip(database) {
-        command.env_remove("PGHOSTADDR").env_remove("PGSERVICE");
         command.env("PGHOST", &server.directory).env("PGPORT", PORT);
         command
             .env("PGUSER", &server.role)

@@ -12,7 +12,7 @@ use snapshot::{
 };
 use store::StoreError;
 
-use crate::{migrate::MigrateError, puller::PullerError};
+use crate::{lock::StartError, migrate::MigrateError, puller::PullerError};
 
 #[derive(Debug, thiserror::Error)]
 pub enum DrillError {
@@ -24,6 +24,12 @@ pub enum DrillError {
     NoHolder,
     #[error("cannot fetch the snapshot from the network")]
     Pull(#[source] PullerError),
+    #[error("cannot use the peer id of this home")]
+    Node(#[source] StartError),
+    #[error("cannot read the live source {location}: {reason}")]
+    Live { location: String, reason: String },
+    #[error("the snapshot contains no table and no file, so the drill proves nothing")]
+    Empty,
     #[error("the snapshot has no source {name:?}")]
     UnknownSource { name: String },
     #[error("cannot choose one of {count} sources for {what}")]

@@ -16,7 +16,6 @@ use store::{Store, WaitLimit};
 
 use super::{Drill, DrillError, Holder, HolderShare, Request};
 use crate::{
-    lock::lock,
     pull::{PullReport, PullRequest, Scope},
     puller::{Puller, PullerError},
 };
@@ -129,8 +128,6 @@ fn pull(
         private: request.swarm_key.clone(),
         ..NodeOptions::default()
     };
-    // Two nodes with the same key would get each other's messages.
-    let _lock = request.node.map(|home| lock(home.path())).transpose()?;
     let key = request
         .node
         .map_or_else(Keypair::generate_ed25519, |home| home.node_key().clone());

@@ -1,7 +1,9 @@
 //! Chooses the holders that a drill may ask: those that are named or known, and not blocked.
 
 use std::{
+    collections::BTreeSet,
     fs::{self, File},
+    net::{IpAddr, Ipv4Addr},
     path::{Path, PathBuf},
 };
 
@@ -18,6 +20,9 @@ use snapshot::{
 
 use super::DrillError;
 
+/// Number of levels of files and directories in the folder of a snapshot.
+const FOLDER_DEPTH: usize = 3;
+
 /// Place to fetch blocks from.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Holder {
@@ -33,6 +38,8 @@ pub enum Holder {
 #[derive(Debug, Default)]
 pub struct HolderNames {
     pub home: Option<PathBuf>,
+    /// Peer id of the home.
+    pub node: Option<PeerId>,
     pub places: Places,
     pub federation: Federation,
 }
@@ -42,7 +49,14 @@ pub struct HolderNames {
 pub struct Blocked {
     /// Holders in the form of `places.toml`.
     holders: Vec<String>,
+    /// Canonical paths of the files and directories among them.
+    paths: Vec<PathBuf>,
+    /// Names and addresses of the gateways among them.
+    servers: BTreeSet<Server>,
 }
+
+/// Host name or IP address, with its port unless that is the usual one of HTTP or HTTPS.
+type Server = (String, Option<u16>);
 
 impl HolderNames {
     /// Returns the holders that a name stands for: `home`, a peer, a gateway, a file, a directory, a place or an operator.
@@ -86,7 +100,22 @@ impl HolderNames {
             }
             holders.extend(declared);
         }
-        Ok(Blocked { holders })
+        let paths = holders.iter().filter(|holder| holder.contains('/'));
+        let mut paths: Vec<PathBuf> = paths.map(PathBuf::from).collect();
+        if holders.iter().any(|holder| holder == HOME) {
+            // The packs can be on another disk.
+            paths.extend(
+                self.home
+                    .iter()
+                    .flat_map(|home| [home.clone(), home.join("packs")]),
+            );
+            holders.extend(self.node.map(|node| node.to_string()));
+        }
+        Ok(Blocked {
+            paths: paths.iter().flat_map(fs::canonicalize).collect(),
+            servers: holders.iter().flat_map(|holder| servers(holder)).collect(),
+            holders,
+        })
     }
 
     /// Returns the holders of the places with this name or this operator.
@@ -146,23 +175,50 @@ impl Blocked {
         self.holders.iter().any(|holder| holder == HOME)
     }
 
-    /// Returns true if fetching from a holder would involve a blocked provider, also as a relay.
+    /// Returns true if fetching from a holder would involve a blocked provider: also under another name, through a symbolic
+    /// link, or as a relay.
     #[must_use]
     pub fn includes(&self, holder: &Holder) -> bool {
-        let origin = |url: &str| Url::parse(url).ok().map(|url| url.origin());
-        let is_below = |path: &Path, blocked: &str| {
-            let directory = fs::canonicalize(blocked);
-            blocked.contains('/') && directory.is_ok_and(|directory| path.starts_with(directory))
-        };
-        self.holders.iter().any(|blocked| match holder {
-            Holder::Home(_) => blocked == HOME,
-            Holder::File(path) => is_below(path, blocked),
-            Holder::Peer(address) => address
-                .iter()
-                .any(|part| matches!(part, Protocol::P2p(peer) if peer.to_string() == *blocked)),
-            Holder::Gateway(url) => origin(blocked) == origin(&url.to_string()),
-        })
+        match holder {
+            Holder::Home(path) => self.includes_home() || self.is_reached_from(path, 0),
+            Holder::File(path) => self.is_reached_from(path, FOLDER_DEPTH),
+            Holder::Peer(address) => address.iter().any(
+                |part| matches!(part, Protocol::P2p(peer) if self.holders.contains(&peer.to_string())),
+            ),
+            Holder::Gateway(url) => !self.servers.is_disjoint(&servers(&url.to_string())),
+        }
     }
+
+    /// Returns true if a path, or an entry at most `depth` levels below it, leads into a blocked file or directory.
+    fn is_reached_from(&self, path: &Path, depth: usize) -> bool {
+        if self.paths.is_empty() {
+            return false;
+        }
+        let is_blocked = |real: PathBuf| self.paths.iter().any(|one| real.starts_with(one));
+        let entries = || fs::read_dir(path).into_iter().flatten().flatten();
+        fs::canonicalize(path).is_ok_and(is_blocked)
+            || (depth > 0 && entries().any(|entry| self.is_reached_from(&entry.path(), depth - 1)))
+    }
+}
+
+/// Returns the host of a URL and all its addresses, or nothing for another holder.
+fn servers(holder: &str) -> BTreeSet<Server> {
+    let Ok(url) = Url::parse(holder) else {
+        return BTreeSet::new();
+    };
+    let addresses = url.socket_addrs(|| None).unwrap_or_default();
+    let addresses = addresses
+        .iter()
+        .map(|address| match address.ip().to_canonical() {
+            IpAddr::V4(ip) if ip.is_unspecified() => Ipv4Addr::LOCALHOST.to_string(),
+            IpAddr::V6(ip) if ip.is_unspecified() || ip.is_loopback() => {
+                Ipv4Addr::LOCALHOST.to_string()
+            }
+            ip => ip.to_string(),
+        });
+    let port = url.port().filter(|port| ![80, 443].contains(port));
+    let hosts = addresses.chain(url.host_str().map(str::to_owned));
+    hosts.map(|host| (host, port)).collect()
 }
 
 /// Returns true for a CAR file whose header names `root`, or no root at all.
@@ -180,11 +236,12 @@ mod tests {
     fn blocks_all_holders_of_an_operator_and_routes_through_them() {
         let (relay, other) = (PeerId::random(), PeerId::random());
         let text = format!(
-            "[[place]]\nname = 'a'\nholders = ['{relay}', 'https://cloud.example/ipfs']\n\
+            "[[place]]\nname = 'a'\nholders = ['{relay}', 'https://localhost/ipfs']\n\
              operator = 'Big Cloud'\ncountry = 'IE'\ncontrolled-from = 'US'"
         );
         let names = HolderNames {
             places: Places::parse(&text, &Federation::default()).expect("is valid"),
+            node: Some(other),
             ..HolderNames::default()
         };
         let blocked = names.block(&["big cloud".into()]).expect("is known");
@@ -200,12 +257,17 @@ mod tests {
             (peer(format!("/p2p/{relay}")), true),
             (peer(format!("/p2p/{relay}/p2p-circuit/p2p/{other}")), true),
             (peer(format!("/p2p/{other}")), false),
-            (gateway("https://CLOUD.example:443"), true),
-            (gateway("https://other.example"), false),
+            (gateway("https://LOCALHOST:443"), true),
+            (gateway("http://127.0.0.1"), true),
+            (gateway("https://[::ffff:127.0.0.1]"), true),
+            (gateway("https://127.0.0.1:8443"), false),
+            (gateway("https://127.0.0.2"), false),
             (Holder::Home("/home".into()), false),
         ] {
             assert_eq!(blocked.includes(&holder), is_blocked, "{holder:?}");
         }
+        let home = names.block(&[HOME.into()]).expect("is known");
+        assert!(home.includes(&peer(format!("/p2p/{other}"))));
         assert!(names.block(&["Big Clod".into()]).is_err());
     }
 }

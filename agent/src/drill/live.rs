@@ -1,6 +1,7 @@
 //! Compares restored sources with the live ones, which it only reads.
 
 use std::{
+    error::Error,
     ffi::{OsStr, OsString},
     fs,
     path::Path,
@@ -8,7 +9,7 @@ use std::{
 
 use connectors::files::compare::{Aspect, compare};
 use protocol::manifest::{Engine, SourceMeta};
-use snapshot::{import::Targets, location, progress::Progress};
+use snapshot::{import::Targets, location, progress::Progress, reading::error_chain};
 
 use super::{
     Drift, DrillError,
@@ -19,13 +20,24 @@ use super::{
     rows,
 };
 
+/// Location that stands for no comparison.
+const NONE: &str = "none";
+
 /// Locations of the live sources.
-#[derive(Debug)]
-pub enum Live {
-    /// As the user named them.
-    Named(Targets),
+#[derive(Debug, Default)]
+pub struct Live {
+    /// Locations that the user named. They replace the known ones, and `none` leaves a source out.
+    pub named: Option<Targets>,
     /// In the order of the manifest: as an export names them, or as the home has recorded them.
-    Known(Vec<Option<String>>),
+    pub known: Vec<Option<String>>,
+}
+
+/// Path or URL of a live source, as an export names it.
+#[derive(Clone, Debug)]
+pub(super) struct Location {
+    text: OsString,
+    /// True if the user named it. Then it must be readable.
+    pub(super) is_named: bool,
 }
 
 /// Result of the comparison of one source.
@@ -66,31 +78,72 @@ pub(super) struct Limits<'a> {
 }
 
 impl Live {
-    /// Returns the location of each source, if it is known.
+    /// Returns the location of each source, if it is known. Fails if a named one cannot be opened.
     pub(super) fn locations(
         &self,
         sources: &[SourceMeta],
-    ) -> Result<Vec<Option<OsString>>, DrillError> {
+    ) -> Result<Vec<Option<Location>>, DrillError> {
         let mut locations = vec![None; sources.len()];
-        match self {
-            Self::Named(Targets::Common(location)) => {
-                locations[choose(sources, location)?] = Some(location.clone());
+        if self.known.len() == sources.len() {
+            let known = sources.iter().zip(&self.known).map(|(source, text)| {
+                let text = recorded(&source.engine, text.as_deref()?)?;
+                Some(Location {
+                    text: with_prefix(&source.engine, &text),
+                    is_named: false,
+                })
+            });
+            locations = known.collect();
+        }
+        match &self.named {
+            None => {}
+            Some(Targets::Common(text)) if text == NONE => locations.fill(None),
+            Some(Targets::Common(text)) => {
+                let index = choose(sources, text)?;
+                locations[index] = Some(Location::open(&sources[index].engine, text)?);
             }
-            Self::Named(Targets::BySource(named)) => {
-                for (name, location) in named {
+            Some(Targets::BySource(named)) => {
+                for (name, text) in named {
                     let index = sources.iter().position(|source| source.name == *name);
                     let index = index.ok_or(DrillError::UnknownSource { name: name.clone() })?;
-                    locations[index] = Some(location.clone());
+                    let location =
+                        (text != NONE).then(|| Location::open(&sources[index].engine, text));
+                    locations[index] = location.transpose()?;
                 }
             }
-            Self::Known(known) if known.len() == sources.len() => {
-                let known = sources.iter().zip(known);
-                let known = known.map(|(source, text)| recorded(&source.engine, text.as_deref()?));
-                locations = known.collect();
-            }
-            Self::Known(_) => {}
         }
         Ok(locations)
+    }
+}
+
+impl Location {
+    /// Tries a named location, so that a typing error stops the drill before the restores.
+    fn open(engine: &Engine, text: &OsStr) -> Result<Self, DrillError> {
+        let text = with_prefix(engine, text);
+        let location = Self {
+            text,
+            is_named: true,
+        };
+        let text = &location.text;
+        match *engine == Engine::TREE {
+            true => fs::metadata(text)
+                .map(drop)
+                .map_err(|cause| location.unreadable(&cause))?,
+            false => connectors::open_database(text)
+                .map(drop)
+                .map_err(|cause| location.unreadable(&cause))?,
+        }
+        Ok(location)
+    }
+
+    pub(super) fn unreadable(&self, cause: &(dyn Error + 'static)) -> DrillError {
+        DrillError::Live {
+            location: self.redacted(),
+            reason: error_chain(cause),
+        }
+    }
+
+    fn redacted(&self) -> String {
+        location::redact(&self.text.to_string_lossy())
     }
 }
 
@@ -100,11 +153,11 @@ impl LiveReport {
         expected: Expected<'_>,
         index: usize,
         restored: &Restored,
-        live: &OsStr,
+        location: &Location,
         limits: Limits<'_>,
     ) -> Self {
         let source = &expected.snapshot.manifest.sources[index];
-        let live = with_prefix(&source.engine, live);
+        let live = &location.text;
         let streams = match source.engine == Engine::TREE {
             true => compare_trees(
                 &source.name,
@@ -112,11 +165,11 @@ impl LiveReport {
                 live.as_ref(),
                 limits,
             ),
-            false => rows::compare(expected, index, &live, limits),
+            false => rows::compare(expected, index, live, limits),
         };
         Self {
             source: source.name.clone(),
-            location: location::redact(&live.to_string_lossy()),
+            location: location.redacted(),
             streams: streams.map(|mut streams| {
                 streams.retain(|stream| !stream.counts.is_empty());
                 streams

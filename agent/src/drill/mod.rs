@@ -36,7 +36,7 @@ pub use statement::{
     Comparison, Completeness, Drift, Drill, HEADER, HolderShare, HomePart, Phase, PhaseResult,
     Restriction, SourceResult,
 };
-pub use stored::{StoredError, all_stored, digest, keep, stored};
+pub use stored::{StoredError, digest, keep, stored};
 
 /// Function that makes a snapshot leave out the rows of erased persons, and returns their number.
 pub type ApplyErasures<'a> = dyn Fn(&Blocks<'_>, &OpenSnapshot) -> Result<u64, DrillError> + 'a;

@@ -37,13 +37,16 @@ const SETTINGS: [&str; 8] = [
     // Otherwise parallel queries would put rows into /dev/shm.
     "dynamic_shared_memory_type=mmap",
 ];
+/// Parameters of all URLs. They leave nothing for a `PG…` variable to fill in.
+const PARAMETERS: &str =
+    "sslmode=disable&connect_timeout=30&hostaddr=&options=&sslrootcert=&passfile=&password=";
 
 #[derive(Debug)]
 pub(super) struct Server {
     _running: Running,
     /// Directory with the socket.
     pub(super) directory: PathBuf,
-    /// Role that owns the databases. Its name is random: if `PGHOSTADDR` leads to another server, the login fails there.
+    /// Role that owns the databases. Its name is random, so that no other server accepts it.
     pub(super) role: String,
     superuser: String,
 }
@@ -130,7 +133,7 @@ impl Server {
 
     fn url(&self, role: &str, database: &str) -> String {
         let host = percent_encoded(self.directory.as_os_str().as_bytes());
-        format!("postgres://{role}@{host}:{PORT}/{database}?sslmode=disable")
+        format!("postgres://{role}@{host}:{PORT}/{database}?{PARAMETERS}")
     }
 }
 

@@ -1,6 +1,6 @@
 //! Runs the phases of a drill, and measures them.
 
-use std::{ffi::OsString, sync::atomic::Ordering, time::Instant};
+use std::{sync::atomic::Ordering, time::Instant};
 
 use protocol::manifest::{Engine, SourceMeta};
 use snapshot::{
@@ -15,12 +15,13 @@ use super::{
     DrillError, LiveReport, Phase, PhaseResult, Report, Request, SourceResult,
     error::at,
     fetch::fetch,
-    live::Limits,
+    live::{Limits, Location},
     manifest::{Compared, Expected},
     postgres::Server,
     restore::{Restored, Restorer, StockKeys},
     scratch::Scratch,
 };
+use crate::lock::lock;
 
 /// Maximum number of streams that an error names.
 const NAMED_MAX: usize = 10;
@@ -28,8 +29,8 @@ const NAMED_MAX: usize = 10;
 /// Runs a drill. Its private directory is deleted on return.
 ///
 /// # Errors
-/// The private directory cannot be created, or the request names a source that the snapshot does not have. All other
-/// failures are part of the report.
+/// The request cannot be carried out: the private directory cannot be created, the node is in use, or a named source does not
+/// exist. These errors say nothing about the snapshot. All other failures are part of the report.
 pub fn run(request: &Request<'_>) -> Result<Report, DrillError> {
     let scratch = Scratch::create(&request.scratch, &request.search_path)?;
     let mut run = Run {
@@ -40,12 +41,15 @@ pub fn run(request: &Request<'_>) -> Result<Report, DrillError> {
     let drill = &mut run.report.drill;
     drill.root = request.root.to_string();
     drill.began = clock::now_text();
-    drill.restriction = scratch.restriction;
     let directory = scratch.directory("home")?;
+    // Two nodes with the same key would get each other's messages.
+    let node = request.node.map(|home| lock(home.path()));
+    let node = node.transpose().map_err(DrillError::Node)?;
     let store = run.phase(Phase::Fetch, |report| {
         fetch(request, &directory, &mut report.drill)?;
         Ok(Store::open_read(&directory, "drill")?)
     });
+    drop(node);
     if let Some(store) = &store
         && let blocks = Blocks::Store(store)
         && let Some(snapshot) = run.decrypt(&blocks)
@@ -136,7 +140,7 @@ impl Run<'_> {
         &mut self,
         blocks: &Blocks<'_>,
         snapshot: &OpenSnapshot,
-        locations: &[Option<OsString>],
+        locations: &[Option<Location>],
     ) -> Option<()> {
         let (request, scratch) = (self.request, self.scratch);
         let Request {
@@ -163,6 +167,7 @@ impl Run<'_> {
             is_trusted,
             progress,
         };
+        self.report.drill.restriction = scratch.restriction;
         let restored = self.offline(Phase::Restore, |_| restorer.import(snapshot))?;
         let expected = Expected {
             blocks,
@@ -175,7 +180,11 @@ impl Run<'_> {
             for (source, counts) in drill.sources.iter_mut().zip(&compared.sources) {
                 source.restored = Some(*counts);
             }
-            require_equal(compared, "this program")
+            require_equal(compared, "this program")?;
+            match drill.completeness.restored {
+                0 => Err(DrillError::Empty),
+                _ => Ok(()),
+            }
         });
         self.recover(restorer);
         if locations.iter().any(Option::is_some) {
@@ -224,12 +233,12 @@ impl Run<'_> {
         })
     }
 
-    /// Differences are no failure, and neither is a source that cannot be reached: live data changes, and can be gone.
+    /// Differences are no failure, and neither is an unreachable source that the user has not named: live data changes, and can be gone.
     fn compare_live(
         &mut self,
         expected: Expected<'_>,
         restored: &[Restored],
-        locations: &[Option<OsString>],
+        locations: &[Option<Location>],
     ) {
         let Request {
             names_max,
@@ -237,6 +246,7 @@ impl Run<'_> {
             ..
         } = *self.request;
         self.phase(Phase::CompareLive, |report| {
+            let mut result = Ok(());
             for (index, source) in expected.snapshot.manifest.sources.iter().enumerate() {
                 let Some(location) = &locations[index] else {
                     continue;
@@ -252,11 +262,14 @@ impl Run<'_> {
                     report.drill.connections.push(without_login(&live.location));
                 }
                 report.drill.sources[index].live = live.drift();
-                report.live.push(live);
+                match &live.streams {
+                    Err(cause) if location.is_named => result = Err(location.unreadable(cause)),
+                    _ => report.live.push(live),
+                }
             }
             match progress.stop.load(Ordering::Relaxed) {
                 true => Err(DrillError::Interrupted),
-                false => Ok(()),
+                false => result,
             }
         });
     }

@@ -16,7 +16,11 @@ use snapshot::disk::staging::StagingDirectory;
 use super::{DrillError, Restriction, error::at};
 
 /// Command that runs another one in a network namespace, without privileges.
-const UNSHARE: [&str; 5] = ["unshare", "--user", "--map-current-user", "--net", "--"];
+const UNSHARE: [&str; 4] = ["unshare", "--user", "--map-current-user", "--net"];
+/// Options of `unshare` for a PID namespace. The kernel kills all its processes when the first one ends.
+const PID_NAMESPACE: [&str; 3] = ["--pid", "--fork", "--kill-child"];
+/// First process of a PID namespace, which runs its arguments. In that role, a program would ignore most signals.
+const INIT: [&str; 4] = ["/bin/sh", "-c", r#""$@"; exit $?"#, "sh"];
 
 /// Directory for all files of a drill. It is deleted when it is dropped, or after a kill by the next drill.
 #[derive(Debug)]
@@ -77,6 +81,26 @@ impl Scratch {
             Restriction::Namespace | Restriction::Program => &[],
         }
     }
+
+    /// Returns [`Scratch::offline_prefix`], with a PID namespace if that is permitted.
+    pub(super) fn contained_prefix(&self) -> Vec<&'static str> {
+        let unshare = match self.offline_prefix() {
+            [] => &UNSHARE[..1],
+            prefix => prefix,
+        };
+        // Many containers forbid a new /proc.
+        let prefixes = [&["--mount-proc"][..], &[]];
+        let prefixes = prefixes.map(|proc| [unshare, &PID_NAMESPACE, proc, &INIT].concat());
+        let permitted = prefixes.into_iter().find(|prefix| can_run(prefix));
+        permitted.unwrap_or_else(|| self.offline_prefix().to_vec())
+    }
+}
+
+/// Returns true if these words can run the program that follows them.
+fn can_run(prefix: &[&str]) -> bool {
+    let mut trial = Command::new(prefix[0]);
+    trial.args(&prefix[1..]).arg("true").stderr(Stdio::null());
+    trial.status().is_ok_and(|end| end.success())
 }
 
 /// Returns the strongest restriction that works. Without privileges, a network namespace needs a user namespace, which a
@@ -85,10 +109,8 @@ fn permitted_restriction() -> Restriction {
     if matches!(thread::spawn(leave_network).join(), Ok(Ok(()))) {
         return Restriction::Namespace;
     }
-    let mut trial = Command::new(UNSHARE[0]);
-    trial.args(&UNSHARE[1..]).arg("true").stderr(Stdio::null());
     // Root could not start PostgreSQL as another user in such a namespace.
-    match !rustix::process::geteuid().is_root() && trial.status().is_ok_and(|end| end.success()) {
+    match !rustix::process::geteuid().is_root() && can_run(&UNSHARE) {
         true => Restriction::ToolsNamespace,
         false => Restriction::Program,
     }

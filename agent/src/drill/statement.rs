@@ -53,11 +53,11 @@ pub struct Drill {
     pub full_bytes: u64,
 }
 
-/// Means that kept the restores away from the network.
+/// Means that kept the restores away from the network. It is [`Restriction::Program`] if no restore began.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Restriction {
-    /// Both restores and the checks ran in a network namespace without interfaces.
+    /// Each restore and check that began ran in a network namespace without interfaces.
     Namespace,
     /// All other programs ran in such a namespace, but not this one.
     ToolsNamespace,
@@ -322,7 +322,7 @@ impl fmt::Display for Phase {
 impl fmt::Display for Restriction {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Self::Namespace => "both restores ran in a network namespace",
+            Self::Namespace => "each restore that began ran in a network namespace",
             Self::ToolsNamespace => "all other programs ran in a network namespace",
             Self::Program => "only this program restricted its connections",
         })

@@ -1,7 +1,7 @@
 //! Keeps the statements of drills in `HOME/drills/`, each under its digest, which the log contains.
 
 use std::{
-    fs::{self, File},
+    fs::File,
     io::{self, Read},
     path::{Path, PathBuf},
 };
@@ -70,16 +70,6 @@ pub fn stored(home: &Home, digest: &Cid) -> Result<Option<Drill>, StoredError> {
         Ok(_) => Err(StoredError::OtherSigner { path }),
         Err(cause) => Err(StoredError::Invalid { path, cause }),
     }
-}
-
-/// Iterates over the valid statements in the home, in any order.
-pub fn all_stored(home: &Home) -> impl Iterator<Item = Drill> {
-    let entries = fs::read_dir(home.path().join(DIRECTORY));
-    entries.into_iter().flatten().filter_map(|entry| {
-        let name = entry.ok()?.file_name();
-        let digest = name.to_str()?.strip_suffix(".txt")?.parse().ok()?;
-        stored(home, &digest).ok()?
-    })
 }
 
 fn path(home: &Home, digest: &Cid) -> PathBuf {

@@ -1,4 +1,4 @@
-//! Runs other programs for a drill. None of them outlives it, even if it is killed.
+//! Runs other programs for a drill. Their process groups end with it, even if it is killed.
 
 use std::{
     ffi::OsStr,
@@ -49,7 +49,7 @@ pub(super) struct Running {
 }
 
 impl<'a> Tool<'a> {
-    /// Prepares a program that inherits the environment. `name` is for errors.
+    /// Prepares a program that inherits the environment, except the variables of PostgreSQL. `name` is for errors.
     pub(super) fn new(
         scratch: &'a Scratch,
         name: &'static str,
@@ -65,9 +65,25 @@ impl<'a> Tool<'a> {
         program: impl AsRef<OsStr>,
         signal: &str,
     ) -> Self {
+        let tool = Self::guarded(scratch, name, signal);
+        tool.args(scratch.offline_prefix()).args([program])
+    }
+
+    /// Prepares a shell command. If a PID namespace is permitted, even its daemons end with it.
+    pub(super) fn shell(scratch: &'a Scratch, name: &'static str, command: &str) -> Self {
+        let tool = Self::guarded(scratch, name, "KILL").args(scratch.contained_prefix());
+        tool.args(["sh", "-c", command])
+    }
+
+    /// Prepares the guard. Its further arguments are the program.
+    fn guarded(scratch: &'a Scratch, name: &'static str, signal: &str) -> Self {
         let mut command = Command::new("/bin/sh");
         command.args(["-c", GUARD, "sh", signal]);
-        command.args(scratch.offline_prefix()).arg(program);
+        for (variable, _) in std::env::vars_os() {
+            if variable.as_encoded_bytes().starts_with(b"PG") {
+                command.env_remove(variable);
+            }
+        }
         command.env("TMPDIR", scratch.path(""));
         command.current_dir(scratch.path("")).process_group(0);
         Self {

@@ -33,10 +33,17 @@ pub struct LoggedCopy {
     pub holder: Option<String>,
 }
 
+/// Returns those of `roots` that a home has pinned elsewhere and not unpinned since, as far as its log tells.
+pub fn pinned(home: &Home, roots: &BTreeSet<Cid>) -> Result<BTreeSet<Cid>, LogError> {
+    let pins = copies(home, roots)?.into_iter();
+    let pins = pins.filter(|copy| copy.kind == CopyKind::Pin);
+    Ok(pins.map(|copy| copy.root).collect())
+}
+
 /// Returns the copies of `roots` outside the home, as far as its log tells.
 pub fn copies(home: &Home, roots: &BTreeSet<Cid>) -> Result<BTreeSet<LoggedCopy>, LogError> {
     let (mut found, mut unpinned) = (BTreeSet::new(), BTreeSet::new());
-    let Some(reader) = open_own(home.path())? else {
+    let Some(reader) = open_own(home.path())?.filter(|_| !roots.is_empty()) else {
         return Ok(found);
     };
     // Without this file, the holders are only unknown.

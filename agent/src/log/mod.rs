@@ -30,7 +30,7 @@ pub use archive::{
     ArchiveLogError, ArchiveReport, ArchiveSelection, age_to_time_ms, archivable_entries, archive,
 };
 pub use bundle::{BundleFileError, Inclusions, is_bundle, verify_bundle, write_bundle};
-pub use copies::{CopyKind, LoggedCopy, copies};
+pub use copies::{CopyKind, LoggedCopy, copies, pinned};
 pub use details::{auditors, set_auditors};
 pub use error::LogError;
 pub use forget::{ForgetError, LogRemoval};
@@ -43,7 +43,9 @@ pub use own::{
 };
 pub use paths::{open_followed, open_own};
 pub use policy::{OwnPolicy, PolicyFileError, Witness};
-pub use prove::{ProveError, find, has_entry_of_run, has_exported, pinned, prove, prove_entry};
+pub use prove::{
+    ProveError, find, has_entry_of_run, has_exported, pick_newest, prove, prove_entry,
+};
 pub use publish::{PublishLogError, Published, publish, published};
 pub(crate) use standalone::confirm_before_start;
 pub use standalone::{confirm_log, submit_log};

@@ -1,7 +1,5 @@
 //! Proofs that a log contains an entry. Verifying them only needs the key of the log.
 
-use std::collections::BTreeSet;
-
 use cid::Cid;
 use memchr::memmem::Finder;
 use protocol::log::{
@@ -145,18 +143,21 @@ pub fn has_entry_of_run(
     Ok(is_found)
 }
 
-/// Returns those of `roots` that a home has pinned elsewhere and not unpinned since, as far as its log tells.
+/// Returns the first result that `pick` gives for the entries with this action, from the newest to the oldest.
 ///
 /// # Errors
 /// The log cannot be read.
-pub fn pinned(home: &Home, roots: &BTreeSet<Cid>) -> Result<BTreeSet<Cid>, LogError> {
-    let mut pinned = BTreeSet::new();
-    let mut undecided = roots.clone();
-    let Some(reader) = open_own(home.path())?.filter(|_| !roots.is_empty()) else {
-        return Ok(pinned);
+pub fn pick_newest<T>(
+    home: &Home,
+    action: &Action,
+    mut pick: impl FnMut(&protocol::log::entry::EntryFields) -> Option<T>,
+) -> Result<Option<T>, LogError> {
+    let Some(reader) = open_own(home.path())? else {
+        return Ok(None);
     };
-    // "pin" is also in "unpin". This fast search avoids parsing most entries.
-    let finder = Finder::new(Action::PIN.as_str());
+    // This fast search avoids parsing most entries.
+    let finder = Finder::new(action.as_str());
+    let mut picked = None;
     find_newest(&reader, |index, bytes| {
         if finder.find(bytes).is_none() {
             return Ok(false);
@@ -164,17 +165,12 @@ pub fn pinned(home: &Home, roots: &BTreeSet<Cid>) -> Result<BTreeSet<Cid>, LogEr
         let entry =
             UnverifiedEntry::parse(bytes).map_err(|reason| LogError::Entry { index, reason })?;
         let fields = entry.fields_unverified();
-        let is_pin = fields.action == Action::PIN;
-        if fields.outcome == Outcome::Ok && (is_pin || fields.action == Action::UNPIN) {
-            for root in &fields.subject {
-                if undecided.remove(root) && is_pin {
-                    pinned.insert(*root);
-                }
-            }
+        if fields.action == *action {
+            picked = pick(fields);
         }
-        Ok(undecided.is_empty())
+        Ok(picked.is_some())
     })?;
-    Ok(pinned)
+    Ok(picked)
 }
 
 /// Returns the index of the newest entry for which `is_wanted` returns true.

@@ -242,12 +242,20 @@ impl LogEntry {
         }
     }
 
+    /// Makes the failure of this command count as a refusal, although it is no error of usage.
+    pub(crate) fn mark_refused(&self) {
+        if let Some(pending) = &mut *self.pending.borrow_mut() {
+            pending.event.outcome = Outcome::Refused;
+        }
+    }
+
     /// Records a failure, unless the entry was already recorded.
     pub(crate) fn record_failure(&self, error: &CliError) -> Result<(), CliError> {
         self.add_detail("error", &error.to_string());
         match self.pending.take() {
             Some(mut pending) => {
-                pending.event.outcome = if error.is_usage() {
+                let is_refused = error.is_usage() || pending.event.outcome == Outcome::Refused;
+                pending.event.outcome = if is_refused {
                     Outcome::Refused
                 } else {
                     Outcome::Failed

@@ -8,7 +8,10 @@ use agent::{
 };
 use cid::Cid;
 use jiff::{Timestamp, tz::TimeZone};
-use protocol::capsule::Mode;
+use protocol::{
+    capsule::Mode,
+    log::entry::{Action, EntryFields, Outcome},
+};
 use snapshot::{
     access,
     catalog::{self, ListedSnapshot, SnapshotRecord},
@@ -28,6 +31,8 @@ pub(super) struct Known<'a> {
     pub(super) home: Option<&'a Home>,
     pub(super) names: HolderNames,
     record: Option<SnapshotRecord>,
+    /// Roots of the listed snapshots with other sources or tags.
+    unrelated: BTreeSet<Cid>,
     /// Capsule of an erasable snapshot.
     pub(super) capsule: Option<Vec<u8>>,
     /// True if this home exported the snapshot.
@@ -54,10 +59,22 @@ impl<'a> Known<'a> {
         let newest = retention::newest(&listed).into_keys();
         let mut newest: Vec<&ListedSnapshot> = newest.map(|place| &listed[place]).collect();
         newest.dedup_by(|a, b| a.has_same_data(b));
+        let is_unrelated = |other: &&ListedSnapshot| {
+            let other = (&other.record.sources, &other.record.tags);
+            record
+                .as_ref()
+                .is_some_and(|own| (&own.sources, &own.tags) != other)
+        };
         Ok(Self {
             home: Some(home),
+            unrelated: listed
+                .iter()
+                .filter(is_unrelated)
+                .map(|one| one.root)
+                .collect(),
             names: HolderNames {
                 home: Some(home.path().to_owned()),
+                node: Some(home.peer_id()),
                 places: Places::read(home.path())?,
                 federation: Federation::load(home.path())?,
             },
@@ -88,27 +105,32 @@ impl<'a> Known<'a> {
             .all(files.filter_map(|copy| copy.holder).collect(), root))
     }
 
-    /// Returns the last drill that a snapshot with the same sources and tags has passed, unless it is older than `age`.
-    pub(super) fn recent_drill(&self, age: Age) -> Option<Drill> {
-        let (record, now) = (self.record.as_ref()?, clock::now());
-        let since = now
-            .to_zoned(TimeZone::UTC)
-            .checked_sub(age.0)
-            .ok()?
-            .timestamp();
-        let counts = |drill: &Drill| {
-            let began = drill.began.parse::<Timestamp>();
-            drill.passed()
-                && drill.tags == record.tags
-                && drill
-                    .sources
-                    .iter()
-                    .map(|source| &source.name)
-                    .eq(&record.sources)
-                && began.is_ok_and(|began| since < began && began <= now)
+    /// Returns the last drill of a snapshot with the same sources and tags, if it has passed and is not older than `age`.
+    pub(super) fn recent_drill(&self, age: Age) -> Result<Option<Drill>, CliError> {
+        let Some((home, record)) = self.home.zip(self.record.as_ref()) else {
+            return Ok(None);
         };
-        let passed = drill::all_stored(self.home?).filter(counts);
-        passed.max_by(|a, b| a.began.cmp(&b.began))
+        let has_other_sources = |drill: &Drill| {
+            let names = drill.sources.iter().map(|source| &source.name);
+            drill.created.is_some() && (drill.tags != record.tags || names.ne(&record.sources))
+        };
+        // A drill that failed before the decryption names no sources. In doubt, it counts.
+        let last = log::pick_newest(home, &Action::DRILL, |entry: &EntryFields| {
+            if entry.outcome == Outcome::Refused || self.unrelated.contains(entry.subject.first()?)
+            {
+                return None;
+            }
+            let digest = entry.subject.get(1);
+            let drill = digest.and_then(|digest| drill::stored(home, digest).ok()?);
+            (!drill.as_ref().is_some_and(has_other_sources)).then_some(drill)
+        })?;
+        let now = clock::now();
+        let since = now.to_zoned(TimeZone::UTC).checked_sub(age.0).ok();
+        Ok(last.flatten().filter(|drill| {
+            let times = since.zip(drill.began.parse::<Timestamp>().ok());
+            drill.passed()
+                && times.is_some_and(|(since, began)| since.timestamp() < began && began <= now)
+        }))
     }
 
     /// Returns true if one of these canonical paths is in the home.

@@ -3,9 +3,18 @@
 mod home;
 mod report;
 
-use std::{cell::RefCell, ffi::OsString, io::Write, path::PathBuf};
+use std::{
+    cell::RefCell,
+    ffi::OsString,
+    io::Write,
+    path::{Path, PathBuf},
+    sync::atomic::Ordering,
+};
 
-use agent::drill::{self, Checks, Drill, DrillError, HomePart, Live, Report, Request};
+use agent::{
+    control::Client,
+    drill::{self, Checks, Drill, DrillError, HomePart, Live, Report, Request},
+};
 use cid::Cid;
 use protocol::log::entry::Action;
 use snapshot::{
@@ -14,7 +23,9 @@ use snapshot::{
     home::Home,
     import::{self, Selection},
     keys::Identities,
+    location,
     open::OpenSnapshot,
+    places::HOME,
 };
 
 use self::home::Known;
@@ -92,7 +103,7 @@ pub(crate) struct Args {
     /// Also write the signed statement to this new file
     #[arg(long, value_name = "FILE")]
     statement: Option<PathBuf>,
-    /// Do nothing if a snapshot with the same sources and tags has passed a drill within this time, such as 30d
+    /// Do nothing if the last drill of the same sources and tags passed within this time, such as 30d, with at least these blocks and as many checks
     #[arg(long, value_name = "AGE")]
     every: Option<Age>,
     /// Sources of the plan that runs the drill.
@@ -123,7 +134,10 @@ impl Args {
         let root = self.snapshot.root(|| context.open_store_to_read("drill"))?;
         let home = context.open_home_if_any()?;
         let known = Known::read(home.as_ref(), &root)?;
-        if let Some(last) = self.every.and_then(|age| known.recent_drill(age)) {
+        if let Some(age) = self.every
+            && let Some(last) = known.recent_drill(age)?
+            && self.is_covered_by(&last)
+        {
             return report::print_not_due(context, &last);
         }
         let out = self
@@ -135,7 +149,18 @@ impl Args {
             mut drill,
             errors,
             live,
-        } = self.drill(context, root, &known)?;
+        } = self
+            .drill(context, root, &known)
+            .map_err(|error| refuse(context, error))?;
+        log_holders(context, &known, &drill);
+        let mut errors = errors.into_iter().map(|(_, error)| CliError::from(error));
+        let first = match errors.next() {
+            Some(_) if context.interrupted().load(Ordering::Relaxed) => {
+                return Err(refuse(context, DrillError::Interrupted.into()));
+            }
+            Some(error) if error.is_usage() => return Err(refuse(context, error)),
+            first => first,
+        };
         drill.blocked.clone_from(&self.block);
         drill.full_bytes = drill.full_bytes.max(known.full_bytes);
         let note = drill.sign(home.as_ref().map(Home::node_key))?;
@@ -151,19 +176,36 @@ impl Args {
             .or_else(|| kept.as_ref().ok()?.clone());
         report::print(context, &drill, &live, &note, file.as_deref())?;
         kept?;
-        report::warn_of_unreached(context, &live, !self.against.is_empty())?;
-        let mut errors = errors.into_iter().map(|(_, error)| CliError::from(error));
-        let first = errors.next();
+        report::note_unreached(context, &live);
         errors.try_for_each(|error| context.ui.warn(error))?;
         first.map_or(Ok(()), Err)
     }
 
+    /// Returns true if an earlier drill was at least as strict. Statements count checks, but do not quote them.
+    fn is_covered_by(&self, earlier: &Drill) -> bool {
+        self.block.iter().all(|name| earlier.blocked.contains(name))
+            && self.check.len() + self.check_sql.len() <= earlier.checks.len()
+    }
+
     /// Begins the log entry, and runs the drill.
     fn drill(&self, context: &Context, root: Cid, known: &Known<'_>) -> Result<Report, CliError> {
+        self.check_node(known)?;
         let blocked = known.names.block(&self.block)?;
         let mut holders = known.holders(&self.from, &root)?;
         holders.retain(|holder| !blocked.includes(holder));
         let keys = self.keys(context, known, blocked.includes_home())?;
+        if let Some(home) = known.home {
+            context.log_entry.begin(home, Action::DRILL)?;
+            context.log_entry.add_subject(&root);
+        }
+        let erasures = self.erasures.load(context, &self.keys)?;
+        let apply_erasures = |blocks: &Blocks<'_>, snapshot: &OpenSnapshot| {
+            let all = import::select(snapshot, &Selection::default())?;
+            let applied = erasures.apply(context, blocks, snapshot, &all);
+            applied.map_err(|error| DrillError::Erasures(error.to_string()))?;
+            let streams = snapshot.manifest.streams.iter();
+            Ok(streams.map(|stream| snapshot.erased_rows(stream)).sum())
+        };
         let bar = RefCell::new(None);
         let request = Request {
             root,
@@ -175,10 +217,7 @@ impl Args {
             identity_files: keys.identity_files,
             capsule: keys.capsule,
             is_trusted: self.trust_snapshot || known.is_own,
-            apply_erasures: &|blocks: &Blocks<'_>, snapshot: &OpenSnapshot| {
-                let applied = self.apply_erasures(context, blocks, snapshot);
-                applied.map_err(|error| DrillError::Erasures(error.to_string()))
-            },
+            apply_erasures: &apply_erasures,
             live: self.live(context, known)?,
             names_max: self.differences,
             checks: self.checks(),
@@ -194,10 +233,6 @@ impl Args {
             },
             progress: &context.progress,
         };
-        if let Some(home) = known.home {
-            context.log_entry.begin(home, Action::DRILL)?;
-            context.log_entry.add_subject(&root);
-        }
         let mut report = drill::run(&request)?;
         report.drill.from_home = keys.from_home;
         Ok(report)
@@ -215,10 +250,6 @@ impl Args {
         let own_identity_file = own_identity.and_then(Home::identity_path);
         if !self.keys.is_any_given() && own_identity_file.is_none() {
             return Err(CliError::usage("the drill has no key").with_hint("pass `--identity FILE`"));
-        }
-        if self.as_node && known.home.is_none() {
-            return Err(CliError::usage("cannot use `--as-node` without a home")
-                .with_hint("`souverain init` creates one, and prints its peer id"));
         }
         let mut identity_files = self.keys.files();
         identity_files.extend(
@@ -247,26 +278,27 @@ impl Args {
         })
     }
 
-    /// Returns the number of rows that the restore leaves out or overwrites.
-    fn apply_erasures(
-        &self,
-        context: &Context,
-        blocks: &Blocks<'_>,
-        snapshot: &OpenSnapshot,
-    ) -> Result<u64, CliError> {
-        let all = import::select(snapshot, &Selection::default())?;
-        let erasures = self.erasures.load(context, &self.keys)?;
-        erasures.apply(context, blocks, snapshot, &all)?;
-        let streams = snapshot.manifest.streams.iter();
-        Ok(streams.map(|stream| snapshot.erased_rows(stream)).sum())
+    /// Fails if `--as-node` is not possible.
+    fn check_node(&self, known: &Known<'_>) -> Result<(), CliError> {
+        match known.home {
+            None if self.as_node => Err(CliError::usage("cannot use `--as-node` without a home")
+                .with_hint("`souverain init` creates one, and prints its peer id")),
+            Some(home) if self.as_node && Client::connect(home.path()).is_some() => Err(
+                CliError::usage("cannot use `--as-node` while the agent of this home runs")
+                    .with_hint("leave out `--as-node`, or stop the agent"),
+            ),
+            _ => Ok(()),
+        }
     }
 
     fn live(&self, context: &Context, known: &Known<'_>) -> Result<Live, CliError> {
-        Ok(match (&self.against[..], &self.plan_sources) {
-            ([], Some(sources)) => Live::Known(sources.iter().cloned().map(Some).collect()),
-            ([], None) => Live::Known(known.locations.clone()),
-            ([only], _) if only == "none" => Live::Known(Vec::new()),
-            (named, _) => Live::Named(parse_targets(context, named)?),
+        let named = (!self.against.is_empty()).then(|| parse_targets(context, &self.against));
+        Ok(Live {
+            named: named.transpose()?,
+            known: match &self.plan_sources {
+                Some(sources) => sources.iter().cloned().map(Some).collect(),
+                None => known.locations.clone(),
+            },
         })
     }
 
@@ -284,6 +316,28 @@ impl Args {
         let scratch = self.scratch.clone().or(usual).unwrap_or("/var/tmp".into());
         refuse_home(&scratch)?;
         Ok(scratch)
+    }
+}
+
+/// Ends a drill that says nothing about the snapshot. It has no statement, and the audit ignores its log entry.
+fn refuse(context: &Context, error: CliError) -> CliError {
+    context.log_entry.mark_refused();
+    error
+}
+
+/// Names the holders outside the home that delivered blocks, so that the audit knows their copies.
+fn log_holders(context: &Context, known: &Known<'_>, drill: &Drill) {
+    for share in drill.holders.iter().filter(|share| share.bytes > 0) {
+        let path = Path::new(&share.holder);
+        if share.holder == HOME || known.contains_any(&[path.to_owned()]) {
+            continue;
+        }
+        match path.is_absolute() {
+            true => context.log_entry.add_holder_path(path),
+            false => context
+                .log_entry
+                .add_holder(&location::redact(&share.holder)),
+        }
     }
 }
 

@@ -99,30 +99,18 @@ pub(super) fn print_not_due(context: &Context, last: &Drill) -> Result<(), CliEr
     context.ui.print_result("drill_not_due", &result, text)
 }
 
-/// Says which live sources cannot be read. This is a warning if the user has named them.
-pub(super) fn warn_of_unreached(
-    context: &Context,
-    live: &[LiveReport],
-    are_named: bool,
-) -> Result<(), CliError> {
+/// Says which live sources cannot be read. The user has not named them.
+pub(super) fn note_unreached(context: &Context, live: &[LiveReport]) {
     for report in live {
-        let Err(error) = &report.streams else {
-            continue;
-        };
-        let reason = snapshot::reading::error_chain(error);
-        let text = format!(
-            "cannot compare with the live source {}: {reason}",
-            report.location
-        );
-        match are_named {
-            true => context.ui.warn(Printable(&text))?,
-            false => context.ui.note(format!(
-                "{}; `--against` names another one",
-                Printable(&text)
-            )),
+        if let Err(error) = &report.streams {
+            let reason = snapshot::reading::error_chain(error);
+            let text = format!(
+                "cannot compare with the live source {}: {reason}; `--against` names another one",
+                report.location
+            );
+            context.ui.note(Printable(&text));
         }
     }
-    Ok(())
 }
 
 /// Verifies the statement in a file, and prints its content.

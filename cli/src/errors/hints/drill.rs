@@ -19,9 +19,16 @@ impl Explain for DrillError {
             Self::Pull(PullerError::Pull(PullError::Missing { .. })) => failed(
                 "a drill has a new peer id; if the holder shares the snapshot only with this node, add `--as-node`; a gateway serves only public snapshots",
             ),
-            Self::Pull(PullerError::Start(StartError::Running { .. })) => {
-                failed("leave out `--as-node`, or stop the agent")
+            Self::Node(StartError::Running { .. }) => {
+                usage("leave out `--as-node`, or wait until that command has ended")
             }
+            Self::Node(cause) => cause.advice(),
+            Self::Live { .. } => failed(
+                "correct `--against`; `--against none` or `--against SOURCE=none` leaves out the comparison",
+            ),
+            Self::Empty => failed(
+                "check the sources and the filters of the export; `souverain show CID` lists the content",
+            ),
             Self::UnknownSource { .. } | Self::Ambiguous { .. } => {
                 usage("write SOURCE= before the value; `souverain show CID` lists the sources")
             }
