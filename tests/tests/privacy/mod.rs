@@ -57,10 +57,12 @@ impl Service {
     /// Restores the database in the snapshot that a command made, with all constraints. Returns its URL.
     fn restore(&self, made: CommandOutput) -> String {
         let (target, name) = (new_database(), self.url.rsplit('/').next().expect("a name"));
-        self.ok(&format!(
+        // Not `self.run`: the random directory in the URL of the target can contain `DB`.
+        let import = format!(
             "import {} --source {name} --into {target}",
             made.succeeded().stdout
-        ));
+        );
+        run(&self.sandbox, &import).succeeded();
         target
     }
 }
