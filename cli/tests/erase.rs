@@ -114,6 +114,9 @@ fn no_remaining_key_opens_any_copy_under_an_old_cid() {
         sandbox.ok(&["--home", "friend", "car", "import", &format!("{root}.car")]);
     }
     sandbox.ok(&["share", &old[2], "--with", "public"]);
+    let copy = format!("{}.car", old[0]);
+    sandbox.ok(&["car", "import", &copy]);
+    assert!(rows(&old[0]).contains(CANARY));
 
     let erase = ["forget", &old[0], "--erase", "--json"];
     let planned = sandbox
@@ -181,6 +184,7 @@ fn no_remaining_key_opens_any_copy_under_an_old_cid() {
             .all(|file| decrypt(&sandbox.path("keys"), file).is_none())
     );
     assert!(!sandbox.path("home/erasable/1.key").exists());
+    sandbox.ok(&["car", "import", &copy]);
     for root in &old {
         for (home, copy) in [
             ("home", root),
