@@ -19,6 +19,11 @@ pub(super) const OWNERS: &str = "author owner sender from buyer holder auteur";
 pub(super) const RECIPIENTS: &str = "recipient receiver to destinataire";
 /// Words in the names of references to a person who only worked on the row.
 pub(super) const HELPERS: &str = "by assigned assignee reviewer approver manager last";
+/// Words for an e-mail address, and for the kinds of address that one person has.
+const OWN_ADDRESS: &str = "e address adresse primary secondary main login personal private work home backup alternate \
+                           alternative normalized canonical user";
+/// Words for the person of a row in a table such as `orders`. In a table of persons, they would name somebody else.
+const ROW_HOLDERS: &str = "contact guest billing";
 pub(super) const MIGRATIONS: &str = "migrations schema_migrations ar_internal_metadata django_migrations alembic_version \
                           flyway_schema_history _prisma_migrations _sqlx_migrations knex_migrations";
 /// Words for tables and columns that the operator derives or observes, and that the person did not provide.
@@ -66,13 +71,37 @@ pub(super) fn column_names(table: &Table, is_wanted: impl Fn(usize) -> bool) -> 
         .collect()
 }
 
+/// Returns the columns with an e-mail address of the row's own person. That in `manager_email` is somebody else's.
 pub(super) fn emails(table: &Table) -> Vec<String> {
+    let is_own = |word: &str| {
+        word.is_empty()
+            || has_word(OWN_ADDRESS, word)
+            || is_named(table, word)
+            || (!is_named(table, PERSONS)
+                && [ROW_HOLDERS, OWNERS, PERSONS]
+                    .iter()
+                    .any(|list| has_word(list, word)))
+    };
     column_names(table, |column| {
-        let name = words_of(&table.columns[column].name).concat();
-        let is_email = ["mail", "mailaddress", "courriel", "correo"]
+        let words = words_of(&table.columns[column].name);
+        let endings = [
+            "emailaddress",
+            "mailaddress",
+            "email",
+            "mail",
+            "courriel",
+            "correo",
+        ];
+        let is_email = endings
             .iter()
-            .any(|ending| name.ends_with(ending));
-        is_email && table.columns[column].domain.is_text()
+            .any(|ending| words.concat().ends_with(ending));
+        let mut qualifiers = words.iter().map(|word| {
+            endings
+                .iter()
+                .find_map(|ending| word.strip_suffix(ending))
+                .unwrap_or(word)
+        });
+        is_email && table.columns[column].domain.is_text() && qualifiers.all(is_own)
     })
 }
 

@@ -58,6 +58,11 @@ fn proposes_no_link_that_would_erase_the_rows_of_others() {
             "pages (updated_by_user_id NOT NULL REFERENCES users)",
             "pages: ?",
         ),
+        (
+            "patients (email TEXT, emergency_email TEXT, manager_email TEXT, contact_email TEXT, work_email TEXT)",
+            "patients: persons, identified by email, work_email\n",
+        ),
+        ("alerts (manager_email TEXT)", "alerts: ?"),
         ("tasks (assignee_id REFERENCES users)", "tasks: ?"),
         ("flags (user_id, user_type)", "flags: ?"),
         (
