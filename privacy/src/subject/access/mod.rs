@@ -3,9 +3,10 @@
 mod page;
 
 use std::{
-    fs::{DirBuilder, File},
+    borrow::Cow,
+    fs::{DirBuilder, File, OpenOptions},
     io::{self, Write},
-    os::unix::fs::DirBuilderExt,
+    os::unix::fs::{DirBuilderExt, OpenOptionsExt},
     path::Path,
 };
 
@@ -148,7 +149,11 @@ impl PersonalData {
                     .recursive(true)
                     .mode(0o700)
                     .create(file.parent().unwrap_or(&root))?;
-                let mut file = File::create_new(file)?;
+                let mut file = OpenOptions::new()
+                    .write(true)
+                    .create_new(true)
+                    .mode(0o600)
+                    .open(file)?;
                 file.write_all(&content)?;
                 file.sync_all()?;
             }
@@ -343,11 +348,20 @@ impl TableData {
                 out.extend((position > 0).then_some(b','));
                 value
                     .iter()
-                    .for_each(|value| put_csv(&mut out, &value.text));
+                    .for_each(|value| put_csv(&mut out, &without_formula(&value.text)));
             }
             out.push(b'\n');
         }
         out
+    }
+}
+
+/// Puts an apostrophe before a text that a spreadsheet would run as a formula. Numbers stay as they are.
+fn without_formula(text: &str) -> Cow<'_, str> {
+    let is_number = text.parse::<f64>().is_ok_and(f64::is_finite);
+    match text.starts_with(['=', '+', '-', '@', '\t', '\r']) && !is_number {
+        true => format!("'{text}").into(),
+        false => text.into(),
     }
 }
 

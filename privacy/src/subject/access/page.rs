@@ -158,16 +158,31 @@ fn section(out: &mut String, table: &TableData, texts: &Texts) -> fmt::Result {
         rows,
     )?;
     writeln!(out, "</div>")?;
+    let has_descriptions = table.fields.iter().any(|field| field.description.is_some());
     let fields = table.fields.iter().map(|field| {
         let description = field.description.as_deref().unwrap_or_default();
-        vec![
-            &*field.name,
-            &*field.sql_type,
-            description,
-            texts.answers[usize::from(field.provided)],
-        ]
+        let provided = texts.answers[usize::from(field.provided)];
+        field_cells(
+            [&field.name, &field.sql_type, description, provided],
+            has_descriptions,
+        )
     });
-    grid(out, texts.fields, &texts.headings, fields)
+    grid(
+        out,
+        texts.fields,
+        &field_cells(texts.headings, has_descriptions),
+        fields,
+    )
+}
+
+fn field_cells(
+    [name, sql_type, description, provided]: [&str; 4],
+    has_descriptions: bool,
+) -> Vec<&str> {
+    match has_descriptions {
+        true => vec![name, sql_type, description, provided],
+        false => vec![name, sql_type, provided],
+    }
 }
 
 fn grid<'a>(

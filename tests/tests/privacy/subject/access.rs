@@ -1,6 +1,6 @@
 //! Exports of the data of one person.
 
-use std::{fs, process::Command};
+use std::{fs, os::unix::fs::PermissionsExt, process::Command};
 
 use serde_json::{Value, json};
 use souverain_tests::program::tree;
@@ -81,6 +81,25 @@ fn portable_export_has_only_provided_data_and_age_decrypts_it() {
     assert_eq!(provided["users"][0]["email"], "Canary@example.org");
     assert!(provided["users"][0].get("risk_score").is_none() && provided.get("invoices").is_none());
     assert!(read(&shop, "personal-data/index.html").contains("<html lang=\"en\">"));
+}
+
+#[test]
+fn files_are_private_and_have_no_formulas() {
+    let shop = Shop::new(Engine::Sqlite);
+    shop.sql("INSERT INTO visits VALUES (9, '=1+1'), (9, '-1.5'), (9, '-1+A1'), (9, '@A1')");
+    shop.add_rule("users", "descriptions.name = \"Full name\"");
+    shop.ok("subject export users.id=9 -o out");
+    let csv = read(&shop, "out/shop/visits.csv");
+    assert_eq!(csv, "user_id,page\n9,'=1+1\n9,-1.5\n9,'-1+A1\n9,'@A1\n");
+    assert_eq!(tables(&shop, "out")["visits"][0]["page"], "=1+1");
+    assert_eq!(
+        read(&shop, "out/index.html")
+            .matches(">Description<")
+            .count(),
+        1
+    );
+    let metadata = fs::metadata(shop.sandbox.path("out/data.json")).expect("exists");
+    assert_eq!(metadata.permissions().mode() & 0o777, 0o600);
 }
 
 #[test]
