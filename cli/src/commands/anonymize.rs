@@ -29,7 +29,7 @@ use snapshot::{
 };
 use store::Store;
 
-use super::options::{EncryptionOptions, RowOptions};
+use super::options::{EncryptionOptions, ErasureOptions, RowOptions};
 use crate::{
     context::Context,
     errors::CliError,
@@ -73,6 +73,8 @@ pub(crate) struct Args {
     /// Decrypt the snapshot with the identities in this file, in addition to the home's own; can be repeated
     #[arg(long = "identity", short = 'i', value_name = "FILE")]
     identities: Vec<PathBuf>,
+    #[command(flatten)]
+    erasures: ErasureOptions,
     #[command(flatten, next_help_heading = "Selection")]
     rows: RowOptions,
     /// Leave out the rows of a table that do not match a condition, with their children; can be repeated
@@ -166,17 +168,20 @@ impl Args {
     ) -> Result<T, CliError> {
         let text = self.input.to_string_lossy();
         if connectors::has_prefix(&self.input) || location::may_hold_password(&text) {
+            self.erasures.refuse()?;
             context.warn_of_password(&text)?;
             context
                 .log_entry
                 .add_detail("source", &location::redact(&text));
             return f(connectors::open_database(&self.input)?, Vec::new());
         }
-        let mut is_open = false;
+        let (mut is_open, keys) = (false, KeyOptions::with_identities(&self.identities));
+        let erasures = self.erasures.load(context, &keys)?;
         let result = context.with_stored_database(
             &text.parse().map_err(CliError::usage)?,
             &self.source_names,
-            &KeyOptions::with_identities(&self.identities),
+            &keys,
+            |blocks, snapshot, source| erasures.apply_to_origin(context, blocks, snapshot, source),
             |database, trees| {
                 is_open = true;
                 f(database, trees)

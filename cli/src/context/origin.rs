@@ -6,7 +6,6 @@ use connectors::{
     database::{Database, StoredDatabase},
     files::source::StoredTree,
 };
-use privacy::subject::ErasureList;
 use protocol::manifest::{Engine, StreamKind};
 use snapshot::{blocks::Blocks, home::Home, open::OpenSnapshot};
 
@@ -14,7 +13,7 @@ use super::Context;
 use crate::{
     errors::CliError,
     input::{KeyOptions, SnapshotInput},
-    output::{Printable, ProgressBar},
+    output::Printable,
 };
 
 impl Context {
@@ -34,44 +33,14 @@ impl Context {
         })
     }
 
-    /// Searches some sources of a snapshot for erased persons, so that nothing reads their rows from it.
-    pub(crate) fn erase_again(
-        &self,
-        list: &ErasureList,
-        blocks: &Blocks<'_>,
-        snapshot: &OpenSnapshot,
-        sources: &[usize],
-        keys: &KeyOptions,
-    ) -> Result<(), CliError> {
-        if !sources
-            .iter()
-            .any(|&source| list.applies_to(snapshot, source))
-        {
-            return Ok(());
-        }
-        let identities = keys.load(self.open_home_if_any()?.as_ref(), &self.ui)?;
-        let _bar = ProgressBar::start(
-            &self.ui,
-            "searching for erased persons",
-            &Default::default(),
-        );
-        list.apply(blocks, snapshot, sources, &identities, &self.progress)?;
-        let rows: u64 = snapshot
-            .manifest
-            .streams
-            .iter()
-            .map(|stream| snapshot.erased_rows(stream))
-            .sum();
-        self.log_entry.add_detail("erased", &rows.to_string());
-        Ok(())
-    }
-
     /// Calls `f` with the only database of a snapshot, and with its trees. If there are `names`, only these sources count.
+    /// Before that, `erase` gets the snapshot and the index of the database.
     pub(crate) fn with_stored_database<T>(
         &self,
         input: &SnapshotInput,
         names: &[String],
         keys: &KeyOptions,
+        erase: impl FnOnce(&Blocks<'_>, &OpenSnapshot, usize) -> Result<(), CliError>,
         f: impl for<'a> FnOnce(Box<dyn Database + 'a>, Vec<StoredTree<'a>>) -> Result<T, CliError>,
     ) -> Result<T, CliError> {
         self.with_blocks(input, "read a snapshot", |blocks, root| {
@@ -104,11 +73,7 @@ impl Context {
                 .with_hint(hint));
             };
             // No earlier erasure applies to the new snapshot, so it must not get the erased rows.
-            if let Some(home) = self.open_home_if_any()?
-                && let Some(list) = ErasureList::of_home(&home)?
-            {
-                self.erase_again(&list, blocks, &snapshot, &[index], keys)?;
-            }
+            erase(blocks, &snapshot, index)?;
             let trees = snapshot.manifest.streams.iter().filter(|stream| {
                 stream.meta.kind == StreamKind::Tree && is_chosen(stream.meta.source as usize)
             });

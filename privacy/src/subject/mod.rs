@@ -17,10 +17,10 @@ mod requests;
 mod search;
 
 pub use access::{Language, PersonalData, Scope};
-pub use erase::{Action, DatabasePlan, ErasureList, PlannedErasure, Step};
+pub use erase::{Action, CompletedErasure, DatabasePlan, ErasureList, PlannedErasure, Step};
 pub use map::{Classification, Decisions, MapUpdate, PersonalTable, StoredMap, classification};
 pub use person::Who;
-pub use requests::{Register, Request, RequestKind, requests};
+pub use requests::{Register, Request, RequestKind, lost_erasures, requests, requests_unchecked};
 
 use crate::{PrivacyError, Problem};
 

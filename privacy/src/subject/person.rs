@@ -67,9 +67,30 @@ pub(super) type Digest = u128;
 pub(super) struct Person {
     /// Values of identity columns.
     pub(super) identifiers: BTreeSet<Digest>,
-    /// Rows by their table and their key, each with values that no other row had. A key alone proves nothing: SQLite reuses
-    /// keys, and other databases have the same ones.
-    pub(super) rows: BTreeMap<String, BTreeMap<Digest, BTreeSet<Digest>>>,
+    /// Rows by their table and their key. A key alone proves nothing: SQLite reuses keys, and other databases have the same ones.
+    pub(super) rows: BTreeMap<String, BTreeMap<Digest, KnownRow>>,
+    /// Identifiers that may be somebody else's in the searched state. They never become `identifiers`.
+    #[serde(skip)]
+    pub(super) disputed: BTreeSet<Digest>,
+}
+
+/// Hashed values of a row of a person.
+#[derive(Clone, Default, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct KnownRow {
+    pub(super) identifiers: BTreeSet<Digest>,
+    /// Values of the [`evidence_columns`].
+    pub(super) values: BTreeSet<Digest>,
+    /// The values that no other row had, or all if there were none.
+    pub(super) evidence: BTreeSet<Digest>,
+}
+
+impl KnownRow {
+    fn extend(&mut self, other: &Self) {
+        self.identifiers.extend(&other.identifiers);
+        self.values.extend(&other.values);
+        self.evidence.extend(&other.evidence);
+    }
 }
 
 impl Person {
@@ -78,11 +99,12 @@ impl Person {
     }
 
     pub(super) fn extend(&mut self, other: Self) {
-        self.identifiers.extend(other.identifiers);
+        self.identifiers
+            .extend(other.identifiers.difference(&self.disputed));
         for (table, rows) in other.rows {
             let own = self.rows.entry(table).or_default();
-            for (key, evidence) in rows {
-                own.entry(key).or_default().extend(evidence);
+            for (key, row) in rows {
+                own.entry(key).or_default().extend(&row);
             }
         }
     }
@@ -90,15 +112,10 @@ impl Person {
     /// Adds what `other` knows about the rows that both have. So a row is still recognised if an earlier erasure overwrote it.
     pub(super) fn add_evidence(&mut self, other: &Self) {
         for (table, rows) in &mut self.rows {
-            for (key, evidence) in rows {
-                evidence.extend(
-                    other
-                        .rows
-                        .get(table)
-                        .and_then(|rows| rows.get(key))
-                        .into_iter()
-                        .flatten(),
-                );
+            for (key, row) in rows {
+                if let Some(other) = other.rows.get(table).and_then(|rows| rows.get(key)) {
+                    row.extend(other);
+                }
             }
         }
     }
@@ -108,7 +125,7 @@ impl Person {
         self.rows
             .values_mut()
             .flat_map(BTreeMap::values_mut)
-            .for_each(BTreeSet::clear);
+            .for_each(|row| row.evidence.clear());
         self
     }
 
@@ -122,10 +139,10 @@ impl Person {
         };
         Ok(match rows.get(&key(row)?) {
             Some(known) => {
-                known.is_empty()
+                known.evidence.is_empty()
                     || evidence(row, evidence_columns)?
                         .iter()
-                        .any(|value| known.contains(value))
+                        .any(|value| known.evidence.contains(value))
             }
             None => false,
         })
@@ -136,6 +153,18 @@ impl Person {
 pub(super) fn identifier(text: &str) -> Option<Digest> {
     let text = text.trim().to_lowercase();
     (!text.is_empty()).then(|| digest(["identifier", &text]))
+}
+
+/// Hashes the values that a row has in some identity columns.
+pub(super) fn identifiers(
+    row: Row<'_>,
+    columns: &[usize],
+) -> Result<BTreeSet<Digest>, PrivacyError> {
+    let mut digests = BTreeSet::new();
+    for &column in columns {
+        digests.extend(row.value(column)?.and_then(|value| identifier(&value.text)));
+    }
+    Ok(digests)
 }
 
 /// Hashes the primary key of a row, or all its values if it has none.

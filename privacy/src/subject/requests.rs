@@ -8,10 +8,10 @@ use serde::{Deserialize, Serialize};
 use snapshot::{clock, home::Home, keys::Identities};
 
 use super::{
-    Who, failure,
+    CompletedErasure, ErasureList, Who, failure,
     folder::{self, Lock},
 };
-use crate::PrivacyError;
+use crate::{PrivacyError, Problem};
 
 const FILE: &str = "requests.json";
 /// Months to answer a request, and the months after an extension: GDPR, article 12(3).
@@ -51,6 +51,12 @@ pub struct Request {
     pub closed: Option<Timestamp>,
     /// `None` as soon as the request is closed.
     person: Option<Requester>,
+    /// Reason for closing the request, encrypted like the name.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    reason: Option<String>,
+    /// Ids of the entries that the answer added to the list of erasures.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    erasures: Vec<String>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -66,10 +72,19 @@ impl Request {
     /// Returns the person of an open request, if one of the identities decrypts the name.
     #[must_use]
     pub fn who(&self, identities: &Identities) -> Option<String> {
-        let encrypted = BASE64
-            .decode(self.person.as_ref()?.encrypted.as_bytes())
-            .ok()?;
-        String::from_utf8(identities.decrypt(&encrypted).ok()?.to_vec()).ok()
+        decrypt(&self.person.as_ref()?.encrypted, identities)
+    }
+
+    /// Returns the reason for which the request was closed, if one of the identities decrypts it.
+    #[must_use]
+    pub fn reason(&self, identities: &Identities) -> Option<String> {
+        decrypt(self.reason.as_ref()?, identities)
+    }
+
+    /// Returns true if an identity would show more of the request.
+    #[must_use]
+    pub fn has_encrypted_text(&self) -> bool {
+        self.person.is_some() || self.reason.is_some()
     }
 
     fn close(&mut self) {
@@ -78,7 +93,33 @@ impl Request {
 }
 
 /// Returns all requests of a home, by their ids. Changes nothing, and needs no identity.
+///
+/// # Errors
+/// Also fails if the list of the home lacks an erasure that answered a request.
 pub fn requests(home: &Home) -> Result<Vec<Request>, PrivacyError> {
+    let list = ErasureList::of_home(home)?.unwrap_or_default();
+    lost_erasures(home, &list)?.map_or_else(
+        || requests_unchecked(home),
+        |problem| Err(PrivacyError::Subject(problem)),
+    )
+}
+
+/// Returns a problem if a list lacks erasures that answered requests of the home.
+pub fn lost_erasures(home: &Home, list: &ErasureList) -> Result<Option<Problem>, PrivacyError> {
+    let (mut lost, ids) = (requests_unchecked(home)?, list.ids());
+    lost.retain(|request| request.erasures.iter().any(|id| !ids.contains(id)));
+    let lost: Vec<String> = lost.iter().map(|request| request.id.to_string()).collect();
+    Ok((!lost.is_empty()).then(|| {
+        Problem::new(
+            format!("the list of erasures lacks those of these requests, so restores bring the persons back: {}", lost.join(", ")),
+            "add a copy with `souverain subject erasures --add FILE`; if there is none, erase the persons again, and run \
+             `souverain subject requests close ID`",
+        )
+    }))
+}
+
+/// Returns the same as [`requests`], even if erasures are lost.
+pub fn requests_unchecked(home: &Home) -> Result<Vec<Request>, PrivacyError> {
     let path = folder::path(home, FILE);
     let Some(json) = folder::read(&path)? else {
         return Ok(Vec::new());
@@ -102,7 +143,7 @@ impl<'a> Register<'a> {
         Ok(Self {
             home,
             lock,
-            requests: requests(home)?,
+            requests: requests_unchecked(home)?,
         })
     }
 
@@ -112,13 +153,9 @@ impl<'a> Register<'a> {
         who: &Who,
         received: Timestamp,
     ) -> Result<Request, PrivacyError> {
-        let encrypted = self
-            .home
-            .default_recipients()?
-            .encrypt(who.text().as_bytes())?;
         let person = Requester {
             tag: self.tag(who),
-            encrypted: BASE64.encode(&encrypted),
+            encrypted: self.encrypt(who.text())?,
         };
         let request = Request {
             id: self.next_id(),
@@ -127,6 +164,8 @@ impl<'a> Register<'a> {
             due: due_date(received, MONTHS),
             closed: None,
             person: Some(person),
+            reason: None,
+            erasures: Vec::new(),
         };
         self.requests.push(request.clone());
         self.save().map(|()| request)
@@ -143,49 +182,89 @@ impl<'a> Register<'a> {
 
     /// Closes the open requests of a person that have this kind. If there is none, records one. Returns their ids.
     pub fn answer(&mut self, kind: RequestKind, who: &Who) -> Result<Vec<u64>, PrivacyError> {
+        self.change_all(kind, who, Request::close)
+    }
+
+    /// Records an erasure like [`Register::answer`]. The requests stay open unless all tables were searched.
+    pub fn answer_erasure(
+        &mut self,
+        who: &Who,
+        erasure: &CompletedErasure,
+    ) -> Result<Vec<u64>, PrivacyError> {
+        self.change_all(RequestKind::Erasure, who, |request| {
+            request.erasures.extend_from_slice(&erasure.entries);
+            if erasure.has_searched_all {
+                request.close();
+            }
+        })
+    }
+
+    /// Closes an open request. For a request whose erasure is lost, accepts the loss.
+    pub fn close(&mut self, id: u64, reason: Option<&str>) -> Result<Request, PrivacyError> {
+        let reason = reason.map(|text| self.encrypt(text)).transpose()?;
+        let listed = ErasureList::of_home(self.home)?.unwrap_or_default().ids();
+        let is_lost = |request: &Request| request.erasures.iter().any(|id| !listed.contains(id));
+        let request = self.find(id, |request| request.closed.is_none() || is_lost(request))?;
+        if request.closed.is_none() {
+            request.close();
+        }
+        request.erasures.retain(|id| listed.contains(id));
+        request.reason = reason.or(request.reason.take());
+        let request = request.clone();
+        self.save().map(|()| request)
+    }
+
+    /// Moves the due date to the latest one that the law allows. That is only possible during the first month.
+    pub fn extend(&mut self, id: u64) -> Result<Request, PrivacyError> {
+        let request = self.find(id, |request| request.closed.is_none())?;
+        if due_date(request.received, MONTHS) < clock::now() {
+            return Err(failure(
+                format!("cannot extend request {id}: its first month has ended"),
+                "the person must be told of an extension within one month (GDPR, article 12(3)); answer the request now",
+            ));
+        }
+        request.due = due_date(request.received, MONTHS_EXTENDED);
+        let request = request.clone();
+        self.save().map(|()| request)
+    }
+
+    /// Changes the open requests of a person that have this kind, or else a new one. Returns their ids.
+    fn change_all(
+        &mut self,
+        kind: RequestKind,
+        who: &Who,
+        change: impl FnMut(&mut Request),
+    ) -> Result<Vec<u64>, PrivacyError> {
         let mut ids = self.open_ids(kind, who);
         if ids.is_empty() {
             ids.push(self.add(kind, who, clock::now())?.id);
         }
-        let answered = self
-            .requests
+        self.requests
             .iter_mut()
-            .filter(|request| ids.contains(&request.id));
-        answered.for_each(Request::close);
+            .filter(|request| ids.contains(&request.id))
+            .for_each(change);
         self.save().map(|()| ids)
     }
 
-    pub fn close(&mut self, id: u64) -> Result<Request, PrivacyError> {
-        self.change(id, Request::close)
-    }
-
-    /// Moves the due date to the latest one that the law allows.
-    pub fn extend(&mut self, id: u64) -> Result<Request, PrivacyError> {
-        self.change(id, |request| {
-            request.due = due_date(request.received, MONTHS_EXTENDED)
-        })
-    }
-
-    fn change(
+    fn find(
         &mut self,
         id: u64,
-        change: impl FnOnce(&mut Request),
-    ) -> Result<Request, PrivacyError> {
-        let is_wanted = |request: &&mut Request| request.id == id && request.closed.is_none();
+        is_open: impl Fn(&Request) -> bool,
+    ) -> Result<&mut Request, PrivacyError> {
         let missing = || {
             failure(
                 format!("there is no open request {id}"),
                 "`souverain subject requests` lists the requests",
             )
         };
-        let request = self
-            .requests
+        self.requests
             .iter_mut()
-            .find(is_wanted)
-            .ok_or_else(missing)?;
-        change(request);
-        let request = request.clone();
-        self.save().map(|()| request)
+            .find(|request| request.id == id && is_open(request))
+            .ok_or_else(missing)
+    }
+
+    fn encrypt(&self, text: &str) -> Result<String, PrivacyError> {
+        Ok(BASE64.encode(&self.home.default_recipients()?.encrypt(text.as_bytes())?))
     }
 
     fn open_ids(&self, kind: RequestKind, who: &Who) -> Vec<u64> {
@@ -223,6 +302,11 @@ impl<'a> Register<'a> {
         let json = serde_json::to_vec_pretty(&self.requests).expect("plain structures serialize");
         self.lock.write(&folder::path(self.home, FILE), &json)
     }
+}
+
+fn decrypt(text: &str, identities: &Identities) -> Option<String> {
+    let encrypted = BASE64.decode(text.as_bytes()).ok()?;
+    String::from_utf8(identities.decrypt(&encrypted).ok()?.to_vec()).ok()
 }
 
 /// Returns the last second of the day in UTC that is some months after `received`.

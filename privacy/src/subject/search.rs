@@ -13,7 +13,7 @@ use super::{
     StoredMap, Who, failure,
     found::{Found, neighbours},
     map::{SubjectMap, unclassified},
-    person::{self, Person},
+    person::{self, KnownRow, Person},
 };
 use crate::{
     PrivacyError,
@@ -302,25 +302,24 @@ impl<'a> Search<'a> {
             } else {
                 &[]
             };
-            let identifiers = |row: Row<'_>| -> Result<Vec<_>, PrivacyError> {
-                let values = identity_columns
-                    .iter()
-                    .map(|&column| row.value(column))
-                    .collect::<Result<Vec<_>, _>>()?;
-                Ok(values
-                    .into_iter()
-                    .flatten()
-                    .filter_map(|value| person::identifier(&value.text))
-                    .collect())
-            };
+            let identifiers = |row: Row<'_>| person::identifiers(row, identity_columns);
             let (mut rows, mut names, mut unique) = (BTreeMap::new(), Vec::new(), BTreeSet::new());
             self.input.rows(table, &all_columns(table), |row| {
                 if positions.contains(&row.number) {
                     let (evidence, identifiers) =
                         (person::evidence(row, &telling)?, identifiers(row)?);
                     unique.extend(evidence.iter().chain(&identifiers).copied());
-                    names.extend(identifiers);
-                    rows.insert(person::key(row)?, BTreeSet::from_iter(evidence));
+                    names.extend(identifiers.iter().copied());
+                    let values = BTreeSet::from_iter(evidence);
+                    let evidence = values.clone();
+                    rows.insert(
+                        person::key(row)?,
+                        KnownRow {
+                            identifiers,
+                            values,
+                            evidence,
+                        },
+                    );
                 }
                 Ok(())
             })?;
@@ -337,6 +336,7 @@ impl<'a> Search<'a> {
             })?;
             for evidence in rows
                 .values_mut()
+                .map(|row| &mut row.evidence)
                 .filter(|evidence| !evidence.is_disjoint(&unique))
             {
                 evidence.retain(|digest| unique.contains(digest));
@@ -354,6 +354,6 @@ impl<'a> Search<'a> {
     }
 }
 
-fn all_columns(table: &Table) -> Vec<usize> {
+pub(super) fn all_columns(table: &Table) -> Vec<usize> {
     (0..table.columns.len()).collect()
 }

@@ -13,7 +13,7 @@ use privacy::{
 use snapshot::source::Source;
 
 use crate::{
-    commands::options::RowOptions,
+    commands::options::{ErasureOptions, RowOptions},
     context::Context,
     errors::CliError,
     input::{KeyOptions, SnapshotInput},
@@ -42,6 +42,8 @@ pub(in crate::commands) struct TenantOptions {
     /// Decrypt the snapshot with the identities in this file, in addition to the home's own; can be repeated
     #[arg(long = "identity", short = 'i', value_name = "FILE", requires = "from")]
     identities: Vec<PathBuf>,
+    #[command(flatten)]
+    erasures: ErasureOptions,
     /// References that a plan declares.
     #[arg(skip)]
     pub(in crate::commands) references: Vec<DeclaredReference>,
@@ -62,6 +64,9 @@ impl TenantOptions {
         options: &SourceOptions,
         f: impl FnOnce(OpenSources<'_>) -> Result<T, CliError>,
     ) -> Result<T, CliError> {
+        if self.from.is_none() {
+            self.erasures.refuse()?;
+        }
         let Some(tenant) = &self.rows.tenant else {
             if self.rows.describes_references() || !self.references.is_empty() {
                 return Err(CliError::usage(
@@ -81,10 +86,15 @@ impl TenantOptions {
             .log_entry
             .add_detail("tenant", &format!("{}={}", tenant.column, tenant.value));
         if let Some(snapshot) = &self.from {
+            let keys = KeyOptions::with_identities(&self.identities);
+            let erasures = self.erasures.load(context, &keys)?;
             return context.with_stored_database(
                 snapshot,
                 &self.source_names,
-                &KeyOptions::with_identities(&self.identities),
+                &keys,
+                |blocks, snapshot, source| {
+                    erasures.apply_to_origin(context, blocks, snapshot, source)
+                },
                 |database, trees| {
                     if trees.is_empty() && !self.files.is_empty() {
                         return Err(

@@ -3,7 +3,7 @@
 use std::{fs::File, io::Read, path::Path};
 
 use cid::Cid;
-use privacy::subject::ErasureList;
+use privacy::subject::{ErasureList, lost_erasures};
 use protocol::manifest::{Engine, Stream};
 use snapshot::{
     blocks::Blocks,
@@ -19,6 +19,7 @@ use crate::{
     context::Context,
     errors::CliError,
     input::{KeyOptions, Located, SnapshotInput},
+    output::{Printable, ProgressBar},
 };
 
 #[derive(Clone, Debug, Default, clap::Args)]
@@ -36,6 +37,7 @@ pub(crate) struct ErasureOptions {
 pub(crate) struct Erasures {
     /// `None` if neither the home nor the options have a list.
     list: Option<ErasureList>,
+    is_ignored: bool,
     keys: KeyOptions,
 }
 
@@ -56,8 +58,20 @@ impl ErasureOptions {
         }
         Ok(Erasures {
             list,
+            is_ignored: self.ignore_erasures,
             keys: keys.clone(),
         })
+    }
+
+    /// Fails if there is an option, although the command reads no snapshot.
+    pub(crate) fn refuse(&self) -> Result<(), CliError> {
+        match self.ignore_erasures || !self.lists.is_empty() {
+            true => Err(
+                CliError::usage("erasures only apply to the rows of a snapshot")
+                    .with_hint("leave out `--erasures` and `--ignore-erasures`"),
+            ),
+            false => Ok(()),
+        }
     }
 
     /// Returns the lists that are named by a full CID, which the home may have to fetch.
@@ -79,10 +93,10 @@ impl Erasures {
         planned: &[PlannedSource<'_>],
     ) -> Vec<&'s Stream> {
         let mut sources = databases(planned);
-        sources.retain(|&source| {
+        sources.retain(|_| {
             self.list
                 .as_ref()
-                .is_some_and(|list| list.applies_to(snapshot, source))
+                .is_some_and(|list| list.may_apply_to(snapshot))
         });
         let streams = snapshot.manifest.streams.iter();
         streams
@@ -98,23 +112,102 @@ impl Erasures {
         snapshot: &OpenSnapshot,
         planned: &[PlannedSource<'_>],
     ) -> Result<(), CliError> {
-        let sources = databases(planned);
-        let Some(list) = &self.list else {
-            // The home that made a snapshot would have the list.
-            let node = context
-                .open_home_if_any()?
-                .map(|home| home.peer_id().to_string());
-            if sources.is_empty() || node.as_ref() == Some(&snapshot.manifest.snapshot.node) {
-                return Ok(());
-            }
-            return context.ui.warn(
-                "no list of erasures: persons who were erased after this snapshot are restored too; pass `--erasures CID|FILE`",
-            );
-        };
-        context.erase_again(list, blocks, snapshot, &sources, &self.keys).map_err(|error| {
-            error.with_more_hints("`--ignore-erasures` restores without searching for erased persons, and brings them back")
-        })
+        self.apply_to(
+            context,
+            blocks,
+            snapshot,
+            &databases(planned),
+            "are restored too",
+        )
     }
+
+    /// Does the same as [`Erasures::apply`] for a source from which a new snapshot is made.
+    pub(crate) fn apply_to_origin(
+        &self,
+        context: &Context,
+        blocks: &Blocks<'_>,
+        snapshot: &OpenSnapshot,
+        source: usize,
+    ) -> Result<(), CliError> {
+        let sources =
+            Some(source).filter(|&source| is_database(&snapshot.manifest.sources[source].engine));
+        let effect = "are copied too, and their erasures will not apply to the new snapshot";
+        self.apply_to(context, blocks, snapshot, sources.as_slice(), effect)
+    }
+
+    /// `effect` says what happens to erased persons without a list.
+    fn apply_to(
+        &self,
+        context: &Context,
+        blocks: &Blocks<'_>,
+        snapshot: &OpenSnapshot,
+        sources: &[usize],
+        effect: &str,
+    ) -> Result<(), CliError> {
+        if sources.is_empty() || self.is_ignored {
+            return Ok(());
+        }
+        let home = context.open_home_if_any()?;
+        if let Some(home) = &home {
+            warn_of_lost_erasures(
+                context,
+                home,
+                self.list.as_ref().unwrap_or(&ErasureList::default()),
+            )?;
+        }
+        // The home that made a snapshot would have the list.
+        let is_own = home
+            .as_ref()
+            .is_some_and(|home| home.peer_id().to_string() == snapshot.manifest.snapshot.node);
+        let list = match &self.list {
+            Some(list) if list.may_apply_to(snapshot) => list,
+            None if !is_own => {
+                return context.ui.warn(format!(
+                    "no list of erasures: persons who were erased after this snapshot {effect}; pass `--erasures CID|FILE`"
+                ));
+            }
+            _ => return Ok(()),
+        };
+        let search = || -> Result<_, CliError> {
+            let identities = self.keys.load(home.as_ref(), &context.ui)?;
+            let _bar = ProgressBar::start(
+                &context.ui,
+                "searching for erased persons",
+                &Default::default(),
+            );
+            Ok(list.apply(blocks, snapshot, sources, &identities, &context.progress)?)
+        };
+        let warnings = search().map_err(|error| {
+            error.with_more_hints("`--ignore-erasures` restores without searching for erased persons, and brings them back")
+        })?;
+        let streams = snapshot.manifest.streams.iter();
+        let rows: u64 = streams.map(|stream| snapshot.erased_rows(stream)).sum();
+        context.log_entry.add_detail("erased", &rows.to_string());
+        warnings
+            .iter()
+            .try_for_each(|warning| context.ui.warn(Printable(warning)))
+    }
+}
+
+/// Warns if a list lacks erasures that answered requests of the home.
+pub(crate) fn warn_of_lost_erasures(
+    context: &Context,
+    home: &Home,
+    list: &ErasureList,
+) -> Result<(), CliError> {
+    let problem = match lost_erasures(home, list) {
+        Ok(None) => return Ok(()),
+        Ok(Some(problem)) => problem,
+        Err(error) => {
+            return context.ui.warn(format!(
+                "cannot check that the list of erasures is complete: {}",
+                CliError::from(error)
+            ));
+        }
+    };
+    context
+        .ui
+        .warn(format!("{}; {}", problem.what, problem.hint))
 }
 
 /// Returns the time of the last erasure from each source of an export, in milliseconds.
@@ -144,16 +237,17 @@ pub(crate) fn last_erasures(
 
 /// Returns the indexes of the planned sources from which persons can be erased.
 fn databases(planned: &[PlannedSource<'_>]) -> Vec<usize> {
-    let is_database = |part: &&PlannedSource<'_>| {
-        [Engine::POSTGRES, Engine::SQLITE].contains(&part.source.engine)
-    };
     let first_streams = planned
         .iter()
-        .filter(is_database)
+        .filter(|part| is_database(&part.source.engine))
         .filter_map(|part| part.streams.first());
     first_streams
         .map(|stream| stream.meta.source as usize)
         .collect()
+}
+
+fn is_database(engine: &Engine) -> bool {
+    [Engine::POSTGRES, Engine::SQLITE].contains(engine)
 }
 
 /// Reads a list from a file, or from a snapshot or CAR file that contains only this file.

@@ -11,7 +11,9 @@ mod targets;
 mod trust;
 
 pub(crate) use encryption::EncryptionOptions;
-pub(super) use erasures::{ErasureOptions, Erasures, last_erasures, read_list};
+pub(super) use erasures::{
+    ErasureOptions, Erasures, last_erasures, read_list, warn_of_lost_erasures,
+};
 pub(super) use format::FormatArg;
 pub(super) use kubo::{KuboOptions, without_embedded};
 pub(super) use replace::ReplaceOptions;

@@ -92,7 +92,7 @@ impl Args for AddArgs {
             })
             // A plan reads live sources.
             .mut_arg("sources", |arg| arg.required_unless_present(Resettable::Reset).required(true))
-            .mut_args(|arg| match arg.get_long() { Some("from" | "source" | "identity") => arg.hide(true), _ => arg })
+            .mut_args(|arg| match arg.get_long() { Some("from" | "source" | "identity" | "erasures" | "ignore-erasures") => arg.hide(true), _ => arg })
             .about("Add a plan to plans.toml in the home")
             .long_about(
                 "Add a plan to plans.toml in the home\n\n\

@@ -68,6 +68,8 @@ impl Stage {
                 "stdin-name",
                 "from",
                 "source",
+                "erasures",
+                "ignore-erasures",
                 "identity",
             ],
             Self::Verify => &["all"],

@@ -1,6 +1,6 @@
 //! `souverain subject erase`: erases one person from the databases, and from later restores.
 
-use privacy::subject::{Action, DatabasePlan, PlannedErasure, Register, RequestKind, Step};
+use privacy::subject::{Action, DatabasePlan, PlannedErasure, Register, Step};
 use protocol::log::entry;
 use serde::Serialize;
 use snapshot::home::Home;
@@ -17,7 +17,7 @@ use crate::{
 ///
 /// The command first prints what it would do, and asks. Then it changes each database in one transaction: it deletes the
 /// person's rows, overwrites them or keeps them, as the map says. Rows of others are never deleted. The open requests of the
-/// person for an erasure are closed.
+/// person for an erasure are closed, unless a table is not classified.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:\n  \
     souverain subject erase alice@example.org --dry-run\n  \
@@ -76,11 +76,16 @@ impl Args {
         let bar = ProgressBar::start(ui, "erasing", &context.progress);
         let done = planned.run(home, !self.yes, &context.progress)?;
         drop(bar);
-        let requests = Register::open(home)?.answer(RequestKind::Erasure, who)?;
+        let requests = Register::open(home)?.answer_erasure(who, &done)?;
+        for id in requests.iter().filter(|_| !done.has_searched_all) {
+            ui.warn(format!(
+                "request {id} stays open, because some tables were not searched; run `souverain subject map`, and erase the person again"
+            ))?;
+        }
         log_requests(context, &requests);
         context
             .log_entry
-            .record_printed(print_result(context, &done, &requests))
+            .record_printed(print_result(context, &done.plans, &requests))
     }
 }
 

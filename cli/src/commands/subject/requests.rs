@@ -1,18 +1,21 @@
 //! `souverain subject requests`: the register of requests and their due dates.
 
 use jiff::{Timestamp, civil::Date, tz::TimeZone};
-use privacy::subject::{self, Register, Request, RequestKind, Who};
+use privacy::subject::{self, ErasureList, Register, Request, RequestKind, Who};
 use protocol::log::entry::Action;
 use serde::Serialize;
-use snapshot::{clock, home::Home};
+use snapshot::{clock, home::Home, keys::Identities};
 
 use super::log_requests;
-use crate::{context::Context, errors::CliError, input::KeyOptions, output::Printable};
+use crate::{
+    commands::options::warn_of_lost_erasures, context::Context, errors::CliError,
+    input::KeyOptions, output::Printable,
+};
 
 /// List, register and close the requests of persons
 ///
 /// A request is due one month after it arrived, and an overdue one fails the audit. The home keeps the name of the person
-/// encrypted, and only while the request is open. Without a command, lists all requests.
+/// encrypted, and only while the request is open. Without a command, lists all requests, with the names if an identity decrypts them.
 #[derive(Debug, clap::Args)]
 #[command(
     args_conflicts_with_subcommands = true,
@@ -45,8 +48,11 @@ enum Command {
     Close {
         /// Number of the request
         id: u64,
+        /// Record why; the home keeps this text encrypted, and for ever
+        #[arg(long, value_name = "TEXT")]
+        reason: Option<String>,
     },
-    /// Add two months to the time for a request; you must tell the person
+    /// Add two months to the time for a request, during its first month; you must tell the person
     Extend {
         /// Number of the request
         id: u64,
@@ -72,6 +78,7 @@ struct JsonRequest {
     closed: Option<String>,
     overdue: bool,
     who: Option<String>,
+    reason: Option<String>,
 }
 
 impl Args {
@@ -90,7 +97,7 @@ impl Args {
                 "added",
                 register.add(kind.into(), &who, arrival(received)?)?,
             ),
-            Command::Close { id } => ("closed", register.close(id)?),
+            Command::Close { id, reason } => ("closed", register.close(id, reason.as_deref())?),
             Command::Extend { id } => ("extended", register.extend(id)?),
         };
         drop(register);
@@ -102,10 +109,14 @@ impl Args {
     }
 
     fn list(&self, context: &Context, home: &Home) -> Result<(), CliError> {
-        let requests = subject::requests(home)?;
-        let is_any_open = requests.iter().any(|request| request.closed.is_none());
+        let requests = subject::requests_unchecked(home)?;
+        warn_of_lost_erasures(
+            context,
+            home,
+            &ErasureList::of_home(home)?.unwrap_or_default(),
+        )?;
         let identities = match self.keys.is_any_given() {
-            _ if !is_any_open => None,
+            _ if !requests.iter().any(Request::has_encrypted_text) => None,
             true => Some(self.keys.load(Some(home), &context.ui)?),
             // The list is useful without names too.
             false => self.keys.load_without_prompt(Some(home)).ok(),
@@ -113,10 +124,9 @@ impl Args {
         if requests.is_empty() {
             context.ui.note("there are no requests");
         }
-        let who = |request: &Request| request.who(identities.as_ref()?);
         requests
             .iter()
-            .try_for_each(|request| print(context, request, who(request)))
+            .try_for_each(|request| print(context, request, identities.as_ref()))
     }
 }
 
@@ -144,7 +154,13 @@ fn arrival(day: Option<Date>) -> Result<Timestamp, CliError> {
     })
 }
 
-fn print(context: &Context, request: &Request, who: Option<String>) -> Result<(), CliError> {
+fn print(
+    context: &Context,
+    request: &Request,
+    identities: Option<&Identities>,
+) -> Result<(), CliError> {
+    let who = identities.and_then(|identities| request.who(identities));
+    let reason = identities.and_then(|identities| request.reason(identities));
     let day = |time: Timestamp| time.strftime("%Y-%m-%d").to_string();
     let overdue = request.closed.is_none() && request.due < clock::now();
     let state = match request.closed {
@@ -156,7 +172,7 @@ fn print(context: &Context, request: &Request, who: Option<String>) -> Result<()
     let (received, due, name) = (
         day(request.received),
         day(request.due),
-        Printable(who.as_deref().unwrap_or_default()),
+        Printable(who.as_deref().or(reason.as_deref()).unwrap_or_default()),
     );
     let text = format!(
         "{id}  {:<11}  received {received}  due {due}  {state}  {name}",
@@ -171,6 +187,7 @@ fn print(context: &Context, request: &Request, who: Option<String>) -> Result<()
         closed: request.closed.map(time),
         overdue,
         who,
+        reason,
     };
     context
         .ui

@@ -80,8 +80,12 @@ impl EditableDatabase for PostgresDatabase {
         if steps.is_empty() {
             return Ok(());
         }
+        // Deferred triggers must run before the caller checks the result.
         self.execute(
-            &format!("WITH {} SELECT", steps.join(", ")),
+            &format!(
+                "WITH {} SELECT; SET CONSTRAINTS ALL IMMEDIATE",
+                steps.join(", ")
+            ),
             "cannot change the rows",
         )
     }

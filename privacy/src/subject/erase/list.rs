@@ -1,9 +1,13 @@
 //! The list of erasures. `docs/subjects.md` describes its format.
 
-use std::{collections::BTreeMap, fmt::Write};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt::Write,
+};
 
 use connectors::database::Description;
 use data_encoding::BASE64;
+use jiff::Timestamp;
 use protocol::manifest::SourceMeta;
 use serde::{Deserialize, Serialize};
 use snapshot::{
@@ -13,6 +17,7 @@ use snapshot::{
 };
 use zeroize::Zeroizing;
 
+use super::origin::Exports;
 use crate::{
     PrivacyError,
     subject::{failure, folder, person::Person},
@@ -20,6 +25,7 @@ use crate::{
 
 const FILE: &str = "erasures.txt";
 const HEADER: &str = "souverain erasures 1\n";
+const CLOCK_SKEW_MAX_MS: i64 = 60_000;
 
 /// Erasures, each encrypted to the recipients of the home that made it. Adding one needs no identity.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -34,7 +40,7 @@ pub(super) struct Entry {
     /// Hash of the engine and the name of the database, which is all that a snapshot says about it.
     pub(super) source: u64,
     /// Hash of the address of the database.
-    address: u64,
+    pub(super) address: u64,
     encrypted: Vec<u8>,
 }
 
@@ -47,6 +53,7 @@ pub(super) struct Erasure {
     /// Tables that the database had.
     pub(super) tables: Vec<String>,
     pub(super) person: Person,
+    pub(super) exports: Exports,
 }
 
 impl Entry {
@@ -61,6 +68,11 @@ impl Entry {
             address: tag(&database.identity),
             encrypted: recipients.encrypt(&json)?,
         })
+    }
+
+    /// Returns a hash by which a request refers to the entry.
+    pub(super) fn id(&self) -> String {
+        format!("{:016x}", tag(&self.encrypted))
     }
 
     pub(super) fn decrypt(&self, identities: &Identities) -> Result<Erasure, PrivacyError> {
@@ -178,19 +190,50 @@ impl ErasureList {
             .max()
     }
 
-    /// Adds entries to the list of a home, or gives them the present time.
-    pub(super) fn record(home: &Home, entries: &[Entry]) -> Result<(), PrivacyError> {
-        let now = clock::now().as_millisecond();
-        let entries = entries.iter().map(|entry| (entry.clone(), now)).collect();
-        Self { entries }.add_to(home).map(drop)
+    pub(in crate::subject) fn ids(&self) -> BTreeSet<String> {
+        self.entries.keys().map(Entry::id).collect()
     }
+
+    /// Adds entries to the list of a home, or gives them a later time, which it returns. `newest_ms` is the end of the second in
+    /// which the newest snapshot began: the entries must apply to it, even if the clock has gone back.
+    pub(super) fn record(
+        home: &Home,
+        entries: &[Entry],
+        newest_ms: i64,
+    ) -> Result<i64, PrivacyError> {
+        let now = clock::now().as_millisecond();
+        let time = if newest_ms / 1000 > now / 1000 {
+            newest_ms
+        } else {
+            now
+        };
+        // Exports reuse segments as long as the time of the last erasure stays the same.
+        let known = Self::of_home(home)?.unwrap_or_default().entries;
+        let earlier = known
+            .iter()
+            .filter(|(old, _)| entries.iter().any(|new| new.address == old.address));
+        let time = earlier.fold(time, |time, (_, old)| time.max(old.saturating_add(1)));
+        let entries = entries.iter().map(|entry| (entry.clone(), time)).collect();
+        Self { entries }.add_to(home).map(|_| time)
+    }
+}
+
+/// Returns a warning if an erasure has a time in the future.
+pub(super) fn future_warning(time_ms: i64) -> Option<String> {
+    let time = Timestamp::from_millisecond(time_ms).unwrap_or(Timestamp::MAX);
+    (time_ms > clock::now().as_millisecond() + CLOCK_SKEW_MAX_MS).then(|| {
+        format!(
+            "an erasure is dated in the future, {time:.0}: it applies to all snapshots until then, even if the person registers \
+             again; check the clocks"
+        )
+    })
 }
 
 pub(super) fn source_tag(source: &SourceMeta) -> u64 {
     tag(format!("{}\0{}", source.engine, source.name).as_bytes())
 }
 
-fn tag(bytes: &[u8]) -> u64 {
+pub(super) fn tag(bytes: &[u8]) -> u64 {
     u64::from_be_bytes(blake3::hash(bytes).as_bytes().as_chunks().0[0])
 }
 

@@ -1,8 +1,13 @@
 //! Erases a person from live databases, and again from each restore of an older snapshot.
 
 mod blank;
+mod bystanders;
+mod checks;
 mod list;
+mod origin;
+mod outcome;
 mod plan;
+mod recognise;
 mod restore;
 
 use std::collections::BTreeSet;
@@ -14,12 +19,14 @@ pub use list::ErasureList;
 pub use plan::{Action, Step};
 
 use self::{
-    list::{Entry, Erasure},
+    bystanders::Bystanders,
+    list::{Entry, Erasure, future_warning},
+    origin::History,
     plan::Plan,
 };
 use super::{
     StoredMap, Who, failure,
-    map::table_names,
+    map::{table_names, unclassified},
     person::Person,
     search::{Search, identify},
 };
@@ -38,12 +45,24 @@ pub struct DatabasePlan {
     pub warnings: Vec<String>,
 }
 
+/// Result of an erasure.
+#[derive(Debug)]
+pub struct CompletedErasure {
+    /// Changes, with the warnings that the dry run did not have.
+    pub plans: Vec<DatabasePlan>,
+    /// False if a database has tables that its map does not classify.
+    pub has_searched_all: bool,
+    /// Ids of the new entries in the list of erasures.
+    pub(super) entries: Vec<String>,
+}
+
 /// Result of a dry run.
 pub struct PlannedErasure<'a> {
     /// Changes, one for each map.
     pub plans: Vec<DatabasePlan>,
     maps: &'a [StoredMap],
     persons: Vec<Person>,
+    has_searched_all: bool,
 }
 
 impl<'a> PlannedErasure<'a> {
@@ -54,7 +73,9 @@ impl<'a> PlannedErasure<'a> {
         progress: &Progress,
     ) -> Result<Self, PrivacyError> {
         let (mut plans, mut persons) = (Vec::new(), Vec::new());
+        let mut has_searched_all = true;
         for ((mut search, person), stored) in identify(maps, who, progress)?.into_iter().zip(maps) {
+            has_searched_all &= unclassified(&stored.map, &search.schema).is_empty();
             let mut found = search.find(person)?;
             let plan = Plan::new(&mut search, &mut found, clock::now())?;
             plans.push(DatabasePlan {
@@ -68,6 +89,7 @@ impl<'a> PlannedErasure<'a> {
             plans,
             maps,
             persons,
+            has_searched_all,
         })
     }
 
@@ -78,7 +100,7 @@ impl<'a> PlannedErasure<'a> {
     }
 
     /// Changes each database in one transaction, and adds the person to the list of erasures. No transaction is committed before
-    /// all of them have passed a second search. Returns the changes, with new warnings only.
+    /// all of them have passed a second search.
     ///
     /// # Errors
     /// With `is_exact`, fails if the steps would differ from those of the dry run.
@@ -87,8 +109,8 @@ impl<'a> PlannedErasure<'a> {
         home: &Home,
         is_exact: bool,
         progress: &Progress,
-    ) -> Result<Vec<DatabasePlan>, PrivacyError> {
-        let recipients = home.default_recipients()?;
+    ) -> Result<CompletedErasure, PrivacyError> {
+        let (recipients, history) = (home.default_recipients()?, History::read(home)?);
         let (mut open, mut entries) = (Vec::new(), Vec::new());
         for ((stored, person), shown) in self.maps.iter().zip(self.persons).zip(self.plans) {
             if person.is_empty() {
@@ -113,6 +135,7 @@ impl<'a> PlannedErasure<'a> {
                 map: stored.text.clone(),
                 tables,
                 person,
+                exports: history.exports_of(database.description()),
             };
             entries.push(Entry::new(database.description(), &erasure, &recipients)?);
             open.push((
@@ -126,7 +149,7 @@ impl<'a> PlannedErasure<'a> {
         }
         stop_if_asked(progress)?;
         // First the list: after a crash, a restore must not bring back rows that were erased.
-        ErasureList::record(home, &entries)?;
+        ErasureList::record(home, &entries, history.newest_ms)?;
         let commit = |(database, plan): (Box<dyn EditableDatabase>, DatabasePlan)| {
             Ok(DatabasePlan {
                 warnings: database.commit()?,
@@ -136,10 +159,18 @@ impl<'a> PlannedErasure<'a> {
         let done = open
             .into_iter()
             .map(commit)
-            .collect::<Result<_, PrivacyError>>();
+            .collect::<Result<Vec<_>, PrivacyError>>();
         // An export that began before the commit still has the rows, so the entries need a later time.
-        ErasureList::record(home, &entries)?;
-        done
+        let time = ErasureList::record(home, &entries, history.newest_ms)?;
+        let mut plans = done?;
+        if let Some(last) = plans.last_mut() {
+            last.warnings.extend(future_warning(time));
+        }
+        Ok(CompletedErasure {
+            plans,
+            has_searched_all: self.has_searched_all,
+            entries: entries.iter().map(Entry::id).collect(),
+        })
     }
 }
 
@@ -151,8 +182,10 @@ fn erase(
     progress: &Progress,
 ) -> Result<(Vec<Step>, Person), PrivacyError> {
     let (mut first, mut changed, mut round) = (None, BTreeSet::new(), 0);
+    let mut bystanders = Bystanders::default();
     loop {
         let mut search = Search::new(stored, Box::new(&mut *database), progress)?;
+        bystanders.check(&mut search)?;
         let mut found = search.find(person)?;
         let mut plan = Plan::new(&mut search, &mut found, clock::now())?;
         // A trigger can set a column such as `updated_at` again, without any personal data.
@@ -173,7 +206,6 @@ fn erase(
         let left = edits
             .first()
             .map(|edit| search.schema.tables[edit.table].name().to_owned());
-        drop(search);
         let result = first.take().unwrap_or((plan.steps, found.person.clone()));
         let Some(table) = left else { return Ok(result) };
         if round == ROUNDS_MAX {
@@ -182,6 +214,8 @@ fn erase(
                 "nothing was erased; check the triggers and rules of this table",
             ));
         }
+        bystanders = Bystanders::read(stored, &mut search, &edits)?;
+        drop(search);
         database.edit(&edits)?;
         changed.extend(edits.iter().flat_map(|edit| {
             edit.values

@@ -6,17 +6,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use connectors::database::Value;
-use jiff::{Timestamp, ToSpan, civil::Date, tz::TimeZone};
+use jiff::{Timestamp, civil::Date, tz::TimeZone};
 use serde::Serialize;
 
 use super::blank::Columns;
 use crate::{
-    PrivacyError, Problem,
+    PrivacyError,
     input::Row,
     schema::{Schema, Table},
     subject::{
         found::{Found, neighbours},
-        map::{Retention, SubjectMap, TableRule, Treatment},
+        map::{SubjectMap, TableRule, Treatment},
         person,
         search::Search,
     },
@@ -83,14 +83,14 @@ impl Plan {
         found: &mut Found,
         now: Timestamp,
     ) -> Result<Self, PrivacyError> {
-        let mut decisions = by_rules(search, found, TimeZone::UTC.to_datetime(now).date())?;
+        let (mut plan, today) = (Self::default(), TimeZone::UTC.to_datetime(now).date());
+        let mut decisions = by_rules(search, found, today, &mut plan.warnings)?;
         protect_references(&search.schema, &search.map, found, &mut decisions)?;
         for row in found.parents.iter().chain(found.naming.keys().copied()) {
             decisions.entry(row).or_default();
         }
         let mut wanted = RowSet::default();
         wanted.extend(decisions.keys().copied());
-        let mut plan = Self::default();
         for index in children_first(&search.schema, &search.map) {
             let (table, rule) = (
                 &search.schema.tables[index],
@@ -230,6 +230,7 @@ fn by_rules(
     search: &mut Search<'_>,
     found: &Found,
     today: Date,
+    warnings: &mut BTreeSet<String>,
 ) -> Result<Decisions, PrivacyError> {
     let (mut decisions, mut kept) = (Decisions::new(), RowSet::default());
     for row in found.own.iter().chain(found.unshared.iter()) {
@@ -247,14 +248,16 @@ fn by_rules(
     }
     for (table, rule) in search.schema.tables.iter().zip(&search.map.rules) {
         if let Some(retention) = rule.as_ref().and_then(|rule| rule.retention) {
+            let mut undated = 0;
             Search::read(
                 &mut search.input,
                 &found.graph,
                 table,
                 &kept,
                 |number, row| {
-                    let until =
-                        Some(last_day(retention, row, today)?).filter(|until| *until >= today);
+                    let last = retention.last_day(row, today)?;
+                    undated += u64::from(last.is_none());
+                    let until = last.or(Some(Date::MAX)).filter(|until| *until >= today);
                     let action = Some(if until.is_some() {
                         Action::Keep
                     } else {
@@ -271,34 +274,13 @@ fn by_rules(
                     Ok(())
                 },
             )?;
+            warnings.extend((undated > 0).then(|| format!(
+                "rows of {} that are kept because `since` is not a date such as 2026-01-31: {undated}; correct the dates, and erase the person again",
+                table.name()
+            )));
         }
     }
     Ok(decisions)
-}
-
-/// Returns the last day on which a row must be kept. If its date is NULL, the time has not begun yet.
-fn last_day(retention: Retention, row: Row<'_>, today: Date) -> Result<Date, PrivacyError> {
-    let (years, since) = match retention {
-        Retention::Until(date) => return Ok(date),
-        Retention::Years { years, since } => (years, since),
-    };
-    let start = match row.value(since)? {
-        // A number could count seconds, milliseconds or days, and a wrong guess would delete the row too early.
-        Some(value) => value
-            .text
-            .get(..10)
-            .filter(|date| date.contains('-'))
-            .and_then(|date| date.parse().ok()),
-        None => Some(today),
-    };
-    let malformed = || {
-        Problem::new(
-            "the value is not a date such as 2026-01-31",
-            "use `until` instead of `years` and `since`",
-        )
-    };
-    let start: Date = start.ok_or_else(|| row.error_in(since, malformed()))?;
-    Ok(start.saturating_add(i32::from(years).years()))
 }
 
 /// Changes the decisions so that no remaining row refers to a deleted one.

@@ -2,52 +2,35 @@
 //!
 //! The snapshot is searched like a live database. A list of erased keys would miss rows that the application had deleted before.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use connectors::database::{Database, Scan, StoredDatabase};
+use connectors::database::{Database, StoredDatabase};
 use jiff::Timestamp;
 use protocol::manifest::SnapshotMeta;
 use snapshot::{
-    blocks::Blocks,
-    erased::{RowChanges, TableChanges},
-    keys::Identities,
-    open::OpenSnapshot,
-    progress::Progress,
+    blocks::Blocks, erased::TableChanges, keys::Identities, open::OpenSnapshot, progress::Progress,
 };
 
 use super::{
-    list::{Entry, ErasureList, source_tag},
-    plan::{Plan, RowEdit},
+    list::{ErasureList, future_warning},
+    origin::{Exports, Origin},
+    outcome::{Outcome, search},
 };
-use crate::{
-    PrivacyError,
-    input::{Input, Row},
-    rules::from_toml,
-    schema::{Schema, Table},
-    subject::{
-        map::{SubjectMap, adapted},
-        person::Person,
-        search::Search,
-    },
-};
-
-/// Table of SQLite with samples of indexed values.
-const SAMPLES: &str = "sqlite_stat4";
-
-/// Changes by table and position.
-type Edits = BTreeMap<usize, BTreeMap<u64, RowEdit>>;
+use crate::{PrivacyError, schema::Schema, subject::person::Person};
 
 /// Persons who were erased with the same map and tables, so that one search finds them all, and the time of the last erasure.
 type Groups = BTreeMap<(String, Vec<String>), (Person, i64)>;
 
 impl ErasureList {
-    /// Returns true if a person was erased from a source of a snapshot after its export began. `source` is its index.
+    /// Returns true if a person was erased from any database after the export of a snapshot began.
     #[must_use]
-    pub fn applies_to(&self, snapshot: &OpenSnapshot, source: usize) -> bool {
-        self.later_than(snapshot, source).next().is_some()
+    pub fn may_apply_to(&self, snapshot: &OpenSnapshot) -> bool {
+        let began = start_ms(&snapshot.manifest.snapshot);
+        self.entries.values().any(|time| began <= *time)
     }
 
-    /// Searches some sources of a snapshot for the erased persons, so that no restore of it writes their rows.
+    /// Searches some sources of a snapshot for the erased persons, so that no restore of it writes their rows. Rows stay if it is
+    /// uncertain whose they are: returns warnings about them.
     pub fn apply(
         &self,
         blocks: &Blocks<'_>,
@@ -55,76 +38,91 @@ impl ErasureList {
         sources: &[usize],
         identities: &Identities,
         progress: &Progress,
-    ) -> Result<(), PrivacyError> {
-        let (mut changes, progress) = (TableChanges::new(), &progress.uncounted());
-        for &source in sources
-            .iter()
-            .filter(|&&source| self.applies_to(snapshot, source))
-        {
-            let groups = self.groups(snapshot, source, identities)?;
-            let mut database = StoredDatabase::open(blocks, snapshot, source, progress)?;
-            let mut edits = Edits::new();
-            for ((map, tables), (person, time)) in groups {
-                let schema = Schema::read(database.description())?;
-                let map =
-                    SubjectMap::resolve(&adapted(from_toml(&map)?, &schema, &tables)?, &schema)?;
-                let input = Input::new(Box::new(&mut database), progress);
-                let mut search = Search {
-                    input,
-                    schema,
-                    map,
-                    warnings: Vec::new(),
-                };
-                let mut found = search.find(person)?;
-                let time = Timestamp::from_millisecond(time).unwrap_or_default();
-                merge(&mut edits, Plan::new(&mut search, &mut found, time)?);
+    ) -> Result<Vec<String>, PrivacyError> {
+        let (mut changes, mut warnings, progress) =
+            (TableChanges::new(), Vec::new(), &progress.uncounted());
+        for &source in sources {
+            let (mut outcome, origin) = (Outcome::default(), Origin::of(blocks, snapshot, source));
+            let [own, others] =
+                self.groups(snapshot, &origin, identities, &mut outcome.warnings)?;
+            let open = || StoredDatabase::open(blocks, snapshot, source, progress);
+            if !own.is_empty() {
+                let mut database = open()?;
+                for ((map, tables), (person, time)) in own {
+                    let (mut search, detached) = search(&mut database, &map, &tables, progress)?;
+                    outcome.erase(&mut search, &person, time, &detached)?;
+                }
+                let changed = outcome.changes(database, progress)?.into_iter();
+                changes.extend(changed.map(|(table, rows)| ((source as u32, table), rows)));
             }
-            let schema = Schema::read(database.description())?;
-            let mut input = Input::new(Box::new(database), progress);
-            for table in &schema.tables {
-                let rows = match edits.get(&table.index) {
-                    Some(rows) => row_changes(&mut input, table, |position| rows.get(&position))?,
-                    None if table.is_internal && table.name() == SAMPLES && !edits.is_empty() => {
-                        row_changes(&mut input, table, |_| Some(&None))?
-                    }
-                    None => continue,
-                };
-                changes.insert((source as u32, table.description.name.clone()), rows);
+            let compare = || {
+                let mut database = open()?;
+                others.iter().try_for_each(|((map, tables), (person, _))| {
+                    outcome.compare(&mut database, map, tables, person, progress)
+                })
+            };
+            // Erasures from other databases must not prevent a restore.
+            if let Some(Err(error)) = (!others.is_empty()).then(compare) {
+                outcome.warnings.insert(format!(
+                    "cannot search for persons who were erased from other databases: {error}"
+                ));
             }
+            let meta = &snapshot.manifest.sources[source];
+            if !outcome.doubts.is_empty() {
+                outcome.count_doubts(&Schema::read(open()?.description())?);
+            }
+            warnings.extend(
+                outcome
+                    .warnings
+                    .iter()
+                    .map(|warning| format!("{}: {warning}", meta.name)),
+            );
         }
         snapshot.erase(changes);
-        Ok(())
+        Ok(warnings)
     }
 
-    fn later_than(
-        &self,
-        snapshot: &OpenSnapshot,
-        source: usize,
-    ) -> impl Iterator<Item = (&Entry, &i64)> {
-        let (tag, began) = (
-            source_tag(&snapshot.manifest.sources[source]),
-            start_ms(&snapshot.manifest.snapshot),
-        );
-        self.entries
-            .iter()
-            .filter(move |(entry, time)| entry.source == tag && began <= **time)
-    }
-
+    /// Decrypts the erasures that are later than a snapshot. Returns those from the database of a source, and the others.
     fn groups(
         &self,
         snapshot: &OpenSnapshot,
-        source: usize,
+        origin: &Origin,
         identities: &Identities,
-    ) -> Result<Groups, PrivacyError> {
-        let (mut groups, mut everybody) = (Groups::new(), Person::default());
-        for (entry, &time) in self.later_than(snapshot, source) {
-            let erasure = entry.decrypt(identities)?;
-            everybody.extend(erasure.person.clone());
-            let (person, last) = groups.entry((erasure.map, erasure.tables)).or_default();
+        warnings: &mut BTreeSet<String>,
+    ) -> Result<[Groups; 2], PrivacyError> {
+        let (began, mut erasures, mut own_times) = (
+            start_ms(&snapshot.manifest.snapshot),
+            Vec::new(),
+            BTreeSet::new(),
+        );
+        for (entry, &time) in self.entries.iter().filter(|(_, time)| began <= **time) {
+            match entry.decrypt(identities) {
+                Ok(erasure) => {
+                    let is_own = origin.is_database_of(entry, &erasure.exports);
+                    own_times.extend(is_own.then_some(time));
+                    erasures.push((erasure, time, is_own));
+                }
+                Err(error) if origin.is_database_of(entry, &Exports::default()) => return Err(error),
+                Err(_) => drop(warnings.insert(
+                    "cannot decrypt later erasures, which seem to be from other databases; to check them, pass `--identity FILE`".to_owned(),
+                )),
+            }
+        }
+        warnings.extend(own_times.last().copied().and_then(future_warning));
+        // The entries of one command have the same time, and are about the same person.
+        erasures.retain(|(_, time, is_own)| *is_own || !own_times.contains(time));
+        let (mut groups, mut everybody) = ([Groups::new(), Groups::new()], Person::default());
+        for (erasure, time, is_own) in erasures {
+            if is_own {
+                everybody.extend(erasure.person.clone());
+            }
+            let (person, last) = groups[usize::from(!is_own)]
+                .entry((erasure.map, erasure.tables))
+                .or_default();
             person.extend(erasure.person);
             *last = time.max(*last);
         }
-        groups
+        groups[0]
             .values_mut()
             .for_each(|(person, _)| person.add_evidence(&everybody));
         Ok(groups)
@@ -146,51 +144,4 @@ fn start_ms(snapshot: &SnapshotMeta) -> i64 {
             .map_or(i64::MIN, Timestamp::as_millisecond)
     };
     i64::from_str_radix(&digits, 16).unwrap_or_else(|_| created())
-}
-
-/// Adds the changes of a plan. A deletion overrides new values.
-fn merge(edits: &mut Edits, plan: Plan) {
-    for (table, rows) in plan.edits {
-        for (position, new) in rows {
-            match (
-                edits
-                    .entry(table)
-                    .or_default()
-                    .entry(position)
-                    .or_insert(Some(BTreeMap::new())),
-                new,
-            ) {
-                (Some(known), Some(new)) => known.extend(new),
-                (known, _) => *known = None,
-            }
-        }
-    }
-}
-
-fn row_changes<'e>(
-    input: &mut Input<'_>,
-    table: &Table,
-    edit: impl Fn(u64) -> Option<&'e RowEdit>,
-) -> Result<RowChanges, PrivacyError> {
-    let (mut changes, mut fields, codec) = (RowChanges::default(), Vec::new(), &table.codec);
-    input.lines(Scan::all(table.index), |position, line| {
-        let Some(edit) = edit(position) else {
-            return Ok(());
-        };
-        let mut new = Vec::new();
-        if let Some(values) = edit {
-            let row = Row::split(table, position, line, &mut fields)?;
-            codec.begin_row(&mut new);
-            for column in 0..table.columns.len() {
-                match values.get(&column) {
-                    Some(value) => codec.write_value(column, value.as_ref(), &mut new),
-                    None => codec.write_field(column, row.field(column), &mut new),
-                }
-            }
-            codec.end_row(&mut new);
-        }
-        changes.insert(line, new);
-        Ok(())
-    })?;
-    Ok(changes)
 }

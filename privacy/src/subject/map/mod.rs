@@ -9,13 +9,14 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 
 use connectors::tables::TablePattern;
-use jiff::civil::Date;
+use jiff::{ToSpan, civil::Date};
 use serde::Deserialize;
 
 pub use stored::{Classification, Decisions, MapUpdate, StoredMap, classification};
 
 use crate::{
     PrivacyError, Problem,
+    input::Row,
     map::{Map, Reference, ResolvedMap, Role},
     schema::{Schema, Table},
 };
@@ -25,7 +26,7 @@ use crate::{
 #[serde(deny_unknown_fields, default)]
 pub struct PersonalTable {
     identifiers: Vec<String>,
-    via: Vec<String>,
+    pub(super) via: Vec<String>,
     about: Vec<String>,
     shared: bool,
     provided: Vec<String>,
@@ -60,6 +61,27 @@ pub(super) enum Retention {
         years: u8,
         since: usize,
     },
+}
+
+impl Retention {
+    /// Returns the last day on which a row must be kept, or `None` if its date is malformed. With NULL, the time begins today.
+    pub(super) fn last_day(self, row: Row<'_>, today: Date) -> Result<Option<Date>, PrivacyError> {
+        let (years, since) = match self {
+            Self::Until(date) => return Ok(Some(date)),
+            Self::Years { years, since } => (years, since),
+        };
+        // A number could count seconds, milliseconds or days, and a wrong guess would delete the row too early.
+        let parse = |text: &str| {
+            text.get(..10)
+                .filter(|date| date.contains('-'))?
+                .parse()
+                .ok()
+        };
+        let start: Option<Date> = row
+            .value(since)?
+            .map_or(Some(today), |value| parse(&value.text));
+        Ok(start.map(|start| start.saturating_add(i32::from(years).years())))
+    }
 }
 
 /// A [`PersonalTable`] with the positions of its columns.

@@ -1,6 +1,7 @@
 //! Requests of data subjects: the map, access, portability and erasure, in PostgreSQL and SQLite.
 
 mod access;
+mod doubts;
 mod erase;
 mod restore;
 
@@ -232,17 +233,27 @@ fn requests_have_due_dates_and_answers_close_them() {
         added,
         "1  erasure      received 2020-01-31  due 2020-02-29  OVERDUE"
     );
-    assert!(
-        shop.ok("subject requests extend 1")
-            .contains("due 2020-04-30")
-    );
-    shop.ok("subject requests add access canary@example.org");
+    shop.run("subject requests extend 1")
+        .failed(1, "its first month has ended");
+    let added = shop.ok("subject requests add access canary@example.org");
+    assert!(shop.ok("subject requests extend 2") > added);
     shop.ok("subject requests add erasure other@example.org");
     shop.run("subject requests add access x --received 2999-01-01")
         .failed(2, "in the future");
     assert!(has_canary(shop.ok("subject requests")));
+    shop.sql("CREATE TABLE jobs (state text)");
+    let incomplete = shop
+        .run("subject erase canary@example.org --yes")
+        .succeeded();
+    assert!(incomplete.stderr.contains("request 1 stays open"));
+    assert!(shop.ok("subject requests").contains("OVERDUE"));
+    shop.ok("subject map DB --not-personal jobs");
     shop.ok("subject erase CANARY@example.org --yes");
-    shop.ok("subject requests close 2");
+    shop.ok("subject requests close 2 --reason withdrawn");
+    assert!(shop.ok("subject requests").contains("withdrawn"));
+    let file =
+        fs::read_to_string(shop.sandbox.home().join("subjects/requests.json")).expect("reads");
+    assert!(!(file + &shop.ok("log show --details --json")).contains("withdrawn"));
     shop.run("subject requests close 2")
         .failed(1, "no open request 2");
     let listed = shop.run("subject requests --json").succeeded();

@@ -1,0 +1,149 @@
+//! Makes the new values in a restore satisfy CHECK constraints. No operator is there to choose others, as in a live erasure.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use connectors::database::Value;
+
+use super::plan::Plan;
+use crate::{
+    PrivacyError,
+    input::Row,
+    schema::{Condition, ConstraintKind, Evaluator, Schema, Table},
+    subject::{
+        map::TableRule,
+        search::{Search, all_columns},
+    },
+};
+
+type Values = BTreeMap<usize, Option<Value<'static>>>;
+
+struct Check {
+    columns: Vec<usize>,
+    /// `None` if only the database can evaluate the constraint.
+    condition: Option<Condition>,
+}
+
+/// Replaces each refused value with a random text of the old form. If that is refused too, the column keeps its value. Returns
+/// the number of such rows for each `TABLE.COLUMN`.
+pub(super) fn satisfy(
+    search: &mut Search<'_>,
+    plan: &mut Plan,
+) -> Result<BTreeMap<String, u64>, PrivacyError> {
+    let (evaluator, mut kept) = (Evaluator::new(search.schema.syntax), BTreeMap::new());
+    for (index, edits) in &mut plan.edits {
+        let table = &search.schema.tables[*index];
+        let checks = checks(&search.schema, table);
+        let Some(rule) = search.map.rules[*index]
+            .as_ref()
+            .filter(|_| !checks.is_empty())
+        else {
+            continue;
+        };
+        search.input.rows(table, &all_columns(table), |row| {
+            let Some(Some(values)) = edits.get_mut(&row.number) else {
+                return Ok(());
+            };
+            let mut tried = BTreeSet::new();
+            while let Some(refused) = first_refused(&evaluator, &checks, rule, row, values)? {
+                for column in refused {
+                    let is_new = table.columns[column].domain.is_text() && tried.insert(column);
+                    if let Some(old) = row.value(column)?.filter(|_| is_new) {
+                        values.insert(column, Some(Value::text(same_form(&old.text, row.number))));
+                    } else {
+                        values.remove(&column);
+                        *kept.entry(table.label(column)).or_default() += 1;
+                    }
+                }
+            }
+            Ok(())
+        })?;
+    }
+    Ok(kept)
+}
+
+fn checks(schema: &Schema, table: &Table) -> Vec<Check> {
+    let of_types = table
+        .columns
+        .iter()
+        .enumerate()
+        .flat_map(|(position, column)| {
+            let constraints = column
+                .domain
+                .named
+                .iter()
+                .filter_map(|name| schema.declarations.constraints.get(name));
+            constraints
+                .flatten()
+                .map(move |constraint| (constraint, Some(position)))
+        });
+    let all = schema
+        .constraints(table)
+        .map(|constraint| (constraint, None))
+        .chain(of_types);
+    all.filter(|(constraint, _)| matches!(constraint.kind, ConstraintKind::Check))
+        .map(|(constraint, value)| Check {
+            columns: value.map_or_else(
+                || schema.mentioned(table, &constraint.expression),
+                |column| vec![column],
+            ),
+            condition: Condition::new(schema, table, &constraint.expression, value).ok(),
+        })
+        .collect()
+}
+
+/// Returns the changed columns of the first constraint that the changed row may violate.
+fn first_refused(
+    evaluator: &Evaluator,
+    checks: &[Check],
+    rule: &TableRule,
+    row: Row<'_>,
+    values: &Values,
+) -> Result<Option<Vec<usize>>, PrivacyError> {
+    for check in checks {
+        let changed: Vec<usize> = check
+            .columns
+            .iter()
+            .copied()
+            .filter(|column| values.contains_key(column))
+            .collect();
+        let is_satisfied = match &check.condition {
+            _ if changed.is_empty() => true,
+            Some(condition) => {
+                let value = |column: &usize| {
+                    values
+                        .get(column)
+                        .map_or_else(|| row.value(*column), |new| Ok(new.clone()))
+                };
+                let new = condition
+                    .columns
+                    .iter()
+                    .map(value)
+                    .collect::<Result<Vec<_>, _>>()?;
+                evaluator
+                    .evaluate(condition, new.iter().map(Option::as_ref))
+                    .is_ok_and(|result| result != Some(false))
+            }
+            // The operator chose the value, or it is NULL, which a check of one column accepts.
+            None => changed.iter().all(|column| {
+                rule.replacements.contains_key(column)
+                    || (values[column].is_none() && check.columns.len() == 1)
+            }),
+        };
+        if !is_satisfied {
+            return Ok(Some(changed));
+        }
+    }
+    Ok(None)
+}
+
+/// Replaces each digit and each letter with a random one, which depends only on the seed.
+fn same_form(text: &str, seed: u64) -> String {
+    let mut random = fastrand::Rng::with_seed(seed);
+    let replace = |c: char| match c {
+        _ if c.is_numeric() => random.char('1'..='9'),
+        _ if c.is_uppercase() => random.uppercase(),
+        _ if c.is_alphabetic() => random.lowercase(),
+        _ => c,
+    };
+    text.chars().map(replace).collect()
+}

@@ -1,0 +1,263 @@
+//! Searches one source of a snapshot for erased persons, and collects the changes and the doubts.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use connectors::database::{Database, Scan, StoredDatabase};
+use jiff::Timestamp;
+use snapshot::{erased::RowChanges, progress::Progress};
+
+use super::{
+    checks,
+    plan::{Plan, RowEdit},
+    recognise::{Rows, recognise},
+};
+use crate::{
+    PrivacyError,
+    input::{Input, Row},
+    map::Map,
+    rules::from_toml,
+    schema::{Schema, Table},
+    subject::{
+        found::Found,
+        map::{SubjectMap, adapted, table_names},
+        person::Person,
+        search::Search,
+    },
+    subset::edges::ABSENT,
+};
+
+/// Table of SQLite with samples of indexed values.
+const SAMPLES: &str = "sqlite_stat4";
+
+/// Changes by table and position.
+type Edits = BTreeMap<usize, BTreeMap<u64, RowEdit>>;
+
+/// Advice for rows that a restore keeps, although they may be an erased person's.
+const ADVICE: &str = "check them, and run `souverain subject erase` on the restored database if they are the person's";
+
+/// The result of searching one source.
+#[derive(Default)]
+pub(super) struct Outcome {
+    edits: Edits,
+    /// Rows that the searches have attributed to erased persons, or found to name them.
+    settled: Rows,
+    /// Rows that may be those of erased persons, by the reason.
+    pub(super) doubts: BTreeMap<&'static str, Rows>,
+    pub(super) warnings: BTreeSet<String>,
+}
+
+impl Outcome {
+    /// Plans the erasure of persons from their own database.
+    pub(super) fn erase(
+        &mut self,
+        search: &mut Search<'_>,
+        person: &Person,
+        time_ms: i64,
+        detached: &[usize],
+    ) -> Result<(), PrivacyError> {
+        let (confirmed, similar) = recognise(search, person)?;
+        self.doubt(
+            "have the key or an identifier of an erased person, but too little else agrees",
+            similar,
+        );
+        let mut found = search.find(confirmed)?;
+        let known = found.own.iter().chain(found.naming.keys().copied());
+        self.settled
+            .extend(known.map(|row| found.graph.locate(row)));
+        if !search
+            .input
+            .database
+            .description()
+            .source
+            .selection
+            .is_everything()
+        {
+            let rows = orphans(search, &mut found, detached)?;
+            self.doubt("refer to rows that the snapshot leaves out, which may be those of an erased person", rows);
+        }
+        let mut plan = Plan::new(
+            search,
+            &mut found,
+            Timestamp::from_millisecond(time_ms).unwrap_or_default(),
+        )?;
+        for (column, rows) in checks::satisfy(search, &mut plan)? {
+            self.warnings.insert(format!(
+                "rows of an erased person in which {column} keeps its value, because of a CHECK constraint: {rows}; overwrite it in the restored database"
+            ));
+        }
+        self.warnings.append(&mut plan.warnings);
+        merge(&mut self.edits, plan);
+        Ok(())
+    }
+
+    /// Looks for persons who were erased from another database, which can be the same one with a new name or address.
+    pub(super) fn compare(
+        &mut self,
+        database: &mut StoredDatabase<'_>,
+        map: &str,
+        tables: &[String],
+        person: &Person,
+        progress: &Progress,
+    ) -> Result<(), PrivacyError> {
+        let schema = Schema::read(database.description())?;
+        let names = table_names(&schema);
+        let common = tables
+            .iter()
+            .filter(|table| names.contains(table.as_str()))
+            .count();
+        if 2 * common >= names.len() {
+            let (_, similar) = recognise(&mut search(database, map, tables, progress)?.0, person)?;
+            self.doubt("may be those of a person who was erased from a database with the same tables, but perhaps not from this one", similar);
+        }
+        Ok(())
+    }
+
+    fn doubt(&mut self, reason: &'static str, rows: Rows) {
+        if !rows.is_empty() {
+            self.doubts.entry(reason).or_default().extend(rows);
+        }
+    }
+
+    /// Adds a warning for each table with rows in doubt.
+    pub(super) fn count_doubts(&mut self, schema: &Schema) {
+        let mut counts = BTreeMap::<_, u64>::new();
+        for (reason, rows) in &self.doubts {
+            for (table, _) in rows.difference(&self.settled) {
+                *counts
+                    .entry((schema.tables[*table].name(), reason))
+                    .or_default() += 1;
+            }
+        }
+        let warning = |((table, reason), count)| {
+            format!("rows of {table} that are restored, although they {reason}: {count}; {ADVICE}")
+        };
+        self.warnings.extend(counts.into_iter().map(warning));
+    }
+
+    /// Returns the changed lines of each table, by the name of its stream.
+    pub(super) fn changes(
+        &self,
+        database: StoredDatabase<'_>,
+        progress: &Progress,
+    ) -> Result<Vec<(String, RowChanges)>, PrivacyError> {
+        let schema = Schema::read(database.description())?;
+        let (mut input, mut changes) = (Input::new(Box::new(database), progress), Vec::new());
+        for table in &schema.tables {
+            let rows = match self.edits.get(&table.index) {
+                Some(rows) => row_changes(&mut input, table, |position| rows.get(&position))?,
+                None if table.is_internal && table.name() == SAMPLES && !self.edits.is_empty() => {
+                    row_changes(&mut input, table, |_| Some(&None))?
+                }
+                None => continue,
+            };
+            changes.push((table.description.name.clone(), rows));
+        }
+        Ok(changes)
+    }
+}
+
+/// Prepares a search with the map of an erasure. Also returns the tables that are not searched, because the export left out the
+/// table that says whose their rows are.
+pub(super) fn search<'a>(
+    database: &'a mut StoredDatabase<'_>,
+    map: &str,
+    tables: &[String],
+    progress: &Progress,
+) -> Result<(Search<'a>, Vec<usize>), PrivacyError> {
+    let (schema, declared): (_, Map) = (Schema::read(database.description())?, from_toml(map)?);
+    let mut map = SubjectMap::resolve(&adapted(declared.clone(), &schema, tables)?, &schema)?;
+    let is_partial = !database.description().source.selection.is_everything();
+    let with_via = declared
+        .personal
+        .iter()
+        .filter(|(_, rule)| is_partial && !rule.via.is_empty());
+    let with_via = with_via.flat_map(|(name, _)| schema.find(name).unwrap_or_default());
+    let mut detached: Vec<usize> = with_via.map(|table| table.index).collect();
+    detached.retain(|&table| {
+        map.rules[table]
+            .as_ref()
+            .is_none_or(|rule| rule.via.is_empty())
+    });
+    detached.iter().for_each(|&table| map.rules[table] = None);
+    let input = Input::new(Box::new(database), progress);
+    Ok((
+        Search {
+            input,
+            schema,
+            map,
+            warnings: Vec::new(),
+        },
+        detached,
+    ))
+}
+
+/// Returns the rows that belong to rows which are not in the snapshot.
+fn orphans(
+    search: &mut Search<'_>,
+    found: &mut Found,
+    detached: &[usize],
+) -> Result<Rows, PrivacyError> {
+    let mut rows = Rows::new();
+    for (table, rule) in search.schema.tables.iter().zip(&search.map.rules) {
+        if detached.contains(&table.index) {
+            let count = search.input.lines(Scan::all(table.index), |_, _| Ok(()))?;
+            rows.extend((0..count).map(|position| (table.index, position)));
+        } else if rule.as_ref().is_some_and(|rule| !rule.via.is_empty()) {
+            for (position, row) in (0..).zip(found.graph.rows[table.index].clone()) {
+                found.graph.to_parents.neighbours(row, |parent| {
+                    if parent.row == ABSENT && search.map.is_via(parent.reference) {
+                        rows.insert((table.index, position));
+                    }
+                })?;
+            }
+        }
+    }
+    Ok(rows)
+}
+
+/// Adds the changes of a plan. A deletion overrides new values.
+fn merge(edits: &mut Edits, plan: Plan) {
+    for (table, rows) in plan.edits {
+        for (position, new) in rows {
+            match (
+                edits
+                    .entry(table)
+                    .or_default()
+                    .entry(position)
+                    .or_insert(Some(BTreeMap::new())),
+                new,
+            ) {
+                (Some(known), Some(new)) => known.extend(new),
+                (known, _) => *known = None,
+            }
+        }
+    }
+}
+
+fn row_changes<'e>(
+    input: &mut Input<'_>,
+    table: &Table,
+    edit: impl Fn(u64) -> Option<&'e RowEdit>,
+) -> Result<RowChanges, PrivacyError> {
+    let (mut changes, mut fields, codec) = (RowChanges::default(), Vec::new(), &table.codec);
+    input.lines(Scan::all(table.index), |position, line| {
+        let Some(edit) = edit(position) else {
+            return Ok(());
+        };
+        let mut new = Vec::new();
+        if let Some(values) = edit {
+            let row = Row::split(table, position, line, &mut fields)?;
+            codec.begin_row(&mut new);
+            for column in 0..table.columns.len() {
+                match values.get(&column) {
+                    Some(value) => codec.write_value(column, value.as_ref(), &mut new),
+                    None => codec.write_field(column, row.field(column), &mut new),
+                }
+            }
+            codec.end_row(&mut new);
+        }
+        changes.insert(line, new);
+        Ok(())
+    })?;
+    Ok(changes)
+}

@@ -1,0 +1,114 @@
+//! Recognises erased persons in an older state of their database, in which a key or an identifier can be somebody else's.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::{
+    PrivacyError,
+    input::Row,
+    schema::ColumnType,
+    subject::{
+        person::{self, Digest, KnownRow, Person},
+        search::{Search, all_columns},
+    },
+};
+
+/// Rows by their table and their position.
+pub(super) type Rows = BTreeSet<(usize, u64)>;
+
+/// Returns the references that strong agreement confirms, and all rows that have a key or an identifier of the persons.
+pub(super) fn recognise(
+    search: &mut Search<'_>,
+    erased: &Person,
+) -> Result<(Person, Rows), PrivacyError> {
+    let (mut confirmed, mut similar, no_rows) = (Person::default(), Rows::new(), BTreeMap::new());
+    for (table, rule) in search.schema.tables.iter().zip(&search.map.rules) {
+        let known = erased.rows.get(table.name()).unwrap_or(&no_rows);
+        let Some(rule) = rule
+            .as_ref()
+            .filter(|rule| !(known.is_empty() && rule.identifiers.is_empty()))
+        else {
+            continue;
+        };
+        let telling = person::evidence_columns(table, &[]);
+        let telling: Vec<usize> = telling
+            .into_iter()
+            .filter(|column| !rule.identifiers.contains(column))
+            .collect();
+        // Such a key says nothing that the identifier does not say.
+        let is_natural_key = table.primary.is_empty()
+            || table
+                .primary
+                .iter()
+                .any(|column| rule.identifiers.contains(column));
+        search.input.rows(table, &all_columns(table), |row| {
+            let (key, identifiers) = (
+                person::key(row)?,
+                person::identifiers(row, &rule.identifiers)?,
+            );
+            let named: BTreeSet<Digest> = identifiers
+                .intersection(&erased.identifiers)
+                .copied()
+                .collect();
+            if named.is_empty() && !known.contains_key(&key) {
+                return Ok(());
+            }
+            similar.insert((table.index, row.number));
+            let values = person::evidence(row, &telling)?;
+            let by_key = known
+                .get(&key)
+                .filter(|_| named.is_empty() || !is_natural_key);
+            if by_key.is_some_and(|known| is_same_holder(row, known, &identifiers, &values)) {
+                confirmed
+                    .rows
+                    .entry(table.name().to_owned())
+                    .or_default()
+                    .entry(key)
+                    .or_default();
+                return Ok(());
+            }
+            let mut holders = known
+                .values()
+                .filter(|known| !known.identifiers.is_disjoint(&named))
+                .peekable();
+            let agrees = |known: &KnownRow| {
+                agreement(known, &values).is_some_and(|count| count > 0 || is_natural_key)
+            };
+            if holders.peek().is_some() && !holders.any(agrees) {
+                confirmed.disputed.extend(&named);
+            }
+            Ok(())
+        })?;
+    }
+    confirmed.identifiers = &erased.identifiers - &confirmed.disputed;
+    Ok((confirmed, similar))
+}
+
+/// Returns true if a row is that of the erased person who had its key.
+fn is_same_holder(
+    row: Row<'_>,
+    known: &KnownRow,
+    identifiers: &BTreeSet<Digest>,
+    values: &[Digest],
+) -> bool {
+    let is_uuid = |&column: &usize| row.table.columns[column].domain.kind == ColumnType::Uuid;
+    let is_never_reused = matches!(&row.table.primary[..], [column] if is_uuid(column));
+    // One value, such as a last name, does not outweigh another address.
+    let needed = match identifiers.is_empty() || known.identifiers.is_empty() {
+        true => usize::from(!(values.is_empty() && known.values.is_empty())),
+        false => 2,
+    };
+    is_never_reused
+        || !known.identifiers.is_disjoint(identifiers)
+        || agreement(known, values).is_some_and(|count| count >= needed)
+}
+
+/// Returns the number of values that only the erased row had, or `None` if it did not have one of them.
+fn agreement(known: &KnownRow, values: &[Digest]) -> Option<usize> {
+    let is_consistent = values.iter().all(|value| known.values.contains(value));
+    is_consistent.then(|| {
+        values
+            .iter()
+            .filter(|value| known.evidence.contains(value))
+            .count()
+    })
+}
