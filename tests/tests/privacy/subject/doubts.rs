@@ -1,0 +1,290 @@
+//! Where it is uncertain whose rows are, they stay, and the command warns.
+
+use std::fs;
+
+use souverain_tests::program::{CommandOutput, Sandbox};
+
+use super::{Engine, Shop, has_canary, run, sqlite};
+
+const USERS: &str = "CREATE TABLE users (id integer PRIMARY KEY, email text, first_name text, last_name text); \
+                     CREATE TABLE orders (id integer PRIMARY KEY, user_id integer REFERENCES users); \
+                     CREATE TABLE newsletter (email text PRIMARY KEY); INSERT INTO newsletter VALUES ('bob@x.org'); \
+                     INSERT INTO users VALUES (1, 'alice@x.org', 'Alice', 'Martin'), (2, 'bob@x.org', 'Bob', 'Smith'); \
+                     INSERT INTO orders VALUES (1, 1), (2, 2)";
+
+fn ok(sandbox: &Sandbox, command: &str) -> String {
+    run(sandbox, command)
+        .succeeded()
+        .stdout
+        .trim_end()
+        .to_owned()
+}
+
+fn erase(sandbox: &Sandbox, file: &str, who: &str) {
+    ok(sandbox, &format!("subject map sqlite:{file}"));
+    ok(sandbox, &format!("subject erase {who} --yes"));
+}
+
+/// Checks whether a dump has a text, and that it has a warning, or else none.
+#[track_caller]
+fn assert_dump(
+    sandbox: &Sandbox,
+    arguments: &str,
+    (text, is_there): (&str, bool),
+    warning: Option<&str>,
+) {
+    let dump = run(sandbox, &format!("dump {arguments}")).succeeded();
+    assert_eq!(dump.stdout.contains(text), is_there, "{dump:#?}");
+    assert_eq!(
+        dump.stderr.contains(warning.unwrap_or("Warning")),
+        warning.is_some(),
+        "{dump:#?}"
+    );
+}
+
+#[test]
+fn erasure_applies_to_its_own_database_among_those_with_one_name() {
+    let sandbox = Sandbox::new();
+    for directory in ["a", "b"] {
+        fs::create_dir(sandbox.path(directory)).expect("creates");
+        sqlite(&sandbox, &format!("{directory}/crm.db"), USERS);
+    }
+    std::os::unix::fs::symlink("b/crm.db", sandbox.path("current.db")).expect("links");
+    let [both, a, link] = ["a/crm.db sqlite:b/crm.db", "a/crm.db", "current.db"].map(|files| {
+        let cid = ok(&sandbox, &format!("export sqlite:{files}"));
+        ok(&sandbox, &format!("car export {cid} {cid}.car"));
+        cid
+    });
+    erase(&sandbox, "b/crm.db", "bob@x.org");
+    ok(&sandbox, "subject erasures list");
+    let warning = Some("but perhaps not from this one: 1;");
+    for place in ["", ".car --home new -i home/identity.txt --erasures list"] {
+        assert_dump(
+            &sandbox,
+            &format!("{a}{place} users"),
+            ("bob", true),
+            warning,
+        );
+        assert_dump(
+            &sandbox,
+            &format!("{link}{place} users"),
+            ("bob", false),
+            None,
+        );
+        assert_dump(
+            &sandbox,
+            &format!("{both}{place} crm/users"),
+            ("bob", true),
+            warning,
+        );
+        assert_dump(
+            &sandbox,
+            &format!("{both}{place} crm-2/users"),
+            ("bob", false),
+            None,
+        );
+    }
+    fs::rename(sandbox.path("a/crm.db"), sandbox.path("renamed.db")).expect("renames");
+    erase(&sandbox, "renamed.db", "alice@x.org");
+    assert_dump(
+        &sandbox,
+        &format!("{a} users"),
+        ("alice", true),
+        Some("from this one: 2;"),
+    );
+}
+
+#[test]
+fn partial_agreement_erases_nobody() {
+    for (change, who, kept) in [
+        (
+            "UPDATE users SET email = 'carl@x.org', first_name = 'Carl' WHERE id = 1",
+            "carl@x.org",
+            "alice",
+        ),
+        (
+            "UPDATE users SET email = 'new@x.org', first_name = NULL, last_name = NULL WHERE id = 1",
+            "new@x.org",
+            "alice",
+        ),
+        (
+            "UPDATE users SET email = 'new@x.org' WHERE id = 2; INSERT INTO users VALUES (3, 'bob@x.org', 'Robert', 'Other')",
+            "users.id=3",
+            "bob",
+        ),
+    ] {
+        let sandbox = Sandbox::new();
+        sqlite(&sandbox, "app.db", USERS);
+        let old = ok(&sandbox, "export sqlite:app.db");
+        sqlite(&sandbox, "app.db", change);
+        erase(&sandbox, "app.db", who);
+        let warning = "rows of users that are restored, although they have the key or an identifier of an erased person, but too little else agrees: 1;";
+        assert_dump(
+            &sandbox,
+            &format!("{old} users"),
+            (kept, true),
+            Some(warning),
+        );
+        assert_eq!(
+            ok(&sandbox, &format!("dump {old} orders --format csv")),
+            "id,user_id\n1,1\n2,2"
+        );
+    }
+}
+
+#[test]
+fn warns_of_rows_whose_persons_the_snapshot_leaves_out() {
+    let sandbox = Sandbox::new();
+    sqlite(&sandbox, "app.db", USERS);
+    let old = ["--exclude-table users", "--table orders"]
+        .map(|option| ok(&sandbox, &format!("export sqlite:app.db {option}")));
+    erase(&sandbox, "app.db", "alice@x.org");
+    for cid in old {
+        let warning = "rows of orders that are restored, although they refer to rows that the snapshot leaves out";
+        assert_dump(
+            &sandbox,
+            &format!("{cid} orders --format csv"),
+            ("2,2", true),
+            Some(warning),
+        );
+    }
+}
+
+#[test]
+fn trigger_that_reaches_the_rows_of_others_prevents_the_erasure() {
+    for (engine, trigger) in [
+        (Engine::Sqlite, "CREATE TRIGGER wipe AFTER DELETE ON users BEGIN DELETE FROM visits; END"),
+        (Engine::Sqlite, "CREATE TRIGGER wipe AFTER DELETE ON users BEGIN UPDATE visits SET page = NULL; END"),
+        (
+            Engine::Postgres,
+            "CREATE FUNCTION wipe() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN DELETE FROM visits; RETURN NULL; END';
+             CREATE CONSTRAINT TRIGGER wipe AFTER DELETE ON users INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION wipe()",
+        ),
+    ] {
+        let shop = Shop::new(engine);
+        shop.sql(trigger);
+        let before = shop.rows();
+        shop.run("subject erase users.id=9 --yes").failed(1, "rows of the table visits that are not in the plan: 3");
+        assert_eq!(shop.rows(), before);
+    }
+}
+
+#[test]
+fn restore_satisfies_checks_and_keeps_rows_with_malformed_dates() {
+    for (engine, digits) in [
+        (Engine::Postgres, "phone ~ '^[0-9]+$'"),
+        (Engine::Sqlite, "phone NOT GLOB '*[^0-9]*'"),
+    ] {
+        let shop = Shop::new(engine);
+        shop.sql(&format!(
+            "ALTER TABLE users ADD phone text NOT NULL DEFAULT '0612345678' CHECK ({digits});
+             ALTER TABLE users ADD nickname text NOT NULL DEFAULT 'none' CHECK (nickname IN ('none', 'some'));
+             CREATE TABLE bills (user_id integer NOT NULL REFERENCES users, day text); INSERT INTO bills VALUES (9, '25/12/2026')"
+        ));
+        shop.ok("subject map DB");
+        shop.add_rule(
+            "bills",
+            "erase = \"keep\"\nground = \"law\"\nyears = 1\nsince = \"day\"",
+        );
+        let (old, target) = (shop.ok("export DB"), shop.new_target("restored"));
+        shop.sql("DELETE FROM bills");
+        shop.ok("subject erase users.id=9 --yes");
+        let warned = shop
+            .run(&format!("import {old} --into {target}"))
+            .succeeded()
+            .stderr;
+        assert!(
+            warned.contains("rows of bills that are kept")
+                && warned.contains("users.nickname keeps its value"),
+            "{warned}"
+        );
+        let query = format!(
+            "SELECT name, day FROM users JOIN bills ON user_id = id WHERE {digits} AND phone <> '0612345678'"
+        );
+        assert_eq!(shop.sql_in(&target, &query), "erased|25/12/2026\n");
+    }
+}
+
+#[test]
+fn copies_in_another_home_take_a_list_or_warn() {
+    let sandbox = Sandbox::new();
+    sqlite(&sandbox, "app.db", USERS);
+    ok(&sandbox, "export sqlite:app.db --car old.car");
+    erase(&sandbox, "app.db", "alice@x.org");
+    ok(&sandbox, "subject erasures list");
+    ok(&sandbox, "init --home new");
+    let export = "export --from old.car --tenant users.id=2 --shared newsletter";
+    for command in [export, "anonymize old.car --draft"] {
+        let command = format!("--home new {command} -i home/identity.txt");
+        assert!(
+            run(&sandbox, &command)
+                .succeeded()
+                .stderr
+                .contains("will not apply to the new snapshot")
+        );
+        assert!(
+            !run(&sandbox, &format!("{command} --erasures list"))
+                .succeeded()
+                .stderr
+                .contains("no list")
+        );
+    }
+    ok(&sandbox, "subject erase bob@x.org --yes");
+    ok(&sandbox, "subject erasures list");
+    let erased = run(
+        &sandbox,
+        &format!("--home new {export} -i home/identity.txt --erasures list"),
+    );
+    erased.failed(2, "no row has the value");
+    run(&sandbox, "export sqlite:app.db --erasures list")
+        .failed(2, "only apply to the rows of a snapshot");
+}
+
+#[test]
+fn lost_list_is_noticed_until_it_is_back_or_the_loss_is_accepted() {
+    let shop = Shop::new(Engine::Sqlite);
+    let dump = format!("dump {} users", shop.ok("export DB"));
+    shop.ok("subject erase canary@example.org --yes");
+    let list = shop.sandbox.home().join("subjects/erasures.txt");
+    for remedy in ["subject erasures --add list", "subject requests close 1"] {
+        fs::rename(&list, shop.sandbox.path("list")).expect("moves");
+        assert!(
+            shop.run(&dump)
+                .succeeded()
+                .stderr
+                .contains("lacks those of these requests")
+        );
+        assert!(
+            shop.run("audit --json")
+                .stdout
+                .contains("lacks those of these requests")
+        );
+        assert!(
+            !shop
+                .run(&format!("{dump} --erasures list"))
+                .succeeded()
+                .stderr
+                .contains("Warning")
+        );
+        shop.ok(remedy);
+        assert!(!shop.run(&dump).succeeded().stderr.contains("Warning"));
+    }
+}
+
+#[test]
+fn erasure_with_a_slow_clock_applies_to_the_newest_snapshot() {
+    let shop = Shop::new(Engine::Sqlite);
+    let old = shop.ok("export DB");
+    let mut erase = shop
+        .sandbox
+        .command(&["subject", "erase", "canary@example.org", "--yes"]);
+    erase
+        .env("LD_PRELOAD", "/usr/$LIB/faketime/libfaketimeMT.so.1")
+        .env("FAKETIME", "-10m");
+    erase
+        .env("NO_FAKE_STAT", "1")
+        .env("FAKETIME_DONT_FAKE_MONOTONIC", "1");
+    let erased = CommandOutput::of(erase.output().expect("runs")).succeeded();
+    assert!(erased.stderr.contains("dated in the future"), "{erased:#?}");
+    assert!(!has_canary(shop.ok(&format!("dump {old} users"))));
+}
