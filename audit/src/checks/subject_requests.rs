@@ -23,7 +23,7 @@ fn run(evidence: &Evidence<'_>) -> Vec<Finding> {
             return vec![
                 Finding::new(Status::Fail, message!("requests.unreadable"))
                     .because([cause])
-                    .fixed_by([evidence.command("subject requests list")]),
+                    .fixed_by([evidence.command("subject requests")]),
             ];
         }
     };
