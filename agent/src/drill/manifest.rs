@@ -30,7 +30,7 @@ use crate::migrate::read_back;
 /// Result of comparing all sources of one restore.
 #[derive(Debug, Default)]
 pub(super) struct Compared {
-    /// One for each source.
+    /// Has an item for each source.
     pub(super) sources: Vec<Comparison>,
     /// Streams that differ, each with its source.
     pub(super) different: Vec<String>,

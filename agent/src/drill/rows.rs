@@ -96,7 +96,7 @@ fn compare_table(
     Ok(drift)
 }
 
-/// One side of a comparison. If the database lacks the table, it has no rows.
+/// Side of a comparison. If the database lacks the table, it has no rows.
 struct Table<'a> {
     database: &'a mut dyn Database,
     table: Option<(usize, Key)>,

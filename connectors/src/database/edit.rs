@@ -20,7 +20,7 @@ pub trait EditableDatabase: Database {
     fn commit(self: Box<Self>) -> Result<Vec<String>, SourceError>;
 }
 
-/// The same change to some rows of a table.
+/// Change that applies to some rows of a table.
 pub struct Edit {
     /// Index in [`super::Description::tables`].
     pub table: usize,

@@ -1,4 +1,4 @@
-//! One fault for each check that the lab does not cover.
+//! Plants a fault for each check that the lab does not cover.
 
 use std::{fs, os::unix::fs::PermissionsExt};
 

@@ -41,7 +41,7 @@ pub enum Action {
     Leave,
 }
 
-/// The same action for some rows of a table.
+/// Action that applies to some rows of a table.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Step {
     pub table: String,

@@ -1,4 +1,4 @@
-//! Where it is uncertain whose rows are, they stay, and the command warns.
+//! Rows whose person is uncertain stay, and the command warns.
 
 use std::fs;
 
