@@ -196,6 +196,11 @@ fn all_members_learn_of_a_fork_and_freeze_the_log() {
         home.run(&["log", "fork", "cut.txt"]).failed(3, "");
     }
     a.run(&["export", "data"]).failed(3, "the log was forked");
+    let audited = a.run(&["audit"]).failed(3, "are not signed");
+    assert!(
+        audited.stdout.contains("log-integrity: the log is forked"),
+        "{audited:#?}"
+    );
     // `log forget` keeps the fork proof.
     c.ok(&["peer", "remove", &origin]);
     let forgotten = c.run(&["log", "forget", &origin, "--json"]).succeeded();

@@ -8,7 +8,7 @@ mod state;
 
 use std::{env, path::PathBuf};
 
-use audit::{Inputs, RecordedAudit, Status, envelope, quote, text::Language};
+use audit::{Inputs, RecordedAudit, Report, Status, envelope, quote, text::Language};
 use cid::Cid;
 use protocol::log::entry::Action;
 use serde::Serialize;
@@ -122,15 +122,13 @@ impl Output {
         let files = ReportFiles::create(self.oscal.as_deref(), self.html.as_deref())?;
         let report = audit::audit(&inputs(context, home)?)?;
         context.stop_if_interrupted()?;
-        context
-            .log_entry
-            .begin_with_late_check(home, Action::AUDIT)?;
-        let audit = RecordedAudit::store(home, report)?;
-        for digest in &audit.digests {
-            context.log_entry.add_subject(digest);
-        }
-        // Signed results that the log does not name must not exist.
-        context.log_entry.record_before_publishing()?;
+        let audit = record(context, home, report.clone()).or_else(|error| {
+            // The findings matter most when the log is forked or the disk is full.
+            print::findings(context, &report, self.language.get())?;
+            Err(error.with_more_hints(
+                "the findings above are not signed or recorded, and no file was written",
+            ))
+        })?;
         let written = files.publish(home, &audit, self.language.get());
         print::audit(context, &audit, self.language.get())?;
         written.map_err(|error| {
@@ -176,6 +174,19 @@ impl LanguageOption {
             _ => Language::English,
         }
     }
+}
+
+/// Stores the results, and adds their log entry. Signed results that the log does not name must not exist.
+fn record(context: &Context, home: &Home, report: Report) -> Result<RecordedAudit, CliError> {
+    context
+        .log_entry
+        .begin_with_late_check(home, Action::AUDIT)?;
+    let audit = RecordedAudit::store(home, report)?;
+    for digest in &audit.digests {
+        context.log_entry.add_subject(digest);
+    }
+    context.log_entry.record_before_publishing()?;
+    Ok(audit)
 }
 
 fn inputs<'a>(context: &Context, home: &'a Home) -> Result<Inputs<'a>, CliError> {

@@ -61,21 +61,7 @@ pub(super) fn audit(
     language: Language,
 ) -> Result<(), CliError> {
     let report = &audit.report;
-    for status in [
-        Status::Pass,
-        Status::Stated,
-        Status::NotApplicable,
-        Status::NotChecked,
-        Status::Fail,
-    ] {
-        for finding in report.with_status(status) {
-            context.ui.print_result(
-                "finding",
-                &json(finding, language),
-                text(report, finding, language),
-            )?;
-        }
-    }
+    findings(context, report, language)?;
     let changes = report.changes.iter().map(|change| JsonChange {
         check: &change.check,
         subject: change.subject.as_deref(),
@@ -97,6 +83,29 @@ pub(super) fn audit(
     context
         .ui
         .print_result("audit", &summary, format!("\n{}", summary.verdict))
+}
+
+pub(super) fn findings(
+    context: &Context,
+    report: &Report,
+    language: Language,
+) -> Result<(), CliError> {
+    for status in [
+        Status::Pass,
+        Status::Stated,
+        Status::NotApplicable,
+        Status::NotChecked,
+        Status::Fail,
+    ] {
+        for finding in report.with_status(status) {
+            context.ui.print_result(
+                "finding",
+                &json(finding, language),
+                text(report, finding, language),
+            )?;
+        }
+    }
+    Ok(())
 }
 
 fn json(finding: &Finding, language: Language) -> JsonFinding<'_> {
