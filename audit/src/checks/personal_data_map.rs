@@ -33,24 +33,27 @@ fn run(evidence: &Evidence<'_>) -> Vec<Finding> {
             .map(|map| classified(evidence, map).about(&map.database))
             .collect();
     }
-    let engines = evidence
-        .exports()
-        .filter_map(|snapshot| snapshot.coverage.as_ref())
-        .flat_map(|coverage| &coverage.engines);
-    if !engines
-        .into_iter()
-        .any(|engine| ["postgres", "sqlite"].contains(&engine.as_str()))
-    {
-        return vec![Finding::new(
-            Status::NotApplicable,
-            message!("map.no-database"),
-        )];
-    }
     let names = evidence.series.iter().map(|series| &series.name);
     let mut databases: Vec<_> = names
         .filter(|name| name.starts_with("sqlite:") || name.starts_with("postgres:"))
         .map(quote)
         .collect();
+    let coverages = || {
+        evidence
+            .exports()
+            .map(|snapshot| snapshot.coverage.as_ref())
+    };
+    let mut engines = coverages().flatten().flat_map(|coverage| &coverage.engines);
+    if databases.is_empty()
+        && !engines.any(|engine| ["postgres", "sqlite"].contains(&engine.as_str()))
+    {
+        return vec![match coverages().all(|coverage| coverage.is_some()) {
+            true => Finding::new(Status::NotApplicable, message!("map.no-database")),
+            // The log does not say which kinds of sources an export had.
+            false => Finding::new(Status::NotChecked, message!("map.none"))
+                .fixed_by([evidence.command("subject map DATABASE")]),
+        }];
+    }
     databases.extend(databases.is_empty().then(|| "DATABASE".to_owned()));
     let commands = databases
         .iter()
