@@ -62,7 +62,7 @@ impl Service {
             "import {} --source {name} --into {target}",
             made.succeeded().stdout
         );
-        run(&self.sandbox, &import).succeeded();
+        let _ = run(&self.sandbox, &import).succeeded();
         target
     }
 }
