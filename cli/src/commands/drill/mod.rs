@@ -249,7 +249,7 @@ impl Args {
         let own_identity = usable.filter(|_| !self.keys.is_any_given());
         let own_identity_file = own_identity.and_then(Home::identity_path);
         if !self.keys.is_any_given() && own_identity_file.is_none() {
-            return Err(CliError::usage("the drill has no key").with_hint("pass `--identity FILE`"));
+            return Err(CliError::usage("the drill has no key").with_hint("pass `--identity FILE`; in a plan, set `identity` in its table `drill` in plans.toml, or remove that table"));
         }
         let mut identity_files = self.keys.files();
         identity_files.extend(
