@@ -21,6 +21,8 @@ pub(super) fn recognise(
     erased: &Person,
 ) -> Result<(Person, Rows), PrivacyError> {
     let (mut confirmed, mut similar, no_rows) = (Person::default(), Rows::new(), BTreeMap::new());
+    // Identifiers of rows that the erased persons had at this time, and of rows that seem to be those of others.
+    let (mut held, mut contradicted) = (BTreeSet::new(), BTreeSet::new());
     for (table, rule) in search.schema.tables.iter().zip(&search.map.rules) {
         let known = erased.rows.get(table.name()).unwrap_or(&no_rows);
         let Some(rule) = rule
@@ -64,6 +66,7 @@ pub(super) fn recognise(
                     .or_default()
                     .entry(key)
                     .or_default();
+                held.extend(named);
                 return Ok(());
             }
             let mut holders = known
@@ -73,14 +76,35 @@ pub(super) fn recognise(
             let agrees = |known: &KnownRow| {
                 agreement(known, &values).is_some_and(|count| count > 0 || is_natural_key)
             };
-            if holders.peek().is_some() && !holders.any(agrees) {
-                confirmed.disputed.extend(&named);
+            match holders.peek().is_some() {
+                true if holders.any(agrees) => held.extend(named),
+                true => confirmed.disputed.extend(named),
+                false
+                    if rule.via.is_empty()
+                        && differs_from_other_tables(erased, &named, &values) =>
+                {
+                    contradicted.extend(named)
+                }
+                false => {}
             }
             Ok(())
         })?;
     }
+    confirmed.disputed.extend(contradicted.difference(&held));
     confirmed.identifiers = &erased.identifiers - &confirmed.disputed;
     Ok((confirmed, similar))
+}
+
+/// Returns true if a row has values such as a name, and the erased rows with its identifiers had only other ones.
+fn differs_from_other_tables(erased: &Person, named: &BTreeSet<Digest>, values: &[Digest]) -> bool {
+    let rows = erased.rows.values().flat_map(BTreeMap::values);
+    let rows = rows.filter(|known| !known.identifiers.is_disjoint(named));
+    // The values of a row include its identifiers.
+    let mut telling = rows
+        .filter(|known| known.values.len() > known.identifiers.len())
+        .peekable();
+    let shares_value = |known: &KnownRow| values.iter().any(|value| known.values.contains(value));
+    !values.is_empty() && telling.peek().is_some() && !telling.any(shares_value)
 }
 
 /// Returns true if a row is that of the erased person who had its key.

@@ -112,6 +112,12 @@ fn partial_agreement_erases_nobody() {
             "users.id=3",
             "bob",
         ),
+        (
+            "UPDATE users SET email = 'new@x.org' WHERE id = 1; CREATE TABLE leads (id integer PRIMARY KEY, email text, first_name text); \
+             INSERT INTO leads VALUES (1, 'alice@x.org', 'Zoe')",
+            "alice@x.org",
+            "alice",
+        ),
     ] {
         let sandbox = Sandbox::new();
         sqlite(&sandbox, "app.db", USERS);
