@@ -121,7 +121,16 @@ actions! {
     PLAN_SET = "plan.set": "A plan was added or changed through the API.";
     PLAN_REMOVE = "plan.remove": "A plan was removed through the API.";
     JOB_CANCEL = "job.cancel": "A job was cancelled.";
-    COPY = "copy": "A snapshot was written to a CAR file or a folder.";
+    COPY = "copy": "A snapshot was copied to a holder, a CAR file or a folder. For a peer, the second subject is its receipt.";
+    COPY_CHECK = "copy.check": "A holder failed the check of a copy, or passed it after a failure.";
+    COPY_RELEASE = "copy.release": "A holder no longer has to keep a snapshot.";
+    HOLDER_ADD = "holder.add": "A holder was added.";
+    HOLDER_REMOVE = "holder.remove": "A holder was removed. Its copies stay.";
+    HOLD = "hold": "Receipt: this node holds a complete copy. The subjects are the snapshot and the genesis of its owner's log.";
+    HOLD_RELEASE = "hold.release": "This node gave up a copy that its owner had released, or refused to do so.";
+    ERASE_RECEIPT = "erase.receipt": "Receipt: this node repeated the erasure of another node. The first subject is the entry of that erasure.";
+    REPAIR = "repair": "Damaged or missing blocks of a snapshot were fetched from holders.";
+    RECOVER = "recover": "Snapshots were recovered from a holder, or a peer proved that it has the identity of their owner.";
     AUDIT = "audit": "An audit was made. The first subject is the digest of its results.";
     AUDIT_STATE = "audit.state": "A person answered a question of the audit. The subject is the digest of the answer.";
     IDENTITY_BACKUP = "identity.backup": "A copy of the identity outside the home was tested.";
