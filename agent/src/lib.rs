@@ -1,6 +1,7 @@
 //! The agent of a home: its daemon, its audit log, and everything that it does over the network.
 
 pub mod control;
+pub mod copies;
 pub mod daemon;
 pub mod drill;
 pub mod http;

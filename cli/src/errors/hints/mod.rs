@@ -4,6 +4,7 @@
 //! asks a cause that it carries for the advice of that cause.
 
 mod audit;
+mod copies;
 mod drill;
 mod keys;
 mod log;
