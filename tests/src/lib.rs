@@ -24,6 +24,7 @@ pub mod program;
 pub mod python;
 pub mod relay;
 pub mod running;
+pub mod s3;
 pub mod tlog;
 pub mod web;
 pub mod wire;
