@@ -1,0 +1,69 @@
+//! Counts uploaded bytes, and keeps them within the limit of a holder.
+
+use std::{
+    sync::{Arc, atomic::Ordering},
+    time::Duration,
+};
+
+use network::{
+    node::{Budget, Budgets},
+    web::LastProgress,
+};
+use protocol::bitswap::Rates;
+use snapshot::progress::Progress;
+
+use super::StorageError;
+
+/// Number of bytes between two looks at the limit.
+pub(super) const SLICE_SIZE: usize = 256 << 10;
+const PAUSE_MAX: Duration = Duration::from_millis(100);
+
+#[derive(Clone, Debug)]
+pub(super) struct Meter {
+    budget: Budget,
+    pub(super) progress: Progress,
+    pub(super) last_progress: Arc<LastProgress>,
+}
+
+impl Meter {
+    pub(super) fn new(limit: Option<&str>, progress: &Progress) -> Result<Self, StorageError> {
+        let upload = limit
+            .map(str::parse)
+            .transpose()
+            .map_err(|_| StorageError::Limit)?;
+        let rates = Rates {
+            upload: upload.unwrap_or_default(),
+            ..Rates::default()
+        };
+        Ok(Self {
+            budget: Budgets::new(&rates).upload,
+            progress: progress.clone(),
+            last_progress: Arc::default(),
+        })
+    }
+
+    /// Counts bytes that are about to be sent, or returns the time to wait before asking again.
+    pub(super) fn take(&self, bytes: usize) -> Result<(), Duration> {
+        self.last_progress.update();
+        self.budget
+            .clone()
+            .check()
+            .map_err(|wait| wait.min(PAUSE_MAX))?;
+        self.budget.draw(bytes as u64);
+        self.progress
+            .bytes_read
+            .fetch_add(bytes as u64, Ordering::Relaxed);
+        Ok(())
+    }
+
+    /// As [`take`](Self::take), but blocks the thread until the limit allows the bytes.
+    pub(super) fn wait(&self, bytes: usize) -> Result<(), StorageError> {
+        while !self.progress.stop.load(Ordering::Relaxed) {
+            match self.take(bytes) {
+                Ok(()) => return Ok(()),
+                Err(wait) => std::thread::sleep(wait),
+            }
+        }
+        Err(StorageError::Interrupted)
+    }
+}
