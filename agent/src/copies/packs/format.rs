@@ -1,0 +1,221 @@
+//! Files at a directory or bucket: packs of blocks, and a record for each snapshot. `docs/copies.md` describes them.
+
+use std::ops::Range;
+
+use cid::Cid;
+use jiff::Timestamp;
+use protocol::{
+    block::{BLOCK_SIZE_MAX, digest_of, raw_cid, sha256},
+    car::{header_bytes, section_bytes},
+};
+use serde::{Deserialize, Serialize};
+
+/// Size in bytes at which a pack is complete.
+const PACK_SIZE: usize = 16 << 20;
+/// Maximum number of blocks in a pack, so that its index is a block too.
+const BLOCKS_MAX: usize = 16_384;
+const CID_LEN: usize = 36;
+/// Size of a CID and a length in the index.
+const ENTRY_SIZE: usize = CID_LEN + 4;
+const NAME_LEN: usize = 32;
+
+/// List of the packs that contain the blocks of a snapshot.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Record {
+    pub v: u8,
+    /// Time of the first complete copy.
+    pub since: Timestamp,
+    pub kept_until: Option<Timestamp>,
+    /// Name and number of blocks of each pack.
+    pub packs: Vec<(String, u32)>,
+}
+
+/// Blocks of a pack, with their ranges in the file.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Index {
+    bytes: Vec<u8>,
+}
+
+/// Pack that is being filled: a CARv1 file without roots, whose last block is its index.
+#[derive(Debug)]
+pub(super) struct PackWriter {
+    bytes: Vec<u8>,
+    index: Index,
+}
+
+impl Record {
+    /// Returns `None` if the bytes are no record of this version.
+    #[must_use]
+    pub fn parse(bytes: &[u8]) -> Option<Self> {
+        let record: Self = serde_json::from_slice(bytes).ok()?;
+        let is_valid = |(name, blocks): &(String, u32)| {
+            is_pack_name(name) && (1..=BLOCKS_MAX).contains(&(*blocks as usize))
+        };
+        (record.v == 1 && record.packs.iter().all(is_valid)).then_some(record)
+    }
+
+    #[must_use]
+    pub fn to_bytes(&self) -> Vec<u8> {
+        serde_json::to_vec(self).expect("plain structures serialize")
+    }
+}
+
+impl Index {
+    /// Returns `None` if the bytes are no index.
+    #[must_use]
+    pub fn parse(bytes: &[u8]) -> Option<Self> {
+        let is_valid = bytes.len().is_multiple_of(ENTRY_SIZE)
+            && bytes.len() <= BLOCKS_MAX * ENTRY_SIZE
+            && bytes
+                .chunks(ENTRY_SIZE)
+                .all(|entry| parse_entry(entry).is_some());
+        is_valid.then(|| Self {
+            bytes: bytes.to_vec(),
+        })
+    }
+
+    #[must_use]
+    pub fn as_bytes(&self) -> &[u8] {
+        &self.bytes
+    }
+
+    pub(super) fn count(&self) -> u32 {
+        (self.bytes.len() / ENTRY_SIZE) as u32
+    }
+
+    /// Returns the range of the index in a pack with this size and number of blocks.
+    pub(super) fn range(size: u64, blocks: u32) -> Range<u64> {
+        size.saturating_sub(u64::from(blocks) * ENTRY_SIZE as u64)..size
+    }
+
+    /// Returns each block with its range in the pack.
+    pub fn blocks(&self) -> impl Iterator<Item = (Cid, Range<u64>)> {
+        let mut end = header_bytes(&[]).len() as u64;
+        let entries = self.bytes.chunks(ENTRY_SIZE).filter_map(parse_entry);
+        entries.map(move |(cid, len)| {
+            let start = end + section_bytes(&cid, len).len() as u64;
+            end = start + len as u64;
+            (cid, start..end)
+        })
+    }
+}
+
+fn parse_entry(entry: &[u8]) -> Option<(Cid, usize)> {
+    let (cid, len) = entry.split_at_checked(CID_LEN)?;
+    let cid = Cid::try_from(cid)
+        .ok()
+        .filter(|cid| cid.encoded_len() == CID_LEN && digest_of(cid).is_some())?;
+    let len = u32::from_le_bytes(len.try_into().ok()?) as usize;
+    (1..=BLOCK_SIZE_MAX).contains(&len).then_some((cid, len))
+}
+
+impl PackWriter {
+    pub(super) fn new() -> Self {
+        let mut bytes = Vec::with_capacity(PACK_SIZE + 2 * BLOCK_SIZE_MAX);
+        bytes.extend_from_slice(&header_bytes(&[]));
+        Self {
+            bytes,
+            index: Index::default(),
+        }
+    }
+
+    /// Adds a checked block of a snapshot.
+    pub(super) fn add(&mut self, cid: &Cid, block: &[u8]) {
+        self.bytes
+            .extend_from_slice(&section_bytes(cid, block.len()));
+        self.bytes.extend_from_slice(block);
+        self.index.bytes.extend_from_slice(&cid.to_bytes());
+        self.index
+            .bytes
+            .extend_from_slice(&(block.len() as u32).to_le_bytes());
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.index.bytes.is_empty()
+    }
+
+    pub(super) fn is_full(&self) -> bool {
+        self.bytes.len() >= PACK_SIZE || self.index.count() as usize == BLOCKS_MAX
+    }
+
+    pub(super) fn finish(mut self) -> (Vec<u8>, Index) {
+        let index = &self.index.bytes;
+        self.bytes
+            .extend_from_slice(&section_bytes(&raw_cid(&sha256(index)), index.len()));
+        self.bytes.extend_from_slice(index);
+        (self.bytes, self.index)
+    }
+}
+
+pub(super) fn is_pack_name(name: &str) -> bool {
+    name.len() == NAME_LEN && name.bytes().all(|b| matches!(b, b'0'..=b'9' | b'a'..=b'f'))
+}
+
+/// Returns the name of the file of a pack. The folder is empty if the address names it.
+pub(super) fn pack_file(folder: &str, name: &str) -> String {
+    format!("{folder}/packs/{name}.car")
+        .trim_start_matches('/')
+        .to_owned()
+}
+
+pub(super) fn record_file(folder: &str, root: &Cid) -> String {
+    format!("{folder}/snapshots/{root}.json")
+        .trim_start_matches('/')
+        .to_owned()
+}
+
+/// Returns the folder and the root in the name of a record.
+pub(super) fn parse_record_file(file: &str) -> Option<(&str, Cid)> {
+    let (rest, root) = file.strip_suffix(".json")?.rsplit_once('/')?;
+    let folder = rest.strip_suffix("snapshots")?.trim_end_matches('/');
+    let root = root.parse().ok()?;
+    let is_plain = folder.len() <= 128 && folder.bytes().all(|b| b.is_ascii_alphanumeric());
+    (is_plain && record_file(folder, &root) == file).then_some((folder, root))
+}
+
+#[cfg(test)]
+mod tests {
+    use protocol::car::Reader;
+
+    use super::*;
+
+    #[test]
+    fn pack_is_a_car_file_whose_index_finds_each_block() {
+        let blocks = [vec![1; 1], vec![2; 200], vec![3; 70_000]];
+        let mut writer = PackWriter::new();
+        for block in &blocks {
+            writer.add(&raw_cid(&sha256(block)), block);
+        }
+        let (bytes, index) = writer.finish();
+        let slice = |range: Range<u64>| &bytes[range.start as usize..range.end as usize];
+        assert_eq!(
+            Index::parse(slice(Index::range(bytes.len() as u64, 3))).as_ref(),
+            Some(&index)
+        );
+        let found: Vec<_> = index
+            .blocks()
+            .map(|(_, range)| slice(range).to_vec())
+            .collect();
+        assert_eq!(found, blocks);
+        let mut reader = Reader::new(&bytes[..]).expect("a header");
+        assert_eq!(
+            std::iter::from_fn(|| reader.next_block().expect("a valid block")).count(),
+            4
+        );
+    }
+
+    #[test]
+    fn rejects_names_that_leave_the_folder() {
+        let record = br#"{"v":1,"since":"2026-01-01T00:00:00Z","packs":[["../../../../../../../../../etc/x",1]]}"#;
+        assert_eq!(Record::parse(record), None);
+        let root = raw_cid(&[7; 32]);
+        assert_eq!(
+            parse_record_file(&record_file("node", &root)),
+            Some(("node", root))
+        );
+        assert_eq!(parse_record_file(&record_file("", &root)), Some(("", root)));
+        for folder in ["..", "a/b"] {
+            assert_eq!(parse_record_file(&record_file(folder, &root)), None);
+        }
+    }
+}
