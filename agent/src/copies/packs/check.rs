@@ -1,0 +1,169 @@
+//! Checks copies: finds all of their files, and reads samples or everything.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::atomic::Ordering,
+};
+
+use cid::Cid;
+use protocol::block;
+
+use super::{
+    Packs, Present,
+    format::{Index, pack_file, record_file},
+    parallel::{LARGE_REQUESTS, SMALL_REQUESTS, parallel},
+    random,
+    written::{Pack, Snapshot},
+};
+use crate::copies::{CopyError, Depth, Verdict};
+
+/// Number of blocks that a sample reads.
+const SAMPLE_BLOCKS: usize = 16;
+/// Number of records that a sample reads.
+const SAMPLE_RECORDS: usize = 4;
+
+pub(super) fn check(
+    holder: &Packs<'_>,
+    roots: &[Cid],
+    depth: Depth,
+) -> Result<Vec<Verdict>, CopyError> {
+    let mut used = BTreeSet::new();
+    for root in roots {
+        let packs = holder
+            .written
+            .snapshot(root)?
+            .map(|snapshot| snapshot.record.packs);
+        used.extend(packs.into_iter().flatten().map(|(name, _)| name));
+    }
+    let mut packs = holder.written.packs()?;
+    let files = used.iter().map(|name| pack_file(&holder.folder, name));
+    let present = holder.present(
+        files
+            .chain(roots.iter().map(|root| record_file(&holder.folder, root)))
+            .collect(),
+    )?;
+    packs.retain(|name, pack| used.contains(name) && holder.has_pack(&present, name, pack));
+    for name in damaged_packs(holder, &packs, depth)? {
+        if let Some(pack) = packs.remove(&name) {
+            holder.written.save_pack(
+                &name,
+                &Pack {
+                    is_damaged: true,
+                    ..pack
+                },
+            )?;
+        }
+    }
+    let sampled: Vec<usize> = (0..SAMPLE_RECORDS).map(|_| below(roots.len())).collect();
+    let verdicts = roots.iter().enumerate().map(|(index, root)| {
+        let is_read = depth == Depth::All || sampled.contains(&index);
+        verdict(holder, root, &present, &mut packs, is_read)
+    });
+    verdicts.collect()
+}
+
+fn verdict(
+    holder: &Packs<'_>,
+    root: &Cid,
+    present: &Present,
+    packs: &mut BTreeMap<String, Pack>,
+    is_read: bool,
+) -> Result<Verdict, CopyError> {
+    let file = record_file(&holder.folder, root);
+    let failed = |file| {
+        Ok(Verdict::Failed(format!(
+            "the file {file} is missing or damaged"
+        )))
+    };
+    let snapshot = holder.written.snapshot(root)?;
+    let Some(mut snapshot) = snapshot.filter(|snapshot| holder.has_record(present, root, snapshot))
+    else {
+        return failed(file);
+    };
+    if let Some(stamp) = snapshot.stamps.last().filter(|_| is_read)
+        && holder.storage.get(&file, stamp, 0..stamp.size)?.as_deref()
+            != Some(&snapshot.record.to_bytes())
+    {
+        holder.written.save_snapshot(
+            root,
+            &Snapshot {
+                is_damaged: true,
+                ..snapshot
+            },
+        )?;
+        return failed(file);
+    }
+    if let Some((name, _)) = snapshot
+        .record
+        .packs
+        .iter()
+        .find(|(name, _)| !packs.contains_key(name))
+    {
+        return failed(pack_file(&holder.folder, name));
+    }
+    let kept_until = holder.renew_locks(root, &mut snapshot, packs)?;
+    Ok(Verdict::Intact { kept_until })
+}
+
+/// Reads packs or samples of them, and returns the names of those with damage.
+fn damaged_packs(
+    holder: &Packs<'_>,
+    packs: &BTreeMap<String, Pack>,
+    depth: Depth,
+) -> Result<Vec<String>, CopyError> {
+    let packs: Vec<_> = packs
+        .iter()
+        .filter_map(|(name, pack)| Some((name, pack.stamp.as_ref()?, &pack.index)))
+        .collect();
+    let progress = holder.caller.progress;
+    let damaged = if depth == Depth::All {
+        progress.bytes_total.fetch_add(
+            packs.iter().map(|(_, stamp, _)| stamp.size).sum(),
+            Ordering::Relaxed,
+        );
+        parallel(LARGE_REQUESTS, packs.iter(), |(name, stamp, index)| {
+            holder.caller.stop_if_interrupted()?;
+            let bytes =
+                holder
+                    .storage
+                    .get(&pack_file(&holder.folder, name), stamp, 0..stamp.size)?;
+            progress.bytes_read.fetch_add(stamp.size, Ordering::Relaxed);
+            Ok((!bytes.is_some_and(|bytes| is_intact(&bytes, index))).then_some(*name))
+        })?
+    } else {
+        let choose = || {
+            let pack = below(packs.len());
+            Some((pack, below(packs.get(pack)?.2.count() as usize)))
+        };
+        let sample: BTreeSet<_> = (0..SAMPLE_BLOCKS).filter_map(|_| choose()).collect();
+        parallel(SMALL_REQUESTS, sample.into_iter(), |(pack, position)| {
+            let (name, stamp, index) = packs[pack];
+            let Some((cid, range)) = index.blocks().nth(position) else {
+                return Ok(Some(name));
+            };
+            let file = pack_file(&holder.folder, name);
+            let bytes = holder.storage.get(&file, stamp, range)?;
+            let stored =
+                holder
+                    .storage
+                    .get(&file, stamp, Index::range(stamp.size, index.count()))?;
+            let is_intact = bytes.is_some_and(|bytes| block::check(&cid, &bytes).is_ok())
+                && stored.as_deref() == Some(index.as_bytes());
+            Ok((!is_intact).then_some(name))
+        })?
+    };
+    Ok(damaged.into_iter().flatten().cloned().collect())
+}
+
+fn is_intact(pack: &[u8], index: &Index) -> bool {
+    pack.ends_with(index.as_bytes())
+        && index.blocks().all(|(cid, range)| {
+            let bytes = pack.get(range.start as usize..range.end as usize);
+            bytes.is_some_and(|bytes| block::check(&cid, bytes).is_ok())
+        })
+}
+
+/// Returns a random number below a limit, or 0.
+fn below(limit: usize) -> usize {
+    usize::from_le_bytes(random()) % limit.max(1)
+}

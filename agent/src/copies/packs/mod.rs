@@ -1,0 +1,266 @@
+//! Directories and buckets as holders. Each node has a folder of its own there, with packs of blocks and a record for each
+//! snapshot.
+
+mod check;
+mod fetch;
+mod finder;
+pub mod format;
+mod parallel;
+mod release;
+mod upload;
+mod written;
+
+use std::collections::{BTreeMap, HashMap};
+
+use bytes::Bytes;
+use cid::Cid;
+use jiff::{SignedDuration, Timestamp};
+use snapshot::clock;
+use store::Store;
+
+pub use self::finder::{Finder, Found};
+use self::{
+    fetch::Locations,
+    format::{pack_file, record_file},
+    parallel::{SMALL_REQUESTS, parallel},
+    written::{Pack, Snapshot, Written},
+};
+use super::{
+    Caller, Copied, CopyError, Depth, Holder, Settings, Verdict,
+    storage::{Stamp, Storage, StorageError},
+};
+use crate::pull::Scope;
+
+/// Maximum time that a lock lasts longer than it must, so that it is not extended every night.
+const LOCK_SLACK_MAX: SignedDuration = SignedDuration::from_hours(10 * 24);
+/// Duration of the lock on the file that tests the locks.
+const TEST_LOCK: SignedDuration = SignedDuration::from_hours(1);
+const README: &str = "This folder contains encrypted snapshots of Souverain. Do not change or delete single files: snapshots share them.\n\
+    `souverain recover --from THIS_FOLDER -i IDENTITY` lists the snapshots. The files in packs/ are CAR files of IPFS.\n";
+
+pub(super) struct Packs<'a> {
+    caller: Caller<'a>,
+    settings: Settings,
+    folder: String,
+    storage: Storage,
+    written: Written,
+}
+
+/// Files that the holder has now, by their names.
+type Present = HashMap<String, Stamp>;
+
+/// Dates for object locks.
+#[derive(Clone, Copy)]
+struct Lock {
+    /// A lock that ends earlier must be extended.
+    needed: Timestamp,
+    /// End of new and extended locks.
+    until: Timestamp,
+}
+
+impl<'a> Packs<'a> {
+    pub(super) fn open(caller: Caller<'a>, settings: &Settings) -> Result<Self, CopyError> {
+        let Settings {
+            address, options, ..
+        } = settings;
+        let storage = Storage::open(address, options, caller.environment, caller.progress)?;
+        Ok(Self {
+            caller,
+            folder: settings.folder(caller.home),
+            storage: storage.expect("the address is a directory or a bucket"),
+            written: Written::new(settings.directory(caller.home.path())),
+            settings: settings.clone(),
+        })
+    }
+
+    /// Lists the folder. Without that permission, asks for each of these files, unless there are none.
+    fn present(&self, files: Vec<String>) -> Result<Present, CopyError> {
+        match self.storage.list(&self.folder) {
+            Ok(listed) => return Ok(listed.into_iter().collect()),
+            // `object_store` also refuses a listing in which a foreign file has an unusual name.
+            Err(StorageError::Denied { .. } | StorageError::Request { .. })
+                if !files.is_empty() => {}
+            Err(StorageError::Denied { .. }) => {}
+            Err(error) => return Err(error.into()),
+        }
+        let found = parallel(SMALL_REQUESTS, files.into_iter(), |file| {
+            Ok(self.storage.head(&file)?.map(|stamp| (file, stamp)))
+        });
+        Ok(found?.into_iter().flatten().collect())
+    }
+
+    /// Returns true if the holder has a pack as it was written, as far as is known.
+    fn has_pack(&self, present: &Present, name: &str, pack: &Pack) -> bool {
+        !pack.is_damaged && is_present(present, &pack_file(&self.folder, name), pack.stamp.as_ref())
+    }
+
+    fn has_record(&self, present: &Present, root: &Cid, snapshot: &Snapshot) -> bool {
+        !snapshot.is_damaged
+            && is_present(
+                present,
+                &record_file(&self.folder, root),
+                snapshot.stamps.last(),
+            )
+    }
+
+    fn lock(&self) -> Option<Lock> {
+        let now = Timestamp::from_second(clock::now().as_second()).ok()?;
+        let needed = self
+            .settings
+            .kept_until(now)
+            .filter(|_| self.storage.can_lock())?;
+        let slack = SignedDuration::from_secs(needed.duration_since(now).as_secs() / 3);
+        let until = needed
+            .checked_add(slack.min(LOCK_SLACK_MAX))
+            .unwrap_or(needed);
+        Some(Lock { needed, until })
+    }
+
+    /// Writes a file, and reads its last bytes back: a holder can confirm a file that it has not stored.
+    fn put(
+        &self,
+        file: &str,
+        bytes: Bytes,
+        tail_len: usize,
+        until: Option<Timestamp>,
+    ) -> Result<Stamp, CopyError> {
+        let tail = bytes.slice(bytes.len() - tail_len..);
+        let stamp = self.storage.put(file, bytes, until)?;
+        let read = self
+            .storage
+            .get(file, &stamp, stamp.size - tail_len as u64..stamp.size)?;
+        match read == Some(tail) {
+            true => Ok(stamp),
+            false => Err(StorageError::Changed(file.to_owned()).into()),
+        }
+    }
+
+    /// Extends the locks of the record and the packs of a snapshot if they end too early. Returns the end of the first lock.
+    fn renew_locks(
+        &self,
+        root: &Cid,
+        snapshot: &mut Snapshot,
+        packs: &mut BTreeMap<String, Pack>,
+    ) -> Result<Option<Timestamp>, CopyError> {
+        let Some(lock) = self.lock() else {
+            return Ok(None);
+        };
+        let is_short = |stamp: &Stamp| stamp.locked_until < Some(lock.needed);
+        let used = snapshot
+            .record
+            .packs
+            .iter()
+            .filter_map(|(name, _)| packs.get_key_value(name));
+        let short: Vec<_> = used
+            .filter(|(_, pack)| pack.stamp.as_ref().is_some_and(is_short))
+            .collect();
+        let renewed = parallel(SMALL_REQUESTS, short.into_iter(), |(name, pack)| {
+            let mut pack = pack.clone();
+            if let Some(stamp) = &mut pack.stamp {
+                stamp.locked_until = Some(self.storage.extend_lock(
+                    &pack_file(&self.folder, name),
+                    stamp,
+                    lock.until,
+                )?);
+            }
+            self.written.save_pack(name, &pack)?;
+            Ok((name.clone(), pack))
+        })?;
+        packs.extend(renewed);
+        if let Some(stamp) = snapshot.stamps.last_mut().filter(|stamp| is_short(stamp)) {
+            stamp.locked_until = Some(self.storage.extend_lock(
+                &record_file(&self.folder, root),
+                stamp,
+                lock.until,
+            )?);
+            self.written.save_snapshot(root, snapshot)?;
+        }
+        let used = snapshot
+            .record
+            .packs
+            .iter()
+            .filter_map(|(name, _)| packs.get(name)?.stamp.as_ref());
+        Ok(used
+            .chain(snapshot.stamps.last())
+            .filter_map(|stamp| stamp.locked_until)
+            .min())
+    }
+}
+
+impl Holder for Packs<'_> {
+    fn test(&mut self) -> Result<Vec<String>, CopyError> {
+        let mut warnings = Vec::new();
+        // This request comes first, because its answer shows the clock of a bucket.
+        match self.storage.list(&self.folder) {
+            Err(StorageError::Denied { .. }) => warnings.push(
+                "the credentials cannot list the bucket: each copy needs more requests, and `souverain recover` needs other credentials or the CID".to_owned(),
+            ),
+            Err(StorageError::Request { .. }) | Ok(_) => {}
+            Err(error) => return Err(error.into()),
+        }
+        let file = format!("{}/README.txt", self.folder);
+        let put = |until| self.put(&file, README.into(), README.len(), until);
+        if self.lock().is_some() {
+            let until = Timestamp::from_second((clock::now() + TEST_LOCK).as_second()).ok();
+            let stamp = put(until)?;
+            // Only the next request tells whether the file is gone.
+            let _ = self.storage.delete(&file, &stamp);
+            if self.storage.get(&file, &stamp, 0..stamp.size)?.is_none() {
+                return Err(StorageError::NoLock.into());
+            }
+            return Ok(warnings);
+        }
+        match self.storage.delete(&file, &put(None)?) {
+            Err(StorageError::Denied { .. }) => warnings.push(
+                "the credentials cannot delete files: the copies of forgotten snapshots stay"
+                    .to_owned(),
+            ),
+            deleted => deleted
+                .map_err(CopyError::from)
+                .and_then(|()| put(None).map(drop))?,
+        }
+        Ok(warnings)
+    }
+
+    fn copy(&mut self, root: &Cid) -> Result<Copied, CopyError> {
+        upload::copy(self, root)
+    }
+
+    fn check(&mut self, roots: &[Cid], depth: Depth) -> Result<Vec<Verdict>, CopyError> {
+        check::check(self, roots, depth)
+    }
+
+    fn fetch(&mut self, root: &Cid, into: &Store) -> Result<u64, CopyError> {
+        let mut locations = Locations::default();
+        for (name, pack) in self.written.packs()? {
+            if let Some(stamp) = pack.stamp {
+                locations.add(pack_file(&self.folder, &name), stamp, &pack.index);
+            }
+        }
+        locations.fetch(
+            &self.storage,
+            root,
+            &Scope::Whole,
+            into,
+            self.caller.progress,
+        )
+    }
+
+    fn release(&mut self, root: &Cid, _entry: u64) -> Result<(), CopyError> {
+        release::release(self, root)
+    }
+}
+
+fn is_present(present: &Present, file: &str, stamp: Option<&Stamp>) -> bool {
+    present
+        .get(file)
+        .zip(stamp)
+        .is_some_and(|(found, stamp)| found.matches(stamp))
+}
+
+/// Returns random bytes.
+pub(super) fn random<const N: usize>() -> [u8; N] {
+    let mut bytes = [0; N];
+    getrandom::fill(&mut bytes).expect("the operating system has random bytes");
+    bytes
+}
