@@ -50,6 +50,28 @@ pub enum AddressError {
     Malformed(String),
 }
 
+impl Address {
+    /// Returns the text that names the holder in log entries and in `places.toml`.
+    #[must_use]
+    pub fn in_log(&self) -> String {
+        match self {
+            Self::Peer(peer) => peer.to_string(),
+            Self::Kubo(endpoint) => endpoint.to_string(),
+            Self::Service(name) => name.to_string(),
+            Self::Cluster(url) => url.to_string(),
+            Self::Directory(_) | Self::Bucket(_) => self.to_string(),
+        }
+    }
+
+    /// Removes the last folder from the address of a directory or bucket, and returns its name.
+    pub(super) fn pop(&mut self) -> Option<String> {
+        let text = self.to_string();
+        let (parent, last) = text.trim_end_matches('/').rsplit_once('/')?;
+        *self = format!("{parent}/").parse().ok()?;
+        Some(last.to_owned())
+    }
+}
+
 impl Cloud {
     const ALL: [Self; 3] = [Self::S3, Self::Google, Self::Azure];
 

@@ -10,6 +10,7 @@ use jiff::Timestamp;
 use snapshot::{catalog::CatalogError, name::Name, transfer::TransferError};
 use store::StoreError;
 
+use super::{AddressError, StorageError};
 use crate::log::LogError;
 
 #[derive(Debug, thiserror::Error)]
@@ -45,8 +46,24 @@ pub enum CopyError {
         #[source]
         cause: io::Error,
     },
+    #[error("the block {0} is missing or damaged in this home")]
+    DamagedBlock(Cid),
+    #[error(transparent)]
+    Address(#[from] AddressError),
+    #[error(transparent)]
+    Storage(StorageError),
     #[error("interrupted")]
     Interrupted,
+}
+
+impl From<StorageError> for CopyError {
+    fn from(error: StorageError) -> Self {
+        match error {
+            StorageError::Interrupted => Self::Interrupted,
+            StorageError::Locked(until) => Self::Kept(until),
+            error => Self::Storage(error),
+        }
+    }
 }
 
 impl CopyError {

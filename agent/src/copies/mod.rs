@@ -4,10 +4,15 @@
 //! do, keeps the [`Records`] of its copies, and writes the log entries.
 
 mod address;
+pub(crate) mod background;
 mod caller;
+mod copier;
+mod due;
 mod error;
+pub mod packs;
 mod records;
 pub(crate) mod settings;
+mod storage;
 
 use cid::Cid;
 use jiff::Timestamp;
@@ -16,9 +21,12 @@ use store::Store;
 pub use self::{
     address::{Address, AddressError, Bucket, Cloud},
     caller::{Caller, Environment},
+    copier::{Checked, Copier},
+    due::Due,
     error::CopyError,
     records::{CopyRecord, CopyState, Problem, Records},
     settings::{Options, Settings},
+    storage::{StorageError, endpoint_in, region_in},
 };
 
 /// Connection to a place that keeps copies.
@@ -82,14 +90,16 @@ pub enum Verdict {
 
 /// Connects to a holder.
 pub fn connect<'a>(
-    _caller: Caller<'a>,
+    caller: Caller<'a>,
     settings: &Settings,
 ) -> Result<Box<dyn Holder + 'a>, CopyError> {
     let unknown = || CopyError::Unknown(settings.name.clone());
     match &settings.address {
         Address::Peer(_) => Err(unknown()),
 
-        Address::Directory(_) | Address::Bucket(_) => Err(unknown()),
+        Address::Directory(_) | Address::Bucket(_) => {
+            Ok(Box::new(packs::Packs::open(caller, settings)?))
+        }
 
         Address::Kubo(_) | Address::Service(_) | Address::Cluster(_) => Err(unknown()),
     }

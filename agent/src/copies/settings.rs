@@ -10,9 +10,9 @@ use std::{
 use jiff::{Span, Timestamp, tz::TimeZone};
 use rustix::fs::{FlockOperation, flock};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
-use snapshot::{disk::durable_file, name::Name};
+use snapshot::{disk::durable_file, home::Home, name::Name};
 
-use super::{Address, CopyError};
+use super::{Address, Caller, CopyError, Environment, StorageError, connect, packs::Finder};
 
 const DIRECTORY: &str = "holders";
 const FILE: &str = "holder.json";
@@ -55,27 +55,84 @@ struct Stored {
 impl Settings {
     /// Returns all holders of a home, sorted by name.
     pub fn list(home: &Path) -> Result<Vec<Self>, CopyError> {
+        let names = Self::names(home)?;
+        names.iter().map(|name| Self::find(home, name)).collect()
+    }
+
+    /// Returns the sorted names of the holders of a home, also of those whose settings are damaged.
+    pub fn names(home: &Path) -> Result<Vec<Name>, CopyError> {
         let directory = home.join(DIRECTORY);
         let entries = match fs::read_dir(&directory) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
             entries => entries.map_err(CopyError::io("read", &directory))?,
         };
-        let mut all = Vec::new();
+        let mut names = Vec::new();
         for entry in entries {
-            let name = entry
-                .map_err(CopyError::io("read", &directory))?
-                .file_name();
-            match name
-                .to_string_lossy()
-                .parse()
-                .map(|name| Self::find(home, &name))
-            {
-                Ok(Err(CopyError::Unknown(_))) | Err(_) => {}
-                Ok(found) => all.push(found?),
-            }
+            let entry = entry.map_err(CopyError::io("read", &directory))?;
+            let name = entry.file_name().to_string_lossy().parse::<Name>().ok();
+            names.extend(name.filter(|_| entry.path().join(FILE).exists()));
         }
-        all.sort_by(|a, b| a.name.cmp(&b.name));
-        Ok(all)
+        names.sort();
+        Ok(names)
+    }
+
+    /// Tests a holder, and adds it to the home or changes its options. A new directory or bucket can have copies from an earlier
+    /// time, which are used again. Returns warnings for the user.
+    pub fn add(&mut self, caller: Caller<'_>) -> Result<Vec<String>, CopyError> {
+        let home = caller.home.path();
+        let folder = self.folder(caller.home);
+        if let Address::Directory(path) = &self.address {
+            // Other missing directories may be the mount point of a disk.
+            let parent = path.parent().unwrap_or(path);
+            if !parent.is_dir() {
+                return Err(StorageError::Unmounted(parent.to_owned()).into());
+            }
+            create_directory(&path.join(&folder))?;
+        }
+        let warnings = connect(caller, self)?.test()?;
+        match self.address {
+            Address::Directory(_) | Address::Bucket(_) if self.options.folder.is_none() => {
+                let mut finder = Finder::open(
+                    &self.address,
+                    &self.options,
+                    caller.environment,
+                    caller.progress,
+                )?;
+                finder.adopt(home, self, &folder)?;
+            }
+            _ => self.save(home)?,
+        }
+        Ok(warnings)
+    }
+
+    /// Deletes everything that a home knows about a holder.
+    pub fn remove(home: &Path, name: &Name) -> Result<(), CopyError> {
+        let directory = directory(home, name);
+        // After a kill, no other holder of this name must inherit the records. So the directory gets a name that none can have.
+        let removed = home.join(DIRECTORY).join(format!(".removed-{name}"));
+        let remove = || {
+            if removed.exists() {
+                fs::remove_dir_all(&removed)?;
+            }
+            fs::rename(&directory, &removed)?;
+            fs::remove_dir_all(&removed)
+        };
+        remove().map_err(CopyError::io("delete", &directory))
+    }
+
+    /// Returns false for a bucket whose credentials are in the environment of other commands.
+    pub(super) fn has_credentials(&self, environment: &Environment) -> bool {
+        !matches!(&self.address, Address::Bucket(_))
+            || self.options.credentials.is_some()
+            || environment
+                .variables()
+                .any(|(name, _)| !name.starts_with("SOUVERAIN_"))
+    }
+
+    /// Returns the folder of this node in a directory or bucket.
+    pub(super) fn folder(&self, home: &Home) -> String {
+        let folder = self.options.folder.clone();
+        folder.unwrap_or_else(|| home.peer_id().to_string())
     }
 
     pub fn find(home: &Path, name: &Name) -> Result<Self, CopyError> {

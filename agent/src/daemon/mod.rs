@@ -31,6 +31,7 @@ mod server;
 
 use self::server::{Service, Socket};
 use crate::{
+    copies::{Environment, background::Background},
     http::{HttpError, HttpOptions, Server},
     lock::{LOCK_TIMEOUT, Lock, StartError, lock_until, threads},
     log::{
@@ -48,6 +49,7 @@ const FORK_PROOF_DELAY: Duration = Duration::from_secs(1);
 pub struct Daemon {
     // The fields are dropped in this order. The socket comes late, so that no command connects to an agent
     // whose node is gone.
+    copies: Background,
     node: JoinHandle<()>,
     service: Arc<Service>,
     addresses: Vec<Multiaddr>,
@@ -91,6 +93,7 @@ impl Daemon {
         options: &NodeOptions,
         http: Option<&HttpOptions>,
         archive_log: Option<Span>,
+        environment: Environment,
         session: [u8; 16],
     ) -> Result<Self, DaemonError> {
         let has_no_members = Federation::load(home.path())?.members().next().is_none();
@@ -168,7 +171,7 @@ impl Daemon {
                 home.path().to_owned(),
                 node.clone(),
                 follower.clone(),
-                grown,
+                grown.clone(),
             )?
         };
         runtime.block_on(node.changed(shared_blocks.public_roots()));
@@ -180,7 +183,10 @@ impl Daemon {
             })?
         };
         tracing::info!(peer = %home.peer_id(), "agent started");
+        let copies =
+            Background::start(home, session, environment, grown).map_err(StartError::Threads)?;
         Ok(Self {
+            copies,
             node: task,
             service: Arc::new(Service {
                 home: home.path().to_owned(),
@@ -218,6 +224,7 @@ impl Daemon {
     /// The node stopped by itself, or the log cannot be written.
     pub fn run(self, stop: UnixStream) -> Result<(), DaemonError> {
         let Self {
+            copies,
             mut node,
             service,
             http,
@@ -236,6 +243,13 @@ impl Daemon {
                 _ = &mut node => Err(DaemonError::Ended),
                 error = error_receiver => Err(error.map_or(DaemonError::Ended, DaemonError::Log)),
                 readable = stop.readable() => Ok(readable.map_err(StartError::Threads)?),
+            }
+        });
+        // Its threads use the socket as commands do, so the socket answers until they have ended.
+        runtime.block_on(async {
+            tokio::select! {
+                () = socket.serve(service.clone()) => {}
+                _ = tokio::task::spawn_blocking(move || drop(copies)) => {}
             }
         });
         drop((http, socket, cosigner));
