@@ -149,6 +149,7 @@ impl RunArgs {
             &options,
             http.as_ref(),
             archive_log,
+            context.environment().clone(),
             context.session.into_bytes(),
         )?;
         for address in daemon.addresses() {

@@ -5,6 +5,7 @@ mod anonymize;
 mod audit;
 mod car;
 mod completions;
+mod copy;
 mod diff;
 mod drill;
 mod dump;
@@ -79,6 +80,7 @@ pub(crate) enum Command {
     #[command(subcommand)]
     Plan(plan::Command),
     Status(status::Args),
+    Copy(Box<copy::Args>),
     List(list::Args),
     Show(show::Args),
     Ls(ls::Args),
@@ -130,7 +132,7 @@ impl Command {
             Self::Export(args) => args.is_resumable(),
             Self::Car(command) => matches!(command, car::Command::Import(_)),
             Self::Pin(command) => command.is_resumable(),
-            Self::Pull(_) | Self::Run(_) => true,
+            Self::Copy(_) | Self::Pull(_) | Self::Run(_) => true,
             _ => false,
         }
     }
@@ -154,6 +156,7 @@ impl Command {
             Self::Run(args) => args.run(context),
             Self::Plan(command) => command.run(context),
             Self::Status(args) => args.run(context),
+            Self::Copy(args) => args.run(context),
             Self::List(args) => args.run(context),
             Self::Show(args) => args.run(context),
             Self::Ls(args) => args.run(context),

@@ -20,7 +20,10 @@ use std::{
     time::Duration,
 };
 
-use agent::log::LogFolder;
+use agent::{
+    copies::{Caller, Environment},
+    log::LogFolder,
+};
 use cid::Cid;
 use protocol::log::entry::Action;
 use snapshot::{
@@ -51,6 +54,9 @@ pub(crate) struct Context {
     used_home: OnceCell<File>,
     /// Members whose names the output shows.
     labelled: OnceCell<Federation>,
+    environment: OnceCell<Environment>,
+    /// Id of the token that started this command as a job.
+    actor: Option<String>,
     /// Maximum time to wait for other writers.
     wait_time: Option<Duration>,
     /// Id of this run, in all log entries and snapshots that it creates.
@@ -73,6 +79,8 @@ impl Context {
             home_option: options.home,
             used_home: OnceCell::new(),
             labelled: OnceCell::new(),
+            environment: OnceCell::new(),
+            actor: options.actor.clone(),
             wait_time: match options.wait {
                 _ if options.no_wait => Some(Duration::ZERO),
                 // Zero is for pinning services: the command does not wait for them.
@@ -110,6 +118,27 @@ impl Context {
             Ok(home) => Ok(Some(home)),
             Err(HomeError::NotInitialised { .. } | HomeError::BrokenLink { .. }) => Ok(None),
             Err(error) => Err(error.into()),
+        }
+    }
+
+    /// Returns the variables with credentials for holders.
+    pub(crate) fn environment(&self) -> &Environment {
+        self.environment.get_or_init(|| {
+            let variables = std::env::vars_os().filter_map(|(name, value)| {
+                Some((name.into_string().ok()?, value.into_string().ok()?.into()))
+            });
+            Environment::new(variables)
+        })
+    }
+
+    /// Returns this command as a user of the holders of a home.
+    pub(crate) fn caller<'a>(&'a self, home: &'a Home) -> Caller<'a> {
+        Caller {
+            home,
+            session: self.session.into_bytes(),
+            actor: self.actor.as_deref(),
+            environment: self.environment(),
+            progress: &self.progress,
         }
     }
 

@@ -86,6 +86,13 @@ impl CliError {
         self
     }
 
+    /// Puts a message in front of the error, which becomes its first cause.
+    pub(crate) fn within(mut self, message: impl fmt::Display) -> Self {
+        let cause = std::mem::replace(&mut self.message, redact(message.to_string()));
+        self.causes.insert(0, cause);
+        self
+    }
+
     /// Sets the hint.
     pub(crate) fn with_hint(mut self, hint: impl fmt::Display) -> Self {
         self.hint = Some(redact(hint.to_string()));

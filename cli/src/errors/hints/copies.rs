@@ -1,6 +1,6 @@
 //! Hints for copies and their holders.
 
-use agent::copies::{AddressError, CopyError};
+use agent::copies::{AddressError, CopyError, StorageError};
 
 use crate::errors::advice::{Advice, Explain, NO_HINT, failed, unverified, usage};
 
@@ -30,7 +30,52 @@ impl Explain for CopyError {
                 "`souverain copy remove NAME` and `souverain copy add` set the holder up again; its copies stay",
             ),
             Self::Io { cause, .. } => cause.advice(),
+            Self::DamagedBlock(_) => {
+                unverified("`souverain verify --all --repair` fetches it from a holder")
+            }
+            Self::Address(cause) => cause.advice(),
+            Self::Storage(cause) => cause.advice(),
             Self::Interrupted => NO_HINT,
+        }
+    }
+}
+
+impl Explain for StorageError {
+    fn advice(&self) -> Advice {
+        match self {
+            Self::Credentials { .. } | Self::NoCredentials => failed(
+                "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or pass `--credentials FILE` with such lines and mode 0600",
+            ),
+            Self::Endpoint(_) => usage(
+                "pass a URL without a user or password, such as `--endpoint https://s3.fr-par.scw.cloud`",
+            ),
+            Self::Limit => failed("run `souverain copy add` again with `--limit RATE`"),
+            Self::Unmounted(_) => failed(
+                "mount the disk, or correct the path; `souverain copy add` with the same name and path prepares a new disk",
+            ),
+            Self::Io { cause, .. } => match cause.advice() {
+                Advice { hint: None, .. } => {
+                    failed("check the disk, and run the same command again")
+                }
+                advice => advice,
+            },
+            Self::Denied { .. } => {
+                failed("check the credentials, their permissions and `--region`")
+            }
+            Self::Request { .. } => failed(
+                "check the bucket, `--endpoint` and the network, and run the same command again",
+            ),
+            Self::Clock { .. } => {
+                failed("correct the wrong clock: signatures and the dates of locks depend on both")
+            }
+            Self::NoLock => {
+                failed("create a bucket with object lock enabled, or leave out `--keep-at-least`")
+            }
+            Self::Changed(_) => unverified(
+                "the credentials must allow reading; if they do, the holder loses data: use another one",
+            ),
+            Self::TooManyFiles => failed("pass an address with a longer prefix"),
+            Self::Locked(_) | Self::Interrupted => NO_HINT,
         }
     }
 }

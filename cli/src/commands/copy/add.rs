@@ -1,0 +1,229 @@
+//! `souverain copy add`.
+
+use std::path::{Path, PathBuf};
+
+use agent::copies::{Address, Cloud, CopyError, Options, Settings, endpoint_in, region_in};
+use clap::ValueEnum;
+use protocol::{bitswap::Schedule, log::entry::Action};
+use snapshot::{disk::deletion, home::Home, name::Name};
+
+use super::holders;
+use crate::{
+    context::Context,
+    errors::CliError,
+    input::{Age, secrets},
+};
+
+/// Add a holder, after testing the access to it
+///
+/// ADDRESS is one of:
+///   peer:NAME                    a member of the federation that ran `souverain peer add --hold`
+///   /PATH or ./PATH              a directory, for example on another disk
+///   s3://BUCKET/PREFIX           object storage; also gs://… for Google, and az://… for Azure
+///   kubo:URL                     the RPC API of a Kubo node
+///   pin:SERVICE                  a service of `souverain pin service add`
+///   cluster:URL                  the REST API of an IPFS Cluster
+///
+/// Adding a holder again with the same address changes the options that you pass, and keeps the others.
+#[derive(Debug, clap::Args)]
+#[command(
+    verbatim_doc_comment,
+    after_help = "Examples:\n  \
+    souverain copy add lyon peer:lyon\n  \
+    souverain copy add vault s3://backups/shop --credentials s3.env --keep-at-least 30d"
+)]
+pub(crate) struct Args {
+    /// Name of the holder
+    #[arg(value_name = "NAME")]
+    name: Name,
+    /// Address of the holder
+    // Parsed later: clap prints values that it rejects, and this one can contain a password.
+    #[arg(value_name = "ADDRESS")]
+    address: String,
+    /// Choose the snapshots that the holder gets [default: all for a peer, named for others]
+    #[arg(long, value_enum, value_name = "WHICH")]
+    exports: Option<Exports>,
+    /// Keep each copy at least this long, such as 30d; on S3, with an object lock that nobody can shorten
+    #[arg(long, value_name = "AGE")]
+    keep_at_least: Option<Age>,
+    /// Limit the bytes per second, such as 10MiB, or 08:00-18:00=1MiB,unlimited by the local time [default: unlimited]
+    #[arg(long, value_name = "RATE", value_parser = rate)]
+    limit: Option<String>,
+    /// Read the credentials from this file of mode 0600; for a bucket, lines such as AWS_ACCESS_KEY_ID=… [default: the environment]
+    #[arg(long, value_name = "FILE")]
+    credentials: Option<PathBuf>,
+    /// Use the server for object storage at this URL [default: AWS_ENDPOINT_URL, or that of the provider]
+    #[arg(long, value_name = "URL")]
+    endpoint: Option<String>,
+    /// Use this region of S3 [default: AWS_REGION, or us-east-1]
+    #[arg(long, value_name = "REGION")]
+    region: Option<String>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+enum Exports {
+    /// Every export of this home, also the earlier ones
+    All,
+    /// Those that a plan or `souverain copy` sends to it
+    Named,
+}
+
+fn rate(text: &str) -> Result<String, String> {
+    text.parse::<Schedule>()
+        .map(|_| text.to_owned())
+        .map_err(|error| error.to_string())
+}
+
+impl Args {
+    pub(super) fn run(self, context: &Context) -> Result<(), CliError> {
+        let home = context.open_home()?;
+        let address = self.address(context)?;
+        let _lock = context.lock(
+            &home.path().join("holders.lock"),
+            "another `souverain copy add`",
+        )?;
+        let options = self.options(context, &address, self.earlier(&home, &address)?)?;
+        let mut settings = Settings {
+            name: self.name,
+            address,
+            options,
+        };
+        context.log_entry.begin(&home, Action::HOLDER_ADD)?;
+        context.log_entry.add_holder(&settings.address.in_log());
+        let warnings = settings.add(context.caller(&home))?;
+        context.log_entry.record_success()?;
+        holders::print(context, &home, &settings)?;
+        for warning in warnings {
+            context.ui.warn(warning)?;
+        }
+        explain(context, &settings)
+    }
+
+    fn address(&self, context: &Context) -> Result<Address, CliError> {
+        let text = &self.address;
+        if let Some(peer) = text.strip_prefix("peer:") {
+            let invite = context.find_peer(peer)?.ok_or_else(|| {
+                CliError::usage(format!("{text} is not a member of the federation"))
+                    .with_hint("`souverain peer add INVITE --name NAME` adds a member")
+            })?;
+            return Ok(Address::Peer(invite.peer));
+        }
+        let has_scheme = text
+            .split('/')
+            .next()
+            .is_some_and(|first| first.contains(':'));
+        if has_scheme || !(text.contains('/') || Path::new(text).is_dir()) {
+            return Ok(text.parse()?);
+        }
+        let path = Path::new(text);
+        deletion::refuse_home(path).map_err(|_| {
+            CliError::usage(format!("{} is in the home of a node", path.display()))
+                .with_hint("choose a directory on another disk")
+        })?;
+        let resolved =
+            std::path::absolute(path).and_then(|path| snapshot::disk::parents::resolve(&path));
+        Ok(Address::Directory(resolved.map_err(|cause| {
+            CliError::cannot_read(path, &cause).with_hint("pass the path of a directory")
+        })?))
+    }
+
+    /// Returns the options that the holder has already.
+    fn earlier(&self, home: &Home, address: &Address) -> Result<Option<Options>, CliError> {
+        let mut options = None;
+        for other in Settings::list(home.path())? {
+            let is_same = other.address == *address
+                && (self.endpoint.is_none() || self.endpoint == other.options.endpoint);
+            match (other.name == self.name, is_same) {
+                (true, true) => options = Some(other.options),
+                (true, false) => return Err(CopyError::Exists(other.name).into()),
+                // Each of them would delete files of the other one.
+                (false, true) => {
+                    return Err(CliError::usage(format!(
+                        "the holder {} has the same address",
+                        other.name
+                    ))
+                    .with_hint(format!(
+                        "`souverain copy add {} …` changes its options",
+                        other.name
+                    )));
+                }
+                (false, false) => {}
+            }
+        }
+        Ok(options)
+    }
+
+    fn options(
+        &self,
+        context: &Context,
+        address: &Address,
+        earlier: Option<Options>,
+    ) -> Result<Options, CliError> {
+        let is_bucket = matches!(address, Address::Bucket(_));
+        let has_credentials =
+            is_bucket || matches!(address, Address::Kubo(_) | Address::Cluster(_));
+        if (!is_bucket && (self.endpoint.is_some() || self.region.is_some()))
+            || (!has_credentials && self.credentials.is_some())
+        {
+            return Err(CliError::usage("an option does not apply to this kind of holder").with_hint("`--endpoint` and `--region` are for buckets, and `--credentials` also for Kubo and clusters"));
+        }
+        let credentials = match &self.credentials {
+            Some(path) => Some(std::path::absolute(secrets::require_file(
+                "--credentials",
+                path,
+            )?)?),
+            None => None,
+        };
+        let earlier = earlier.unwrap_or_else(|| {
+            // The agent and timers have another environment.
+            let variables = Some(context.environment()).filter(|_| is_s3(address));
+            Options {
+                gets_every_export: matches!(address, Address::Peer(_)),
+                endpoint: variables.and_then(endpoint_in),
+                region: variables.and_then(region_in),
+                ..Options::default()
+            }
+        });
+        Ok(Options {
+            gets_every_export: self
+                .exports
+                .map_or(earlier.gets_every_export, |exports| exports == Exports::All),
+            keep_at_least: self
+                .keep_at_least
+                .map(|age| age.0)
+                .or(earlier.keep_at_least),
+            limit: self.limit.clone().or(earlier.limit),
+            credentials: credentials.or(earlier.credentials),
+            endpoint: self.endpoint.clone().or(earlier.endpoint),
+            region: self.region.clone().or(earlier.region),
+            folder: earlier.folder,
+        })
+    }
+}
+
+fn is_s3(address: &Address) -> bool {
+    matches!(address, Address::Bucket(bucket) if bucket.cloud == Cloud::S3)
+}
+
+/// Says what protects the copies, and how snapshots get to the holder.
+fn explain(context: &Context, settings: &Settings) -> Result<(), CliError> {
+    let Settings {
+        name,
+        address,
+        options,
+    } = settings;
+    match (is_s3(address), options.keep_at_least) {
+        (true, None) => context.ui.note(
+            "whoever has these credentials can delete the copies; `--keep-at-least 30d` locks them",
+        ),
+        (false, Some(_)) if !matches!(address, Address::Peer(_)) => {
+            context.ui.warn("this holder has no locks: only this home respects `--keep-at-least`, an attacker does not")?;
+        }
+        _ => {}
+    }
+    context.ui.note(match options.gets_every_export {
+        true => format!("a running agent, or `souverain run`, copies every export to {name}"),
+        false => format!("`souverain copy latest --to {name}` copies a snapshot, and `souverain plan add … --copy-to {name}` each new one"),
+    });
+    Ok(())
+}

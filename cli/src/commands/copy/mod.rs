@@ -1,0 +1,254 @@
+//! `souverain copy`: manages holders, and copies snapshots to them.
+
+mod add;
+mod holders;
+mod release;
+mod test;
+
+use agent::{
+    control::Client,
+    copies::{Address, Copied, Copier, CopyError, Depth, Due, Records, Settings},
+};
+use cid::Cid;
+use jiff::Timestamp;
+use protocol::capsule::Mode;
+use serde::Serialize;
+use snapshot::{catalog, home::Home, name::Name};
+
+pub(super) use self::release::{mark_forgotten, release_due, replace_wanted, report_forgotten};
+use crate::{
+    context::Context,
+    errors::CliError,
+    input::SnapshotRef,
+    output::{ProgressBar, Size},
+};
+
+/// Copy snapshots to holders: peers, disks, buckets, Kubo nodes, pinning services and clusters
+///
+/// Only blocks that the holder lacks are sent, and they stay encrypted. After an interruption, run the same command again to
+/// continue; a running agent does so by itself. `souverain status` shows where each snapshot is.
+#[derive(Debug, clap::Args)]
+#[command(
+    subcommand_negates_reqs = true,
+    override_usage = "souverain copy [OPTIONS] <CID>... --to <NAME>\n       souverain copy <COMMAND>",
+    after_help = "Examples:\n  \
+    souverain copy add disk /mnt/backup\n  \
+    souverain copy latest --to disk\n  \
+    souverain plan add nightly /srv/data --copy-to disk"
+)]
+pub(crate) struct Args {
+    #[command(subcommand)]
+    command: Option<Command>,
+    #[command(flatten)]
+    send: SendArgs,
+}
+
+#[derive(Debug, clap::Subcommand)]
+enum Command {
+    Add(add::Args),
+    List(holders::ListArgs),
+    Remove(holders::RemoveArgs),
+    Test(test::Args),
+}
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct SendArgs {
+    /// Snapshot: a CID, its start, a tag, or `latest` (see `souverain list --help`)
+    #[arg(value_name = "CID", required = true)]
+    snapshots: Vec<SnapshotRef>,
+    /// Copy to the holder of this name; can be repeated
+    #[arg(id = "holders", long = "to", value_name = "NAME", required = true)]
+    holders: Vec<Name>,
+}
+
+#[derive(Serialize)]
+struct JsonCopied<'a> {
+    cid: String,
+    holder: &'a str,
+    blocks: u64,
+    bytes: u64,
+    kept_until: Option<String>,
+    receipt: Option<String>,
+}
+
+impl Args {
+    pub(crate) fn run(self, context: &Context) -> Result<(), CliError> {
+        match self.command {
+            None => self.send.run(context),
+            Some(_) if !self.send.holders.is_empty() => {
+                Err(CliError::usage("`--to` needs a snapshot")
+                    .with_hint("if a tag has the name of a command, pass the CID"))
+            }
+            Some(Command::Add(args)) => args.run(context),
+            Some(Command::List(args)) => args.run(context),
+            Some(Command::Remove(args)) => args.run(context),
+            Some(Command::Test(args)) => args.run(context),
+        }
+    }
+}
+
+impl SendArgs {
+    fn run(self, context: &Context) -> Result<(), CliError> {
+        let home = context.open_home()?;
+        let holders = self.holders(&home).collect::<Result<Vec<_>, _>>()?;
+        let store = context.open_store_to_read("copy")?;
+        let mut roots = Vec::new();
+        for snapshot in &self.snapshots {
+            let root = snapshot.resolve(&store)?;
+            if catalog::snapshot(&store, &root)?.is_some_and(|record| record.mode == Mode::Erasable)
+            {
+                context.ui.note(format!("{root} is erasable: its keys stay in this home, and no copy can be decrypted without them"));
+            }
+            roots.push(root);
+        }
+        drop(store);
+        for_each_holder(context, &holders, |settings| {
+            let mut copier = open(context, &home, settings)?;
+            roots
+                .iter()
+                .try_for_each(|root| send(context, &mut copier, settings, root))
+        })
+    }
+
+    pub(super) fn holders(&self, home: &Home) -> impl Iterator<Item = Result<Settings, CopyError>> {
+        self.holders
+            .iter()
+            .map(|name| Settings::find(home.path(), name))
+    }
+}
+
+/// Returns the holders that get every export.
+pub(super) fn automatic_holders(home: &Home) -> Result<Vec<Settings>, CliError> {
+    let mut holders = Settings::list(home.path())?;
+    holders.retain(|settings| settings.options.gets_every_export);
+    Ok(holders)
+}
+
+/// Copies the new snapshot of a plan, and does the other work of these holders. Leaves that to a running agent, unless
+/// `must_wait` is true.
+pub(super) fn run_in_plan(
+    context: &Context,
+    home: &Home,
+    root: &Cid,
+    holders: &[Settings],
+    must_wait: bool,
+) -> Result<(), CliError> {
+    for settings in holders {
+        Records::update(home.path(), &settings.name, |records| {
+            records.want(root);
+        })?;
+    }
+    for_each_holder(context, holders, |settings| {
+        if !must_wait && is_left_to_agent(home, settings) {
+            context.ui.note(format!(
+                "the agent copies the snapshot to {}; `souverain status` shows the result",
+                settings.name
+            ));
+            return Ok(());
+        }
+        let mut copier = open(context, home, settings)?;
+        send(context, &mut copier, settings, root)?;
+        if Due::find(home.path(), settings)?.needs_check {
+            test::check(context, &mut copier, settings, Depth::Sample)?;
+        }
+        send_wanted(context, &mut copier, settings)
+    })
+}
+
+/// Returns true if an agent runs that can use a holder. It may lack the variables of this command.
+fn is_left_to_agent(home: &Home, settings: &Settings) -> bool {
+    let can_need_variables = matches!(
+        settings.address,
+        Address::Bucket(_) | Address::Kubo(_) | Address::Cluster(_)
+    );
+    (settings.options.credentials.is_some() || !can_need_variables)
+        && Client::connect(home.path()).is_some()
+}
+
+/// Goes on after a holder has failed, and returns the first error.
+fn for_each_holder(
+    context: &Context,
+    holders: &[Settings],
+    mut work: impl FnMut(&Settings) -> Result<(), CliError>,
+) -> Result<(), CliError> {
+    let mut first = None;
+    for settings in holders {
+        context.stop_if_interrupted()?;
+        match work(settings) {
+            Err(error) if first.is_some() => context.ui.warn(error)?,
+            done => first = first.or(done.err()),
+        }
+    }
+    first.map_or(Ok(()), Err)
+}
+
+fn open<'a>(
+    context: &'a Context,
+    home: &'a Home,
+    settings: &Settings,
+) -> Result<Copier<'a>, CliError> {
+    let notify = || {
+        context.ui.note(format!(
+            "waiting for the agent or another command that uses {}",
+            settings.name
+        ))
+    };
+    Ok(Copier::open(context.caller(home), settings, notify)?)
+}
+
+/// Makes the copies that are pending or have failed.
+fn send_wanted(
+    context: &Context,
+    copier: &mut Copier<'_>,
+    settings: &Settings,
+) -> Result<(), CliError> {
+    copier
+        .due()?
+        .copies
+        .iter()
+        .try_for_each(|root| send(context, copier, settings, root))
+}
+
+fn send(
+    context: &Context,
+    copier: &mut Copier<'_>,
+    settings: &Settings,
+    root: &Cid,
+) -> Result<(), CliError> {
+    context.progress.reset();
+    let bar = ProgressBar::start(&context.ui, "copying", &context.progress);
+    let copied = copier.copy(root);
+    drop(bar);
+    let name = &settings.name;
+    let Copied {
+        blocks,
+        bytes,
+        kept_until,
+        receipt,
+    } = copied
+        .map_err(|error| CliError::from(error).within(format!("cannot copy {root} to {name}")))?;
+    let kept = kept_until.map(|until| format!(", kept until {}", day(until)));
+    let text = format!(
+        "{root}  copied to {name}: {} sent{}",
+        Size(bytes),
+        kept.unwrap_or_default()
+    );
+    let json = JsonCopied {
+        cid: root.to_string(),
+        holder: name.as_str(),
+        blocks,
+        bytes,
+        kept_until: kept_until.map(in_seconds),
+        receipt: receipt.map(|receipt| receipt.to_string()),
+    };
+    context.ui.print_result("copied", &json, text)
+}
+
+pub(super) fn day(time: Timestamp) -> String {
+    time.strftime("%F").to_string()
+}
+
+/// Returns a time in RFC 3339, without a fraction.
+pub(super) fn in_seconds(time: Timestamp) -> String {
+    format!("{time:.0}")
+}

@@ -1,0 +1,113 @@
+//! Releases the copies of forgotten snapshots, for `souverain forget` and `souverain prune`.
+
+use std::collections::BTreeSet;
+
+use agent::copies::{Due, Records, Settings};
+use cid::Cid;
+use snapshot::{clock, home::Home, rewrite::Rewritten};
+
+use super::{day, is_left_to_agent, open};
+use crate::{context::Context, errors::CliError};
+
+/// Says which copies go with these snapshots, and when.
+pub(in crate::commands) fn report_forgotten(
+    context: &Context,
+    home: &Home,
+    roots: &BTreeSet<Cid>,
+) -> Result<(), CliError> {
+    for settings in Settings::list(home.path())? {
+        let records = Records::read(home.path(), &settings.name)?;
+        let copies: Vec<_> = roots
+            .iter()
+            .filter_map(|root| records.get(root))
+            .filter(|copy| copy.since.is_some())
+            .collect();
+        let last = copies
+            .iter()
+            .filter_map(|copy| copy.kept_until)
+            .max()
+            .filter(|until| *until > clock::now());
+        let when =
+            last.map(|until| format!(" when their minimum time ends, the last on {}", day(until)));
+        if !copies.is_empty() {
+            context.ui.note(format!(
+                "forgetting also deletes the copies at {} ({}){}",
+                settings.name,
+                copies.len(),
+                when.unwrap_or_default()
+            ));
+        }
+    }
+    Ok(())
+}
+
+/// Notes at each holder that these snapshots are about to be forgotten. A copy is released only once its snapshot has left the list.
+pub(in crate::commands) fn mark_forgotten(home: &Home, roots: &[Cid]) -> Result<(), CliError> {
+    for name in Settings::names(home.path())? {
+        Records::update(home.path(), &name, |records| {
+            for root in roots {
+                if let Some(copy) = records.get_mut(root) {
+                    copy.is_forgotten = true;
+                }
+            }
+        })?;
+    }
+    Ok(())
+}
+
+/// Lets each holder of a snapshot that was written again get the new one.
+pub(in crate::commands) fn replace_wanted(
+    home: &Home,
+    rewritten: &[Rewritten],
+) -> Result<(), CliError> {
+    for name in Settings::names(home.path())? {
+        Records::update(home.path(), &name, |records| {
+            for snapshot in rewritten {
+                if records.get(&snapshot.old).is_some() {
+                    records.want(&snapshot.new.root);
+                }
+            }
+        })?;
+    }
+    Ok(())
+}
+
+/// Releases the copies whose minimum time is over. A holder that fails is tried again by the next call.
+pub(in crate::commands) fn release_due(
+    context: &Context,
+    home: &Home,
+    dry_run: bool,
+) -> Result<(), CliError> {
+    for settings in Settings::list(home.path())? {
+        let name = &settings.name;
+        let due = Due::find(home.path(), &settings)?.releases.len();
+        if due > 0 && dry_run {
+            context.ui.note(format!(
+                "this also deletes copies of forgotten snapshots at {name} ({due})"
+            ));
+        }
+        if due == 0 || dry_run || is_left_to_agent(home, &settings) {
+            continue;
+        }
+        let mut released = 0;
+        let mut release = || -> Result<(), CliError> {
+            let mut copier = open(context, home, &settings)?;
+            for root in copier.due()?.releases {
+                released += usize::from(copier.release(&root)?);
+            }
+            Ok(())
+        };
+        if let Err(error) = release() {
+            context.stop_if_interrupted()?;
+            context.ui.note(format!(
+                "cannot release the copies at {name} now; `souverain prune` tries again: {error}"
+            ));
+        }
+        if released > 0 {
+            context.ui.note(format!(
+                "released copies of forgotten snapshots at {name} ({released})"
+            ));
+        }
+    }
+    Ok(())
+}
