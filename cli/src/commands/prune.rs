@@ -89,8 +89,10 @@ impl Args {
             can_be_silent: false,
         };
         if !self.dry_run {
-            return run(context, &home, settings);
+            run(context, &home, settings)?;
+            return super::copy::release_due(context, &home, false);
         }
+        super::copy::release_due(context, &home, true)?;
         let store = Store::open_read(home.path(), "prune")?;
         dry_run(context, &store, settings, &BTreeSet::new())
     }

@@ -2,14 +2,17 @@
 
 use std::collections::BTreeSet;
 
-use agent::log::{self, CopyKind};
+use agent::{
+    copies::{Records, Settings},
+    log::{self, CopyKind},
+};
 use cid::Cid;
 use network::sharing;
 use serde::Serialize;
 use snapshot::{catalog::history, home::Home};
 use store::Store;
 
-use crate::{context::Context, errors::CliError};
+use crate::{commands::copy::in_seconds, context::Context, errors::CliError};
 
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub(super) struct OutsideCopy {
@@ -20,6 +23,8 @@ pub(super) struct OutsideCopy {
     how: &'static str,
     /// `None` if the log does not name it in clear text.
     holder: Option<String>,
+    /// End of the lock or the minimum time at the holder.
+    kept_until: Option<String>,
 }
 
 /// Returns the copies that the log and the store know of, and everyone who may have fetched one.
@@ -33,6 +38,7 @@ pub(super) fn find(
         cid: root.to_string(),
         how,
         holder,
+        kept_until: None,
     };
     let mut found = BTreeSet::new();
     for logged in log::copies(home, roots)? {
@@ -42,6 +48,17 @@ pub(super) fn find(
             CopyKind::Served => "served",
         };
         found.insert(copy(&logged.root, how, logged.holder));
+    }
+    for settings in Settings::list(home.path())? {
+        let records = Records::read(home.path(), &settings.name)?;
+        let in_log = Some(settings.address.in_log());
+        for (root, held) in records.copies().filter(|(root, _)| roots.contains(root)) {
+            found.retain(|other| other.root != root || other.holder != in_log);
+            found.insert(OutsideCopy {
+                kept_until: held.kept_until.map(in_seconds),
+                ..copy(&root, "copied", Some(settings.name.to_string()))
+            });
+        }
     }
     for root in roots {
         // Earlier versions did not log files.
@@ -72,7 +89,16 @@ pub(super) fn print(context: &Context, copies: &BTreeSet<OutsideCopy>) -> Result
             "shared" => "with",
             _ => "to",
         };
-        let text = format!("{}  copy elsewhere: {} {word} {holder}", copy.cid, copy.how);
+        let kept = copy
+            .kept_until
+            .as_ref()
+            .map(|until| format!(", which keeps it until {until}"));
+        let text = format!(
+            "{}  copy elsewhere: {} {word} {holder}{}",
+            copy.cid,
+            copy.how,
+            kept.unwrap_or_default()
+        );
         context.ui.print_result("copy", copy, text)?;
     }
     Ok(())

@@ -15,7 +15,7 @@ use store::Store;
 
 use super::{Args, copies, keys, pins::Pins, report::Report, snapshots};
 use crate::{
-    commands::share,
+    commands::{copy, share},
     context::Context,
     errors::CliError,
     input::is_confirmed,
@@ -137,7 +137,9 @@ fn replace(
         }
         forgotten.push(copy.old);
     }
+    copy::mark_forgotten(home, &forgotten)?;
     let erased = erasure.commit(&store, rewritten)?;
+    copy::replace_wanted(home, rewritten)?;
     let mut was_shared = false;
     for root in &forgotten {
         if !sharing::share(&store, root)?.is_empty() {

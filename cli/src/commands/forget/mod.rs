@@ -30,6 +30,7 @@ use self::{
 };
 pub(super) use self::{report::snapshots, rules::RuleArgs};
 use super::{
+    copy,
     prune::{self, Settings},
     share,
 };
@@ -127,6 +128,9 @@ impl Args {
             };
             report.add(decision, copies, &labels);
         }
+        if !self.erase {
+            copy::report_forgotten(context, &home, &roots)?;
+        }
         if self.erase {
             drop(store);
             self.erase(context, &home, &report, &roots)?;
@@ -137,6 +141,7 @@ impl Args {
             drop(store);
             self.confirm_and_forget(context, &home, &pins, report, &roots, &effects)?;
         }
+        copy::release_due(context, &home, self.dry_run)?;
         match self.prune && !self.dry_run {
             true => prune::run(context, &home, Settings::after_forget(self.leftovers)),
             false => Ok(()),
@@ -270,6 +275,7 @@ impl Args {
                     .collect()
             };
             context.log_entry.begin(home, Action::FORGET)?;
+            copy::mark_forgotten(home, roots)?;
             roots
                 .iter()
                 .for_each(|root| context.log_entry.add_subject(root));

@@ -41,6 +41,9 @@ struct PlanArgs {
     /// Verify this random share of the segments of each new snapshot
     #[arg(long, value_name = "PERCENT", default_value = "5%")]
     sample: Percentage,
+    /// Copy each new snapshot to the holder of this name; can be repeated
+    #[arg(id = "holders", long = "copy-to", value_name = "NAME")]
+    holders: Vec<snapshot::name::Name>,
     /// Also run `souverain drill` on the new snapshot if the last passed drill is older than this, such as 30d
     #[arg(long, value_name = "AGE")]
     drill_every: Option<Age>,

@@ -147,7 +147,7 @@ impl Plan {
         for stage in stages.filter(|stage| self.includes(*stage)) {
             let settings = self.stages.get(&stage).map_or(&[][..], Vec::as_slice);
             let more: &[&str] = match stage {
-                Stage::Verify | Stage::Pin | Stage::Drill => &[ANY_CID],
+                Stage::Verify | Stage::Copy | Stage::Pin | Stage::Drill => &[ANY_CID],
                 Stage::Export | Stage::Forget => &[],
             };
             let Err(error) = stage.check(self.all_arguments(stage, more)) else {

@@ -11,22 +11,24 @@ use std::{
 
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, error::ErrorKind};
 
-use crate::commands::{drill, export, forget, pin, verify};
+use crate::commands::{copy, drill, export, forget, pin, verify};
 
 /// Command that `souverain run` executes if the plan has a table with its name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(in crate::commands) enum Stage {
     Export,
     Verify,
+    Copy,
     Pin,
     Drill,
     Forget,
 }
 
 impl Stage {
-    pub(super) const ALL: [Self; 5] = [
+    pub(super) const ALL: [Self; 6] = [
         Self::Export,
         Self::Verify,
+        Self::Copy,
         Self::Pin,
         Self::Drill,
         Self::Forget,
@@ -37,6 +39,7 @@ impl Stage {
         match self {
             Self::Export => "export",
             Self::Verify => "verify",
+            Self::Copy => "copy",
             Self::Pin => "pin",
             Self::Drill => "drill",
             Self::Forget => "forget",
@@ -48,6 +51,7 @@ impl Stage {
         match self {
             Self::Export => export::Args::augment_args(command),
             Self::Verify => verify::Args::augment_args(command),
+            Self::Copy => copy::SendArgs::augment_args(command),
             Self::Pin => pin::AddArgs::augment_args(command),
             Self::Drill => drill::Args::augment_args(command),
             Self::Forget => forget::Args::augment_args(command),
@@ -73,7 +77,7 @@ impl Stage {
                 "identity",
             ],
             Self::Verify => &["all"],
-            Self::Pin => &[],
+            Self::Copy | Self::Pin => &[],
             Self::Drill => &["statement", "differences"],
             Self::Forget => &[
                 "tag",

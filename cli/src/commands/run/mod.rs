@@ -16,7 +16,7 @@ use snapshot::{catalog::series, export::ExportReport, home::Home};
 pub(super) use self::state::LastRun;
 use self::{hook::Hook, state::PlanLock};
 use super::{
-    car, drill,
+    car, copy, drill,
     export::{OneTimeOptions, SizeUpdate},
     forget, pin,
     plan::{self, Plan, Stage},
@@ -148,6 +148,7 @@ impl Run<'_> {
         {
             return;
         }
+        self.copy(&root);
         if plan.includes(Stage::Pin) {
             self.stage("pin", || {
                 let pin: pin::AddArgs = plan.arguments(Stage::Pin, &[&cid])?;
@@ -174,6 +175,31 @@ impl Run<'_> {
                 forget.run(context)
             });
         }
+    }
+
+    /// Copies the snapshot to the holders that the plan names, and to those that get every export.
+    fn copy(&mut self, root: &Cid) {
+        let (context, home, plan) = (self.context, self.home, self.plan);
+        let automatic = copy::automatic_holders(home);
+        if !plan.includes(Stage::Copy) && automatic.as_ref().is_ok_and(Vec::is_empty) {
+            return;
+        }
+        self.stage("copy", || {
+            let (mut holders, mut named) = (automatic?, Ok(()));
+            if plan.includes(Stage::Copy) {
+                let args: copy::SendArgs = plan.arguments(Stage::Copy, &[&root.to_string()])?;
+                // A holder that was removed must not keep the snapshot from the others.
+                for found in args.holders(home) {
+                    match found {
+                        Ok(found) if holders.iter().any(|known| known.name == found.name) => {}
+                        Ok(found) => holders.push(found),
+                        Err(error) => named = Err(error),
+                    }
+                }
+            }
+            copy::run_in_plan(context, home, root, &holders, plan.includes(Stage::Drill))?;
+            Ok(named?)
+        });
     }
 
     /// Runs one stage. Returns true if it succeeded.

@@ -1,5 +1,7 @@
 //! `souverain status`: says whether the last runs and exports worked.
 
+mod copies;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use cid::Cid;
@@ -14,7 +16,9 @@ use snapshot::{
 };
 use store::{Store, free_space};
 
+use self::copies::Copies;
 use super::{
+    copy::in_seconds,
     plan::{self, Plan},
     run::LastRun,
 };
@@ -30,6 +34,8 @@ use crate::{
 /// An export is good if it is complete, and no later verification found damage. The exit code is 1 if the last run of a plan failed,
 /// if the newest snapshot or the last verified one is damaged, or if the last good export of a plan is older than its `max-age` in
 /// plans.toml. Sources that no plan exports have a line of their own.
+///
+/// Each copy at a holder has a line too. The exit code is also 1 if a copy or its check failed, or if it has waited for 26 hours.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     /// Plans to print [default: all plans and sources]
@@ -90,20 +96,23 @@ struct JsonDisk {
 impl Args {
     pub(crate) fn run(self, context: &Context) -> Result<(), CliError> {
         let home = context.open_home()?;
-        let subjects = self.subjects(context)?;
+        let listed = catalog::snapshots(&context.open_store_to_read("status")?)?;
+        let copies = Copies::read(&home, &listed)?;
+        let subjects = self.subjects(context, &copies)?;
         let mut failing = Vec::new();
         for subject in &subjects {
             let problems = subject.problems();
             subject.print(context, &problems)?;
             failing.extend(problems.into_iter().next().map(|first| (subject, first)));
         }
+        let copy_error = copies.print(context, &listed, &self.plans)?;
         let free_bytes = free_space(home.path());
         let text = format!("free space: {}", Size(free_bytes));
         context
             .ui
             .print_result("disk", &JsonDisk { free_bytes }, text)?;
         let Some((first, problem)) = failing.first() else {
-            return Ok(());
+            return copy_error.map_or(Ok(()), Err);
         };
         let name = first.name();
         let mut message = match problem {
@@ -121,7 +130,7 @@ impl Args {
         }))
     }
 
-    fn subjects(&self, context: &Context) -> Result<Vec<Subject>, CliError> {
+    fn subjects(&self, context: &Context, copies: &Copies) -> Result<Vec<Subject>, CliError> {
         let home = context.open_home()?;
         let plans = match self.plans.as_slice() {
             [] => plan::read(home.path())?,
@@ -135,7 +144,16 @@ impl Args {
         for snapshot in catalog::listed(&store)? {
             // Other snapshots were pulled or imported.
             if snapshot.record.epoch > 0 {
-                let history = history::history(&store, &snapshot.root)?;
+                let mut history = history::history(&store, &snapshot.root)?;
+                let held = copies.last(&snapshot.root).map(|(time, holder)| Copy {
+                    time: in_seconds(time),
+                    place: holder.to_string(),
+                });
+                history.copied = history
+                    .copied
+                    .into_iter()
+                    .chain(held)
+                    .max_by(|a, b| a.time.cmp(&b.time));
                 exports.push((snapshot, history));
             }
         }

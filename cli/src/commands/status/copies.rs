@@ -1,0 +1,158 @@
+//! The lines of `souverain status` about copies at holders.
+
+use std::collections::BTreeMap;
+
+use agent::copies::{CopyRecord, CopyState, Due, Records, Settings};
+use cid::Cid;
+use jiff::{SignedDuration, Timestamp};
+use serde::Serialize;
+use snapshot::{catalog::SnapshotRecord, clock, home::Home, name::Name};
+
+use super::event;
+use crate::{
+    commands::copy::{day, in_seconds},
+    context::Context,
+    errors::CliError,
+    output::Printable,
+};
+
+/// Time after which a copy that is still not complete counts as a problem.
+const PENDING_TIME_MAX: SignedDuration = SignedDuration::from_hours(26);
+
+/// Copies of all holders, by their snapshots.
+pub(super) struct Copies(BTreeMap<Cid, Vec<HeldCopy>>);
+
+struct HeldCopy {
+    holder: Name,
+    state: CopyState,
+    record: CopyRecord,
+    problem: Option<String>,
+}
+
+#[derive(Serialize)]
+struct JsonCopy<'a> {
+    cid: String,
+    holder: &'a str,
+    state: CopyState,
+    since: Option<String>,
+    checked: Option<String>,
+    kept_until: Option<String>,
+    /// True if the home no longer has the snapshot.
+    forgotten: bool,
+    problem: Option<&'a str>,
+}
+
+impl Copies {
+    pub(super) fn read(home: &Home, listed: &[(Cid, SnapshotRecord)]) -> Result<Self, CliError> {
+        let mut all: BTreeMap<Cid, Vec<HeldCopy>> = BTreeMap::new();
+        for settings in Settings::list(home.path())? {
+            let mut records = Records::read(home.path(), &settings.name)?;
+            // Without an agent, nothing has noted these yet.
+            let unsent = Due::find(home.path(), &settings)?.copies;
+            for (root, snapshot) in listed.iter().filter(|(root, _)| unsent.contains(root)) {
+                if records.get(root).is_none() {
+                    records.want(root).wanted = snapshot.created.parse().unwrap_or_default();
+                }
+            }
+            for (root, copy) in records.copies() {
+                let state = records.state(copy);
+                let problem = copy.problem.as_ref().or(records.problem.as_ref());
+                let is_late = state == CopyState::Pending
+                    && clock::now().duration_since(copy.wanted) > PENDING_TIME_MAX;
+                let late = is_late.then(|| format!("waiting since {}", day(copy.wanted)));
+                all.entry(root).or_default().push(HeldCopy {
+                    holder: settings.name.clone(),
+                    state,
+                    record: copy.clone(),
+                    problem: problem.map(|problem| problem.reason.clone()).or(late),
+                });
+            }
+        }
+        Ok(Self(all))
+    }
+
+    /// Returns the time and the holder of the last complete copy of a snapshot.
+    pub(super) fn last(&self, root: &Cid) -> Option<(Timestamp, &Name)> {
+        let complete = self
+            .0
+            .get(root)?
+            .iter()
+            .filter(|copy| copy.state == CopyState::Copied);
+        complete
+            .filter_map(|copy| Some((copy.record.since?, &copy.holder)))
+            .max()
+    }
+
+    /// Prints the copies of the snapshots of some plans, or of all. Returns the error for the first one with a problem.
+    pub(super) fn print(
+        mut self,
+        context: &Context,
+        listed: &[(Cid, SnapshotRecord)],
+        plans: &[String],
+    ) -> Result<Option<CliError>, CliError> {
+        let mut first = None;
+        for (root, snapshot) in listed {
+            let copies = self.0.remove(root).unwrap_or_default();
+            if !plans.is_empty() && !plans.iter().any(|plan| snapshot.tags.contains(plan)) {
+                continue;
+            }
+            for copy in copies {
+                copy.print(context, root, false)?;
+                first = first.or(copy.error(root));
+            }
+        }
+        for (root, copies) in self.0.iter().filter(|_| plans.is_empty()) {
+            let mut complete = copies.iter().filter(|copy| copy.record.since.is_some());
+            complete.try_for_each(|copy| copy.print(context, root, true))?;
+        }
+        Ok(first)
+    }
+}
+
+impl HeldCopy {
+    fn error(&self, root: &Cid) -> Option<CliError> {
+        let (name, problem) = (&self.holder, self.problem.as_ref()?);
+        let error = CliError::failed(format!("{name} has no confirmed copy of {root}: {problem}"));
+        Some(error.with_hint(format!(
+            "`souverain copy test {name}` checks its copies now, and sends what is missing"
+        )))
+    }
+
+    fn print(&self, context: &Context, root: &Cid, forgotten: bool) -> Result<(), CliError> {
+        let json = JsonCopy {
+            cid: root.to_string(),
+            holder: self.holder.as_str(),
+            state: self.state,
+            since: self.record.since.map(in_seconds),
+            checked: self.record.checked.map(in_seconds),
+            kept_until: self.record.kept_until.map(in_seconds),
+            forgotten,
+            problem: self.problem.as_deref(),
+        };
+        let times = format!(
+            "{}  {}",
+            event("copied", json.since.as_deref()),
+            event("checked", json.checked.as_deref())
+        );
+        let mut text = match self.state {
+            CopyState::Copied => format!("{root}  at {}  {times}", json.holder),
+            CopyState::Pending => format!("{root}  not yet at {}", json.holder),
+            CopyState::Failed => format!("{root}  FAILED at {}", json.holder),
+            CopyState::Unconfirmed => format!("{root}  UNCONFIRMED at {}  {times}", json.holder),
+        };
+        if let Some(until) = self
+            .record
+            .kept_until
+            .filter(|until| *until > clock::now() && self.state == CopyState::Copied)
+        {
+            text += &format!("  kept until {}", day(until));
+        }
+        if forgotten {
+            text += "  forgotten here";
+        }
+        if let Some(problem) = json.problem {
+            text += &format!(": {}", Printable(problem));
+        }
+        context.ui.print_result("copy", &json, text)
+    }
+}
