@@ -60,7 +60,7 @@ pub(super) async fn request_cosignature(
 }
 
 /// Reads until the end of the stream. Fails if there are more than `limit` bytes.
-async fn read_all(stream: &mut Stream, limit: usize) -> io::Result<Vec<u8>> {
+pub(super) async fn read_all(stream: &mut Stream, limit: usize) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
     let mut limited = stream.take(limit as u64 + 1);
     timeout(STREAM_STEP_TIMEOUT, limited.read_to_end(&mut bytes)).await??;

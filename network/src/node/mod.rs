@@ -11,6 +11,7 @@ mod cosign_stream;
 mod exchange;
 mod frames;
 mod handshakes;
+mod hold_stream;
 pub mod limits;
 mod log_messages;
 mod metrics;
@@ -37,6 +38,7 @@ use protocol::bitswap::{Rates, SessionId, Wanted};
 use tokio::sync::{mpsc, oneshot};
 
 pub use budget::{Budget, Budgets};
+pub use hold_stream::AnswerRequest;
 pub use libp2p::{Multiaddr, PeerId};
 pub use session::{Inbox, Session, SessionEvent};
 pub use status::{PeerStatus, Status};
@@ -219,6 +221,12 @@ pub(crate) enum Command {
         body: Vec<u8>,
         reply: oneshot::Sender<io::Result<(u16, Vec<u8>)>>,
     },
+    /// Connect to a peer, unless it is connected. The reply contains the reason of a failure.
+    Connect {
+        peer: PeerId,
+        addresses: Vec<Multiaddr>,
+        reply: oneshot::Sender<Result<(), String>>,
+    },
     /// Disconnect from all peers, and end.
     Stop,
 }
@@ -237,6 +245,7 @@ pub enum Providers {
 pub struct Handle {
     commands: mpsc::Sender<Command>,
     download: Budget,
+    streams: hold_stream::Streams,
 }
 
 /// Error when the node has stopped.

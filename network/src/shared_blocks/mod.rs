@@ -6,6 +6,7 @@
 //! per list.
 
 mod access_log;
+mod loans;
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashSet},
@@ -17,6 +18,8 @@ pub use access_log::{AccessLog, RecordAccess};
 use bytes::Bytes;
 use cid::Cid;
 use libp2p::PeerId;
+pub use loans::Loan;
+use loans::{LentBlocks, Loans};
 use protocol::block::{Block, BlockError, CODEC_DAG_PB, UnverifiedBlock};
 use snapshot::name::Name;
 use store::{Store, StoreError};
@@ -42,6 +45,7 @@ pub struct SharedBlocks {
     /// Time of the last check for changes. Locked during a check.
     checked_at: Mutex<Option<Instant>>,
     access_log: Option<AccessLog>,
+    loans: Loans,
 }
 
 /// Publicly shared blocks, as of one moment.
@@ -97,6 +101,7 @@ impl SharedBlocks {
             index: RwLock::default(),
             checked_at: Mutex::default(),
             access_log: None,
+            loans: Loans::default(),
         }
     }
 
@@ -110,13 +115,13 @@ impl SharedBlocks {
 
     /// Looks up blocks for a peer: access first, then presence and size.
     pub(crate) fn answers(&self, peer: &PeerId, cids: &[Cid]) -> Vec<Answer> {
-        let index = self.index();
+        let (index, lent) = (self.index(), self.loans.of(peer));
         cids.iter()
             .map(|cid| {
-                if !index.allows(peer, cid) {
+                let Some(store) = self.store_for(&index, &lent, peer, cid) else {
                     return Answer::Denied;
-                }
-                match self.store.block_len(cid) {
+                };
+                match store.block_len(cid) {
                     Ok(Some(len)) => u32::try_from(len).map_or(Answer::Absent, Answer::Present),
                     Ok(None) => Answer::Absent,
                     Err(error) => {
@@ -130,13 +135,11 @@ impl SharedBlocks {
 
     /// Reads and verifies blocks for a peer. Returns `None` for missing, damaged and forbidden blocks.
     pub(crate) fn load(&self, peer: &PeerId, cids: &[Cid]) -> Vec<Option<Bytes>> {
-        let index = self.index();
+        let (index, lent) = (self.index(), self.loans.of(peer));
         let load = |cid: &Cid| -> Option<Bytes> {
-            if !index.allows(peer, cid) {
-                return None;
-            }
+            let store = self.store_for(&index, &lent, peer, cid)?;
             let buffer = |size| self.buffers.take(size);
-            match self.store.get_checked(cid, buffer) {
+            match store.get_checked(cid, buffer) {
                 Ok(bytes) => bytes.map(|bytes| self.buffers.lend(bytes)),
                 Err(error @ StoreError::DamagedBlock { .. }) => {
                     tracing::error!(%cid, %error, "a block of the store is damaged");
@@ -183,6 +186,20 @@ impl SharedBlocks {
     /// Returns the roots of public snapshots.
     pub fn public_roots(&self) -> Vec<Cid> {
         self.current().public.clone()
+    }
+
+    /// Returns the store from which a peer may have a block, or `None` if it has no access.
+    fn store_for<'a>(
+        &'a self,
+        index: &Index,
+        lent: &'a [Arc<LentBlocks>],
+        peer: &PeerId,
+        cid: &Cid,
+    ) -> Option<&'a Store> {
+        match lent.iter().find(|blocks| blocks.contains(cid)) {
+            Some(blocks) => Some(&blocks.store),
+            None => index.allows(peer, cid).then_some(&self.store),
+        }
     }
 
     fn update_index(&self) -> Result<(), SharingError> {

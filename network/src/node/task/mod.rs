@@ -26,11 +26,13 @@ use tokio::{
 };
 
 mod blocks;
+mod dials;
 mod eviction;
 mod extra_connections;
 mod logs;
 mod providers;
 
+use dials::DialReply;
 use eviction::Relayed;
 use logs::{next_log_command, next_stream};
 use providers::Provided;
@@ -40,6 +42,7 @@ use super::{
     behaviour::{Behaviour, BehaviourEvent, PUBLIC_DHT, SOUVERAIN_DHT},
     budget::Budgets,
     exchange::Exchange,
+    hold_stream::Streams,
     limits::{
         ADDRESSES_PER_PEER_MAX, AGENT_NAME_LEN_MAX, COMMANDS_MAX, EVENTS_PER_CONNECTION,
         IDLE_TIMEOUT, LISTEN_TIMEOUT, STOP_TIMEOUT, STREAMS_NEGOTIATING_MAX,
@@ -78,6 +81,7 @@ pub async fn start(
     let exchange = Exchange::start(options, budgets, after_kill)?;
     let behaviour = Behaviour::new(key, relay_client, options, channel.is_some(), exchange)?;
     let control = behaviour.streams.new_control();
+    let streams = Streams(control.clone());
     let (messenger, log_commands, incoming) = match channel
         .map(|channel| LogMessenger::new(channel, control))
     {
@@ -95,6 +99,7 @@ pub async fn start(
         swarm: Swarm::new(transport, behaviour, key.public().to_peer_id(), config),
         commands: receiver,
         redialer: Redialer::default(),
+        dials: Vec::new(),
         named: peers.iter().map(|(peer, _)| *peer).collect(),
         sessions: Sessions::default(),
         provided: Provided::default(),
@@ -122,7 +127,11 @@ pub async fn start(
     }
     let addresses = task.addresses();
     let download = budgets.download.clone();
-    let handle = Handle { commands, download };
+    let handle = Handle {
+        commands,
+        download,
+        streams,
+    };
     Ok((handle, addresses, tokio::spawn(task.run())))
 }
 
@@ -130,6 +139,8 @@ struct Task {
     swarm: Swarm<Behaviour>,
     commands: mpsc::Receiver<Command>,
     redialer: Redialer,
+    /// Requests that wait for a connection.
+    dials: Vec<(PeerId, DialReply)>,
     /// Configured peers, to which the node always stays connected.
     named: HashSet<PeerId>,
     sessions: Sessions,
@@ -278,6 +289,11 @@ impl Task {
             }),
             Command::CloseSession { session } => self.close_session(session),
             Command::Cosign { peer, body, reply } => self.cosign(peer, body, reply),
+            Command::Connect {
+                peer,
+                addresses,
+                reply,
+            } => self.connect(peer, addresses, reply),
             // The main loop handles this command.
             Command::Stop => {}
         }
@@ -294,6 +310,7 @@ impl Task {
             } => {
                 tracing::debug!(peer = %peer_id, address = %endpoint.get_remote_address(), "connected");
                 self.redialer.connected(&peer_id);
+                self.finish_dials(&peer_id, &Ok(()));
                 let peer = self.peers.entry(peer_id).or_default();
                 let is_first = peer.connections.is_empty();
                 peer.connections.insert(connection_id, endpoint);
@@ -330,6 +347,7 @@ impl Task {
                 tracing::debug!(peer = ?peer_id, %error, "cannot connect");
                 if let Some(peer) = peer_id {
                     let why = describe(&error);
+                    self.finish_dials(&peer, &Err(why.clone()));
                     self.sessions
                         .notify_sessions_of(&peer, || SessionEvent::Unreachable {
                             peer,
