@@ -1,0 +1,83 @@
+//! Errors of copies between peers.
+
+use std::path::PathBuf;
+
+use libp2p::PeerId;
+use snapshot::{federation::FederationError, home::HomeError, prune::PruneError};
+
+use super::message::Refusal;
+use crate::{control::ControlError, copies::CopyError, lock::StartError, pull::PullError};
+
+#[derive(Debug, thiserror::Error)]
+pub enum PeerError {
+    #[error("{0} is not a member of the federation")]
+    NotMember(Box<PeerId>),
+    #[error("cannot reach the peer: {0}")]
+    Unreachable(String),
+    #[error(transparent)]
+    Refused(Refusal),
+    #[error("the peer sent an unexpected answer")]
+    Unexpected,
+    #[error("the peer makes no progress with the copy")]
+    Stalled,
+    #[error("the peer sent an invalid receipt")]
+    Receipt,
+    /// The peer signed a receipt, but failed the check after it.
+    #[error("the peer claims to have the copy, but {0}")]
+    Unproven(String),
+    #[error("the peer holds no snapshots for this identity")]
+    NoIdentity,
+    #[error("the record of held copies {} is missing or damaged", .0.display())]
+    Account(PathBuf),
+    #[error("cannot free the space of held copies")]
+    Prune(#[source] Box<PruneError>),
+    #[error(transparent)]
+    Start(#[from] StartError),
+    #[error(transparent)]
+    Agent(ControlError),
+    #[error(transparent)]
+    Pull(Box<PullError>),
+    #[error(transparent)]
+    Federation(#[from] FederationError),
+    #[error(transparent)]
+    Home(#[from] HomeError),
+    #[error("cannot get random bytes from the operating system")]
+    Random,
+}
+
+impl From<Refusal> for CopyError {
+    fn from(refusal: Refusal) -> Self {
+        PeerError::Refused(refusal).into()
+    }
+}
+
+pub(super) fn from_pull(error: PullError) -> CopyError {
+    match error {
+        PullError::Missing { cid } => CopyError::Missing(cid),
+        PullError::Store(error) => CopyError::Store(error),
+        PullError::Interrupted => CopyError::Interrupted,
+        PullError::Unreachable { why } => PeerError::Unreachable(why.join("; ")).into(),
+        error => PeerError::Pull(Box::new(error)).into(),
+    }
+}
+
+pub(super) fn from_agent(error: ControlError) -> CopyError {
+    use crate::control::FailureKind::Unreachable;
+    match error {
+        ControlError::Interrupted => CopyError::Interrupted,
+        ControlError::Failed {
+            error,
+            kind: Unreachable,
+            ..
+        } => PeerError::Unreachable(error).into(),
+        error => PeerError::Agent(error).into(),
+    }
+}
+
+/// Returns the refusal that an error consists of, if any.
+pub(super) fn refusal(error: &CopyError) -> Option<&Refusal> {
+    match error {
+        CopyError::Peer(PeerError::Refused(refusal)) => Some(refusal),
+        _ => None,
+    }
+}
