@@ -4,6 +4,7 @@ pub mod control;
 pub mod copies;
 pub mod daemon;
 pub mod drill;
+pub mod holding;
 pub mod http;
 pub mod kubo;
 pub mod lock;

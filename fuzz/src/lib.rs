@@ -31,6 +31,7 @@ targets! {
     erasures
     federation
     gateway_request
+    hold_message
     json
     list
     log_archive

@@ -41,6 +41,7 @@ tests! {
     erasures
     federation
     gateway_request
+    hold_message
     json
     list
     log_archive

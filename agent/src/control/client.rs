@@ -9,11 +9,15 @@ use std::{
 };
 use store::local_socket::{SocketPath, is_trusted};
 
-use network::node::Status;
+use cid::Cid;
+use network::node::{Multiaddr, PeerId, Status};
 use snapshot::progress::Progress;
 
 use super::{FailureKind, LINE_TIMEOUT, REPLY_SIZE_MAX, Reply, Request, SOCKET};
-use crate::pull::{PullReport, PullRequest, Scope};
+use crate::{
+    holding::message as hold,
+    pull::{PullReport, PullRequest, Scope},
+};
 
 /// Timeout for reading the changed access rights, which can include new snapshots.
 const REFRESH_TIMEOUT: Duration = Duration::from_secs(600);
@@ -127,6 +131,35 @@ impl Client {
                 other => return Err(unexpected(other)),
             }
         }
+    }
+
+    /// Lets the agent send a request to a peer that holds copies. Returns `None` if the answer is malformed.
+    pub(crate) fn ask_holder(
+        mut self,
+        peer: PeerId,
+        addresses: &[Multiaddr],
+        request: &hold::Request,
+        progress: &Progress,
+    ) -> Result<Option<hold::Answer>, ControlError> {
+        self.ask(&Request::AskHolder {
+            peer,
+            addresses: addresses.to_vec(),
+            request: Box::new(request.clone()),
+        })?;
+        while !progress.stop.load(Ordering::Relaxed) {
+            match self.reply(LINE_TIMEOUT)? {
+                Reply::Waiting => {}
+                Reply::Answered(answer) => return Ok(answer.map(|answer| *answer)),
+                other => return Err(unexpected(other)),
+            }
+        }
+        Err(ControlError::Interrupted)
+    }
+
+    /// Tells the agent to let a peer fetch a snapshot for some time.
+    pub(crate) fn lend(mut self, root: Cid, to: PeerId) -> Result<(), ControlError> {
+        self.ask(&Request::Lend { root, to })?;
+        self.done(REFRESH_TIMEOUT)
     }
 
     fn done(&mut self, wait: Duration) -> Result<(), ControlError> {

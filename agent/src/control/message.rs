@@ -1,12 +1,16 @@
 //! Requests to the agent, and its replies.
 
+use cid::Cid;
 use network::{
     fetch::GatewayUrl,
-    node::{Multiaddr, Status},
+    node::{Multiaddr, PeerId, Status},
 };
 use serde::{Deserialize, Serialize};
 
-use crate::pull::{PullReport, Scope};
+use crate::{
+    holding::message::{self as hold, text},
+    pull::{PullReport, Scope},
+};
 
 /// Request to the agent.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -31,6 +35,20 @@ pub(crate) enum Request {
         /// Time for the list of snapshots.
         created: String,
     },
+    /// Send a request to a peer that holds copies.
+    AskHolder {
+        #[serde(with = "text")]
+        peer: PeerId,
+        addresses: Vec<Multiaddr>,
+        request: Box<hold::Request>,
+    },
+    /// Let a peer fetch a snapshot for some time.
+    Lend {
+        #[serde(with = "text")]
+        root: Cid,
+        #[serde(with = "text")]
+        to: PeerId,
+    },
 }
 
 /// Reply of the agent.
@@ -49,6 +67,10 @@ pub(crate) enum Reply {
         total: u64,
     },
     Pulled(PullReport),
+    /// The holder has not answered yet.
+    Waiting,
+    /// Answer of a holder, or `None` if it is malformed.
+    Answered(Option<Box<hold::Answer>>),
     /// The request failed.
     Failed {
         error: String,

@@ -26,6 +26,8 @@ pub enum CopyError {
     Missing(Cid),
     #[error("the holder keeps the copy until {}", .0.strftime("%F %R UTC"))]
     Kept(Timestamp),
+    #[error(transparent)]
+    Peer(#[from] crate::holding::PeerError),
 
     #[error(transparent)]
     Store(#[from] StoreError),

@@ -95,7 +95,9 @@ pub fn connect<'a>(
 ) -> Result<Box<dyn Holder + 'a>, CopyError> {
     let unknown = || CopyError::Unknown(settings.name.clone());
     match &settings.address {
-        Address::Peer(_) => Err(unknown()),
+        Address::Peer(peer) => Ok(Box::new(crate::holding::PeerHolder::new(
+            caller, settings, *peer,
+        )?)),
 
         Address::Directory(_) | Address::Bucket(_) => {
             Ok(Box::new(packs::Packs::open(caller, settings)?))

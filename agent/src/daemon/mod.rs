@@ -32,6 +32,7 @@ mod server;
 use self::server::{Service, Socket};
 use crate::{
     copies::{Environment, background::Background},
+    holding::{AgentParts, HolderThreads, PeerError},
     http::{HttpError, HttpOptions, Server},
     lock::{LOCK_TIMEOUT, Lock, StartError, lock_until, threads},
     log::{
@@ -50,6 +51,7 @@ pub struct Daemon {
     // The fields are dropped in this order. The socket comes late, so that no command connects to an agent
     // whose node is gone.
     copies: Background,
+    holder_threads: HolderThreads,
     node: JoinHandle<()>,
     service: Arc<Service>,
     addresses: Vec<Multiaddr>,
@@ -78,6 +80,8 @@ pub enum DaemonError {
     /// The members of the federation cannot be read.
     #[error(transparent)]
     Federation(#[from] FederationError),
+    #[error(transparent)]
+    Holder(#[from] PeerError),
     #[error("the node stopped unexpectedly")]
     Ended,
 }
@@ -174,6 +178,14 @@ impl Daemon {
                 grown.clone(),
             )?
         };
+        let parts = AgentParts {
+            session,
+            node: node.clone(),
+            runtime: runtime.handle().clone(),
+            shared_blocks: shared_blocks.clone(),
+            follower: follower.clone(),
+        };
+        let holder_threads = HolderThreads::start(home, parts)?;
         runtime.block_on(node.changed(shared_blocks.public_roots()));
         let socket = {
             let _entered = runtime.enter();
@@ -187,6 +199,7 @@ impl Daemon {
             Background::start(home, session, environment, grown).map_err(StartError::Threads)?;
         Ok(Self {
             copies,
+            holder_threads,
             node: task,
             service: Arc::new(Service {
                 home: home.path().to_owned(),
@@ -225,6 +238,7 @@ impl Daemon {
     pub fn run(self, stop: UnixStream) -> Result<(), DaemonError> {
         let Self {
             copies,
+            holder_threads,
             mut node,
             service,
             http,
@@ -253,6 +267,7 @@ impl Daemon {
             }
         });
         drop((http, socket, cosigner));
+        drop(holder_threads);
         if matches!(result, Err(DaemonError::Ended | DaemonError::Start(_))) {
             drop(follower_thread);
             return result;

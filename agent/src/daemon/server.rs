@@ -17,8 +17,8 @@ use store::local_socket::{SocketPath, is_trusted};
 use cid::Cid;
 use network::{
     fetch::GatewayUrl,
-    node::{self, Handle, Multiaddr},
-    shared_blocks::SharedBlocks,
+    node::{self, Handle, Multiaddr, PeerId},
+    shared_blocks::{Loan, SharedBlocks},
 };
 use snapshot::{blocks::arrivals::Arrivals, progress::Progress};
 use store::{Store, WaitLimit};
@@ -38,6 +38,7 @@ use crate::control::{
     ACCEPT_RETRY_DELAY, CONNECTIONS_MAX, FailureKind, LINE_TIMEOUT, PROGRESS_INTERVAL,
     REQUEST_SIZE_MAX, Reply, Request, SOCKET,
 };
+use crate::holding::message as hold;
 use crate::pull::{self, NamedSources, PullError, PullReport, Scope};
 
 /// Listening socket. Its file is removed when dropped.
@@ -177,6 +178,17 @@ async fn answer(mut call: Call, service: &Service) -> io::Result<()> {
                 .pull(wanted, &mut call.read, &mut call.write)
                 .await?
         }
+        Ok(Request::AskHolder {
+            peer,
+            addresses,
+            request,
+        }) => {
+            let write = &mut call.write;
+            service
+                .ask_holder(peer, &addresses, &request, write)
+                .await?
+        }
+        Ok(Request::Lend { root, to }) => service.lend(root, to).await,
         Err(error) => Reply::failed(&error, FailureKind::Other),
     };
     say(&mut call.write, &reply).await
@@ -203,6 +215,36 @@ impl Service {
                 self.node.changed(self.shared_blocks.public_roots()).await;
                 Reply::Done
             }
+            Ok(Err(error)) => Reply::failed(&error, FailureKind::Other),
+            Err(error) => Reply::failed(&error, FailureKind::Other),
+        }
+    }
+
+    /// Sends a request to a holder. Notifies the client regularly, so that it can stop waiting.
+    async fn ask_holder(
+        &self,
+        peer: PeerId,
+        addresses: &[Multiaddr],
+        request: &hold::Request,
+        write: &mut OwnedWriteHalf,
+    ) -> io::Result<Reply> {
+        let request = request.encode();
+        let mut asking = std::pin::pin!(self.node.ask_holder(peer, addresses, &request));
+        loop {
+            match timeout(PROGRESS_INTERVAL, &mut asking).await {
+                Ok(Ok(answer)) => {
+                    return Ok(Reply::Answered(hold::Answer::decode(&answer).map(Box::new)));
+                }
+                Ok(Err(error)) => return Ok(Reply::failed(&error, FailureKind::Unreachable)),
+                Err(_) => say(write, &Reply::Waiting).await?,
+            }
+        }
+    }
+
+    async fn lend(&self, root: Cid, to: PeerId) -> Reply {
+        let (shared_blocks, sponsor) = (self.shared_blocks.clone(), to);
+        match spawn_blocking(move || shared_blocks.lend(Loan { root, to, sponsor }, None)).await {
+            Ok(Ok(())) => Reply::Done,
             Ok(Err(error)) => Reply::failed(&error, FailureKind::Other),
             Err(error) => Reply::failed(&error, FailureKind::Other),
         }

@@ -20,6 +20,7 @@ impl Explain for CopyError {
             Self::Kept(_) => {
                 failed("the agent or a later `souverain prune` releases the copy after that time")
             }
+            Self::Peer(cause) => cause.advice(),
 
             Self::Store(cause) => cause.advice(),
             Self::Catalog(cause) => cause.advice(),

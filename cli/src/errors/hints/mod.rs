@@ -6,6 +6,7 @@
 mod audit;
 mod copies;
 mod drill;
+mod holding;
 mod keys;
 mod log;
 mod network;

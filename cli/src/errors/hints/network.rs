@@ -28,6 +28,7 @@ impl Explain for DaemonError {
             Self::Http(cause) => cause.advice(),
             Self::Sharing(cause) => cause.advice(),
             Self::Federation(cause) => cause.advice(),
+            Self::Holder(cause) => cause.advice(),
             Self::Ended => NO_HINT,
         }
     }

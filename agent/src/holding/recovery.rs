@@ -1,0 +1,213 @@
+//! Fetches the snapshots of an owner who has only an identity left.
+
+use cid::Cid;
+use libp2p::Multiaddr;
+use memchr::memmem;
+use network::node::{SwarmKey, peer_of};
+use snapshot::{
+    federation::{ADDRESSES_MAX, Invite},
+    keys::Identities,
+    progress::Progress,
+};
+use store::Store;
+
+use super::{
+    PeerError, genesis,
+    link::{Remote, TemporaryNode},
+    message::{Answer, HeldSnapshot, Owner, Owners, Request, nonce_prefix},
+};
+use crate::{copies::CopyError, lock::StartError, pull::Scope};
+
+/// Maximum number of pages of nonces.
+const PAGES_MAX: u32 = 256;
+/// Maximum number of decrypted nonces, and of owners.
+const OWNERS_MAX: usize = 64;
+
+/// Checkpoint of a log, and some of its entries. Neither is verified.
+pub type LogPart = (Vec<u8>, Vec<Vec<u8>>);
+
+/// Connection to a holder that has accepted the proof of an identity.
+#[derive(Debug)]
+pub struct Recovery {
+    pub holder: Invite,
+    /// Nodes that have registered a recipient of the identities; never empty. Any member of the holder can register any
+    /// recipient.
+    pub owners: Vec<RecoveredOwner>,
+    node: TemporaryNode,
+    remote: Remote,
+}
+
+#[derive(Clone, Debug)]
+pub struct RecoveredOwner {
+    pub invite: Invite,
+    /// Snapshots in the order of their arrival.
+    pub snapshots: Vec<HeldSnapshot>,
+    account: String,
+}
+
+impl RecoveredOwner {
+    /// Returns the CID of the first entry of the owner's log.
+    #[must_use]
+    pub fn genesis(&self) -> Cid {
+        genesis(&self.invite)
+    }
+}
+
+impl Recovery {
+    /// Connects to a holder with a random node key, and proves the identities. The addresses must end with one peer id.
+    pub fn open(
+        addresses: &[Multiaddr],
+        identities: &Identities,
+        private: Option<SwarmKey>,
+        progress: &Progress,
+    ) -> Result<Self, CopyError> {
+        let first = addresses.first().cloned().unwrap_or_else(Multiaddr::empty);
+        let peer = peer_of(&first).map_err(|error| PeerError::Start(StartError::Node(error)))?;
+        let addresses = addresses
+            .iter()
+            .filter(|one| peer_of(one).ok() == Some(peer));
+        let addresses: Vec<Multiaddr> = addresses.take(ADDRESSES_MAX).cloned().collect();
+        let (node, remote) = (TemporaryNode::guest(private)?, Remote { peer, addresses });
+        let (mut holder, mut owners) = (None, Vec::<RecoveredOwner>::new());
+        for nonce in decrypt_nonces(&node, &remote, identities, progress)? {
+            let proven: Owners = match node.ask(&remote, &Request::Prove(nonce), progress)? {
+                Answer::Owners(proven) if proven.holder.peer == peer => *proven,
+                _ => return Err(PeerError::Unexpected.into()),
+            };
+            holder = Some(proven.holder);
+            for Owner { account, invite } in proven.owners {
+                if owners.len() == OWNERS_MAX || owners.iter().any(|one| one.account == account) {
+                    continue;
+                }
+                let request = Request::List {
+                    account: account.clone(),
+                };
+                let Answer::Snapshots(snapshots) = node.ask(&remote, &request, progress)? else {
+                    return Err(PeerError::Unexpected.into());
+                };
+                owners.push(RecoveredOwner {
+                    invite,
+                    snapshots,
+                    account,
+                });
+            }
+        }
+        let holder = holder.filter(|_| !owners.is_empty());
+        Ok(Self {
+            holder: Invite {
+                addresses: remote.addresses.clone(),
+                ..holder.ok_or(PeerError::NoIdentity)?
+            },
+            owners,
+            node,
+            remote,
+        })
+    }
+
+    /// Fetches the blocks of a snapshot that a store lacks, and commits them. Returns their number.
+    pub fn fetch(
+        &self,
+        root: &Cid,
+        scope: &Scope,
+        into: &Store,
+        progress: &Progress,
+    ) -> Result<u64, CopyError> {
+        let (root, to) = (*root, self.node.peer);
+        self.node
+            .ask(&self.remote, &Request::Lend { root, to }, progress)?;
+        let report = self.node.pull(&self.remote, &root, scope, into, progress)?;
+        Ok(report.blocks)
+    }
+
+    /// Returns the holder's copy of the owner's log from the entry `first` on, as much as fits into one answer. Returns `None` if
+    /// the holder has no copy.
+    pub fn log(
+        &self,
+        owner: &RecoveredOwner,
+        first: u64,
+        progress: &Progress,
+    ) -> Result<Option<LogPart>, CopyError> {
+        let account = owner.account.clone();
+        let request = Request::Log { account, first };
+        match self.node.ask(&self.remote, &request, progress)? {
+            Answer::Done => Ok(None),
+            Answer::Log {
+                checkpoint,
+                entries,
+            } => Ok(Some((
+                checkpoint.0,
+                entries.into_iter().map(|entry| entry.0).collect(),
+            ))),
+            _ => Err(PeerError::Unexpected.into()),
+        }
+    }
+}
+
+/// Returns the nonces that the holder has encrypted to the identities, for this node.
+fn decrypt_nonces(
+    node: &TemporaryNode,
+    remote: &Remote,
+    identities: &Identities,
+    progress: &Progress,
+) -> Result<Vec<blake3::Hash>, CopyError> {
+    let prefix = nonce_prefix(&remote.peer, &node.peer);
+    let mut nonces = Vec::new();
+    for page in 0..PAGES_MAX {
+        let answer = node.ask(remote, &Request::Nonces { page }, progress)?;
+        let Answer::Nonces { encrypted, is_last } = answer else {
+            return Err(PeerError::Unexpected.into());
+        };
+        let decrypt = |file: &[u8]| decrypt_nonce(file, &prefix, identities);
+        nonces.extend(encrypted.iter().filter_map(|file| decrypt(&file.0)));
+        if is_last {
+            break;
+        }
+    }
+    nonces.truncate(OWNERS_MAX);
+    Ok(nonces)
+}
+
+fn decrypt_nonce(file: &[u8], prefix: &str, identities: &Identities) -> Option<blake3::Hash> {
+    // No holder may make this node ask for a passphrase, or spend gigabytes on one.
+    if memmem::find(file, b"-> scrypt").is_some() {
+        return None;
+    }
+    let plain = identities.decrypt(file).ok()?;
+    blake3::Hash::from_slice(plain.strip_prefix(prefix.as_bytes())?).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use libp2p::PeerId;
+    use snapshot::{
+        home::{Home, InitOptions},
+        keys::NoPrompt,
+    };
+
+    use super::*;
+
+    #[test]
+    fn returns_only_nonces_for_this_holder_and_this_client() {
+        let directory = tempfile::tempdir().expect("a directory");
+        let home = Home::init(directory.path(), &InitOptions::default()).expect("a home");
+        let files = [home.identity_path().expect("an identity")];
+        let identities = Identities::load(&files, None, Arc::new(NoPrompt)).expect("loads");
+        let recipients = home.default_recipients().expect("recipients");
+        let [holder, client, other] = [(); 3].map(|()| PeerId::random());
+        let expected = nonce_prefix(&holder, &client);
+        for (prefix, len, is_returned) in [
+            (expected.clone(), 32, true),
+            (expected.clone(), 33, false),
+            (nonce_prefix(&other, &client), 32, false),
+            (nonce_prefix(&holder, &other), 32, false),
+            (String::new(), 32, false),
+        ] {
+            let plain = [prefix.as_bytes(), &vec![7; len]].concat();
+            let file = recipients.encrypt(&plain).expect("encrypts");
+            let nonce = decrypt_nonce(&file, &expected, &identities);
+            assert_eq!(nonce.is_some(), is_returned, "{prefix} {len}");
+        }
+    }
+}

@@ -1,0 +1,65 @@
+//! Hints for copies between peers.
+
+use agent::holding::{PeerError, message::Refusal};
+
+use crate::errors::advice::{Advice, Explain, failed, unverified, usage};
+
+impl Explain for PeerError {
+    fn advice(&self) -> Advice {
+        match self {
+            Self::NotMember(_) => usage("`souverain peer add INVITE` adds the peer"),
+            Self::Unreachable(_) | Self::Stalled => failed(
+                "try again when `souverain agent run` runs on the peer; blocks that have arrived are kept",
+            ),
+            Self::Refused(refusal) => refusal.advice(),
+            Self::Unexpected => failed("use the same version of souverain on both nodes"),
+            Self::Receipt => unverified(
+                "if the peer has a new log or key, add its new invite with `souverain peer add`; otherwise use another holder",
+            ),
+            Self::Unproven(_) => {
+                unverified("do not rely on this peer; `souverain copy add` adds another holder")
+            }
+            Self::NoIdentity => failed(
+                "pass the identity of a recipient in recipients.txt of the lost home, or ask another holder",
+            ),
+            Self::Account(_) => failed(
+                "restore the file from a backup, or move its directory out of the home and run `souverain peer add INVITE --hold SIZE`",
+            ),
+            Self::Prune(cause) => cause.advice(),
+            Self::Start(cause) => cause.advice(),
+            Self::Agent(cause) => cause.advice(),
+            Self::Pull(cause) => cause.advice(),
+            Self::Federation(cause) => cause.advice(),
+            Self::Home(cause) => cause.advice(),
+            Self::Random => failed("run the command again"),
+        }
+    }
+}
+
+impl Explain for Refusal {
+    fn advice(&self) -> Advice {
+        failed(match self {
+            Self::Stranger | Self::NoQuota => {
+                "ask its operator to run `souverain peer add INVITE --hold SIZE` with the invite of this node"
+            }
+            Self::OverQuota { .. } | Self::TooMany => {
+                "ask its operator for more room; copies of forgotten snapshots leave after their minimum time and a grace period"
+            }
+            Self::CannotFetch | Self::NotSnapshot => {
+                "`souverain verify CID` checks the snapshot in this home; if it is undamaged, try again"
+            }
+            Self::NotHeld => "`souverain copy CID --to NAME` sends the snapshot",
+            Self::Frozen => {
+                "somebody may have the keys of this node; when it is safe, ask the peer's operator to run `souverain peer unfreeze`"
+            }
+            Self::LogBehind | Self::NoRelease => {
+                "`souverain peer list` on the peer shows how much of this node's log it has"
+            }
+            Self::Busy => "try again later",
+            Self::Malformed => "use the same version of souverain on both nodes",
+            Self::DiskFull | Self::Failed => {
+                "tell its operator; the output of the peer's agent names the cause"
+            }
+        })
+    }
+}
