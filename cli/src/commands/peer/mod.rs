@@ -1,5 +1,9 @@
 //! `souverain peer`: manages the federation, whose members follow each other's logs.
 
+mod copies;
+pub(super) mod hold;
+mod list;
+
 use std::collections::BTreeSet;
 
 use agent::{
@@ -13,6 +17,10 @@ use serde::Serialize;
 use snapshot::federation::{ADDRESSES_MAX, Federation, Invite, Member, RECIPIENTS_MAX, Role};
 use snapshot::{home::Home, keys::RecipientSet, name::Name};
 
+use self::{
+    hold::HoldOptions,
+    list::{list, print_member},
+};
 use super::log::auditor::{add_auditors, remove_auditors};
 use crate::{context::Context, errors::CliError, input::listen_address, output::Printable};
 
@@ -20,9 +28,12 @@ use crate::{context::Context, errors::CliError, input::listen_address, output::P
 #[derive(Debug, clap::Subcommand)]
 pub(crate) enum Command {
     Invite(InviteArgs),
-    Add(AddArgs),
+    Add(Box<AddArgs>),
     List(ListArgs),
     Remove(RemoveArgs),
+    Copies(copies::ListArgs),
+    Drop(copies::DropArgs),
+    Unfreeze(copies::UnfreezeArgs),
 }
 
 /// Print an invite, to pass to `souverain peer add` on another node
@@ -38,7 +49,8 @@ pub(crate) struct InviteArgs {
 
 /// Follow the log of another node, and let it follow the log of this one
 ///
-/// Two nodes follow each other after each has added the other. A running agent applies the change at once.
+/// Two nodes follow each other after each has added the other. A running agent applies the change at once. With --hold,
+/// the agent also keeps encrypted copies of the other node's snapshots: see docs/peers.md. Add a node again to change its quota.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Example:\n  \
     souverain peer add \"$(souverain --home other peer invite)\" --name lyon --role witness")]
@@ -52,9 +64,11 @@ pub(crate) struct AddArgs {
     /// Set the role of the node; can be repeated
     #[arg(long, value_enum, value_name = "ROLE", default_value = "tenant")]
     role: Vec<RoleChoice>,
+    #[command(flatten)]
+    hold: HoldOptions,
 }
 
-/// Print the members of the federation, and how many entries of their logs are in this home
+/// Print the members of the federation, how many entries of their logs are in this home, and their quotas
 #[derive(Debug, clap::Args)]
 pub(crate) struct ListArgs {}
 
@@ -83,17 +97,6 @@ struct JsonInvite {
     invite: String,
 }
 
-#[derive(Serialize)]
-struct JsonMember {
-    name: Option<String>,
-    peer: String,
-    origin: String,
-    roles: Vec<&'static str>,
-    entries: u64,
-    connected: Option<bool>,
-    forked: bool,
-}
-
 impl Command {
     pub(crate) fn run(self, context: &Context) -> Result<(), CliError> {
         match self {
@@ -101,6 +104,9 @@ impl Command {
             Self::Add(args) => args.run(context),
             Self::List(ListArgs {}) => list(context),
             Self::Remove(args) => args.run(context),
+            Self::Copies(args) => args.run(context),
+            Self::Drop(args) => args.run(context),
+            Self::Unfreeze(args) => args.run(context),
         }
     }
 }
@@ -183,7 +189,9 @@ impl AddArgs {
         }
         let _lock = lock_names(context, &home)?;
         let mut federation = Federation::load(home.path())?;
-        let name = self.name(context, &federation, &invite)?;
+        let account = self.hold.account(&home, &invite)?;
+        let inherited = self.hold.remove_replaced(account.as_ref(), &mut federation);
+        let name = self.name(context, &federation, &invite)?.or(inherited);
         let member = Member {
             roles,
             name,
@@ -194,6 +202,7 @@ impl AddArgs {
         if member.roles.contains(&Role::Auditor) {
             add_auditors(&home, &RecipientSet::parse(&member.invite.recipients)?)?;
         }
+        self.hold.apply(context, &home, account, &member)?;
         federation.save(&home)?;
         context.log_entry.record_success()?;
         notify_agent(context, &home)?;
@@ -313,6 +322,11 @@ fn report_remains(context: &Context, home: &Home, member: &Member) -> Result<(),
             ))?;
         }
     }
+    if hold::account_of(home, peer)?.is_some() {
+        ui.note(format!(
+            "its copies stay in this home: `souverain peer drop {peer}` deletes them"
+        ));
+    }
     if let Some(name) = &member.name {
         let origin = member.invite.origin();
         ui.note(format!("the name {name} no longer works, also in plans; `souverain log forget {origin}` deletes the copy of its log"));
@@ -337,52 +351,6 @@ fn notify_agent(context: &Context, home: &Home) -> Result<(), CliError> {
         ))?;
     }
     Ok(())
-}
-
-fn list(context: &Context) -> Result<(), CliError> {
-    let home = context.open_home()?;
-    let federation = Federation::load(home.path())?;
-    let mut members = federation.members().peekable();
-    if members.peek().is_none() {
-        context.ui.note("the federation has no members");
-    }
-    members.try_for_each(|member| print_member(context, &home, member))
-}
-
-fn print_member(context: &Context, home: &Home, member: &Member) -> Result<(), CliError> {
-    let origin = member.invite.origin();
-    let genesis = super::log::parse_origin(origin.as_str())?;
-    let kept = log::open_followed(home.path(), &genesis)?;
-    let peer = member.invite.peer.to_string();
-    let status = Client::connect(home.path()).and_then(|agent| agent.status().ok());
-    let connected = status.map(|status| status.peers.iter().any(|other| other.peer == peer));
-    let shown = JsonMember {
-        name: member.name.as_ref().map(Name::to_string),
-        roles: member.roles.iter().map(|role| role.as_str()).collect(),
-        entries: kept.map_or(0, |kept| kept.head().size),
-        forked: log::stored_forks(home.path())?
-            .iter()
-            .any(|fork| fork.accuses_log && fork.origin == origin),
-        origin: origin.to_string(),
-        peer,
-        connected,
-    };
-    let connection = match shown.connected {
-        Some(true) => "  connected",
-        _ => "",
-    };
-    let forked = if shown.forked { "  FORKED" } else { "" };
-    let text = format!(
-        "{}  {}  {}  {} entries{connection}{forked}",
-        match &shown.name {
-            Some(name) => format!("{name} ({})", shown.peer),
-            None => shown.peer.clone(),
-        },
-        shown.roles.join(","),
-        shown.origin,
-        shown.entries
-    );
-    context.ui.print_result("member", &shown, text)
 }
 
 impl From<RoleChoice> for Role {

@@ -1,6 +1,7 @@
 //! `souverain status`: says whether the last runs and exports worked.
 
 mod copies;
+mod held;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -106,13 +107,17 @@ impl Args {
             failing.extend(problems.into_iter().next().map(|first| (subject, first)));
         }
         let copy_error = copies.print(context, &listed, &self.plans)?;
+        let held_error = match self.plans.is_empty() {
+            true => held::print(context, &home)?,
+            false => None,
+        };
         let free_bytes = free_space(home.path());
         let text = format!("free space: {}", Size(free_bytes));
         context
             .ui
             .print_result("disk", &JsonDisk { free_bytes }, text)?;
         let Some((first, problem)) = failing.first() else {
-            return copy_error.map_or(Ok(()), Err);
+            return held_error.or(copy_error).map_or(Ok(()), Err);
         };
         let name = first.name();
         let mut message = match problem {

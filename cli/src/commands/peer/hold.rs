@@ -1,0 +1,170 @@
+//! Options of `souverain peer add` that make this node hold copies for a member.
+
+use std::fmt;
+
+use agent::holding::{Account, Terms};
+use jiff::Span;
+use network::node::PeerId;
+use serde::Serialize;
+use snapshot::{
+    federation::{Federation, Invite, Member},
+    home::Home,
+    name::Name,
+};
+
+use crate::{
+    context::Context,
+    errors::CliError,
+    input::Age,
+    output::{Printable, Size},
+};
+
+const KEEP_DAYS_DEFAULT: i64 = 30;
+
+#[derive(Debug, clap::Args)]
+pub(super) struct HoldOptions {
+    /// Hold copies of the node's snapshots up to this size, such as 200GiB; 0 takes no new copies, and deletes none
+    #[arg(long, value_name = "SIZE", value_parser = parse_quota)]
+    hold: Option<u64>,
+    /// Keep each new copy for this time, whatever its owner says [default: 30d]
+    #[arg(long, value_name = "AGE")]
+    keep_at_least: Option<Age>,
+    /// Give the node the name, the quota and the copies of this peer, which it replaces after `souverain recover`
+    #[arg(long, value_name = "PEER")]
+    replaces: Option<String>,
+}
+
+/// Quota of an owner, and its use.
+#[derive(Serialize)]
+pub(in crate::commands) struct JsonHold {
+    snapshots: usize,
+    used_bytes: u64,
+    quota_bytes: u64,
+    keep_at_least: String,
+}
+
+impl HoldOptions {
+    /// Returns the account that the node of an invite has or takes over. Fails if the options do not fit it.
+    pub(super) fn account(
+        &self,
+        home: &Home,
+        invite: &Invite,
+    ) -> Result<Option<Account>, CliError> {
+        let own = account_of(home, &invite.peer)?;
+        let Some(replaced) = &self.replaces else {
+            if own.is_none() && self.hold.is_none() && self.keep_at_least.is_some() {
+                return Err(CliError::usage("this node holds no copies for the peer")
+                    .with_hint("pass `--hold SIZE` too"));
+            }
+            return Ok(own);
+        };
+        let replaced = find_account(home, replaced)?;
+        if own.is_some_and(|own| own.store_directory() != replaced.store_directory()) {
+            return Err(CliError::usage("the new node already has a quota of its own")
+                .with_hint("leave out `--replaces`; `souverain peer drop PEER` deletes the old copies when nobody needs them"));
+        }
+        Ok(Some(replaced))
+    }
+
+    /// Removes the member of `--replaces`, and returns its name.
+    pub(super) fn remove_replaced(
+        &self,
+        account: Option<&Account>,
+        federation: &mut Federation,
+    ) -> Option<Name> {
+        let terms = &account.filter(|_| self.replaces.is_some())?.terms;
+        federation.remove(&terms.owner.origin());
+        terms.name.as_ref()?.parse().ok()
+    }
+
+    /// Creates or changes the account of a member, and adds its terms to the log entry.
+    pub(super) fn apply(
+        &self,
+        context: &Context,
+        home: &Home,
+        account: Option<Account>,
+        member: &Member,
+    ) -> Result<(), CliError> {
+        let earlier = account.as_ref().map(|account| &account.terms);
+        let Some(quota) = self.hold.or(earlier.map(|terms| terms.quota)) else {
+            return Ok(());
+        };
+        let keep_at_least = self.keep_at_least.map(|Age(span)| span);
+        let keep_at_least = keep_at_least.or(earlier.map(|terms| terms.keep_at_least));
+        let terms = Terms {
+            owner: member.invite.clone(),
+            name: member.name.as_ref().map(Name::to_string),
+            quota,
+            keep_at_least: keep_at_least.unwrap_or(Span::new().days(KEEP_DAYS_DEFAULT)),
+        };
+        let entry = &context.log_entry;
+        entry.add_detail("hold", &format!("{quota} {:#}", terms.keep_at_least));
+        if let Some(earlier) = earlier.filter(|_| self.replaces.is_some()) {
+            entry.add_detail("replaces", &earlier.owner.peer.to_string());
+        }
+        match account {
+            Some(mut account) => account.set_terms(terms)?,
+            None => drop(Account::create(home.path(), terms)?),
+        }
+        Ok(())
+    }
+}
+
+impl JsonHold {
+    pub(in crate::commands) fn of(account: &Account) -> Result<Self, CliError> {
+        Ok(Self {
+            snapshots: account.ledger()?.copies.len(),
+            used_bytes: account.used()?,
+            quota_bytes: account.terms.quota,
+            keep_at_least: format!("{:#}", account.terms.keep_at_least),
+        })
+    }
+}
+
+impl fmt::Display for JsonHold {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (used, quota) = (Size(self.used_bytes), Size(self.quota_bytes));
+        let plural = if self.snapshots == 1 { "" } else { "s" };
+        write!(
+            f,
+            "{} snapshot{plural} held in {used} of {quota}, for at least {}",
+            self.snapshots, self.keep_at_least
+        )
+    }
+}
+
+pub(super) fn account_of(home: &Home, peer: &PeerId) -> Result<Option<Account>, CliError> {
+    let mut accounts = Account::list(home.path())?.into_iter();
+    Ok(accounts.find(|account| account.terms.owner.peer == *peer))
+}
+
+/// Finds an account by the name or the peer id of its owner, who need not be a member any more.
+pub(super) fn find_account(home: &Home, word: &str) -> Result<Account, CliError> {
+    let mut accounts = Account::list(home.path())?;
+    accounts.retain(|Account { terms, .. }| {
+        terms.name.as_deref() == Some(word) || terms.owner.peer.to_string() == word
+    });
+    let word = Printable(word);
+    match (accounts.pop(), accounts.is_empty()) {
+        (Some(account), true) => Ok(account),
+        (Some(_), false) => Err(
+            CliError::usage(format!("several owners had the name {word}"))
+                .with_hint("pass the peer id, which `souverain status --json` prints"),
+        ),
+        (None, _) => Err(
+            CliError::usage(format!("this node holds no copies for {word}"))
+                .with_hint("`souverain peer copies` lists the held copies and their owners"),
+        ),
+    }
+}
+
+fn parse_quota(text: &str) -> Result<u64, &'static str> {
+    let size = match text.strip_suffix("TiB").or(text.strip_suffix('T')) {
+        Some(number) => number
+            .parse::<u64>()
+            .ok()
+            .and_then(|n| n.checked_mul(1 << 40)),
+        None => protocol::size::parse(text),
+    };
+    size.ok_or("not a size such as 500MiB, 200GiB or 2TiB")
+}
