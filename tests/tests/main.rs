@@ -12,6 +12,7 @@ mod federation;
 mod full_disk;
 mod gateway;
 mod helia;
+mod holding;
 mod home_move;
 mod hostile;
 mod isolation;
