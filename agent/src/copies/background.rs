@@ -15,6 +15,7 @@ use tokio::sync::watch;
 
 use super::{
     Caller, Copier, CopyError, Depth, Due, Environment, Records, Settings, copier::describe,
+    lock_file::LockFile, settings,
 };
 
 /// Interval for looking for new log entries and changed holders.
@@ -40,6 +41,27 @@ struct Shared {
     environment: Environment,
     progress: Progress,
     log_size: watch::Receiver<u64>,
+}
+
+/// Thread of one holder.
+struct Worker {
+    thread: JoinHandle<()>,
+    progress: Progress,
+    /// Time of the settings that the thread uses.
+    changed: Option<SystemTime>,
+}
+
+impl Worker {
+    /// Asks the thread to end. Returns true if it has.
+    fn end(&self) -> bool {
+        self.progress.stop.store(true, Ordering::Relaxed);
+        self.thread.thread().unpark();
+        self.thread.is_finished()
+    }
+
+    fn is_ending(&self) -> bool {
+        self.progress.stop.load(Ordering::Relaxed) || self.thread.is_finished()
+    }
 }
 
 impl Background {
@@ -80,21 +102,46 @@ impl Drop for Background {
 }
 
 impl Shared {
-    /// Keeps a thread running for each holder.
+    /// Keeps a thread running for each holder. Ends it when a command waits for the holder or changes its settings, because
+    /// a copy under a rate limit can take days.
     fn watch_holders(&self) {
-        thread::scope(|scope| {
-            let mut workers: BTreeMap<Name, thread::ScopedJoinHandle<'_, ()>> = BTreeMap::new();
-            while !self.is_stopped() {
-                workers.retain(|_, worker| !worker.is_finished());
-                for name in Settings::names(&self.home).unwrap_or_default() {
-                    workers
-                        .entry(name.clone())
-                        .or_insert_with(|| scope.spawn(move || self.serve(&name)));
+        let mut workers: BTreeMap<Name, Worker> = BTreeMap::new();
+        while !self.is_stopped() {
+            let names = Settings::names(&self.home).unwrap_or_default();
+            workers.retain(|name, worker| names.contains(name) || !worker.end());
+            for name in names {
+                let changed = Settings::changed(&self.home, &name);
+                let is_awaited = LockFile::is_awaited(&settings::directory(&self.home, &name));
+                if let Some(worker) = workers.get(&name)
+                    && (is_awaited || worker.changed != changed || worker.is_ending())
+                    && worker.end()
+                {
+                    workers.remove(&name);
                 }
-                thread::park_timeout(POLL_INTERVAL);
+                if !is_awaited && !workers.contains_key(&name) {
+                    workers.insert(name.clone(), self.start_worker(name, changed));
+                }
             }
-            workers.values().for_each(|worker| worker.thread().unpark());
-        });
+            thread::park_timeout(POLL_INTERVAL);
+        }
+        workers.retain(|_, worker| !worker.end());
+        for worker in workers.into_values() {
+            // The panic hook has reported a panic.
+            let _ = worker.thread.join();
+        }
+    }
+
+    fn start_worker(&self, name: Name, changed: Option<SystemTime>) -> Worker {
+        let progress = Progress::default();
+        let shared = Self {
+            progress: progress.clone(),
+            ..self.clone()
+        };
+        Worker {
+            thread: thread::spawn(move || shared.serve(&name)),
+            progress,
+            changed,
+        }
     }
 
     /// Does the work of one holder until it is removed.
@@ -198,7 +245,7 @@ impl Shared {
 
     /// Returns a value that changes with each log entry, and with the settings and records of a holder.
     fn changes(&self, name: &Name) -> (u64, Option<SystemTime>) {
-        let metadata = std::fs::metadata(super::settings::directory(&self.home, name));
+        let metadata = std::fs::metadata(settings::directory(&self.home, name));
         (
             *self.log_size.borrow(),
             metadata.and_then(|metadata| metadata.modified()).ok(),

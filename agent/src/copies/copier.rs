@@ -1,19 +1,17 @@
 //! Makes, checks and releases the copies at one holder, and records the results in the home and its log.
 
-use std::{error::Error, fs::File, thread, time::Duration};
+use std::{error::Error, thread, time::Duration};
 
 use cid::Cid;
 use jiff::SignedDuration;
 use protocol::log::entry::{Action, Outcome, SUBJECTS_MAX};
-use rustix::{
-    fs::{FlockOperation, flock},
-    io::Errno,
-};
+use rustix::fs::FlockOperation;
 use snapshot::{catalog, clock};
 use store::Store;
 
 use super::{
     Caller, Copied, CopyError, Depth, Due, Holder, Problem, Records, Settings, Verdict, connect,
+    lock_file::{LockFile, WAITING},
     packs::random,
 };
 use crate::log::{Event, clear_details::HOLDER};
@@ -30,7 +28,7 @@ pub struct Copier<'a> {
     settings: Settings,
     /// `None` until the first use, so that a failure to connect is recorded like any other.
     holder: Option<Box<dyn Holder + 'a>>,
-    _lock: File,
+    _lock: LockFile,
 }
 
 /// Result of a check.
@@ -42,22 +40,23 @@ pub struct Checked {
 }
 
 impl<'a> Copier<'a> {
-    /// Waits until no other command or agent uses the holder. Calls `on_wait` once if it has to wait.
+    /// Waits until no other command uses the holder, and makes the agent pause. Calls `on_wait` once if it has to wait.
     pub fn open(
         caller: Caller<'a>,
         settings: &Settings,
         on_wait: impl FnOnce(),
     ) -> Result<Self, CopyError> {
-        let path = settings.directory(caller.home.path()).join("lock");
-        let lock = File::create(&path).map_err(CopyError::io("lock", &path))?;
+        let directory = settings.directory(caller.home.path());
+        let (lock, waiting) = (
+            LockFile::open(&directory, "lock")?,
+            LockFile::open(&directory, WAITING)?,
+        );
         let mut on_wait = Some(on_wait);
-        loop {
-            match flock(&lock, FlockOperation::NonBlockingLockExclusive) {
-                Err(Errno::WOULDBLOCK) => on_wait.take().map_or((), |notify| notify()),
-                locked => {
-                    break locked.map_err(|errno| CopyError::io("lock", &path)(errno.into()))?;
-                }
+        while !lock.try_lock(FlockOperation::NonBlockingLockExclusive)? {
+            if let Some(notify) = on_wait.take() {
+                notify();
             }
+            waiting.try_lock(FlockOperation::NonBlockingLockShared)?;
             caller.stop_if_interrupted()?;
             thread::sleep(LOCK_POLL_INTERVAL);
         }

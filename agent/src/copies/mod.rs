@@ -9,6 +9,7 @@ mod caller;
 mod copier;
 mod due;
 mod error;
+mod lock_file;
 pub mod packs;
 mod records;
 pub(crate) mod settings;

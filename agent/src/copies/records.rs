@@ -64,6 +64,8 @@ pub enum CopyState {
     Failed,
     /// The copy was complete, but the holder did not answer the last check.
     Unconfirmed,
+    /// The holder may delete the copy, or has begun to.
+    Released,
 }
 
 impl Records {
@@ -122,6 +124,7 @@ impl Records {
     #[must_use]
     pub fn state(&self, copy: &CopyRecord) -> CopyState {
         match (&copy.problem, copy.since, &self.problem) {
+            _ if copy.release.is_some() => CopyState::Released,
             (Some(_), _, _) => CopyState::Failed,
             (None, None, _) => CopyState::Pending,
             (None, Some(_), Some(_)) => CopyState::Unconfirmed,

@@ -105,6 +105,14 @@ impl Settings {
         Ok(warnings)
     }
 
+    /// Returns the time when the settings of a holder were last saved.
+    pub(super) fn changed(home: &Path, name: &Name) -> Option<std::time::SystemTime> {
+        fs::metadata(directory(home, name).join(FILE))
+            .ok()?
+            .modified()
+            .ok()
+    }
+
     /// Deletes everything that a home knows about a holder.
     pub fn remove(home: &Path, name: &Name) -> Result<(), CopyError> {
         let directory = directory(home, name);

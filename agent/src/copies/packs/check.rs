@@ -42,8 +42,14 @@ pub(super) fn check(
             .chain(roots.iter().map(|root| record_file(&holder.folder, root)))
             .collect(),
     )?;
-    packs.retain(|name, pack| used.contains(name) && holder.has_pack(&present, name, pack));
-    for name in damaged_packs(holder, &packs, depth)? {
+    packs.retain(|name, _| used.contains(name));
+    let mut packs = holder.present_packs(&present, packs)?;
+    let mut damaged = damaged_packs(holder, &packs, depth)?;
+    if depth == Depth::Sample && !damaged.is_empty() {
+        // Otherwise the copies would count as complete after the repair of what the sample happened to find.
+        damaged.extend(damaged_packs(holder, &packs, Depth::All)?);
+    }
+    for name in damaged {
         if let Some(pack) = packs.remove(&name) {
             holder.written.save_pack(
                 &name,
@@ -75,10 +81,9 @@ fn verdict(
             "the file {file} is missing or damaged"
         )))
     };
-    let snapshot = holder.written.snapshot(root)?;
-    let Some(mut snapshot) = snapshot.filter(|snapshot| holder.has_record(present, root, snapshot))
-    else {
-        return failed(file);
+    let mut snapshot = match holder.written.snapshot(root)? {
+        Some(snapshot) if holder.has_record(present, root, &snapshot)? => snapshot,
+        _ => return failed(file),
     };
     if let Some(stamp) = snapshot.stamps.last().filter(|_| is_read)
         && holder.storage.get(&file, stamp, 0..stamp.size)?.as_deref()
@@ -128,7 +133,7 @@ fn damaged_packs(
                     .storage
                     .get(&pack_file(&holder.folder, name), stamp, 0..stamp.size)?;
             progress.bytes_read.fetch_add(stamp.size, Ordering::Relaxed);
-            Ok((!bytes.is_some_and(|bytes| is_intact(&bytes, index))).then_some(*name))
+            Ok((!bytes.is_some_and(|bytes| index.is_intact(&bytes))).then_some(*name))
         })?
     } else {
         let choose = || {
@@ -153,14 +158,6 @@ fn damaged_packs(
         })?
     };
     Ok(damaged.into_iter().flatten().cloned().collect())
-}
-
-fn is_intact(pack: &[u8], index: &Index) -> bool {
-    pack.ends_with(index.as_bytes())
-        && index.blocks().all(|(cid, range)| {
-            let bytes = pack.get(range.start as usize..range.end as usize);
-            bytes.is_some_and(|bytes| block::check(&cid, bytes).is_ok())
-        })
 }
 
 /// Returns a random number below a limit, or 0.

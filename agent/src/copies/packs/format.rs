@@ -5,7 +5,7 @@ use std::ops::Range;
 use cid::Cid;
 use jiff::Timestamp;
 use protocol::{
-    block::{BLOCK_SIZE_MAX, digest_of, raw_cid, sha256},
+    block::{self, BLOCK_SIZE_MAX, digest_of, raw_cid, sha256},
     car::{header_bytes, section_bytes},
 };
 use serde::{Deserialize, Serialize};
@@ -86,6 +86,15 @@ impl Index {
     /// Returns the range of the index in a pack with this size and number of blocks.
     pub(super) fn range(size: u64, blocks: u32) -> Range<u64> {
         size.saturating_sub(u64::from(blocks) * ENTRY_SIZE as u64)..size
+    }
+
+    /// Returns true if a pack has this index, and all its blocks undamaged.
+    pub(super) fn is_intact(&self, pack: &[u8]) -> bool {
+        pack.ends_with(&self.bytes)
+            && self.blocks().all(|(cid, range)| {
+                let bytes = pack.get(range.start as usize..range.end as usize);
+                bytes.is_some_and(|bytes| block::check(&cid, bytes).is_ok())
+            })
     }
 
     /// Returns each block with its range in the pack.

@@ -22,7 +22,7 @@ pub use self::finder::{Finder, Found};
 use self::{
     fetch::Locations,
     format::{pack_file, record_file},
-    parallel::{SMALL_REQUESTS, parallel},
+    parallel::{LARGE_REQUESTS, SMALL_REQUESTS, parallel},
     written::{Pack, Snapshot, Written},
 };
 use super::{
@@ -89,18 +89,66 @@ impl<'a> Packs<'a> {
         Ok(found?.into_iter().flatten().collect())
     }
 
-    /// Returns true if the holder has a pack as it was written, as far as is known.
-    fn has_pack(&self, present: &Present, name: &str, pack: &Pack) -> bool {
-        !pack.is_damaged && is_present(present, &pack_file(&self.folder, name), pack.stamp.as_ref())
+    /// Returns those packs that the holder has as they were written, as far as is known.
+    fn present_packs(
+        &self,
+        present: &Present,
+        packs: BTreeMap<String, Pack>,
+    ) -> Result<BTreeMap<String, Pack>, CopyError> {
+        let undamaged = packs.into_iter().filter(|(_, pack)| !pack.is_damaged);
+        let found = parallel(LARGE_REQUESTS, undamaged, |(name, mut pack)| {
+            let is_intact = |bytes: &[u8]| pack.index.is_intact(bytes);
+            let found = self.confirm(
+                present,
+                &pack_file(&self.folder, &name),
+                pack.stamp.as_ref(),
+                is_intact,
+            )?;
+            if found.is_some() && found != pack.stamp {
+                pack.stamp.clone_from(&found);
+                self.written.save_pack(&name, &pack)?;
+            }
+            Ok(found.map(|_| (name, pack)))
+        });
+        Ok(found?.into_iter().flatten().collect())
     }
 
-    fn has_record(&self, present: &Present, root: &Cid, snapshot: &Snapshot) -> bool {
-        !snapshot.is_damaged
-            && is_present(
-                present,
-                &record_file(&self.folder, root),
-                snapshot.stamps.last(),
-            )
+    fn has_record(
+        &self,
+        present: &Present,
+        root: &Cid,
+        snapshot: &Snapshot,
+    ) -> Result<bool, CopyError> {
+        let is_intact = |bytes: &[u8]| bytes == snapshot.record.to_bytes();
+        let stamp = snapshot.stamps.last().filter(|_| !snapshot.is_damaged);
+        Ok(self
+            .confirm(present, &record_file(&self.folder, root), stamp, is_intact)?
+            .is_some())
+    }
+
+    /// Returns the stamp of a file if the holder still has it. Reads a file that was changed or moved to another disk.
+    fn confirm(
+        &self,
+        present: &Present,
+        file: &str,
+        written: Option<&Stamp>,
+        is_intact: impl Fn(&[u8]) -> bool,
+    ) -> Result<Option<Stamp>, CopyError> {
+        let Some((found, written)) = present.get(file).zip(written) else {
+            return Ok(None);
+        };
+        if found.matches(written) {
+            return Ok(Some(written.clone()));
+        }
+        // The file in the place of a locked one has no lock.
+        if found.size != written.size || written.locked_until.is_some() {
+            return Ok(None);
+        }
+        self.caller.stop_if_interrupted()?;
+        let bytes = self.storage.get(file, found, 0..found.size)?;
+        Ok(bytes
+            .filter(|bytes| is_intact(bytes))
+            .map(|_| found.clone()))
     }
 
     fn lock(&self) -> Option<Lock> {
@@ -189,6 +237,11 @@ impl<'a> Packs<'a> {
 
 impl Holder for Packs<'_> {
     fn test(&mut self) -> Result<Vec<String>, CopyError> {
+        // The test sends little, and must not wait for the time of day.
+        let mut unlimited = self.settings.clone();
+        if unlimited.options.limit.take().is_some() {
+            return Packs::open(self.caller, &unlimited)?.test();
+        }
         let mut warnings = Vec::new();
         // This request comes first, because its answer shows the clock of a bucket.
         match self.storage.list(&self.folder) {
@@ -249,13 +302,6 @@ impl Holder for Packs<'_> {
     fn release(&mut self, root: &Cid, _entry: u64) -> Result<(), CopyError> {
         release::release(self, root)
     }
-}
-
-fn is_present(present: &Present, file: &str, stamp: Option<&Stamp>) -> bool {
-    present
-        .get(file)
-        .zip(stamp)
-        .is_some_and(|(found, stamp)| found.matches(stamp))
 }
 
 /// Returns random bytes.

@@ -47,17 +47,16 @@ pub(super) fn copy(holder: &Packs<'_>, root: &Cid) -> Result<Copied, CopyError> 
             .chain(known.as_ref().map(|_| record_file(&holder.folder, root)))
             .collect(),
     )?;
-    packs.retain(|name, pack| holder.has_pack(&present, name, pack));
-    let is_complete = |known: &Snapshot| {
-        holder.has_record(&present, root, known)
-            && known
-                .record
-                .packs
-                .iter()
-                .all(|(name, _)| packs.contains_key(name))
-            && covers(&known.record, &packs, &blocks)
-    };
-    if let Some(mut known) = known.clone().filter(is_complete) {
+    let mut packs = holder.present_packs(&present, packs)?;
+    if let Some(mut known) = known.clone()
+        && known
+            .record
+            .packs
+            .iter()
+            .all(|(name, _)| packs.contains_key(name))
+        && covers(&known.record, &packs, &blocks)
+        && holder.has_record(&present, root, &known)?
+    {
         let kept_until = holder.renew_locks(root, &mut known, &mut packs)?;
         return Ok(Copied {
             kept_until,

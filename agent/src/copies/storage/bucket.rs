@@ -111,11 +111,16 @@ impl BucketClient {
         let size = bytes.len() as u64;
         let Some(until) = locked_until else {
             let put = async { Ok(self.store.put(&self.path(name), bytes.into()).await?) };
-            let etag = self.run("write", name, put)?.e_tag;
+            let written = self.run("write", name, put)?;
+            // The file may get a lock later, which belongs to one version.
+            let version = written
+                .version
+                .filter(|version| self.s3.is_some() && version != "null");
             return Ok(Stamp {
                 size,
-                etag,
-                ..Stamp::default()
+                etag: written.e_tag,
+                version,
+                locked_until: None,
             });
         };
         let s3 = self.locks()?;

@@ -4,7 +4,7 @@ use std::{
     fs::{self, File, Metadata},
     io::{self, ErrorKind, Write},
     ops::Range,
-    os::unix::fs::FileExt,
+    os::unix::fs::{FileExt, MetadataExt},
     path::{Path, PathBuf},
     time::Duration,
 };
@@ -62,10 +62,10 @@ impl Directory {
         File::open(parent)
             .and_then(|parent| parent.sync_all())
             .map_err(failed)?;
-        Ok(Stamp {
-            size: bytes.len() as u64,
-            ..Stamp::default()
-        })
+        let written = self
+            .head(name)?
+            .filter(|stamp| stamp.size == bytes.len() as u64);
+        written.ok_or_else(|| StorageError::Changed(name.to_owned()))
     }
 
     pub(super) fn get(&self, name: &str, range: Range<u64>) -> Result<Option<Bytes>, StorageError> {
@@ -178,6 +178,7 @@ fn delete_leftovers(directory: &Path) {
 fn stamp(metadata: &Metadata) -> Option<Stamp> {
     metadata.is_file().then(|| Stamp {
         size: metadata.len(),
+        etag: Some(format!("{}.{}", metadata.mtime(), metadata.mtime_nsec())),
         ..Stamp::default()
     })
 }

@@ -34,6 +34,7 @@ pub(super) enum Storage {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Stamp {
     pub(super) size: u64,
+    /// ETag in a bucket, or time of the last change in a directory.
     pub(super) etag: Option<String>,
     /// Version in a bucket, which stays readable if the file is replaced or deleted.
     pub(super) version: Option<String>,

@@ -134,7 +134,7 @@ impl S3 {
         let answer = match self.send(Method::PUT, key, &[], &headers, bytes).await {
             Err(error)
                 if has_code(&error, &[StatusCode::BAD_REQUEST])
-                    && error.to_string().contains("Lock") =>
+                    && error.to_string().contains("InvalidRequest") =>
             {
                 return Ok(None);
             }

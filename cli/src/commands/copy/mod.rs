@@ -23,7 +23,7 @@ use crate::{
     output::{ProgressBar, Size},
 };
 
-/// Copy snapshots to holders: peers, disks, buckets, Kubo nodes, pinning services and clusters
+/// Copy snapshots to holders: peers, disks, buckets and IPFS services
 ///
 /// Only blocks that the holder lacks are sent, and they stay encrypted. After an interruption, run the same command again to
 /// continue; a running agent does so by itself. `souverain status` shows where each snapshot is.
@@ -189,7 +189,7 @@ fn open<'a>(
 ) -> Result<Copier<'a>, CliError> {
     let notify = || {
         context.ui.note(format!(
-            "waiting for the agent or another command that uses {}",
+            "waiting until the agent or another command stops using {}",
             settings.name
         ))
     };

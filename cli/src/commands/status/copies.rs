@@ -137,6 +137,7 @@ impl HeldCopy {
         let mut text = match self.state {
             CopyState::Copied => format!("{root}  at {}  {times}", json.holder),
             CopyState::Pending => format!("{root}  not yet at {}", json.holder),
+            CopyState::Released => format!("{root}  released at {}, not deleted yet", json.holder),
             CopyState::Failed => format!("{root}  FAILED at {}", json.holder),
             CopyState::Unconfirmed => format!("{root}  UNCONFIRMED at {}  {times}", json.holder),
         };
