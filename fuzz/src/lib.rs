@@ -47,6 +47,7 @@ targets! {
     manifest
     migration
     note
+    packs
     paths
     plain
     rules

@@ -57,6 +57,7 @@ tests! {
     manifest
     migration
     note
+    packs
     paths
     plain
     rules

@@ -4,6 +4,7 @@ mod age_interop;
 mod audit;
 mod bad_input;
 mod clock;
+mod copies;
 mod damage;
 mod discovery;
 mod drill;

@@ -1,0 +1,17 @@
+//! Records and indexes at a directory or bucket: a parsed one is encoded to the same value, and blocks do not overlap.
+
+use agent::copies::packs::format::{Index, Record};
+
+pub(crate) fn run(bytes: &[u8]) {
+    if let Some(record) = Record::parse(bytes) {
+        assert_eq!(Record::parse(&record.to_bytes()), Some(record));
+    }
+    if let Some(index) = Index::parse(bytes) {
+        assert_eq!(index.as_bytes(), bytes);
+        let mut end = 0;
+        for (_, range) in index.blocks() {
+            assert!(end < range.start && range.start < range.end);
+            end = range.end;
+        }
+    }
+}

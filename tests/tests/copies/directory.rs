@@ -1,0 +1,320 @@
+//! Directories as holders, and what all holders share: plans, the agent, `status` and `forget`.
+
+use std::{fs, os::unix::fs::FileExt, path::PathBuf, process::Command};
+
+use agent::copies::Options;
+use souverain_tests::{
+    disk::SmallDisk,
+    federation::wait_until,
+    program::{CommandOutput, Sandbox, tree},
+    running::RunningAgent,
+};
+
+use super::{add_file, copies, copy, export, later, restore, states};
+
+fn with_disk(options: &[&str]) -> Sandbox {
+    let home = Sandbox::new();
+    home.ok(&[&["copy", "add", "disk", "./disk"], options].concat());
+    home
+}
+
+fn is_restorable(home: &Sandbox, cids: &[&str]) -> bool {
+    restore(
+        &home.path("disk").to_string_lossy(),
+        &Options::default(),
+        cids,
+    )
+    .is_ok()
+}
+
+/// Returns the packs, the largest last.
+fn packs(home: &Sandbox) -> Vec<PathBuf> {
+    let files = tree(&home.path("disk"))
+        .into_keys()
+        .map(|file| home.path("disk").join(file));
+    let mut packs: Vec<_> = files
+        .filter(|file| file.extension().is_some_and(|end| end == "car"))
+        .collect();
+    packs.sort_by_key(|pack| pack.metadata().expect("a file").len());
+    packs
+}
+
+fn flip_a_byte(pack: &PathBuf, keeps_time: bool) {
+    let file = fs::File::options()
+        .read(true)
+        .write(true)
+        .open(pack)
+        .expect("a pack");
+    let metadata = file.metadata().expect("metadata");
+    let mut byte = [0];
+    file.read_exact_at(&mut byte, metadata.len() / 2)
+        .expect("reads");
+    file.write_all_at(&[!byte[0]], metadata.len() / 2)
+        .expect("writes");
+    if keeps_time {
+        file.set_modified(metadata.modified().expect("a time"))
+            .expect("sets the time");
+    }
+}
+
+#[test]
+fn sends_only_missing_blocks_also_after_the_holder_was_added_again() {
+    let home = with_disk(&[]);
+    let first = export(&home, 1, 3 << 20);
+    assert!(copy(&home, &first, "disk") > 3 << 20);
+    assert_eq!(copy(&home, &first, "disk"), 0);
+    home.ok(&["copy", "remove", "disk"]);
+    home.ok(&["copy", "add", "disk", "./disk"]);
+    let second = export(&home, 2, 100);
+    assert!(copy(&home, &second, "disk") < 100_000);
+    assert_eq!(states(&home), ["copied", "copied"]);
+    assert!(is_restorable(&home, &[&first, &second]));
+    let other = Sandbox::new();
+    let mut import = other.command(&["car", "import"]);
+    let _ = CommandOutput::of(import.args(packs(&home)).output().expect("runs")).succeeded();
+    assert_eq!(other.snapshot_cids().len(), 2);
+}
+
+#[test]
+fn copy_does_not_rely_on_a_pack_that_was_deleted_or_changed() {
+    let home = with_disk(&[]);
+    copy(&home, &export(&home, 1, 1 << 20), "disk");
+    for (number, is_deleted) in [(2, true), (3, false)] {
+        let pack = packs(&home).pop().expect("a pack");
+        match is_deleted {
+            true => fs::remove_file(pack).expect("deletes"),
+            false => flip_a_byte(&pack, false),
+        }
+        let cid = export(&home, number, 100);
+        assert!(copy(&home, &cid, "disk") > 1 << 20);
+        assert!(is_restorable(&home, &[&cid]));
+    }
+}
+
+#[test]
+fn check_finds_rot_and_sends_the_blocks_again() {
+    let home = with_disk(&[]);
+    let cid = export(&home, 1, 1 << 20);
+    copy(&home, &cid, "disk");
+    flip_a_byte(&packs(&home)[0], true);
+    assert!(!is_restorable(&home, &[&cid]));
+    home.run(&["copy", "test", "--all"])
+        .failed(3, "lost or damaged");
+    assert!(is_restorable(&home, &[&cid]));
+    let log = home.ok(&["log", "show"]);
+    assert!(
+        log.lines()
+            .any(|line| line.contains("copy.check") && line.contains("failed")),
+        "{log}"
+    );
+    home.ok(&["copy", "test", "--all"]);
+    assert!(copies(&home)[0]["checked"].is_string());
+}
+
+#[test]
+fn disk_that_is_away_for_a_month_gets_everything_afterwards() {
+    let home = with_disk(&[]);
+    add_file(&home, 0, 1000);
+    home.ok(&[
+        "plan",
+        "add",
+        "nightly",
+        "data",
+        "--copy-to",
+        "disk",
+        "--keep-last",
+        "1",
+    ]);
+    home.ok(&["run", "nightly"]);
+    fs::rename(home.path("disk"), home.path("away")).expect("renames");
+    fs::create_dir(home.path("disk")).expect("a mount point");
+    for day in [1, 30] {
+        add_file(&home, day.into(), 1000);
+        later(day, &home, &["run", "nightly"]).failed(1, "mount the disk");
+    }
+    later(30, &home, &["copy", "test"]).failed(1, "mount the disk");
+    assert_eq!(states(&home), ["unconfirmed", "failed", "failed"]);
+    assert!(tree(&home.path("disk")).is_empty());
+    fs::rename(home.path("away"), home.path("disk")).expect("renames");
+    add_file(&home, 31, 1000);
+    let _ = later(31, &home, &["run", "nightly"]).succeeded();
+    assert_eq!(states(&home), ["copied"]);
+    assert!(is_restorable(&home, &[&home.snapshot_cids()[0]]));
+    let _ = later(31, &home, &["status"]).succeeded();
+}
+
+#[test]
+fn full_disk_fails_the_copy_until_it_has_room() {
+    let home = Sandbox::new();
+    fs::create_dir(home.path("disk")).expect("a mount point");
+    let Some(disk) = SmallDisk::mount(&home.path("disk"), 1) else {
+        return;
+    };
+    let run =
+        |args: &[&str]| CommandOutput::of(disk.on(&home.command(args)).output().expect("runs"));
+    let _ = run(&["copy", "add", "disk", &home.path("disk").to_string_lossy()]).succeeded();
+    let cid = export(&home, 1, 2 << 20);
+    run(&["copy", &cid, "--to", "disk"]).failed(1, "free some disk space");
+    home.run(&["status"]).failed(1, "no confirmed copy");
+    disk.grow(8);
+    let _ = run(&["copy", "test"]).succeeded();
+    restore(
+        &disk.outside().to_string_lossy(),
+        &Options::default(),
+        &[&cid],
+    )
+    .expect("a complete copy");
+}
+
+#[test]
+fn forget_releases_a_copy_only_after_its_minimum_time() {
+    let home = with_disk(&["--keep-at-least", "30d"]);
+    let old = export(&home, 1, 1 << 20);
+    copy(&home, &old, "disk");
+    fs::remove_file(home.path("data/1")).expect("deletes");
+    let new = export(&home, 2, 1000);
+    copy(&home, &new, "disk");
+    let foreign = packs(&home)[0].with_file_name(format!("{}.car", "0".repeat(32)));
+    fs::write(&foreign, "not ours").expect("a file");
+    home.ok(&["forget", &old, "--yes", "--prune"]);
+    let _ = later(29, &home, &["prune"]).succeeded();
+    let _ = later(31, &home, &["prune", "--dry-run"]).succeeded();
+    assert!(is_restorable(&home, &[&old]) && !home.ok(&["log", "show"]).contains("copy.release"));
+    let _ = later(31, &home, &["prune"]).succeeded();
+    assert!(!is_restorable(&home, &[&old]) && home.ok(&["log", "show"]).contains("copy.release"));
+    // The first pack has the texts that all snapshots share. The next copy leaves it out, because little of it is used.
+    let newest = export(&home, 3, 1000);
+    copy(&home, &newest, "disk");
+    let _ = later(31, &home, &["forget", &new, "--yes"]).succeeded();
+    assert!(
+        packs(&home)
+            .iter()
+            .all(|pack| pack.metadata().expect("a file").len() < 1 << 20)
+    );
+    assert!(is_restorable(&home, &[&newest]) && foreign.exists());
+}
+
+#[test]
+fn last_complete_copy_stays_until_its_successor_has_arrived() {
+    let home = with_disk(&["--exports", "all"]);
+    let old = export(&home, 1, 1000);
+    copy(&home, &old, "disk");
+    let new = export(&home, 2, 1000);
+    home.ok(&["forget", &old, "--yes"]);
+    assert!(is_restorable(&home, &[&old]));
+    copy(&home, &new, "disk");
+    home.ok(&["prune"]);
+    assert_eq!(states(&home), ["copied"]);
+}
+
+#[test]
+fn agent_copies_each_export_and_releases_forgotten_ones() {
+    let home = with_disk(&["--exports", "all"]);
+    // A holder whose limit stops all transfers must delay neither the other one nor the end of the agent.
+    home.ok(&[
+        "copy",
+        "add",
+        "slow",
+        "./slow",
+        "--exports",
+        "all",
+        "--limit",
+        "0",
+    ]);
+    let agent = RunningAgent::start(&home, &[]);
+    let [old, new] = [1, 2].map(|number| export(&home, number, 1000));
+    wait_until("the agent copies", || {
+        (states(&home) == ["copied", "pending", "copied", "pending"]).then_some(())
+    });
+    home.ok(&["forget", &old, "--yes"]);
+    wait_until("the agent releases", || {
+        (states(&home) == ["copied", "pending"]).then_some(())
+    });
+    // The agent makes way for commands, and applies new options.
+    home.ok(&[
+        "copy",
+        "add",
+        "slower",
+        "./slower",
+        "--exports",
+        "all",
+        "--limit",
+        "0",
+    ]);
+    home.ok(&["copy", "remove", "slow"]);
+    home.ok(&["copy", "add", "slower", "./slower", "--limit", "1MiB"]);
+    wait_until("the limit applies", || {
+        (states(&home) == ["copied", "copied"]).then_some(())
+    });
+    home.ok(&[
+        "copy",
+        "add",
+        "slow",
+        "./slow",
+        "--exports",
+        "all",
+        "--limit",
+        "0",
+    ]);
+    let _ = agent.stop();
+    assert!(is_restorable(&home, &[&new]) && !is_restorable(&home, &[&old]));
+    later(2, &home, &["status"]).failed(1, "waiting since");
+}
+
+#[test]
+fn killed_copy_continues_with_the_packs_that_it_wrote() {
+    let home = with_disk(&["--limit", "40MiB"]);
+    let cid = export(&home, 1, 70 << 20);
+    let mut child = home.spawn(&["copy", &cid, "--to", "disk"]);
+    let is_confirmed = |entry: fs::DirEntry| {
+        fs::read(entry.path()).is_ok_and(|state| state.starts_with(br#"{"stamp":{"#))
+            && entry.file_name().len() == 32
+    };
+    wait_until("a pack is written", || {
+        fs::read_dir(home.home().join("holders/disk/packs"))
+            .ok()?
+            .flatten()
+            .any(is_confirmed)
+            .then_some(())
+    });
+    child.kill().expect("kills");
+    child.wait().expect("ends");
+    home.ok(&["copy", "add", "disk", "./disk", "--limit", "unlimited"]);
+    assert!(copy(&home, &cid, "disk") < 68 << 20);
+    assert!(is_restorable(&home, &[&cid]));
+}
+
+#[test]
+fn erasure_lists_the_minimum_times_of_copies() {
+    let home = with_disk(&["--keep-at-least", "30d"]);
+    add_file(&home, 1, 1000);
+    let cid = home.ok(&["export", "data", "--mode", "erasable"]);
+    copy(&home, &cid, "disk");
+    let listed = home.ok(&["forget", &cid, "--erase", "--all", "--dry-run"]);
+    assert!(
+        listed.contains("copied to disk, which keeps it until 2"),
+        "{listed}"
+    );
+}
+
+#[test]
+fn refuses_holders_that_protect_nothing_or_conflict() {
+    let home = with_disk(&[]);
+    let _ = Command::new("ln")
+        .arg("-s")
+        .args([home.path("disk"), home.path("link")])
+        .status();
+    for (name, address, code, text) in [
+        ("inside", "home/copies", 2, "is in the home"),
+        ("twice", "./link", 2, "has the same address"),
+        ("disk", "./other", 2, "already exists"),
+        ("unmounted", "./mnt/disk/copies", 1, "does not exist"),
+        ("secret", "s3://key:hunter2@bucket", 2, "password"),
+        ("nobody", "s3://bucket", 1, "no credentials"),
+        ("stranger", "peer:lyon", 2, "lyon"),
+    ] {
+        let refused = home.run(&["copy", "add", name, address]).failed(code, text);
+        assert!(!refused.stderr.contains("hunter2"));
+    }
+    assert_eq!(home.ok(&["copy", "list"]).lines().count(), 1);
+}
