@@ -72,7 +72,7 @@ fn goes_on(command: &str) -> bool {
 }
 
 /// Runs all commands in one shell, and returns the output lines of each.
-fn run(steps: &[Step], home: &Path) -> Vec<Vec<String>> {
+fn run(steps: &[Step], home: &Path, variables: &[(&str, String)]) -> Vec<Vec<String>> {
     let mut script = String::new();
     for step in steps {
         let command = &step.command;
@@ -89,6 +89,7 @@ fn run(steps: &[Step], home: &Path) -> Vec<Vec<String>> {
         .env_clear()
         .env("PATH", path.expect("no colon in the path of the program"))
         .env("HOME", home)
+        .envs(variables.iter().cloned())
         .env("TMPDIR", home)
         .current_dir(home)
         .stdin(Stdio::null())
@@ -186,29 +187,45 @@ fn blessed(page: &str, steps: &[Step], outputs: &[Vec<String>]) -> String {
     out.join("\n") + "\n"
 }
 
+fn check_page(page: &str, home: &Path, variables: &[(&str, String)]) {
+    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(page);
+    let text = fs::read_to_string(&file).expect(page);
+    let steps = steps(&text);
+    assert!(!steps.is_empty(), "{page} has no transcript");
+    let outputs = run(&steps, home, variables);
+    if std::env::var_os("BLESS").is_some() {
+        return fs::write(&file, blessed(&text, &steps, &outputs)).expect("writes");
+    }
+    for (step, output) in steps.iter().zip(&outputs) {
+        assert!(
+            matches(&step.expected, output),
+            "{page}: {}\nexpected:\n{}\nfound:\n{}",
+            step.command,
+            step.expected.join("\n"),
+            output.join("\n")
+        );
+    }
+}
+
 #[test]
 fn transcripts_in_pages_match_the_output() {
     for page in PAGES {
-        let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(page);
-        let text = fs::read_to_string(&file).expect(page);
-        let steps = steps(&text);
-        assert!(!steps.is_empty(), "{page} has no transcript");
         let home = tempfile::tempdir().expect("a temporary directory");
-        let outputs = run(&steps, home.path());
-        if std::env::var_os("BLESS").is_some() {
-            fs::write(&file, blessed(&text, &steps, &outputs)).expect("writes");
-            continue;
-        }
-        for (step, output) in steps.iter().zip(&outputs) {
-            assert!(
-                matches(&step.expected, output),
-                "{page}: {}\nexpected:\n{}\nfound:\n{}",
-                step.command,
-                step.expected.join("\n"),
-                output.join("\n")
-            );
-        }
+        check_page(page, home.path(), &[]);
     }
+}
+
+#[test]
+fn transcripts_with_a_bucket_match_the_output() {
+    let server = souverain_tests::s3::S3::start();
+    server.create_bucket("backups", true);
+    let home = tempfile::tempdir().expect("a temporary directory");
+    fs::copy(server.credentials(), home.path().join("s3.env")).expect("copies");
+    check_page(
+        "docs/copies.md",
+        home.path(),
+        &[("AWS_ENDPOINT_URL", server.endpoint())],
+    );
 }
 
 #[test]
