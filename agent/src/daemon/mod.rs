@@ -27,11 +27,16 @@ use tokio::{
     task::JoinHandle,
 };
 
+mod periodic;
 mod server;
 
-use self::server::{Service, Socket};
+use self::{
+    periodic::Periodic,
+    server::{Service, Socket},
+};
 use crate::{
     copies::{Environment, background::Background},
+    erasure::answer,
     holding::{AgentParts, HolderThreads, PeerError},
     http::{HttpError, HttpOptions, Server},
     lock::{LOCK_TIMEOUT, Lock, StartError, lock_until, threads},
@@ -41,6 +46,7 @@ use crate::{
         key_history, now_ms, open_own, signing_key,
         threads::{archiver::Archiver, cosigner::Cosigner, recorder::Recorder},
     },
+    repair::scrubber,
 };
 
 /// Time for a node that stops after a fatal error to notify its peers.
@@ -52,6 +58,7 @@ pub struct Daemon {
     // whose node is gone.
     copies: Background,
     holder_threads: HolderThreads,
+    periodic: Vec<Periodic>,
     node: JoinHandle<()>,
     service: Arc<Service>,
     addresses: Vec<Multiaddr>,
@@ -88,7 +95,7 @@ pub enum DaemonError {
 
 impl Daemon {
     /// Starts an agent, which listens and answers commands. It archives log entries that are older than
-    /// `archive_log`.
+    /// `archive_log`, and reads all blocks again at the interval `scrub`.
     ///
     /// # Errors
     /// Another agent is running, the options are invalid, or a resource cannot be used.
@@ -97,6 +104,7 @@ impl Daemon {
         options: &NodeOptions,
         http: Option<&HttpOptions>,
         archive_log: Option<Span>,
+        scrub: Option<Span>,
         environment: Environment,
         session: [u8; 16],
     ) -> Result<Self, DaemonError> {
@@ -195,11 +203,13 @@ impl Daemon {
             })?
         };
         tracing::info!(peer = %home.peer_id(), "agent started");
+        let periodic = start_periodic((home, session, &environment), scrub)?;
         let copies =
             Background::start(home, session, environment, grown).map_err(StartError::Threads)?;
         Ok(Self {
             copies,
             holder_threads,
+            periodic,
             node: task,
             service: Arc::new(Service {
                 home: home.path().to_owned(),
@@ -239,6 +249,7 @@ impl Daemon {
         let Self {
             copies,
             holder_threads,
+            periodic,
             mut node,
             service,
             http,
@@ -263,7 +274,7 @@ impl Daemon {
         runtime.block_on(async {
             tokio::select! {
                 () = socket.serve(service.clone()) => {}
-                _ = tokio::task::spawn_blocking(move || drop(copies)) => {}
+                _ = tokio::task::spawn_blocking(move || drop((copies, periodic))) => {}
             }
         });
         drop((http, socket, cosigner));
@@ -287,6 +298,29 @@ impl Daemon {
         tracing::info!("agent stopped");
         result
     }
+}
+
+/// Starts the threads that answer the erasures of members, and that scrub the store.
+fn start_periodic(
+    agent: (&Home, [u8; 16], &Environment),
+    scrub: Option<Span>,
+) -> Result<Vec<Periodic>, DaemonError> {
+    let mut positions = answer::Positions::default();
+    let erasures = Periodic::start(
+        "answer erasures",
+        agent,
+        answer::POLL_INTERVAL,
+        move |caller| answer::answer_all(caller, &mut positions),
+    );
+    let scrubber = scrub.map(|interval| {
+        Periodic::start(
+            "scrub the store",
+            agent,
+            scrubber::POLL_INTERVAL,
+            move |caller| scrubber::scrub(caller, interval),
+        )
+    });
+    [erasures].into_iter().chain(scrubber).collect()
 }
 
 async fn serve(http: Option<&Server>) {

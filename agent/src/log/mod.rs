@@ -21,7 +21,7 @@ mod policy;
 mod prove;
 mod publish;
 mod standalone;
-mod state;
+pub(crate) mod state;
 pub(crate) mod threads;
 mod verify;
 mod witness_client;
@@ -43,6 +43,7 @@ pub use own::{
 };
 pub use paths::{open_followed, open_own};
 pub use policy::{OwnPolicy, PolicyFileError, Witness};
+pub(crate) use prove::entries_with;
 pub use prove::{
     ProveError, find, has_entry_of_run, has_exported, pick_newest, prove, prove_entry,
 };

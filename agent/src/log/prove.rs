@@ -4,7 +4,7 @@ use cid::Cid;
 use memchr::memmem::Finder;
 use protocol::log::{
     checkpoint::UnverifiedCheckpoint,
-    entry::{Action, Outcome, UnverifiedEntry},
+    entry::{Action, EntryFields, Outcome, UnverifiedEntry},
     keys::{KeyHistory, Validity},
     proof::{ProofError, UnverifiedProof},
     tree::{leaf_hash, prove_inclusion},
@@ -124,7 +124,7 @@ pub fn has_exported(home: &Home, root: &Cid) -> Result<bool, LogError> {
 pub fn has_entry_of_run(
     home: &Home,
     session: [u8; 16],
-    matches: impl Fn(&protocol::log::entry::EntryFields) -> bool,
+    matches: impl Fn(&EntryFields) -> bool,
 ) -> Result<bool, LogError> {
     let Some(reader) = open_own(home.path())? else {
         return Ok(false);
@@ -150,7 +150,7 @@ pub fn has_entry_of_run(
 pub fn pick_newest<T>(
     home: &Home,
     action: &Action,
-    mut pick: impl FnMut(&protocol::log::entry::EntryFields) -> Option<T>,
+    mut pick: impl FnMut(&EntryFields) -> Option<T>,
 ) -> Result<Option<T>, LogError> {
     let Some(reader) = open_own(home.path())? else {
         return Ok(None);
@@ -171,6 +171,36 @@ pub fn pick_newest<T>(
         Ok(picked.is_some())
     })?;
     Ok(picked)
+}
+
+/// Returns the first `most` entries with an action from the index `first` on, with their CIDs. Leaves out revoked entries.
+/// The home has verified the signatures before it stored the entries.
+pub(crate) fn entries_with(
+    log: &LogReader,
+    first: u64,
+    action: &Action,
+    most: usize,
+) -> Result<Vec<(Cid, EntryFields)>, LogError> {
+    let (keys, size) = (key_history(log)?, log.head().size);
+    // This fast search avoids parsing most entries.
+    let finder = Finder::new(action.as_str());
+    let (mut found, mut next) = (Vec::new(), first);
+    while next < size && found.len() < most {
+        let end = size.min((next / BATCH_SIZE + 1) * BATCH_SIZE);
+        for (index, bytes) in (next..).zip(log.entries(next..end)?) {
+            if finder.find(&bytes).is_none() || keys.validity(index) != Validity::Valid {
+                continue;
+            }
+            let entry = UnverifiedEntry::parse(&bytes);
+            let entry = entry.map_err(|reason| LogError::Entry { index, reason })?;
+            if entry.fields_unverified().action == *action {
+                found.push((entry.cid(), entry.fields_unverified().clone()));
+            }
+        }
+        next = end;
+    }
+    found.truncate(most);
+    Ok(found)
 }
 
 /// Returns the index of the newest entry for which `is_wanted` returns true.

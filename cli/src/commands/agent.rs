@@ -16,7 +16,7 @@ use serde::Serialize;
 use crate::{
     context::{Context, signals},
     errors::CliError,
-    input::{OrName, listen_address, peer_address, secrets},
+    input::{Age, OrName, listen_address, peer_address, secrets},
     output::{Printable, Size},
 };
 
@@ -72,6 +72,17 @@ pub(crate) struct RunArgs {
     /// Archive log entries older than this, such as 90d or 1y, in batches of at least 4,096
     #[arg(long, value_name = "AGE")]
     archive_log: Option<Span>,
+    /// Read all blocks again at this interval, slowly, and repair damage from holders; or `off`
+    #[arg(long, value_name = "AGE|off", default_value = "30d", value_parser = scrub_interval)]
+    scrub: ScrubInterval,
+}
+
+/// Without this name, clap would treat the option as one without a value.
+type ScrubInterval = Option<Age>;
+
+fn scrub_interval(text: &str) -> Result<ScrubInterval, String> {
+    let age = (text != "off").then(|| text.parse::<Age>());
+    age.transpose().map_err(|error| error.to_string())
 }
 
 #[derive(Clone, Debug)]
@@ -141,7 +152,7 @@ impl RunArgs {
             listen,
             gateway: self.gateway,
         });
-        let archive_log = self.archive_log;
+        let (archive_log, scrub) = (self.archive_log, self.scrub.map(|age| age.0));
         let options = self.options(context)?;
         let stop = signals::pipe()?;
         let daemon = Daemon::start(
@@ -149,6 +160,7 @@ impl RunArgs {
             &options,
             http.as_ref(),
             archive_log,
+            scrub,
             context.environment().clone(),
             context.session.into_bytes(),
         )?;
