@@ -14,7 +14,7 @@ use snapshot::{
 };
 use store::{COPY_SPACE_MIN, Store};
 
-use super::forget::keys;
+use super::{forget::keys, verify::repair::repair_snapshots};
 use crate::{
     context::Context,
     errors::CliError,
@@ -25,7 +25,7 @@ use crate::{
 /// Free the disk space of forgotten snapshots
 ///
 /// Also deletes what interrupted exports and pulls left, once it is 7 days old, or at once with --leftovers. Published logs stay. Other commands and the
-/// agent can run meanwhile. After an interruption, run the same command again.
+/// agent can run meanwhile. Damage that it finds is repaired from holders. After an interruption, run the same command again.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Example:\n  \
     souverain forget CID && souverain prune")]
@@ -109,10 +109,7 @@ pub(super) fn run(context: &Context, home: &Home, settings: Settings) -> Result<
         context.log_entry.begin(home, Action::PRUNE)?;
         store = context.open_store_to_write("prune")?;
     }
-    let bar = ProgressBar::start(&context.ui, "pruning", &context.progress);
-    let pruned = prune::prune(&store, settings.options(), &other_roots, &context.progress)?;
-    drop(bar);
-    drop(store);
+    let pruned = prune_and_repair(context, home, store, settings)?;
     context
         .log_entry
         .add_detail("bytes", &pruned.freed.to_string());
@@ -134,6 +131,43 @@ pub(super) fn run(context: &Context, home: &Home, settings: Settings) -> Result<
         "run `souverain prune` again when {} are free on the disk of the home",
         Size(COPY_SPACE_MIN)
     )))
+}
+
+/// Prunes a store. If damage is in the way, repairs it from holders, and prunes again.
+fn prune_and_repair(
+    context: &Context,
+    home: &Home,
+    mut store: Store,
+    settings: Settings,
+) -> Result<Pruned, CliError> {
+    let (mut tried, mut freed, mut blocks) = (BTreeSet::new(), 0, 0);
+    loop {
+        let bar = ProgressBar::start(&context.ui, "pruning", &context.progress);
+        let result = prune::prune(&store, settings.options(), &other_roots, &context.progress);
+        drop(bar);
+        let mut roots = Vec::new();
+        match &result {
+            Ok(pruned) => {
+                (freed, blocks) = (freed + pruned.freed, blocks + pruned.blocks);
+                for damaged in pruned.damaged.iter().take(DAMAGED_NAMED_MAX) {
+                    roots.extend(snapshot_with(&store, damaged, &BTreeSet::new())?);
+                }
+            }
+            Err(PruneError::Incomplete { root, .. }) => roots.push(*root),
+            Err(_) => {}
+        }
+        drop(store);
+        roots.retain(|root| tried.insert(*root));
+        if roots.is_empty() || !repair_snapshots(context, home, &roots)? {
+            return Ok(Pruned {
+                freed,
+                blocks,
+                ..result?
+            });
+        }
+        context.progress.reset();
+        store = context.open_store_to_write("prune")?;
+    }
 }
 
 /// Prints what a prune would free after forgetting some snapshots.

@@ -2,6 +2,7 @@
 
 mod audit_results;
 mod file_kind;
+pub(super) mod repair;
 mod statement;
 
 use std::{collections::HashSet, path::Path};
@@ -53,11 +54,14 @@ pub(crate) struct Args {
     /// Verify only a random share of the segments, such as 5%
     #[arg(long, value_name = "PERCENT")]
     sample: Option<Percentage>,
+    /// Fetch damaged and missing blocks from holders, and verify again; with --all, also for copies held for peers
+    #[arg(long, conflicts_with = "sample")]
+    repair: bool,
     #[command(flatten)]
     keys: KeyOptions,
 }
 
-const REPAIR: &str = "to repair the snapshot, import an undamaged copy with `souverain car import`; \
+const REPAIR: &str = "`souverain verify --all --repair` repairs this home from its holders, and `souverain car import` from an undamaged copy; \
      to restore everything that is undamaged, use `souverain import … --skip-damaged`";
 
 #[derive(Serialize)]
@@ -97,6 +101,13 @@ struct JsonProblem<'a> {
 
 impl Args {
     pub(crate) fn run(self, context: &Context) -> Result<(), CliError> {
+        match self.repair {
+            true => self.verify_and_repair(context),
+            false => self.verify(context),
+        }
+    }
+
+    fn verify(&self, context: &Context) -> Result<(), CliError> {
         let Some(input) = &self.input else {
             return self.verify_all(context);
         };
