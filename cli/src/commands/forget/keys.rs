@@ -7,7 +7,7 @@ use protocol::log::entry::{Action, SUBJECTS_MAX};
 use serde::Serialize;
 use snapshot::{forget::KeyEffects, home::Home};
 
-use crate::{context::Context, errors::CliError, output::short_cids};
+use crate::{commands::status, context::Context, errors::CliError, output::short_cids};
 
 #[derive(Serialize)]
 struct Erased {
@@ -79,13 +79,22 @@ pub(in crate::commands) fn report_erased(
     let erased = Erased {
         cids: erased.iter().map(ToString::to_string).collect(),
     };
-    if context.ui.is_json() && !erased.cids.is_empty() {
-        return context.ui.print_object("keys_destroyed", &erased);
+    if erased.cids.is_empty() {
+        return Ok(());
     }
-    for cid in &erased.cids {
-        context.ui.note(format!(
-            "destroyed the keys of {cid}: no copy of it can be decrypted any more"
-        ));
+    if context.ui.is_json() {
+        context.ui.print_object("keys_destroyed", &erased)?;
+    } else {
+        for cid in &erased.cids {
+            context.ui.note(format!(
+                "destroyed the keys of {cid}: no copy of it can be decrypted any more"
+            ));
+        }
     }
-    Ok(())
+    // The rest of the command must run even if the copy of a member's log is damaged.
+    status::erasures::print(context, home).or_else(|error| {
+        context.ui.warn(format!(
+            "cannot list the members that have to confirm the erasure: {error}"
+        ))
+    })
 }

@@ -1,7 +1,9 @@
 //! `souverain status`: says whether the last runs and exports worked.
 
 mod copies;
+pub(super) mod erasures;
 mod held;
+mod scrub;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -35,6 +37,8 @@ use crate::{
 /// An export is good if it is complete, and no later verification found damage. The exit code is 1 if the last run of a plan failed,
 /// if the newest snapshot or the last verified one is damaged, or if the last good export of a plan is older than its `max-age` in
 /// plans.toml. Sources that no plan exports have a line of their own.
+///
+/// Damage that the scrubber could not repair also gives the exit code 1. Members that have not confirmed an erasure are listed.
 ///
 /// Each copy at a holder has a line too. The exit code is also 1 if a copy or its check failed, or if it has waited for 26 hours.
 #[derive(Debug, clap::Args)]
@@ -108,9 +112,10 @@ impl Args {
         }
         let copy_error = copies.print(context, &listed, &self.plans)?;
         let held_error = match self.plans.is_empty() {
-            true => held::print(context, &home)?,
+            true => held::print(context, &home)?.or(scrub::print(context, &home)?),
             false => None,
         };
+        erasures::print(context, &home)?;
         let free_bytes = free_space(home.path());
         let text = format!("free space: {}", Size(free_bytes));
         context
