@@ -14,4 +14,5 @@ pub mod migrate;
 pub mod pinning;
 pub mod pull;
 pub mod puller;
+pub mod recovery;
 pub mod repair;

@@ -53,7 +53,7 @@ pub(super) fn verified_checkpoint(
 }
 
 /// Returns true if an entry changes the log's keys, so that verifying later entries needs it.
-pub(super) fn is_control(entry: &[u8]) -> bool {
+pub(crate) fn is_control(entry: &[u8]) -> bool {
     may_be_control(entry)
         && UnverifiedEntry::parse(entry)
             .is_ok_and(|entry| entry.fields_unverified().control.is_some())
@@ -68,7 +68,7 @@ pub(super) fn may_be_control(entry: &[u8]) -> bool {
 ///
 /// # Errors
 /// An entry has the format of a later version of the program, which must recover it.
-pub(super) fn continue_chain(
+pub(crate) fn continue_chain(
     chain: &mut Option<Chain>,
     recovered: Vec<Vec<u8>>,
     most: u64,

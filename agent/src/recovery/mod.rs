@@ -1,0 +1,224 @@
+//! Gets the snapshots of a lost home back from one of its holders, with nothing but an identity.
+//!
+//! A holder is not trusted. It cannot change a snapshot, but it can withhold one, and encrypt a forged one to a public key.
+
+mod listing;
+mod log;
+mod new_home;
+
+use std::{
+    io,
+    path::{Path, PathBuf},
+};
+
+use cid::Cid;
+use jiff::{SignedDuration, Timestamp};
+use protocol::manifest::Manifest;
+use snapshot::{
+    blocks::Blocks,
+    clock,
+    home::HomeError,
+    keys::Identities,
+    open::{self, OpenSnapshotError},
+    progress::Progress,
+};
+use store::{Store, StoreError};
+
+pub use self::{
+    listing::{join_series, list},
+    log::{ConfirmedLog, continue_log},
+    new_home::NewHome,
+};
+use crate::{
+    copies::{CopyError, packs::Finder},
+    holding::Recovery,
+    log::LogError,
+    pull::Scope,
+};
+
+/// Difference between the clocks of two machines that is not suspicious.
+const CLOCK_TOLERANCE: SignedDuration = SignedDuration::from_mins(10);
+
+/// Connection to the holder to recover from.
+pub enum Source {
+    /// Directory or bucket.
+    Packs(Box<Finder>),
+    Peer(Box<Recovery>),
+}
+
+/// Copy that a holder says it has.
+#[derive(Clone, Debug)]
+pub struct Offer {
+    pub root: Cid,
+    /// Name under which the holder keeps the copies of one node.
+    pub owner: String,
+    /// Time of the copy, according to the holder.
+    pub since: Timestamp,
+}
+
+/// Copy that the identities decrypt.
+#[derive(Clone, Debug)]
+pub struct Readable {
+    pub offer: Offer,
+    /// Start of the export, according to the manifest.
+    pub created: Timestamp,
+    pub manifest: Manifest,
+}
+
+/// Copies of a holder, by what the identities can do with them.
+#[derive(Debug, Default)]
+pub struct Survey {
+    /// Oldest first, but snapshots from the future come before all others.
+    pub readable: Vec<Readable>,
+    /// Number of snapshots for other recipients.
+    pub foreign: usize,
+    /// Number of snapshots whose keys were only in their home.
+    pub erasable: usize,
+    /// Snapshots that are too damaged to tell, with the reason.
+    pub damaged: Vec<(Cid, RecoveryError)>,
+}
+
+#[derive(Debug, thiserror::Error)]
+pub enum RecoveryError {
+    #[error(transparent)]
+    Copy(#[from] CopyError),
+    #[error(transparent)]
+    Open(#[from] OpenSnapshotError),
+    #[error(transparent)]
+    Home(#[from] HomeError),
+    #[error(transparent)]
+    Log(#[from] LogError),
+    #[error("cannot create a new home in {}: it is not empty", .0.display())]
+    Occupied(PathBuf),
+    #[error("cannot tell the recipient of the identity")]
+    NoRecipient,
+    #[error("the peer has no log that belongs to this recovery key")]
+    NoLog,
+    #[error("a peer sent a copy of the log that is incomplete or forged")]
+    InvalidLog,
+    #[error("the new home has already begun a log of its own")]
+    LogBegun,
+    #[error("cannot confirm the latest state of the log: the member {0} may have later entries")]
+    MemberNotAsked(String),
+    #[error("cannot confirm the latest state of the log: its witnesses may know later entries")]
+    Witnessed,
+    #[error("the peers have different histories of the log")]
+    Forked,
+}
+
+impl From<StoreError> for RecoveryError {
+    fn from(error: StoreError) -> Self {
+        Self::Copy(error.into())
+    }
+}
+
+impl RecoveryError {
+    fn io(verb: &'static str, path: &Path) -> impl FnOnce(io::Error) -> Self + use<> {
+        let convert = CopyError::io(verb, path);
+        move |cause| convert(cause).into()
+    }
+}
+
+impl Source {
+    /// Returns the copies of the holder. If `only` is given, the result can lack the others.
+    pub fn offers(&mut self, only: Option<&Cid>) -> Result<Vec<Offer>, CopyError> {
+        let mut offers = Vec::new();
+        match self {
+            Self::Packs(finder) => {
+                offers.extend(finder.snapshots(only)?.into_iter().map(|found| Offer {
+                    root: found.root,
+                    owner: found.folder,
+                    since: found.since,
+                }));
+            }
+            Self::Peer(peer) => {
+                for owner in &peer.owners {
+                    offers.extend(owner.snapshots.iter().map(|held| Offer {
+                        root: held.root,
+                        owner: owner.invite.peer.to_string(),
+                        since: held.since,
+                    }));
+                }
+            }
+        }
+        offers.retain(|offer| only.is_none_or(|root| offer.root == *root));
+        Ok(offers)
+    }
+
+    /// Fetches the blocks of a snapshot that a store lacks. After an error, the store keeps those that arrived.
+    pub fn fetch(
+        &mut self,
+        root: &Cid,
+        scope: &Scope,
+        into: &Store,
+        progress: &Progress,
+    ) -> Result<u64, CopyError> {
+        match self {
+            Self::Packs(finder) => finder.fetch(root, scope, into),
+            Self::Peer(peer) => peer.fetch(root, scope, into, progress),
+        }
+    }
+
+    /// Fetches the manifests of copies into a store, and tries to decrypt them.
+    pub fn survey(
+        &mut self,
+        offers: Vec<Offer>,
+        identities: &Identities,
+        store: &Store,
+        progress: &Progress,
+    ) -> Result<Survey, RecoveryError> {
+        let mut survey = Survey::default();
+        for offer in offers {
+            let root = offer.root;
+            let fetched = self.fetch(&root, &Scope::Top, store, progress);
+            let opened = open::open(&Blocks::Store(store), &root, identities, None);
+            match (fetched, opened) {
+                (Err(error), _) if !is_damage(&error) => return Err(error.into()),
+                (_, Ok(snapshot)) => survey.readable.push(Readable {
+                    offer,
+                    created: (snapshot.manifest.snapshot.created.parse()).unwrap_or(Timestamp::MAX),
+                    manifest: snapshot.manifest,
+                }),
+                (_, Err(OpenSnapshotError::NoCapsule { .. })) => survey.erasable += 1,
+                (_, Err(error)) if is_for_others(&error) => survey.foreign += 1,
+                (Err(error), _) => survey.damaged.push((root, error.into())),
+                (_, Err(error)) => survey.damaged.push((root, error.into())),
+            }
+        }
+        // A session id begins with the time in milliseconds.
+        survey.readable.sort_by_cached_key(|one| {
+            let session = one.manifest.snapshot.session.clone();
+            (
+                !is_future(one.created),
+                one.created,
+                session,
+                one.offer.since,
+            )
+        });
+        Ok(survey)
+    }
+}
+
+/// Returns true if an error concerns only the copy of one snapshot, so that others can still be fetched.
+#[must_use]
+pub fn is_damage(error: &CopyError) -> bool {
+    matches!(
+        error,
+        CopyError::Missing(_)
+            | CopyError::Transfer(snapshot::transfer::TransferError::Damaged { .. })
+    )
+}
+
+/// Returns true if the time of a snapshot is forged, or one of two clocks is wrong.
+#[must_use]
+pub fn is_future(created: Timestamp) -> bool {
+    created.duration_since(clock::now()) > CLOCK_TOLERANCE
+}
+
+fn is_for_others(error: &OpenSnapshotError) -> bool {
+    error.is_identity_missing()
+        || matches!(
+            error,
+            OpenSnapshotError::NoPassphrase { .. } | OpenSnapshotError::WrongPassphrase { .. }
+        )
+}
