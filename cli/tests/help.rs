@@ -45,6 +45,7 @@ const PAGES: &[&str] = &[
     "get",
     "verify",
     "import",
+    "recover",
     "car",
     "car export",
     "car import",

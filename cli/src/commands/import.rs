@@ -46,6 +46,13 @@ pub(crate) struct Args {
     /// Directory or database to restore to; or - to write one file or table to standard output. With SOURCE=, can be repeated
     #[arg(long, value_name = "[SOURCE=]TARGET", required = true)]
     into: Vec<OsString>,
+    #[command(flatten)]
+    options: RestoreOptions,
+}
+
+// Options that `souverain recover` has too.
+#[derive(Debug, clap::Args)]
+pub(super) struct RestoreOptions {
     /// Restore only this stream, a table or a file tree (see `souverain show`); can be repeated
     #[arg(long = "stream", value_name = "NAME")]
     streams: Vec<String>,
@@ -59,7 +66,7 @@ pub(crate) struct Args {
     #[arg(long, value_name = "FORMAT", value_enum)]
     format: Option<FormatArg>,
     #[command(flatten)]
-    keys: KeyOptions,
+    pub(super) keys: KeyOptions,
     /// Add to a target that is not empty, and replace files with the same names
     #[arg(long, conflicts_with = "replace")]
     merge: bool,
@@ -67,7 +74,7 @@ pub(crate) struct Args {
     replace: ReplaceOptions,
     /// Leave out damaged parts, and list them; the exit code is then 3
     #[arg(long)]
-    skip_damaged: bool,
+    pub(super) skip_damaged: bool,
     /// Restore the owners and privileges of a PostgreSQL database, as far as the roles exist
     #[arg(long)]
     grants: bool,
@@ -77,7 +84,7 @@ pub(crate) struct Args {
     erasures: ErasureOptions,
     /// Print what would be restored and deleted, and write nothing
     #[arg(long)]
-    dry_run: bool,
+    pub(super) dry_run: bool,
 }
 
 #[derive(Serialize)]
@@ -108,21 +115,35 @@ impl Args {
     pub(crate) fn run(self, context: &Context) -> Result<(), CliError> {
         let into = parse_targets(context, &self.into)?;
         context.with_blocks(&self.input, "import", |blocks, root| {
-            self.import(context, blocks, root, &into)
+            let open = || context.open_snapshot(blocks, &root, &self.options.keys);
+            self.options.restore(context, blocks, root, &into, open)
         })
     }
+}
 
-    fn import(
+impl RestoreOptions {
+    /// Returns true if an option selects data, or changes what is written.
+    pub(super) fn is_any_given(&self) -> bool {
+        !(self.streams.is_empty() && self.sources.is_empty() && self.paths.is_empty())
+            || self.format.is_some()
+            || self.merge
+            || self.skip_damaged
+            || self.dry_run
+    }
+
+    /// Restores a snapshot, which `open` decrypts after the log entry has begun.
+    pub(super) fn restore(
         &self,
         context: &Context,
         blocks: &Blocks<'_>,
         root: Cid,
         into: &Targets,
+        open: impl FnOnce() -> Result<OpenSnapshot, CliError>,
     ) -> Result<(), CliError> {
         if !self.dry_run {
             begin_log_entry(context, &root, &into.to_string())?;
         }
-        let snapshot = context.open_snapshot(blocks, &root, &self.keys)?;
+        let snapshot = open()?;
         let selection = Selection {
             sources: self.sources.clone(),
             streams: self.streams.clone(),

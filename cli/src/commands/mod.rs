@@ -32,6 +32,7 @@ mod pseudonyms;
 mod pull;
 mod quickstart;
 mod recipients;
+mod recover;
 mod run;
 mod serve;
 mod share;
@@ -90,6 +91,7 @@ pub(crate) enum Command {
     Get(get::Args),
     Verify(verify::Args),
     Import(import::Args),
+    Recover(Box<recover::Args>),
     #[command(subcommand)]
     Car(car::Command),
     #[command(subcommand)]
@@ -132,7 +134,7 @@ impl Command {
             Self::Export(args) => args.is_resumable(),
             Self::Car(command) => matches!(command, car::Command::Import(_)),
             Self::Pin(command) => command.is_resumable(),
-            Self::Copy(_) | Self::Pull(_) | Self::Run(_) => true,
+            Self::Copy(_) | Self::Pull(_) | Self::Recover(_) | Self::Run(_) => true,
             _ => false,
         }
     }
@@ -166,6 +168,7 @@ impl Command {
             Self::Get(args) => args.run(context),
             Self::Verify(args) => args.run(context),
             Self::Import(args) => args.run(context),
+            Self::Recover(args) => args.run(context),
             Self::Car(command) => command.run(context),
             Self::Recipients(command) => command.run(context),
             Self::Pull(args) => args.run(context),

@@ -36,6 +36,10 @@ impl KeyOptions {
             || std::env::var_os(passphrase::VARIABLE).is_some()
     }
 
+    pub(crate) fn identity_files(&self) -> &[PathBuf] {
+        &self.identities
+    }
+
     /// Returns the canonical paths of the named files that exist.
     pub(crate) fn files(&self) -> Vec<PathBuf> {
         let files = self.identities.iter().chain(&self.passphrase_file);

@@ -108,23 +108,7 @@ impl Args {
             })?;
             return Ok(Address::Peer(invite.peer));
         }
-        let has_scheme = text
-            .split('/')
-            .next()
-            .is_some_and(|first| first.contains(':'));
-        if has_scheme || !(text.contains('/') || Path::new(text).is_dir()) {
-            return Ok(text.parse()?);
-        }
-        let path = Path::new(text);
-        deletion::refuse_home(path).map_err(|_| {
-            CliError::usage(format!("{} is in the home of a node", path.display()))
-                .with_hint("choose a directory on another disk")
-        })?;
-        let resolved =
-            std::path::absolute(path).and_then(|path| snapshot::disk::parents::resolve(&path));
-        Ok(Address::Directory(resolved.map_err(|cause| {
-            CliError::cannot_read(path, &cause).with_hint("pass the path of a directory")
-        })?))
+        parse_address(text)
     }
 
     /// Returns the options that the holder has already.
@@ -201,7 +185,28 @@ impl Args {
     }
 }
 
-fn is_s3(address: &Address) -> bool {
+/// Parses the address of a holder, in which a path can be relative.
+pub(in crate::commands) fn parse_address(text: &str) -> Result<Address, CliError> {
+    let has_scheme = text
+        .split('/')
+        .next()
+        .is_some_and(|first| first.contains(':'));
+    if has_scheme || !(text.contains('/') || Path::new(text).is_dir()) {
+        return Ok(text.parse()?);
+    }
+    let path = Path::new(text);
+    deletion::refuse_home(path).map_err(|_| {
+        CliError::usage(format!("{} is in the home of a node", path.display()))
+            .with_hint("choose a directory on another disk")
+    })?;
+    let resolved =
+        std::path::absolute(path).and_then(|path| snapshot::disk::parents::resolve(&path));
+    Ok(Address::Directory(resolved.map_err(|cause| {
+        CliError::cannot_read(path, &cause).with_hint("pass the path of a directory")
+    })?))
+}
+
+pub(in crate::commands) fn is_s3(address: &Address) -> bool {
     matches!(address, Address::Bucket(bucket) if bucket.cloud == Cloud::S3)
 }
 

@@ -334,7 +334,11 @@ fn report_remains(context: &Context, home: &Home, member: &Member) -> Result<(),
     Ok(())
 }
 
-fn begin_log_entry(context: &Context, home: &Home, member: &Member) -> Result<(), CliError> {
+pub(super) fn begin_log_entry(
+    context: &Context,
+    home: &Home,
+    member: &Member,
+) -> Result<(), CliError> {
     context.log_entry.begin(home, Action::FEDERATION)?;
     let origin = member.invite.log.name();
     if let Some(Ok(genesis)) = origin.strip_prefix(ORIGIN_PREFIX).map(str::parse) {

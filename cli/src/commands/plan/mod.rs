@@ -16,7 +16,7 @@ use crate::{context::Context, errors::CliError, input::nearest, output::Printabl
 pub(super) use {
     settings::{Plan, first_paragraph},
     stage::Stage,
-    timer::unit_quoted,
+    timer::{shell_quoted, unit_quoted},
 };
 
 /// Manage plans: named exports with retention and copies, which `souverain run` executes

@@ -351,7 +351,7 @@ pub(in crate::commands) fn unit_quoted(word: &str) -> String {
     }
 }
 
-fn shell_quoted(word: &str) -> String {
+pub(in crate::commands) fn shell_quoted(word: &str) -> String {
     let is_plain = |c: char| c.is_alphanumeric() || "/._-+,:@".contains(c);
     match !word.is_empty() && word.chars().all(is_plain) {
         true => word.to_owned(),

@@ -8,6 +8,7 @@ mod state;
 
 use std::time::Instant;
 
+use agent::recovery;
 use cid::Cid;
 use protocol::log::entry::Action;
 use serde::Serialize;
@@ -131,7 +132,10 @@ impl Run<'_> {
         self.stage("export", || {
             let mut export = plan.export(&[])?;
             export.one_time = one_time.or(export.one_time);
-            exported = Some(export.run_to_store(context, SizeUpdate::Later)?);
+            let report = exported.insert(export.run_to_store(context, SizeUpdate::Later)?);
+            if let Some(root) = &report.root {
+                recovery::join_series(&context.open_store_to_write("run")?, &plan.name, root)?;
+            }
             Ok(())
         });
         self.exported = exported;

@@ -12,6 +12,7 @@ mod log;
 mod network;
 mod pinning;
 mod privacy;
+mod recovery;
 mod serve;
 mod snapshot;
 #[cfg(test)]

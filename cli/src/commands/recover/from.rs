@@ -1,0 +1,114 @@
+//! `--from`: names the holder to recover from.
+
+use std::path::{Path, PathBuf};
+
+use agent::{
+    copies::{Address, Options, endpoint_in, packs::Finder, region_in},
+    holding::Recovery,
+    recovery::Source,
+};
+use network::node::Multiaddr;
+use snapshot::keys::Identities;
+
+use crate::{
+    commands::{agent::read_swarm_key, copy},
+    context::Context,
+    errors::CliError,
+    input::secrets,
+};
+
+#[derive(Debug, clap::Args)]
+pub(super) struct FromOptions {
+    /// Holder with the copies: a directory, s3://BUCKET/PREFIX, gs://…, az://…, or the address of a peer, which ends with /p2p/PEER
+    // Parsed later: clap prints values that it rejects, and this one can contain a password.
+    #[arg(long, value_name = "ADDRESS")]
+    from: String,
+    /// Read the credentials of the bucket from this file of mode 0600 [default: the environment]
+    #[arg(long, value_name = "FILE")]
+    credentials: Option<PathBuf>,
+    /// Use the server for object storage at this URL [default: AWS_ENDPOINT_URL, or that of the provider]
+    #[arg(long, value_name = "URL")]
+    endpoint: Option<String>,
+    /// Use this region of S3 [default: AWS_REGION, or us-east-1]
+    #[arg(long, value_name = "REGION")]
+    region: Option<String>,
+    /// Join the private network of the peer with this key
+    #[arg(long, value_name = "FILE")]
+    swarm_key: Option<PathBuf>,
+}
+
+impl FromOptions {
+    /// Returns the address of the holder if it is a peer.
+    pub(super) fn peer(&self) -> Option<Multiaddr> {
+        self.from
+            .parse()
+            .ok()
+            .filter(|_| !Path::new(&self.from).is_dir())
+    }
+
+    pub(super) fn open(
+        &self,
+        context: &Context,
+        identities: &Identities,
+    ) -> Result<Source, CliError> {
+        Ok(match self.peer() {
+            Some(address) => Source::Peer(Box::new(self.open_peer(context, address, identities)?)),
+            None => {
+                let (address, options) = self.storage(context)?;
+                let (environment, progress) = (context.environment(), &context.progress);
+                Source::Packs(Box::new(Finder::open(
+                    &address,
+                    &options,
+                    environment,
+                    progress,
+                )?))
+            }
+        })
+    }
+
+    pub(super) fn open_peer(
+        &self,
+        context: &Context,
+        address: Multiaddr,
+        identities: &Identities,
+    ) -> Result<Recovery, CliError> {
+        let private = read_swarm_key(self.swarm_key.clone())?;
+        Ok(Recovery::open(
+            &[address],
+            identities,
+            private,
+            &context.progress,
+        )?)
+    }
+
+    /// Returns the address and the options of a directory or bucket.
+    pub(super) fn storage(&self, context: &Context) -> Result<(Address, Options), CliError> {
+        let unsupported = || {
+            CliError::usage("`--from` names no directory, bucket or address of a peer").with_hint(
+                "write a path with a slash, s3://BUCKET/PREFIX, gs://…, az://…, or /ip4/…/p2p/PEER; `souverain pull CID` fetches from IPFS",
+            )
+        };
+        let address = match copy::parse_address(&self.from) {
+            Ok(address @ Address::Directory(_)) => return Ok((address, Options::default())),
+            Ok(address @ Address::Bucket(_)) => address,
+            Err(error) if self.from.contains('/') => return Err(error),
+            _ => return Err(unsupported()),
+        };
+        let credentials = match &self.credentials {
+            Some(path) => Some(std::path::absolute(secrets::require_file(
+                "--credentials",
+                path,
+            )?)?),
+            None => None,
+        };
+        // The agent of a new home has another environment.
+        let variables = Some(context.environment()).filter(|_| copy::is_s3(&address));
+        let options = Options {
+            credentials,
+            endpoint: self.endpoint.clone().or(variables.and_then(endpoint_in)),
+            region: self.region.clone().or(variables.and_then(region_in)),
+            ..Options::default()
+        };
+        Ok((address, options))
+    }
+}

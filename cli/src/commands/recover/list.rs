@@ -1,0 +1,126 @@
+//! Prints the snapshots that a holder has for an identity.
+
+use std::env;
+
+use agent::recovery::{Readable, Survey, is_future};
+use serde::Serialize;
+
+use super::Args;
+use crate::{
+    commands::{forget::snapshots, plan::shell_quoted},
+    context::Context,
+    errors::CliError,
+    output::{Printable, Size, tag_list},
+};
+
+#[derive(Serialize)]
+struct JsonSnapshot<'a> {
+    cid: String,
+    created: String,
+    sources: Vec<String>,
+    tags: &'a [String],
+    bytes: u64,
+    /// Node that made the snapshot, according to its manifest.
+    node: &'a str,
+    /// Node for which the holder keeps the copy.
+    owner: &'a str,
+    copied: String,
+    future: bool,
+}
+
+#[derive(Serialize)]
+struct JsonOthers {
+    other_recipients: usize,
+    erasable: usize,
+    damaged: Vec<String>,
+}
+
+impl Args {
+    pub(super) fn list(&self, context: &Context) -> Result<(), CliError> {
+        let found = self.find(context)?;
+        for snapshot in &found.survey.readable {
+            print(context, snapshot)?;
+        }
+        // Arguments with secrets were refused.
+        let words = env::args_os()
+            .skip(1)
+            .map(|word| shell_quoted(&word.to_string_lossy()));
+        let command = words.fold("souverain".to_owned(), |line, word| {
+            format!("{line} {word}")
+        });
+        context.ui.note(format!(
+            "To restore the latest snapshot (or add the CID of another one):\n  {command} --into DIR\n\
+             To continue with all of them in a new home:\n  {command} --new-home"
+        ));
+        Ok(())
+    }
+}
+
+pub(super) fn print(context: &Context, snapshot: &Readable) -> Result<(), CliError> {
+    let meta = &snapshot.manifest.snapshot;
+    let json = JsonSnapshot {
+        cid: snapshot.offer.root.to_string(),
+        created: format!("{:.0}", snapshot.created),
+        sources: snapshot.sources(),
+        tags: &meta.tags,
+        bytes: snapshot.bytes(),
+        node: &meta.node,
+        owner: &snapshot.offer.owner,
+        copied: format!("{:.0}", snapshot.offer.since),
+        future: is_future(snapshot.created),
+    };
+    let mut text = format!(
+        "{}  {}  {}  {}",
+        json.cid,
+        json.created,
+        Size(json.bytes),
+        Printable(&json.sources.join(", "))
+    );
+    text.extend(tag_list(json.tags).map(|tags| format!("  {tags}")));
+    text += &format!(
+        "\n  made by {}, copied {}",
+        Printable(json.node),
+        json.copied
+    );
+    if !json.owner.is_empty() && json.owner != json.node {
+        text += &format!(" for {}", Printable(json.owner));
+    }
+    context.ui.print_result("snapshot", &json, text)
+}
+
+/// Says which copies cannot be recovered, and which are suspicious.
+pub(super) fn explain_others(context: &Context, survey: &Survey) -> Result<(), CliError> {
+    if context.ui.is_json() {
+        let damaged = survey.damaged.iter();
+        let others = JsonOthers {
+            other_recipients: survey.foreign,
+            erasable: survey.erasable,
+            damaged: damaged.map(|(root, _)| root.to_string()).collect(),
+        };
+        context.ui.print_object("unreadable", &others)?;
+    }
+    if survey.foreign > 0 {
+        let foreign = snapshots(survey.foreign);
+        context.ui.note(format!(
+            "this identity cannot decrypt {foreign} for other recipients"
+        ));
+    }
+    if survey.erasable > 0 {
+        context.ui.note(format!(
+            "the keys of {} stayed in the old home, as they do in erasable mode",
+            snapshots(survey.erasable)
+        ));
+    }
+    for (root, error) in &survey.damaged {
+        context
+            .ui
+            .warn(format!("the copy of {root} is damaged: {error}"))?;
+    }
+    for snapshot in survey.readable.iter().filter(|one| is_future(one.created)) {
+        context.ui.warn(format!(
+            "{} is dated in the future ({:.0}): it is forged, or a clock is wrong",
+            snapshot.offer.root, snapshot.created
+        ))?;
+    }
+    Ok(())
+}

@@ -1,0 +1,331 @@
+//! `souverain recover --new-home`: makes a home that continues where the lost one stopped.
+
+use std::path::PathBuf;
+
+use agent::{
+    copies::{Address, CopyError, Options, Problem, Records, Settings},
+    log::{OwnLog, Recorded, now_ms, open_own},
+    pull::Scope,
+    recovery::{self, ConfirmedLog, NewHome, Source, is_damage},
+};
+use cid::Cid;
+use network::node::Multiaddr;
+use protocol::log::entry::Action;
+use serde::Serialize;
+use snapshot::{
+    catalog, clock,
+    federation::{Federation, Invite, Member, Role},
+    home::Home,
+    listing::list_if_complete,
+    name::Name,
+};
+use store::Store;
+
+use super::{Args, Found, OTHER_HOLDER, list};
+use crate::{
+    commands::{forget::snapshots, peer},
+    context::Context,
+    errors::CliError,
+    input::secrets,
+    output::ProgressBar,
+};
+
+#[derive(Debug, clap::Args)]
+pub(super) struct NewHomeOptions {
+    /// Create a home with all snapshots, which takes over the copies of the lost one
+    #[arg(long)]
+    pub(super) new_home: bool,
+    /// Give the holder this name in the new home [default: recovered]
+    #[arg(long, value_name = "NAME", requires = "new_home")]
+    name: Option<Name>,
+    /// Keep the identity out of the new home, and encrypt its exports to this recipient; can be repeated
+    #[arg(long, value_name = "RECIPIENT", requires = "new_home")]
+    to: Vec<String>,
+    /// Continue the old log from the copy of the peer, with the recovery key in this file
+    #[arg(long, value_name = "FILE", requires = "new_home")]
+    recovery_key: Option<PathBuf>,
+    /// Also ask the member at this address for its copy of the log; can be repeated
+    #[arg(long, value_name = "MULTIADDR", requires = "recovery_key")]
+    confirm_with: Vec<Multiaddr>,
+}
+
+#[derive(Serialize)]
+struct JsonHome<'a> {
+    home: String,
+    peer: String,
+    recipients: Vec<&'a str>,
+    log: String,
+    log_continued: bool,
+    holder: &'a str,
+    snapshots: usize,
+    damaged: Vec<String>,
+}
+
+impl Args {
+    pub(super) fn make_home(&self, context: &Context) -> Result<(), CliError> {
+        if let Some(key) = &self.home.recovery_key {
+            secrets::require_file("--recovery-key", key)?;
+            if self.from.peer().is_none() {
+                return Err(CliError::usage("only peers have a copy of the log").with_hint(
+                    "pass the address of a peer with `--from`, or leave out `--recovery-key` to begin a new log",
+                ));
+            }
+        }
+        let mut found = self.find(context)?;
+        let identities = self.restore.keys.identity_files();
+        let new = NewHome::check(&context.home()?, identities, &self.home.to)?;
+        let owner = found.owner()?.to_owned();
+        let mut holder = self.holder(context, &found.source)?;
+        let confirmed = self.confirm_log(context, &new, &found, &owner)?;
+        new.create()?;
+        let home = context.open_home()?;
+        let _lock = context.lock(
+            &home.path().join("holders.lock"),
+            "another `souverain recover`",
+        )?;
+        let (store, _) = Store::open_salvaging(home.path(), "recover", &context.wait_limit())?;
+        let session = context.session.into_bytes();
+        let log = match &self.home.recovery_key {
+            Some(key) => recovery::continue_log(&home, session, confirmed, key)?,
+            None => OwnLog::new(&home, session).record(now_ms(), &[])?,
+        };
+        context.log_entry.begin(&home, Action::RECOVER)?;
+        context.log_entry.add_holder(&holder.address.in_log());
+        let damaged = fetch_all(context, &mut found, &store)?;
+        let listed = catalog::snapshots(&store)?;
+        drop(store);
+        for (root, _) in listed.iter().rev() {
+            context.log_entry.add_subject(root);
+        }
+        context.log_entry.record_success()?;
+        add_holder(context, &home, &mut found, &mut holder, &owner, &damaged)?;
+        let count = listed.len();
+        let is_lost = |root: &Cid| listed.iter().all(|(other, _)| other != root);
+        let lost: Vec<Cid> = damaged.into_iter().filter(is_lost).collect();
+        self.print_home(context, &home, &log, &holder, count, &lost)?;
+        if lost.is_empty() {
+            return Ok(new.finish()?);
+        }
+        Err(
+            CliError::unverified(format!("cannot recover {}", snapshots(lost.len()))).with_hint(
+                format!("the home has all others; before its first export, {OTHER_HOLDER}"),
+            ),
+        )
+    }
+
+    /// Returns the settings of the holder in the new home.
+    fn holder(&self, context: &Context, source: &Source) -> Result<Settings, CliError> {
+        let (address, options) = match source {
+            Source::Packs(_) => self.from.storage(context)?,
+            Source::Peer(peer) => {
+                let options = Options {
+                    gets_every_export: true,
+                    ..Options::default()
+                };
+                (Address::Peer(peer.holder.peer), options)
+            }
+        };
+        let default = || "recovered".parse().expect("a valid name");
+        let name: Name = self.home.name.clone().unwrap_or_else(default);
+        // An earlier run may have added a holder. If its address names a folder, the home has that of its parent.
+        for other in Settings::list(&context.home()?)? {
+            let folder = other.options.folder.as_deref().unwrap_or_default();
+            let known = other.address.to_string();
+            if other.address == address
+                || format!("{}/{folder}", known.trim_end_matches('/')) == address.to_string()
+            {
+                return Ok(Settings {
+                    name: other.name,
+                    address,
+                    options,
+                });
+            }
+            if other.name == name {
+                let error = CliError::from(CopyError::Exists(name));
+                return Err(error.with_hint("give this holder another name, with `--name NAME`"));
+            }
+        }
+        Ok(Settings {
+            name,
+            address,
+            options,
+        })
+    }
+
+    /// Fetches the old log if it is to continue, unless an earlier run has done so.
+    fn confirm_log(
+        &self,
+        context: &Context,
+        new: &NewHome,
+        found: &Found,
+        owner: &str,
+    ) -> Result<Option<ConfirmedLog>, CliError> {
+        let (Some(key), Source::Peer(first)) = (&self.home.recovery_key, &found.source) else {
+            return Ok(None);
+        };
+        if open_own(&context.home()?)?.is_some() {
+            return Ok(None);
+        }
+        let open = |address: &Multiaddr| {
+            self.from
+                .open_peer(context, address.clone(), &found.identities)
+        };
+        let others: Vec<_> = self
+            .home
+            .confirm_with
+            .iter()
+            .map(open)
+            .collect::<Result<_, _>>()?;
+        let peers: Vec<_> = [&**first].into_iter().chain(&others).collect();
+        Ok(Some(ConfirmedLog::fetch(
+            new,
+            &peers,
+            owner,
+            key,
+            &context.progress,
+        )?))
+    }
+
+    fn print_home(
+        &self,
+        context: &Context,
+        home: &Home,
+        log: &Recorded,
+        holder: &Settings,
+        count: usize,
+        lost: &[Cid],
+    ) -> Result<(), CliError> {
+        let recipients = home.default_recipients()?;
+        let json = JsonHome {
+            home: home.path().display().to_string(),
+            peer: home.peer_id().to_string(),
+            recipients: recipients.strings().collect(),
+            log: log.vkey.to_string(),
+            log_continued: log.epoch > 1,
+            holder: holder.name.as_str(),
+            snapshots: count,
+            damaged: lost.iter().map(Cid::to_string).collect(),
+        };
+        let mut lines = vec![
+            format!("recovered {} into {}", snapshots(count), json.home),
+            format!("peer: {}", json.peer),
+        ];
+        lines.extend(
+            json.recipients
+                .iter()
+                .map(|line| format!("recipient: {line}")),
+        );
+        lines.push(format!("log: {}\nholder: {}", json.log, json.holder));
+        context
+            .ui
+            .print_result("recovered", &json, lines.join("\n"))?;
+        context
+            .ui
+            .note(match (json.log_continued, &holder.address) {
+                (true, _) => "The old log continues, with a new key.",
+                (false, Address::Peer(_)) => {
+                    "This home has begun a new log, because `--recovery-key` was not passed."
+                }
+                (false, _) => {
+                    "This home has begun a new log, because directories and buckets hold no log."
+                }
+            });
+        let key = home.log_recovery_path(log.epoch);
+        context.ui.note(format!(
+            "Its new recovery key is {}: move it offline.",
+            key.display()
+        ));
+        if matches!(holder.address, Address::Peer(_)) {
+            context.ui.note("For new copies, send `souverain peer invite` to the holder, who runs `souverain peer add INVITE --replaces NAME`.");
+        }
+        context.ui.note("Add your plans again, and set `--keep-at-least` again with `souverain copy add`: no settings are taken from a holder.");
+        Ok(())
+    }
+}
+
+/// Fetches and lists all readable snapshots. Returns those whose copies are damaged.
+fn fetch_all(context: &Context, found: &mut Found, store: &Store) -> Result<Vec<Cid>, CliError> {
+    let mut damaged: Vec<Cid> = found.survey.damaged.iter().map(|(root, _)| *root).collect();
+    let (mut complete, progress) = (Vec::new(), &context.progress);
+    for snapshot in &found.survey.readable {
+        let root = snapshot.offer.root;
+        let bar = ProgressBar::start(&context.ui, "fetching", progress);
+        let fetched = found.source.fetch(&root, &Scope::Whole, store, progress);
+        drop(bar);
+        let problem = match fetched {
+            Err(error) if is_damage(&error) => Some(error.to_string()),
+            Err(error) => return Err(error.into()),
+            Ok(_) => {
+                list_if_complete(store, &root, &context.now(), progress)?.map(|why| why.to_string())
+            }
+        };
+        match problem {
+            Some(problem) => {
+                context
+                    .ui
+                    .warn(format!("the copy of {root} is damaged: {problem}"))?;
+                damaged.push(root);
+            }
+            None => {
+                list::print(context, snapshot)?;
+                complete.push(snapshot);
+            }
+        }
+    }
+    recovery::list(store, &complete)?;
+    Ok(damaged)
+}
+
+/// Adds the holder to the home, with the records of its copies.
+fn add_holder(
+    context: &Context,
+    home: &Home,
+    found: &mut Found,
+    holder: &mut Settings,
+    owner: &str,
+    damaged: &[Cid],
+) -> Result<(), CliError> {
+    context.log_entry.begin(home, Action::HOLDER_ADD)?;
+    context.log_entry.add_holder(&holder.address.in_log());
+    match &mut found.source {
+        Source::Packs(finder) => finder.adopt(home.path(), holder, owner)?,
+        Source::Peer(_) => holder.save(home.path())?,
+    }
+    Records::update(home.path(), &holder.name, |records| {
+        if matches!(found.source, Source::Peer(_)) {
+            let offers = found.survey.readable.iter().map(|one| &one.offer);
+            for offer in offers.filter(|offer| !damaged.contains(&offer.root)) {
+                records.want(&offer.root).since = Some(offer.since);
+            }
+        }
+        for root in damaged {
+            if let Some(copy) = records.get_mut(root) {
+                let (since, reason) = (clock::now(), "damaged at the recovery".to_owned());
+                copy.problem = Some(Problem { since, reason });
+            }
+        }
+    })?;
+    context.log_entry.record_success()?;
+    match &found.source {
+        Source::Peer(peer) => add_member(context, home, &holder.name, peer.holder.clone()),
+        Source::Packs(_) => Ok(()),
+    }
+}
+
+/// Adds the peer to the federation. This comes last: from now on, each log entry waits for its answer.
+fn add_member(context: &Context, home: &Home, name: &Name, invite: Invite) -> Result<(), CliError> {
+    let member = Member {
+        roles: [Role::Tenant].into(),
+        name: Some(name.clone()),
+        // `--to NAME` would encrypt to them.
+        invite: Invite {
+            recipients: Vec::new(),
+            ..invite
+        },
+    };
+    let mut federation = Federation::load(home.path())?;
+    federation.insert(member.clone())?;
+    peer::begin_log_entry(context, home, &member)?;
+    federation.save(home)?;
+    context.log_entry.record_success()
+}

@@ -1,0 +1,144 @@
+//! Restores one snapshot from a holder, through a store in the cache directory.
+
+use std::{
+    env,
+    fs::{self, DirBuilder},
+    io,
+    os::unix::fs::DirBuilderExt,
+    path::{Path, PathBuf},
+};
+
+use agent::{
+    pull::Scope,
+    recovery::{self, Readable, is_damage, is_future},
+};
+use cid::Cid;
+use snapshot::{blocks::Blocks, disk::staging::StagingDirectory, open};
+use store::Store;
+
+use super::{Args, Found, OTHER_HOLDER, list};
+use crate::{
+    commands::options::parse_targets, context::Context, errors::CliError, input::SnapshotRef,
+    output::ProgressBar,
+};
+
+const NAME_A_CID: &str =
+    "name the snapshot by its CID; without `--into`, this command lists the snapshots";
+
+impl Args {
+    pub(super) fn restore(&self, context: &Context) -> Result<(), CliError> {
+        let into = parse_targets(context, &self.into)?;
+        connectors::check_target_names(&into)?;
+        let mut found = self.find(context)?;
+        let chosen = self.choose(&found)?;
+        let root = chosen.offer.root;
+        // Standard output has the data.
+        if into.locations() != ["-"] {
+            list::print(context, chosen)?;
+        }
+        let cache = self.cache_for(&root)?;
+        let _lock = context.lock(&cache.join("recover.lock"), "another `souverain recover`")?;
+        let (store, _) = Store::open_salvaging(&cache, "recover", &context.wait_limit())?;
+        let mut restore = || -> Result<(), CliError> {
+            let bar = ProgressBar::start(&context.ui, "fetching", &context.progress);
+            match found
+                .source
+                .fetch(&root, &Scope::Whole, &store, &context.progress)
+            {
+                Err(error) if is_damage(&error) && self.restore.skip_damaged => {}
+                Err(error) if is_damage(&error) => {
+                    return Err(CliError::from(error).with_hint(format!(
+                        "{OTHER_HOLDER}; or add `--skip-damaged` to restore everything else"
+                    )));
+                }
+                fetched => drop(fetched?),
+            }
+            drop(bar);
+            context.progress.reset();
+            let blocks = Blocks::Store(&store);
+            let open = || Ok(open::open(&blocks, &root, &found.identities, None)?);
+            self.restore.restore(context, &blocks, root, &into, open)
+        };
+        let restored = restore();
+        drop(store);
+        if restored.is_err() || self.restore.dry_run {
+            let cache = cache.display();
+            context.ui.note(format!(
+                "the fetched blocks stay in {cache}, for the next run"
+            ));
+        } else if let Err(error) = remove(&cache) {
+            context
+                .ui
+                .warn(format!("cannot delete {}: {error}", cache.display()))?;
+        }
+        restored
+    }
+
+    /// Finds the snapshot that the user has named. Does not guess if a wrong guess could go unnoticed.
+    fn choose<'a>(&self, found: &'a Found) -> Result<&'a Readable, CliError> {
+        let readable: Vec<_> = found.survey.readable.iter().collect();
+        recovery::list(&found.manifests, &readable)?;
+        let name = self.snapshot.clone().unwrap_or(SnapshotRef::Latest {
+            source: None,
+            skipped: 0,
+        });
+        let root = name.resolve(&found.manifests).map_err(|_| {
+            CliError::failed("the holder has no snapshot with this name, or several")
+                .with_hint(NAME_A_CID)
+        })?;
+        let chosen = readable.iter().rev().find(|one| one.offer.root == root);
+        let chosen = *chosen.expect("only readable snapshots were listed");
+        let is_cid = match &name {
+            SnapshotRef::Cid(_) => true,
+            SnapshotRef::Name(name) => !chosen.manifest.snapshot.tags.contains(name),
+            SnapshotRef::Latest { .. } => false,
+        };
+        if is_cid {
+            return Ok(chosen);
+        }
+        let doubt = if readable.iter().any(|one| is_future(one.created)) {
+            "a snapshot is dated in the future"
+        } else if !found.survey.damaged.is_empty() {
+            "the time of a damaged one is unknown"
+        } else {
+            found.owner()?;
+            return Ok(chosen);
+        };
+        Err(
+            CliError::failed(format!("cannot tell which snapshot is the latest: {doubt}"))
+                .with_hint(NAME_A_CID),
+        )
+    }
+
+    /// Creates the directory for the blocks of a snapshot. Its name lets the next run find it, also with another holder.
+    fn cache_for(&self, root: &Cid) -> Result<PathBuf, CliError> {
+        let absolute = |name| {
+            env::var_os(name)
+                .map(PathBuf::from)
+                .filter(|path| path.is_absolute())
+        };
+        let default = absolute("XDG_CACHE_HOME").or_else(|| Some(absolute("HOME")?.join(".cache")));
+        let cache = self
+            .cache
+            .clone()
+            .or(default.map(|cache| cache.join("souverain")));
+        let cache = cache.ok_or_else(|| {
+            CliError::usage("cannot find a cache directory: HOME is not set")
+                .with_hint("pass `--cache DIR`")
+        })?;
+        let path = cache.join(format!("recover-{root}"));
+        let created = DirBuilder::new().recursive(true).mode(0o700).create(&path);
+        created.map_err(|cause| {
+            CliError::failed(format!("cannot create {}", path.display()))
+                .with_cause(&cause)
+                .with_hint("pass `--cache DIR`, on a disk with room for the snapshot")
+        })?;
+        Ok(path)
+    }
+}
+
+/// Deletes a store so that a kill leaves no half of it under its name.
+fn remove(store: &Path) -> io::Result<()> {
+    let staging = StagingDirectory::create(store.parent().unwrap_or(store), "recover")?;
+    fs::rename(store, staging.path().join("restored"))
+}
