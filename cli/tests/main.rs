@@ -22,6 +22,7 @@ mod plan;
 mod pull;
 mod quickstart;
 mod recipients;
+mod recover;
 mod run;
 mod selection;
 mod signals;
