@@ -39,7 +39,7 @@ pub(super) fn run(stage: &mut Stage<'_>) -> Result<(), CliError> {
     drop((here, there, beside));
 
     let started = Instant::now();
-    let report = compare_restored(stage)?;
+    let report = compare_restored(stage, "restored")?;
     let shown = "compare data/ with restored/: content hashes, modes, times, links";
     stage.record(shown, started);
     stage.print_step("Compare the restored data with the original", &report)?;
@@ -101,14 +101,7 @@ fn export(stage: &mut Stage<'_>) -> Result<String, CliError> {
 
 /// Makes one node follow the log of another.
 fn add_peer(stage: &mut Stage<'_>, home: &str, other: &str) -> Result<(), CliError> {
-    let invite = stage
-        .command(&["--home", other, "peer", "invite"])
-        .output()?;
-    let invite = String::from_utf8_lossy(&invite.stdout);
-    let shown =
-        format!("$ souverain --home {home} peer add \"$(souverain --home {other} peer invite)\"");
-    let command = stage.command(&["--home", home, "peer", "add", invite.trim_end()]);
-    let output = stage.run(&shown, command)?;
+    let output = stage.add_peer(home, other, &[])?;
     let title = match (home, other) {
         ("here", "there") => "Add the second node to the federation of the first",
         ("here", _) => "Add the third node to the federation of the first",

@@ -2,6 +2,7 @@
 //!
 //! Each step runs this program as a user would, so the demos cannot show anything that does not work.
 
+mod burn;
 mod compare;
 mod full;
 mod running_agent;

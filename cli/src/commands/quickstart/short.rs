@@ -1,8 +1,9 @@
-//! Short demo: encrypts, verifies, copies, restores, proves, recovers and audits one snapshot.
+//! Short demo: encrypts, verifies, copies, restores, proves, recovers and audits one snapshot. Then it loses a home.
 
 use serde_json::Value;
 
 use super::{
+    burn,
     compare::compare_restored,
     stage::{Stage, shown},
 };
@@ -20,7 +21,7 @@ Now use your own data:
 `souverain quickstart --all` shows more: three nodes, signed statements and audit logs.";
 
 const NAMES: &str =
-    "SNAPSHOT stands for the CID that `export` prints, ADDRESS for the address of the agent,
+    "SNAPSHOT stands for the CID that `export` prints, ADDRESS for the address of an agent,
 and LOG_KEY for the public key of the log.";
 
 pub(super) fn run(stage: &mut Stage<'_>) -> Result<(), CliError> {
@@ -36,6 +37,7 @@ pub(super) fn run(stage: &mut Stage<'_>) -> Result<(), CliError> {
     prove(stage, &snapshot, &log_key)?;
     recover(stage, &snapshot)?;
     audit(stage)?;
+    burn::run(stage)?;
     stage.print_text(NEXT_STEPS)
 }
 
@@ -82,7 +84,7 @@ fn restore(stage: &mut Stage<'_>, snapshot: &str) -> Result<(), CliError> {
     let from = ["--home", "there", "import", snapshot];
     let into = ["--identity", "here/identity.txt", "--into", "restored"];
     let restored = json(stage, &[&from[..], &into].concat())?;
-    compare_restored(stage)?;
+    compare_restored(stage, "restored")?;
     let result = format!(
         "restored {} files and directories and {} database rows, all equal to the original",
         sum(&restored, "entries"),
@@ -158,7 +160,7 @@ fn audit(stage: &mut Stage<'_>) -> Result<(), CliError> {
 /// Runs this program with `--json`, and returns the objects that it prints.
 ///
 /// The step shows the command without `--json`, as a user would type it.
-fn json(stage: &mut Stage<'_>, args: &[&str]) -> Result<Vec<Value>, CliError> {
+pub(super) fn json(stage: &mut Stage<'_>, args: &[&str]) -> Result<Vec<Value>, CliError> {
     let command = stage.command(&[args, &["--json"]].concat());
     objects(&stage.run(&shown(args), command)?)
 }
@@ -169,12 +171,12 @@ fn objects(output: &str) -> Result<Vec<Value>, CliError> {
         .map_err(|cause| CliError::failed("cannot read the output of a command").with_cause(&cause))
 }
 
-fn text(objects: &[Value], field: &str) -> String {
+pub(super) fn text(objects: &[Value], field: &str) -> String {
     let value = objects.iter().find_map(|object| object[field].as_str());
     value.unwrap_or_default().to_owned()
 }
 
-fn sum(objects: &[Value], field: &str) -> u64 {
+pub(super) fn sum(objects: &[Value], field: &str) -> u64 {
     let values = objects.iter().filter_map(|object| object[field].as_u64());
     values.sum()
 }

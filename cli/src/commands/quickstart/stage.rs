@@ -210,6 +210,25 @@ impl<'a> Stage<'a> {
         Ok(running)
     }
 
+    /// Adds the node of the home `other` to the federation of `home`, and returns the output.
+    pub(super) fn add_peer(
+        &mut self,
+        home: &str,
+        other: &str,
+        more: &[&str],
+    ) -> Result<String, CliError> {
+        let invite = self
+            .command(&["--home", other, "peer", "invite"])
+            .output()?;
+        let invite = String::from_utf8_lossy(&invite.stdout);
+        let args = |invite| [&["--home", home, "peer", "add", invite], more].concat();
+        let substitution = format!("\"$(souverain --home {other} peer invite)\"");
+        self.run(
+            &shown(&args(&substitution)),
+            self.command(&args(invite.trim_end())),
+        )
+    }
+
     /// Recovers the snapshot in `folder/` into `recovered/`, without this program.
     ///
     /// Returns `None` if a tool is missing, after telling the user which tools to install.
