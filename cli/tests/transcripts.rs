@@ -20,6 +20,7 @@ const PAGES: &[&str] = &[
     "docs/drill.md",
     "docs/fr/drill.md",
     "docs/keys.md",
+    "docs/recover.md",
 ];
 /// Replaces the temporary HOME in the pages.
 const HOME: &str = "/home/me";
