@@ -123,3 +123,22 @@ fn owner_and_holder_repair_each_other() {
     scrub(&bob);
     assert_eq!(outcomes(&bob, "repair"), ["ok", "ok"]);
 }
+
+#[test]
+fn log_with_a_witness_policy_does_not_continue() {
+    let sandbox = owner(&[]);
+    fs::write(sandbox.path("policy.txt"), "quorum none\n").expect("writes");
+    sandbox.ok(&["log", "policy", "policy.txt"]);
+    let agent = RunningAgent::start(&sandbox, &[]);
+    let (bob, at_bob) = friend(&sandbox, "bob");
+    let root = export(&sandbox, "1", &[], &["bob"]);
+    wait_until("Bob has the log", || has_log(&bob, &sandbox));
+    agent.stop();
+    burn(&sandbox);
+    let with_key = ["--new-home", "--recovery-key", "log-recovery-1.key"];
+    recover(&sandbox, at_bob.tcp(), &with_key).failed(1, "its witnesses");
+    let made = recover(&sandbox, at_bob.tcp(), &["--new-home"]).succeeded();
+    assert!(made.stderr.contains("a new log"), "{made:#?}");
+    assert_eq!(listed(&sandbox), [root]);
+    assert_eq!(outcomes(&sandbox, "export").len(), 0);
+}

@@ -313,3 +313,24 @@ fn credentials_stay_out_of_errors_and_of_the_home() {
         "{settings}"
     );
 }
+
+#[test]
+fn bare_machine_recovers_from_a_bucket() {
+    SERVER.create_bucket("burned", true);
+    let home = with_bucket("s3://burned/shop", &["--keep-at-least", "1d"]);
+    let cid = export(&home, 1, 100_000);
+    copy(&home, &cid, "vault");
+    let (bare, endpoint) = (Sandbox::empty(), SERVER.endpoint());
+    let files = [home.home().join("identity.txt"), SERVER.credentials()];
+    let [identity, credentials] = files.each_ref().map(|path| path.to_str().expect("UTF-8"));
+    let recover = |more: &[&str]| {
+        let from = ["recover", "--from", "s3://burned/shop", "-i", identity];
+        let access = ["--endpoint", &endpoint, "--credentials", credentials];
+        bare.ok(&[&from[..], &access, more].concat())
+    };
+    assert!(recover(&[]).starts_with(&cid));
+    assert!(recover(&["--into", "restored", "--cache", "cache"]).contains("\nrestored "));
+    recover(&["--new-home"]);
+    bare.ok(&["verify", &cid]);
+    assert_eq!(states(&bare), ["copied"]);
+}
