@@ -156,6 +156,16 @@ impl Kubo {
         self.repository.path().join(SOCKET)
     }
 
+    /// Returns the file that stores a block.
+    #[must_use]
+    pub fn block_file(&self, cid: &cid::Cid) -> PathBuf {
+        let key = data_encoding::BASE32_NOPAD.encode(&cid.hash().to_bytes());
+        let shard = &key[key.len() - 3..key.len() - 1];
+        self.repository
+            .path()
+            .join(format!("blocks/{shard}/{key}.data"))
+    }
+
     /// Runs an `ipfs` command until it ends.
     #[must_use]
     pub fn run(&self, args: &[&str]) -> Output {

@@ -2,6 +2,7 @@
 //!
 //! The helpers panic if something fails, which fails the test.
 
+pub mod cluster;
 pub mod disk;
 pub mod duckdb;
 pub mod federation;
@@ -19,6 +20,7 @@ pub mod npm;
 pub mod packs;
 pub mod peer;
 pub mod pinning;
+mod ports;
 pub mod postgres;
 pub mod program;
 pub mod python;

@@ -6,13 +6,15 @@
 use std::{
     fs,
     io::{Seek, Write},
-    net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream},
+    net::{Ipv4Addr, SocketAddr, TcpStream},
     os::unix::{fs::OpenOptionsExt, process::CommandExt},
     path::{Path, PathBuf},
     process::{Child, Command, Stdio},
     sync::OnceLock,
     time::{Duration, Instant},
 };
+
+use crate::ports;
 
 const VERSION: &str = "4.18";
 const START_TIMEOUT: Duration = Duration::from_secs(120);
@@ -67,7 +69,7 @@ impl S3 {
         let directory = tempfile::Builder::new().prefix("s3-").tempdir();
         let directory = directory.expect("a temporary directory").keep();
         write_users(&directory);
-        let ports = free_ports();
+        let ports = PORTS.map(|_| ports::free());
         let options = PORTS.iter().zip(&ports);
         let guard = Command::new("sh")
             .args(["-c", GUARD, "guard"])
@@ -209,22 +211,6 @@ fn write_users(directory: &Path) {
     });
     let users = serde_json::json!({ "identities": identities });
     fs::write(directory.join("users.json"), users.to_string()).expect("writes");
-}
-
-/// Returns free ports below the range that the kernel assigns, where no other test can take them while the server starts.
-fn free_ports() -> [u16; PORTS.len()] {
-    use std::sync::atomic::{AtomicU32, Ordering};
-
-    static TRIED: AtomicU32 = AtomicU32::new(0);
-    let candidate = || {
-        let number = std::process::id() % 1000 * 64 + TRIED.fetch_add(1, Ordering::Relaxed);
-        u16::try_from(20_000 + number % 12_000).expect("below 32,000")
-    };
-    let is_free = |port: &u16| TcpListener::bind((Ipv4Addr::LOCALHOST, *port)).is_ok();
-    PORTS.map(|_| {
-        let free = std::iter::repeat_with(candidate).take(12_000).find(is_free);
-        free.expect("a free port")
-    })
 }
 
 /// Sorts and encodes a query as signatures require. Before version 8, curl signs the query as it is.
