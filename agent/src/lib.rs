@@ -1,5 +1,6 @@
 //! The agent of a home: its daemon, its audit log, and everything that it does over the network.
 
+pub mod cluster;
 pub mod control;
 pub mod copies;
 pub mod daemon;

@@ -25,6 +25,7 @@ targets! {
     capsule
     car
     class_key
+    cluster
     csv
     database
     drill

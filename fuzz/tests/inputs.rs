@@ -35,6 +35,7 @@ tests! {
     capsule
     car
     class_key
+    cluster
     csv
     database
     drill

@@ -4,7 +4,7 @@ use network::web::is_local;
 use std::{fmt, path::PathBuf, str::FromStr};
 
 use libp2p::{Multiaddr, multiaddr::Protocol};
-use reqwest::Url;
+use reqwest::{RequestBuilder, Url};
 use secrecy::{ExposeSecret, SecretString};
 use snapshot::{keys::secret_file, location::redact};
 
@@ -108,7 +108,7 @@ impl fmt::Display for Endpoint {
     }
 }
 
-/// Content of the `Authorization` header for Kubo, or for a proxy in front of it.
+/// Content of the `Authorization` header for Kubo or IPFS Cluster, or for a proxy in front of them.
 #[derive(Clone, Debug)]
 pub enum Credentials {
     Bearer(SecretString),
@@ -145,6 +145,15 @@ impl Credentials {
                 })
             }
             Some(_) => Err(CredentialsError),
+        }
+    }
+
+    pub(crate) fn authorize(&self, request: RequestBuilder) -> RequestBuilder {
+        match self {
+            Self::Bearer(token) => request.bearer_auth(token.expose_secret()),
+            Self::Basic { user, password } => {
+                request.basic_auth(user, Some(password.expose_secret()))
+            }
         }
     }
 }

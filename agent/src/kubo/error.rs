@@ -92,6 +92,8 @@ pub enum KuboError {
         #[source]
         cause: Box<KuboError>,
     },
+    #[error("Kubo has a damaged copy of the block {cid}")]
+    Damaged { cid: Cid },
     /// The snapshot is not pinned under the name of this home.
     #[error("this home has not pinned {root} on the Kubo node")]
     NotPinned { root: Cid },

@@ -7,6 +7,8 @@
 mod endpoint;
 mod error;
 mod fetch;
+pub(crate) mod form;
+mod inspect;
 mod publish;
 mod reply;
 mod rpc;
@@ -21,7 +23,7 @@ use rpc::Rpc;
 use tokio::runtime::{Builder, Runtime};
 use version::numbers;
 
-use crate::pinning::pin_name;
+use crate::{copies::Meter, pinning::pin_name};
 
 pub use self::{
     endpoint::{Credentials, CredentialsError, Endpoint, EndpointError},
@@ -32,6 +34,8 @@ pub use self::{
 
 /// Maximum number of pins of a home on a Kubo node.
 pub const PINS_MAX: usize = 65_536;
+/// Maximum number of concurrent queries for blocks.
+const QUERIES_MAX: usize = 16;
 
 /// Connection to a Kubo node. All methods block the thread.
 #[derive(Debug)]
@@ -39,6 +43,8 @@ pub struct Kubo {
     rpc: Rpc,
     runtime: Runtime,
     version: String,
+    /// Rate limit for uploads.
+    limit: Option<Meter>,
 }
 
 impl Kubo {
@@ -69,7 +75,14 @@ impl Kubo {
             rpc,
             runtime,
             version,
+            limit: None,
         })
+    }
+
+    /// Limits the rate of uploads.
+    pub(crate) fn limited(self, limit: Meter) -> Self {
+        let limit = Some(limit);
+        Self { limit, ..self }
     }
 
     #[must_use]

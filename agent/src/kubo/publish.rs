@@ -22,10 +22,11 @@ use store::Store;
 use tokio::sync::mpsc::{self, Sender};
 
 use super::{
-    Kubo, KuboError,
+    Kubo, KuboError, QUERIES_MAX,
+    form::Boundary,
     rpc::{Car, ImportStats},
 };
-use crate::pinning::pin_name;
+use crate::{copies::Meter, pinning::pin_name};
 
 /// Number of bytes to send at once.
 const PART_SIZE: usize = 256 << 10;
@@ -38,8 +39,6 @@ const CARS: usize = 2;
 const KNOWN_ROOTS_MAX: usize = 8;
 /// Maximum number of blocks that are remembered as existing, at 16 bytes each.
 const KNOWN_BLOCKS_MAX: usize = shared_blocks::SHARED_BLOCKS_MAX;
-/// Maximum number of concurrent queries for blocks.
-const QUERIES_MAX: usize = 16;
 
 /// Result of publishing a snapshot.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -81,7 +80,27 @@ impl Kubo {
         }
         tracing::debug!(%root, known = existing.len(), "publishing");
         let published = self.send(store, root, &existing, progress)?;
-        let name = pin_name(home);
+        self.pin(root, home).map(|()| published)
+    }
+
+    /// Like [`Self::publish`], but asks Kubo for each block instead of trusting its pins.
+    pub(crate) fn complete(
+        &self,
+        store: &Store,
+        root: &Cid,
+        home: &PeerId,
+        progress: &Progress,
+    ) -> Result<Published, KuboError> {
+        let existing = self.query_existing(store, root, &HashSet::new())?;
+        let published = self.send(store, root, &existing.into_iter().collect(), progress)?;
+        if !self.is_pinned(root)? {
+            self.pin(root, home)?;
+        }
+        Ok(published)
+    }
+
+    fn pin(&self, root: &Cid, home: &PeerId) -> Result<(), KuboError> {
+        let (text, name) = (root.to_string(), pin_name(home));
         let pinned = self.rpc.pin_add(&text, &name);
         let pinned = self.runtime.block_on(pinned).map_err(|cause| match cause {
             // The blocks were removed meanwhile, by another client or by garbage collection.
@@ -91,8 +110,7 @@ impl Kubo {
             },
             other => other,
         })?;
-        self.check_root(root, &pinned)?;
-        Ok(published)
+        self.check_root(root, &pinned)
     }
 
     /// Returns the blocks that certainly exist on the Kubo node: those of this home's latest pinned
@@ -163,10 +181,11 @@ impl Kubo {
     ) -> Result<Published, KuboError> {
         let (mut forms, mut cars) = (Vec::new(), Vec::new());
         for _ in 0..CARS {
-            let boundary = boundary()?;
-            let kind = format!("multipart/form-data; boundary={boundary}");
+            let boundary =
+                Boundary::random().map_err(|cause| KuboError::Client(Box::new(cause)))?;
+            let kind = boundary.content_type();
             let (sender, parts) = mpsc::channel(PARTS_MAX);
-            forms.push(Form::new(sender, boundary));
+            forms.push(Form::new(sender, boundary, self.limit.clone()));
             cars.push(Car { kind, parts });
         }
         thread::scope(|scope| {
@@ -241,14 +260,6 @@ fn write(
     written.map(|(_, bytes)| (counts, bytes))
 }
 
-/// Returns a random boundary for the parts of a form. It must be unpredictable, because the blocks can
-/// contain any data.
-fn boundary() -> Result<String, KuboError> {
-    let mut random = [0; 16];
-    getrandom::fill(&mut random).map_err(|cause| KuboError::Client(Box::new(cause)))?;
-    Ok(format!("souverain-{:032x}", u128::from_be_bytes(random)))
-}
-
 fn form_error(cause: io::Error) -> TransferError {
     let path = "the CAR".into();
     TransferError::Write { path, cause }
@@ -262,31 +273,33 @@ fn is_hung_up(error: &TransferError) -> bool {
 /// Multipart form that contains a CAR, sent in parts of equal size.
 struct Form {
     sender: Sender<Result<bytes::Bytes, io::Error>>,
-    boundary: String,
+    boundary: Boundary,
+    limit: Option<Meter>,
     buffer: BytesMut,
 }
 
 impl Form {
-    fn new(sender: Sender<Result<bytes::Bytes, io::Error>>, boundary: String) -> Self {
+    fn new(
+        sender: Sender<Result<bytes::Bytes, io::Error>>,
+        boundary: Boundary,
+        limit: Option<Meter>,
+    ) -> Self {
         let buffer = BytesMut::with_capacity(PART_SIZE);
         Self {
             sender,
             boundary,
+            limit,
             buffer,
         }
     }
 
     fn begin(&mut self) -> io::Result<()> {
-        let head = format!(
-            "--{}\r\nContent-Disposition: form-data; name=\"file\"; filename=\"snapshot.car\"\r\n\
-             Content-Type: application/octet-stream\r\n\r\n",
-            self.boundary
-        );
+        let head = self.boundary.head();
         self.write_all(head.as_bytes())
     }
 
     fn end(mut self) -> io::Result<()> {
-        let tail = format!("\r\n--{}--\r\n", self.boundary);
+        let tail = self.boundary.tail();
         self.write_all(tail.as_bytes())?;
         self.send()
     }
@@ -301,6 +314,11 @@ impl Form {
     fn send(&mut self) -> io::Result<()> {
         let part = self.buffer.split().freeze();
         self.buffer.reserve(PART_SIZE);
+        while let Some(Err(pause)) = self.limit.as_ref().map(|limit| limit.take(part.len()))
+            && !self.sender.is_closed()
+        {
+            thread::sleep(pause);
+        }
         self.sender
             .blocking_send(Ok(part))
             .map_err(|_| io::ErrorKind::BrokenPipe.into())

@@ -6,7 +6,10 @@
 
 use std::{
     fmt,
-    sync::{Arc, atomic::AtomicBool},
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
 };
 
 use bytes::Bytes;
@@ -17,7 +20,6 @@ use ipfs_api_backend_hyper::{
 };
 use network::web::{self, Cause, LastProgress, printable};
 use reqwest::{Body, Client, Method, StatusCode, header::CONTENT_TYPE};
-use secrecy::ExposeSecret;
 use serde::{Deserialize, Serialize};
 
 use super::{
@@ -72,6 +74,12 @@ struct BlockStat<'a> {
     offline: bool,
 }
 
+#[derive(Serialize)]
+struct BlockGet<'a> {
+    arg: &'a str,
+    offline: bool,
+}
+
 impl<'a> PinLs<'a> {
     fn recursive(arg: Option<&'a str>, name: Option<&'a str>) -> Self {
         Self {
@@ -99,6 +107,9 @@ impl ApiRequest for PinLs<'_> {
 }
 impl ApiRequest for BlockStat<'_> {
     const PATH: &'static str = "/block/stat";
+}
+impl ApiRequest for BlockGet<'_> {
+    const PATH: &'static str = "/block/get";
 }
 
 /// Line of the response to `dag/import`.
@@ -281,6 +292,22 @@ impl Rpc {
         }
     }
 
+    /// Requests a block from Kubo's own store.
+    pub(super) async fn block_get(&self, cid: &str) -> Result<Reply<'_>, KuboError> {
+        let request = BlockGet {
+            arg: cid,
+            offline: true,
+        };
+        self.call(request, None, &LastProgress::default()).await
+    }
+
+    pub(super) fn stop_if_interrupted(&self) -> Result<(), KuboError> {
+        match self.stop.load(Ordering::Relaxed) {
+            true => Err(KuboError::Interrupted),
+            false => Ok(()),
+        }
+    }
+
     async fn call<R: ApiRequest>(
         &self,
         request: R,
@@ -295,13 +322,9 @@ impl Rpc {
         let url = request.absolute_url(self.endpoint.base.as_str());
         let url = url.map_err(|error| malformed(&error))?;
         let mut request = self.client.request(Method::POST, url);
-        request = match &self.credentials {
-            Some(Credentials::Bearer(token)) => request.bearer_auth(token.expose_secret()),
-            Some(Credentials::Basic { user, password }) => {
-                request.basic_auth(user, Some(password.expose_secret()))
-            }
-            None => request,
-        };
+        if let Some(credentials) = &self.credentials {
+            request = credentials.authorize(request);
+        }
         if let Some((kind, body)) = body {
             request = request.header(CONTENT_TYPE, kind).body(body);
         }

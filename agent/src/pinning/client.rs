@@ -116,6 +116,16 @@ impl PinningService {
             (None, failed) => self.post(root, home, origins, failed)?,
         };
         tracing::debug!(service = %self.service.name, id = %request.id, status = %request.status, "requested a pin");
+        self.wait(root, request, wait)
+    }
+
+    /// Waits for a request like [`Self::pin`].
+    pub(crate) fn wait(
+        &self,
+        root: &Cid,
+        request: PinRequest,
+        wait: Duration,
+    ) -> Result<PinRequest, PinningError> {
         let request = self.runtime.block_on(self.wait_for(root, request, wait))?;
         match request.status {
             PinStatus::Pinned => Ok(request),

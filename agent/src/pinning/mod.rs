@@ -92,7 +92,7 @@ pub(crate) fn pin_name(home: &PeerId) -> String {
     format!("souverain/{home}")
 }
 
-fn suffix(details: &Option<String>) -> String {
+pub(crate) fn suffix(details: &Option<String>) -> String {
     details.iter().map(|text| format!(": {text}")).collect()
 }
 

@@ -8,10 +8,10 @@ use std::{
 use libp2p::{Multiaddr, PeerId};
 use libp2p_identity::Keypair;
 use network::{
-    node::{self, Budget, Budgets, Handle, NodeOptions},
+    node::{self, Budget, Budgets, Dht, Handle, Listen, NodeOptions},
     shared_blocks::SharedBlocks,
 };
-use snapshot::{blocks::arrivals::Arrivals, home::Home, progress::Progress};
+use snapshot::{blocks::arrivals::Arrivals, clock, home::Home, progress::Progress};
 use store::{Store, StoreError, WaitLimit};
 use tokio::{runtime::Runtime, task::JoinHandle};
 
@@ -142,20 +142,63 @@ impl Puller {
                     arrivals,
                     progress,
                 };
-                let named = NamedSources {
-                    node: node.node.as_ref().map(|(node, _)| node),
-                    peers: node.peers.clone(),
-                    gateways: &self.wanted.gateways,
-                    download: node.download.clone(),
-                    threads: node.runtime.handle(),
-                };
+                let named = node.sources(&self.wanted);
                 Ok(from_sources(named, self.wanted.root, scope, into)?)
             }
         }
     }
 }
 
+/// Pulls a snapshot into any store, with a node that has a new key, does not listen, and connects only to `peers`.
+pub(crate) fn pull_anonymously(
+    peers: Vec<Multiaddr>,
+    root: cid::Cid,
+    store: &Store,
+    progress: &Progress,
+) -> Result<PullReport, PullerError> {
+    let options = NodeOptions {
+        listen: Listen::Nowhere,
+        dht: Dht::Off,
+        mdns: false,
+        ..NodeOptions::default()
+    };
+    let wanted = PullRequest {
+        root,
+        peers,
+        gateways: Vec::new(),
+    };
+    // The node needs a store of its own, which stays empty.
+    let directory = tempfile::tempdir().map_err(|cause| StartError::Io {
+        path: std::env::temp_dir(),
+        cause,
+    })?;
+    let (key, limit) = (Keypair::generate_ed25519(), WaitLimit::default());
+    let node = TemporaryNode::start(directory.path(), &key, &options, &wanted, &limit)?;
+    let into = Destination {
+        store,
+        created: &clock::now_text(),
+        arrivals: &Arrivals::default(),
+        progress,
+    };
+    Ok(from_sources(
+        node.sources(&wanted),
+        root,
+        &Scope::Whole,
+        into,
+    )?)
+}
+
 impl TemporaryNode {
+    fn sources<'a>(&'a self, wanted: &'a PullRequest) -> NamedSources<'a> {
+        NamedSources {
+            node: self.node.as_ref().map(|(node, _)| node),
+            peers: self.peers.clone(),
+            gateways: &wanted.gateways,
+            download: self.download.clone(),
+            threads: self.runtime.handle(),
+        }
+    }
+
     fn start(
         directory: &Path,
         key: &Keypair,

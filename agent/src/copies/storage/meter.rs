@@ -19,14 +19,14 @@ pub(super) const SLICE_SIZE: usize = 256 << 10;
 const PAUSE_MAX: Duration = Duration::from_millis(100);
 
 #[derive(Clone, Debug)]
-pub(super) struct Meter {
+pub(crate) struct Meter {
     budget: Budget,
     pub(super) progress: Progress,
-    pub(super) last_progress: Arc<LastProgress>,
+    pub(crate) last_progress: Arc<LastProgress>,
 }
 
 impl Meter {
-    pub(super) fn new(limit: Option<&str>, progress: &Progress) -> Result<Self, StorageError> {
+    pub(crate) fn new(limit: Option<&str>, progress: &Progress) -> Result<Self, StorageError> {
         let upload = limit
             .map(str::parse)
             .transpose()
@@ -43,7 +43,7 @@ impl Meter {
     }
 
     /// Counts bytes that are about to be sent, or returns the time to wait before asking again.
-    pub(super) fn take(&self, bytes: usize) -> Result<(), Duration> {
+    pub(crate) fn take(&self, bytes: usize) -> Result<(), Duration> {
         self.last_progress.update();
         self.budget
             .clone()

@@ -3,7 +3,7 @@
 mod bucket;
 mod credentials;
 mod directory;
-mod meter;
+pub(super) mod meter;
 mod s3;
 mod transport;
 
