@@ -16,6 +16,7 @@ mod helia;
 mod holding;
 mod home_move;
 mod hostile;
+mod ipfs_holders;
 mod isolation;
 mod kills;
 mod kubo;

@@ -5,7 +5,10 @@ use std::{fmt, path::PathBuf, str::FromStr};
 use libp2p::PeerId;
 use reqwest::Url;
 use serde::{Deserialize, Serialize};
-use snapshot::location::redact;
+use snapshot::{
+    location::redact,
+    places::{Place, Places},
+};
 
 use crate::{kubo::Endpoint, pinning::ServiceName};
 
@@ -69,6 +72,19 @@ impl Address {
         let (parent, last) = text.trim_end_matches('/').rsplit_once('/')?;
         *self = format!("{parent}/").parse().ok()?;
         Some(last.to_owned())
+    }
+}
+
+/// Returns the declared place of a holder. A bucket or a folder in it stands for everything below it.
+#[must_use]
+pub fn place_of<'a>(places: &'a Places, holder: &str) -> Option<&'a Place> {
+    let mut url = holder;
+    loop {
+        if let Some(place) = places.find(url) {
+            return Some(place);
+        }
+        url = url.rsplit_once('/')?.0;
+        bucket(url)?;
     }
 }
 
@@ -185,6 +201,15 @@ mod tests {
         ] {
             assert_eq!(text.parse::<Address>().expect(text).to_string(), text);
         }
+    }
+
+    #[test]
+    fn place_of_a_bucket_covers_its_folders() {
+        let text = "[[place]]\nname = 'a'\nholders = ['s3://b', 'https://c']\noperator = 'o'\ncountry = 'FR'\ncontrolled-from = 'FR'";
+        let places = Places::parse(text, &Default::default()).expect("is valid");
+        let holders = ["s3://b", "s3://b/c/d", "s3://bc", "gs://b", "https://c/d"];
+        let found = holders.map(|holder| place_of(&places, holder).is_some());
+        assert_eq!(found, [true, true, false, false, false]);
     }
 
     #[test]

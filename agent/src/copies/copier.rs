@@ -14,7 +14,7 @@ use super::{
     lock_file::{LockFile, WAITING},
     packs::random,
 };
-use crate::log::{Event, clear_details::HOLDER};
+use crate::log::{Event, HOLDER_NAME, clear_details::HOLDER};
 
 /// Shortest time between two checks. The longest is three times as long.
 const CHECK_INTERVAL_MIN_S: u32 = 12 * 60 * 60;
@@ -238,7 +238,10 @@ impl<'a> Copier<'a> {
         subject: Vec<Cid>,
         error: Option<&str>,
     ) -> Result<u64, CopyError> {
-        let mut details = vec![(HOLDER, self.settings.address.in_log())];
+        let mut details = vec![
+            (HOLDER, self.settings.address.in_log()),
+            (HOLDER_NAME, self.settings.name.to_string()),
+        ];
         details.extend(error.map(|error| ("error", error.to_owned())));
         self.caller.record(Event {
             outcome: error.map_or(Outcome::Ok, |_| Outcome::Failed),

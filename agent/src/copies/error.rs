@@ -38,6 +38,9 @@ pub enum CopyError {
     Transfer(#[from] TransferError),
 
     #[error(transparent)]
+    Ipfs(Box<super::IpfsError>),
+
+    #[error(transparent)]
     Log(#[from] LogError),
     #[error("{} is damaged", .0.display())]
     Damaged(PathBuf),

@@ -9,6 +9,7 @@ mod caller;
 mod copier;
 mod due;
 mod error;
+mod ipfs;
 mod lock_file;
 pub mod packs;
 mod records;
@@ -19,12 +20,14 @@ use cid::Cid;
 use jiff::Timestamp;
 use store::Store;
 
+pub(crate) use self::storage::meter::Meter;
 pub use self::{
-    address::{Address, AddressError, Bucket, Cloud},
+    address::{Address, AddressError, Bucket, Cloud, place_of},
     caller::{Caller, Environment},
     copier::{Checked, Copier},
     due::Due,
     error::CopyError,
+    ipfs::IpfsError,
     records::{CopyRecord, CopyState, Problem, Records},
     settings::{Options, Settings},
     storage::{StorageError, endpoint_in, region_in},
@@ -94,7 +97,6 @@ pub fn connect<'a>(
     caller: Caller<'a>,
     settings: &Settings,
 ) -> Result<Box<dyn Holder + 'a>, CopyError> {
-    let unknown = || CopyError::Unknown(settings.name.clone());
     match &settings.address {
         Address::Peer(peer) => Ok(Box::new(crate::holding::PeerHolder::new(
             caller, settings, *peer,
@@ -104,6 +106,14 @@ pub fn connect<'a>(
             Ok(Box::new(packs::Packs::open(caller, settings)?))
         }
 
-        Address::Kubo(_) | Address::Service(_) | Address::Cluster(_) => Err(unknown()),
+        Address::Kubo(endpoint) => Ok(Box::new(ipfs::KuboHolder::connect(
+            caller, settings, endpoint,
+        )?)),
+        Address::Service(name) => Ok(Box::new(ipfs::ServiceHolder::connect(
+            caller, settings, name,
+        )?)),
+        Address::Cluster(url) => Ok(Box::new(ipfs::ClusterHolder::connect(
+            caller, settings, url,
+        )?)),
     }
 }

@@ -73,6 +73,17 @@ impl Records {
         Ok(read_json(&directory(home, name).join(FILE))?.unwrap_or_default())
     }
 
+    /// Returns all holders of a home with their records, sorted by name.
+    pub fn of_all(home: &Path) -> Result<Vec<(super::Settings, Self)>, CopyError> {
+        let with_records = |holder: super::Settings| {
+            Self::read(home, &holder.name).map(|records| (holder, records))
+        };
+        super::Settings::list(home)?
+            .into_iter()
+            .map(with_records)
+            .collect()
+    }
+
     /// Changes the records of a holder in one step, also if other processes change them. Durable on return.
     pub fn update<T>(
         home: &Path,
@@ -119,6 +130,14 @@ impl Records {
 
     pub fn remove(&mut self, root: &Cid) {
         self.copies.remove(&root.to_string());
+    }
+
+    /// Returns the oldest problem of the holder, or of a copy that is still wanted.
+    #[must_use]
+    pub fn first_problem(&self) -> Option<&Problem> {
+        let wanted = self.copies.values().filter(|copy| !copy.is_forgotten);
+        let problems = wanted.flat_map(|copy| &copy.problem).chain(&self.problem);
+        problems.min_by_key(|problem| problem.since)
     }
 
     #[must_use]

@@ -178,6 +178,19 @@ impl Settings {
         directory(home, &self.name)
     }
 
+    /// Returns the paths outside the home that a copy uses: the credentials, and the folder of this node in a directory.
+    #[must_use]
+    pub fn paths(&self) -> Vec<PathBuf> {
+        let folder = match (&self.address, &self.options.folder) {
+            (Address::Directory(path), Some(folder)) => Some(path.join(folder)),
+            _ => None,
+        };
+        folder
+            .into_iter()
+            .chain(self.options.credentials.clone())
+            .collect()
+    }
+
     /// Returns the end of the minimum time of a copy that is made at `since`.
     #[must_use]
     pub fn kept_until(&self, since: Timestamp) -> Option<Timestamp> {

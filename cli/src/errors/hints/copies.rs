@@ -26,6 +26,8 @@ impl Explain for CopyError {
             Self::Catalog(cause) => cause.advice(),
             Self::Transfer(cause) => cause.advice(),
 
+            Self::Ipfs(cause) => cause.advice(),
+
             Self::Log(cause) => cause.advice(),
             Self::Damaged(_) => failed(
                 "`souverain copy remove NAME` and `souverain copy add` set the holder up again; its copies stay",

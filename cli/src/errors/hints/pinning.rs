@@ -1,6 +1,8 @@
 //! Hints for Kubo nodes and pinning services.
 
 use agent::{
+    cluster::ClusterError,
+    copies::IpfsError,
     kubo::{EndpointError, KuboError},
     pinning::{PinningError, ServiceError},
 };
@@ -22,7 +24,7 @@ impl Explain for KuboError {
                 failed(format!("check that `ipfs daemon` runs; {KUBO_ADDRESS}"))
             }
             Self::Refused { .. } => failed(
-                "put an AuthSecret from API.Authorizations of Kubo into SOUVERAIN_KUBO_AUTH, or into a file for `--kubo-auth`; it needs access to version, block/stat, dag/export, dag/import, pin/add, pin/ls and pin/rm below /api/v0",
+                "put an AuthSecret from API.Authorizations of Kubo into SOUVERAIN_KUBO_AUTH, or into a file for `--kubo-auth`; it needs access to version, block/get, block/stat, dag/export, dag/import, pin/add, pin/ls and pin/rm below /api/v0",
             ),
             Self::NotKubo { .. } | Self::Malformed { .. } | Self::TooLong { .. } => {
                 failed(KUBO_ADDRESS)
@@ -35,6 +37,9 @@ impl Explain for KuboError {
             Self::OtherRoot { .. } => {
                 unverified("do not rely on this Kubo node: its answer is wrong")
             }
+            Self::Damaged { .. } => unverified(
+                "Kubo does not replace a block that it has: on its machine, run `ipfs repo verify --drop`, which deletes damaged blocks; then copy again",
+            ),
             Self::Incomplete { .. } => failed(
                 "on the node that has the snapshot, run `souverain pin add CID --backend kubo=URL` to send the missing blocks",
             ),
@@ -105,6 +110,45 @@ impl Explain for ServiceError {
             }
             Self::Io { cause, .. } => cause.advice(),
             Self::TooMany => NO_HINT,
+        }
+    }
+}
+
+impl Explain for IpfsError {
+    fn advice(&self) -> Advice {
+        match self {
+            Self::Kubo(KuboError::Refused { .. }) => failed(
+                "put an AuthSecret from API.Authorizations of Kubo into a file for `souverain copy add --credentials`, or into SOUVERAIN_KUBO_AUTH; docs/kubo.md lists the calls that it needs",
+            ),
+            Self::Kubo(cause) => cause.advice(),
+            Self::Service(cause) => cause.advice(),
+            Self::Cluster(cause) => cause.advice(),
+            Self::SecretFile(cause) => usage(cause.hint()),
+            Self::Credentials(_) => {
+                usage("write one of them into the first line of the file for `--credentials`")
+            }
+            Self::Sharing(cause) => cause.advice(),
+            Self::Fetch(_) | Self::NoNode => failed(
+                "this machine must be able to reach the IPFS nodes of the holder; `souverain pull CID` also fetches from a gateway or a Kubo node",
+            ),
+        }
+    }
+}
+
+impl Explain for ClusterError {
+    fn advice(&self) -> Advice {
+        match self {
+            Self::Unreachable(_) | Self::Malformed(_) => failed(
+                "check that `ipfs-cluster-service daemon` runs, and that the URL is that of its REST API, such as http://127.0.0.1:9094",
+            ),
+            Self::Refused { .. } => failed(
+                "put basic:USER:PASSWORD or bearer:TOKEN into a file for `souverain copy add --credentials`, or into SOUVERAIN_CLUSTER_AUTH",
+            ),
+            Self::Reported { .. } | Self::TooFew(_) => failed(
+                "`ipfs-cluster-ctl peers ls` and `ipfs-cluster-ctl status CID` show the state of each peer; then copy again",
+            ),
+            Self::Client(_) => failed("run the same command again"),
+            Self::Interrupted => NO_HINT,
         }
     }
 }

@@ -1,0 +1,109 @@
+//! Holders that keep copies as IPFS pins: Kubo nodes, pinning services and clusters.
+//!
+//! Pins have the name of the home, and only those are removed. None of these holders can lock a pin.
+
+mod cluster;
+mod kubo;
+mod service;
+
+use std::cell::RefCell;
+
+use cid::Cid;
+use libp2p::Multiaddr;
+use network::sharing::SharingError;
+use secrecy::{ExposeSecret, SecretString};
+use snapshot::{
+    blocks::Blocks,
+    keys::secret_file::{self, SecretFileError},
+    transfer::{self, Check},
+};
+use store::Store;
+
+pub(super) use self::{cluster::ClusterHolder, kubo::KuboHolder, service::ServiceHolder};
+use super::{Caller, CopyError, Settings};
+use crate::{
+    cluster::ClusterError,
+    kubo::{Credentials, CredentialsError, KuboError},
+    pinning::PinningError,
+    puller::{self, PullerError},
+};
+
+const IN_CLEAR: &str = "the credentials cross the network unencrypted; use https://";
+
+#[derive(Debug, thiserror::Error)]
+pub enum IpfsError {
+    #[error(transparent)]
+    Kubo(#[from] KuboError),
+    #[error(transparent)]
+    Service(#[from] PinningError),
+    #[error(transparent)]
+    Cluster(#[from] ClusterError),
+    #[error(transparent)]
+    SecretFile(#[from] SecretFileError),
+    #[error(transparent)]
+    Credentials(#[from] CredentialsError),
+    #[error(transparent)]
+    Sharing(#[from] SharingError),
+    #[error("cannot fetch the snapshot from the IPFS nodes of the holder")]
+    Fetch(#[from] PullerError),
+    #[error("the holder names no IPFS node that has the snapshot")]
+    NoNode,
+}
+
+/// Converts an error of a client, and recognises the user's wish to stop.
+fn failed(error: impl Into<IpfsError>) -> CopyError {
+    match error.into() {
+        IpfsError::Kubo(KuboError::Interrupted)
+        | IpfsError::Service(PinningError::Interrupted)
+        | IpfsError::Cluster(ClusterError::Interrupted) => CopyError::Interrupted,
+        IpfsError::Kubo(KuboError::Transfer(cause)) => cause.into(),
+        other => CopyError::Ipfs(Box::new(other)),
+    }
+}
+
+/// Reads credentials from the first line of the holder's file, with or without `variable=`, or else from the variable.
+fn credentials(
+    caller: &Caller<'_>,
+    settings: &Settings,
+    variable: &str,
+) -> Result<Option<Credentials>, CopyError> {
+    let text = match &settings.options.credentials {
+        Some(path) => {
+            let line = secret_file::read(path).map_err(failed)?;
+            let value = line.expose_secret().strip_prefix(&format!("{variable}="));
+            Some(SecretString::from(value.unwrap_or(line.expose_secret())))
+        }
+        None => caller.environment.get(variable).cloned(),
+    };
+    let parsed = text.map(|text| Credentials::parse(&text));
+    parsed.transpose().map_err(failed)
+}
+
+/// Returns the CIDs of all blocks of a snapshot, always in the same order. Reads only its directories.
+fn blocks_of(caller: &Caller<'_>, store: &Store, root: &Cid) -> Result<Vec<Cid>, CopyError> {
+    let found = RefCell::new(Vec::new());
+    let note = |cid: &Cid| {
+        found.borrow_mut().push(*cid);
+        false
+    };
+    let (blocks, progress) = (Blocks::Store(store), caller.progress.uncounted());
+    transfer::for_each_unique_block(&blocks, root, Check::Checksum, &note, &progress, |_, _| {
+        Ok(())
+    })?;
+    Ok(found.into_inner())
+}
+
+/// Fetches the missing blocks of a snapshot over Bitswap, and returns their number.
+fn fetch_from_nodes(
+    caller: &Caller<'_>,
+    nodes: Vec<Multiaddr>,
+    root: &Cid,
+    into: &Store,
+) -> Result<u64, CopyError> {
+    if nodes.is_empty() {
+        return Err(failed(IpfsError::NoNode));
+    }
+    let report = puller::pull_anonymously(nodes, *root, into, caller.progress);
+    caller.stop_if_interrupted()?;
+    Ok(report.map_err(failed)?.blocks)
+}
