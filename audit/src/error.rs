@@ -24,6 +24,8 @@ pub enum AuditError {
     #[error(transparent)]
     Log(#[from] LogError),
     #[error(transparent)]
+    Copies(#[from] agent::copies::CopyError),
+    #[error(transparent)]
     Places(#[from] PlacesError),
     #[error("cannot use the log as evidence")]
     Unverified(#[from] VerifyError),

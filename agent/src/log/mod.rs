@@ -30,7 +30,7 @@ pub use archive::{
     ArchiveLogError, ArchiveReport, ArchiveSelection, age_to_time_ms, archivable_entries, archive,
 };
 pub use bundle::{BundleFileError, Inclusions, is_bundle, verify_bundle, write_bundle};
-pub use copies::{CopyKind, LoggedCopy, copies, pinned};
+pub use copies::{CopyEvent, CopyKind, HOLDER_NAME, LoggedCopy, copies, pinned};
 pub use details::{auditors, set_auditors};
 pub use error::LogError;
 pub use forget::{ForgetError, LogRemoval};

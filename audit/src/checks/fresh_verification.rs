@@ -1,4 +1,8 @@
-//! No snapshot is known to be damaged, and a snapshot of each plan or source was recently verified in full.
+//! No snapshot is known to be damaged, and a snapshot of each plan or source was recently verified in full. No holder
+//! has failed a copy or a check.
+
+use agent::copies::Records;
+use snapshot::name::Name;
 
 use super::Check;
 use crate::{
@@ -14,6 +18,29 @@ pub(super) const CHECK: Check = Check {
 };
 
 fn run(evidence: &Evidence<'_>) -> Vec<Finding> {
+    let holders = evidence.holders.iter();
+    let failed =
+        holders.filter_map(|(settings, records)| holder(evidence, &settings.name, records));
+    home(evidence).into_iter().chain(failed).collect()
+}
+
+/// Returns a finding if a holder has failed.
+fn holder(evidence: &Evidence<'_>, name: &Name, records: &Records) -> Option<Finding> {
+    let problem = records.first_problem()?;
+    let line = message!(
+        "verification.holder-since",
+        holder = Value::code(name.as_str()),
+        date = Value::date(problem.since),
+        reason = Value::code(&problem.reason)
+    );
+    let finding = Finding::new(Status::Fail, message!("verification.holder"))
+        .about(name.as_str())
+        .because([line])
+        .fixed_by([evidence.command(format!("copy test {name}"))]);
+    Some(finding)
+}
+
+fn home(evidence: &Evidence<'_>) -> Vec<Finding> {
     let damaged: Vec<&Snapshot> = evidence
         .snapshots
         .iter()

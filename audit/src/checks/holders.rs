@@ -5,18 +5,14 @@ use std::{
     path::Path,
 };
 
+use agent::{copies::place_of, log::CopyKind};
 use cid::Cid;
 use snapshot::places::{HOME, Place};
 
 use super::Check;
 use crate::{
     Finding, Status,
-    evidence::{
-        Evidence,
-        copies::{UNRECORDED, Way},
-        log::EntryRef,
-        quote,
-    },
+    evidence::{Evidence, copies::UNRECORDED, log::EntryRef, quote},
     text::{Message, Value, message},
 };
 
@@ -37,23 +33,23 @@ pub(super) const CHECK: Check = Check {
 struct Copy<'a> {
     holder: &'a str,
     root: Cid,
-    way: Way,
+    kind: CopyKind,
     entry: Option<EntryRef>,
 }
 
 fn run(evidence: &Evidence<'_>) -> Vec<Finding> {
     // Places and unknown holders can have the same names.
-    let key = |holder| match evidence.places.find(holder) {
+    let key = |holder| match place_of(&evidence.places, holder) {
         Some(place) => (place.name.as_str(), true),
-        None => (directory_or_name(holder), false),
+        None => (directory_or_name(evidence, holder), false),
     };
     let mut groups: BTreeMap<(&str, bool), Vec<Copy<'_>>> =
         BTreeMap::from([(key(HOME), Vec::new())]);
     for (holder, copies) in &evidence.copies {
-        let copies = copies.iter().map(|(&(root, way), &entry)| Copy {
+        let copies = copies.iter().map(|(&(root, kind), &entry)| Copy {
             holder,
             root,
-            way,
+            kind,
             entry,
         });
         groups.entry(key(holder)).or_default().extend(copies);
@@ -139,8 +135,10 @@ fn declared(
     // A pin and a share end with a command of their own.
     let holders: BTreeSet<&str> = copies
         .iter()
-        .filter(|copy| !matches!(copy.way, Way::Shared | Way::Pinned) || copy.holder == UNRECORDED)
-        .map(|copy| directory_or_name(copy.holder))
+        .filter(|copy| {
+            !matches!(copy.kind, CopyKind::Shared | CopyKind::Pinned) || copy.holder == UNRECORDED
+        })
+        .map(|copy| directory_or_name(evidence, copy.holder))
         .collect();
     let deletions = holders.into_iter().map(|holder| {
         format!(
@@ -191,11 +189,11 @@ fn declaration(name: &str) -> String {
 fn withdrawal(
     evidence: &Evidence<'_>,
     Copy {
-        holder, root, way, ..
+        holder, root, kind, ..
     }: &Copy<'_>,
 ) -> Vec<String> {
-    match way {
-        Way::Shared => {
+    match kind {
+        CopyKind::Shared => {
             let (Some(share), Ok(peer)) = (evidence.sharing.shares.get(root), holder.parse())
             else {
                 return Vec::new();
@@ -222,11 +220,18 @@ fn withdrawal(
                 )
                 .collect()
         }
-        Way::Pinned if holder.contains([':', '/']) => vec![format!(
+        CopyKind::Held => {
+            let added = evidence.holders.iter().map(|(settings, _)| settings);
+            let added = added.filter(|settings| settings.address.in_log() == *holder);
+            added
+                .map(|settings| format!("copy remove {}", settings.name))
+                .collect()
+        }
+        CopyKind::Pinned if holder.contains([':', '/']) => vec![format!(
             "pin remove {root} --backend {}",
             quote(format!("kubo={holder}"))
         )],
-        Way::Pinned if *holder != UNRECORDED => {
+        CopyKind::Pinned if *holder != UNRECORDED => {
             vec![format!("pin remove {root} --pin-service {}", quote(holder))]
         }
         _ => Vec::new(),
@@ -236,14 +241,19 @@ fn withdrawal(
 fn describe(evidence: &Evidence<'_>, copy: &Copy<'_>) -> Message {
     let (holder, cid) = (Value::code(label(evidence, copy.holder)), copy.root);
     let Some(entry) = copy.entry else {
-        return message!("place.has-access", holder = holder, cid = cid);
+        let key = match copy.kind {
+            CopyKind::Held => "place.unreleased",
+            _ => "place.has-access",
+        };
+        return message!(key, holder = holder, cid = cid);
     };
-    let key = match copy.way {
-        Way::Served => "place.served",
-        Way::Pinned => "place.pinned",
-        Way::Shared => "place.shared",
-        Way::Received => "place.received",
-        Way::Written => "place.written",
+    let key = match copy.kind {
+        CopyKind::Served => "place.served",
+        CopyKind::Pinned => "place.pinned",
+        CopyKind::Shared => "place.shared",
+        CopyKind::Received => "place.received",
+        CopyKind::Written => "place.written",
+        CopyKind::Held => "place.held",
     };
     message!(
         key,
@@ -255,7 +265,15 @@ fn describe(evidence: &Evidence<'_>, copy: &Copy<'_>) -> Message {
 }
 
 /// All files of a directory are one holder.
-fn directory_or_name(holder: &str) -> &str {
+fn directory_or_name<'a>(evidence: &Evidence<'_>, holder: &'a str) -> &'a str {
+    let mut kinds = evidence
+        .copies
+        .get(holder)
+        .into_iter()
+        .flat_map(BTreeMap::keys);
+    if kinds.any(|(_, kind)| *kind == CopyKind::Held) {
+        return holder;
+    }
     let is_multiaddr = ["/ip4/", "/ip6/", "/dns", "/unix/"]
         .iter()
         .any(|start| holder.starts_with(start));

@@ -2,15 +2,14 @@
 
 use std::collections::BTreeMap;
 
+use agent::log::CopyKind;
 use agent::log::clear_details::abbreviated;
 
 use super::Check;
 use crate::{
     Finding, Status,
     evidence::{
-        Evidence,
-        copies::Way,
-        quote,
+        Evidence, quote,
         snapshots::{Readers, Snapshot},
     },
     text::{Message, Value, message},
@@ -101,7 +100,7 @@ fn in_files(evidence: &Evidence<'_>) -> Finding {
         for (holder, _) in evidence
             .copies
             .iter()
-            .filter(|(_, copies)| copies.contains_key(&(*root, Way::Written)))
+            .filter(|(_, copies)| copies.contains_key(&(*root, CopyKind::Written)))
         {
             lines.push(message!(
                 "readers.file",

@@ -1,18 +1,18 @@
 //! Finds the holders of copies: in the log, and in the present access rights.
 
 use std::{
-    collections::{BTreeMap, BTreeSet, HashSet},
+    collections::{BTreeMap, BTreeSet, HashMap, HashSet},
     path::Path,
 };
 
-use agent::log::clear_details::{ClearDetails, HOLDER};
+use agent::{
+    copies::{Records, Settings},
+    log::{CopyEvent, CopyKind},
+};
 use cid::Cid;
 use libp2p_identity::PeerId;
 use network::sharing::{self, Share};
-use protocol::log::{
-    entry::{Action, EntryFields},
-    keys::Validity,
-};
+use protocol::log::keys::Validity;
 use snapshot::name::Name;
 use store::Store;
 
@@ -26,17 +26,7 @@ use crate::AuditError;
 pub(crate) const UNRECORDED: &str = "unrecorded";
 
 /// Copies by holder, each with its last log entry. A share may have none, if the command was killed.
-pub(crate) type Copies = BTreeMap<String, BTreeMap<(Cid, Way), Option<EntryRef>>>;
-
-/// The event that shows that a holder has a snapshot.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Way {
-    Served,
-    Pinned,
-    Shared,
-    Received,
-    Written,
-}
+pub(crate) type Copies = BTreeMap<String, BTreeMap<(Cid, CopyKind), Option<EntryRef>>>;
 
 /// Access rights of the listed snapshots.
 #[derive(Debug)]
@@ -66,61 +56,48 @@ impl Sharing {
 }
 
 impl Transfers {
-    /// Adds the entry of an operation that may have transferred a snapshot.
     pub(super) fn add(
         &mut self,
         entry: EntryRef,
-        fields: &EntryFields,
+        event: &CopyEvent<'_>,
         validity: Validity,
-        details: &ClearDetails,
+        shared: &HashMap<Cid, EntryRef>,
     ) {
-        let holders = match details.value(fields, HOLDER) {
-            Some(holders) => holders,
-            None if fields.commit.contains_key(HOLDER)
-                || [Action::PIN, Action::UNPIN].contains(&fields.action) =>
-            {
-                UNRECORDED
-            }
-            None => "",
-        };
-        let (way, holders) = match fields.action.as_str() {
-            "serve" => (Way::Served, fields.actor.as_str()),
-            "pin" => (Way::Pinned, holders),
-            "pull" | "migrate" | "car.import" | "drill" => (Way::Received, holders),
-            "export" | "anonymize" | "copy" => (Way::Written, holders),
-            "recipients.add" | "recipients.remove" | "rewrite" => (Way::Written, ""),
-            "unpin" if validity == Validity::Valid => return self.unpin(holders, &fields.subject),
-            _ => return,
-        };
-        let roots = match (way, &fields.subject[..]) {
-            // The second subject is the statement.
-            (_, [root, ..]) if fields.action == Action::DRILL => std::slice::from_ref(root),
-            // An export from a snapshot names that snapshot first.
-            (Way::Written, [.., root]) if !holders.is_empty() => std::slice::from_ref(root),
-            (_, all) => all,
-        };
-        if way != Way::Served {
+        let CopyEvent { kind, roots, .. } = *event;
+        if kind != CopyKind::Served && !event.is_end {
             self.roots.extend(roots);
         }
-        for holder in holders.lines() {
-            let copies = self
-                .copies
-                .entry(holder.trim_end_matches('/').to_owned())
-                .or_default();
-            if way == Way::Written && holder.starts_with('/') {
-                // The new file has replaced the old one.
-                copies.clear();
+        for holder in &event.holders {
+            let holder = holder.unwrap_or(UNRECORDED).trim_end_matches('/');
+            let copies = self.copies.entry(holder.to_owned()).or_default();
+            if !event.is_end {
+                if kind == CopyKind::Written && holder.starts_with('/') {
+                    // The new file has replaced the old one.
+                    copies.clear();
+                }
+                copies.extend(roots.iter().map(|root| ((*root, kind), Some(entry))));
+            } else if validity == Validity::Valid {
+                for root in roots {
+                    copies.remove(&(*root, kind));
+                }
+                if kind == CopyKind::Held {
+                    // Without a share, the holder has fetched or sent only the copy that it now releases.
+                    copies.retain(|(cid, kind), _| {
+                        let is_released = roots.contains(cid) || !self.roots.contains(cid);
+                        let is_trace = matches!(kind, CopyKind::Served | CopyKind::Received);
+                        !(is_released && is_trace) || shared.contains_key(cid)
+                    });
+                }
             }
-            copies.extend(roots.iter().map(|root| ((*root, way), Some(entry))));
         }
     }
 
-    fn unpin(&mut self, holders: &str, roots: &[Cid]) {
-        for holder in holders.lines() {
-            if let Some(copies) = self.copies.get_mut(holder.trim_end_matches('/')) {
-                for root in roots {
-                    copies.remove(&(*root, Way::Pinned));
-                }
+    /// Adds the copies whose release the holder has not confirmed. The log has the release before that.
+    pub(super) fn add_unreleased(&mut self, holders: &[(Settings, Records)]) {
+        for (settings, records) in holders {
+            let copies = self.copies.entry(settings.address.in_log()).or_default();
+            for (root, _) in records.copies().filter(|(_, copy)| copy.release.is_some()) {
+                copies.entry((root, CopyKind::Held)).or_default();
             }
         }
     }
@@ -158,7 +135,7 @@ impl Transfers {
                 .flatten();
             for peer in share.peers.iter().chain(members) {
                 let copies = self.copies.entry(peer.to_string()).or_default();
-                copies.insert((*root, Way::Shared), log.shared.get(root).copied());
+                copies.insert((*root, CopyKind::Shared), log.shared.get(root).copied());
             }
         }
         self.copies.retain(|_, copies| !copies.is_empty());

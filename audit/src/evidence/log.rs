@@ -3,7 +3,7 @@
 use std::collections::{BTreeSet, HashMap};
 
 use agent::log::{
-    self, Depth, LogError, LogSource, OwnPolicy, StoredFork,
+    self, CopyEvent, Depth, LogError, LogSource, OwnPolicy, StoredFork,
     clear_details::{COVERAGE, ClearDetails, ExportFacts, READERS},
 };
 use cid::Cid;
@@ -152,9 +152,8 @@ impl LogFacts {
             fields.subject.first().copied(),
             fields.outcome == Outcome::Ok,
         );
-        // A drill that failed later has still received its data.
-        if is_ok || *action == Action::DRILL {
-            self.transfers.add(entry, fields, validity, details);
+        if let Some(event) = CopyEvent::of(fields, details) {
+            self.transfers.add(entry, &event, validity, &self.shared);
         }
         if let Some(root) = first.filter(|_| is_ok && *action == Action::SHARE) {
             self.shared.insert(root, entry);

@@ -7,6 +7,7 @@ pub(crate) mod snapshots;
 
 use std::{collections::BTreeSet, fmt, path::PathBuf};
 
+use agent::copies::Records;
 use agent::drill::{self, Drill};
 use cid::Cid;
 use jiff::Timestamp;
@@ -59,6 +60,8 @@ pub(crate) struct Evidence<'a> {
     pub(crate) series: Vec<Series>,
     pub(crate) sharing: Sharing,
     pub(crate) copies: Copies,
+    /// Holders from `souverain copy add`.
+    pub(crate) holders: Vec<(agent::copies::Settings, Records)>,
 }
 
 impl<'a> Evidence<'a> {
@@ -74,7 +77,10 @@ impl<'a> Evidence<'a> {
         let store = Store::open_read(home.path(), "audit")?;
         let snapshots = snapshots::read(&store, &log)?;
         let sharing = Sharing::read(&store, &snapshots)?;
+        let holders = Records::of_all(home.path())?;
+        log.transfers.add_unreleased(&holders);
         Ok(Self {
+            holders,
             series: series::find(&store, &inputs.plans, &snapshots)?,
             copies: std::mem::take(&mut log.transfers).into_copies(&snapshots, &sharing, &log),
             // Without it, findings only lack the names of peers.

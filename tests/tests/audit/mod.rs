@@ -1,6 +1,7 @@
 //! The audit finds planted faults, and the commands that it names fix them.
 
 mod checks;
+mod copies;
 mod lab;
 mod results;
 

@@ -53,12 +53,17 @@ impl Args {
         let turn = store.keep_turn()?;
         let places = Places::read(home.path())?;
         let old = places.iter().find(|place| place.name == self.name);
+        let added = agent::copies::Settings::list(home.path())?;
+        let resolve = |name: &String| match added.iter().find(|one| one.name.as_str() == name) {
+            Some(holder) if name != snapshot::places::HOME => holder.address.in_log(),
+            _ => holder_name(name),
+        };
         let holders = match self.holders.is_empty() {
             true => old.map_or_else(|| vec![self.name.clone()], |old| old.holders.clone()),
             false => self.holders,
         };
         let place = Place {
-            holders: holders.iter().map(|holder| holder_name(holder)).collect(),
+            holders: holders.iter().map(resolve).collect(),
             name: self.name,
             operator: self.operator,
             country: self.country,

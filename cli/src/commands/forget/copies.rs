@@ -43,8 +43,10 @@ pub(super) fn find(
     let mut found = BTreeSet::new();
     for logged in log::copies(home, roots)? {
         let how = match logged.kind {
-            CopyKind::File => "written",
-            CopyKind::Pin => "pinned",
+            CopyKind::Written => "written",
+            CopyKind::Pinned => "pinned",
+            CopyKind::Held | CopyKind::Received => "copied",
+            CopyKind::Shared => "shared",
             CopyKind::Served => "served",
         };
         found.insert(copy(&logged.root, how, logged.holder));

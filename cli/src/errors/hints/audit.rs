@@ -16,6 +16,7 @@ impl Explain for AuditError {
             Self::Keyring(error) => error.advice(),
             Self::Sharing(error) => error.advice(),
             Self::Log(error) => error.advice(),
+            Self::Copies(error) => error.advice(),
             Self::Places(error) => error.advice(),
             Self::Unverified(error) if error.is_mismatch() => unverified(
                 "`souverain log verify` names the damage; docs/log-operations.md describes the repair",
