@@ -12,18 +12,26 @@ use snapshot::{
 };
 use store::StoreError;
 
-use crate::{lock::StartError, migrate::MigrateError, puller::PullerError};
+use crate::{copies::CopyError, lock::StartError, migrate::MigrateError, puller::PullerError};
 
 #[derive(Debug, thiserror::Error)]
 pub enum DrillError {
     #[error("cannot block {name:?}: it is no holder, peer, place or operator that this home knows")]
     UnknownProvider { name: String },
-    #[error("{name:?} is neither `home`, a peer, a gateway, nor an existing file or directory")]
+    #[error(
+        "{name:?} is neither `home`, a holder, a peer, a gateway, nor an existing file or directory"
+    )]
     UnknownHolder { name: String },
     #[error("no holder is left that has the snapshot")]
     NoHolder,
     #[error("cannot fetch the snapshot from the network")]
     Pull(#[source] PullerError),
+    #[error("cannot fetch the snapshot from the holder {name}")]
+    Holder {
+        name: String,
+        #[source]
+        cause: Box<CopyError>,
+    },
     #[error("cannot use the peer id of this home")]
     Node(#[source] StartError),
     #[error("cannot read the live source {location}: {reason}")]

@@ -1,4 +1,4 @@
-//! Fetches a snapshot into the empty store of a drill: from the home and from files first, then from the network.
+//! Fetches a snapshot into the empty store of a drill: from the home, files and added holders first, then from the network.
 
 use std::path::Path;
 
@@ -14,8 +14,9 @@ use snapshot::{
 };
 use store::{Store, WaitLimit};
 
-use super::{Drill, DrillError, Holder, HolderShare, Request};
+use super::{Added, Drill, DrillError, Holder, HolderShare, HomePart, Request};
 use crate::{
+    copies::{self, Address, CopyError, Settings, place_of},
     pull::{PullReport, PullRequest, Scope},
     puller::{Puller, PullerError},
 };
@@ -49,6 +50,14 @@ pub(super) fn fetch(
                 wanted.gateways.push(url.clone());
                 continue;
             }
+            Holder::Added(added) => match fetch_added(request, added, &store, drill) {
+                Ok(()) => return Ok(()),
+                Err(cause) => {
+                    let (name, cause) = (added.name.to_string(), Box::new(cause));
+                    failure = DrillError::Holder { name, cause };
+                    continue;
+                }
+            },
         };
         let mut bytes = 0;
         let is_home = matches!(holder, Holder::Home(_));
@@ -67,7 +76,7 @@ pub(super) fn fetch(
         return Err(failure);
     }
     let peers = wanted.peers.iter().map(ToString::to_string);
-    drill.connections = peers.collect();
+    drill.connections.extend(peers);
     let gateways = wanted.gateways.iter().map(ToString::to_string);
     drill.connections.extend(gateways);
     let report = pull(request, directory, wanted, &drill.began).map_err(DrillError::Pull)?;
@@ -75,6 +84,29 @@ pub(super) fn fetch(
     let shares = shares.map(|one| share(&one.peer, one.bytes, places));
     drill.holders.extend(shares);
     Ok(())
+}
+
+/// Fetches the missing blocks from a holder of the home.
+fn fetch_added(
+    request: &Request<'_>,
+    added: &Added,
+    store: &Store,
+    drill: &mut Drill,
+) -> Result<(), CopyError> {
+    let caller = request.caller.expect("only a home has added holders");
+    let (address, before) = (added.address.in_log(), store.blocks()?.size_bytes);
+    if !matches!(added.address, Address::Directory(_)) {
+        let connection = added.endpoint.as_ref().unwrap_or(&address);
+        drill.connections.push(connection.clone());
+    }
+    let settings = Settings::find(caller.home.path(), &added.name)?;
+    let fetched = copies::connect(caller, &settings)?.fetch(&request.root, store);
+    let bytes = store.blocks()?.size_bytes.saturating_sub(before);
+    drill.holders.push(share(&address, bytes, request.places));
+    if bytes > 0 && matches!(added.address, Address::Peer(_)) {
+        drill.from_home = vec![HomePart::NodeKey];
+    }
+    fetched.map(drop)
 }
 
 /// Copies the missing blocks from a home, a folder or a CAR file, up to the first damage. Counts them in `bytes`.
@@ -136,7 +168,7 @@ fn pull(
 }
 
 fn share(holder: &str, bytes: u64, places: &Places) -> HolderShare {
-    let place = places.find(holder);
+    let place = place_of(places, holder);
     let price = place.and_then(|place| place.price_per_gb);
     HolderShare {
         holder: holder.to_owned(),

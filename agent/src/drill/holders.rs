@@ -15,10 +15,12 @@ use reqwest::Url;
 use snapshot::{
     blocks::folder::SnapshotFolder,
     federation::Federation,
-    places::{self, HOME, Places},
+    name::Name,
+    places::{self, HOME, Place, Places},
 };
 
 use super::DrillError;
+use crate::copies::{Address, place_of};
 
 /// Number of levels of files and directories in the folder of a snapshot.
 const FOLDER_DEPTH: usize = 3;
@@ -32,6 +34,18 @@ pub enum Holder {
     /// Address that ends with a peer id.
     Peer(Multiaddr),
     Gateway(GatewayUrl),
+    Added(Added),
+}
+
+/// Holder from `souverain copy add`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Added {
+    pub name: Name,
+    pub address: Address,
+    /// URL of the server of a bucket.
+    pub endpoint: Option<String>,
+    /// True if the holder has had a complete copy of the snapshot.
+    pub has_copy: bool,
 }
 
 /// Names that a home has for holders. Without a home, there are none.
@@ -42,6 +56,7 @@ pub struct HolderNames {
     pub node: Option<PeerId>,
     pub places: Places,
     pub federation: Federation,
+    pub added: Vec<Added>,
 }
 
 /// Providers that a drill must not use.
@@ -58,26 +73,44 @@ pub struct Blocked {
 /// Host name or IP address, with its port unless that is the usual one of HTTP or HTTPS.
 type Server = (String, Option<u16>);
 
+impl Holder {
+    #[must_use]
+    pub fn is_added_peer(&self) -> bool {
+        matches!(self, Self::Added(added) if matches!(added.address, Address::Peer(_)))
+    }
+}
+
 impl HolderNames {
-    /// Returns the holders that a name stands for: `home`, a peer, a gateway, a file, a directory, a place or an operator.
-    /// Of a directory, returns the copies of `root` in it.
+    /// Returns the holders that a name stands for: `home`, an added holder, a peer, a gateway, a file, a directory, a place or
+    /// an operator. Of a directory, returns the copies of `root` in it.
     pub fn resolve(&self, name: &str, root: &Cid) -> Result<Vec<Holder>, DrillError> {
         let declared = self.declared(name);
-        if !declared.is_empty() {
-            return Ok(self.existing(declared, root));
+        let added: Vec<_> = self.added_as(name).cloned().map(Holder::Added).collect();
+        let others = match declared.is_empty() {
+            true => self.holder(name, root),
+            false => Some(self.existing(declared, root)),
+        };
+        let is_added = self.added.iter().any(|one| one.name.as_str() == name);
+        match others {
+            None if added.is_empty() => Err(DrillError::UnknownHolder { name: name.into() }),
+            // The name of a holder does not also stand for a directory that happens to have it.
+            Some(_) if is_added && self.federation.named(name).next().is_none() => Ok(added),
+            others => Ok([added, others.unwrap_or_default()].concat()),
         }
-        self.holder(name, root)
-            .ok_or_else(|| DrillError::UnknownHolder { name: name.into() })
     }
 
-    /// Returns all holders that may have a copy: the home, the `logged` ones, those in `places.toml`, and all peers.
+    /// Returns all holders that may have a copy: the home, the `logged` ones, those in `places.toml`, all peers, and
+    /// the added holders that have had one.
     #[must_use]
     pub fn all(&self, logged: Vec<String>, root: &Cid) -> Vec<Holder> {
         let declared = self.places.iter().flat_map(|place| place.holders.clone());
         let members = self.federation.members();
         let peers = members.map(|member| member.invite.peer.to_string());
         let names = [HOME.to_owned()].into_iter().chain(logged);
-        self.existing(names.chain(declared).chain(peers).collect(), root)
+        let mut all = self.existing(names.chain(declared).chain(peers).collect(), root);
+        let added = self.added.iter().filter(|added| added.has_copy);
+        all.extend(added.cloned().map(Holder::Added));
+        all
     }
 
     /// Resolves the names of providers. Refuses unknown ones: with a typing error, the drill would prove nothing.
@@ -88,6 +121,10 @@ impl HolderNames {
             let peer = own.parse().ok().and_then(|address| peer_of(&address).ok());
             let own = peer.map_or(own, |peer| peer.to_string());
             let declared = self.declared(name);
+            let added: Vec<_> = self
+                .added_as(name)
+                .map(|one| one.address.in_log())
+                .collect();
             let is_holder = own == HOME
                 || own.parse::<PeerId>().is_ok()
                 || own.parse::<GatewayUrl>().is_ok()
@@ -95,10 +132,10 @@ impl HolderNames {
                 || (own.contains('/') && Path::new(&own).exists());
             if is_holder {
                 holders.push(own);
-            } else if declared.is_empty() {
+            } else if declared.is_empty() && added.is_empty() {
                 return Err(DrillError::UnknownProvider { name: name.clone() });
             }
-            holders.extend(declared);
+            holders.extend(declared.into_iter().chain(added));
         }
         let paths = holders.iter().filter(|holder| holder.contains('/'));
         let mut paths: Vec<PathBuf> = paths.map(PathBuf::from).collect();
@@ -118,11 +155,20 @@ impl HolderNames {
         })
     }
 
+    /// Iterates over the added holders with this name, address, place or operator.
+    fn added_as(&self, name: &str) -> impl Iterator<Item = &Added> {
+        self.added.iter().filter(move |added| {
+            let address = added.address.in_log();
+            let place = place_of(&self.places, &address);
+            added.name.as_str() == name
+                || address == name.trim_end_matches('/')
+                || place.is_some_and(|place| is_named(place, name))
+        })
+    }
+
     /// Returns the holders of the places with this name or this operator.
     fn declared(&self, name: &str) -> Vec<String> {
-        let places = self.places.iter().filter(|place| {
-            place.name.eq_ignore_ascii_case(name) || place.operator.eq_ignore_ascii_case(name)
-        });
+        let places = self.places.iter().filter(|place| is_named(place, name));
         places.flat_map(|place| place.holders.clone()).collect()
     }
 
@@ -186,7 +232,21 @@ impl Blocked {
                 |part| matches!(part, Protocol::P2p(peer) if self.holders.contains(&peer.to_string())),
             ),
             Holder::Gateway(url) => !self.servers.is_disjoint(&servers(&url.to_string())),
+            Holder::Added(added) => self.includes_added(added),
         }
+    }
+
+    fn includes_added(&self, added: &Added) -> bool {
+        let address = added.address.in_log();
+        let mut urls = added.endpoint.iter().chain([&address]);
+        self.holders.contains(&address)
+            || urls.any(|url| !self.servers.is_disjoint(&servers(url)))
+            || match &added.address {
+                Address::Directory(path) => self.is_reached_from(path, FOLDER_DEPTH),
+                // A peer gives its copies only to the node key of the home.
+                Address::Peer(_) => self.includes_home(),
+                _ => false,
+            }
     }
 
     /// Returns true if a path, or an entry at most `depth` levels below it, leads into a blocked file or directory.
@@ -199,6 +259,10 @@ impl Blocked {
         fs::canonicalize(path).is_ok_and(is_blocked)
             || (depth > 0 && entries().any(|entry| self.is_reached_from(&entry.path(), depth - 1)))
     }
+}
+
+fn is_named(place: &Place, name: &str) -> bool {
+    place.name.eq_ignore_ascii_case(name) || place.operator.eq_ignore_ascii_case(name)
 }
 
 /// Returns the host of a URL and all its addresses, or nothing for another holder.

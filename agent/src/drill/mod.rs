@@ -27,9 +27,11 @@ use snapshot::{
     progress::Progress,
 };
 
+use crate::copies::Caller;
+
 pub use checks::Checks;
 pub use error::DrillError;
-pub use holders::{Blocked, Holder, HolderNames};
+pub use holders::{Added, Blocked, Holder, HolderNames};
 pub use live::{Change, Live, LiveReport, StreamDrift};
 pub use run::run;
 pub use statement::{
@@ -46,6 +48,8 @@ pub struct Request<'a> {
     pub root: Cid,
     /// Holders that are not blocked. The drill asks no others.
     pub holders: Vec<Holder>,
+    /// Command that may use the added holders of a home.
+    pub caller: Option<Caller<'a>>,
     /// Declared prices of the holders.
     pub places: &'a Places,
     /// Home whose peer id the drill uses to ask peers. Without it, the drill has a new id.

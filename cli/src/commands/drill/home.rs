@@ -3,7 +3,8 @@
 use std::{collections::BTreeSet, path::PathBuf};
 
 use agent::{
-    drill::{self, Drill, Holder, HolderNames},
+    copies::{Records, Settings},
+    drill::{self, Added, Drill, Holder, HolderNames},
     log::{self, CopyKind},
 };
 use cid::Cid;
@@ -77,6 +78,7 @@ impl<'a> Known<'a> {
                 node: Some(home.peer_id()),
                 places: Places::read(home.path())?,
                 federation: Federation::load(home.path())?,
+                added: added(home, root)?,
             },
             capsule: access::kept_capsule(&store, root)?.filter(|_| is_erasable),
             is_own: log::has_exported(home, root)?,
@@ -99,7 +101,7 @@ impl<'a> Known<'a> {
                 .with_hint("pass `--from` with a CAR file, a directory, a gateway or a peer"));
         };
         let copies = log::copies(home, &BTreeSet::from([*root]))?.into_iter();
-        let files = copies.filter(|copy| copy.kind == CopyKind::File);
+        let files = copies.filter(|copy| copy.kind == CopyKind::Written);
         Ok(self
             .names
             .all(files.filter_map(|copy| copy.holder).collect(), root))
@@ -138,4 +140,15 @@ impl<'a> Known<'a> {
         let home = self.home.and_then(|home| home.path().canonicalize().ok());
         home.is_some_and(|home| files.iter().any(|file| file.starts_with(&home)))
     }
+}
+
+fn added(home: &Home, root: &Cid) -> Result<Vec<Added>, CliError> {
+    let describe = |(settings, records): (Settings, Records)| Added {
+        name: settings.name,
+        address: settings.address,
+        endpoint: settings.options.endpoint,
+        has_copy: records.get(root).is_some_and(|copy| copy.since.is_some()),
+    };
+    let holders = Records::of_all(home.path())?;
+    Ok(holders.into_iter().map(describe).collect())
 }

@@ -62,7 +62,7 @@ pub(crate) struct Args {
     snapshot: SnapshotRef,
     #[command(flatten)]
     keys: KeyOptions,
-    /// Fetch from this holder: `home`, a peer, a gateway, a CAR file, a directory, or a place; can be repeated [default: all that the home knows]
+    /// Fetch from this holder: `home`, a name in `souverain copy list`, a peer, a gateway, a CAR file, a directory, or a place; can be repeated [default: all that the home knows]
     #[arg(long, value_name = "HOLDER")]
     from: Vec<String>,
     /// Do without this provider: a holder, or a place or operator in places.toml; can be repeated
@@ -193,6 +193,8 @@ impl Args {
         let blocked = known.names.block(&self.block)?;
         let mut holders = known.holders(&self.from, &root)?;
         holders.retain(|holder| !blocked.includes(holder));
+        // The drill itself then runs the node of the home, and asks these peers as members.
+        holders.retain(|holder| !(self.as_node && holder.is_added_peer()));
         let keys = self.keys(context, known, blocked.includes_home())?;
         if let Some(home) = known.home {
             context.log_entry.begin(home, Action::DRILL)?;
@@ -210,6 +212,7 @@ impl Args {
         let request = Request {
             root,
             holders,
+            caller: known.home.map(|home| context.caller(home)),
             places: &known.names.places,
             node: known.home.filter(|_| self.as_node),
             swarm_key: read_swarm_key(self.swarm_key.clone())?,
@@ -234,7 +237,8 @@ impl Args {
             progress: &context.progress,
         };
         let mut report = drill::run(&request)?;
-        report.drill.from_home = keys.from_home;
+        let used = std::mem::replace(&mut report.drill.from_home, keys.from_home);
+        report.drill.from_home.extend(used);
         Ok(report)
     }
 

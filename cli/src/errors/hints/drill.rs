@@ -11,10 +11,10 @@ impl Explain for DrillError {
     fn advice(&self) -> Advice {
         match self {
             Self::UnknownProvider { .. } | Self::UnknownHolder { .. } => usage(
-                "pass `home`, a peer, the URL of a gateway, a path with a slash, or a place or operator in places.toml",
+                "pass `home`, a name in `souverain copy list`, a peer, the URL of a gateway, a path with a slash, or a place or operator in places.toml",
             ),
             Self::NoHolder => failed(
-                "name a copy with `--from`; `souverain car export`, `share` and `pin add` make copies outside the home",
+                "name a copy with `--from`; `souverain copy add`, `car export` and `share` make copies outside the home",
             ),
             Self::Pull(PullerError::Pull(PullError::Missing { .. })) => failed(
                 "a drill has a new peer id; if the holder shares the snapshot only with this node, add `--as-node`; a gateway serves only public snapshots",
@@ -22,6 +22,7 @@ impl Explain for DrillError {
             Self::Node(StartError::Running { .. }) => {
                 usage("leave out `--as-node`, or wait until that command has ended")
             }
+            Self::Holder { cause, .. } => cause.advice(),
             Self::Node(cause) => cause.advice(),
             Self::Live { .. } => failed(
                 "correct `--against`; `--against none` or `--against SOURCE=none` leaves out the comparison",
