@@ -84,6 +84,7 @@ export const FRENCH = {
   'Token expires': 'Expiration d’un jeton',
   'Unreadable settings': 'Réglages illisibles',
   'Agent failed': 'Agent en échec',
+  'Copy failed': 'Copie en échec',
   'Open incidents': 'Incidents en cours',
   'Started': 'Début',
   'Kind': 'Type',

@@ -22,6 +22,11 @@ groups:
         for: 0m
         labels: { severity: critical }
         annotations: { summary: "{{ $labels.tenant }} has an incident of the kind {{ $labels.kind }}." }
+      - alert: SouverainCopyFailed
+        expr: souverain_holder_copies{state=~"failed|unconfirmed"} > 0
+        for: 15m
+        labels: { severity: error }
+        annotations: { summary: "Copies of {{ $labels.tenant }} at {{ $labels.holder }} are {{ $labels.state }}." }
       - alert: SouverainQuotaAlmostUsed
         expr: souverain_store_bytes > 0.9 * souverain_store_quota_bytes
         for: 1h

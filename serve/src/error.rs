@@ -28,6 +28,8 @@ pub enum ServeError {
     #[error(transparent)]
     Catalog(#[from] CatalogError),
     #[error(transparent)]
+    Copies(#[from] agent::copies::CopyError),
+    #[error(transparent)]
     Audit(#[from] audit::AuditError),
     #[error("cannot use the database of the server")]
     Database(#[from] rusqlite::Error),

@@ -10,6 +10,7 @@ mod api;
 pub mod config;
 mod database;
 mod error;
+mod holders;
 pub mod hosting;
 mod http;
 mod jobs;

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, sync::atomic::AtomicU64};
 
-use agent::control::Client;
+use agent::{control::Client, copies::CopyState};
 use prometheus_client::{
     encoding::text,
     metrics::{counter::Counter, family::Family, gauge::Gauge},
@@ -14,6 +14,7 @@ use crate::{
     Service, Time,
     alerts::{Incident, outbox::ChannelStatus},
     error::Result,
+    holders,
     hosting::PLANS_MAX,
     jobs::{Job, usage::Usage},
     logs,
@@ -52,6 +53,7 @@ pub(crate) fn collect(service: &Service, token: &Token) -> Result<String> {
         metrics.add_plans(service, &tenant)?;
         metrics.add_jobs(service, &tenant)?;
         metrics.add_home(service, &tenant)?;
+        metrics.add_holders(&tenant);
     }
     let tables = service.database.read();
     for incident in tables.all::<Incident>(
@@ -276,6 +278,30 @@ impl Metrics {
             );
         }
         Ok(())
+    }
+
+    fn add_holders(&mut self, tenant: &Tenant) {
+        use CopyState::{Copied, Failed, Pending, Unconfirmed};
+
+        for (name, records) in holders::records(tenant) {
+            for state in [Pending, Copied, Failed, Unconfirmed] {
+                let copies = records.copies().filter(|(_, copy)| !copy.is_forgotten);
+                self.gauge(
+                    "holder_copies",
+                    "Copies of listed snapshots at a holder",
+                    &labels(&[
+                        ("tenant", &tenant.name),
+                        ("holder", &name),
+                        ("state", &word(state)),
+                    ]),
+                    Some(
+                        copies
+                            .filter(|(_, copy)| records.state(copy) == state)
+                            .count(),
+                    ),
+                );
+            }
+        }
     }
 
     /// Adds the metrics of an agent, with the label `tenant`. All samples of a metric must stay together.

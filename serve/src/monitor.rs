@@ -13,6 +13,7 @@ use crate::{
     alerts::{self, Finding, Incident, Kind},
     database::Tables,
     error::Result,
+    holders,
     jobs::{Job, Reason},
     logs,
     snapshots::{self, StoreSummary},
@@ -81,6 +82,7 @@ fn scan(
         let stamps = [
             &tenant.stamps[..],
             &stamps(&tenant.home, &["head", "log/own", "plans"]),
+            &holders::stamps(tenant),
         ]
         .concat();
         let now = Checked {
@@ -135,6 +137,7 @@ fn check_home(
             failure: failure?,
         })
     });
+    let copies = holders::findings(service, tenant);
     service.database.write(|tables| {
         // The tenant may have been removed during the checks.
         if service.tenants.find(&tenant.name).is_ok() {
@@ -144,6 +147,13 @@ fn check_home(
                 Some(&tenant.name),
                 &kinds,
                 findings.collect(),
+            )?;
+            alerts::update(
+                service,
+                tables,
+                Some(&tenant.name),
+                &[Kind::CopyFailed],
+                copies,
             )?;
         }
         synchronize(service, tables, &tenant.name)?;

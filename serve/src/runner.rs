@@ -14,6 +14,7 @@ use snapshot::home::Home;
 use crate::{
     Service, Time,
     error::{Refusal, Result},
+    holders,
     jobs::{self, Job, JobRequest, JobState, Reason, confine, usage::Usage},
     monitor,
     process::{self, Process},
@@ -164,6 +165,7 @@ fn start(service: &Service, job: &Job) -> Result<()> {
             .flat_map(|root| ["--within".as_ref(), root.as_os_str()]),
     );
     paths.extend([tenant.home.clone(), service.program.path.clone()]);
+    paths.extend(holders::paths(&tenant));
     confine::within(&paths, || process.start(command, &job.id, &arguments))
 }
 

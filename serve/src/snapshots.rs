@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, fs};
 
+use agent::copies::{CopyState, Records};
 use serde::{Deserialize, Serialize};
 use snapshot::catalog::{self, ListedSnapshot, history, summary};
 use store::Store;
@@ -11,8 +12,8 @@ use crate::{
     Service, Time,
     database::{Record, Tables},
     error::Result,
-    stores,
-    tenants::Tenant,
+    holders, stores,
+    tenants::{Stamp, Tenant},
 };
 
 /// Finished export.
@@ -35,7 +36,7 @@ pub(crate) struct Snapshot {
     /// Time of the last verification.
     verified: Option<Time>,
     pub(crate) damaged: bool,
-    /// Copies outside of the home. The home records only the latest one.
+    /// Copies at the holders of the home from which the snapshot can be restored, and the latest other copy.
     pub(crate) copies: Vec<SnapshotCopy>,
     /// Id of the job that made the snapshot.
     job: Option<String>,
@@ -50,6 +51,8 @@ impl Record for Snapshot {
 pub(crate) struct SnapshotCopy {
     holder: String,
     time: Time,
+    /// Time of the last check that the copy passed.
+    checked: Option<Time>,
 }
 
 /// Summary of the store of a tenant.
@@ -58,6 +61,9 @@ pub(crate) struct StoreSummary {
     tenant: String,
     /// Counter of commits in the home when the store was read.
     commits: Option<String>,
+    /// State of the files of the holders at that time.
+    #[serde(default)]
+    holders: Vec<Stamp>,
     pub(crate) bytes: u64,
     pub(crate) snapshots: usize,
     /// CIDs of damaged snapshots.
@@ -93,8 +99,10 @@ pub(crate) fn last_good(tables: Tables<'_>, tenant: &str, plan: &str) -> Result<
 /// Reads the store of a tenant again if it has changed.
 pub(crate) fn refresh(service: &Service, tenant: &Tenant) -> Result<()> {
     let commits = Some(fs::read_to_string(tenant.home.join("head")).unwrap_or_default());
-    let known = StoreSummary::of(service.database.read(), tenant)?.commits;
-    if commits == known {
+    let holders = holders::stamps(tenant);
+    let last = StoreSummary::of(service.database.read(), tenant)?;
+    let known = last.commits;
+    if commits == known && holders == last.holders {
         return Ok(());
     }
     let (bytes, snapshots) = read(tenant)?;
@@ -106,6 +114,7 @@ pub(crate) fn refresh(service: &Service, tenant: &Tenant) -> Result<()> {
     let summary = StoreSummary {
         tenant: tenant.name.clone(),
         commits,
+        holders,
         bytes,
         snapshots: snapshots.len(),
         damaged,
@@ -144,11 +153,11 @@ pub(crate) fn made_by(tenant: &Tenant, job: &str) -> Result<Option<Snapshot>> {
 
 /// Returns the size of a store in bytes, and its snapshots.
 fn read(tenant: &Tenant) -> Result<(u64, Vec<Snapshot>)> {
-    let name = tenant.name.clone();
+    let (name, holders) = (tenant.name.clone(), holders::records(tenant));
     stores::read(tenant, move |store| {
         let snapshots = catalog::listed(store)?
             .into_iter()
-            .map(|listed| describe(store, &name, listed));
+            .map(|listed| describe(store, &name, &holders, listed));
         Ok((
             store.blocks()?.size_bytes,
             snapshots.collect::<Result<_>>()?,
@@ -159,6 +168,7 @@ fn read(tenant: &Tenant) -> Result<(u64, Vec<Snapshot>)> {
 fn describe(
     store: &Store,
     tenant: &str,
+    holders: &[(String, Records)],
     ListedSnapshot { root, record, .. }: ListedSnapshot,
 ) -> Result<Snapshot> {
     let (history, summary) = (
@@ -166,6 +176,26 @@ fn describe(
         summary::summary(store, &root)?,
     );
     let time = |text: String| text.try_into().unwrap_or_default();
+    let held = |(name, records): &(String, Records)| {
+        let copy = records.get(&root)?;
+        let since = copy
+            .since
+            .filter(|_| records.state(copy) == CopyState::Copied)?;
+        Some(SnapshotCopy {
+            holder: name.clone(),
+            time: Time(since.as_second()),
+            checked: copy.checked.map(|checked| Time(checked.as_second())),
+        })
+    };
+    let other = history
+        .copied
+        .filter(|copy| holders.iter().all(|(name, _)| *name != copy.place));
+    let other = other.map(|copy| SnapshotCopy {
+        holder: copy.place,
+        time: time(copy.time),
+        checked: None,
+    });
+    let copies = holders.iter().filter_map(held).chain(other).collect();
     Ok(Snapshot {
         tenant: tenant.to_owned(),
         cid: root.to_string(),
@@ -187,14 +217,7 @@ fn describe(
             .as_ref()
             .is_some_and(|verified| verified.is_damaged),
         verified: history.verified.map(|verified| time(verified.time)),
-        copies: history
-            .copied
-            .into_iter()
-            .map(|copy| SnapshotCopy {
-                holder: copy.place,
-                time: time(copy.time),
-            })
-            .collect(),
+        copies,
         job: summary.map(|summary| summary.session),
     })
 }

@@ -21,7 +21,8 @@ export async function load() {
   const count = Math.max(search ? SEARCHED_MAX : READ_MIN, rowsWanted(title()) + 1);
   const filter = { tenant: chosenTenant() };
   const [all, plans] = await Promise.all([list('/snapshots', filter, count), list('/plans', filter)]);
-  const copying = new Set(plans.filter(({ settings: { pin } }) => pin.backend || pin.pin_service).map((p) => `${p.tenant}/${p.name}`));
+  const copying = new Set(plans.filter(({ settings: { copy, pin } }) => copy.to.length > 0 || pin.backend || pin.pin_service)
+    .map((p) => `${p.tenant}/${p.name}`));
   for (const item of all) item.lacksCopy = item.copies.length === 0 && item.tags.some((tag) => copying.has(`${item.tenant}/${tag}`));
   const matches = all.filter((item) => [item.cid, item.tenant, ...item.tags, ...item.sources].some((text) => text.includes(search)));
   matches.sort((a, b) => b.damaged - a.damaged || b.lacksCopy - a.lacksCopy);
@@ -90,7 +91,7 @@ function detail({ snapshot, streams }, plans, isChosen) {
     h('section', h('h3', t('Copies')), table([home, ...copies], [
       [t('Holder'), 'name', (copy) => copy.holder],
       [t('Stored'), 'num.light', (copy) => age(copy.time)],
-      [t('Checked'), 'num.light', (copy) => copy.check],
+      [t('Checked'), 'num.light', (copy) => copy.check ?? (copy.checked && age(copy.checked))],
     ], { label: t('Copies'), key: (copy) => copy.holder })),
     h('section', h('h3', t('Contents'), ' ', streams && h('span.count', t('as the run recorded them'))), streams ? longTable(streams, [
       [t('Stream'), 'name', (stream) => stream.name],

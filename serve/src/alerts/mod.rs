@@ -32,6 +32,7 @@ pub(crate) enum Kind {
     TokenExpires,
     InvalidSettings,
     AgentFailed,
+    CopyFailed,
     Test,
 }
 
@@ -50,7 +51,7 @@ pub(crate) struct Incident {
     severity: Severity,
     /// Incidents of the server have none.
     pub(crate) tenant: Option<String>,
-    /// Name of the plan, or id of the token.
+    /// Name of the plan or the holder, or id of the token.
     subject: Option<String>,
     failure: Failure,
     began: Time,
@@ -73,9 +74,11 @@ impl Incident {
         let severity = match kind {
             Kind::Damage | Kind::LogConflict => Severity::Critical,
             Kind::LowDiskSpace | Kind::TokenExpires | Kind::Test => Severity::Warning,
-            Kind::RunFailed | Kind::RunMissed | Kind::InvalidSettings | Kind::AgentFailed => {
-                Severity::Error
-            }
+            Kind::RunFailed
+            | Kind::RunMissed
+            | Kind::InvalidSettings
+            | Kind::AgentFailed
+            | Kind::CopyFailed => Severity::Error,
         };
         Self {
             id: new_id(),
@@ -100,6 +103,7 @@ impl Incident {
             Kind::TokenExpires => "a token expires",
             Kind::InvalidSettings => "settings cannot be read",
             Kind::AgentFailed => "the agent failed",
+            Kind::CopyFailed => "a copy or its check failed",
             Kind::Test => "test alert",
         };
         let place: Vec<&str> = self

@@ -179,6 +179,7 @@ impl JobRequest {
                 }
             }
             Self::Anonymize { source, to, .. } => Resources {
+                holders: &[],
                 sources: std::slice::from_ref(source),
                 urls: Vec::new(),
                 privileged: to.first().map(|_| "add recipients"),

@@ -30,6 +30,8 @@ pub(crate) struct PlanSettings {
     #[serde(default)]
     pub(crate) verify: VerifyOptions,
     #[serde(default)]
+    pub(crate) copy: CopyOptions,
+    #[serde(default)]
     pub(crate) pin: PinOptions,
     #[serde(default)]
     pub(crate) forget: KeepRules,
@@ -66,6 +68,15 @@ pub(crate) struct ExportOptions {
 pub(crate) struct VerifyOptions {
     /// Share of the segments to read, such as `5%`.
     pub(crate) sample: Option<String>,
+}
+
+/// Options of `souverain copy`.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct CopyOptions {
+    /// Names of holders that the operator has added to the home.
+    #[serde(default)]
+    pub(crate) to: Vec<String>,
 }
 
 /// Options of `souverain pin add`.

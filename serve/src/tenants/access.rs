@@ -18,6 +18,8 @@ use crate::{
 pub(crate) struct Resources<'a> {
     pub(crate) sources: &'a [String],
     pub(crate) urls: Vec<&'a str>,
+    /// Names of holders.
+    pub(crate) holders: &'a [String],
     /// Description of an option that only the operator may use.
     pub(crate) privileged: Option<&'static str>,
 }
@@ -28,6 +30,7 @@ impl<'a> Resources<'a> {
         Self {
             sources,
             urls: Vec::new(),
+            holders: &[],
             privileged: names_files.then_some("use `files` and `map`"),
         }
     }
@@ -44,6 +47,7 @@ impl<'a> Resources<'a> {
         Self {
             sources: &[],
             urls: urls.collect(),
+            holders: &[],
             privileged: is_odd.then_some("name such a pinning service"),
         }
     }
@@ -60,6 +64,7 @@ impl<'a> Resources<'a> {
             .map(|_| "let a plan run commands");
         Self {
             urls: pin.urls,
+            holders: &plan.copy.to,
             privileged: hooks.or(export.privileged).or(pin.privileged),
             ..export
         }
@@ -94,6 +99,17 @@ impl Tenants {
             );
             Err(Refusal::Forbidden.with(format!("the tenant may not use {resource}"), hint))
         };
+        // A holder that was removed must not stop the exports. The job reports it.
+        if let Some(name) = resources
+            .holders
+            .iter()
+            .find(|name| name.parse::<Name>().is_err())
+        {
+            return Err(Refusal::Forbidden.with(
+                format!("{name:?} is not the name of a holder"),
+                "the operator adds holders to the home of the tenant with `souverain copy add`",
+            ));
+        }
         let (roots, mut urls) = (self.roots(tenant), resources.urls.clone());
         for source in resources.sources {
             let Some(path) = path_of(source) else {

@@ -3,6 +3,7 @@
 mod access;
 mod alerts;
 mod contract;
+mod copies;
 mod faults;
 mod jobs;
 mod operation;

@@ -95,6 +95,7 @@ fn prometheus_accepts_the_metrics_and_answers_each_query_of_the_dashboard() {
     witness.write_policy(&host.sandbox.path("policy"), &vkey);
     host.in_home("a", "log policy policy");
     host.cli("tenant set a --max-bytes 1G");
+    host.in_home("a", "copy add disk ./disk --exports all");
     host.call("PUT tenants/b/plans/p {'sources':['~/b'],'agent':true}")
         .ok();
     for (source, state) in [("a", "done"), ("a/missing", "failed")] {

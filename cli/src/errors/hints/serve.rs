@@ -20,6 +20,7 @@ impl Explain for ServeError {
             Self::Home(error) => error.advice(),
             Self::Store(error) => error.advice(),
             Self::Catalog(error) => error.advice(),
+            Self::Copies(cause) => cause.advice(),
             Self::Audit(error) => error.advice(),
             Self::Database(_) => failed(
                 "check the free space and the permissions of `serve/state.sqlite` in the home",
