@@ -21,6 +21,7 @@ const PAGES: &[&str] = &[
     "docs/fr/drill.md",
     "docs/keys.md",
     "docs/recover.md",
+    "docs/peers.md",
 ];
 /// Replaces the temporary HOME in the pages.
 const HOME: &str = "/home/me";
