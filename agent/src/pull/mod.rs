@@ -198,7 +198,7 @@ impl Pull<'_> {
     /// Processes the links of a stored node.
     fn expand(&mut self, cid: Cid, asked: &mut Vec<Wanted>) -> Result<(), PullError> {
         let missing = PullError::Missing { cid };
-        let block = self.store.get(&cid)?.and_then(|block| block.verify().ok());
+        let block = self.verified(&cid)?;
         let links = links::links_except(&block.ok_or(missing)?, self.skipped_entry)
             .map_err(|cause| PullError::Node { cid, cause })?;
         if self.known.len() == 1 {
@@ -218,6 +218,10 @@ impl Pull<'_> {
             .try_for_each(|node| self.request_if_missing(node, asked))
     }
 
+    fn verified(&self, cid: &Cid) -> Result<Option<Block>, StoreError> {
+        Ok(self.store.get(cid)?.and_then(|block| block.verify().ok()))
+    }
+
     /// Requests a block, unless it is in the store or was already requested.
     fn request_if_missing(&mut self, link: Link, asked: &mut Vec<Wanted>) -> Result<(), PullError> {
         let cid = link.cid;
@@ -235,6 +239,8 @@ impl Pull<'_> {
         // Fetch blocks again that a verification found damaged.
         if catalog::contains_undamaged(self.store, &cid)?
             && let Some(len) = self.store.block_len(&cid)?
+            // No verification finds damage below a damaged directory, so a directory can be damaged without a mark.
+            && (!is_node || !self.sources.has_peers() || self.verified(&cid)?.is_some())
         {
             self.report.blocks_kept += 1;
             self.progress.bytes_read.fetch_add(len, Ordering::Relaxed);
