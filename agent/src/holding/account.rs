@@ -246,8 +246,10 @@ impl Account {
     ) -> Result<u64, CopyError> {
         let held = self.roots()?;
         for (root, record) in catalog::snapshots(store)? {
-            // A copy is listed as partial while its size is determined. Make it an ordinary interrupted pull.
-            if record.is_partial && !held.contains(&root) {
+            // A copy is listed as partial while its size is determined, and as complete just before the ledger has it.
+            // Only the operator deletes a complete one: the ledger may come from a backup.
+            let is_emptied = held.is_empty() && options.removes_leftovers;
+            if is_emptied || (record.is_partial && !held.contains(&root)) {
                 catalog::remove_snapshot(store, &root)?;
                 catalog::begin_pull(store, &root)?;
             }

@@ -14,7 +14,7 @@ use store::{Store, StoreError};
 use crate::{copies::CopyError, pull::PullReport};
 
 /// Maximum number of passes of a repair. A pass finds damage below the directories that the previous one fetched.
-const PASSES_MAX: usize = 16;
+const PASSES_MAX: usize = 4;
 
 /// Returns the hash of the range of a block that a nonce selects, or `None` if the block is missing or damaged.
 pub(super) fn range_hash(

@@ -112,30 +112,40 @@ impl Checker<'_> {
             let expected = expected.join().unwrap_or(Err(StoreError::Stopped));
             (answer, took, expected)
         });
-        let expected: Vec<Option<blake3::Hash>> = expected?;
-        let found = match answer? {
-            Answer::Hashes(found) if found.len() == blocks.len() => found,
-            _ => return Err(PeerError::Unexpected.into()),
-        };
-        for ((cid, expected), found) in blocks.iter().zip(expected).zip(found) {
-            match (expected, extent) {
-                (Some(expected), _) if expected != found => {
-                    let reason = format!("its block {cid} is missing or damaged");
-                    return Err(PeerError::Unproven(reason).into());
-                }
-                // Without the original, nothing proves a new copy. In a later check, the peer is not to blame for that.
-                (None, Extent::NewSince(_)) => {
-                    return Err(StoreError::DamagedBlock { cid: *cid }.into());
-                }
-                _ => {}
-            }
-        }
-        if took > ANSWER_TIMEOUT {
-            let reason = format!("its answer took {} seconds", took.as_secs());
-            return Err(PeerError::Unproven(reason).into());
-        }
-        Ok(())
+        judge(blocks, expected?, answer?, took, extent)
     }
+}
+
+/// Fails unless an answer came in time, and has the expected hashes. These are `None` for damaged original blocks.
+fn judge(
+    blocks: &[Cid],
+    expected: Vec<Option<blake3::Hash>>,
+    answer: Answer,
+    took: Duration,
+    extent: Extent,
+) -> Result<(), CopyError> {
+    let found = match answer {
+        Answer::Hashes(found) if found.len() == blocks.len() => found,
+        _ => return Err(PeerError::Unexpected.into()),
+    };
+    for ((cid, expected), found) in blocks.iter().zip(expected).zip(found) {
+        match (expected, extent) {
+            (Some(expected), _) if expected != found => {
+                let reason = format!("its block {cid} is missing or damaged");
+                return Err(PeerError::Unproven(reason).into());
+            }
+            // Without the original, nothing proves a new copy. In a later check, the peer is not to blame for that.
+            (None, Extent::NewSince(_)) => {
+                return Err(StoreError::DamagedBlock { cid: *cid }.into());
+            }
+            _ => {}
+        }
+    }
+    if took > ANSWER_TIMEOUT {
+        let reason = format!("its answer took {} seconds", took.as_secs());
+        return Err(PeerError::Unproven(reason).into());
+    }
+    Ok(())
 }
 
 /// Descends from the root to random blocks, each with a chance by its size. Reads only the directories on these paths.
@@ -158,4 +168,28 @@ fn sample(store: &Store, root: &Cid) -> Result<Vec<Cid>, CopyError> {
         }
     }
     Ok(found)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn accepts_only_timely_answers_with_all_hashes() {
+        let blocks = [protocol::block::raw_cid(&[1; 32])];
+        let (right, wrong) = (blake3::hash(b"right"), blake3::hash(b"wrong"));
+        let (copy, check) = (Extent::NewSince(None), Extent::Sample);
+        for (original, found, seconds, extent, passes) in [
+            (Some(right), vec![right], 1, check, true),
+            (Some(right), vec![right], 11, check, false),
+            (Some(right), vec![wrong], 1, check, false),
+            (Some(right), vec![], 1, check, false),
+            (None, vec![wrong], 1, check, true),
+            (None, vec![wrong], 1, copy, false),
+        ] {
+            let (answer, took) = (Answer::Hashes(found.clone()), Duration::from_secs(seconds));
+            let judged = judge(&blocks, vec![original], answer, took, extent);
+            assert_eq!(judged.is_ok(), passes, "{found:?} {seconds} {extent:?}");
+        }
+    }
 }

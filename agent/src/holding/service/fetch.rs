@@ -30,7 +30,7 @@ use crate::{
     },
     lock::StartError,
     log::{Event, LogError, key_history, open_own},
-    pull::{PullReport, Scope},
+    pull::{PullError, PullReport, Scope},
 };
 
 /// Copy that is running, or has ended.
@@ -188,8 +188,10 @@ impl Fetch<'_> {
             Ok(report)
         };
         match fetch() {
-            // The snapshot may share a damaged directory with an older one.
-            Err(CopyError::Missing(cid)) if store.block_len(&cid)?.is_some() => {
+            // The snapshot may only look malformed, because it shares a damaged file with an older one.
+            Err(CopyError::Peer(PeerError::Pull(error)))
+                if matches!(*error, PullError::NotSnapshot { .. }) =>
+            {
                 self.fetch_again(store)
             }
             fetched => fetched,
@@ -203,7 +205,9 @@ impl Fetch<'_> {
             let locked = self.account.lock_store(None, self.progress)?;
             catalog::remove_snapshot(&locked.store, &self.root)?;
             locked.store.commit()?;
-            self.account.prune(&locked.store, self.progress)?;
+            if let Err(error) = self.account.prune(&locked.store, self.progress) {
+                tracing::warn!(%error, "cannot delete the blocks of a refused copy");
+            }
         }
         Ok(answer)
     }
