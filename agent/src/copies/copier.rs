@@ -135,10 +135,12 @@ impl<'a> Copier<'a> {
                     Verdict::Intact { kept_until } => {
                         (copy.checked, copy.kept_until) =
                             (Some(clock::now()), kept_until.max(copy.kept_until));
+                        copy.failed_check = None;
                         checked.intact += 1;
                     }
                     Verdict::Failed(reason) => {
                         Problem::set(&mut copy.problem, reason.clone());
+                        Problem::set(&mut copy.failed_check, reason.clone());
                         checked.failed.push((*root, reason));
                     }
                 }

@@ -40,6 +40,8 @@ pub struct CopyRecord {
     pub kept_until: Option<Timestamp>,
     /// Failure of the last copy or check.
     pub problem: Option<Problem>,
+    /// Failure of the last check. It stays after the copy was sent again, until the copy passes a check.
+    pub failed_check: Option<Problem>,
     /// True if the home has forgotten the snapshot, so that the copy will be released.
     pub is_forgotten: bool,
     /// Index of the log entry that releases the copy.

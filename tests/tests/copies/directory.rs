@@ -101,6 +101,10 @@ fn check_finds_rot_and_sends_the_blocks_again() {
     home.run(&["copy", "test", "--all"])
         .failed(3, "lost or damaged");
     assert!(is_restorable(&home, &[&cid]));
+    assert!(
+        home.ok(&["status"])
+            .contains("sent again after a FAILED check")
+    );
     let log = home.ok(&["log", "show"]);
     assert!(
         log.lines()

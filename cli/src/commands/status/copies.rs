@@ -40,6 +40,8 @@ struct JsonCopy<'a> {
     /// True if the home no longer has the snapshot.
     forgotten: bool,
     problem: Option<&'a str>,
+    /// Reason why the copy failed its last check, also if it was sent again since.
+    failed_check: Option<&'a str>,
 }
 
 impl Copies {
@@ -128,6 +130,11 @@ impl HeldCopy {
             kept_until: self.record.kept_until.map(in_seconds),
             forgotten,
             problem: self.problem.as_deref(),
+            failed_check: self
+                .record
+                .failed_check
+                .as_ref()
+                .map(|failed| failed.reason.as_str()),
         };
         let times = format!(
             "{}  {}",
@@ -153,6 +160,8 @@ impl HeldCopy {
         }
         if let Some(problem) = json.problem {
             text += &format!(": {}", Printable(problem));
+        } else if let Some(reason) = json.failed_check {
+            text += &format!("  sent again after a FAILED check: {}", Printable(reason));
         }
         context.ui.print_result("copy", &json, text)
     }
