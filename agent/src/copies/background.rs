@@ -17,6 +17,7 @@ use super::{
     Caller, Copier, CopyError, Depth, Due, Environment, Records, Settings, copier::describe,
     lock_file::LockFile, settings,
 };
+use crate::holding::PeerError;
 
 /// Interval for looking for new log entries and changed holders.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
@@ -24,6 +25,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(250);
 const IDLE_INTERVAL: Duration = Duration::from_secs(60);
 const RETRY_DELAY_MIN: Duration = Duration::from_secs(2);
 const RETRY_DELAY_MAX: Duration = Duration::from_secs(10 * 60);
+/// Lets a peer that was offline get its copies within a minute.
+const OFFLINE_DELAY_MAX: Duration = Duration::from_secs(30);
 /// Number of failed copies after which the others wait for the next attempt.
 const FAILURES_MAX: usize = 3;
 
@@ -166,7 +169,10 @@ impl Shared {
                         due.is_ok_and(|due| due.copies.iter().any(|root| !tried.contains(root)))
                     };
                     self.wait(name, self.changes(name), delay, is_new);
-                    delay = (delay * 2).min(RETRY_DELAY_MAX);
+                    delay = (delay * 2).min(match error {
+                        CopyError::Peer(PeerError::Unreachable(_)) => OFFLINE_DELAY_MAX,
+                        _ => RETRY_DELAY_MAX,
+                    });
                 }
             }
         }
