@@ -6,6 +6,7 @@ pub(crate) fn run(bytes: &[u8]) {
     if let Some(record) = Record::parse(bytes) {
         assert_eq!(Record::parse(&record.to_bytes()), Some(record));
     }
+    assert!(Index::parse(Index::scan(bytes, 100).as_bytes()).is_some());
     if let Some(index) = Index::parse(bytes) {
         assert_eq!(index.as_bytes(), bytes);
         let mut end = 0;

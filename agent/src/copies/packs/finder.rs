@@ -9,7 +9,7 @@ use std::{
 
 use cid::Cid;
 use jiff::Timestamp;
-use snapshot::{catalog, progress::Progress};
+use snapshot::{catalog, clock, progress::Progress};
 use store::Store;
 
 use super::{
@@ -127,11 +127,12 @@ impl Finder {
         let mut packs = written.packs()?;
         let store = Store::open_read(home, "copy")?;
         for ((_, root), versions) in &self.records {
-            let (stamp, record) = versions
+            let (_, record) = versions
                 .last()
                 .expect("only records with a version are kept");
+            // The dates in a record can be forged. With this one, the next check sets a real lock.
             let locked = |stamp: &Stamp| Stamp {
-                locked_until: record.kept_until,
+                locked_until: record.kept_until.map(|_| Timestamp::UNIX_EPOCH),
                 ..stamp.clone()
             };
             for (name, _) in &record.packs {
@@ -152,7 +153,7 @@ impl Finder {
             }
             let snapshot = Snapshot {
                 record: record.clone(),
-                stamps: vec![locked(stamp)],
+                stamps: versions.iter().map(|(stamp, _)| locked(stamp)).collect(),
                 is_damaged: false,
             };
             written.save_snapshot(root, &snapshot)?;
@@ -161,8 +162,7 @@ impl Finder {
                     blocks_of(&store, root).is_ok_and(|blocks| covers(record, &packs, &blocks));
                 Records::update(home, &settings.name, |records| {
                     let copy = records.want(root);
-                    copy.since = is_complete.then_some(record.since);
-                    copy.kept_until = record.kept_until;
+                    copy.since = is_complete.then_some(record.since.min(clock::now()));
                 })?;
             }
         }
@@ -228,9 +228,14 @@ impl Finder {
                 let bytes = self
                     .storage
                     .get(&file, &stamp, Index::range(stamp.size, blocks))?;
+                let mut index = bytes.and_then(|bytes| Index::parse(&bytes));
+                if index.is_none() {
+                    let pack = self.storage.get(&file, &stamp, 0..stamp.size)?;
+                    index = pack.map(|pack| Index::scan(&pack, blocks));
+                }
                 valid.extend(
-                    bytes
-                        .and_then(|bytes| Index::parse(&bytes))
+                    index
+                        .filter(|index| index.count() > 0)
                         .map(|index| (stamp, index)),
                 );
             }

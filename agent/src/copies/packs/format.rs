@@ -6,7 +6,7 @@ use cid::Cid;
 use jiff::Timestamp;
 use protocol::{
     block::{self, BLOCK_SIZE_MAX, digest_of, raw_cid, sha256},
-    car::{header_bytes, section_bytes},
+    car::{Reader, header_bytes, section_bytes},
 };
 use serde::{Deserialize, Serialize};
 
@@ -74,6 +74,25 @@ impl Index {
         })
     }
 
+    /// Returns the index of a pack whose own is damaged: up to `blocks` blocks, as far as they can be read.
+    #[must_use]
+    pub fn scan(pack: &[u8], blocks: u32) -> Self {
+        let mut index = Self::default();
+        let Ok(mut reader) = Reader::new(pack) else {
+            return index;
+        };
+        while index.count() < blocks
+            && let Ok(Some(block)) = reader.next_unverified()
+        {
+            let entry = entry(&block.cid, block.bytes.len());
+            if parse_entry(&entry).is_none() {
+                break;
+            }
+            index.bytes.extend_from_slice(&entry);
+        }
+        index
+    }
+
     #[must_use]
     pub fn as_bytes(&self) -> &[u8] {
         &self.bytes
@@ -109,6 +128,10 @@ impl Index {
     }
 }
 
+fn entry(cid: &Cid, len: usize) -> Vec<u8> {
+    [&cid.to_bytes()[..], &(len as u32).to_le_bytes()].concat()
+}
+
 fn parse_entry(entry: &[u8]) -> Option<(Cid, usize)> {
     let (cid, len) = entry.split_at_checked(CID_LEN)?;
     let cid = Cid::try_from(cid)
@@ -133,10 +156,7 @@ impl PackWriter {
         self.bytes
             .extend_from_slice(&section_bytes(cid, block.len()));
         self.bytes.extend_from_slice(block);
-        self.index.bytes.extend_from_slice(&cid.to_bytes());
-        self.index
-            .bytes
-            .extend_from_slice(&(block.len() as u32).to_le_bytes());
+        self.index.bytes.extend(entry(cid, block.len()));
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -184,8 +204,6 @@ pub(super) fn parse_record_file(file: &str) -> Option<(&str, Cid)> {
 
 #[cfg(test)]
 mod tests {
-    use protocol::car::Reader;
-
     use super::*;
 
     #[test]

@@ -6,7 +6,6 @@ use std::{
     ops::Range,
     os::unix::fs::{FileExt, MetadataExt},
     path::{Path, PathBuf},
-    time::Duration,
 };
 
 use bytes::Bytes;
@@ -19,8 +18,6 @@ use super::{
 
 /// Start of the names of incomplete files.
 const TEMPORARY_PREFIX: &str = ".souverain-new-";
-/// Time without a write after which an incomplete file counts as the leftover of a killed process.
-const LEFTOVER_AGE: Duration = Duration::from_secs(48 * 60 * 60);
 /// Depth of the deepest files: `FOLDER/packs/NAME`.
 const DEPTH_MAX: usize = 3;
 
@@ -47,8 +44,11 @@ impl Directory {
                 .and_then(|()| File::open(parent.join(".."))?.sync_all())
                 .map_err(failed)?,
         }
+        let temporary = temporary_name(&path);
+        remove(&parent.join(&temporary)).map_err(failed)?;
         let file = tempfile::Builder::new()
-            .prefix(TEMPORARY_PREFIX)
+            .prefix(&temporary)
+            .rand_bytes(0)
             .tempfile_in(parent);
         let mut file = file.map_err(failed)?;
         for slice in bytes.chunks(SLICE_SIZE) {
@@ -126,21 +126,18 @@ impl Directory {
         Ok(files)
     }
 
-    /// Also deletes the incomplete files that killed processes left beside the file.
+    /// Also deletes the incomplete file that a killed process left in its place.
     pub(super) fn delete(&self, name: &str) -> Result<(), StorageError> {
         self.require_folder(name)?;
         let path = self.root.join(name);
-        let parent = path.parent().unwrap_or(&self.root);
-        match fs::remove_file(&path) {
-            Err(error) if error.kind() == ErrorKind::NotFound => {
-                // Only an interrupted write leaves a known name without its file.
-                delete_leftovers(parent);
-                Ok(())
+        let delete = || {
+            remove(&path.with_file_name(temporary_name(&path)))?;
+            match remove(&path)? {
+                true => File::open(path.parent().unwrap_or(&self.root))?.sync_all(),
+                false => Ok(()),
             }
-            deleted => deleted
-                .and_then(|()| File::open(parent)?.sync_all())
-                .map_err(|cause| io_error("delete", &path, cause)),
-        }
+        };
+        delete().map_err(|cause| io_error("delete", &path, cause))
     }
 
     /// Fails if the first folder of a name is missing, as on a disk that is not mounted.
@@ -159,19 +156,18 @@ impl Directory {
     }
 }
 
-fn delete_leftovers(directory: &Path) {
-    for entry in fs::read_dir(directory).into_iter().flatten().flatten() {
-        let modified = entry.metadata().and_then(|metadata| metadata.modified());
-        let is_old = modified.is_ok_and(|time| time.elapsed().is_ok_and(|age| age > LEFTOVER_AGE));
-        if is_old
-            && entry
-                .file_name()
-                .to_string_lossy()
-                .starts_with(TEMPORARY_PREFIX)
-        {
-            // The file only takes space.
-            let _ = fs::remove_file(entry.path());
-        }
+fn temporary_name(path: &Path) -> String {
+    format!(
+        "{TEMPORARY_PREFIX}{}",
+        path.file_name().unwrap_or_default().display()
+    )
+}
+
+/// Returns false if there was no file.
+fn remove(path: &Path) -> io::Result<bool> {
+    match fs::remove_file(path) {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(false),
+        removed => removed.map(|()| true),
     }
 }
 
