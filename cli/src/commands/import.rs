@@ -53,6 +53,9 @@ pub(crate) struct Args {
 // Options that `souverain recover` has too.
 #[derive(Debug, clap::Args)]
 pub(super) struct RestoreOptions {
+    /// Directories of the holder that `recover` reads from.
+    #[arg(skip)]
+    pub(super) holder: Vec<PathBuf>,
     /// Restore only this stream, a table or a file tree (see `souverain show`); can be repeated
     #[arg(long = "stream", value_name = "NAME")]
     streams: Vec<String>,
@@ -182,7 +185,7 @@ impl RestoreOptions {
         let trust = &self.trust;
         let (options, deletions) =
             trust.check(context, blocks, &root, &snapshot, &planned, options)?;
-        replace::refuse_deletion_of_inputs(&deletions, &self.inputs(blocks))?;
+        replace::refuse_deletion_of_inputs(context, &deletions, &self.inputs(blocks))?;
         warn_of_parts(context, &planned)?;
         if self.dry_run {
             let targets = self.open_targets(blocks, &planned)?;
@@ -236,6 +239,7 @@ impl RestoreOptions {
     /// Returns the canonical paths of the files that the import reads.
     fn inputs(&self, blocks: &Blocks<'_>) -> Vec<PathBuf> {
         let mut inputs = self.keys.files();
+        inputs.extend_from_slice(&self.holder);
         if let Blocks::Car(car) = blocks {
             inputs.extend(fs::canonicalize(car.path()));
         }

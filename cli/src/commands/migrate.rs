@@ -123,7 +123,7 @@ impl Args {
         let trust = &self.trust;
         let (options, deletions) =
             trust.check(context, &blocks, &root, &snapshot, &planned, self.options())?;
-        replace::refuse_deletion_of_inputs(&deletions, &self.keys.files())?;
+        replace::refuse_deletion_of_inputs(context, &deletions, &self.keys.files())?;
         if self.dry_run {
             print_plan(context, &snapshot, &planned)?;
             return replace::print_deletions(context, &deletions);

@@ -6,6 +6,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use agent::copies::Settings;
 use serde::Serialize;
 use snapshot::{
     disk::deletion::{list_objects, needed_file_error},
@@ -91,13 +92,22 @@ pub(crate) fn print_deletions(context: &Context, deletions: &[Deletion]) -> Resu
     Ok(())
 }
 
-/// Refuses to delete the home directory of the user, and `inputs`, the files that the command reads.
+/// Refuses to delete the home directory of the user, the directories and credentials of holders, and `inputs`, the files that
+/// the command reads.
 pub(crate) fn refuse_deletion_of_inputs(
+    context: &Context,
     deletions: &[Deletion],
     inputs: &[PathBuf],
 ) -> Result<(), CliError> {
     let user_home = env::var_os("HOME").and_then(|home| fs::canonicalize(home).ok());
-    for file in inputs.iter().chain(&user_home) {
+    // A restore must also work without a home, or with a damaged one.
+    let holders = context
+        .home()
+        .ok()
+        .and_then(|home| Settings::list(&home).ok());
+    let of_holders = holders.iter().flatten().flat_map(Settings::paths);
+    let of_holders: Vec<PathBuf> = of_holders.flat_map(fs::canonicalize).collect();
+    for file in inputs.iter().chain(&user_home).chain(&of_holders) {
         let is_within = |path: &&Path| file.starts_with(path);
         let mut replaced = deletions.iter().filter_map(|d| d.path.as_deref());
         if let Some(target) = replaced.find(is_within) {

@@ -8,7 +8,7 @@ use agent::{
     recovery::Source,
 };
 use network::node::Multiaddr;
-use snapshot::keys::Identities;
+use snapshot::{federation::Invite, keys::Identities};
 
 use crate::{
     commands::{agent::read_swarm_key, copy},
@@ -19,7 +19,7 @@ use crate::{
 
 #[derive(Debug, clap::Args)]
 pub(super) struct FromOptions {
-    /// Holder with the copies: a directory, s3://BUCKET/PREFIX, gs://…, az://…, or the address of a peer, which ends with /p2p/PEER
+    /// Holder with the copies: a directory, s3://BUCKET/PREFIX, gs://…, az://…, or the invite or the address (…/p2p/PEER) of a peer
     // Parsed later: clap prints values that it rejects, and this one can contain a password.
     #[arg(long, value_name = "ADDRESS")]
     from: String,
@@ -38,12 +38,11 @@ pub(super) struct FromOptions {
 }
 
 impl FromOptions {
-    /// Returns the address of the holder if it is a peer.
-    pub(super) fn peer(&self) -> Option<Multiaddr> {
-        self.from
-            .parse()
-            .ok()
-            .filter(|_| !Path::new(&self.from).is_dir())
+    /// Returns the addresses of the holder if it is a peer.
+    pub(super) fn peer(&self) -> Option<Vec<Multiaddr>> {
+        let invite = self.from.parse::<Invite>().map(|invite| invite.addresses);
+        let addresses = invite.or_else(|_| self.from.parse().map(|address| vec![address]));
+        addresses.ok().filter(|_| !Path::new(&self.from).is_dir())
     }
 
     pub(super) fn open(
@@ -52,7 +51,9 @@ impl FromOptions {
         identities: &Identities,
     ) -> Result<Source, CliError> {
         Ok(match self.peer() {
-            Some(address) => Source::Peer(Box::new(self.open_peer(context, address, identities)?)),
+            Some(addresses) => {
+                Source::Peer(Box::new(self.open_peer(context, &addresses, identities)?))
+            }
             None => {
                 let (address, options) = self.storage(context)?;
                 let (environment, progress) = (context.environment(), &context.progress);
@@ -69,12 +70,12 @@ impl FromOptions {
     pub(super) fn open_peer(
         &self,
         context: &Context,
-        address: Multiaddr,
+        addresses: &[Multiaddr],
         identities: &Identities,
     ) -> Result<Recovery, CliError> {
         let private = read_swarm_key(self.swarm_key.clone())?;
         Ok(Recovery::open(
-            &[address],
+            addresses,
             identities,
             private,
             &context.progress,

@@ -65,7 +65,7 @@ struct Found {
 }
 
 impl Found {
-    /// Returns the node whose copies were self. Fails if there are several: anyone who can write to the holder can add one.
+    /// Returns the node whose copies were found. Fails if there are several: anyone who can write to the holder can add one.
     fn owner(&self) -> Result<&str, CliError> {
         let readable = self.survey.readable.iter();
         let owners: BTreeSet<&str> = readable.map(|one| one.offer.owner.as_str()).collect();
@@ -142,7 +142,7 @@ fn nothing_found(survey: &Survey) -> CliError {
     }
     match survey.foreign + survey.erasable {
             0 => CliError::failed("found no snapshot at the holder").with_hint(
-                "pass the address of `souverain copy add`; without a CID and `--node`, this command lists all snapshots",
+                "pass the whole address of `souverain copy add`, with its prefix; without a CID and `--node`, this command lists all snapshots; if only the records are lost, `souverain car import FOLDER/packs/*.car` reads the packs",
             ),
             _ => CliError::failed("this identity decrypts no snapshot at the holder")
                 .with_hint("pass the identity of a recipient of the snapshots"),

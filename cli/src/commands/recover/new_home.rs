@@ -168,7 +168,7 @@ impl Args {
         }
         let open = |address: &Multiaddr| {
             self.from
-                .open_peer(context, address.clone(), &found.identities)
+                .open_peer(context, std::slice::from_ref(address), &found.identities)
         };
         let others: Vec<_> = self
             .home

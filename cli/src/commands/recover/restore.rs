@@ -9,6 +9,7 @@ use std::{
 };
 
 use agent::{
+    copies::Address,
     pull::Scope,
     recovery::{self, Readable, is_damage, is_future},
 };
@@ -26,12 +27,16 @@ const NAME_A_CID: &str =
     "name the snapshot by its CID; without `--into`, this command lists the snapshots";
 
 impl Args {
-    pub(super) fn restore(&self, context: &Context) -> Result<(), CliError> {
+    pub(super) fn restore(mut self, context: &Context) -> Result<(), CliError> {
         let into = parse_targets(context, &self.into)?;
         connectors::check_target_names(&into)?;
         let mut found = self.find(context)?;
         let chosen = self.choose(&found)?;
         let root = chosen.offer.root;
+        if let Ok((Address::Directory(holder), _)) = self.from.storage(context) {
+            let folder = holder.join(&chosen.offer.owner);
+            self.restore.holder = vec![folder.join("packs"), folder.join("snapshots")];
+        }
         // Standard output has the data.
         if into.locations() != ["-"] {
             list::print(context, chosen)?;
