@@ -146,7 +146,7 @@ fn restores_twice_names_differences_and_logs_a_signed_statement() {
     assert!(
         sandbox
             .ok(&["verify", &file])
-            .contains("the home was the only holder")
+            .contains("no copy outside the home was tested")
     );
     let text = fs::read_to_string(sandbox.path(&file)).expect("reads");
     assert!(!text.contains("canary") && !text.contains("one.txt"));

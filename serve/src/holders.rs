@@ -51,7 +51,7 @@ pub(crate) fn findings(service: &Service, tenant: &Tenant) -> Vec<Finding> {
             Settings::find(&tenant.home, name).and_then(|_| Records::read(&tenant.home, name));
         let failure = match read {
             Ok(records) => Failure::new(
-                &records.first_problem()?.reason,
+                &records.first_problem().or(records.failed_check())?.reason,
                 format!(
                     "`souverain copy test {name}` checks the holder, and sends what is missing"
                 ),

@@ -8,6 +8,7 @@ use snapshot::{catalog, clock};
 use store::Store;
 
 use super::{CopyError, Records, Settings};
+use crate::recovery::is_own;
 
 /// A check that is further away than this was planned while the clock was wrong.
 const CHECK_DELAY_MAX: SignedDuration = SignedDuration::from_hours(48);
@@ -27,7 +28,8 @@ pub struct Due {
 impl Due {
     pub fn find(home: &Path, settings: &Settings) -> Result<Self, CopyError> {
         let records = Records::read(home, &settings.name)?;
-        let snapshots = catalog::snapshots(&Store::open_read(home, "copy")?)?;
+        let store = Store::open_read(home, "copy")?;
+        let snapshots = catalog::snapshots(&store)?;
         let mut due = Self::default();
         for (root, snapshot) in snapshots.iter().rev() {
             match records.get(root) {
@@ -35,8 +37,8 @@ impl Due {
                     due.complete.push(*root)
                 }
                 Some(_) => due.copies.push(*root),
-                // Other snapshots were pulled or imported, or belong to peers.
-                None if settings.options.gets_every_export && snapshot.epoch > 0 => {
+                // Other snapshots were pulled or imported.
+                None if settings.options.gets_every_export && is_own(&store, root, snapshot)? => {
                     due.copies.push(*root)
                 }
                 None => {}

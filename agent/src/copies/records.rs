@@ -130,6 +130,23 @@ impl Records {
         copy
     }
 
+    /// Returns the failed check of a copy that is still wanted, and has not passed one since.
+    #[must_use]
+    pub fn failed_check(&self) -> Option<&Problem> {
+        let mut wanted = self.copies.values().filter(|copy| !copy.is_forgotten);
+        wanted.find_map(|copy| copy.failed_check.as_ref())
+    }
+
+    /// Notes that the holder has none of its copies any more.
+    pub(super) fn start_again(&mut self) {
+        let wanted = self.copies().filter(|(_, copy)| !copy.is_forgotten);
+        let wanted: Vec<Cid> = wanted.map(|(root, _)| root).collect();
+        *self = Self::default();
+        for root in wanted {
+            self.want(&root);
+        }
+    }
+
     pub fn remove(&mut self, root: &Cid) {
         self.copies.remove(&root.to_string());
     }

@@ -12,7 +12,9 @@ use rustix::fs::{FlockOperation, flock};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use snapshot::{disk::durable_file, home::Home, name::Name};
 
-use super::{Address, Caller, CopyError, Environment, StorageError, connect, packs::Finder};
+use super::{
+    Address, Caller, CopyError, Environment, Records, StorageError, connect, packs::Finder,
+};
 
 const DIRECTORY: &str = "holders";
 const FILE: &str = "holder.json";
@@ -86,6 +88,10 @@ impl Settings {
             let parent = path.parent().unwrap_or(path);
             if !parent.is_dir() {
                 return Err(StorageError::Unmounted(parent.to_owned()).into());
+            }
+            if self.options.folder.is_some() && !path.join(&folder).exists() {
+                // The holder is known, but this disk is new.
+                Records::update(home, &self.name, Records::start_again)?;
             }
             create_directory(&path.join(&folder))?;
         }

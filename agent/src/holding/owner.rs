@@ -269,7 +269,7 @@ impl Holder for PeerHolder<'_> {
             Err(CopyError::Peer(PeerError::Refused(
                 refusal @ (Refusal::Stranger | Refusal::NoQuota),
             ))) => warnings.push(format!(
-                "{refusal}; its operator must run `souverain peer add INVITE --hold SIZE`"
+                "{refusal}; its operator must run `souverain peer add INVITE --hold SIZE`, or after a recovery `--replaces NAME`"
             )),
             Err(error) => return Err(error),
         }

@@ -73,6 +73,13 @@ pub fn join_series(store: &Store, plan: &str, exported: &Cid) -> Result<(), Cata
     Ok(store.commit()?)
 }
 
+/// Returns true if this home has exported a snapshot, or the lost one that it continues.
+pub fn is_own(store: &Store, root: &Cid, record: &SnapshotRecord) -> Result<bool, CatalogError> {
+    Ok(record.epoch > 0
+        || !record.source_ids.is_empty()
+        || store.value(Table::Config, &key(root))?.is_some())
+}
+
 impl Readable {
     /// Returns the size of all streams in bytes.
     #[must_use]

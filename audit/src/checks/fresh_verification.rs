@@ -47,12 +47,9 @@ fn home(evidence: &Evidence<'_>) -> Vec<Finding> {
         .filter(|snapshot| snapshot.listed.is_damaged)
         .collect();
     if !damaged.is_empty() {
-        let commands = ["car import UNDAMAGED_COPY".to_owned()].into_iter();
-        let commands = commands.chain(
-            damaged
-                .iter()
-                .map(|snapshot| format!("verify {}", snapshot.root())),
-        );
+        let commands = damaged
+            .iter()
+            .map(|snapshot| format!("verify {} --repair", snapshot.root()));
         let finding = Finding::new(Status::Fail, message!("verification.damaged"))
             .examples(
                 damaged

@@ -334,3 +334,47 @@ fn bare_machine_recovers_from_a_bucket() {
     bare.ok(&["verify", &cid]);
     assert_eq!(states(&bare), ["copied"]);
 }
+
+#[test]
+fn forged_date_in_a_record_does_not_count_as_a_lock() {
+    SERVER.create_bucket("forged", true);
+    let home = with_bucket("s3://forged", &["--keep-at-least", "1d"]);
+    copy(&home, &export(&home, 1, 1000), "vault");
+    home.ok(&["copy", "remove", "vault"]);
+    let (record, _) = versions("forged")
+        .into_iter()
+        .find(|(key, _)| key.ends_with(".json"))
+        .expect("a record");
+    let path = format!("/forged/{record}");
+    let text = String::from_utf8(SERVER.request("GET", &path, &[], b"").1).expect("JSON");
+    SERVER.request(
+        "PUT",
+        &path,
+        &[],
+        text.replace(r#"until":"20"#, r#"until":"29"#).as_bytes(),
+    );
+    home.ok(&add_arguments(
+        "s3://forged",
+        &SERVER.credentials(),
+        &["--keep-at-least", "30d"],
+    ));
+    home.ok(&["copy", "test"]);
+    let (pack, id) = versions("forged")
+        .into_iter()
+        .find(|(key, _)| key.ends_with(".car"))
+        .expect("a pack");
+    let (_, body) = SERVER.request(
+        "GET",
+        &format!("/forged/{pack}?retention=&versionId={id}"),
+        &[],
+        b"",
+    );
+    let until = element(&String::from_utf8_lossy(&body), "RetainUntilDate");
+    assert!(
+        clock::now()
+            .duration_until(until.parse().expect("a time"))
+            .as_hours()
+            > 30 * 24
+    );
+    assert_eq!(copies(&home)[0]["kept_until"], until);
+}

@@ -286,6 +286,13 @@ fn killed_copy_continues_with_the_packs_that_it_wrote() {
     home.ok(&["copy", "add", "disk", "./disk", "--limit", "unlimited"]);
     assert!(copy(&home, &cid, "disk") < 68 << 20);
     assert!(is_restorable(&home, &[&cid]));
+    home.ok(&["forget", &cid, "--all", "--yes"]);
+    let left = tree(&home.path("disk"));
+    assert_eq!(
+        left.values().filter(|kind| *kind != "directory").count(),
+        1,
+        "{left:?}"
+    );
 }
 
 #[test]
@@ -321,4 +328,103 @@ fn refuses_holders_that_protect_nothing_or_conflict() {
         assert!(!refused.stderr.contains("hunter2"));
     }
     assert_eq!(home.ok(&["copy", "list"]).lines().count(), 1);
+}
+
+#[test]
+fn new_disk_at_the_same_path_has_no_copies() {
+    let home = with_disk(&[]);
+    let cid = export(&home, 1, 1000);
+    copy(&home, &cid, "disk");
+    fs::rename(home.path("disk"), home.path("old")).expect("renames");
+    home.ok(&["copy", "add", "disk", "./disk"]);
+    assert_eq!(states(&home), ["pending"]);
+    home.ok(&["copy", "test"]);
+    assert!(is_restorable(&home, &[&cid]));
+}
+
+#[test]
+fn run_fails_and_forgets_nothing_once_the_agent_has_failed_to_copy() {
+    let home = with_disk(&[]);
+    add_file(&home, 0, 1000);
+    home.run(&["plan", "add", "nightly", "data", "--copy-to", "dsk"])
+        .failed(2, "no holder dsk");
+    home.ok(&[
+        "plan",
+        "add",
+        "nightly",
+        "data",
+        "--copy-to",
+        "disk",
+        "--keep-last",
+        "1",
+    ]);
+    fs::rename(home.path("disk"), home.path("away")).expect("renames");
+    let agent = RunningAgent::start(&home, &[]);
+    assert!(home.ok(&["run", "nightly"]).contains("copy queued"));
+    wait_until("the agent fails", || {
+        (states(&home) == ["failed"]).then_some(())
+    });
+    add_file(&home, 1, 1000);
+    home.run(&["run", "nightly"]).failed(1, "mount the disk");
+    assert_eq!(home.snapshot_cids().len(), 2);
+    let _ = agent.stop();
+}
+
+#[test]
+fn status_fails_until_an_old_snapshot_is_repaired() {
+    let home = with_disk(&[]);
+    let old = export(&home, 1, 1 << 20);
+    copy(&home, &old, "disk");
+    flip_a_byte(&home.home().join("packs/00000000.car"), false);
+    assert_eq!(home.run(&["verify", &old]).code, Some(3));
+    let new = export(&home, 2, 1000);
+    let _ = later(1, &home, &["verify", &new]).succeeded();
+    home.run(&["status"]).failed(1, "verify --all --repair");
+    home.ok(&["verify", "--all", "--repair"]);
+    home.ok(&["status"]);
+}
+
+#[test]
+fn new_holder_of_a_recovered_home_gets_the_recovered_snapshots() {
+    let lost = with_disk(&[]);
+    let cid = export(&lost, 1, 1000);
+    copy(&lost, &cid, "disk");
+    let home = Sandbox::empty();
+    let [from, identity] =
+        ["disk", "home/identity.txt"].map(|name| lost.path(name).to_string_lossy().into_owned());
+    home.ok(&["recover", "--from", &from, "-i", &identity, "--new-home"]);
+    home.ok(&["copy", "add", "disk", "./disk", "--exports", "all"]);
+    home.ok(&["copy", "test"]);
+    assert!(is_restorable(&home, &[&cid]));
+}
+
+#[test]
+fn recovers_from_a_pack_that_has_lost_its_index() {
+    let home = with_disk(&[]);
+    let cid = export(&home, 1, 100_000);
+    copy(&home, &cid, "disk");
+    let pack = fs::File::options()
+        .write(true)
+        .open(&packs(&home)[0])
+        .expect("a pack");
+    pack.set_len(pack.metadata().expect("metadata").len() - 10)
+        .expect("truncates");
+    assert!(is_restorable(&home, &[&cid]));
+}
+
+#[test]
+fn restore_does_not_replace_a_holder() {
+    let home = with_disk(&[]);
+    copy(&home, &export(&home, 1, 1000), "disk");
+    let before = tree(&home.path("disk"));
+    let [disk, identity] =
+        ["disk", "home/identity.txt"].map(|name| home.path(name).to_string_lossy().into_owned());
+    let replace = ["--into", &disk, "--replace", "--yes"];
+    home.run(&[&["import", "latest"], &replace[..]].concat())
+        .failed(1, "disk");
+    let recover = ["recover", "--from", &disk, "-i", &identity];
+    Sandbox::empty()
+        .run(&[&recover[..], &replace[..]].concat())
+        .failed(1, "packs");
+    assert_eq!(tree(&home.path("disk")), before);
 }

@@ -126,21 +126,27 @@ pub(super) fn automatic_holders(home: &Home) -> Result<Vec<Settings>, CliError> 
 }
 
 /// Copies the new snapshot of a plan, and does the other work of these holders. Leaves that to a running agent, unless
-/// `must_wait` is true.
+/// `must_wait` is true. Returns true if it has left any work.
 pub(super) fn run_in_plan(
     context: &Context,
     home: &Home,
     root: &Cid,
     holders: &[Settings],
     must_wait: bool,
-) -> Result<(), CliError> {
+) -> Result<bool, CliError> {
     for settings in holders {
         Records::update(home.path(), &settings.name, |records| {
             records.want(root);
         })?;
     }
+    let mut is_queued = false;
     for_each_holder(context, holders, |settings| {
-        if !must_wait && is_left_to_agent(home, settings) {
+        // A run must not succeed, and forget snapshots, night after night while the agent fails.
+        let has_failed = Records::read(home.path(), &settings.name)?
+            .first_problem()
+            .is_some();
+        if !must_wait && !has_failed && is_left_to_agent(home, settings) {
+            is_queued = true;
             context.ui.note(format!(
                 "the agent copies the snapshot to {}; `souverain status` shows the result",
                 settings.name
@@ -153,7 +159,8 @@ pub(super) fn run_in_plan(
             test::check(context, &mut copier, settings, Depth::Sample)?;
         }
         send_wanted(context, &mut copier, settings)
-    })
+    })?;
+    Ok(is_queued)
 }
 
 /// Returns true if an agent runs that can use a holder. It may lack the variables of this command.

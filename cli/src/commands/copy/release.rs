@@ -29,9 +29,16 @@ pub(in crate::commands) fn report_forgotten(
             .filter(|until| *until > clock::now());
         let when =
             last.map(|until| format!(" when their minimum time ends, the last on {}", day(until)));
+        let mut others = records.copies().filter(|(root, _)| !roots.contains(root));
+        let rest = match others.any(|(_, copy)| !copy.is_forgotten)
+            || settings.options.gets_every_export
+        {
+            true => "",
+            false => "; it has no others",
+        };
         if !copies.is_empty() {
             context.ui.note(format!(
-                "forgetting also deletes the copies at {} ({}){}",
+                "forgetting also deletes the copies at {} ({}){}{rest}",
                 settings.name,
                 copies.len(),
                 when.unwrap_or_default()

@@ -269,7 +269,7 @@ fn fetched(context: &Context, share: &HolderShare, is_only_home: bool) -> String
         );
     }
     if is_only_home {
-        text += "; the home was the only holder";
+        text += "; no copy outside the home was tested";
     }
     text
 }

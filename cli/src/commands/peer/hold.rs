@@ -104,7 +104,10 @@ impl HoldOptions {
         }
         match account {
             Some(mut account) => account.set_terms(terms)?,
-            None => drop(Account::create(home.path(), terms)?),
+            None => {
+                Account::create(home.path(), terms)?;
+                context.ui.note("copies arrive once their owner has added this node with `souverain peer add` and `souverain copy add`");
+            }
         }
         Ok(())
     }
@@ -166,5 +169,9 @@ fn parse_quota(text: &str) -> Result<u64, &'static str> {
             .and_then(|n| n.checked_mul(1 << 40)),
         None => protocol::size::parse(text),
     };
-    size.ok_or("not a size such as 500MiB, 200GiB or 2TiB")
+    // A number without a unit is a mistake.
+    size.filter(|size| {
+        *size == 0 || !text.ends_with(|c: char| c.is_ascii_digit()) || *size >= 1 << 10
+    })
+    .ok_or("not a size such as 500MiB, 200GiB or 2TiB")
 }

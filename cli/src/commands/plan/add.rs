@@ -60,6 +60,7 @@ struct PlanArgs {
 pub(crate) struct AddArgs {
     name: String,
     dry_run: bool,
+    holders: Vec<snapshot::name::Name>,
     settings: Vec<Setting>,
 }
 
@@ -176,6 +177,7 @@ impl FromArgMatches for AddArgs {
         }
         Ok(Self {
             name: plan.name,
+            holders: plan.holders,
             dry_run: matches.get_flag("dry_run"),
             settings,
         })
@@ -277,6 +279,9 @@ impl AddArgs {
             let place = self.settings.iter().position(is_verify);
             let keyless = Setting::flag(Stage::Verify, "keyless");
             self.settings.insert(place.unwrap_or_default(), keyless);
+        }
+        for name in &self.holders {
+            agent::copies::Settings::find(home.path(), name)?;
         }
         let path = file::path(home.path());
         let lock = home.path().join("plans.lock");

@@ -57,6 +57,9 @@ struct Summary<'a> {
 struct FinishedStage {
     stage: &'static str,
     ok: bool,
+    /// True if the agent does the work later.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    queued: bool,
     seconds: f64,
 }
 
@@ -188,6 +191,7 @@ impl Run<'_> {
         if !plan.includes(Stage::Copy) && automatic.as_ref().is_ok_and(Vec::is_empty) {
             return;
         }
+        let mut is_queued = false;
         self.stage("copy", || {
             let (mut holders, mut named) = (automatic?, Ok(()));
             if plan.includes(Stage::Copy) {
@@ -201,9 +205,13 @@ impl Run<'_> {
                     }
                 }
             }
-            copy::run_in_plan(context, home, root, &holders, plan.includes(Stage::Drill))?;
+            is_queued =
+                copy::run_in_plan(context, home, root, &holders, plan.includes(Stage::Drill))?;
             Ok(named?)
         });
+        if let Some(stage) = self.stages.last_mut() {
+            stage.queued = is_queued;
+        }
     }
 
     /// Runs one stage. Returns true if it succeeded.
@@ -215,6 +223,7 @@ impl Run<'_> {
         self.stages.push(FinishedStage {
             stage,
             ok: done.is_ok(),
+            queued: false,
             seconds: began.elapsed().as_secs_f64(),
         });
         let Err(error) = done else {
@@ -273,6 +282,7 @@ impl Run<'_> {
             self.stages.push(FinishedStage {
                 stage: "after",
                 ok: done.is_ok(),
+                queued: false,
                 seconds: began.elapsed().as_secs_f64(),
             });
             if let Err(error) = done {
@@ -378,7 +388,11 @@ impl Run<'_> {
 
 impl std::fmt::Display for FinishedStage {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let outcome = if self.ok { "ok" } else { "failed" };
+        let outcome = match (self.ok, self.queued) {
+            (true, true) => "queued",
+            (true, false) => "ok",
+            (false, _) => "failed",
+        };
         write!(f, "{} {outcome}", self.stage)
     }
 }

@@ -135,6 +135,10 @@ impl Args {
             message.push_str(&format!(" ({more} more with problems are listed above)"));
         }
         Err(CliError::failed(message).with_hint(match &first.plan {
+            _ if matches!(problem, Problem::Damaged) && held_error.is_some() => {
+                "`souverain verify --all --repair` fetches the damaged blocks from holders"
+                    .to_owned()
+            }
             Some(plan) => format!("`souverain run {plan}` exports now, and shows errors"),
             None => "`souverain export` exports now, and shows errors".to_owned(),
         }))

@@ -1,8 +1,8 @@
-//! Lists the damage that the scrubber has found and could not repair, also in old snapshots and in those of others.
+//! Lists damaged snapshots that a holder could repair, and those that the scrubber could not: also old ones and those of others.
 
-use agent::repair::unrepaired;
+use agent::{copies::Settings, repair::unrepaired};
 use serde::Serialize;
-use snapshot::home::Home;
+use snapshot::{catalog, home::Home};
 
 use crate::{context::Context, errors::CliError};
 
@@ -15,7 +15,18 @@ struct JsonDamaged {
 
 /// Prints one line for each damaged snapshot, and returns the reason for the exit code 1.
 pub(super) fn print(context: &Context, home: &Home) -> Result<Option<CliError>, CliError> {
-    let damaged = unrepaired(home.path())?;
+    let mut damaged = unrepaired(home.path())?;
+    if !Settings::names(home.path())?.is_empty() {
+        let listed = catalog::listed(&context.open_store_to_read("status")?)?;
+        damaged.extend(
+            listed
+                .iter()
+                .filter(|one| one.is_damaged)
+                .map(|one| (one.root, false)),
+        );
+        damaged.sort();
+        damaged.dedup();
+    }
     for &(root, held) in &damaged {
         let whose = if held { "  held for a peer" } else { "" };
         let text = format!("{root}{whose}  DAMAGED, and not repaired");
@@ -25,7 +36,7 @@ pub(super) fn print(context: &Context, home: &Home) -> Result<Option<CliError>, 
             .print_result("damaged", &JsonDamaged { cid, held }, text)?;
     }
     Ok(damaged.first().map(|(root, _)| {
-        CliError::failed(format!("the scrubber has found damage in {root}"))
-            .with_hint("`souverain verify --all --repair` tries again, and shows errors")
+        CliError::failed(format!("{root} is damaged"))
+            .with_hint("`souverain verify --all --repair` fetches the damaged blocks from holders, and shows errors")
     }))
 }

@@ -40,7 +40,7 @@ impl Explain for Refusal {
     fn advice(&self) -> Advice {
         failed(match self {
             Self::Stranger | Self::NoQuota => {
-                "ask its operator to run `souverain peer add INVITE --hold SIZE` with the invite of this node"
+                "ask its operator to run `souverain peer add INVITE --hold SIZE` with the invite of this node; after `souverain recover`, with `--replaces NAME` instead of `--hold`"
             }
             Self::OverQuota { .. } | Self::TooMany => {
                 "ask its operator for more room; copies of forgotten snapshots leave after their minimum time and a grace period"
