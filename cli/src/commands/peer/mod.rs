@@ -68,7 +68,7 @@ pub(crate) struct AddArgs {
     hold: HoldOptions,
 }
 
-/// Print the members of the federation, how many entries of their logs are in this home, and their quotas
+/// Print the members of the federation, the sizes of their logs here, and their quotas
 #[derive(Debug, clap::Args)]
 pub(crate) struct ListArgs {}
 
