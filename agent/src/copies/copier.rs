@@ -171,7 +171,11 @@ impl<'a> Copier<'a> {
             Some(entry) => entry,
             None => self.record(Action::COPY_RELEASE, vec![*root], None)?,
         };
-        self.update(|records| records.get_mut(root).map(|copy| copy.release = Some(entry)))?;
+        self.update(|records| {
+            records
+                .get_mut(root)
+                .map(|copy| (copy.release, copy.is_kept) = (Some(entry), false))
+        })?;
         match self.holder()?.release(root, entry) {
             Ok(()) => self.update(|records| records.remove(root)).map(|()| true),
             Err(CopyError::Kept(until)) => {
@@ -180,7 +184,7 @@ impl<'a> Copier<'a> {
                 self.update(|records| {
                     records
                         .get_mut(root)
-                        .map(|copy| copy.kept_until = Some(until))
+                        .map(|copy| (copy.kept_until, copy.is_kept) = (Some(until), true))
                 })?;
                 Ok(false)
             }

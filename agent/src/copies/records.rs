@@ -46,6 +46,8 @@ pub struct CopyRecord {
     pub is_forgotten: bool,
     /// Index of the log entry that releases the copy.
     pub release: Option<u64>,
+    /// True if the holder refused the last release as too early. The next one uses the same log entry.
+    pub is_kept: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -126,7 +128,7 @@ impl Records {
                 wanted: clock::now(),
                 ..CopyRecord::default()
             });
-        (copy.is_forgotten, copy.release) = (false, None);
+        (copy.is_forgotten, copy.release, copy.is_kept) = (false, None, false);
         copy
     }
 
@@ -162,7 +164,7 @@ impl Records {
     #[must_use]
     pub fn state(&self, copy: &CopyRecord) -> CopyState {
         match (&copy.problem, copy.since, &self.problem) {
-            _ if copy.release.is_some() => CopyState::Released,
+            _ if copy.release.is_some() && !copy.is_kept => CopyState::Released,
             (Some(_), _, _) => CopyState::Failed,
             (None, None, _) => CopyState::Pending,
             (None, Some(_), Some(_)) => CopyState::Unconfirmed,

@@ -213,8 +213,10 @@ pub(super) fn directory(home: &Path, name: &Name) -> PathBuf {
 
 /// Creates a private directory and its parents, durably.
 pub(crate) fn create_directory(path: &Path) -> Result<(), CopyError> {
-    let missing = path.ancestors().take_while(|one| !one.exists()).count();
     let create = || {
+        // The last ancestor of a relative path is empty, and cannot be opened.
+        let path = &std::path::absolute(path)?;
+        let missing = path.ancestors().take_while(|one| !one.exists()).count();
         DirBuilder::new().recursive(true).mode(0o700).create(path)?;
         let mut parents = path.ancestors().skip(1).take(missing);
         parents.try_for_each(|parent| File::open(parent)?.sync_all())

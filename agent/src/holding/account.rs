@@ -15,6 +15,7 @@ use std::{
 use cid::Cid;
 use data_encoding::HEXLOWER;
 use jiff::{Span, Timestamp, tz::TimeZone};
+use protocol::log::entry::{Action, Outcome};
 use serde::{Deserialize, Serialize};
 use snapshot::{
     catalog,
@@ -22,15 +23,20 @@ use snapshot::{
     progress::Progress,
     prune::{PruneError, PruneOptions, prune},
 };
-use store::{Store, WaitLimit, file_lock::try_lock};
+use store::{Store, StoreError, WaitLimit, file_lock::try_lock};
 
-use super::{Ledger, PeerError, message::text, random};
-use crate::copies::{
-    CopyError,
-    settings::{create_directory, lock_directory, read_json, write_json},
+use super::{Ledger, PeerError, genesis, message::text, random};
+use crate::{
+    copies::{
+        CopyError,
+        settings::{create_directory, lock_directory, read_json, write_json},
+    },
+    log::{entries_with, open_followed},
+    repair::give_up_lost_packs,
 };
 
 const DIRECTORY: &str = "held";
+const STORE: &str = "store";
 const TERMS: &str = "terms.json";
 const LEDGER: &str = "ledger.json";
 /// Interval between attempts to lock the store.
@@ -78,19 +84,11 @@ impl Terms {
 }
 
 impl Account {
-    /// Returns the accounts of a home, sorted by the names of their owners.
+    /// Returns the accounts of a home, sorted by the names of their owners. Leaves out those without readable terms.
     pub fn list(home: &Path) -> Result<Vec<Self>, CopyError> {
-        let parent = home.join(DIRECTORY);
-        let entries = match fs::read_dir(&parent) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
-            entries => entries.map_err(CopyError::io("read", &parent))?,
-        };
         let mut all = Vec::new();
-        for entry in entries {
-            let directory = entry.map_err(CopyError::io("read", &parent))?.path();
-            if directory.is_dir()
-                && let Some(terms) = read(&directory.join(TERMS))?
-            {
+        for directory in directories(home)? {
+            if let Ok(Some(terms)) = read(&directory.join(TERMS)) {
                 all.push(Self { directory, terms });
             }
         }
@@ -98,14 +96,29 @@ impl Account {
         Ok(all)
     }
 
+    /// Returns an error for each account whose terms are missing or damaged.
+    pub fn unreadable(home: &Path) -> Result<Vec<CopyError>, CopyError> {
+        let error_of = |directory: &PathBuf| {
+            let path = directory.join(TERMS);
+            if let Some(found) = read::<Terms>(&path).transpose() {
+                return found.err();
+            }
+            // An interrupted `create` leaves no store, or an empty ledger.
+            let ledger = read::<Ledger>(&directory.join(LEDGER)).ok().flatten();
+            let is_unused = ledger.is_some_and(|ledger| ledger.copies.is_empty());
+            (directory.join(STORE).exists() && !is_unused).then(|| PeerError::Account(path).into())
+        };
+        Ok(directories(home)?.iter().filter_map(error_of).collect())
+    }
+
     /// Creates an empty account. Durable on return.
     pub fn create(home: &Path, terms: Terms) -> Result<Self, CopyError> {
         let id = HEXLOWER.encode(&random::<6>()?);
         let directory = home.join(DIRECTORY).join(id);
         let account = Self { directory, terms };
-        create_directory(&account.store_directory())?;
-        Store::open(&account.store_directory(), "peer add")?.commit()?;
+        create_directory(&account.directory)?;
         write_json(&account.directory.join(LEDGER), &Ledger::default())?;
+        account.create_store()?;
         // Last, because this file makes the directory an account.
         write_json(&account.directory.join(TERMS), &account.terms)?;
         Ok(account)
@@ -116,6 +129,9 @@ impl Account {
         let (old, new) = (&self.terms.owner, &terms.owner);
         if (old.peer, old.origin()) != (new.peer, new.origin()) {
             self.update(Ledger::cancel_releases)?;
+        }
+        if terms.quota > self.terms.quota && self.ledger().is_ok() {
+            self.update(|ledger| ledger.over_quota_since = None)?;
         }
         write_json(&self.directory.join(TERMS), &terms)?;
         self.terms = terms;
@@ -131,7 +147,7 @@ impl Account {
 
     #[must_use]
     pub fn store_directory(&self) -> PathBuf {
-        self.directory.join("store")
+        self.directory.join(STORE)
     }
 
     pub fn ledger(&self) -> Result<Ledger, CopyError> {
@@ -146,9 +162,45 @@ impl Account {
     }
 
     /// Returns the number of bytes that count against the quota. Blocks of several copies count once.
+    /// Fails if the store has lost files, or the root of a copy.
     pub fn used(&self) -> Result<u64, CopyError> {
-        let store = Store::open_read(&self.store_directory(), "held copies")?;
-        Ok(store.blocks()?.size_bytes)
+        let roots = self.roots()?;
+        let measure = || {
+            let store = Store::open_read(&self.store_directory(), "held copies")?;
+            for root in roots {
+                store
+                    .block_len(&root)?
+                    .ok_or(CopyError::DamagedBlock(root))?;
+            }
+            Ok(store.blocks()?.size_bytes)
+        };
+        measure().map_err(|error| self.name_damage(error))
+    }
+
+    /// Returns true if there are copies, and the log of the owner says that it has forgotten all of their snapshots.
+    pub fn is_all_forgotten(&self, home: &Path) -> Result<bool, CopyError> {
+        let mut kept = BTreeSet::from_iter(self.roots()?);
+        let log = open_followed(home, &genesis(&self.terms.owner))?;
+        let Some(log) = log.filter(|_| !kept.is_empty()) else {
+            return Ok(false);
+        };
+        for (_, entry) in entries_with(&log, 0, &Action::FORGET, usize::MAX)? {
+            for root in entry
+                .subject
+                .iter()
+                .filter(|_| entry.outcome == Outcome::Ok)
+            {
+                kept.remove(root);
+            }
+        }
+        Ok(kept.is_empty())
+    }
+
+    /// Returns true if less than 1 MiB is free on the disk of the account.
+    #[must_use]
+    pub fn is_disk_full(&self) -> bool {
+        let disk = rustix::fs::statvfs(&self.directory);
+        disk.is_ok_and(|disk| disk.f_bavail.saturating_mul(disk.f_frsize) < 1 << 20)
     }
 
     /// Accepts releases again after an attempt.
@@ -163,13 +215,55 @@ impl Account {
         roots: &BTreeSet<Cid>,
         progress: &Progress,
     ) -> Result<u64, CopyError> {
-        let locked = self.lock_store(None, progress)?;
-        self.remove(&locked.store, |_| roots.clone())?;
-        let options = PruneOptions {
-            max_unused: 0.0,
-            removes_leftovers: true,
+        let drop_from_store = || {
+            let locked = self.lock_store(None, progress)?;
+            self.remove(&locked.store, |_| roots.clone())?;
+            let options = PruneOptions {
+                max_unused: 0.0,
+                removes_leftovers: true,
+            };
+            self.prune_with(&locked.store, options, progress)
         };
-        self.prune_with(&locked.store, options, progress)
+        let error = match drop_from_store() {
+            result @ (Ok(_) | Err(CopyError::Interrupted)) => return result,
+            Err(error) => error,
+        };
+        // If no copy is to stay, the store can go as a whole. That needs neither an index nor free space.
+        let _lock = self.wait_for_store(progress)?;
+        if !self.roots()?.iter().all(|root| roots.contains(root)) {
+            return Err(error);
+        }
+        let directory = self.store_directory();
+        let packs = fs::read_dir(directory.join("packs")).into_iter().flatten();
+        let mut freed = 0;
+        for pack in packs.flatten() {
+            freed += pack.metadata().map_or(0, |pack| pack.len());
+        }
+        fs::remove_dir_all(&directory).map_err(CopyError::io("delete", &directory))?;
+        self.create_store()?;
+        self.update(|ledger| {
+            ledger.remove(roots);
+            ledger.store_generation += 1;
+        })?;
+        Ok(freed)
+    }
+
+    fn create_store(&self) -> Result<(), CopyError> {
+        create_directory(&self.store_directory())?;
+        Store::open(&self.store_directory(), "held copies")?.commit()?;
+        Ok(())
+    }
+
+    /// Adds the owner to an error about damage, which would otherwise seem to be in the store of the home.
+    fn name_damage(&self, error: CopyError) -> CopyError {
+        match error {
+            CopyError::Store(StoreError::Damaged { .. } | StoreError::Missing { .. })
+            | CopyError::DamagedBlock(_) => {
+                let (owner, cause) = (self.label(), Box::new(error));
+                PeerError::Store { owner, cause }.into()
+            }
+            error => error,
+        }
     }
 
     pub(super) fn id(&self) -> String {
@@ -189,20 +283,13 @@ impl Account {
         Ok(result)
     }
 
-    /// Waits for the store, which then refuses blocks beyond `quota`.
+    /// Waits for the store, which then refuses blocks beyond `quota`. Gives up the blocks of lost packs.
     pub(super) fn lock_store(
         &self,
         quota: Option<u64>,
         progress: &Progress,
     ) -> Result<LockedStore, CopyError> {
-        let path = self.directory.join("store.lock");
-        let lock = loop {
-            match try_lock(&path).map_err(CopyError::io("lock", &path))? {
-                (file, true) => break file,
-                _ if progress.stop.load(Ordering::Relaxed) => return Err(CopyError::Interrupted),
-                _ => thread::sleep(POLL_INTERVAL),
-            }
-        };
+        let lock = self.wait_for_store(progress)?;
         let directory = self.store_directory();
         if store::quota::read(&directory)? != quota {
             store::quota::set(&directory, quota)?;
@@ -211,8 +298,27 @@ impl Account {
             stop: Some(progress.stop.clone()),
             ..WaitLimit::default()
         };
+        match give_up_lost_packs(&directory, &limit) {
+            Ok(lost) if lost.is_empty() => {}
+            Ok(_) | Err(CopyError::Store(StoreError::Missing { .. })) => {
+                tracing::warn!(owner = self.label(), "held copies have lost blocks");
+                self.update(|ledger| ledger.store_generation += 1)?;
+            }
+            Err(error) => return Err(self.name_damage(error)),
+        }
         let (store, _) = Store::open_salvaging(&directory, "held copies", &limit)?;
         Ok(LockedStore { store, _lock: lock })
+    }
+
+    fn wait_for_store(&self, progress: &Progress) -> Result<File, CopyError> {
+        let path = self.directory.join("store.lock");
+        loop {
+            match try_lock(&path).map_err(CopyError::io("lock", &path))? {
+                (file, true) => return Ok(file),
+                _ if progress.stop.load(Ordering::Relaxed) => return Err(CopyError::Interrupted),
+                _ => thread::sleep(POLL_INTERVAL),
+            }
+        }
     }
 
     /// Removes the copies that `choose` returns, while nobody else can change the ledger. A prune then frees their space.
@@ -228,7 +334,7 @@ impl Account {
                 catalog::remove_snapshot(store, root)?;
             }
             store.commit()?;
-            ledger.copies.retain(|copy| !roots.contains(&copy.root));
+            ledger.remove(&roots);
             Ok(roots)
         })?
     }
@@ -260,6 +366,18 @@ impl Account {
             Err(error) => Err(PeerError::Prune(Box::new(error)).into()),
         }
     }
+}
+
+fn directories(home: &Path) -> Result<Vec<PathBuf>, CopyError> {
+    let parent = home.join(DIRECTORY);
+    let entries = match fs::read_dir(&parent) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
+        entries => entries.map_err(CopyError::io("read", &parent))?,
+    };
+    let paths: io::Result<Vec<_>> = entries.map(|entry| Ok(entry?.path())).collect();
+    let mut paths = paths.map_err(CopyError::io("read", &parent))?;
+    paths.retain(|path| path.is_dir());
+    Ok(paths)
 }
 
 fn read<T: serde::de::DeserializeOwned>(path: &Path) -> Result<Option<T>, CopyError> {

@@ -27,6 +27,14 @@ pub enum PeerError {
     Unproven(String),
     #[error("the peer holds no snapshots for this identity")]
     NoIdentity,
+    #[error("the peer finds no snapshots for this identity, but some of its records are damaged")]
+    DamagedRecords,
+    #[error("the store of the copies held for {owner} is damaged")]
+    Store {
+        owner: String,
+        #[source]
+        cause: Box<CopyError>,
+    },
     #[error("the record of held copies {} is missing or damaged", .0.display())]
     Account(PathBuf),
     #[error("cannot free the space of held copies")]

@@ -1,6 +1,6 @@
 //! The copies that a holder has of one owner, and the rules for releasing them. Has no clock and no files.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use cid::Cid;
 use jiff::{SignedDuration, Timestamp};
@@ -13,6 +13,8 @@ use super::message::{Refusal, Registration, text};
 pub(super) const COPIES_MAX: usize = 16 << 10;
 /// Maximum number of recipients that the copies of one owner were registered with.
 const KEPT_RECIPIENTS_MAX: usize = 64;
+/// Maximum number of recipients of one owner that may recover only some copies.
+const READERS_MAX: usize = 256;
 /// Time between a release and its effect, unless the minimum time of the copy is shorter.
 const GRACE_PERIOD: SignedDuration = SignedDuration::from_hours(7 * 24);
 
@@ -30,6 +32,15 @@ pub struct Ledger {
     recipients: BTreeMap<String, u64>,
     /// Addresses of the owner's other holders.
     pub(super) holders: Vec<Multiaddr>,
+    /// Recipients of single copies, with the roots of these copies.
+    #[serde(default)]
+    readers: BTreeMap<String, BTreeSet<String>>,
+    /// Time since which copies are refused for lack of quota.
+    #[serde(default)]
+    pub over_quota_since: Option<Timestamp>,
+    /// Number of times that files of the store were replaced. Readers must then open it again.
+    #[serde(default)]
+    pub(super) store_generation: u64,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -80,7 +91,40 @@ impl Ledger {
     }
 
     pub(super) fn recipients(&self) -> impl Iterator<Item = &str> {
-        self.recipients.keys().map(String::as_str)
+        let all = self.recipients.keys().chain(self.readers.keys());
+        all.map(String::as_str)
+    }
+
+    /// Returns true if one of the proven recipients is one of the owner, and not only of some copies.
+    pub(super) fn is_owner(&self, proven: &[String]) -> bool {
+        proven.iter().any(|one| self.recipients.contains_key(one))
+    }
+
+    /// Returns true if one of the proven recipients may list and fetch a copy.
+    pub(super) fn may_recover(&self, proven: &[String], root: &Cid) -> bool {
+        let mut readable = proven.iter().filter_map(|one| self.readers.get(one));
+        self.is_owner(proven) || readable.any(|roots| roots.contains(&root.to_string()))
+    }
+
+    /// Lets recipients recover a copy for as long as it stays. Returns false if there is no room for all of them.
+    pub(super) fn add_readers(&mut self, root: &Cid, readers: &[String]) -> bool {
+        for reader in readers {
+            if self.readers.len() < READERS_MAX || self.readers.contains_key(reader) {
+                let roots = self.readers.entry(reader.clone()).or_default();
+                roots.insert(root.to_string());
+            }
+        }
+        readers.iter().all(|one| self.readers.contains_key(one))
+    }
+
+    /// Removes copies, and the recipients that only they had.
+    pub(super) fn remove(&mut self, roots: &BTreeSet<Cid>) {
+        self.copies.retain(|copy| !roots.contains(&copy.root));
+        let removed: BTreeSet<String> = roots.iter().map(Cid::to_string).collect();
+        self.readers.retain(|_, readable| {
+            readable.retain(|root| !removed.contains(root));
+            !readable.is_empty()
+        });
     }
 
     /// Replaces the registration. Keeps the recipients that any copy was registered with, so that a thief of the owner's node
@@ -180,7 +224,7 @@ mod tests {
     fn register(ledger: &mut Ledger, recipient: &str) -> Result<(), Refusal> {
         ledger.register(&Registration {
             recipients: vec![recipient.to_owned()],
-            holders: Vec::new(),
+            ..Registration::default()
         })
     }
 

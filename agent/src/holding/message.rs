@@ -67,6 +67,9 @@ pub enum Request {
 #[serde(deny_unknown_fields)]
 pub struct Registration {
     pub recipients: Vec<String>,
+    /// Further recipients of the snapshot in a [`Request::Hold`]. They may recover only that snapshot.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub readers: Vec<String>,
     /// Addresses of the other peers that hold copies for the owner.
     pub holders: Vec<Multiaddr>,
 }
@@ -116,6 +119,9 @@ pub enum Answer {
     Nonces {
         encrypted: Vec<Blob>,
         is_last: bool,
+        /// True if recipients are missing, because the holder cannot read all of its records.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        has_damage: bool,
     },
     Owners(Box<Owners>),
     Snapshots(Vec<HeldSnapshot>),
@@ -200,7 +206,7 @@ impl Request {
     pub fn decode(bytes: &[u8]) -> Option<Self> {
         decode(bytes).filter(|request| match request {
             Self::Register(registration) | Self::Hold { registration, .. } => {
-                registration.recipients.len() <= RECIPIENTS_MAX
+                registration.recipients.len() + registration.readers.len() <= RECIPIENTS_MAX
                     && registration.holders.len() <= ADDRESSES_MAX
             }
             Self::Check(check) => check.blocks.len() <= CHECKED_BLOCKS_MAX,

@@ -16,7 +16,7 @@ use protocol::{
     },
 };
 use snapshot::{
-    catalog, clock,
+    access, catalog, clock,
     federation::{Federation, Invite},
 };
 use store::Store;
@@ -106,8 +106,30 @@ impl<'a> PeerHolder<'a> {
         let addresses = others.flat_map(|other| other.addresses.iter().cloned());
         Ok(Registration {
             recipients: recipients.take(RECIPIENTS_MAX).map(str::to_owned).collect(),
+            readers: Vec::new(),
             holders: addresses.take(ADDRESSES_MAX).collect(),
         })
+    }
+
+    /// Returns the registration with the recipients of a snapshot, which need not be the current ones of the home.
+    fn registration_for(&self, store: &Store, root: &Cid) -> Result<Registration, CopyError> {
+        let mut registration = self.registration()?;
+        let known = access::list(store, root).ok().and_then(|all| all.known);
+        let is_known = known.is_some();
+        let mut readers = known.unwrap_or_default();
+        readers.retain(|one| {
+            !registration.recipients.contains(one) && usable_recipient(one).is_some()
+        });
+        let room = RECIPIENTS_MAX - registration.recipients.len();
+        if !is_known || readers.len() > room {
+            tracing::warn!(
+                %root,
+                "cannot register all recipients of the snapshot; `souverain recover` also needs an identity for recipients.txt"
+            );
+        }
+        readers.truncate(room);
+        registration.readers = readers;
+        Ok(registration)
     }
 
     /// Lets the holder fetch a snapshot, waits for its receipt, and verifies it.
@@ -120,7 +142,7 @@ impl<'a> PeerHolder<'a> {
         let hold = Request::Hold {
             root: *root,
             bytes: total,
-            registration: self.registration()?,
+            registration: self.registration_for(store, root)?,
         };
         let (mut step, mut interval) = ((Instant::now(), 0), POLL_INTERVAL_MIN);
         let mut answer = self.ask(link, &hold)?;

@@ -69,7 +69,8 @@ impl Recovery {
         let addresses: Vec<Multiaddr> = addresses.take(ADDRESSES_MAX).cloned().collect();
         let (node, remote) = (TemporaryNode::guest(private)?, Remote { peer, addresses });
         let (mut holder, mut owners) = (None, Vec::<RecoveredOwner>::new());
-        for nonce in decrypt_nonces(&node, &remote, identities, progress)? {
+        let (nonces, has_damage) = decrypt_nonces(&node, &remote, identities, progress)?;
+        for nonce in nonces {
             let proven: Owners = match node.ask(&remote, &Request::Prove(nonce), progress)? {
                 Answer::Owners(proven) if proven.holder.peer == peer => *proven,
                 _ => return Err(PeerError::Unexpected.into()),
@@ -93,10 +94,14 @@ impl Recovery {
             }
         }
         let holder = holder.filter(|_| !owners.is_empty());
+        let unknown = match has_damage {
+            true => PeerError::DamagedRecords,
+            false => PeerError::NoIdentity,
+        };
         Ok(Self {
             holder: Invite {
                 addresses: remote.addresses.clone(),
-                ..holder.ok_or(PeerError::NoIdentity)?
+                ..holder.ok_or(unknown)?
             },
             owners,
             node,
@@ -143,20 +148,26 @@ impl Recovery {
     }
 }
 
-/// Returns the nonces that the holder has encrypted to the identities, for this node.
+/// Returns the nonces that the holder has encrypted to the identities, for this node, and true if it has damaged records.
 fn decrypt_nonces(
     node: &TemporaryNode,
     remote: &Remote,
     identities: &Identities,
     progress: &Progress,
-) -> Result<Vec<blake3::Hash>, CopyError> {
+) -> Result<(Vec<blake3::Hash>, bool), CopyError> {
     let prefix = nonce_prefix(&remote.peer, &node.peer);
-    let mut nonces = Vec::new();
+    let (mut nonces, mut is_damaged) = (Vec::new(), false);
     for page in 0..PAGES_MAX {
         let answer = node.ask(remote, &Request::Nonces { page }, progress)?;
-        let Answer::Nonces { encrypted, is_last } = answer else {
+        let Answer::Nonces {
+            encrypted,
+            is_last,
+            has_damage,
+        } = answer
+        else {
             return Err(PeerError::Unexpected.into());
         };
+        is_damaged |= has_damage;
         let decrypt = |file: &[u8]| decrypt_nonce(file, &prefix, identities);
         nonces.extend(encrypted.iter().filter_map(|file| decrypt(&file.0)));
         if is_last {
@@ -164,7 +175,7 @@ fn decrypt_nonces(
         }
     }
     nonces.truncate(OWNERS_MAX);
-    Ok(nonces)
+    Ok((nonces, is_damaged))
 }
 
 fn decrypt_nonce(file: &[u8], prefix: &str, identities: &Identities) -> Option<blake3::Hash> {

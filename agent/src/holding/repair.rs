@@ -27,7 +27,7 @@ use crate::{
 pub fn repair(caller: Caller<'_>, root: &Cid) -> Result<u64, CopyError> {
     let mut fetched = None;
     for account in Account::list(caller.home.path())? {
-        if account.ledger()?.find(root).is_some() {
+        if account.roots().is_ok_and(|roots| roots.contains(root)) {
             // The snapshot was accepted, so it is repaired even if the quota has shrunk.
             let locked = account.lock_store(None, caller.progress)?;
             let fetch = || fetch(caller, &account, root, &locked.store);

@@ -246,7 +246,12 @@ impl Item {
                 store: relative.to_owned(),
                 root,
             };
-            if let Some(store) = item(String::new()).open_store(home)? {
+            let opened = match item(String::new()).open_store(home) {
+                // `status` reports it. It must not keep the other stores from being read.
+                Err(_) if directory != home => None,
+                opened => opened?,
+            };
+            if let Some(store) = opened {
                 let roots = catalog::snapshots(&store)?.into_iter().rev();
                 items.extend(roots.map(|(root, _)| item(root.to_string())));
                 bytes += store.blocks()?.size_bytes;

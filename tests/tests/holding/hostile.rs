@@ -24,7 +24,7 @@ fn registration(of: &Sandbox) -> Registration {
             .strings()
             .map(str::to_owned)
             .collect(),
-        holders: Vec::new(),
+        ..Registration::default()
     }
 }
 

@@ -3,6 +3,7 @@
 mod faults;
 mod hostile;
 mod raw;
+mod records;
 
 use std::{fs, os::unix::fs::FileExt, path::Path, process::Command, sync::Arc};
 
@@ -289,6 +290,7 @@ fn quota_limits_new_copies_and_deletes_none() {
         assert_eq!(lyon.used(), used);
     }
     assert_eq!(state(&owner, &third), "failed");
+    assert!(lyon.home.ok(&["status"]).contains("for lack of quota"));
     lyon.assert_recovers(&owner, &[&first, &second]);
 
     lyon.home.ok(&["peer", "drop", "owner", "--dry-run"]);

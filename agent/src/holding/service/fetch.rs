@@ -82,7 +82,9 @@ impl Service {
                 };
                 let answer = fetch.run(bytes, &registration);
                 let peer = &account.terms.owner.peer;
-                result.get_or_init(|| answer.unwrap_or_else(|error| refuse(peer, &error)));
+                let answer = answer.unwrap_or_else(|error| refuse(peer, &error));
+                fetch.note_lack_of_quota(&answer);
+                result.get_or_init(|| answer);
             };
             let thread = thread::Builder::new().name("hold".to_owned()).spawn(run);
             let job = Job {
@@ -152,6 +154,10 @@ impl Fetch<'_> {
         let kept_until = account.update(|ledger| {
             ledger.register(registration)?;
             ledger.add(root, now, account.terms.kept_until(now), index);
+            if !ledger.add_readers(root, &registration.readers) {
+                tracing::warn!(%root, "cannot register all recipients of a copy: its owner has too many");
+            }
+            ledger.over_quota_since.take_if(|_| !is_held);
             Ok::<_, Refusal>(ledger.find(root).map_or(now, |copy| copy.kept_until))
         })??;
         Ok(Answer::Held {
@@ -160,6 +166,17 @@ impl Fetch<'_> {
             blocks: report.blocks,
             bytes: report.bytes,
         })
+    }
+
+    fn note_lack_of_quota(&self, answer: &Answer) {
+        if let Answer::Refused(Refusal::OverQuota { .. } | Refusal::NoQuota) = answer {
+            let noted = self.account.update(|ledger| {
+                ledger.over_quota_since.get_or_insert_with(clock::now);
+            });
+            if let Err(error) = noted {
+                tracing::warn!(%error, "cannot record a refused copy");
+            }
+        }
     }
 
     fn pull(&self, store: &Store, scope: &Scope) -> Result<PullReport, CopyError> {

@@ -71,8 +71,8 @@ struct Service {
     stop: Arc<AtomicBool>,
     /// Running or last copy, by account.
     jobs: Mutex<HashMap<String, Job>>,
-    /// Stores for reading, by account. They stay open, so that a check does not wait for an index.
-    stores: Mutex<HashMap<String, Arc<Store>>>,
+    /// Stores for reading with their generations, by account. They stay open, so that a check does not wait for an index.
+    stores: Mutex<HashMap<String, (u64, Arc<Store>)>>,
     /// Key from which the nonces of recoveries are derived.
     secret: blake3::Hash,
     started: Instant,
@@ -206,9 +206,14 @@ impl Service {
         check_recipients(registration)?;
         account.update(|ledger| ledger.register(registration))??;
         let now = clock::now();
+        // An error here would keep the owner from sending the copies that heal a damaged store.
+        let used = self
+            .store(account)
+            .ok()
+            .and_then(|store| store.blocks().ok());
         Ok(Answer::Terms {
             quota: account.terms.quota,
-            used: self.store(account)?.blocks()?.size_bytes,
+            used: used.map_or(0, |blocks| blocks.size_bytes),
             keep_at_least_s: seconds_until(now, account.terms.kept_until(now)),
         })
     }
@@ -219,10 +224,16 @@ impl Service {
             .ledger()?
             .find(&check.root)
             .ok_or(Refusal::NotHeld)?;
-        let store = self.store(account)?;
+        let absent = blake3::Hash::from_bytes([0; 32]);
+        let store = match self.store(account) {
+            Err(CopyError::Store(StoreError::Damaged { .. } | StoreError::Missing { .. })) => {
+                return Ok(Answer::Hashes(vec![absent; check.blocks.len()]));
+            }
+            store => store?,
+        };
         let hashes = check.blocks.iter().map(|cid| {
             let hash = range_hash(&store, cid, &check.nonce, check.length)?;
-            Ok(hash.unwrap_or(blake3::Hash::from_bytes([0; 32])))
+            Ok(hash.unwrap_or(absent))
         });
         Ok(Answer::Hashes(hashes.collect::<Result<_, StoreError>>()?))
     }
@@ -240,7 +251,7 @@ impl Service {
             let sponsor = account.terms.owner.peer;
             let may_fetch = (is_member && peer == sponsor)
                 || (ledger.holders.iter()).any(|address| peer_of(address).ok() == Some(peer))
-                || (ledger.recipients()).any(|one| proven.iter().any(|proven| proven == one));
+                || ledger.may_recover(&proven, &root);
             if may_fetch && ledger.find(&root).is_some() {
                 let store = Some(self.store(&account)?);
                 let loan = Loan { root, to, sponsor };
@@ -274,12 +285,15 @@ impl Service {
         Ok(found)
     }
 
-    fn store(&self, account: &Account) -> Result<Arc<Store>, StoreError> {
-        if let Some(store) = lock(&self.stores).get(&account.id()) {
+    fn store(&self, account: &Account) -> Result<Arc<Store>, CopyError> {
+        let generation = account.ledger()?.store_generation;
+        if let Some((opened, store)) = lock(&self.stores).get(&account.id())
+            && *opened == generation
+        {
             return Ok(store.clone());
         }
         let store = Arc::new(Store::open_read(&account.store_directory(), "agent")?);
-        lock(&self.stores).insert(account.id(), store.clone());
+        lock(&self.stores).insert(account.id(), (generation, store.clone()));
         Ok(store)
     }
 
@@ -301,7 +315,7 @@ impl Service {
 }
 
 fn check_recipients(registration: &Registration) -> Result<(), Refusal> {
-    let mut recipients = registration.recipients.iter();
+    let mut recipients = registration.recipients.iter().chain(&registration.readers);
     match recipients.all(|text| usable_recipient(text).is_some()) {
         true => Ok(()),
         false => Err(Refusal::Malformed),

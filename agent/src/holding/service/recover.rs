@@ -27,15 +27,17 @@ use crate::{
             nonce_prefix,
         },
     },
-    log::{Event, OwnLog, now_ms, open_followed},
+    log::{Event, OwnLog, key_history, now_ms, open_followed, open_own},
 };
 
 /// Length of the periods in seconds. A nonce is valid in its period and the next.
 const PERIOD_S: u64 = 5 * 60;
 /// Time for which a proof lets a client ask for snapshots.
 const PROOF_LIFETIME: Duration = Duration::from_secs(7 * 24 * 60 * 60);
-/// Maximum number of proofs for one recipient in [`PROOF_WINDOW`]. Each is an entry in the log.
-const PROOFS_MAX: usize = 32;
+/// Maximum number of valid proofs for one recipient. A new one replaces the oldest.
+const PROOFS_MAX: usize = 1024;
+/// Maximum number of proofs for one recipient in [`PROOF_WINDOW`] that get an entry in the log.
+const LOGGED_PROOFS_MAX: usize = 32;
 const PROOF_WINDOW: Duration = Duration::from_secs(60 * 60);
 /// The number of nonces is a multiple of this, so that strangers cannot count the recipients.
 const NONCES_STEP: usize = 8;
@@ -76,7 +78,14 @@ impl Service {
         let mut encrypted: Vec<Blob> = recipients.iter().filter_map(encrypt).collect();
         encrypted.sort_by(|a, b| a.0.cmp(&b.0));
         let is_last = pages.next().is_none();
-        Ok(Answer::Nonces { encrypted, is_last })
+        let home = self.home.path();
+        let has_damage = !Account::unreadable(home)?.is_empty()
+            || Account::list(home)?.iter().any(|one| one.ledger().is_err());
+        Ok(Answer::Nonces {
+            encrypted,
+            is_last,
+            has_damage,
+        })
     }
 
     pub(super) fn prove(&self, client: PeerId, nonce: &blake3::Hash) -> Result<Answer, CopyError> {
@@ -89,23 +98,18 @@ impl Service {
         let recipient = recipient.ok_or(Refusal::NotHeld)?;
         let accounts = self.accounts_of(std::slice::from_ref(&recipient))?;
         if !self.proven_recipients(&client).contains(&recipient) {
-            let recent = |proof: &&Proof| {
-                proof.recipient == recipient && proof.time.elapsed() < PROOF_WINDOW
-            };
-            if lock(&self.proofs).iter().filter(recent).count() >= PROOFS_MAX {
-                return Err(Refusal::Busy.into());
-            }
             let event = |account: &Account| Event {
                 peer: Some(client.to_string()),
                 subject: vec![genesis(&account.terms.owner)],
                 ..Event::success(Action::RECOVER)
             };
-            self.record(&accounts.iter().map(event).collect::<Vec<_>>())?;
-            lock(&self.proofs).push(Proof {
-                client,
-                recipient,
-                time: Instant::now(),
-            });
+            let events: Vec<Event> = accounts.iter().map(event).collect();
+            // Neither a thief nor a log that cannot be written may keep an owner from its copies.
+            if self.add_proof(client, recipient) >= LOGGED_PROOFS_MAX {
+                tracing::warn!(%client, "too many recoveries to record this one in the log");
+            } else if let Err(error) = self.record(&events) {
+                tracing::warn!(%client, %error, "cannot record a recovery in the log");
+            }
         }
         let owners = accounts.into_iter().map(|account| Owner {
             account: account.id(),
@@ -117,9 +121,38 @@ impl Service {
         })))
     }
 
+    /// Returns the number of earlier proofs for the recipient in [`PROOF_WINDOW`].
+    fn add_proof(&self, client: PeerId, recipient: String) -> usize {
+        let mut proofs = lock(&self.proofs);
+        let earlier = || {
+            proofs
+                .iter()
+                .enumerate()
+                .filter(|(_, proof)| proof.recipient == recipient)
+        };
+        let recent = earlier()
+            .filter(|(_, proof)| proof.time.elapsed() < PROOF_WINDOW)
+            .count();
+        let oldest = earlier().next().map(|(index, _)| index);
+        if let Some(oldest) = oldest.filter(|_| earlier().count() >= PROOFS_MAX) {
+            proofs.remove(oldest);
+        }
+        proofs.push(Proof {
+            client,
+            recipient,
+            time: Instant::now(),
+        });
+        recent
+    }
+
     pub(super) fn list(&self, client: &PeerId, account: &str) -> Result<Answer, CopyError> {
         let ledger = self.proven_account(client, account)?.ledger()?;
-        let snapshots = ledger.copies.iter().map(|copy| HeldSnapshot {
+        let proven = self.proven_recipients(client);
+        let copies = ledger
+            .copies
+            .iter()
+            .filter(|copy| ledger.may_recover(&proven, &copy.root));
+        let snapshots = copies.map(|copy| HeldSnapshot {
             root: copy.root,
             since: copy.since,
             kept_until: copy.kept_until,
@@ -133,7 +166,11 @@ impl Service {
         account: &str,
         first: u64,
     ) -> Result<Answer, CopyError> {
-        let owner = self.proven_account(client, account)?.terms.owner;
+        let account = self.proven_account(client, account)?;
+        if !account.ledger()?.is_owner(&self.proven_recipients(client)) {
+            return Ok(Answer::Done);
+        }
+        let owner = account.terms.owner;
         let Some(log) = open_followed(self.home.path(), &genesis(&owner))? else {
             return Ok(Answer::Done);
         };
@@ -189,10 +226,15 @@ impl Service {
         let (home, peer) = (&self.home, self.home.peer_id());
         let recipients = home.default_recipients().map_err(PeerError::from)?;
         let recipients = recipients.strings().filter(|one| one.starts_with("age1"));
+        // `vkey` refuses a log that may be out of date, but a recovery signs nothing with it.
+        let log = match open_own(home.path())? {
+            Some(log) => key_history(&log)?.key().clone(),
+            None => OwnLog::new(home, self.agent.session).vkey(now_ms())?,
+        };
         Ok(Invite {
             peer,
             addresses: vec![Multiaddr::from(Protocol::P2p(peer))],
-            log: OwnLog::new(home, self.agent.session).vkey(now_ms())?,
+            log,
             witness: Some(home.witness_key().map_err(PeerError::from)?.key().clone()),
             recipients: recipients.take(RECIPIENTS_MAX).map(str::to_owned).collect(),
         })

@@ -136,18 +136,28 @@ impl DropArgs {
                 .with_hint("nothing was changed; pass `--yes` to delete them for good"));
         }
         let roots: Vec<Cid> = copies.iter().map(|copy| copy.root).collect();
-        // The entries come first: no copy may vanish without a trace.
-        for roots in roots.chunks(SUBJECTS_MAX) {
-            context.caller(&home).record(Event {
-                subject: roots.to_vec(),
-                details: vec![("owner", account.terms.owner.peer.to_string())],
-                ..Event::success(Action::HOLD_RELEASE)
-            })?;
-        }
+        let record = || {
+            roots.chunks(SUBJECTS_MAX).try_for_each(|roots| {
+                let event = Event {
+                    subject: roots.to_vec(),
+                    details: vec![("owner", account.terms.owner.peer.to_string())],
+                    ..Event::success(Action::HOLD_RELEASE)
+                };
+                context.caller(&home).record(event).map(drop)
+            })
+        };
+        // The entries come first, unless there is no room for them: no copy may vanish without a trace.
+        let is_recorded = match record() {
+            Err(_) if account.is_disk_full() => false,
+            recorded => recorded.map(|()| true)?,
+        };
         let dropped = JsonDropped {
             snapshots: roots.len(),
-            bytes: account.drop_copies(&BTreeSet::from_iter(roots), &context.progress)?,
+            bytes: account.drop_copies(&BTreeSet::from_iter(roots.clone()), &context.progress)?,
         };
+        if !is_recorded {
+            record()?;
+        }
         let text = format!("{} freed", Size(dropped.bytes));
         context.ui.print_result("dropped", &dropped, text)
     }

@@ -37,8 +37,10 @@ pub(super) struct HoldOptions {
 /// Quota of an owner, and its use.
 #[derive(Serialize)]
 pub(in crate::commands) struct JsonHold {
-    snapshots: usize,
-    used_bytes: u64,
+    snapshots: Option<usize>,
+    used_bytes: Option<u64>,
+    /// Reason why the copies cannot be read.
+    damage: Option<String>,
     quota_bytes: u64,
     keep_at_least: String,
 }
@@ -114,24 +116,31 @@ impl HoldOptions {
 }
 
 impl JsonHold {
-    pub(in crate::commands) fn of(account: &Account) -> Result<Self, CliError> {
-        Ok(Self {
-            snapshots: account.ledger()?.copies.len(),
-            used_bytes: account.used()?,
+    /// Also returns the error if the account is damaged.
+    pub(in crate::commands) fn of(account: &Account) -> (Self, Option<CliError>) {
+        let used = account.used().map_err(CliError::from);
+        let hold = Self {
+            snapshots: account.roots().ok().map(|roots| roots.len()),
+            used_bytes: used.as_ref().ok().copied(),
+            damage: used.as_ref().err().map(ToString::to_string),
             quota_bytes: account.terms.quota,
             keep_at_least: format!("{:#}", account.terms.keep_at_least),
-        })
+        };
+        (hold, used.err())
     }
 }
 
 impl fmt::Display for JsonHold {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (used, quota) = (Size(self.used_bytes), Size(self.quota_bytes));
-        let plural = if self.snapshots == 1 { "" } else { "s" };
+        let (Some(snapshots), Some(used)) = (self.snapshots, self.used_bytes) else {
+            return write!(f, "DAMAGED: {}", self.damage.as_deref().unwrap_or_default());
+        };
+        let (used, quota) = (Size(used), Size(self.quota_bytes));
+        let plural = if snapshots == 1 { "" } else { "s" };
         write!(
             f,
-            "{} snapshot{plural} held in {used} of {quota}, for at least {}",
-            self.snapshots, self.keep_at_least
+            "{snapshots} snapshot{plural} held in {used} of {quota}, for at least {}",
+            self.keep_at_least
         )
     }
 }

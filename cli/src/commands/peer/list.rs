@@ -47,7 +47,7 @@ pub(super) fn print_member(
     let connected = status.map(|status| status.peers.iter().any(|other| other.peer == peer));
     let account = hold::account_of(home, &member.invite.peer)?;
     let shown = JsonMember {
-        hold: account.as_ref().map(JsonHold::of).transpose()?,
+        hold: account.as_ref().map(|account| JsonHold::of(account).0),
         name: member.name.as_ref().map(Name::to_string),
         roles: member.roles.iter().map(|role| role.as_str()).collect(),
         entries: kept.map_or(0, |kept| kept.head().size),

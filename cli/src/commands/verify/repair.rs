@@ -107,7 +107,11 @@ pub(in crate::commands) fn repair_snapshots(
 fn repair_held(context: &Context, home: &Home) -> Result<(), CliError> {
     let mut result = Ok(());
     for account in Account::list(home.path())? {
-        for root in account.roots()? {
+        let roots = account.roots().unwrap_or_else(|error| {
+            result = Err(error.into());
+            Vec::new()
+        });
+        for root in roots {
             context.stop_if_interrupted()?;
             match holding::repair(context.caller(home), &root) {
                 Ok(0) => {}

@@ -22,6 +22,12 @@ impl Explain for PeerError {
             Self::NoIdentity => failed(
                 "pass the identity of a recipient in recipients.txt of the lost home, or ask another holder",
             ),
+            Self::DamagedRecords => failed(
+                "ask its operator to run `souverain status` and to restore the file that it names, or ask another holder",
+            ),
+            Self::Store { owner, .. } => unverified(format!(
+                "`souverain verify --all --repair` fetches lost blocks again; if the index is lost, `souverain peer drop {owner}` empties the store, and the owner sends the snapshots that it still has"
+            )),
             Self::Account(_) => failed(
                 "restore the file from a backup, or move its directory out of the home and run `souverain peer add INVITE --hold SIZE`",
             ),
