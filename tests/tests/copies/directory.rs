@@ -1,4 +1,4 @@
-//! Directories as holders, and what all holders share: plans, the agent, `status` and `forget`.
+//! Directories as holders, and what all holders share: `status` and `forget`.
 
 use std::{fs, os::unix::fs::FileExt, path::PathBuf, process::Command};
 
@@ -7,18 +7,17 @@ use souverain_tests::{
     disk::SmallDisk,
     federation::wait_until,
     program::{CommandOutput, Sandbox, tree},
-    running::RunningAgent,
 };
 
 use super::{add_file, copies, copy, export, later, restore, states};
 
-fn with_disk(options: &[&str]) -> Sandbox {
+pub(super) fn with_disk(options: &[&str]) -> Sandbox {
     let home = Sandbox::new();
     home.ok(&[&["copy", "add", "disk", "./disk"], options].concat());
     home
 }
 
-fn is_restorable(home: &Sandbox, cids: &[&str]) -> bool {
+pub(super) fn is_restorable(home: &Sandbox, cids: &[&str]) -> bool {
     restore(
         &home.path("disk").to_string_lossy(),
         &Options::default(),
@@ -116,38 +115,6 @@ fn check_finds_rot_and_sends_the_blocks_again() {
 }
 
 #[test]
-fn disk_that_is_away_for_a_month_gets_everything_afterwards() {
-    let home = with_disk(&[]);
-    add_file(&home, 0, 1000);
-    home.ok(&[
-        "plan",
-        "add",
-        "nightly",
-        "data",
-        "--copy-to",
-        "disk",
-        "--keep-last",
-        "1",
-    ]);
-    home.ok(&["run", "nightly"]);
-    fs::rename(home.path("disk"), home.path("away")).expect("renames");
-    fs::create_dir(home.path("disk")).expect("a mount point");
-    for day in [1, 30] {
-        add_file(&home, day.into(), 1000);
-        later(day, &home, &["run", "nightly"]).failed(1, "mount the disk");
-    }
-    later(30, &home, &["copy", "test"]).failed(1, "mount the disk");
-    assert_eq!(states(&home), ["unconfirmed", "failed", "failed"]);
-    assert!(tree(&home.path("disk")).is_empty());
-    fs::rename(home.path("away"), home.path("disk")).expect("renames");
-    add_file(&home, 31, 1000);
-    let _ = later(31, &home, &["run", "nightly"]).succeeded();
-    assert_eq!(states(&home), ["copied"]);
-    assert!(is_restorable(&home, &[&home.snapshot_cids()[0]]));
-    let _ = later(31, &home, &["status"]).succeeded();
-}
-
-#[test]
 fn full_disk_fails_the_copy_until_it_has_room() {
     let home = Sandbox::new();
     fs::create_dir(home.path("disk")).expect("a mount point");
@@ -209,60 +176,6 @@ fn last_complete_copy_stays_until_its_successor_has_arrived() {
     copy(&home, &new, "disk");
     home.ok(&["prune"]);
     assert_eq!(states(&home), ["copied"]);
-}
-
-#[test]
-fn agent_copies_each_export_and_releases_forgotten_ones() {
-    let home = with_disk(&["--exports", "all"]);
-    // A holder whose limit stops all transfers must delay neither the other one nor the end of the agent.
-    home.ok(&[
-        "copy",
-        "add",
-        "slow",
-        "./slow",
-        "--exports",
-        "all",
-        "--limit",
-        "0",
-    ]);
-    let agent = RunningAgent::start(&home, &[]);
-    let [old, new] = [1, 2].map(|number| export(&home, number, 1000));
-    wait_until("the agent copies", || {
-        (states(&home) == ["copied", "pending", "copied", "pending"]).then_some(())
-    });
-    home.ok(&["forget", &old, "--yes"]);
-    wait_until("the agent releases", || {
-        (states(&home) == ["copied", "pending"]).then_some(())
-    });
-    // The agent makes way for commands, and applies new options.
-    home.ok(&[
-        "copy",
-        "add",
-        "slower",
-        "./slower",
-        "--exports",
-        "all",
-        "--limit",
-        "0",
-    ]);
-    home.ok(&["copy", "remove", "slow"]);
-    home.ok(&["copy", "add", "slower", "./slower", "--limit", "1MiB"]);
-    wait_until("the limit applies", || {
-        (states(&home) == ["copied", "copied"]).then_some(())
-    });
-    home.ok(&[
-        "copy",
-        "add",
-        "slow",
-        "./slow",
-        "--exports",
-        "all",
-        "--limit",
-        "0",
-    ]);
-    let _ = agent.stop();
-    assert!(is_restorable(&home, &[&new]) && !is_restorable(&home, &[&old]));
-    later(2, &home, &["status"]).failed(1, "waiting since");
 }
 
 #[test]
@@ -340,34 +253,6 @@ fn new_disk_at_the_same_path_has_no_copies() {
     assert_eq!(states(&home), ["pending"]);
     home.ok(&["copy", "test"]);
     assert!(is_restorable(&home, &[&cid]));
-}
-
-#[test]
-fn run_fails_and_forgets_nothing_once_the_agent_has_failed_to_copy() {
-    let home = with_disk(&[]);
-    add_file(&home, 0, 1000);
-    home.run(&["plan", "add", "nightly", "data", "--copy-to", "dsk"])
-        .failed(2, "no holder dsk");
-    home.ok(&[
-        "plan",
-        "add",
-        "nightly",
-        "data",
-        "--copy-to",
-        "disk",
-        "--keep-last",
-        "1",
-    ]);
-    fs::rename(home.path("disk"), home.path("away")).expect("renames");
-    let agent = RunningAgent::start(&home, &[]);
-    assert!(home.ok(&["run", "nightly"]).contains("copy queued"));
-    wait_until("the agent fails", || {
-        (states(&home) == ["failed"]).then_some(())
-    });
-    add_file(&home, 1, 1000);
-    home.run(&["run", "nightly"]).failed(1, "mount the disk");
-    assert_eq!(home.snapshot_cids().len(), 2);
-    let _ = agent.stop();
 }
 
 #[test]

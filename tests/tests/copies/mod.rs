@@ -1,5 +1,6 @@
 //! Copies in directories and buckets.
 
+mod automatic;
 mod bucket;
 mod cuts;
 mod directory;
