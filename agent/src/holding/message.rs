@@ -114,7 +114,7 @@ pub enum Answer {
     Kept {
         kept_for_s: u64,
     },
-    /// One hash for each block; only zeros for a missing or damaged one.
+    /// Hashes of the blocks, in order; only zeros for a missing or damaged one.
     Hashes(#[serde(with = "texts")] Vec<blake3::Hash>),
     Nonces {
         encrypted: Vec<Blob>,

@@ -1,6 +1,6 @@
 //! An IPFS Cluster as a holder. The cluster chooses the number of replicas, and reports which peers have them.
 //!
-//! Its API cannot tell which blocks exist. So a copy leaves out the blocks of recent snapshots that are pinned there, and
+//! The API cannot tell which blocks exist. So a copy leaves out the blocks of recent snapshots that are pinned there, and
 //! prefers the peers that have those.
 
 use std::{

@@ -64,7 +64,7 @@ pub(crate) struct Args {
 enum Exports {
     /// Every export of this home, also the earlier ones
     All,
-    /// Those that a plan or `souverain copy` sends to it
+    /// Snapshots that a plan or `souverain copy` sends to it
     Named,
 }
 

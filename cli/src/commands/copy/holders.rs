@@ -12,7 +12,7 @@ pub(crate) struct ListArgs {}
 
 /// Stop using a holder
 ///
-/// Its copies stay where they are, and this home no longer checks or releases them. Adding a directory or bucket again finds them.
+/// The copies stay where they are, and this home no longer checks or releases them. Adding a directory or bucket again finds them.
 #[derive(Debug, clap::Args)]
 pub(crate) struct RemoveArgs {
     /// Name of the holder

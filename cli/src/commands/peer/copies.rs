@@ -30,7 +30,7 @@ pub(crate) struct ListArgs {
 
 /// Delete copies that this node holds for a peer, even before their minimum time has passed
 ///
-/// They may be the last copies of their owner. An owner who still has a snapshot sends it again, unless its quota is 0: see
+/// The owner may have no other copies. An owner who still has a snapshot sends it again, unless its quota is 0: see
 /// `souverain peer add --hold`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct DropArgs {
