@@ -313,3 +313,13 @@ fn restore_does_not_replace_a_holder() {
         .failed(1, "packs");
     assert_eq!(tree(&home.path("disk")), before);
 }
+
+#[test]
+fn damaged_block_in_the_home_is_not_copied() {
+    let home = with_disk(&[]);
+    let cid = export(&home, 1, 1 << 20);
+    flip_a_byte(&home.home().join("packs/00000000.car"), false);
+    home.run(&["copy", &cid, "--to", "disk"])
+        .failed(3, "damaged in this home");
+    assert_eq!(states(&home), ["failed"]);
+}
