@@ -137,18 +137,6 @@ fn prune_deletes_all_versions_after_their_locks_have_ended() {
     settings.save(&home.home()).expect("saves");
     copy(&home, &cid, "vault");
     home.ok(&["forget", &cid, "--all", "--yes"]);
-    let until = copies(&home)
-        .pop()
-        .map(|copy| copy["kept_until"].as_str().expect("a time").to_owned());
-    let seconds = |until: String| {
-        clock::now()
-            .duration_until(until.parse().expect("a time"))
-            .as_secs()
-    };
-    // Nothing signals the end of a lock.
-    std::thread::sleep(std::time::Duration::from_secs(
-        until.map_or(0, seconds).max(0).unsigned_abs(),
-    ));
     wait_until("the locks end", || {
         home.ok(&["prune"]);
         copies(&home).is_empty().then_some(())
