@@ -7,6 +7,7 @@ use std::{
 
 use crate::souverain::{Sandbox, running::RunningAgent, write_tree};
 use serde_json::Value;
+use souverain_tests::loopback::Trap;
 
 fn status(sandbox: &Sandbox) -> Value {
     let ran = sandbox.run(&["agent", "status", "--json"]).succeeded();
@@ -96,7 +97,7 @@ fn http_server_has_no_gateway_without_the_option() {
         .run(&["agent", "run", "--gateway"])
         .failed(2, "--http");
     other
-        .run(&["agent", "run", "--http", "localhost:80"])
+        .run(&["agent", "run", "--http", "localhost:0"])
         .failed(2, "invalid address");
 }
 
@@ -234,18 +235,12 @@ fn prints_listening_addresses_as_json() {
 #[test]
 fn rejects_invalid_addresses() {
     let home = &homes(1)[0];
+    let trap = Trap::start();
+    let taken = format!("/ip4/127.0.0.1/tcp/{}", trap.address.port());
     for (args, code, text) in [
-        (["--listen", "127.0.0.1:4001"], 2, "invalid value"),
-        (
-            ["--listen", "/ip4/203.0.113.7/tcp/0"],
-            1,
-            "/ip4/203.0.113.7/tcp/0",
-        ),
-        (
-            ["--peer", "/ip4/127.0.0.1/tcp/4001"],
-            1,
-            "does not end with a peer id",
-        ),
+        (["--listen", &trap.address.to_string()], 2, "invalid value"),
+        (["--listen", &taken], 1, &taken),
+        (["--peer", &taken], 1, "does not end with a peer id"),
     ] {
         let ran = home.run(&[&["agent", "run"], &args[..]].concat());
         assert!(ran.stderr.contains("Hint: ") || code == 2, "{ran:?}");
@@ -253,6 +248,7 @@ fn rejects_invalid_addresses() {
         assert!(!ran.stderr.lines().any(is_empty_cause), "{ran:?}");
         ran.failed(code, text);
     }
+    trap.assert_unused();
 }
 
 #[test]

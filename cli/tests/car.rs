@@ -7,6 +7,7 @@ use protocol::{
     car::{Reader, Writer},
     unixfs::{BuildError, Node, directory},
 };
+use souverain_tests::loopback;
 
 use crate::souverain::{Sandbox, write_tree};
 
@@ -208,7 +209,7 @@ fn verify_names_the_type_of_unverifiable_files() {
     let print = |args: &[&str], file: &str| {
         fs::write(sandbox.path(file), sandbox.ok(args)).expect("writes");
     };
-    let address = ["--address", "/ip4/192.0.2.1/tcp/4001"];
+    let address = ["--address", &loopback::closed_multiaddr()];
     print(&[&["peer", "invite"][..], &address].concat(), "invite.txt");
     print(&["log", "vkey"], "vkey.txt");
     fs::write(sandbox.path("policy.txt"), "quorum none\n").expect("writes");

@@ -6,6 +6,8 @@ use std::{
     process::{Command, Stdio},
 };
 
+use souverain_tests::loopback::{self, SocketTrap};
+
 use crate::souverain::{CommandOutput, Sandbox, souverain, write_tree};
 
 fn sandbox() -> Sandbox {
@@ -118,9 +120,11 @@ fn unreadable_files_fail_the_export_or_are_skipped() {
     sandbox
         .run(&["export", "ftp:x"])
         .failed(2, "Hint: a SOURCE is");
+    let socket = SocketTrap::at(&sandbox.path("socket"));
     sandbox
-        .run(&["export", "/dev/null"])
+        .run(&["export", "socket"])
         .failed(1, "Hint: a SOURCE is");
+    socket.assert_unused();
     let secret = sandbox.path("tree/secret");
     fs::write(&secret, "x").expect("writes");
     fs::set_permissions(&secret, fs::Permissions::from_mode(0o000)).expect("hides");
@@ -139,7 +143,8 @@ fn unreadable_files_fail_the_export_or_are_skipped() {
 #[test]
 fn warns_of_password_in_arguments_without_repeating_it() {
     let sandbox = sandbox();
-    let ran = sandbox.run(&["export", "postgres://me:hunter2@127.0.0.1:1/db"]);
+    let url = format!("postgres://me:hunter2@{}/db", loopback::closed());
+    let ran = sandbox.run(&["export", &url]);
     assert_eq!(ran.code, Some(1), "{ran:?}");
     assert!(ran.stderr.contains("Warning: "), "{ran:?}");
     assert_eq!(ran.stderr.matches("password").count(), 1, "{ran:?}");

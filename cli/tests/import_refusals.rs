@@ -7,6 +7,8 @@ use std::{
     process::Command,
 };
 
+use souverain_tests::loopback;
+
 use crate::souverain::{CommandOutput, Sandbox};
 
 /// Creates a home with a snapshot of the directory `data`, and returns it with the CID.
@@ -187,7 +189,7 @@ fn restores_from_a_copied_home_with_an_unconfirmed_log() {
     let (sandbox, cid) = exported();
     let member = Sandbox::new();
     member.ok(&["init"]);
-    let invite = member.ok(&["peer", "invite", "--address", "/ip4/127.0.0.1/tcp/1"]);
+    let invite = member.ok(&["peer", "invite", "--address", &loopback::closed_multiaddr()]);
     sandbox.ok(&["peer", "add", &invite]);
     assert!(is_done(&sandbox, "cp", &["-a", "home", "copy"]));
     let args = ["--home", "copy", "import", &cid, "--into", "restored"];

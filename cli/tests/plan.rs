@@ -2,6 +2,8 @@
 
 use std::{fs, os::unix::fs::PermissionsExt};
 
+use souverain_tests::loopback::Trap;
+
 use crate::souverain::{CommandOutput, Sandbox, write_tree};
 
 /// Creates a home, and a directory to export.
@@ -67,7 +69,8 @@ fn adds_plan_with_options_of_other_commands() {
     // Comments stay.
     let path = sandbox.home().join("plans.toml");
     fs::write(&path, format!("# mine\n{}", plans(&sandbox))).expect("writes");
-    sandbox.ok(&["plan", "add", "hourly", "/srv/x"]);
+    let missing = sandbox.path("missing");
+    sandbox.ok(&["plan", "add", "hourly", &missing.to_string_lossy()]);
     assert!(plans(&sandbox).starts_with("# mine\n[nightly]"));
     let listed = sandbox.ok(&["plan", "list"]);
     let names: Vec<_> = listed.lines().map(|line| line.split(' ').next()).collect();
@@ -83,7 +86,10 @@ fn refuses_invalid_plans_and_secrets() {
     sandbox
         .run(&["plan", "add", "a b", "tree"])
         .failed(2, "cannot be the name of a plan");
-    let ran = sandbox.run(&["plan", "add", "x", "postgres://me:hunter2@db/shop"]);
+    let trap = Trap::start();
+    let url = format!("postgres://me:hunter2@{}/shop", trap.address);
+    let ran = sandbox.run(&["plan", "add", "x", &url]);
+    trap.assert_unused();
     assert!(!ran.stderr.contains("hunter2"), "{ran:?}");
     ran.failed(2, "password of a URL").failed(2, "~/.pgpass");
     assert!(!sandbox.home().join("plans.toml").exists());

@@ -5,6 +5,7 @@ use std::{net::TcpListener, process::Stdio, time::Duration};
 use crate::souverain::{CommandOutput, Sandbox, running::RunningAgent, write_tree};
 use protocol::block::{raw_cid, sha256};
 use serde_json::Value;
+use souverain_tests::loopback;
 
 /// A node with a snapshot of a directory.
 struct Source {
@@ -339,8 +340,13 @@ fn error_names_unreachable_peer() {
     let transport = address.split("/p2p/").next().unwrap_or_default();
     let reason = format!(": Connection refused at {transport}\"");
     assert!(ran.stdout.contains(&reason), "{ran:?}");
-    home.run(&["pull", &source.root, "--peer", "/ip4/127.0.0.1/tcp/1"])
-        .failed(1, "does not end with a peer id");
+    home.run(&[
+        "pull",
+        &source.root,
+        "--peer",
+        &loopback::closed_multiaddr(),
+    ])
+    .failed(1, "does not end with a peer id");
     home.run(&["pull", "bafybeig", "--peer", &address])
         .failed(2, "an abbreviated CID works only");
 }

@@ -2,6 +2,8 @@
 
 use std::process::Stdio;
 
+use souverain_tests::loopback::Trap;
+
 use crate::souverain::{CommandOutput, Sandbox, souverain};
 
 #[test]
@@ -20,6 +22,8 @@ fn commands_of_other_backup_programs_are_explained() {
 
 #[test]
 fn invalid_command_line_exits_with_2() {
+    let trap = Trap::start();
+    let mysql = format!("mysql://{}/d", trap.address);
     let cases: &[&[&str]] = &[
         &[],
         &["nonsense"],
@@ -38,7 +42,7 @@ fn invalid_command_line_exits_with_2() {
         &["get", "short", "d"],
         &["show", ""],
         &["get", "bafybeig", ""],
-        &["export", "mysql://h/d"],
+        &["export", &mysql],
         &["export", "parquet:x"],
         &["export", ""],
         &["export", "sqlite:"],
@@ -46,7 +50,7 @@ fn invalid_command_line_exits_with_2() {
         &["init", "--recipient-only", "--to", "age1x"],
         &["import", "made.car", "--into", ""],
         &["import", "made.car", "--into", "sqlite:"],
-        &["import", "made.car", "--into", "mysql://h/d"],
+        &["import", "made.car", "--into", &mysql],
         &["recipients", "add", "bafybeig", "age1x"],
     ];
     let sandbox = Sandbox::new();
@@ -71,6 +75,7 @@ fn invalid_command_line_exits_with_2() {
             "{ran:?}"
         );
     }
+    trap.assert_unused();
 }
 
 #[test]

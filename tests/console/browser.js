@@ -9,7 +9,8 @@ export const projectPath = (...parts) => join(process.env.PROJECT, ...parts);
 
 export function launch() {
   const executablePath = execFileSync('sh', ['-c', 'command -v chromium'], { encoding: 'utf8' }).trim();
-  const args = ['--font-render-hinting=none', '--disable-lcd-text', '--disable-gpu'];
+  const onlyLoopback = '--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost';
+  const args = ['--font-render-hinting=none', '--disable-lcd-text', '--disable-gpu', onlyLoopback];
   return chromium.launch({ executablePath, args, timeout: TIMEOUT_MS });
 }
 

@@ -292,7 +292,7 @@ test('the audit of a tenant is shown in both languages, and its HTML file is acc
   await show('audit?tenant=papeterie-huet');
   await verdict('papeterie-huet has no audit yet.');
   await server.shell(`export SOUVERAIN_HOME=tenants/papeterie-huet
-    souverain audit state law --by '<b>M. Keller</b>' --answer '<img src=http://127.0.0.1:1/> French law'
+    souverain audit state law --by '<b>M. Keller</b>' --answer '<img src=missing.png> French law'
     souverain audit --html audit.html || test $? = 1`);
   await refresh();
   await verdict('a copy is in an unknown place');

@@ -14,6 +14,7 @@ pub mod http;
 pub mod kubo;
 pub mod litewitness;
 pub mod log;
+pub mod loopback;
 pub mod member;
 pub mod node;
 pub mod npm;

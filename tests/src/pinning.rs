@@ -9,7 +9,13 @@ use bytes::Bytes;
 use hyper::{Method, Request, Response};
 use serde_json::{Value, json};
 
-use crate::http::{Body, HttpServer, body, reply};
+use crate::{
+    http::{Body, HttpServer, body, reply},
+    loopback,
+};
+
+/// Peer id of the node that the service names in its answers.
+const DELEGATE: &str = "12D3KooWDpJ7As7BWAwRMfu1VU2WCqNjvq387JEYKDBj4kx6nXTN";
 
 /// A pin request that the service has stored.
 #[derive(Clone, Debug)]
@@ -127,7 +133,7 @@ fn failure(status: u16, reason: &str) -> Response<Body> {
 fn status(asked: &StoredRequest) -> Value {
     json!({
         "requestid": asked.id, "status": asked.status, "created": asked.created, "pin": asked.pin,
-        "delegates": ["/ip4/203.0.113.1/tcp/4001/p2p/12D3KooWDpJ7As7BWAwRMfu1VU2WCqNjvq387JEYKDBj4kx6nXTN"],
+        "delegates": [format!("{}/p2p/{DELEGATE}", loopback::closed_multiaddr())],
         "info": { "status_details": format!("it is {}", asked.status) },
     })
 }

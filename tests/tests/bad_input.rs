@@ -12,6 +12,7 @@ use std::{
 use protocol::block::CODEC_DAG_PB;
 use rustix::process::{Pid, Signal, kill_process};
 use souverain_tests::{
+    loopback::Trap,
     packs::{self, BlockLocation},
     program::{CommandOutput, Sandbox, noise, note, tree},
 };
@@ -40,6 +41,9 @@ fn reports_invalid_requests() {
     fs::write(sandbox.path("junk"), noise(9, 5000)).expect("writes");
     fs::write(sandbox.path("empty"), "").expect("writes");
     let before = tree(&sandbox.path("data"));
+    let trap = Trap::start();
+    let [postgres, ftp] =
+        ["postgres", "ftp"].map(|scheme| format!("{scheme}://{}/x", trap.address));
     let cases: &[(&[&str], i32, &str)] = &[
         (
             &["import", UNKNOWN, "--into", "t"],
@@ -66,11 +70,7 @@ fn reports_invalid_requests() {
         (&["car", "import", "empty"], 3, "truncated"),
         (&["import", &cid, "--into", "data"], 1, "not empty"),
         (&["import", &cid, "--into", "junk"], 1, "not a directory"),
-        (
-            &["import", &cid, "--into", "postgres://h/d"],
-            1,
-            "cannot restore",
-        ),
+        (&["import", &cid, "--into", &postgres], 1, "cannot restore"),
         (&["import", &cid, "--into", "sqlite:t"], 1, "cannot restore"),
         (
             &["import", &cid, "--into", "t", "--stream", "x"],
@@ -98,12 +98,8 @@ fn reports_invalid_requests() {
             "no identity",
         ),
         (&["export", "absent"], 1, "cannot read"),
-        (&["export", "ftp://host/x"], 2, "unknown source"),
-        (
-            &["import", &cid, "--into", "ftp://host/t"],
-            2,
-            "unknown target",
-        ),
+        (&["export", &ftp], 2, "unknown source"),
+        (&["import", &cid, "--into", &ftp], 2, "unknown target"),
         (&["export", "data", "--to", "age1junk"], 2, "age1junk"),
         (&["get", &cid, "data"], 1, "not empty"),
         (&["car", "export", &cid, "junk"], 1, "already exists"),
@@ -114,6 +110,7 @@ fn reports_invalid_requests() {
         let _ = ran.failed(*code, text);
         assert!(!sandbox.path("t").exists(), "{args:?}");
     }
+    trap.assert_unused();
     for args in [
         &["import", &cid][..],
         &["import", &cid, "--into", "t", "--merge", "--replace"],
@@ -167,11 +164,8 @@ fn decrypts_nothing_without_the_right_identity() {
 fn reports_unusable_homes() {
     let (sandbox, cid) = exported();
     let none = Sandbox::empty();
-    for args in [
-        &["list"][..],
-        &["export", "/etc/hostname"],
-        &["verify", &cid],
-    ] {
+    fs::write(none.path("file"), "text").expect("writes");
+    for args in [&["list"][..], &["export", "file"], &["verify", &cid]] {
         let _ = none.run(args).failed(1, "is not the home of a node");
     }
     let version = sandbox.home().join("version");

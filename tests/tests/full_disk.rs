@@ -8,6 +8,7 @@ use std::{
 use souverain_tests::{
     disk::SmallDisk,
     federation::{export, origin, own_log_size, wait_until},
+    loopback,
     program::{CommandOutput, Sandbox, noise, tree},
     running::RunningAgent,
 };
@@ -89,10 +90,8 @@ fn failed_writes_to_a_full_disk_leave_no_files() {
         assert!(ran.stderr.contains(ROOM), "{args:?} {ran:#?}");
         assert_eq!(tree(&small), before, "{args:?}");
     }
-    let full = fs::File::options()
-        .write(true)
-        .open("/dev/full")
-        .expect("opens");
+    // The file has no name, so its space is free again when the program ends.
+    let full = tempfile::tempfile_in(&small).expect("creates");
     let to_full = sandbox
         .command(&["car", "export", &cid, "-"])
         .stdout(full)
@@ -209,7 +208,7 @@ fn home_with_snapshots(sandbox: &Sandbox, run: impl Fn(&[&str]) -> CommandOutput
     });
     ok(&["share", &cids[0], "--with", "public"]);
     let other = Sandbox::new();
-    let address = ["--address", "/ip4/127.0.0.1/tcp/4001"];
+    let address = ["--address", &loopback::closed_multiaddr()];
     let invite = other.ok(&["peer", "invite", address[0], address[1]]);
     ok(&["peer", "add", &invite]);
     cids
@@ -251,7 +250,7 @@ fn everything_that_reads_works(
         &["verify", "x.car"],
         &["import", new, "--into", "t", "--dry-run"],
         &["peer", "list"],
-        &["peer", "invite", "--address", "/ip4/127.0.0.1/tcp/4001"],
+        &["peer", "invite", "--address", &loopback::closed_multiaddr()],
         &["log", "show", "--details"],
         &["log", "verify", "--vkey", vkey.trim()],
         &["log", "prove", "1", "-o", "proof"],

@@ -12,6 +12,10 @@ use souverain_tests::{
     program::{Sandbox, tree},
 };
 
+/// Absolute paths that lead into the sandbox, which is the working directory of the program.
+const ABSOLUTE: &str = "/proc/self/cwd/escaped";
+const ABSOLUTE_IDENTITY: &str = "/proc/self/cwd/home/identity.txt";
+
 /// Description, exit code, text of the error, and a function that builds the snapshot and returns its manifest.
 type Case = (&'static str, i32, &'static str, fn(&mut Forger) -> String);
 
@@ -51,7 +55,7 @@ const CASES: &[Case] = &[
         with_tar(f, &[file("a/../../escaped")]).encode()
     }),
     ("an absolute path", 3, "malicious", |f| {
-        with_tar(f, &[file("/tmp/souverain-escaped")]).encode()
+        with_tar(f, &[file(ABSOLUTE)]).encode()
     }),
     ("a device", 3, "malicious", |f| {
         with_tar(f, &[tar_entry("device", b'3', "", b"")]).encode()
@@ -60,7 +64,7 @@ const CASES: &[Case] = &[
         with_tar(f, &[tar_entry("out", b'2', "..", b""), file("out/escaped")]).encode()
     }),
     ("a link to a file outside", 3, "malicious", |f| {
-        with_tar(f, &[tar_entry("passwd", b'1', "/etc/passwd", b"")]).encode()
+        with_tar(f, &[tar_entry("key", b'1', ABSOLUTE_IDENTITY, b"")]).encode()
     }),
     ("a link to a file above", 3, "malicious", |f| {
         with_tar(f, &[tar_entry("key", b'1', "../home/identity.txt", b"")]).encode()
@@ -234,14 +238,13 @@ fn hostile_snapshots_are_refused_and_write_nothing() {
             );
         }
     }
-    assert!(!Path::new("/tmp/souverain-escaped").exists());
 }
 
 #[test]
 fn source_named_like_a_path_stays_in_the_target() {
     let sandbox = Sandbox::new();
     let reader = fs::read_to_string(sandbox.home().join("recipients.txt")).expect("reads");
-    for name in ["../escaped", "/tmp/souverain-escaped", "a/b", "..", ""] {
+    for name in ["../escaped", ABSOLUTE, "a/b", "..", ""] {
         let mut forger = Forger::new(&reader);
         let mut manifest = honest(&mut forger);
         let mut second = manifest.sources[0].clone();

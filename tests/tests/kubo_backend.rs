@@ -11,6 +11,7 @@ use std::{
 use serde_json::Value;
 use souverain_tests::{
     kubo::Kubo,
+    loopback::{self, Trap},
     packs::{self, BlockLocation},
     program::{CommandOutput, Sandbox, noise, note, tree},
     relay::{Break, Direction, Relay},
@@ -399,12 +400,14 @@ fn reports_missing_kubo_rights_before_the_export() {
 fn rejects_kubo_addresses_that_are_invalid_or_contain_secrets() {
     let source = source(8, 1);
     let root = source.ok(&["export", "tree"]);
+    let trap = Trap::start();
+    let address = trap.address;
     for backend in [
-        "kubo=http://me:hidden@127.0.0.1:1",
-        "kubo=ftp://me:hidden@x",
+        &format!("kubo=http://me:hidden@{address}"),
+        &format!("kubo=ftp://me:hidden@{address}"),
         "kubo=",
-        "kubo=127.0.0.1:5001",
-        "http://me:hidden@127.0.0.1:1",
+        &format!("kubo={address}"),
+        &format!("http://me:hidden@{address}"),
         "ipfs",
     ] {
         for verb in [&["pin", "add"][..], &["pull"], &["pin", "remove"]] {
@@ -413,6 +416,7 @@ fn rejects_kubo_addresses_that_are_invalid_or_contain_secrets() {
             assert!(!ran.stderr.contains("hidden"), "{ran:?}");
         }
     }
+    trap.assert_unused();
     source
         .run(&["pin", "add", &root])
         .failed(2, "choose where the snapshot is pinned");
@@ -421,9 +425,7 @@ fn rejects_kubo_addresses_that_are_invalid_or_contain_secrets() {
         let pull = [&["pull", absent][..], backend].concat();
         source.run(&pull).failed(2, "--peer");
     }
-    let free = std::net::TcpListener::bind("127.0.0.1:0").expect("binds");
-    let closed = format!("kubo=http://{}", free.local_addr().expect("an address"));
-    drop(free);
+    let closed = format!("kubo=http://{}", loopback::closed());
     source
         .run(&["pin", "list", "--backend", &closed])
         .failed(1, "cannot reach Kubo at");

@@ -9,6 +9,7 @@ use std::{
 
 use serde_json::Value;
 use souverain_tests::{
+    loopback::SocketTrap,
     program::{Sandbox, noise, tree},
     running::RunningAgent,
 };
@@ -383,8 +384,10 @@ fn rejects_unsuitable_target_before_fetching_data() {
     args[7] = "home";
     replace(&args, &["--yes"]).failed(1, "is the home of a node");
     assert!(target.path("back/files/mine").exists());
-    args[7] = "/dev/null";
+    let socket = SocketTrap::at(&target.path("socket"));
+    args[7] = "socket";
     target.run(&args).failed(1, "");
+    socket.assert_unused();
     let target_packs = target.home().join("packs");
     let size: u64 = fs::read_dir(target_packs)
         .expect("reads")

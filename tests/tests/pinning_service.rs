@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 use souverain_tests::{
     http::{Body, HttpServer, body, endless, reply},
     kubo::Kubo,
+    loopback::{self, Trap},
     pinning::FakeService,
     program::{Sandbox, noise},
     running::RunningAgent,
@@ -239,23 +240,26 @@ fn reports_a_rejected_token_before_the_export_without_printing_it() {
 
 #[test]
 fn adds_lists_and_removes_services() {
-    let (sandbox, _) = home("https://pin.example/psa");
+    let trap = Trap::start();
+    let (address, closed) = (
+        trap.address,
+        format!("http://localhost:{}", loopback::closed().port()),
+    );
+    let (sandbox, _) = home(&format!("https://{address}/psa"));
     let add = |name: &str, url: &str| {
         sandbox.run(&["pin", "service", "add", name, url, "--token-file", "token"])
     };
-    add("shelf", "https://pin.example").failed(1, "the pinning service shelf already exists");
-    add("plain", "http://pin.example").failed(2, "is not the https:// URL");
-    let secret = add("secret", "https://me:hidden@pin.example")
+    add("shelf", &format!("https://{address}"))
+        .failed(1, "the pinning service shelf already exists");
+    add("plain", &format!("ftp://{address}")).failed(2, "is not the https:// URL");
+    let secret = add("secret", &format!("https://me:hidden@{address}"))
         .failed(2, "which every user of this machine could read");
     assert!(!secret.stderr.contains("hidden"), "{secret:?}");
-    assert_eq!(
-        add("other", "http://localhost:1").succeeded().stdout,
-        "other\n"
-    );
+    assert_eq!(add("other", &closed).succeeded().stdout, "other\n");
     let list = ["pin", "service", "list"];
     assert_eq!(
         sandbox.ok(&list),
-        "other  http://localhost:1/\nshelf  https://pin.example/psa"
+        format!("other  {closed}/\nshelf  https://{address}/psa")
     );
     let known = answer(&sandbox, &list);
     assert_eq!(
@@ -270,6 +274,7 @@ fn adds_lists_and_removes_services() {
     sandbox
         .run(&["pin", "service", "remove", "shelf"])
         .failed(1, "there is no pinning service");
+    trap.assert_unused();
 }
 
 #[test]
@@ -365,7 +370,7 @@ fn rejects_answers_that_violate_the_api() {
             "another request",
         ),
     ];
-    let (sandbox, root) = home("https://pin.example");
+    let (sandbox, root) = home(&format!("https://{}", loopback::closed()));
     for (number, &(call, answer, code, what)) in cases.iter().enumerate() {
         let known = root.clone();
         let server = HttpServer::start(move |request| {

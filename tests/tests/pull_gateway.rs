@@ -13,14 +13,12 @@ use std::{
 use serde_json::Value;
 use souverain_tests::{
     kubo::Kubo,
+    loopback::{self, Trap},
     packs,
     program::{CommandOutput, Sandbox, noise, tree},
     running::RunningAgent,
     web::{ReceivedRequest, ScriptedServer, curl},
 };
-
-/// URL of a port on which nothing listens.
-const NOBODY: &str = "http://127.0.0.1:9";
 
 /// An exported directory, whose blocks test gateways can serve.
 struct Snapshot {
@@ -356,15 +354,21 @@ fn download_limit_covers_gateways_and_peers() {
 fn reports_unreachable_gateways() {
     let snapshot = Snapshot::new(1);
     let target = Sandbox::new();
-    fails(&target, &snapshot.root, &["--gateway", NOBODY], NOBODY);
-    let urls: Vec<String> = (1..=17).map(|n| format!("http://127.0.0.1:{n}")).collect();
+    let nobody = format!("http://{}", loopback::closed());
+    fails(&target, &snapshot.root, &["--gateway", &nobody], &nobody);
+    let traps: [Trap; 17] = std::array::from_fn(|_| Trap::start());
+    let urls = traps
+        .each_ref()
+        .map(|trap| format!("http://{}", trap.address));
     let mut many = vec!["pull", &snapshot.root];
     many.extend(urls.iter().flat_map(|url| ["--gateway", url]));
     target.run(&many).failed(2, "the limit is 16");
-    for bad in ["127.0.0.1:80", "ftp://host", "http://me:secret@host"] {
-        let ran = pull(&target, &snapshot.root, &["--gateway", bad]);
+    for start in ["", "ftp://", "http://me:secret@"] {
+        let bad = format!("{start}{}", traps[0].address);
+        let ran = pull(&target, &snapshot.root, &["--gateway", &bad]);
         assert_eq!(ran.code, Some(2), "{ran:#?}");
     }
+    traps.into_iter().for_each(Trap::assert_unused);
 }
 
 #[test]

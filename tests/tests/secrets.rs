@@ -1,9 +1,10 @@
 //! Secrets are never printed, logged or published, and only their owner can read them.
 
-use std::{fs, os::unix::fs::PermissionsExt, path::Path};
+use std::{fs, net::Ipv4Addr, os::unix::fs::PermissionsExt, path::Path};
 
 use rusqlite::Connection;
 use souverain_tests::{
+    loopback::{self, Trap},
     program::{CommandOutput, Sandbox},
     running::RunningAgent,
 };
@@ -214,7 +215,8 @@ fn does_not_repeat_secrets_in_arguments() {
         refused(&["list"], &[("SOUVERAIN_HOME", key)]);
         refused(&["list"], &[("SOUVERAIN_LOG", key)]);
     }
-    let url = format!("postgres://me:{PASSWORD}@db/shop");
+    let trap = Trap::start();
+    let url = format!("postgres://me:{PASSWORD}@{}/shop", trap.address);
     for args in [
         &["show", &url][..],
         &["show", &format!("--sample={url}")],
@@ -229,6 +231,7 @@ fn does_not_repeat_secrets_in_arguments() {
             assert!(matches!(ran.code, Some(1..=3)), "{args:?}: {ran:#?}");
         }
     }
+    trap.assert_unused();
     // The log does not contain any of them.
     let shown = sandbox.ok(&["log", "show", "--details"]);
     assert!(
@@ -244,26 +247,30 @@ fn does_not_repeat_passwords_in_malformed_database_urls() {
     let sandbox = &watched.sandbox;
     fs::write(sandbox.path("text"), "sealed").expect("writes");
     let cid = sandbox.ok(&["export", "text"]);
+    // A parser can take the user for the host, and can fall back to the default host or port.
+    let (me, db) = (Ipv4Addr::LOCALHOST, loopback::closed());
+    let (host, port) = (db.ip().to_string(), db.port().to_string());
+    let defaults = [("PGHOST", host.as_str()), ("PGPORT", &port)];
     for address in [
-        format!("host=db user=me password={PASSWORD}"),
-        format!("host=db password = '{PASSWORD}'"),
-        format!("Server=db;Pwd={PASSWORD};"),
-        format!("jdbc:postgresql://db/shop?user=me&password={PASSWORD}"),
-        format!("postgres:me:{PASSWORD}@db/shop"),
-        format!("postgres:/me:{PASSWORD}@db/shop"),
-        format!("postgres//me:{PASSWORD}@db/shop"),
-        format!("POSTGRES://me:{PASSWORD}@db/shop"),
+        format!("host={host} user=me password={PASSWORD}"),
+        format!("host={host} password = '{PASSWORD}'"),
+        format!("Server={host};Pwd={PASSWORD};"),
+        format!("jdbc:postgresql://{db}/shop?user=me&password={PASSWORD}"),
+        format!("postgres:{me}:{PASSWORD}@{db}/shop"),
+        format!("postgres:/{me}:{PASSWORD}@{db}/shop"),
+        format!("postgres//{me}:{PASSWORD}@{db}/shop"),
+        format!("POSTGRES://{me}:{PASSWORD}@{db}/shop"),
         format!("postgres:{PASSWORD}"),
-        format!("//me:{PASSWORD}@db/shop"),
-        format!("me:{PASSWORD}@db/shop"),
-        format!("me:\"\\{PASSWORD}\"@db/shop"),
-        format!("postgres://me:{PASSWORD}"),
-        format!("postgres://me:{PASSWORD}/shop"),
-        format!("postgres://me:{PASSWORD}?@db:x/shop"),
-        format!("postgres://me:/{PASSWORD}@db:x/shop"),
-        format!("postgresql://me:{PASSWORD}@[bad"),
-        format!("postgres://me%3A{PASSWORD}%40db:x/shop"),
-        format!("postgres%3A%2F%2Fme%3A{PASSWORD}%40db%2Fshop"),
+        format!("//{me}:{PASSWORD}@{db}/shop"),
+        format!("{me}:{PASSWORD}@{db}/shop"),
+        format!("{me}:\"\\{PASSWORD}\"@{db}/shop"),
+        format!("postgres://{me}:{PASSWORD}"),
+        format!("postgres://{me}:{PASSWORD}/shop"),
+        format!("postgres://{me}:{PASSWORD}?@{host}:x/shop"),
+        format!("postgres://{me}:/{PASSWORD}@{host}:x/shop"),
+        format!("postgresql://{me}:{PASSWORD}@[bad"),
+        format!("postgres://{me}%3A{PASSWORD}%40{host}:x/shop"),
+        format!("postgres%3A%2F%2F{me}%3A{PASSWORD}%40{host}%2Fshop"),
     ] {
         let file = format!("{address}/x.car");
         for args in [
@@ -275,7 +282,7 @@ fn does_not_repeat_passwords_in_malformed_database_urls() {
             &["car", "export", &cid, &file],
             &["get", &cid, &address, "--no-such-option"],
         ] {
-            let ran = watched.run(args);
+            let ran = watched.run_with(args, &defaults);
             assert!(matches!(ran.code, Some(1..=3)), "{args:?}: {ran:#?}");
         }
     }
@@ -289,8 +296,11 @@ fn does_not_repeat_secrets_passed_as_file_names() {
     let sandbox = &watched.sandbox;
     fs::write(sandbox.path("text"), "sealed").expect("writes");
     let cid = sandbox.ok(&["export", "text"]);
-    let kubo = ["--backend", "kubo=http://127.0.0.1:1"];
-    let service = ["pin", "service", "add", "s", "https://pins.example"];
+    let trap = Trap::start();
+    let url = format!("https://{}", trap.address);
+    let peer = format!("/ip4/127.0.0.1/tcp/{}", trap.address.port());
+    let kubo = ["--backend", &format!("kubo={url}")];
+    let service = ["pin", "service", "add", "s", &url];
     for (option, args) in [
         ("--passphrase-file", &["export", "text"][..]),
         ("--passphrase-file", &["show", &cid]),
@@ -298,10 +308,7 @@ fn does_not_repeat_secrets_passed_as_file_names() {
         ("--identity", &["import", &cid, "--into", "copy"]),
         ("--recovery-file", &["log", "key", "recover", "--from", "1"]),
         ("--swarm-key", &["agent", "run"]),
-        (
-            "--swarm-key",
-            &["pull", &cid, "--peer", "/ip4/127.0.0.1/tcp/1"],
-        ),
+        ("--swarm-key", &["pull", &cid, "--peer", &peer]),
         ("--kubo-auth", &["export", "text", kubo[0], kubo[1]]),
         ("--token-file", &service),
     ] {
@@ -315,6 +322,7 @@ fn does_not_repeat_secrets_passed_as_file_names() {
             );
         }
     }
+    trap.assert_unused();
     let recorded = sandbox.ok(&["log", "show", "--details"]);
     assert!(!recorded.contains(PASSPHRASE), "{recorded}");
 }
@@ -381,8 +389,9 @@ fn failures(watched: &SecretDetector, cid: &str) {
     broken.extend_from_slice(b"AGE-SECRET-KEY-1BROKEN\n");
     fs::write(watched.sandbox.path("broken"), broken).expect("writes");
     fs::write(watched.sandbox.path("cut"), &identity[..identity.len() - 5]).expect("writes");
-    let url = format!("postgres://me:{PASSWORD}@127.0.0.1:1/shop");
-    let other = format!("postgres://127.0.0.1:1/shop?user=me&password={PASSWORD}");
+    let closed = loopback::closed();
+    let url = format!("postgres://me:{PASSWORD}@{closed}/shop");
+    let other = format!("postgres://{closed}/shop?user=me&password={PASSWORD}");
     let malformed = format!("postgres://me:{PASSWORD}@127.0.0.1:port/shop");
     let key = watched.secrets[0].clone();
     let cases: &[&[&str]] = &[

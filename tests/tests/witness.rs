@@ -17,6 +17,7 @@ use snapshot::keys::log::WitnessKey;
 use souverain_tests::{
     http::{HttpServer, body, endless, reply},
     litewitness::Litewitness,
+    loopback::Trap,
     program::Sandbox,
     running::RunningAgent,
     tlog::tlog,
@@ -510,17 +511,20 @@ fn rejects_policies_with_invalid_witnesses() {
         ),
         ("", true)
     );
+    let trap = Trap::start();
+    let address = trap.address;
     for url in [
-        "witness.example",
-        "ftp://witness.example/",
-        "http://user@witness.example/",
-        "http://witness.example/?a",
-        "http://witness.example/#a",
+        address.to_string(),
+        format!("ftp://{address}/"),
+        format!("http://user@{address}/"),
+        format!("http://{address}/?a"),
+        format!("http://{address}/#a"),
     ] {
         fs::write(&path, format!("witness a {vkey} {url}\nquorum a\n")).expect("writes");
         let refused = sandbox.run(&["log", "policy", "policy.txt"]);
         let _refused = refused.failed(2, "is not the http:// or https:// URL of a witness");
     }
+    trap.assert_unused();
     fs::write(&path, "quorum nobody\n").expect("writes");
     let _refused = sandbox
         .run(&["log", "policy", "policy.txt"])

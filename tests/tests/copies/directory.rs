@@ -6,6 +6,7 @@ use agent::copies::Options;
 use souverain_tests::{
     disk::SmallDisk,
     federation::wait_until,
+    loopback::Trap,
     program::{CommandOutput, Sandbox, tree},
 };
 
@@ -228,6 +229,7 @@ fn refuses_holders_that_protect_nothing_or_conflict() {
         .arg("-s")
         .args([home.path("disk"), home.path("link")])
         .status();
+    let trap = Trap::start();
     for (name, address, code, text) in [
         ("inside", "home/copies", 2, "is in the home"),
         ("twice", "./link", 2, "has the same address"),
@@ -237,9 +239,12 @@ fn refuses_holders_that_protect_nothing_or_conflict() {
         ("nobody", "s3://bucket", 1, "no credentials"),
         ("stranger", "peer:lyon", 2, "lyon"),
     ] {
-        let refused = home.run(&["copy", "add", name, address]).failed(code, text);
+        let mut add = home.command(&["copy", "add", name, address]);
+        add.env("AWS_ENDPOINT_URL", format!("http://{}", trap.address));
+        let refused = CommandOutput::of(add.output().expect("runs")).failed(code, text);
         assert!(!refused.stderr.contains("hunter2"));
     }
+    trap.assert_unused();
     assert_eq!(home.ok(&["copy", "list"]).lines().count(), 1);
 }
 

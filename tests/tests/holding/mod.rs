@@ -21,7 +21,7 @@ use snapshot::{
 };
 use souverain_tests::{
     federation::wait_until,
-    packs,
+    loopback, packs,
     program::{CommandOutput, Sandbox, noise},
     running::RunningAgent,
 };
@@ -130,7 +130,7 @@ fn cid(text: &str) -> Cid {
 
 /// Returns the invite of a node that cannot be dialled.
 fn invite(of: &Sandbox) -> String {
-    of.ok(&["peer", "invite", "--address", "/ip4/127.0.0.1/tcp/1"])
+    of.ok(&["peer", "invite", "--address", &loopback::closed_multiaddr()])
 }
 
 /// Adds a file to the data of a home, and exports all of it.

@@ -379,7 +379,7 @@ fn rejects_false_manifests() {
             "the file name in line 6",
         ),
         (
-            replaced("0-photos.tar", "/etc/passwd"),
+            replaced("0-photos.tar", "/proc/self/cwd/photos.tar"),
             "the file name in line 6",
         ),
         (

@@ -3,7 +3,10 @@
 use std::{fs, process::Command};
 
 use serde_json::json;
-use souverain_tests::program::program;
+use souverain_tests::{
+    loopback::{SocketTrap, Trap},
+    program::program,
+};
 
 use super::{Host, column, succeed, text};
 
@@ -83,6 +86,9 @@ fn tenant_reaches_only_its_roots_and_urls() {
     let host = Host::new(&["a", "ab"], "");
     let token = host.token("a", "admin");
     host.shell("ln -s ../ab a/link; ln -s /proc/self/cwd$PWD/tenants/a a/own; mkdir a/later");
+    host.write("outside/file", "");
+    let (trap, socket) = (Trap::start(), SocketTrap::at(&host.sandbox.path("socket")));
+    let address = trap.address.to_string();
     for source in [
         "~/ab",
         "~/a/../ab",
@@ -90,8 +96,8 @@ fn tenant_reaches_only_its_roots_and_urls() {
         "csv:~/a/link/file",
         "~/tenants/a",
         "csv:~/a/own/version",
-        "/etc/passwd",
-        "postgres://169.254.169.254/x",
+        "~/outside/file",
+        &format!("postgres://{address}/x"),
         "sqlite:/~/ab/file",
     ] {
         host.call_as(
@@ -107,14 +113,14 @@ fn tenant_reaches_only_its_roots_and_urls() {
     }
     let cid = "bafybeigdyrzt5sfp7udm7hu76uh7y26nf3efuylqabf3oclgtqy55fbzdi";
     for (members, status, reason) in [
-        ("'export','sources':['--car=/x']", 422, "absolute"),
+        ("'export','sources':['--car=~/x']", 422, "absolute"),
         (
-            "'export','sources':['postgres://me:pw@db/x']",
+            "'export','sources':['postgres://me:pw@TRAP/x']",
             422,
             "password",
         ),
         (
-            "'export','sources':['~/a'],'options':{'map':'/etc/passwd'}",
+            "'export','sources':['~/a'],'options':{'map':'~/outside/file'}",
             403,
             "operator",
         ),
@@ -126,12 +132,12 @@ fn tenant_reaches_only_its_roots_and_urls() {
         ),
         ("'import'", 400, "unknown variant"),
         (
-            "'pull','snapshot':'CID','gateway':['http://169.254.169.254']",
+            "'pull','snapshot':'CID','gateway':['http://TRAP']",
             403,
             "--url",
         ),
         (
-            "'pin','snapshot':'CID','options':{'backend':'kubo=unix:/run/docker.sock'}",
+            "'pin','snapshot':'CID','options':{'backend':'kubo=unix:~/socket'}",
             403,
             "--url",
         ),
@@ -141,9 +147,10 @@ fn tenant_reaches_only_its_roots_and_urls() {
             "not a name",
         ),
     ] {
+        let members = members.replace("CID", cid).replace("TRAP", &address);
         host.call_as(
             &token,
-            &format!("POST tenants/a/jobs {{'command':{members}}}").replace("CID", cid),
+            &format!("POST tenants/a/jobs {{'command':{members}}}"),
         )
         .refused(status, reason);
     }
@@ -162,6 +169,8 @@ fn tenant_reaches_only_its_roots_and_urls() {
         .ok();
     host.shell("rmdir a/later; mv a/link a/later");
     host.until("jobs?state=failed", "/items/0/reason", "refused");
+    trap.assert_unused();
+    socket.assert_unused();
 }
 
 #[test]
@@ -304,7 +313,7 @@ fn job_refuses_a_link_that_appears_after_its_start() {
             "../tenants/a/version",
             "outside of the roots",
         ),
-        ("~/a/link", "/etc/ssl/certs", "outside of the roots"),
+        ("~/a/link", "../b", "outside of the roots"),
         ("sqlite:~/a/link", "../b/db", "a/link"),
     ] {
         let lock = host.blocked_plan();

@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use souverain_tests::{npm, program::program, python};
+use souverain_tests::{loopback::Trap, npm, program::program, python};
 
 use super::{Host, succeed};
 
@@ -76,7 +76,16 @@ fn schemathesis_finds_no_failure() {
     let limited =
         host.cli("token create --scope export run verify pull share pin prune anonymize log plans");
     let spare = host.call("POST tokens {'scopes':['read']}").ok();
+    let trap = Trap::start();
+    host.write("outside/file", "");
     let variables = [
+        (
+            "SCHEMATHESIS_HOOKS",
+            format!("{PROJECT}/tests/api/hooks.py"),
+        ),
+        ("PYTHONDONTWRITEBYTECODE", "1".to_owned()),
+        ("FOLDER", host.path("outside")),
+        ("TRAP_PORT", trap.address.port().to_string()),
         ("SPARE_TOKEN_ID", super::text(&spare["token"]["id"])),
         ("TOKEN", host.admin.clone()),
         ("LIMITED_TOKEN", limited),
@@ -97,6 +106,7 @@ fn schemathesis_finds_no_failure() {
             .envs(variables),
     );
     host.call("GET tenants/a").ok();
+    trap.assert_unused();
 }
 
 /// `BLESS=1` updates the screenshots in `docs/screens`.

@@ -3,6 +3,7 @@
 use std::fs;
 
 use serde_json::json;
+use souverain_tests::loopback::Trap;
 
 use super::{Host, text};
 
@@ -16,14 +17,16 @@ fn confined_job_copies_only_to_holders_of_its_home_and_failures_cause_incidents(
         let body = format!("{{'sources':['~/a'],'copy':{{'to':['{to}']}}}}");
         host.call_as(&token, &format!("PUT tenants/a/plans/p {body}"))
     };
+    let trap = Trap::start();
     for foreign in [
         "../../b/holders/other",
         "~/disk",
-        "s3://b",
+        &format!("kubo:http://{}", trap.address),
         "--home=~/tenants/b",
     ] {
         put(foreign).refused(403, "holder");
     }
+    trap.assert_unused();
     put("other").ok();
     let failed = host.ends(&host.start(&token, "'run','plan':'p'"), "failed");
     assert!(

@@ -1,6 +1,6 @@
 //! Kills and floods. `bench/serve.py` has their long forms.
 
-use std::{io::Read, process::Command};
+use std::io::Read;
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use souverain_tests::federation::wait_until;
@@ -89,10 +89,7 @@ fn kills_at_many_moments_neither_lose_nor_repeat_a_job() {
         // Other requests move the moment of the kill.
         (0..3 * round * round).for_each(|_| drop(host.call("GET session")));
         if round % 2 == 1 {
-            Command::new("pkill")
-                .args(["-KILL", "-f", &host.path("tenants")])
-                .status()
-                .expect("runs");
+            host.kill_jobs_and_agents();
         }
         host.restart();
         ids.push(text(&host.send(&request).ok()["id"]));

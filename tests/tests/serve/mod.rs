@@ -16,6 +16,7 @@ use std::{
     time::Duration,
 };
 
+use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 use souverain_tests::{
     federation::wait_until,
@@ -240,6 +241,25 @@ impl Host {
         let output = fs::read_to_string(self.path(&format!("home/serve/{process}/stdout"))).ok()?;
         Some(serde_json::from_str::<Value>(output.lines().next()?).ok()?["pid"].take())
     }
+
+    /// Kills the processes that the server has started. Only they have the home of one of its tenants as an argument.
+    fn kill_jobs_and_agents(&self) {
+        let homes = self.path("tenants/");
+        let own_id = |process: fs::DirEntry| {
+            let arguments = fs::read(process.path().join("cmdline")).ok()?;
+            let id = Pid::from_raw(process.file_name().to_str()?.parse().ok()?)?;
+            String::from_utf8_lossy(&arguments)
+                .contains(&homes)
+                .then_some(id)
+        };
+        for id in fs::read_dir("/proc")
+            .expect("lists")
+            .flatten()
+            .filter_map(own_id)
+        {
+            let _may_have_ended = kill_process(id, Signal::KILL);
+        }
+    }
 }
 
 impl Drop for Host {
@@ -248,9 +268,7 @@ impl Drop for Host {
             souverain_tests::program::note(server.stderr());
         }
         // Jobs and agents outlive the server.
-        let _ = Command::new("pkill")
-            .args(["-KILL", "-f", &self.path("tenants")])
-            .status();
+        self.kill_jobs_and_agents();
     }
 }
 

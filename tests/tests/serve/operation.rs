@@ -6,7 +6,9 @@ use std::{
 };
 
 use serde_json::Value;
-use souverain_tests::{federation::wait_until, litewitness::Litewitness, running::RunningAgent};
+use souverain_tests::{
+    federation::wait_until, litewitness::Litewitness, loopback::Trap, running::RunningAgent,
+};
 
 use super::{Background, Host, succeed, text};
 
@@ -56,17 +58,20 @@ fn check_names_the_mistake() {
     );
     host.run("serve check")
         .failed(1, "a: plans.toml, line 3: the time zone is unknown");
+    let trap = Trap::start();
+    let webhook = format!(
+        "alerts.x = {{ type = 'webhook', url = 'http://{}', secret-file = 's' }}",
+        trap.address
+    );
     for (config, error) in [
         ("\nlistn = '1'", "line 2: unknown field `listn`"),
         ("tls-key = 'x'", "tls-cert"),
-        (
-            "alerts.x = { type = 'webhook', url = 'http://10.0.0.1', secret-file = 's' }",
-            "private",
-        ),
+        (&webhook, "private"),
     ] {
         host.write("home/serve.toml", config);
         host.run("serve check").failed(2, error);
     }
+    trap.assert_unused();
 }
 
 #[test]
