@@ -18,6 +18,8 @@ import subprocess
 import sys
 import time
 
+from environment import clear_server_variables
+
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 BIN = os.path.join(ROOT, "target", "dist")
 TABLES = 8
@@ -347,6 +349,7 @@ class Bench:
 
 
 def main():
+    clear_server_variables()
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--size-mib", type=int, default=1024)
     parser.add_argument("--rounds", type=int, default=3)

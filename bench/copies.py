@@ -33,6 +33,7 @@ import tempfile
 import threading
 import time
 
+from environment import clear_server_variables
 from nights import MB, ROOT, Files, Souverain, goals, progress, run
 
 MIB = 1 << 20
@@ -307,6 +308,7 @@ def check(args, work):
 
 
 def main():
+    clear_server_variables()
     scenarios = {"nightly": nightly, "full": full, "peer": peer, "check": check}
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("scenarios", nargs="*", metavar="|".join(scenarios))

@@ -28,6 +28,8 @@ import sys
 import threading
 import time
 
+from environment import clear_server_variables
+
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 BIN = os.path.join(ROOT, "target", "dist")
 KUBO = os.path.join(ROOT, "target", "tools", "kubo-0.43.0", "ipfs")
@@ -491,6 +493,7 @@ class Bench:
 
 
 def main():
+    clear_server_variables()
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--links", default="loopback,delay,rated,loss,first,publish,crowd,idle")
     parser.add_argument("--size-mib", type=int, default=1024)

@@ -39,6 +39,7 @@ import tempfile
 import time
 
 from compare import du, peak_mib
+from environment import clear_server_variables
 
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 KEEP = ("--keep-daily", "7", "--keep-weekly", "4", "--keep-monthly", "12")
@@ -509,6 +510,7 @@ def check(tenant, uploads, database, origin):
 
 
 def main():
+    clear_server_variables()
     scenarios = {"files": files, "table": table, "year": year}
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("scenarios", nargs="*", metavar="files|table|year")

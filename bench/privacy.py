@@ -20,6 +20,7 @@ import tempfile
 import time
 
 from compare import BIN, ROOT, Run, fresh, peak_mib
+from environment import clear_server_variables
 from nights import postgres, run
 
 USERS = """CREATE TABLE users AS SELECT n::bigint AS id, n % 100 AS tenant_id, 'user' || n || '@corp' || n % 977 || '.test' AS email,
@@ -138,6 +139,7 @@ def memory(args, work):
 
 
 def main():
+    clear_server_variables()
     scenarios = {function.__name__: function for function in (mask, detect, adult, memory)}
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("scenarios", nargs="*", metavar="|".join(scenarios))

@@ -27,6 +27,7 @@ import threading
 import time
 
 from compare import BIN
+from environment import clear_server_variables
 from nights import run
 
 PLANS_PER_TENANT = 5
@@ -189,6 +190,7 @@ def kills(server, args):
 
 
 def main():
+    clear_server_variables()
     scenarios = {function.__name__: function for function in (idle, reads, floods, kills)}
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("scenarios", nargs="*", metavar="|".join(scenarios))

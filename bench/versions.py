@@ -15,6 +15,7 @@ import statistics
 import tempfile
 
 from compare import BIN, Run, du, fresh
+from environment import clear_server_variables
 from nights import MB, Table, postgres
 
 
@@ -35,6 +36,7 @@ def measure(binary, work, kind, source):
 
 
 def main():
+    clear_server_variables()
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("old", help="the binary to compare with")
     parser.add_argument("--binary", default=os.path.join(BIN, "souverain"))

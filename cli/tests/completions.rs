@@ -1,9 +1,8 @@
 //! `souverain completions`: the shells accept the scripts.
 
-use std::{
-    io::Write,
-    process::{Command, Stdio},
-};
+use std::{io::Write, process::Stdio};
+
+use souverain_tests::child;
 
 use crate::souverain::Sandbox;
 
@@ -20,7 +19,7 @@ fn completions_contain_all_commands() {
 #[test]
 fn bash_completions_are_valid() {
     let script = Sandbox::new().ok(&["completions", "bash"]);
-    let mut bash = Command::new("bash")
+    let mut bash = child::command("bash")
         .args(["--norc", "-n"])
         .stdin(Stdio::piped())
         .stderr(Stdio::piped())

@@ -5,6 +5,7 @@ use std::{fs, io::Read, os::unix::fs::PermissionsExt, process::Stdio};
 use agent::drill::{Phase, Restriction};
 use serde_json::{Value, json};
 use snapshot::home::Home;
+use souverain_tests::child;
 
 use crate::souverain::{CommandOutput, Sandbox, write_tree};
 
@@ -330,7 +331,7 @@ fn checks_have_no_network_and_nothing_outlives_a_kill() {
     let (sandbox, _) = exported(&[]);
     let pipe = sandbox.path("pipe");
     assert!(
-        std::process::Command::new("mkfifo")
+        child::command("mkfifo")
             .arg(&pipe)
             .status()
             .expect("runs")

@@ -1,15 +1,12 @@
 //! Cases in which a drill must not pass, must not be left out, or must not count as failed.
 
-use std::{
-    fs,
-    io::Read,
-    process::{Command, Stdio},
-};
+use std::{fs, io::Read, process::Stdio};
 
 use agent::log::clear_details::{ClearDetails, HOLDER};
 use protocol::log::entry::Action;
 use serde_json::json;
 use snapshot::home::Home;
+use souverain_tests::child;
 
 use crate::{
     drill::{drill, exported, failure, last_entry, result},
@@ -17,7 +14,7 @@ use crate::{
 };
 
 fn shell(sandbox: &Sandbox, command: &str) -> bool {
-    let mut shell = Command::new("sh");
+    let mut shell = child::command("sh");
     shell.args(["-c", command]).current_dir(sandbox.path(""));
     shell.status().expect("runs").success()
 }

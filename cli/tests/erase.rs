@@ -3,11 +3,12 @@
 use std::{
     fs,
     path::{Path, PathBuf},
-    process::{Command, Stdio},
+    process::Stdio,
     time::Instant,
 };
 
 use serde_json::{Value, json};
+use souverain_tests::child;
 
 use crate::souverain::{Sandbox, noise};
 
@@ -63,7 +64,7 @@ fn get(sandbox: &Sandbox, root: &str, keys: &str) -> Vec<PathBuf> {
          find \"$PWD/{root}\" -type f -name 'bafk*' -o -name manifest.age",
         env!("CARGO_BIN_EXE_souverain")
     );
-    let mut shell = Command::new("sh");
+    let mut shell = child::command("sh");
     shell.args(["-ec", &script]).current_dir(sandbox.path(""));
     let output = shell
         .env("SOUVERAIN_HOME", sandbox.home())
@@ -79,7 +80,7 @@ fn get(sandbox: &Sandbox, root: &str, keys: &str) -> Vec<PathBuf> {
 /// Decrypts a file with stock tools. Returns `None` if no key opens it.
 fn decrypt(keys: &Path, file: &Path) -> Option<String> {
     let script = "age -d -i \"$0\" -o \"$0.out\" \"$1\" && zstd -dc \"$0.out\"";
-    let output = Command::new("sh")
+    let output = child::command("sh")
         .args(["-c", script])
         .args([keys, file])
         .output()

@@ -1,12 +1,11 @@
 //! `souverain export`: standard output contains only the CID, and an unchanged export writes almost nothing.
 
-use std::{
-    fs,
-    os::unix::fs::PermissionsExt,
-    process::{Command, Stdio},
-};
+use std::{fs, os::unix::fs::PermissionsExt, process::Stdio};
 
-use souverain_tests::loopback::{self, SocketTrap};
+use souverain_tests::{
+    child,
+    loopback::{self, SocketTrap},
+};
 
 use crate::souverain::{CommandOutput, Sandbox, souverain, write_tree};
 
@@ -193,7 +192,7 @@ fn warns_of_file_attributes_that_are_not_exported() {
     let sandbox = sandbox();
     let links = ["tree/link", "tree/other"].map(|name| sandbox.path(name));
     fs::hard_link(&links[0], &links[1]).expect("links");
-    let attribute = Command::new("setfattr")
+    let attribute = child::command("setfattr")
         .args(["-n", "trusted.mine", "-v", "1"])
         .arg(sandbox.path("tree/one.txt"))
         .output();

@@ -2,6 +2,8 @@
 
 use std::fs;
 
+use souverain_tests::child;
+
 use crate::{
     recipients::recipient_of,
     souverain::{CommandOutput, Sandbox, noise},
@@ -110,7 +112,7 @@ fn a_failed_forget_prints_no_result() {
     let made = home_with(&sandbox, &["1", "2"], &[]);
     // Like a full disk: each write to a file fails.
     let script = "trap '' XFSZ; ulimit -f 0; exec \"$0\" forget --yes --keep-last 1";
-    let ran = std::process::Command::new("sh")
+    let ran = child::command("sh")
         .args(["-c", script, env!("CARGO_BIN_EXE_souverain")])
         .env("SOUVERAIN_HOME", sandbox.home())
         .output()

@@ -1,11 +1,8 @@
 //! Processes take turns to write to a home, while others can read. Secrets are not logged.
 
-use std::{
-    fs,
-    io::Write,
-    path::Path,
-    process::{Command, Stdio},
-};
+use std::{fs, io::Write, path::Path, process::Stdio};
+
+use souverain_tests::child;
 
 use crate::souverain::{Sandbox, write_tree};
 
@@ -156,7 +153,7 @@ fn import_never_changes_a_home() {
 fn import_never_replaces_home_files_with_databases() {
     let sandbox = Sandbox::new();
     sandbox.ok(&["init"]);
-    let mut sqlite = Command::new("sqlite3");
+    let mut sqlite = child::command("sqlite3");
     let made = sqlite.args([&sandbox.path("shop.sqlite"), Path::new("CREATE TABLE a(x)")]);
     assert!(made.status().expect("runs").success());
     let cid = sandbox.ok(&["export", "sqlite:shop.sqlite"]);

@@ -4,16 +4,17 @@ use std::{
     fs::{self, File, OpenOptions},
     io::{BufReader, Write},
     os::unix::fs::FileExt,
-    process::{Command, Stdio},
+    process::Stdio,
 };
 
 use crate::souverain::{CommandOutput, Sandbox, write_tree};
 use protocol::car::Reader;
 use snapshot::{listing::list_partial, progress::Progress};
+use souverain_tests::child;
 use store::Store;
 
 fn sqlite(sandbox: &Sandbox, file: &str, sql: &str) -> String {
-    let output = Command::new("sqlite3")
+    let output = child::command("sqlite3")
         .arg(sandbox.path(file))
         .arg(sql)
         .output()
@@ -213,7 +214,7 @@ fn get_writes_a_folder_with_a_working_recovery_script() {
         .run(&["get", &cid, "folder"])
         .failed(1, "Hint: pass a new or empty directory");
     let identity = sandbox.home().join("identity.txt");
-    let output = Command::new("sh")
+    let output = child::command("sh")
         .arg("recover.sh")
         .arg(identity)
         .arg("../recovered")
@@ -231,7 +232,7 @@ fn get_writes_a_folder_with_a_working_recovery_script() {
 
 /// Lists the files outside the home, with sizes and times.
 fn beside_the_home(sandbox: &Sandbox) -> String {
-    let output = Command::new("find")
+    let output = child::command("find")
         .args([
             ".",
             "-path",
@@ -547,7 +548,7 @@ fn on_a_terminal(sandbox: &Sandbox, args: &[&str], typed: &str) -> String {
     let command = sandbox.command(args);
     let words = std::iter::once(command.get_program()).chain(command.get_args());
     let line: Vec<_> = words.map(|word| word.to_string_lossy()).collect();
-    let mut terminal = Command::new("script");
+    let mut terminal = child::command("script");
     terminal.args(["-qec", &line.join(" "), "/dev/null"]);
     terminal.current_dir(sandbox.path("."));
     for (name, value) in command.get_envs() {

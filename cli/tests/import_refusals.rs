@@ -4,10 +4,9 @@ use std::{
     fs,
     io::{self, Write},
     os::unix::{fs::PermissionsExt, net::UnixListener},
-    process::Command,
 };
 
-use souverain_tests::loopback;
+use souverain_tests::{child, loopback};
 
 use crate::souverain::{CommandOutput, Sandbox};
 
@@ -29,7 +28,7 @@ fn not_tested(part: &str) {
 }
 
 fn is_done(sandbox: &Sandbox, program: &str, args: &[&str]) -> bool {
-    let mut command = Command::new(program);
+    let mut command = child::command(program);
     let status = command.args(args).current_dir(sandbox.path(".")).status();
     status.expect("starts").success()
 }
@@ -106,7 +105,7 @@ fn merge_with_mount(
     const MOUNTED: &str = r#"mount --bind "$1" "$1" || exit 77; shift; exec "$@""#;
     let args = [&["import", cid, "--into", "to", "--merge"], how].concat();
     let import = sandbox.command(&args);
-    let mut command = Command::new("unshare");
+    let mut command = child::command("unshare");
     command
         .args(["-m", "sh", "-c", MOUNTED, "sh", place])
         .arg(import.get_program())

@@ -1,6 +1,8 @@
 //! CSV, JSON Lines and JSON as sources, and as formats of restored tables.
 
-use std::{fs, process::Command};
+use std::fs;
+
+use souverain_tests::child;
 
 use crate::souverain::Sandbox;
 
@@ -82,7 +84,7 @@ fn writes_a_sqlite_database_as_files() {
     let sandbox = sandbox();
     let sql = "PRAGMA encoding='UTF-16'; CREATE TABLE t(id INTEGER PRIMARY KEY, v);
         INSERT INTO t(v) VALUES (NULL), (''), (1.5), (9e999), (x'00ff'), ('a' || char(10) || 'é'), (-9223372036854775808);";
-    let made = Command::new("sqlite3")
+    let made = child::command("sqlite3")
         .arg(sandbox.path("t.sqlite"))
         .arg(sql)
         .status();

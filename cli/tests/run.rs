@@ -1,6 +1,8 @@
 //! `souverain run` and `souverain status`: execute plans, and say whether exports worked.
 
-use std::{fs, os::unix::fs::PermissionsExt, process::Command};
+use std::{fs, os::unix::fs::PermissionsExt};
+
+use souverain_tests::child;
 
 use crate::{
     plan::sandbox,
@@ -348,7 +350,7 @@ fn status_shows_the_last_good_export_and_fails_if_it_is_too_old() {
 fn status_fails_two_hours_after_a_scheduled_run_was_due() {
     let sandbox = sandbox();
     let status_after = |time: &str| {
-        let output = Command::new("faketime")
+        let output = child::command("faketime")
             .args(["-f", time, env!("CARGO_BIN_EXE_souverain"), "status"])
             .env("SOUVERAIN_HOME", sandbox.home())
             .output();

@@ -7,6 +7,7 @@ use std::{
 };
 
 use rusqlite::Connection;
+use souverain_tests::child;
 
 use crate::souverain::{CommandOutput, Sandbox, noise, write_tree};
 
@@ -226,7 +227,7 @@ fn chosen_files_have_keys_of_their_own() {
         let cid = sandbox.ok(&[&["export", "tree"], options].concat());
         let folder = sandbox.path(&format!("{cid}.folder"));
         sandbox.ok(&["get", &cid, &folder.to_string_lossy()]);
-        let mut age = std::process::Command::new("age");
+        let mut age = child::command("age");
         age.args(["-d", "-i"])
             .arg(sandbox.home().join("identity.txt"))
             .arg(folder.join("capsule.age"));

@@ -1,9 +1,8 @@
 //! The first signal stops a command cleanly.
 
-use std::{
-    io::Read,
-    process::{Command, Stdio},
-};
+use std::{io::Read, process::Stdio};
+
+use souverain_tests::child;
 
 use crate::souverain::{CommandOutput, Sandbox, write_tree};
 
@@ -22,7 +21,7 @@ fn interrupted_export_leaves_no_snapshot() {
         let mut stdout = child.stdout.take().expect("piped");
         // After the first byte, the export is running, and blocks because the rest does not fit into the pipe.
         stdout.read_exact(&mut [0]).expect("a CAR begins");
-        let killed = Command::new("kill")
+        let killed = child::command("kill")
             .args([signal, &child.id().to_string()])
             .status();
         assert!(killed.expect("runs").success());

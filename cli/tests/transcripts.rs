@@ -7,8 +7,10 @@
 use std::{
     fs,
     path::{Path, PathBuf},
-    process::{Command, Stdio},
+    process::Stdio,
 };
+
+use souverain_tests::child;
 
 const PAGE_WITH_BUCKET: &str = "docs/copies.md";
 /// Replaces the temporary HOME in the pages.
@@ -74,7 +76,7 @@ fn run(steps: &[Step], home: &Path, variables: &[(&str, String)]) -> Vec<Vec<Str
     let directory = program.parent().expect("in a directory").to_owned();
     let path = std::env::var_os("PATH").unwrap_or_default();
     let path = std::env::join_paths(std::iter::once(directory).chain(std::env::split_paths(&path)));
-    let output = Command::new("sh")
+    let output = child::command("sh")
         .args(["-c", &format!("exec 2>&1\n{script}")])
         .env_clear()
         .env("PATH", path.expect("no colon in the path of the program"))

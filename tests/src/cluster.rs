@@ -4,7 +4,7 @@ use std::{
     fs,
     net::{Ipv4Addr, SocketAddr},
     path::{Path, PathBuf},
-    process::{Child, Command, Stdio},
+    process::{Child, Stdio},
     sync::OnceLock,
     thread,
 };
@@ -12,7 +12,7 @@ use std::{
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use crate::{federation::wait_until, go, kubo::Kubo, ports};
+use crate::{child, federation::wait_until, go, kubo::Kubo, ports};
 
 /// User and password of the REST API.
 pub const LOGIN: (&str, &str) = ("souverain", "cluster-s3cret");
@@ -81,7 +81,7 @@ impl Peer {
     fn start(kubo: Kubo, known: Vec<&str>) -> Self {
         let directory = tempfile::tempdir().expect("a temporary directory");
         let command = || {
-            let mut command = Command::new(program());
+            let mut command = child::command(program());
             command
                 .env_clear()
                 .env("IPFS_CLUSTER_PATH", directory.path())
@@ -140,7 +140,7 @@ impl Peer {
     }
 
     fn call(&self, method: &str, path: &str) -> Option<Value> {
-        let output = Command::new("curl")
+        let output = child::command("curl")
             .args(["-q", "-sf", "--noproxy", "*", "-X", method, "-u"])
             .arg(format!("{}:{}", LOGIN.0, LOGIN.1))
             .arg(format!("http://{}{path}", self.api))

@@ -8,6 +8,8 @@ use std::{
     process::{Child, Command, Stdio},
 };
 
+use crate::child;
+
 /// Tmpfs that is visible only to commands started with [`SmallDisk::on`].
 #[derive(Debug)]
 pub struct SmallDisk {
@@ -23,7 +25,7 @@ impl SmallDisk {
         let script =
             r#"mount -t tmpfs -o "size=$1m,mode=700" none "$2" && echo mounted && read line"#;
         for how in ["-m", "-rm"] {
-            let mut holder = Command::new("unshare")
+            let mut holder = child::command("unshare")
                 .args([how, "sh", "-c", script, "sh", &mib.to_string()])
                 .arg(place)
                 .stdin(Stdio::piped())
@@ -106,7 +108,7 @@ impl SmallDisk {
     }
 
     fn enter(&self, program: impl AsRef<OsStr>) -> Command {
-        let mut command = Command::new("nsenter");
+        let mut command = child::command("nsenter");
         let pid = self.holder.id().to_string();
         command.args(["--mount", "--target", &pid]);
         if !self.as_root {

@@ -2,11 +2,14 @@
 
 use std::{
     path::Path,
-    process::{Child, Command},
+    process::Child,
     time::{Duration, Instant},
 };
 
-use crate::program::{CommandOutput, Sandbox};
+use crate::{
+    child,
+    program::{CommandOutput, Sandbox},
+};
 
 /// Maximum time that a test waits for anything.
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -85,6 +88,6 @@ pub fn wait_for_exit(child: Child) -> CommandOutput {
 
 /// Copies a file or directory with `cp -a`.
 pub fn copy(from: &Path, to: &Path) {
-    let copied = Command::new("cp").arg("-a").arg(from).arg(to).status();
+    let copied = child::command("cp").arg("-a").arg(from).arg(to).status();
     assert!(copied.expect("runs").success());
 }

@@ -9,7 +9,7 @@ use std::{
 
 use tempfile::TempDir;
 
-use crate::go;
+use crate::{child, go};
 
 /// Settings that turn off discovery and all connections that the test did not request.
 const CONFINED: &[(&str, &str)] = &[
@@ -113,7 +113,7 @@ impl Kubo {
 
     pub fn signal(&self, signal: &str) {
         let id = self.daemon.lock().expect("not poisoned").id().to_string();
-        let sent = Command::new("kill").args([signal, &id]).status();
+        let sent = child::command("kill").args([signal, &id]).status();
         assert!(sent.expect("runs").success());
     }
 
@@ -221,7 +221,7 @@ fn daemon(repository: &Path) -> Child {
 }
 
 fn command(repository: &Path, args: &[&str]) -> Command {
-    let mut command = Command::new(program());
+    let mut command = child::command(program());
     command
         .env_clear()
         .env("IPFS_PATH", repository)

@@ -2,6 +2,7 @@
 //!
 //! The helpers panic if something fails, which fails the test.
 
+pub mod child;
 pub mod cluster;
 pub mod disk;
 pub mod duckdb;

@@ -5,7 +5,7 @@ use std::{
     io::{BufRead, BufReader, Read},
     net::TcpListener,
     path::{Path, PathBuf},
-    process::{Child, ChildStderr, Command, Stdio},
+    process::{Child, ChildStderr, Stdio},
     sync::OnceLock,
     thread::JoinHandle,
 };
@@ -13,7 +13,7 @@ use std::{
 use rusqlite::Connection;
 use tempfile::TempDir;
 
-use crate::go;
+use crate::{child, go};
 
 /// Root hash of an empty tree, in Base64.
 const EMPTY_ROOT: &str = "47DEQpj8HBSa+/TImW+5JCeuQeRkm5NMpJWZG3hSuFU=";
@@ -50,12 +50,12 @@ impl Litewitness {
         let directory = tempfile::tempdir().expect("a temporary directory");
         let path = |name: &str| directory.path().join(name);
         let (socket, key) = (path("agent.sock"), path("key"));
-        let made = Command::new("ssh-keygen")
+        let made = child::command("ssh-keygen")
             .args(["-q", "-t", "ed25519", "-N", "", "-f"])
             .arg(&key)
             .status();
         assert!(made.expect("ssh-keygen runs").success());
-        let mut agent = Command::new("ssh-agent")
+        let mut agent = child::command("ssh-agent")
             .args(["-D", "-a"])
             .arg(&socket)
             .stdout(Stdio::piped())
@@ -65,18 +65,18 @@ impl Litewitness {
         let stdout = agent.stdout.take().expect("piped");
         let mut line = String::new();
         BufReader::new(stdout).read_line(&mut line).expect("reads");
-        let added = Command::new("ssh-add")
+        let added = child::command("ssh-add")
             .env("SSH_AUTH_SOCK", &socket)
             .arg("-q")
             .arg(&key)
             .status();
         assert!(added.expect("ssh-add runs").success(), "{line}");
-        let printed = Command::new("ssh-keygen").arg("-lf").arg(&key).output();
+        let printed = child::command("ssh-keygen").arg("-lf").arg(&key).output();
         let printed = printed.expect("ssh-keygen runs").stdout;
         let printed = String::from_utf8(printed).expect("UTF-8");
         let fingerprint = printed.split(' ').nth(1).expect("a fingerprint");
         let listen = free_address();
-        let mut witness = Command::new(program())
+        let mut witness = child::command(program())
             .args(["-name", name, "-key", fingerprint, "-listen", &listen])
             .arg("-db")
             .arg(path("witness.db"))

@@ -3,9 +3,11 @@
 use std::{
     fs,
     path::{Path, PathBuf},
-    process::{Command, Stdio},
+    process::Stdio,
     sync::{Mutex, PoisonError},
 };
+
+use crate::child;
 
 /// Copies the files of a folder in `tests`, and installs its packages unless an earlier test did. Returns the copy.
 #[must_use]
@@ -39,7 +41,7 @@ pub fn install(name: &str) -> PathBuf {
         // Remove the marker first, so that an interrupted installation is repeated.
         let _ = fs::remove_file(&complete);
         // `npm ci` would require the packages of all platforms in the lock file.
-        let status = Command::new("npm")
+        let status = child::command("npm")
             .current_dir(&folder)
             .arg("install")
             .stdout(Stdio::null())

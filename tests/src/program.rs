@@ -11,7 +11,7 @@ use std::{
 
 use tempfile::TempDir;
 
-use crate::wire::Port;
+use crate::{child, wire::Port};
 
 /// Returns the path of the compiled program. `cargo test` does not build it: run `cargo build -p souverain` first.
 #[must_use]
@@ -87,7 +87,7 @@ impl Sandbox {
     pub fn command<S: AsRef<OsStr>>(&self, args: &[S]) -> Command {
         let mut command = match &self.port {
             Some(port) => port.command(program()),
-            None => Command::new(program()),
+            None => child::command(program()),
         };
         command
             .env_clear()

@@ -3,9 +3,11 @@
 use std::{
     fs,
     path::{Path, PathBuf},
-    process::{Command, Stdio},
+    process::Stdio,
     sync::{Mutex, PoisonError},
 };
+
+use crate::child;
 
 /// Installs packages with these arguments of `pip install`, unless an earlier test did. Returns their directory.
 #[must_use]
@@ -20,7 +22,7 @@ pub fn install(arguments: &[&str]) -> PathBuf {
     if !complete.exists() {
         let pip =
             "-m pip install --quiet --upgrade --no-compile --root-user-action ignore --target";
-        let status = Command::new("python3")
+        let status = child::command("python3")
             .args(pip.split(' '))
             .arg(&folder)
             .args(arguments)
@@ -38,7 +40,7 @@ pub fn install(arguments: &[&str]) -> PathBuf {
 /// Runs a script in a directory, with installed packages. Returns its output.
 #[must_use]
 pub fn run(packages: &Path, directory: &Path, script: &str, arguments: &[&str]) -> String {
-    let mut python = Command::new("python3");
+    let mut python = child::command("python3");
     python
         .args(["-c", script])
         .args(arguments)

@@ -7,7 +7,7 @@ use std::{
     thread::JoinHandle,
 };
 
-use crate::program::Sandbox;
+use crate::{child, program::Sandbox};
 
 /// A running agent. Dropping it kills the process.
 #[derive(Debug)]
@@ -93,7 +93,7 @@ impl RunningAgent {
     /// Sends a signal, such as `-TERM`.
     pub fn signal(&self, signal: &str) {
         let id = self.child.id().to_string();
-        let sent = Command::new("kill").args([signal, &id]).status();
+        let sent = child::command("kill").args([signal, &id]).status();
         assert!(sent.expect("runs").success());
     }
 

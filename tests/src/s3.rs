@@ -9,12 +9,12 @@ use std::{
     net::{Ipv4Addr, SocketAddr, TcpStream},
     os::unix::{fs::OpenOptionsExt, process::CommandExt},
     path::{Path, PathBuf},
-    process::{Child, Command, Stdio},
+    process::{Child, Stdio},
     sync::OnceLock,
     time::{Duration, Instant},
 };
 
-use crate::ports;
+use crate::{child, ports};
 
 const VERSION: &str = "4.18";
 const START_TIMEOUT: Duration = Duration::from_secs(120);
@@ -71,15 +71,13 @@ impl S3 {
         write_users(&directory);
         let ports = PORTS.map(|_| ports::free());
         let options = PORTS.iter().zip(&ports);
-        let guard = Command::new("sh")
+        let guard = child::command("sh")
             .args(["-c", GUARD, "guard"])
             .arg(&directory)
             .arg(ports.map(|port| port.to_string()).join(" "))
             .arg(program)
             .args(OPTIONS.split(' '))
             .args(options.map(|(option, port)| format!("-{option}={port}")))
-            // SeaweedFS would add a user for credentials in the environment.
-            .env_remove("AWS_ACCESS_KEY_ID")
             // One volume for each bucket, instead of seven.
             .env("WEED_MASTER_VOLUME_GROWTH_COPY_1", "1")
             .process_group(0)
@@ -142,7 +140,7 @@ impl S3 {
         let mut input = tempfile::tempfile().expect("a temporary file");
         input.write_all(body).expect("writes");
         input.rewind().expect("seeks");
-        let mut curl = Command::new("curl");
+        let mut curl = child::command("curl");
         curl.args(["-q", "-sS", "--noproxy", "*", "-w", "%{http_code}"])
             .args(["--aws-sigv4", "aws:amz:us-east-1:s3"])
             .args(["-u", &format!("{}:{}", FULL.0, FULL.1)])
@@ -185,7 +183,7 @@ fn program() -> &'static Path {
         let complete = folder.join("complete");
         if !complete.exists() {
             let _ = fs::remove_dir_all(&folder);
-            let output = Command::new("micromamba")
+            let output = child::command("micromamba")
                 .args(["create", "--quiet", "--yes", "-c", "conda-forge", "-p"])
                 .arg(&folder)
                 .arg(format!("seaweedfs={VERSION}"))

@@ -3,11 +3,10 @@
 use std::{
     ffi::OsStr,
     path::{Path, PathBuf},
-    process::Command,
     sync::OnceLock,
 };
 
-use crate::{go, program::CommandOutput};
+use crate::{child, go, program::CommandOutput};
 
 /// Returns the path of the program, which is built once.
 fn program() -> &'static Path {
@@ -18,7 +17,7 @@ fn program() -> &'static Path {
 /// Runs the verifier program until it ends.
 #[must_use]
 pub fn tlog<S: AsRef<OsStr>>(args: &[S]) -> CommandOutput {
-    let mut command = Command::new(program());
+    let mut command = child::command(program());
     // Connect directly to servers on loopback, even if a proxy is configured.
     command.env("NO_PROXY", "*").args(args);
     CommandOutput::of(command.output().expect("runs"))

@@ -4,12 +4,13 @@ use std::{
     collections::BTreeMap,
     io::{BufRead, BufReader, Write},
     net::{TcpListener, TcpStream},
-    process::Command,
     sync::{
         Arc, Mutex,
         atomic::{AtomicBool, Ordering},
     },
 };
+
+use crate::child;
 
 /// Response to a `curl` request.
 #[derive(Debug)]
@@ -37,7 +38,7 @@ impl Answer {
 pub fn curl(url: &str, args: &[&str]) -> Answer {
     let place = tempfile::tempdir().expect("a directory");
     let (head, body) = (place.path().join("head"), place.path().join("body"));
-    let output = Command::new("curl")
+    let output = child::command("curl")
         .args([
             "-q",
             "--silent",

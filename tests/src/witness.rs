@@ -2,11 +2,10 @@
 
 use std::{
     path::{Path, PathBuf},
-    process::Command,
     sync::OnceLock,
 };
 
-use crate::{go, program::CommandOutput};
+use crate::{child, go, program::CommandOutput};
 
 /// Returns the path of the client, which is built once.
 fn asker() -> &'static Path {
@@ -17,7 +16,7 @@ fn asker() -> &'static Path {
 /// Runs the client until it ends.
 #[must_use]
 pub fn ask(args: &[&str]) -> CommandOutput {
-    let mut command = Command::new(asker());
+    let mut command = child::command(asker());
     // Connect directly to servers on loopback, even if a proxy is configured.
     command.env("NO_PROXY", "*").args(args);
     CommandOutput::of(command.output().expect("runs"))

@@ -15,6 +15,7 @@ use protocol::{
     seal::{LEVEL_DEFAULT, Opener, Sealer},
 };
 use snapshot::keys::{Identities, NoPrompt, RecipientSealError, RecipientSet};
+use souverain_tests::child;
 
 const PIECE: &[u8] = b"1\tone\n2\ttwo\n";
 const PASSPHRASE: &str = "correct horse battery staple";
@@ -32,7 +33,7 @@ fn go_age() -> &'static Path {
     BUILT.get_or_init(|| {
         let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join("age-1.3.1");
         std::fs::create_dir_all(&directory).expect("makes the directory");
-        let status = Command::new("go")
+        let status = child::command("go")
             .current_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("go/age"))
             .env("GOFLAGS", "-mod=readonly")
             .args(["build", "-o"])
@@ -100,21 +101,24 @@ impl Age {
         let path = self.path(&format!("identity{}.txt", arguments.concat()));
         let program = self.program.with_file_name("age-keygen");
         run(
-            Command::new(&program).args(arguments).arg("-o").arg(&path),
+            child::command(&program)
+                .args(arguments)
+                .arg("-o")
+                .arg(&path),
             b"",
         );
-        let recipient = run(Command::new(&program).arg("-y").arg(&path), b"");
+        let recipient = run(child::command(&program).arg("-y").arg(&path), b"");
         let recipient = String::from_utf8(recipient).expect("ASCII");
         (path, recipient.trim_end().to_owned())
     }
 
     fn encrypt(&self, recipient: &str, plain: &[u8]) -> Vec<u8> {
-        run(Command::new(&self.program).args(["-r", recipient]), plain)
+        run(child::command(&self.program).args(["-r", recipient]), plain)
     }
 
     fn decrypt(&self, identity: &Path, sealed: &[u8]) -> Vec<u8> {
         run(
-            Command::new(&self.program)
+            child::command(&self.program)
                 .arg("-d")
                 .arg("-i")
                 .arg(identity),
@@ -126,7 +130,7 @@ impl Age {
     fn on_a_terminal(&self, arguments: &str, typed: &str) {
         let command = format!("{} {arguments}", self.program.display());
         run(
-            Command::new("script")
+            child::command("script")
                 .current_dir(self.directory.path())
                 .args(["-qec", &command, "/dev/null"]),
             typed.as_bytes(),
@@ -154,11 +158,11 @@ impl Age {
         let mut sealer = Sealer::new(Box::new(public.clone()), LEVEL_DEFAULT, true).expect("zstd");
         let segment = sealer.seal(PIECE).expect("seals");
         let framed = self.decrypt(&ids, segment.bytes());
-        assert_eq!(run(Command::new("zstd").arg("-dcq"), &framed), PIECE);
+        assert_eq!(run(child::command("zstd").arg("-dcq"), &framed), PIECE);
         // `zstd` reads the chunk from a file, so that it writes the content size into the frame, as the format
         // requires.
         let piece = self.write("piece", PIECE);
-        let framed = run(Command::new("zstd").arg("-cq").arg(piece), b"");
+        let framed = run(child::command("zstd").arg("-cq").arg(piece), b"");
         let theirs = self.encrypt(&public.to_string(), &framed);
         let classes = [class];
         let mut opener = Opener::new(&classes).expect("zstd");
@@ -229,7 +233,7 @@ fn passphrases_are_compatible_with_go_age() {
     let age = Age::go();
     let batch = |arguments: [&str; 3], input: &[u8]| {
         let path = with_path(age.program.parent().expect("a directory"));
-        let mut command = Command::new(&age.program);
+        let mut command = child::command(&age.program);
         let command = command.args(arguments).env("PATH", path);
         run(command.env("AGE_PASSPHRASE", PASSPHRASE), input)
     };
@@ -281,7 +285,7 @@ fn plugins_encrypt_and_decrypt() {
         return with_plugin();
     }
     let output = run(
-        Command::new(std::env::current_exe().expect("this test"))
+        child::command(std::env::current_exe().expect("this test"))
             .args(["--exact", "age_interop::plugins_encrypt_and_decrypt"])
             .env("PATH", with_path(go_age()))
             .env(AGAIN, "1"),
@@ -326,7 +330,7 @@ fn with_plugin() {
 /// Creates a plugin key, and returns the identity file and the recipient.
 fn plugin_key(age: &Age, arguments: &[&str]) -> (PathBuf, String) {
     let lines = run(
-        Command::new("age-plugin-probe").args(arguments.iter().map(OsStr::new)),
+        child::command("age-plugin-probe").args(arguments.iter().map(OsStr::new)),
         b"",
     );
     let lines = String::from_utf8(lines).expect("ASCII");

@@ -5,13 +5,14 @@ use std::{
     io::Write,
     os::unix::fs::{FileExt, PermissionsExt},
     path::Path,
-    process::{Command, Stdio},
+    process::Stdio,
     time::Duration,
 };
 
 use protocol::block::CODEC_DAG_PB;
 use rustix::process::{Pid, Signal, kill_process};
 use souverain_tests::{
+    child,
     loopback::Trap,
     packs::{self, BlockLocation},
     program::{CommandOutput, Sandbox, noise, note, tree},
@@ -449,7 +450,7 @@ fn reads_another_file_system_image_at_the_same_path() {
         fs::create_dir(sandbox.path(content)).expect("a directory");
         fs::write(sandbox.path(content).join("file"), content).expect("a file");
         let image = format!("{content}.image");
-        let made = Command::new("mksquashfs")
+        let made = child::command("mksquashfs")
             .args([
                 content,
                 &image,
@@ -463,7 +464,7 @@ fn reads_another_file_system_image_at_the_same_path() {
             .output();
         assert!(made.expect("mksquashfs starts").status.success());
         let export = sandbox.command(&["export", "mounted"]);
-        let mut mount = Command::new("unshare");
+        let mut mount = child::command("unshare");
         mount
             .args(["-m", "sh", "-c", MOUNTED, "sh", &image])
             .arg(export.get_program())

@@ -7,7 +7,6 @@ use std::{
     error::Error,
     fs,
     path::Path,
-    process::Command,
     sync::Arc,
     time::{Duration, SystemTime},
 };
@@ -23,7 +22,10 @@ use snapshot::{
     prune::{PruneOptions, prune},
     verify,
 };
-use souverain_tests::node::{Node, Rows, rows};
+use souverain_tests::{
+    child,
+    node::{Node, Rows, rows},
+};
 use store::{FaultKind, Faults, Store, StoreError, Table};
 
 const KINDS: [FaultKind; 4] = [
@@ -231,7 +233,7 @@ fn an_export_of_copied_files_commits_its_unit_records() {
     let node = Node::new();
     let copy = |from: &Path, to: &str| {
         let to = node.path(to);
-        let copied = Command::new("cp").arg("-a").args([from, &to]).status();
+        let copied = child::command("cp").arg("-a").args([from, &to]).status();
         assert!(copied.expect("cp starts").success());
         to
     };

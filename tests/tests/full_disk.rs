@@ -1,11 +1,9 @@
 //! On a full disk, commands report the problem and lose nothing, and work continues once there is space.
 
-use std::{
-    fs,
-    process::{Command, Stdio},
-};
+use std::{fs, process::Stdio};
 
 use souverain_tests::{
+    child,
     disk::SmallDisk,
     federation::{export, origin, own_log_size, wait_until},
     loopback,
@@ -332,7 +330,7 @@ fn reads_a_home_without_permission_to_write() {
     let run = |args: &[&str]| {
         let command = sandbox.command(args);
         // Permissions do not stop root, unless it lacks this capability.
-        let mut bounded = Command::new("setpriv");
+        let mut bounded = child::command("setpriv");
         if rustix::process::geteuid().is_root() {
             bounded.arg("--bounding-set=-dac_override");
         }
@@ -350,7 +348,7 @@ fn reads_a_home_without_permission_to_write() {
     };
     let cids = home_with_snapshots(&sandbox, run);
     let change = |mode: &str| {
-        let mut chmod = Command::new("chmod");
+        let mut chmod = child::command("chmod");
         let changed = chmod.args(["-R", mode]).arg(sandbox.home()).status();
         assert!(changed.expect("runs").success());
     };

@@ -4,12 +4,12 @@ use std::{
     fs,
     os::unix::fs::{FileExt, PermissionsExt},
     path::Path,
-    process::Command,
     sync::Arc,
 };
 
 use serde_json::Value;
 use souverain_tests::{
+    child,
     kubo::Kubo,
     loopback::{self, Trap},
     packs::{self, BlockLocation},
@@ -90,7 +90,7 @@ fn publishes_to_kubo_and_reads_back() {
         fs::read(source.path("ours/manifest.age")).expect("reads")
     );
     let run = |command: &str| {
-        let ran = Command::new("sh")
+        let ran = child::command("sh")
             .args(["-ec", command])
             .current_dir(&folder)
             .output();
@@ -256,7 +256,7 @@ fn can_be_interrupted_while_waiting_for_kubo() {
             std::thread::yield_now();
         }
         let id = child.id().to_string();
-        let sent = Command::new("kill").args(["-INT", &id]).status();
+        let sent = child::command("kill").args(["-INT", &id]).status();
         assert!(sent.expect("runs").success());
         let ran = CommandOutput::of(child.wait_with_output().expect("ends"));
         ran.failed(1, "interrupted");

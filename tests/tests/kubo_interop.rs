@@ -1,6 +1,6 @@
 //! Kubo can import, pin, list and recover a snapshot, and computes the same CIDs. Private networks work, too.
 
-use std::{fs, path::Path, process::Command};
+use std::{fs, path::Path};
 
 use cid::Cid;
 use protocol::{
@@ -8,6 +8,7 @@ use protocol::{
     unixfs::{BuildError, Entry, directory, file},
 };
 use souverain_tests::{
+    child,
     kubo::Kubo,
     program::{Sandbox, noise, tree},
     running::RunningAgent,
@@ -50,7 +51,7 @@ fn kubo_imports_a_car_and_returns_a_recoverable_folder() {
     assert_eq!(tree(&folder), tree(&source.path("ours")));
 
     let identity = source.home().join("identity.txt");
-    let recovered = Command::new("sh")
+    let recovered = child::command("sh")
         .current_dir(&folder)
         .args(["recover.sh", text(&identity), "../out"])
         .output()
@@ -58,7 +59,7 @@ fn kubo_imports_a_car_and_returns_a_recoverable_folder() {
     assert!(recovered.status.success(), "{recovered:?}");
     let back = source.path("back");
     fs::create_dir(&back).expect("creates");
-    let untarred = Command::new("tar")
+    let untarred = child::command("tar")
         .args(["-xf", text(&source.path("out/0-tree.tar"))])
         .args(["-C", text(&back)])
         .status();

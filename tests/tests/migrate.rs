@@ -3,12 +3,12 @@
 use std::{
     fs,
     os::unix::fs::PermissionsExt,
-    process::Command,
     time::{Duration, Instant},
 };
 
 use serde_json::Value;
 use souverain_tests::{
+    child,
     loopback::SocketTrap,
     program::{Sandbox, noise, tree},
     running::RunningAgent,
@@ -151,7 +151,7 @@ fn go_verifies_the_signed_statement() {
     let note = target.run(&args).succeeded().stdout;
     let manifest = std::path::Path::new(env!("CARGO_MANIFEST_DIR"));
     fs::write(target.path("note"), &note).expect("writes");
-    let output = Command::new("go")
+    let output = child::command("go")
         .current_dir(manifest.join("go/note"))
         .env("GOFLAGS", "-mod=readonly")
         .args(["run", ".", target.path("note").to_str().expect("UTF-8")])

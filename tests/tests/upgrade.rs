@@ -3,11 +3,13 @@
 use std::{
     fs,
     path::{Path, PathBuf},
-    process::Command,
 };
 
 use serde_json::Value;
-use souverain_tests::program::{CommandOutput, Sandbox, program};
+use souverain_tests::{
+    child,
+    program::{CommandOutput, Sandbox, program},
+};
 
 /// An unpacked archive of `tests/homes`.
 struct OldHome(Sandbox);
@@ -15,7 +17,7 @@ struct OldHome(Sandbox);
 impl OldHome {
     fn unpack(archive: &Path) -> Self {
         let sandbox = Sandbox::empty();
-        let mut tar = Command::new("tar");
+        let mut tar = child::command("tar");
         tar.args(["--no-same-owner", "-xpf"]).arg(archive);
         let status = tar.current_dir(sandbox.path("")).status();
         assert!(status.expect("tar runs").success());
@@ -27,7 +29,7 @@ impl OldHome {
         let is_root = rustix::process::geteuid().is_root();
         // The new mount hides a program that is below /srv.
         let prepare = r#"exec 9< "$1"; mount --bind "$0" /srv; cd /srv; souverain() { /proc/self/fd/9 "$@"; }"#;
-        let output = Command::new("unshare")
+        let output = child::command("unshare")
             .args([if is_root { "-m" } else { "-rm" }, "sh", "-ec"])
             .arg(format!("{prepare}\n{script}"))
             .args([self.0.path(""), program()])

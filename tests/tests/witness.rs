@@ -5,7 +5,6 @@ use std::{
     io::{Read, Write},
     net::TcpStream,
     path::Path,
-    process::Command,
     sync::atomic::{AtomicU64, Ordering},
     time::{Duration, Instant},
 };
@@ -15,6 +14,7 @@ use protocol::log::checkpoint::{Checkpoint, Origin};
 use serde_json::Value;
 use snapshot::keys::log::WitnessKey;
 use souverain_tests::{
+    child,
     http::{HttpServer, body, endless, reply},
     litewitness::Litewitness,
     loopback::Trap,
@@ -46,7 +46,7 @@ fn size_of(sandbox: &Sandbox) -> u64 {
 /// Copies a home, as a backup would.
 fn copy_of(sandbox: &Sandbox) -> Sandbox {
     let copy = Sandbox::empty();
-    let copied = Command::new("cp")
+    let copied = child::command("cp")
         .arg("-a")
         .args([sandbox.home(), copy.home()])
         .status();

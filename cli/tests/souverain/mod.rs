@@ -10,11 +10,12 @@ use std::{
 };
 
 use protocol::{block::CODEC_RAW, car::Reader};
+use souverain_tests::child;
 use tempfile::TempDir;
 
 /// Returns a command for the program without environment variables or a terminal.
 pub(crate) fn souverain() -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_souverain"));
+    let mut command = child::command(env!("CARGO_BIN_EXE_souverain"));
     command
         .env_clear()
         .env("PATH", std::env::var_os("PATH").unwrap_or_default())

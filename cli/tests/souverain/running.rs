@@ -2,8 +2,10 @@
 
 use std::{
     io::{BufRead, BufReader, Read},
-    process::{Child, ChildStdout, Command, Output, Stdio},
+    process::{Child, ChildStdout, Output, Stdio},
 };
+
+use souverain_tests::child;
 
 use super::Sandbox;
 
@@ -67,7 +69,7 @@ impl RunningAgent {
     /// Sends a signal, such as `-TERM`.
     pub(crate) fn signal(&self, signal: &str) {
         let id = self.child.as_ref().expect("it runs").id().to_string();
-        let sent = Command::new("kill").args([signal, &id]).status();
+        let sent = child::command("kill").args([signal, &id]).status();
         assert!(sent.expect("runs").success());
     }
 

@@ -18,6 +18,8 @@ use std::{
 pub use self::link::Link;
 use self::{namespace::Namespace, switch::Switch};
 
+use crate::child;
+
 /// A simulated network. Dropping it stops the switch. A namespace ends with the last process in it.
 #[derive(Debug)]
 pub struct Wire {
@@ -55,9 +57,9 @@ impl Wire {
     fn start_as(as_root: bool, seed: u64, links: &[Link]) -> Option<Self> {
         let program = crate::program::beside("wire");
         let mut command = if as_root {
-            Command::new(program)
+            child::command(program)
         } else {
-            let mut command = Command::new("unshare");
+            let mut command = child::command("unshare");
             command.args(["--user", "--map-root-user"]).arg(program);
             command
         };
@@ -133,7 +135,7 @@ impl Port {
     /// Returns a command that runs a program in the namespace.
     #[must_use]
     pub fn command(&self, program: impl AsRef<Path>) -> Command {
-        let mut command = Command::new("nsenter");
+        let mut command = child::command("nsenter");
         command.arg(format!("--target={}", self.holder));
         if !self.as_root {
             command.args(["--user", "--preserve-credentials"]);

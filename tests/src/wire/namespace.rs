@@ -4,12 +4,14 @@ use std::{
     fs::File,
     io::{self, BufRead, BufReader, Write},
     net::Ipv4Addr,
-    process::{Child, Command, Stdio},
+    process::{Child, Stdio},
     thread,
 };
 
 use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 use tun_rs::{DeviceBuilder, Layer, SyncDevice};
+
+use crate::child;
 
 /// Name of the TAP device.
 const DEVICE: &str = "wire0";
@@ -37,7 +39,7 @@ pub(super) struct Namespace {
 impl Namespace {
     pub(super) fn new() -> io::Result<Self> {
         let script = "ip link set lo up && echo up && exec cat";
-        let mut holder = Command::new("unshare")
+        let mut holder = child::command("unshare")
             .args(["--net", "sh", "-c", script])
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
@@ -93,7 +95,7 @@ impl Namespace {
     }
 
     fn ip(&self, path: &str, script: &str) -> io::Result<()> {
-        let mut ip = Command::new("nsenter")
+        let mut ip = child::command("nsenter")
             .arg(format!("--net={path}"))
             .args(["ip", "-batch", "-"])
             .stdin(Stdio::piped())

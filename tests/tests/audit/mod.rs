@@ -5,10 +5,13 @@ mod copies;
 mod lab;
 mod results;
 
-use std::{fs, process::Command};
+use std::fs;
 
 use serde_json::Value;
-use souverain_tests::program::{CommandOutput, Sandbox, program};
+use souverain_tests::{
+    child,
+    program::{CommandOutput, Sandbox, program},
+};
 
 /// Values for the words in capitals in the commands of a fix.
 const PLACEHOLDERS: [(&str, &str); 8] = [
@@ -107,7 +110,7 @@ fn shell(sandbox: &Sandbox, script: &str) -> CommandOutput {
         .expect("a directory")
         .display()
         .to_string();
-    let mut command = Command::new("sh");
+    let mut command = child::command("sh");
     command
         .args(["-ec", script])
         .env(

@@ -1,9 +1,10 @@
 //! Directories as holders, and what all holders share: `status` and `forget`.
 
-use std::{fs, os::unix::fs::FileExt, path::PathBuf, process::Command};
+use std::{fs, os::unix::fs::FileExt, path::PathBuf};
 
 use agent::copies::Options;
 use souverain_tests::{
+    child,
     disk::SmallDisk,
     federation::wait_until,
     loopback::Trap,
@@ -225,7 +226,7 @@ fn erasure_lists_the_minimum_times_of_copies() {
 #[test]
 fn refuses_holders_that_protect_nothing_or_conflict() {
     let home = with_disk(&[]);
-    let _ = Command::new("ln")
+    let _ = child::command("ln")
         .arg("-s")
         .args([home.path("disk"), home.path("link")])
         .status();

@@ -1,6 +1,9 @@
 use std::{collections::BTreeSet, fs};
 
-use souverain_tests::program::{Sandbox, tree};
+use souverain_tests::{
+    child,
+    program::{Sandbox, tree},
+};
 
 use super::{RULES, SERVER, Service, run, sqlite, write};
 
@@ -52,7 +55,7 @@ fn copy_keeps_all_relations_and_shares_no_block_or_key_with_the_original() {
         service.ok(&format!("get {tag} {tag}.d"));
         let folder = service.sandbox.path(&format!("{tag}.d"));
         let script = "age -d -i ../home/identity.txt capsule.age | tee key | grep ^AGE; age -d -i key manifest.age | zstd -d | grep -o '\"key\":\"[0-9a-f]*'";
-        let keys = std::process::Command::new("sh")
+        let keys = child::command("sh")
             .args(["-c", script])
             .current_dir(&folder)
             .output()

@@ -11,7 +11,10 @@ use std::{
     sync::atomic::{AtomicU32, Ordering},
 };
 
-use souverain_tests::program::{CommandOutput, Sandbox};
+use souverain_tests::{
+    child,
+    program::{CommandOutput, Sandbox},
+};
 
 use crate::postgres::SERVER;
 
@@ -83,7 +86,7 @@ fn write(sandbox: &Sandbox, name: &str, content: &str) {
 }
 
 fn sqlite(sandbox: &Sandbox, file: &str, sql: &str) -> String {
-    let output = std::process::Command::new("sqlite3")
+    let output = child::command("sqlite3")
         .arg(sandbox.path(file))
         .arg(sql)
         .output();

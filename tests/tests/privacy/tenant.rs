@@ -1,6 +1,9 @@
-use std::{fs, process::Command};
+use std::fs;
 
-use souverain_tests::program::{CommandOutput, Sandbox, tree};
+use souverain_tests::{
+    child,
+    program::{CommandOutput, Sandbox, tree},
+};
 
 use super::{SERVER, Service, new_database, run, sqlite, write};
 
@@ -90,7 +93,7 @@ fn snapshot_of_a_tenant_restores_with_recover_sh_and_as_plain_files() {
     let script = format!(
         "sh recover.sh ../home/identity.txt ../out && psql -X -v ON_ERROR_STOP=1 -d {target} -f ../out/*.sql"
     );
-    let recovered = Command::new("sh")
+    let recovered = child::command("sh")
         .args(["-c", &script])
         .current_dir(service.sandbox.path("folder"))
         .output();

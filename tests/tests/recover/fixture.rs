@@ -13,6 +13,7 @@ use protocol::{
     block::{raw_cid, sha256},
     recover::{RECOVER_SH, RECOVER_SH_NAME},
 };
+use souverain_tests::child;
 
 /// A stream to encrypt.
 pub(crate) struct Stream<'a> {
@@ -289,7 +290,7 @@ impl Shell {
     }
 
     pub(crate) fn command(&self, folder: &Path) -> Command {
-        let mut command = Command::new(self.path.path().join("sh"));
+        let mut command = child::command(self.path.path().join("sh"));
         command
             .env_clear()
             .env("PATH", self.path.path())
@@ -318,7 +319,7 @@ pub(crate) fn program(name: &str) -> PathBuf {
 
 /// Runs a program that must succeed, and returns its standard output.
 pub(crate) fn run(name: &str, args: &[&str], folder: &Path, input: &[u8]) -> Vec<u8> {
-    let mut child = Command::new(program(name))
+    let mut child = child::command(program(name))
         .args(args)
         .current_dir(folder)
         .stdin(Stdio::piped())

@@ -1,9 +1,10 @@
 //! Tokens, and the walls between tenants.
 
-use std::{fs, process::Command};
+use std::fs;
 
 use serde_json::json;
 use souverain_tests::{
+    child,
     loopback::{SocketTrap, Trap},
     program::program,
 };
@@ -204,7 +205,7 @@ fn tokens_create_only_narrower_ones_which_end_with_them() {
     );
 
     let expired = succeed(
-        Command::new("faketime")
+        child::command("faketime")
             .args(["-f", "-2h"])
             .arg(program())
             .args([

@@ -3,7 +3,7 @@
 use std::{
     fs,
     io::{BufRead, BufReader},
-    process::{Command, Stdio},
+    process::Stdio,
     sync::{
         Arc,
         atomic::{AtomicU16, Ordering},
@@ -13,6 +13,7 @@ use std::{
 
 use serde_json::{Value, json};
 use souverain_tests::{
+    child,
     federation::copy,
     http::{HttpServer, body, reply},
     litewitness::Litewitness,
@@ -127,7 +128,7 @@ fn downtime_causes_one_alert_and_one_run() {
     host.in_home("a", "plan add p a --schedule @yearly --max-age 9y");
     // `faketime` itself would stay between the test and the server.
     let library =
-        succeed(Command::new("faketime").args(["-m", "-f", "+0", "printenv", "LD_PRELOAD"]));
+        succeed(child::command("faketime").args(["-m", "-f", "+0", "printenv", "LD_PRELOAD"]));
     drop(RunningAgent::run(host.sandbox.command(&["serve"]).envs([
         ("LD_PRELOAD", library.trim()),
         ("FAKETIME", "@2020-06-01 00:00:00"),
@@ -154,7 +155,7 @@ fn reports_damage_rollback_disk_space_and_expiry_by_severity() {
         urgent.channel("urgent", "critical")
     ));
     succeed(
-        Command::new("faketime")
+        child::command("faketime")
             .args(["-f", "-85d"])
             .arg(program())
             .args([
@@ -214,7 +215,7 @@ asyncio.run(main())";
         python::install(&["aiosmtpd==1.4.6", "standardwebhooks==1.4.2"]),
     );
     let mut smtp = Background(
-        Command::new("python3")
+        child::command("python3")
             .args(["-uc", SMTP])
             .env("PYTHONPATH", &packages)
             .stdout(Stdio::piped())

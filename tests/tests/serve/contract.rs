@@ -2,14 +2,14 @@
 
 use std::process::Command;
 
-use souverain_tests::{loopback::Trap, npm, program::program, python};
+use souverain_tests::{child, loopback::Trap, npm, program::program, python};
 
 use super::{Host, succeed};
 
 const PROJECT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
 
 fn python(host: &Host) -> Command {
-    let mut command = Command::new("python3");
+    let mut command = child::command("python3");
     let packages = python::install(&["schemathesis==4.32.5", "openapi-python-client==0.29.1"]);
     command
         .env("PYTHONPATH", format!("{}:.", packages.display()))
@@ -52,13 +52,13 @@ fn generated_python_client_runs_the_story() {
 fn description_passes_spectral_and_generated_typescript_client_runs_the_story() {
     let folder = npm::install("api");
     succeed(
-        Command::new("npm")
+        child::command("npm")
             .args(["run", "build"])
             .env("DESCRIPTION", format!("{PROJECT}/docs/openapi.json"))
             .current_dir(&folder),
     );
     tell_story(|_| {
-        let mut client = Command::new("node");
+        let mut client = child::command("node");
         client.arg(folder.join("story.js"));
         client
     });
@@ -113,7 +113,7 @@ fn schemathesis_finds_no_failure() {
 #[test]
 fn console_and_verifier_pass_their_tests_in_chromium() {
     let output = succeed(
-        Command::new("node")
+        child::command("node")
             .arg("--test")
             .env("SOUVERAIN", program())
             .env("PROJECT", PROJECT)

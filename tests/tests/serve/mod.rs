@@ -19,6 +19,7 @@ use std::{
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 use souverain_tests::{
+    child,
     federation::wait_until,
     program::{CommandOutput, Sandbox},
     running::RunningAgent,
@@ -135,7 +136,7 @@ impl Host {
 
     fn shell(&self, script: &str) -> String {
         succeed(
-            Command::new("sh")
+            child::command("sh")
                 .args(["-ec", script])
                 .current_dir(self.path("")),
         )

@@ -1,13 +1,10 @@
 //! Configuration, TLS, systemd and Prometheus.
 
-use std::{
-    fs,
-    process::{Command, Stdio},
-};
+use std::{fs, process::Stdio};
 
 use serde_json::Value;
 use souverain_tests::{
-    federation::wait_until, litewitness::Litewitness, loopback::Trap, running::RunningAgent,
+    child, federation::wait_until, litewitness::Litewitness, loopback::Trap, running::RunningAgent,
 };
 
 use super::{Background, Host, succeed, text};
@@ -129,7 +126,7 @@ fn prometheus_accepts_the_metrics_and_answers_each_query_of_the_dashboard() {
         "--web.listen-address=127.0.0.1:0",
     ];
     let _prometheus = Background(
-        Command::new("prometheus")
+        child::command("prometheus")
             .args(arguments)
             .current_dir(host.path(""))
             .stdout(Stdio::null())
@@ -155,7 +152,7 @@ fn prometheus_accepts_the_metrics_and_answers_each_query_of_the_dashboard() {
     for panel in dashboard["panels"].as_array().expect("a list") {
         let query = text(&panel["targets"][0]["expr"]).replace("$tenant", ".*");
         wait_until(&query, || {
-            succeed(Command::new("promtool").args(["query", "instant", &url, &query]))
+            succeed(child::command("promtool").args(["query", "instant", &url, &query]))
                 .contains("=>")
                 .then_some(())
         });

@@ -6,7 +6,6 @@ use std::{
     error::Error,
     fs,
     path::{Path, PathBuf},
-    process::Command,
 };
 
 use protocol::{
@@ -27,6 +26,7 @@ use snapshot::{
     progress::Progress,
     verify::{check_blocks, check_content},
 };
+use souverain_tests::child;
 
 mod example;
 mod make;
@@ -236,7 +236,7 @@ fn rejects_negative_vectors() {
 
 /// Runs the independent reader in the folder of the vectors. Returns its exit code and its message.
 pub(crate) fn reader(args: &[&str]) -> (Option<i32>, String) {
-    let output = Command::new("python3")
+    let output = child::command("python3")
         .arg("-B")
         .arg("read.py")
         .args(args)

@@ -9,6 +9,7 @@ use protocol::{
     seal::Sealed,
     unixfs::{self, BuildError, Entry, Node},
 };
+use souverain_tests::child;
 
 use crate::vectors::{
     example::path_index,
@@ -478,7 +479,7 @@ fn objects(maker: &Maker) -> Vec<Row> {
 
 fn zstd(args: &[&str], input: &[u8]) -> Vec<u8> {
     pipe(
-        Command::new("zstd")
+        child::command("zstd")
             .args(["-q", "-c", "--no-check"])
             .args(args),
         input,
@@ -488,7 +489,7 @@ fn zstd(args: &[&str], input: &[u8]) -> Vec<u8> {
 fn age(maker: &Maker, framed: &[u8], args: &[&str]) -> Vec<u8> {
     let recipient = maker.identities[1].to_public().to_string();
     pipe(
-        Command::new("age")
+        child::command("age")
             .args(["-e", "-r", &recipient])
             .args(args),
         framed,

@@ -1,9 +1,9 @@
 //! Exports of the data of one person.
 
-use std::{fs, os::unix::fs::PermissionsExt, process::Command};
+use std::{fs, os::unix::fs::PermissionsExt};
 
 use serde_json::{Value, json};
-use souverain_tests::program::tree;
+use souverain_tests::{child, program::tree};
 
 use super::{Engine, Shop};
 
@@ -71,7 +71,7 @@ fn person_gets_all_own_rows_and_none_of_others() {
 fn portable_export_has_only_provided_data_and_age_decrypts_it() {
     let shop = Shop::new(Engine::Sqlite);
     shop.ok("subject export canary@example.org --portable --language en --to home/recipients.txt -o alice.tar.age");
-    let mut unpack = Command::new("sh");
+    let mut unpack = child::command("sh");
     unpack
         .args(["-c", "age -d -i home/identity.txt alice.tar.age | tar -x"])
         .current_dir(shop.sandbox.path(""));

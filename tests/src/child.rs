@@ -1,0 +1,19 @@
+//! Starts programs without the database and cloud settings of the person who runs the tests.
+
+use std::{ffi::OsStr, process::Command};
+
+/// Prefixes of the variables that name servers and credentials.
+const PREFIXES: [&str; 2] = ["PG", "AWS_"];
+
+/// Returns a command that inherits no `PG*` and `AWS_*` variables.
+#[must_use]
+pub fn command(program: impl AsRef<OsStr>) -> Command {
+    let mut command = Command::new(program);
+    for (name, _) in std::env::vars_os() {
+        let begins_with = |prefix: &&str| name.as_encoded_bytes().starts_with(prefix.as_bytes());
+        if PREFIXES.iter().any(begins_with) {
+            command.env_remove(name);
+        }
+    }
+    command
+}
