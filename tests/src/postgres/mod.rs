@@ -15,17 +15,25 @@
 //! The server runs under a guard process: a shell that stops the server and removes its files when its standard input
 //! closes. So nothing is left behind, even if the test binary is killed or holds the server in a `static`.
 
+mod certificates;
+mod pooler;
+mod programs;
+
 use std::{
     ffi::OsStr,
     io::{BufRead, BufReader, Write},
-    net::TcpListener,
-    os::unix::process::CommandExt,
+    os::unix::{fs::PermissionsExt, process::CommandExt},
     path::{Path, PathBuf},
     process::{Child, ChildStdin, ChildStdout, Command, Output, Stdio},
     sync::Mutex,
 };
 
+pub use certificates::{Authority, Credentials};
+pub use pooler::Pooler;
 use postgres::{Client, NoTls};
+pub use programs::Version;
+
+use crate::child;
 
 /// Shell script of the guard. It reads the commands `start` and `crash`, and answers each with a line that contains
 /// the exit code.
@@ -47,13 +55,16 @@ const OPTIONS: &str = "-c fsync=off -c full_page_writes=off -c max_connections=6
     -c shared_buffers=64MB -c max_wal_size=4GB -c wal_level=minimal -c max_wal_senders=0 \
     -c autovacuum=off -c listen_addresses=127.0.0.1 -c logging_collector=off";
 
-/// Only the role `scram` needs its password.
-const HBA: &str = "local all all trust\nhost all scram 127.0.0.1/32 scram-sha-256\nhost all all 127.0.0.1/32 trust\n";
+/// Options of a server that can have a standby.
+pub const REPLICATED: &str = "-c wal_level=replica -c max_wal_senders=4";
+
+/// Only the roles `scram` and `variable` need their passwords.
+const HBA: &str = "local all all trust\nlocal replication all trust\nhost all scram,variable 127.0.0.1/32 scram-sha-256\nhost all all 127.0.0.1/32 trust\n";
 
 /// A running server. Dropping it stops the server and removes its files.
 #[derive(Debug)]
 pub struct PostgresServer {
-    bin: PathBuf,
+    version: Version,
     dir: PathBuf,
     port: u16,
     guard: Child,
@@ -70,39 +81,44 @@ impl PostgresServer {
     /// Like [`PostgresServer::start`], with additional options of `postgres`, such as `-c ssl=on`.
     #[must_use]
     pub fn start_with(options: &str) -> Self {
-        let bin = binaries();
-        let dir = tempfile::Builder::new()
-            .prefix("pg-")
-            .tempdir_in("/tmp")
-            .expect("a temporary directory")
-            .keep();
-        let port = free_port();
-        if let Some((uid, gid)) = postgres_user() {
-            std::os::unix::fs::chown(&dir, Some(uid), Some(gid)).expect("chown");
-        }
-        let data = dir.join("data");
-        let init = as_postgres(bin.join("initdb"))
-            .args([
-                "-U",
-                "postgres",
-                "-E",
-                "UTF8",
-                "--locale=C.UTF-8",
-                "-A",
-                "trust",
-                "-N",
-                "-D",
-            ])
-            .arg(&data)
-            .output()
-            .expect("initdb starts");
-        assert_success("initdb", &init);
-        std::fs::write(data.join("pg_hba.conf"), HBA).expect("pg_hba.conf");
+        Self::start_version(Version::Debian, options)
+    }
+
+    /// Like [`PostgresServer::start_with`], with the programs of one version.
+    #[must_use]
+    pub fn start_version(version: Version, options: &str) -> Self {
+        Self::launch(version, options, |data| {
+            let mut init = version.unprivileged(version.directory().join("initdb"));
+            init.args(["-U", "postgres", "-E", "UTF8", "--locale=C.UTF-8"]);
+            let init = init.args(["-A", "trust", "-N", "-D"]).arg(data).output();
+            assert_success("initdb", &init.expect("initdb starts"));
+            std::fs::write(data.join("pg_hba.conf"), HBA).expect("pg_hba.conf");
+        })
+    }
+
+    /// Starts a hot standby with the present data of this server, which needs the options [`REPLICATED`].
+    #[must_use]
+    pub fn standby(&self) -> Self {
+        Self::launch(self.version, REPLICATED, |data| {
+            let mut copy = self
+                .version
+                .unprivileged(self.version.directory().join("pg_basebackup"));
+            copy.args(["-R", "-N", "-c", "fast", "-d", &self.url("postgres"), "-D"]);
+            assert_success("pg_basebackup", &copy.arg(data).output().expect("starts"));
+        })
+    }
+
+    /// Starts a server in the data directory that `create` makes.
+    fn launch(version: Version, options: &str, create: impl FnOnce(&Path)) -> Self {
+        let (bin, port) = (version.directory(), free_port());
+        let dir = version.temporary_directory();
+        create(&dir.join("data"));
         let options = format!(
             "{OPTIONS} -c port={port} -c unix_socket_directories={} {options}",
             dir.display()
         );
-        let mut guard = as_postgres("sh")
+        let mut guard = version
+            .unprivileged("sh")
             .args(["-c", GUARD, "guard"])
             .args([bin.as_os_str(), dir.as_os_str(), OsStr::new(&options)])
             .process_group(0)
@@ -116,7 +132,7 @@ impl PostgresServer {
             .take()
             .zip(guard.stdout.take().map(BufReader::new));
         let server = Self {
-            bin,
+            version,
             dir,
             port,
             guard,
@@ -224,9 +240,43 @@ impl PostgresServer {
     /// Returns a command for a client program of the server's version, such as `pg_dump`.
     #[must_use]
     pub fn tool(&self, name: &str) -> Command {
-        let mut command = Command::new(self.bin.join(name));
+        let mut command = child::command(self.version.directory().join(name));
         command.env("LC_ALL", "C.UTF-8");
         command
+    }
+
+    /// Returns a value of `PATH` in which the program finds the `pg_dump` of this server.
+    #[must_use]
+    pub fn search_path(&self) -> std::ffi::OsString {
+        let path = std::env::var_os("PATH").unwrap_or_default();
+        let all = std::env::split_paths(&path).chain([self.version.directory()]);
+        std::env::join_paths(all).expect("plain paths")
+    }
+
+    /// Writes a file into the data directory. The server reads it after [`PostgresServer::reload`].
+    pub fn write_file(&self, name: &str, content: &str) {
+        let path = self.data_directory().join(name);
+        std::fs::write(&path, content).expect("writes");
+        std::fs::set_permissions(&path, PermissionsExt::from_mode(0o600)).expect("chmod");
+        self.version.give(&path);
+    }
+
+    /// Turns on TLS with a certificate. `clients` is the authority of client certificates.
+    pub fn serve_tls(&self, credentials: &Credentials, clients: &Authority) {
+        self.write_file("server.crt", &credentials.certificate);
+        self.write_file("server.key", &credentials.key);
+        self.write_file("clients.crt", &clients.pem());
+        self.write_file(
+            "postgresql.auto.conf",
+            "ssl = on\nssl_ca_file = 'clients.crt'\n",
+        );
+        self.reload();
+    }
+
+    /// Applies changed files. Unlike a signal, a restart shows when it has taken effect.
+    pub fn reload(&self) {
+        self.crash();
+        self.restart();
     }
 
     /// Stops the server immediately, to simulate a crash.
@@ -265,61 +315,8 @@ fn assert_success(program: &str, output: &Output) {
     assert!(output.status.success(), "{program} failed:\n{complaint}");
 }
 
-/// Returns the directory with the programs of the newest installed server.
-fn binaries() -> PathBuf {
-    let debian = std::fs::read_dir("/usr/lib/postgresql")
-        .into_iter()
-        .flatten();
-    let mut found: Vec<(u32, PathBuf)> = debian
-        .filter_map(|entry| {
-            let path = entry.ok()?.path();
-            let version = path.file_name()?.to_str()?.parse().ok()?;
-            Some((version, path.join("bin")))
-        })
-        .collect();
-    found.sort();
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    found
-        .into_iter()
-        .rev()
-        .map(|(_, dir)| dir)
-        .chain(std::env::split_paths(&path))
-        .find(|dir| ["initdb", "pg_ctl", "psql", "pg_dump"].iter().all(|name| dir.join(name).is_file()))
-        .expect("PostgreSQL is needed for this test: apt-get install postgresql postgresql-contrib, or put initdb, pg_ctl, psql and pg_dump into PATH")
-}
-
-/// Returns the user and group id of `postgres` if the tests run as root, because the server refuses to run as root.
-fn postgres_user() -> Option<(u32, u32)> {
-    if !rustix::process::geteuid().is_root() {
-        return None;
-    }
-    let users = std::fs::read_to_string("/etc/passwd").expect("/etc/passwd");
-    let line = users
-        .lines()
-        .find(|line| line.starts_with("postgres:"))
-        .expect("as root, a user `postgres` is needed: install Debian's postgresql, or run as another user");
-    let fields: Vec<&str> = line.split(':').collect();
-    Some((
-        fields[2].parse().expect("a number"),
-        fields[3].parse().expect("a number"),
-    ))
-}
-
-fn as_postgres(program: impl AsRef<OsStr>) -> Command {
-    let mut command = match postgres_user() {
-        None => Command::new(program),
-        Some((uid, gid)) => {
-            let mut command = Command::new(program);
-            command.uid(uid).gid(gid);
-            command
-        }
-    };
-    command.env("LC_ALL", "C.UTF-8").current_dir("/");
-    command
-}
-
 fn free_port() -> u16 {
-    let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("a free port");
     listener.local_addr().expect("an address").port()
 }
 
