@@ -9,12 +9,82 @@ const PUBLIC_STARTS: [&str; 4] = ["bafy", "bafk", "age1", "ssh-"];
 /// Extensions of the files that commands take: snapshots, lists and public keys.
 const PUBLIC_EXTENSIONS: [&str; 3] = ["car", "txt", "pub"];
 
-/// Returns the scheme of a URL: at least two lowercase letters or digits before the first colon.
+/// Parameters with which the connection string of a database begins.
+const FIRST_PARAMETERS: [&str; 16] = [
+    "application_name",
+    "channel_binding",
+    "connect_timeout",
+    "dbname",
+    "host",
+    "hostaddr",
+    "options",
+    "passfile",
+    "password",
+    "port",
+    "service",
+    "sslcert",
+    "sslmode",
+    "sslrootcert",
+    "target_session_attrs",
+    "user",
+];
+
+/// Returns the scheme of a URL: at least two lowercase letters or digits before the first colon. Leaves out the driver in
+/// `SCHEME+DRIVER://`.
 #[must_use]
 pub fn scheme(text: &str) -> Option<&str> {
-    let (scheme, _) = text.split_once(':')?;
+    let (scheme, rest) = text.split_once(':')?;
+    let with_driver = scheme
+        .split_once('+')
+        .filter(|(_, driver)| is_name(driver) && rest.starts_with("//"));
+    let scheme = with_driver.map_or(scheme, |(scheme, _)| scheme);
     let plain = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit();
     (scheme.len() > 1 && scheme.bytes().all(plain)).then_some(scheme)
+}
+
+/// Returns true if a text begins like `host=db dbname=shop`. A path such as `user=7/photos` does not.
+#[must_use]
+pub fn is_connection_string(text: &str) -> bool {
+    let Some((key, rest)) = text.split_once('=') else {
+        return false;
+    };
+    let key = key.trim();
+    let is_single = !rest.trim().contains(char::is_whitespace);
+    match is_single {
+        true => {
+            ["dbname", "service", "host", "password", "port"].contains(&key) && !rest.contains('/')
+        }
+        false => FIRST_PARAMETERS.contains(&key) && rest.contains('='),
+    }
+}
+
+/// Splits settings such as `host=db dbname='my shop'`, as libpq does. Returns `None` if they are malformed.
+#[must_use]
+pub fn settings(text: &str) -> Option<Vec<(&str, String)>> {
+    let (mut pairs, mut rest) = (Vec::new(), text.trim_start());
+    while !rest.is_empty() {
+        let (key, after) = rest.split_once('=')?;
+        let (key, after) = (key.trim_end(), after.trim_start());
+        let is_quoted = after.starts_with('\'');
+        let (mut chars, mut value) = (after[usize::from(is_quoted)..].chars(), String::new());
+        loop {
+            match chars.next() {
+                Some('\\') => value.extend(chars.next()),
+                Some('\'') if is_quoted => break,
+                Some(c) if is_quoted || !c.is_ascii_whitespace() => value.push(c),
+                None if is_quoted => return None,
+                _ => break,
+            }
+        }
+        (is_name(key) && !value.contains('\0')).then_some(())?;
+        pairs.push((key, value));
+        rest = chars.as_str().trim_start();
+    }
+    Some(pairs)
+}
+
+fn is_name(text: &str) -> bool {
+    !text.is_empty() && text.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'_')
 }
 
 /// Returns a path, URL or other argument for display, without anything that may be a password.
@@ -74,7 +144,7 @@ fn without_password(url: &str) -> Option<String> {
     let (authority, path) = rest.split_once('/').unwrap_or((rest, ""));
     let (login, hosts) = authority.rsplit_once('@').unwrap_or(("", authority));
     let user = login.split_once(':').map_or(login, |(user, _)| user);
-    let is_well_formed = scheme.bytes().all(|b| b.is_ascii_alphanumeric())
+    let is_well_formed = scheme.trim_start_matches("jdbc:").split('+').all(is_name)
         && !decoded(user).contains(':')
         && hosts.split(',').all(is_host)
         && is_plain(path)
@@ -104,17 +174,39 @@ fn decoded(text: &str) -> Cow<'_, str> {
     percent_decode_str(text).decode_utf8_lossy()
 }
 
-/// Returns true if a URL contains a password: `scheme://user:password@…`, or `?password=…`.
+/// Returns true if an address contains a password: `scheme://user:password@…`, `?password=…`, or `host=… password=…`.
 #[must_use]
 pub fn has_password(url: &str) -> bool {
-    let Some((_, rest)) = url.split_once("://") else {
-        return false;
+    let mut before_equals = url
+        .split('=')
+        .rev()
+        .skip(1)
+        .map(|key| decoded(key.trim_end()));
+    let is_address = url.contains("://") || url.starts_with("jdbc:") || is_connection_string(url);
+    let is_password = |text: &str| {
+        let key = text.rsplit(['?', '&', ' ', '\t', '\n', '\'']).next();
+        matches!(key, Some("password" | "sslpassword"))
     };
-    let authority = rest.split(['/', '?']).next().unwrap_or_default();
-    let in_authority = authority
-        .rsplit_once('@')
-        .is_some_and(|(user, _)| user.contains(':'));
-    in_authority || rest.contains("?password=") || rest.contains("&password=")
+    if is_address && before_equals.any(|text| is_password(&text)) {
+        return true;
+    }
+    url.find("://")
+        .is_some_and(|at| login(&url[at + 1..]).is_some_and(|login| login.contains(':')))
+}
+
+/// Returns `USER:PASSWORD` in the part of a URL that begins with `//`. As in libpq, the password can contain `?`.
+#[must_use]
+pub fn login(url: &str) -> Option<&str> {
+    let start = url.strip_prefix("//")?.split('/').next()?;
+    let authority = start.split('?').next()?;
+    // In `//HOST:PORT?user=me@example`, the `@` belongs to a parameter.
+    let has_password = authority
+        .split_once(':')
+        .is_some_and(|(_, rest)| rest.parse::<u16>().is_err());
+    match authority.rsplit_once('@') {
+        None if has_password && !authority.contains([',', '[']) => Some(start.split_once('@')?.0),
+        found => Some(found?.0),
+    }
 }
 
 #[cfg(test)]
@@ -149,6 +241,11 @@ mod tests {
             ("postgres://db/shop?password=secret", "postgres://db/shop"),
             ("postgres://me@a:1,[::1]:2/d", "postgres://me@a:1,[::1]:2/d"),
             ("mysql://me:secret@db/shop?x=1", "mysql://me@db/shop"),
+            (
+                "jdbc:postgresql://db/d?password=x",
+                "jdbc:postgresql://db/d",
+            ),
+            ("postgresql+pg8000://me:x@db", "postgresql+pg8000://me@db"),
             ("postgres://me%40x:secret@db", "postgres://me%40x@db"),
         ] {
             assert_eq!(redact(text), shown);
@@ -193,6 +290,17 @@ mod tests {
     fn tells_urls_from_paths() {
         assert_eq!(scheme("mysql://db"), Some("mysql"));
         assert_eq!(scheme("s3://bucket"), Some("s3"));
+        assert_eq!(scheme("postgresql+asyncpg://db"), Some("postgresql"));
+        for address in [
+            "dbname=shop",
+            "host=/run/pg dbname=shop",
+            "user = me host = db",
+        ] {
+            assert!(is_connection_string(address), "{address}");
+        }
+        for path in ["user=7", "host=a/logs", "year=2024 month=1", "host=a b"] {
+            assert!(!is_connection_string(path), "{path}");
+        }
         for path in ["/a:b", "./a:b", "C:\\x", "plain", ":x"] {
             assert_eq!(scheme(path), None, "{path}");
         }
@@ -204,6 +312,10 @@ mod tests {
             "postgres://me:secret@host/db",
             "postgres://me:se@cret@host",
             "postgres://host/db?user=me&password=secret",
+            "postgresql+psycopg2://me:secret@host/db",
+            "jdbc:postgresql:db?sslpassword=secret",
+            "host=db password = secret",
+            "postgres://me:se?cret@host/db",
         ] {
             assert!(has_password(with), "{with}");
         }

@@ -79,6 +79,7 @@ pub fn plan<'a>(
     into: &Targets,
     selection: &Selection,
 ) -> Result<Vec<PlannedSource<'a>>, ImportError> {
+    let into = &into.for_sources(&snapshot.manifest.sources);
     with_targets(
         select_for(snapshot, into, selection)?,
         into,
@@ -176,9 +177,15 @@ fn with_targets<'a>(
     Ok(planned)
 }
 
+/// Returns true if a target names a database, and not a directory.
+fn is_address(target: &str) -> bool {
+    location::scheme(target).is_some()
+        || location::is_connection_string(target) && !Path::new(target).exists()
+}
+
 /// Returns the format of the tables if a source becomes a directory with a file for each.
 fn table_format(engine: &Engine, into: &OsStr, chosen: Option<TableFormat>) -> Option<TableFormat> {
-    let is_url = into.to_str().and_then(location::scheme).is_some();
+    let is_url = into.to_str().is_some_and(is_address);
     if is_url || *engine == Engine::TREE {
         return None;
     }
@@ -319,8 +326,7 @@ fn assign_paths(planned: &mut [PlannedSource<'_>], into: &OsStr) -> Result<(), I
         join(parts.map(|p| p.source.name.as_str()))
     };
     let (fit, unfit) = (named(true), named(false));
-    let scheme = into.to_str().and_then(location::scheme);
-    if scheme.is_some() {
+    if into.to_str().is_some_and(is_address) {
         let known = join(planned.iter().map(|p| p.source.name.as_str()));
         return Err(ImportError::SeveralSources { known, unfit });
     }

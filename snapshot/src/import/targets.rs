@@ -6,6 +6,8 @@ use std::{
     os::unix::ffi::OsStrExt,
 };
 
+use protocol::manifest::SourceMeta;
+
 use super::error::ImportError;
 use crate::location;
 
@@ -37,6 +39,22 @@ impl Targets {
             }
         }
         Ok(Self::BySource(named))
+    }
+
+    /// Takes a single `dbname=shop` or `service=shop` as the address of a database, unless a source has that name.
+    pub(super) fn for_sources(&self, sources: &[SourceMeta]) -> Self {
+        if let Self::BySource(named) = self
+            && let [(name, target)] = &named[..]
+            && ["dbname", "service"].contains(&name.as_str())
+            && sources.iter().all(|source| source.name != *name)
+        {
+            return Self::Common(OsString::from_iter([
+                name.as_ref(),
+                "=".as_ref(),
+                &**target,
+            ]));
+        }
+        self.clone()
     }
 
     /// Returns the paths and URLs.
@@ -87,7 +105,13 @@ fn split(text: &OsStr) -> Option<(&str, &OsStr)> {
     let target = OsStr::from_bytes(&bytes[equals + 1..]);
     let is_url = target.to_str().and_then(location::scheme).is_some();
     let is_path = bytes[equals + 1..].starts_with(b"/") || bytes[equals + 1..].starts_with(b"./");
-    let is_settings = !is_url && !is_path && location::may_hold_password(&text.to_string_lossy());
+    let text = text.to_string_lossy();
+    let is_address = target.to_str().is_some_and(location::is_connection_string);
+    let has_several = location::settings(&text).is_some_and(|pairs| pairs.len() > 1);
+    let is_settings = match location::is_connection_string(&text) {
+        true => has_several && !is_address || name.contains("password"),
+        false => !is_url && !is_path && !is_address && location::may_hold_password(&text),
+    };
     (!name.is_empty() && !name.contains(['/', ':']) && !is_settings).then_some((name, target))
 }
 
@@ -104,9 +128,12 @@ mod tests {
             "sqlite:a=b",
             "=a",
             "host=db password=x",
+            "host=/run/pg dbname=shop",
         ] {
             assert_eq!(split(common.as_ref()), None, "{common}");
         }
+        let named = split("shop=host=db password=x".as_ref());
+        assert_eq!(named, Some(("shop", "host=db password=x".as_ref())));
         let given = ["a=b=c", "shop=postgres://me:secret@db/shop?x=1"].map(OsString::from);
         let targets = Targets::parse(&given).expect("parses");
         assert_eq!(targets.to_string(), "a=b=c\nshop=postgres://me@db/shop");
