@@ -1,0 +1,283 @@
+//! Socket to a server, with or without TLS, which carries the messages of PostgreSQL's protocol.
+//!
+//! The socket never blocks. So each wait can end at a deadline or on request, and a write also reads: a server that sends many
+//! notices during a COPY would otherwise stop reading.
+
+use std::{
+    io::{self, BufReader, ErrorKind, Read, Write},
+    ops::Range,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::{Duration, Instant},
+};
+
+use rustix::{
+    event::{PollFd, PollFlags, Timespec, poll},
+    io::Errno,
+};
+use rustls::ClientConnection;
+use socket2::{SockAddr, Socket, TcpKeepalive, Type};
+
+const KEEPALIVE: TcpKeepalive = TcpKeepalive::new()
+    .with_time(Duration::from_secs(60))
+    .with_interval(Duration::from_secs(15))
+    .with_retries(4);
+/// Interval for checking the deadline and the stop flags.
+const POLL_INTERVAL: Timespec = Timespec {
+    tv_sec: 0,
+    tv_nsec: 50_000_000,
+};
+const BUFFER_SIZE: usize = 64 << 10;
+/// Length of the kind and the size of a message.
+const HEADER_LEN: usize = 5;
+/// Maximum size of a message before the login has succeeded.
+const LOGIN_MESSAGE_SIZE_MAX: usize = 64 << 10;
+/// Maximum size of later messages. The server has the same limit.
+const MESSAGE_SIZE_MAX: usize = 1 << 30;
+
+/// Flags that end all waiting when one of them is set.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Stop(pub(crate) Vec<Arc<AtomicBool>>);
+
+impl Stop {
+    pub(crate) fn is_set(&self) -> bool {
+        self.0.iter().any(|flag| flag.load(Ordering::Relaxed))
+    }
+}
+
+pub(super) struct Transport {
+    socket: BufReader<Socket>,
+    tls: Option<Box<ClientConnection>>,
+    buffer: Vec<u8>,
+    /// Received bytes in `buffer` that were not taken yet.
+    unread: Range<usize>,
+    /// Body of the last message in `buffer`.
+    body: Range<usize>,
+    /// Time at which waiting fails. It is only set for connecting and closing.
+    pub(super) deadline: Option<Instant>,
+    pub(super) stop: Stop,
+}
+
+impl Transport {
+    pub(super) fn connect(address: &SockAddr, timeout: Duration, stop: &Stop) -> io::Result<Self> {
+        let socket = Socket::new(address.domain(), Type::STREAM, None)?;
+        socket.set_nonblocking(true)?;
+        if !address.is_unix() {
+            socket.set_tcp_nodelay(true)?;
+            socket.set_tcp_keepalive(&KEEPALIVE)?;
+        }
+        let transport = Self {
+            socket: BufReader::with_capacity(BUFFER_SIZE, socket),
+            tls: None,
+            buffer: vec![0; BUFFER_SIZE],
+            unread: 0..0,
+            body: 0..0,
+            deadline: Some(Instant::now() + timeout),
+            stop: stop.clone(),
+        };
+        match transport.socket().connect(address) {
+            Err(error) if Errno::from_io_error(&error) == Some(Errno::INPROGRESS) => {
+                transport.wait(PollFlags::OUT)?;
+            }
+            connected => connected?,
+        }
+        transport.socket().take_error()?.map_or(Ok(transport), Err)
+    }
+
+    pub(super) fn socket(&self) -> &Socket {
+        self.socket.get_ref()
+    }
+
+    pub(super) fn tls(&self) -> Option<&ClientConnection> {
+        self.tls.as_deref()
+    }
+
+    /// Returns the server's answer to a request for TLS.
+    pub(super) fn answer(&mut self) -> io::Result<u8> {
+        while self.unread.is_empty() {
+            self.receive()?;
+        }
+        // Further bytes would count as if TLS had protected them.
+        if self.unread.len() > 1 {
+            return Err(unexpected());
+        }
+        Ok(self.buffer[std::mem::take(&mut self.unread).start])
+    }
+
+    /// Makes the handshake. Errors of TLS contain a [`rustls::Error`].
+    pub(super) fn begin_tls(&mut self, connection: ClientConnection) -> io::Result<()> {
+        self.tls = Some(Box::new(connection));
+        loop {
+            self.send(&[])?;
+            if !self.tls().is_some_and(|tls| tls.is_handshaking()) {
+                return Ok(());
+            }
+            if !self.try_decrypt()? {
+                self.wait(PollFlags::IN)?;
+            }
+        }
+    }
+
+    pub(super) fn send(&mut self, mut bytes: &[u8]) -> io::Result<()> {
+        loop {
+            let socket = self.socket.get_mut();
+            let sent = match &mut self.tls {
+                Some(tls) if tls.wants_write() => tls.write_tls(socket).map(|_| 0),
+                _ if bytes.is_empty() => return Ok(()),
+                Some(tls) => tls.writer().write(bytes),
+                None => socket.write(bytes),
+            };
+            match sent {
+                Ok(len) => bytes = &bytes[len..],
+                Err(error) if error.kind() == ErrorKind::WouldBlock => {
+                    self.wait(PollFlags::IN | PollFlags::OUT)?;
+                    self.try_receive()?;
+                }
+                Err(error) => return Err(error),
+            }
+        }
+    }
+
+    /// Waits for the next message, and returns its kind.
+    pub(super) fn next(&mut self) -> io::Result<u8> {
+        loop {
+            if let Some(kind) = self.take_message()? {
+                return Ok(kind);
+            }
+            self.receive()?;
+        }
+    }
+
+    /// Returns the kind of the next message if it has arrived.
+    pub(super) fn try_next(&mut self) -> io::Result<Option<u8>> {
+        match self.take_message()? {
+            None if self.try_receive()? => self.take_message(),
+            taken => Ok(taken),
+        }
+    }
+
+    /// Returns the body of the last message.
+    pub(super) fn body(&self) -> &[u8] {
+        &self.buffer[self.body.clone()]
+    }
+
+    /// Returns the length of the next message with its header, once the header has arrived.
+    fn next_len(&self) -> io::Result<Option<usize>> {
+        let Some([_, size @ ..]) = self.buffer[self.unread.clone()].first_chunk::<HEADER_LEN>()
+        else {
+            return Ok(None);
+        };
+        let limit = match self.deadline {
+            Some(_) => LOGIN_MESSAGE_SIZE_MAX,
+            None => MESSAGE_SIZE_MAX,
+        };
+        let size = u32::from_be_bytes(*size) as usize;
+        match (HEADER_LEN - 1..=limit).contains(&size) {
+            true => Ok(Some(size + 1)),
+            false => Err(unexpected()),
+        }
+    }
+
+    fn take_message(&mut self) -> io::Result<Option<u8>> {
+        let Some(len) = self.next_len()?.filter(|len| *len <= self.unread.len()) else {
+            return Ok(None);
+        };
+        let start = self.unread.start;
+        self.body = start + HEADER_LEN..start + len;
+        self.unread.start += len;
+        Ok(Some(self.buffer[start]))
+    }
+
+    fn receive(&mut self) -> io::Result<()> {
+        while !self.try_receive()? {
+            self.wait(PollFlags::IN)?;
+        }
+        Ok(())
+    }
+
+    /// Returns false if nothing has arrived.
+    fn try_receive(&mut self) -> io::Result<bool> {
+        self.make_room()?;
+        loop {
+            let room = &mut self.buffer[self.unread.end..];
+            let read = match &mut self.tls {
+                Some(tls) => tls.reader().read(room),
+                None => self.socket.get_mut().read(room),
+            };
+            match read {
+                Ok(0) => return Err(ErrorKind::UnexpectedEof.into()),
+                Ok(len) => {
+                    self.unread.end += len;
+                    return Ok(true);
+                }
+                Err(error) if error.kind() != ErrorKind::WouldBlock => return Err(error),
+                Err(_) if self.try_decrypt()? => {}
+                Err(_) => return Ok(false),
+            }
+        }
+    }
+
+    /// Passes received bytes to TLS. Returns false if there are none.
+    fn try_decrypt(&mut self) -> io::Result<bool> {
+        let Some(tls) = &mut self.tls else {
+            return Ok(false);
+        };
+        match tls.read_tls(&mut self.socket) {
+            Ok(0) => Err(ErrorKind::UnexpectedEof.into()),
+            Ok(_) => match tls.process_new_packets() {
+                Ok(_) => Ok(true),
+                Err(error) => {
+                    // The alert tells the server why. The connection ends anyway.
+                    let _ = tls.write_tls(self.socket.get_mut());
+                    Err(io::Error::new(ErrorKind::InvalidData, error))
+                }
+            },
+            Err(error) if error.kind() == ErrorKind::WouldBlock => Ok(false),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Moves the unread bytes to the start of the buffer, and gives the buffer the size that the next message needs.
+    fn make_room(&mut self) -> io::Result<()> {
+        let least = self.unread.len() + 1;
+        let size = self.next_len()?.unwrap_or(0).max(BUFFER_SIZE);
+        let size = if size < least { 2 * least } else { size };
+        if self.unread.start > 0 {
+            self.buffer.copy_within(self.unread.clone(), 0);
+            self.unread = 0..self.unread.len();
+        }
+        self.body = 0..0;
+        if size > self.buffer.len() || size < self.buffer.len() / 16 {
+            self.buffer.resize(size, 0);
+            self.buffer.shrink_to_fit();
+        }
+        Ok(())
+    }
+
+    fn wait(&self, events: PollFlags) -> io::Result<()> {
+        loop {
+            if self.stop.is_set() {
+                return Err(io::Error::other("stopped"));
+            }
+            if self.deadline.is_some_and(|end| Instant::now() >= end) {
+                return Err(ErrorKind::TimedOut.into());
+            }
+            match poll(
+                &mut [PollFd::new(self.socket(), events)],
+                Some(&POLL_INTERVAL),
+            ) {
+                Ok(0) | Err(Errno::INTR) => {}
+                polled => return Ok(polled.map(drop)?),
+            }
+        }
+    }
+}
+
+pub(super) fn unexpected() -> io::Error {
+    io::Error::new(
+        ErrorKind::InvalidData,
+        "the server does not follow the protocol of PostgreSQL",
+    )
+}
