@@ -1,0 +1,131 @@
+//! Finds the names that a statement can look up. Finding too many only costs time.
+
+use std::collections::{BTreeSet, HashMap};
+
+use crate::postgres::{
+    restore::statement::{Statement, name},
+    script::{self, Token},
+};
+
+/// Schema, and a name in it. The empty name stands for the schema itself.
+pub(super) type Key = (String, String);
+
+/// Names in the definition of each object. Using the object can run a function, which looks them up again.
+#[derive(Default)]
+pub(super) struct Definitions(HashMap<Key, Vec<Key>>);
+
+impl Definitions {
+    pub(super) fn add(&mut self, statement: &Statement, keys: &[Key]) {
+        let is_definition = is_routine(statement)
+            || [
+                "table",
+                "unlogged table",
+                "domain",
+                "type",
+                "aggregate",
+                "view",
+            ]
+            .iter()
+            .any(|kind| statement.starts_with(&format!("create {kind}")));
+        if let Some(object) = statement.object.as_ref().filter(|_| is_definition) {
+            let key = (object.schema.clone(), object.table.clone());
+            self.0.entry(key).or_default().extend_from_slice(keys);
+        }
+    }
+
+    pub(super) fn of(&self, key: &Key) -> &[Key] {
+        self.0.get(key).map_or(&[], Vec::as_slice)
+    }
+}
+
+/// Returns the schemas that a statement names, and the objects in them, also within its strings.
+pub(super) fn mentioned(statement: &Statement, is_schema: &dyn Fn(&str) -> bool) -> Vec<Key> {
+    let mut pieces = Vec::new();
+    for token in script::tokens(&statement.sql) {
+        match (name(&token), token) {
+            (Some(name), _) => pieces.push(name),
+            (None, (Token::Quoted, text)) => split_string(&text.replace("''", "'"), &mut pieces),
+            (None, (_, text)) => pieces.push(text.to_owned()),
+        }
+    }
+    let schemas: BTreeSet<&String> = pieces.iter().filter(|piece| is_schema(piece)).collect();
+    let mut keys = BTreeSet::new();
+    for triple in pieces.windows(3) {
+        if triple[1] == "." && schemas.contains(&triple[0]) {
+            keys.insert((&*triple[0], &*triple[2]));
+        }
+    }
+    // A function can have a search path, and an index gets the schema of its table.
+    let is_bare =
+        |pair: &&[String]| is_routine(statement) || ["index", "constraint"].contains(&&*pair[0]);
+    let bare: BTreeSet<&str> = pieces
+        .windows(2)
+        .filter(is_bare)
+        .map(|pair| &*pair[1])
+        .collect();
+    for schema in schemas {
+        keys.extend(
+            bare.iter()
+                .chain(&[""])
+                .map(|name| (schema.as_str(), *name)),
+        );
+    }
+    keys.into_iter()
+        .map(|(schema, name)| (schema.to_owned(), name.to_owned()))
+        .collect()
+}
+
+fn is_routine(statement: &Statement) -> bool {
+    statement.starts_with("create function") || statement.starts_with("create procedure")
+}
+
+/// Splits a string into names and symbols. It can be SQL, or any other text.
+fn split_string(mut text: &str, pieces: &mut Vec<String>) {
+    let is_in_word = |c: char| c.is_ascii_alphanumeric() || c == '_' || !c.is_ascii();
+    while let Some(first) = text.chars().next() {
+        let quoted = || {
+            script::tokens(text)
+                .next()
+                .filter(|(_, found)| found.len() <= QUOTED_LEN_MAX)
+        };
+        let len = if is_in_word(first) {
+            let len = text.find(|c| !is_in_word(c)).unwrap_or(text.len());
+            pieces.push(text[..len].to_ascii_lowercase());
+            len
+        } else if let Some(token) = (first == '"').then(quoted).flatten() {
+            pieces.extend(name(&token));
+            token.1.len()
+        } else {
+            pieces.extend((first == '.').then(|| ".".to_owned()));
+            1
+        };
+        text = &text[len..];
+    }
+}
+
+/// Maximum length of a name in quotes. A longer text begins with a stray quote.
+const QUOTED_LEN_MAX: usize = 256;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn finds_names_in_strings_and_names_of_indexes() {
+        let names = |sql: &str| {
+            let keys = mentioned(&Statement::parse(sql.to_owned()), &|name| {
+                ["a", "B"].contains(&name)
+            });
+            let names = keys.iter().map(|(schema, name)| format!("{schema}.{name}"));
+            names.collect::<Vec<_>>().join(" ")
+        };
+        let default = "ALTER TABLE a.t ALTER c SET DEFAULT nextval('\"B\".\"it''s\"'::regclass);";
+        assert_eq!(names(default), "B. B.it's a. a.t");
+        assert_eq!(
+            names("CREATE INDEX i ON a.t USING btree (c);"),
+            "a. a.i a.t"
+        );
+        let function = "CREATE FUNCTION a.f() RETURNS int AS $$ SELECT x FROM Other $$;";
+        assert!(names(function).contains("a.other"));
+    }
+}
