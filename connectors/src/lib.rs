@@ -19,6 +19,7 @@ use snapshot::{
 
 pub mod csv;
 pub mod database;
+pub mod environment;
 pub mod files;
 pub mod json;
 mod lines;
@@ -83,6 +84,7 @@ pub fn open_source(
     index: u32,
     options: &SourceOptions,
 ) -> Result<Box<dyn Source>, SourceError> {
+    let given = &*environment::resolve(given)?;
     if is_unknown(given) {
         return Err(SourceError::Unknown(redact(&given.to_string_lossy())));
     }
@@ -101,6 +103,7 @@ pub fn open_source(
 /// # Errors
 /// The source has no tables, does not exist, or cannot be read.
 pub fn open_database(given: &OsStr) -> Result<Box<dyn Database>, SourceError> {
+    let given = &*environment::resolve(given)?;
     let text = given.to_string_lossy();
     let connector = by_prefix(given).ok_or_else(|| SourceError::Unknown(redact(&text)))?;
     if connector.engine == Engine::POSTGRES {
@@ -112,16 +115,33 @@ pub fn open_database(given: &OsStr) -> Result<Box<dyn Database>, SourceError> {
     }
 }
 
-/// Returns true if the name of a source begins with the prefix of a connector, and false for a path.
+/// Returns true if the name of a source is an address, or begins with a prefix such as `sqlite:`. Returns false for a path.
 #[must_use]
 pub fn has_prefix(given: &OsStr) -> bool {
-    by_prefix(given).is_some()
+    by_prefix(given).is_some() || is_remote(given)
+}
+
+/// Returns true if the name of a source contains no path: it is the address of a server, or `env:NAME`.
+#[must_use]
+pub fn is_remote(given: &OsStr) -> bool {
+    let is_address =
+        |text| postgres::address::is_address(text) || environment::variable(text).is_some();
+    given.to_str().is_some_and(is_address) && !Path::new(given).exists()
+}
+
+/// Returns the engine that an address or a prefix names, or `None` for a path.
+#[must_use]
+pub fn engine_of(given: &OsStr) -> Option<Engine> {
+    let connector = by_prefix(&environment::resolve(given).ok()?)?;
+    Some(connector.engine.clone())
 }
 
 /// Returns the path that exports record as the location of a file or directory. `given` names it as for an export, such as
 /// `sqlite:shop.sqlite`. Returns `None` for the address of a server.
 #[must_use]
 pub fn source_path(given: &str) -> Option<PathBuf> {
+    let given = environment::resolve(given.as_ref()).ok()?;
+    let given = given.to_str()?;
     let connector = by_prefix(given.as_ref());
     let prefixes = connector.map_or(&[][..], |connector| connector.prefixes);
     let path = prefixes
@@ -140,6 +160,7 @@ pub fn source_path(given: &str) -> Option<PathBuf> {
 /// # Errors
 /// The target cannot be read.
 pub fn open_restored(target: &OsStr, engine: &Engine) -> Result<Box<dyn Source>, SourceError> {
+    let target = &*environment::resolve(target)?;
     match by_engine(engine) {
         Some(connector) => (connector.open_source)(target, 0, &SourceOptions::default()),
         None => Err(SourceError::Unknown(redact(&target.to_string_lossy()))),
@@ -155,7 +176,7 @@ pub fn check_target_names(targets: &Targets) -> Result<(), TargetError> {
     for given in targets.locations() {
         let text = given.to_string_lossy();
         let shown = redact(&text);
-        if is_unknown(given) {
+        if is_unknown(&environment::resolve(given)?) {
             return Err(TargetError::Unknown(shown));
         }
         // Only its server knows if two different URLs name the same database.
@@ -209,12 +230,13 @@ fn open_target(part: &PlannedSource<'_>) -> Result<Box<dyn Target>, TargetError>
             format,
         )));
     }
-    let fits = match by_prefix(given) {
+    let resolved = environment::resolve(given)?;
+    let fits = match by_prefix(&resolved) {
         Some(named) => named.engine == *engine,
         None => connector.takes_paths,
     };
     match fits {
-        true => (connector.open_target)(given),
+        true => (connector.open_target)(&resolved),
         false => Err(TargetError::Unsuitable(format!(
             "cannot restore {} to {}",
             connector.noun,
@@ -230,6 +252,9 @@ fn by_engine(engine: &Engine) -> Option<&'static Connector> {
 }
 
 fn by_prefix(given: &OsStr) -> Option<&'static Connector> {
+    if given.to_str().is_some_and(postgres::address::is_address) && is_remote(given) {
+        return by_engine(&Engine::POSTGRES);
+    }
     let starts = |prefix: &&str| given.as_bytes().starts_with(prefix.as_bytes());
     CONNECTORS
         .iter()
@@ -265,6 +290,9 @@ mod tests {
             "sqlite:x",
             "postgres://h/d",
             "postgresql://h/d",
+            "postgresql+psycopg2://h/d",
+            "jdbc:postgresql://h/d",
+            "host=h password=secret",
             "csv:x",
             "jsonl:x",
             "json:x",
@@ -278,7 +306,8 @@ mod tests {
             "postgres:h",
             "postgres//me:secret@h/d",
             "//me:secret@h/d",
-            "host=h password=secret",
+            "mysql+pymysql://h/d",
+            "Server=h;Password=secret",
         ] {
             assert!(is_unknown(OsStr::new(unknown)), "{unknown}");
         }

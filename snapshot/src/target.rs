@@ -52,6 +52,8 @@ pub struct ImportOptions {
     pub is_trusted: bool,
     /// Restores the owners and privileges of a database.
     pub restores_grants: bool,
+    /// Leaves out the objects and tables that a database server refuses, and reports them.
+    pub keeps_going: bool,
 }
 
 impl ImportOptions {
@@ -101,6 +103,15 @@ pub struct StreamReport {
     pub skipped: Vec<String>,
     /// Remarks about parts that were left out on purpose, which is no failure.
     pub notes: Vec<String>,
+}
+
+/// Result of the work that follows the last stream.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Conclusion {
+    /// Differences from the source that lose no rows, such as owners that do not exist.
+    pub warnings: Vec<String>,
+    /// Skipped parts, each with the reason.
+    pub skipped: Vec<String>,
 }
 
 /// Space that an import takes in a file system.
@@ -178,6 +189,14 @@ pub trait Target {
     /// Fails if the target is unreachable, or if it is not empty and `options` do not allow that.
     fn begin(&mut self, source: &SourceMeta, options: ImportOptions) -> Result<(), TargetError>;
 
+    /// Puts the streams into the order in which the target needs them, after [`Target::begin`].
+    ///
+    /// # Errors
+    /// Fails if the target cannot be read.
+    fn arrange(&mut self, _streams: &mut [&Stream]) -> Result<(), TargetError> {
+        Ok(())
+    }
+
     /// Restores one stream, and reads it to its end.
     ///
     /// # Errors
@@ -188,12 +207,12 @@ pub trait Target {
         content: &mut dyn Content,
     ) -> Result<StreamReport, TargetError>;
 
-    /// Restores owners and privileges, after the last stream. Returns warnings about roles that do not exist.
+    /// Does the work that needs all streams, such as restoring owners and privileges.
     ///
     /// # Errors
-    /// Fails if the target refuses a statement for another reason.
-    fn restore_grants(&mut self, _grants: &[String]) -> Result<Vec<String>, TargetError> {
-        Ok(Vec::new())
+    /// Fails if the target refuses a part of it.
+    fn finish(&mut self) -> Result<Conclusion, TargetError> {
+        Ok(Conclusion::default())
     }
 
     /// Makes all restored data visible at once, and durable.

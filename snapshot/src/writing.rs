@@ -214,6 +214,12 @@ impl<'a> SnapshotWriter<'a> {
         }
     }
 
+    /// Returns the flag that is set when the export stops, for sources that wait without writing.
+    #[must_use]
+    pub fn stop_flag(&self) -> Arc<std::sync::atomic::AtomicBool> {
+        self.progress.stop.clone()
+    }
+
     /// Returns the descriptions of the streams. Streams that are opened later are added.
     pub fn opened(&self) -> OpenedStreams {
         self.opened.clone()

@@ -208,7 +208,9 @@ fn choose(sources: &[SourceMeta], location: &OsStr) -> Result<usize, DrillError>
     let text = location.to_string_lossy();
     let fits = |source: &SourceMeta| match location::scheme(&text) {
         _ if sources.len() == 1 => true,
-        Some("postgresql") => source.engine == Engine::POSTGRES,
+        _ if connectors::is_remote(location) => {
+            connectors::engine_of(location).is_none_or(|engine| source.engine == engine)
+        }
         Some(scheme) => source.engine.to_string() == scheme,
         None => source.engine == Engine::TREE,
     };

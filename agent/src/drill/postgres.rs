@@ -32,14 +32,11 @@ const SETTINGS: [&str; 8] = [
     "wal_level=minimal",
     "max_wal_senders=0",
     "autovacuum=off",
-    // Each restore is one transaction, which locks all tables.
+    // `psql` restores in one transaction, which locks all tables.
     "max_locks_per_transaction=1024",
     // Otherwise parallel queries would put rows into /dev/shm.
     "dynamic_shared_memory_type=mmap",
 ];
-/// Parameters of all URLs. They leave nothing for a `PG…` variable to fill in.
-const PARAMETERS: &str =
-    "sslmode=disable&connect_timeout=30&hostaddr=&options=&sslrootcert=&passfile=&password=";
 
 #[derive(Debug)]
 pub(super) struct Server {
@@ -108,14 +105,18 @@ impl Server {
         Ok(server)
     }
 
-    /// Creates an empty database, and returns its URL. `name` must not need escapes.
+    /// Creates an empty database, and returns its URL. `name` and `encoding` must not need escapes.
     pub(super) fn create_database(
         &self,
         scratch: &Scratch,
         name: &str,
+        encoding: &str,
         progress: &Progress,
     ) -> Result<String, DrillError> {
-        let create = format!("CREATE DATABASE \"{name}\" OWNER {}", self.role);
+        let role = &self.role;
+        let create = format!(
+            "CREATE DATABASE \"{name}\" OWNER {role} TEMPLATE template0 ENCODING '{encoding}'"
+        );
         self.administer(scratch, &[&create], progress)?;
         Ok(self.url(&self.role, name))
     }
@@ -133,14 +134,20 @@ impl Server {
 
     fn url(&self, role: &str, database: &str) -> String {
         let host = percent_encoded(self.directory.as_os_str().as_bytes());
-        format!("postgres://{role}@{host}:{PORT}/{database}?{PARAMETERS}")
+        let parameters = connectors::postgres::without_environment();
+        format!("postgres://{role}@{host}:{PORT}/{database}?{parameters}")
     }
 }
 
 /// Returns a `psql` that prints only values, and stops at the first error.
 pub(super) fn psql<'a>(scratch: &'a Scratch, url: &str) -> Tool<'a> {
     let psql = Tool::new(scratch, "psql", "psql").without_environment();
-    psql.args(["-XqAt", "-v", "ON_ERROR_STOP=1", "-d", url])
+    psql.args(["-XqAt", "-v", "ON_ERROR_STOP=1", "-d", for_tools(url)])
+}
+
+/// Removes the parameters from a URL of this server. Tools run without the environment, and older ones lack some parameters.
+pub(super) fn for_tools(url: &str) -> &str {
+    url.split_once('?').map_or(url, |(start, _)| start)
 }
 
 pub(super) fn percent_encoded(bytes: &[u8]) -> String {

@@ -26,7 +26,13 @@ use snapshot::{
 };
 use zeroize::Zeroizing;
 
-use super::{DrillError, Request, error::at, postgres::Server, scratch::Scratch, tool::Tool};
+use super::{
+    DrillError, Request,
+    error::at,
+    postgres::{self, Server},
+    scratch::Scratch,
+    tool::Tool,
+};
 
 /// Directory in the scratch directory with the result of this program's restore.
 pub(super) const RESTORED: &str = "restored";
@@ -69,7 +75,7 @@ impl Restorer<'_> {
         let mut all = Vec::new();
         for (index, source) in snapshot.manifest.sources.iter().enumerate() {
             let name = plain_name(&source.name, index);
-            let target = self.target(&source.engine, &directory.join(&name), &name)?;
+            let target = self.target(snapshot, index, &directory.join(&name), &name)?;
             let into = Targets::BySource(vec![(source.name.clone(), target.clone())]);
             let planned = import::plan(snapshot, &into, &Selection::default())?;
             let options = ImportOptions {
@@ -133,10 +139,17 @@ impl Restorer<'_> {
                     continue;
                 }
             };
-            let target = self.target(&source.engine, &directory.join(&name), &name)?;
+            let target = self.target(snapshot, index, &directory.join(&name), &name)?;
             let load = Tool::new(self.scratch, "load.sh", "sh").without_environment();
             let load = load.args([out.join("load.sh")]).args([kind]).args([&file]);
-            load.args([&target]).run(self.progress)?;
+            let place = match target
+                .to_str()
+                .filter(|_| source.engine == Engine::POSTGRES)
+            {
+                Some(url) => postgres::for_tools(url).as_ref(),
+                None => target.as_os_str(),
+            };
+            load.args([place]).run(self.progress)?;
             fs::remove_file(&file).map_err(at(&file))?;
             all.push(Restored {
                 engine: source.engine.clone(),
@@ -175,13 +188,22 @@ impl Restorer<'_> {
     }
 
     /// Returns `path`, or for PostgreSQL the URL of a new database.
-    fn target(&self, engine: &Engine, path: &Path, name: &str) -> Result<OsString, DrillError> {
-        match self.server.filter(|_| *engine == Engine::POSTGRES) {
-            Some(server) => Ok(server
-                .create_database(self.scratch, name, self.progress)?
-                .into()),
-            None => Ok(path.into()),
-        }
+    fn target(
+        &self,
+        snapshot: &OpenSnapshot,
+        source: usize,
+        path: &Path,
+        name: &str,
+    ) -> Result<OsString, DrillError> {
+        let is_postgres = snapshot.manifest.sources[source].engine == Engine::POSTGRES;
+        let Some(server) = self.server.filter(|_| is_postgres) else {
+            return Ok(path.into());
+        };
+        let encoding =
+            connectors::postgres::stored::encoding(self.blocks, snapshot, source, self.progress)?;
+        Ok(server
+            .create_database(self.scratch, name, &encoding, self.progress)?
+            .into())
     }
 }
 

@@ -7,7 +7,8 @@ use snapshot::{location, source::SourceError};
 
 use super::{Database, Value};
 use crate::{
-    postgres::{self, endpoint::Endpoint},
+    environment,
+    postgres::{self, address::Parameters, endpoint::Endpoint, source::error::failed},
     sqlite,
 };
 
@@ -40,11 +41,19 @@ pub struct Location {
 }
 
 impl Location {
+    /// Returns `HOST:PORT/DATABASE`, by which a home knows the database, or `None` if it is a file.
+    #[must_use]
+    pub fn server_address(&self) -> Option<&str> {
+        std::str::from_utf8(self.identity.strip_prefix(b"postgres\0")?).ok()
+    }
+
     /// Parses a URL. Does not connect.
     ///
     /// # Errors
     /// The URL is malformed, or names neither PostgreSQL nor SQLite.
     pub fn parse(given: &str) -> Result<Self, SourceError> {
+        let resolved = environment::resolve(given.as_ref())?;
+        let given = &*resolved.to_string_lossy();
         if engine(given)? == Engine::SQLITE {
             let path = sqlite::path(given.as_ref());
             let path = crate::source_path(given).unwrap_or_else(|| path.to_owned());
@@ -53,18 +62,10 @@ impl Location {
                 identity: [b"sqlite\0", path.as_os_str().as_encoded_bytes()].concat(),
             });
         }
-        let unknown = |_| SourceError::Unknown(location::redact(given));
-        let endpoint = Endpoint::from_url(given).map_err(unknown)?;
-        let parameters = given
-            .split_once('?')
-            .map_or("", |(_, parameters)| parameters);
-        let is_public =
-            |parameter: &&str| !parameter.is_empty() && !location::may_hold_password(parameter);
-        let parameters: Vec<&str> = parameters.split('&').filter(is_public).collect();
-        let url = format!("{}?{}", location::redact(given), parameters.join("&"));
+        let cannot = || failed("cannot use the address");
         Ok(Self {
-            url: url.trim_end_matches('?').to_owned(),
-            identity: format!("postgres\0{}", endpoint.database_address()).into_bytes(),
+            url: Parameters::parse(given).map_err(cannot())?.public_url(),
+            identity: Endpoint::from_url(given).map_err(cannot())?.identity(),
         })
     }
 }
@@ -74,6 +75,8 @@ impl Location {
 /// # Errors
 /// The database does not exist, or cannot be read or locked.
 pub fn open_to_edit(url: &str) -> Result<Box<dyn EditableDatabase>, SourceError> {
+    let resolved = environment::resolve(url.as_ref())?;
+    let url = &*resolved.to_string_lossy();
     if engine(url)? == Engine::POSTGRES {
         return postgres::source::PostgresSource::open(url, 0)?.into_editable();
     }

@@ -7,6 +7,7 @@ use data_encoding::HEXLOWER_PERMISSIVE as HEX;
 use super::{RowSyntax, TableDescription};
 use crate::{
     json::object::{self, Text},
+    postgres::charset,
     sqlite::{Encoding, literal, real, table::Table},
 };
 
@@ -211,7 +212,7 @@ impl RowCodec {
         self.begin_field(column, out);
         match (self.syntax, value) {
             (RowSyntax::Copy, None) => out.extend_from_slice(b"\\N"),
-            (RowSyntax::Copy, Some(value)) => encode_copy(value.text.as_bytes(), out),
+            (RowSyntax::Copy, Some(value)) => encode_copy_text(&value.text, out),
             (RowSyntax::Sqlite(_), None) => out.extend_from_slice(b"NULL"),
             (RowSyntax::Sqlite(encoding), Some(value)) => encode_literal(value, encoding, out),
             (RowSyntax::Object, None) => out.extend_from_slice(b"null"),
@@ -270,6 +271,20 @@ fn decode_copy(field: &[u8]) -> Result<Value<'_>, MalformedRow> {
     let (mut text, mut rest) = (Vec::with_capacity(field.len()), field);
     while let Some(at) = memchr::memchr(b'\\', rest) {
         text.extend_from_slice(&rest[..at]);
+        if let [
+            b'\\',
+            b'x',
+            high @ (b'8'..=b'9' | b'a'..=b'f'),
+            low,
+            after @ ..,
+        ] = &rest[at..]
+        {
+            // The encoding of the database has no character for this byte.
+            let byte = HEX.decode(&[*high, *low]).map_err(|_| MalformedRow)?[0];
+            text.extend(charset::stand_in(byte).encode_utf8(&mut [0; 4]).bytes());
+            rest = after;
+            continue;
+        }
         let escape = COPY_ESCAPES
             .iter()
             .find(|(_, letter)| rest.get(at + 1) == Some(letter));
@@ -278,6 +293,18 @@ fn decode_copy(field: &[u8]) -> Result<Value<'_>, MalformedRow> {
     }
     text.extend_from_slice(rest);
     Ok(String::from_utf8(text).map_or_else(|error| Value::binary(error.as_bytes()), Value::text))
+}
+
+fn encode_copy_text(text: &str, out: &mut Vec<u8>) {
+    if !charset::has_stand_ins(text) {
+        return encode_copy(text.as_bytes(), out);
+    }
+    for c in text.chars() {
+        match charset::byte_of(c) {
+            Some(byte) => out.extend(format!("\\x{byte:02x}").bytes()),
+            None => encode_copy(c.encode_utf8(&mut [0; 4]).as_bytes(), out),
+        }
+    }
 }
 
 fn encode_copy(text: &[u8], out: &mut Vec<u8>) {

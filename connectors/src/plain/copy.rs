@@ -117,6 +117,13 @@ fn take_field<'row: 'text, 'text>(
             b'r' => '\r',
             b't' => '\t',
             b'v' => '\u{b}',
+            b'x' if rest
+                .as_bytes()
+                .get(at + 2)
+                .is_some_and(u8::is_ascii_hexdigit) =>
+            {
+                return Err(RowError::NotUtf8);
+            }
             _ => return Err(RowError::Malformed),
         });
         rest = &rest[at + 2..];

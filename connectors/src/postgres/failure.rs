@@ -1,30 +1,108 @@
 //! Errors of a PostgreSQL server, with hints.
 
-use postgres::error::SqlState;
+use std::io;
+
+/// Codes of the server's errors (SQLSTATE).
+pub(crate) mod code {
+    pub(crate) const DEADLOCK: &str = "40P01";
+    pub(crate) const DUPLICATE_SCHEMA: &str = "42P06";
+    pub(crate) const INSUFFICIENT_PRIVILEGE: &str = "42501";
+    pub(crate) const INTERNAL_ERROR: &str = "XX000";
+    /// No line of `pg_hba.conf` allows the connection.
+    pub(crate) const INVALID_AUTHORIZATION: &str = "28000";
+    pub(crate) const INVALID_BYTES: &str = "22021";
+    pub(crate) const LOCK_NOT_AVAILABLE: &str = "55P03";
+    pub(crate) const UNDEFINED_DATABASE: &str = "3D000";
+    pub(crate) const UNDEFINED_FUNCTION: &str = "42883";
+    pub(crate) const UNDEFINED_OBJECT: &str = "42704";
+    pub(crate) const UNDEFINED_SCHEMA: &str = "3F000";
+    pub(crate) const UNDEFINED_TABLE: &str = "42P01";
+    pub(crate) const UNTRANSLATABLE_CHARACTER: &str = "22P05";
+}
+
+const HINTS: [(&str, &str); 15] = [
+    (
+        code::INSUFFICIENT_PRIVILEGE,
+        "grant the missing privilege to the role, or connect as the owner",
+    ),
+    (
+        code::LOCK_NOT_AVAILABLE,
+        "another session holds a lock; run again when its ALTER, VACUUM FULL or the like is done",
+    ),
+    (
+        "72000",
+        "raise old_snapshot_threshold on the server, or export at a quieter time",
+    ),
+    (
+        "40001",
+        "a standby cancels long reads: raise max_standby_streaming_delay, or export from the primary",
+    ),
+    (
+        "53200",
+        "raise max_locks_per_transaction on the server if it ran out of shared memory",
+    ),
+    ("28P01", "set the password in PGPASSWORD or in ~/.pgpass"),
+    (
+        code::INVALID_AUTHORIZATION,
+        "check the name of the role, and what the server requires of it: TLS (sslmode), a client certificate (sslcert), or an address",
+    ),
+    (
+        code::UNDEFINED_DATABASE,
+        "check its name: `psql -l` lists the databases of the server",
+    ),
+    (
+        "53300",
+        "one free connection is enough: close another one, or raise the limit",
+    ),
+    (
+        "57P01",
+        "the server was stopped, or ended the session; run again when it is back",
+    ),
+    ("57P02", "the server crashed; run again when it is back"),
+    (
+        "57P03",
+        "the server is starting or stopping; run again in a moment",
+    ),
+    ("53100", "free space on the server, then run again"),
+    (
+        "58P01",
+        "install the missing extension or library on the server",
+    ),
+    (
+        "0A000",
+        "if an extension is not available, install its package on the server",
+    ),
+];
 
 /// Error of the server or the connection, or an invalid setting.
-#[derive(Debug, thiserror::Error)]
+#[derive(Clone, Debug, thiserror::Error)]
 #[error("{message}")]
 pub(crate) struct Failure {
     message: String,
     hint: Option<String>,
-    code: Option<SqlState>,
+    /// Code and first sentence of an error of the server.
+    refusal: Option<(String, String)>,
+}
+
+/// Fields of an error or a notice of the server.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Notice {
+    pub(crate) code: String,
+    pub(crate) message: String,
+    pub(crate) detail: Option<String>,
+    pub(crate) hint: Option<String>,
 }
 
 impl Failure {
     pub(crate) fn new(message: impl Into<String>, hint: impl Into<String>) -> Self {
-        Self {
-            message: message.into(),
-            hint: Some(hint.into()),
-            code: None,
-        }
+        Self::plain(message).with_hint(hint)
     }
 
     pub(crate) fn plain(message: impl Into<String>) -> Self {
         Self {
             message: message.into(),
             hint: None,
-            code: None,
+            refusal: None,
         }
     }
 
@@ -33,150 +111,72 @@ impl Failure {
         self.hint.as_deref()
     }
 
+    pub(crate) fn with_hint(self, hint: impl Into<String>) -> Self {
+        let hint = Some(hint.into());
+        Self { hint, ..self }
+    }
+
+    /// Puts the place of the error before its message.
+    pub(crate) fn within(self, place: &str) -> Self {
+        let message = format!("{place}: {}", self.message);
+        Self { message, ..self }
+    }
+
+    /// Returns true for an error of the server with one of these codes.
+    pub(crate) fn is(&self, codes: &[&str]) -> bool {
+        let refusal = self.refusal.as_ref();
+        refusal.is_some_and(|(code, _)| codes.contains(&code.as_str()))
+    }
+
+    /// Returns true if a table or its schema does not exist.
+    pub(crate) fn is_missing_table(&self) -> bool {
+        self.is(&[code::UNDEFINED_TABLE, code::UNDEFINED_SCHEMA])
+    }
+
+    /// Returns the message of the server without its details, which can quote rows. Returns `None` for other errors.
+    pub(crate) fn refusal(&self) -> Option<&str> {
+        self.refusal.as_ref().map(|(_, message)| message.as_str())
+    }
+
     /// Replaces the message of an error about a value, because the server quotes the value.
     pub(crate) fn without_value(self) -> Self {
-        match &self.code {
-            Some(code) if code.code().starts_with("22") => Self::new(
-                format!(
-                    "a value does not fit its operation (SQLSTATE {})",
-                    code.code()
-                ),
+        match &self.refusal {
+            Some((code, _)) if code.starts_with("22") => Self::new(
+                format!("a value does not fit its operation (SQLSTATE {code})"),
                 "try the condition in `psql`, which shows the value",
             ),
             _ => self,
         }
     }
-
-    /// Returns true if the server does not have the database.
-    pub(crate) fn is_missing_database(&self) -> bool {
-        self.code == Some(SqlState::INVALID_CATALOG_NAME)
-    }
-
-    /// Returns true if `pg_dump` reported a lock timeout.
-    pub(crate) fn is_lock_timeout(&self) -> bool {
-        self.message.contains("due to lock timeout")
-    }
 }
 
-impl From<postgres::Error> for Failure {
-    fn from(error: postgres::Error) -> Self {
-        if let Some(db) = error.as_db_error() {
-            let detail = db.detail().map(|d| format!(" ({d})")).unwrap_or_default();
-            return Self {
-                message: format!("{}{detail}", db.message()),
-                hint: hint(db.code()).or(db.hint()).map(str::to_owned),
-                code: Some(db.code().clone()),
-            };
-        }
-        if error.is_closed() {
-            return Self::new(
-                "the server closed the connection",
-                "see the server's log, then run again",
-            );
-        }
-        let mut message = error.to_string();
-        let mut cause = std::error::Error::source(&error);
-        let mut hint = None;
-        while let Some(inner) = cause {
-            if let Some(io) = inner.downcast_ref::<std::io::Error>() {
-                hint = Some(connection_hint(io.kind()).to_owned());
-            }
-            let text = inner.to_string();
-            if !message.contains(&text) {
-                message = format!("{message}: {text}");
-            }
-            cause = inner.source();
-        }
+impl From<Notice> for Failure {
+    fn from(error: Notice) -> Self {
+        let detail = error.detail.map(|detail| format!(" ({detail})"));
+        let own = HINTS.iter().find(|(code, _)| *code == error.code);
         Self {
-            message,
-            hint,
-            code: None,
+            message: format!("{}{}", error.message, detail.unwrap_or_default()),
+            hint: own.map(|(_, hint)| (*hint).to_owned()).or(error.hint),
+            refusal: Some((error.code, error.message)),
         }
     }
 }
 
-fn connection_hint(kind: std::io::ErrorKind) -> &'static str {
-    match kind {
-        std::io::ErrorKind::ConnectionRefused | std::io::ErrorKind::NotFound => {
-            "is the server running there? the URL names its host and port, or the directory of its socket"
-        }
-        _ => {
-            "the connection was lost: check that the server is running and reachable, then run again"
-        }
-    }
-}
-
-impl From<std::io::Error> for Failure {
-    /// Unwraps the server errors that COPY wraps in I/O errors.
-    fn from(error: std::io::Error) -> Self {
-        match error.downcast::<postgres::Error>() {
-            Ok(error) => error.into(),
-            Err(error) => Self::plain(error.to_string()),
+/// Converts an error of the connection.
+impl From<io::Error> for Failure {
+    fn from(error: io::Error) -> Self {
+        const LOST: &str = "the connection was lost: check that the server is running and reachable, then run again";
+        match error.kind() {
+            io::ErrorKind::UnexpectedEof => Self::new("the server closed the connection", LOST),
+            io::ErrorKind::ConnectionRefused | io::ErrorKind::NotFound => Self::new(
+                error.to_string(),
+                "is the server running there? the URL names its host and port, or the directory of its socket",
+            ),
+            io::ErrorKind::TimedOut => Self::new(
+                "the server did not answer in time",
+                "check the address, and that no firewall blocks it; connect_timeout sets the time for connecting",
+            ),
+            _ => Self::new(error.to_string(), LOST),
         }
     }
-}
-
-fn hint(code: &SqlState) -> Option<&'static str> {
-    let table = [
-        (
-            &SqlState::INSUFFICIENT_PRIVILEGE,
-            "grant the missing privilege to the role, or connect as the owner",
-        ),
-        (
-            &SqlState::LOCK_NOT_AVAILABLE,
-            "another session holds a lock; run again when its ALTER, VACUUM FULL or the like is done",
-        ),
-        (
-            &SqlState::SNAPSHOT_TOO_OLD,
-            "raise old_snapshot_threshold on the server, or export at a quieter time",
-        ),
-        (
-            &SqlState::T_R_SERIALIZATION_FAILURE,
-            "a standby cancels long reads: raise max_standby_streaming_delay, or export from the primary",
-        ),
-        (
-            &SqlState::OUT_OF_MEMORY,
-            "raise max_locks_per_transaction on the server if it ran out of shared memory",
-        ),
-        (
-            &SqlState::INVALID_PASSWORD,
-            "set the password in PGPASSWORD or in ~/.pgpass",
-        ),
-        (
-            &SqlState::INVALID_CATALOG_NAME,
-            "check its name: `psql -l` lists the databases of the server",
-        ),
-        (
-            &SqlState::TOO_MANY_CONNECTIONS,
-            "an export takes up to five connections; raise max_connections or free some",
-        ),
-        (
-            &SqlState::ADMIN_SHUTDOWN,
-            "the server was stopped; run again when it is back",
-        ),
-        (
-            &SqlState::CRASH_SHUTDOWN,
-            "the server crashed; run again when it is back",
-        ),
-        (
-            &SqlState::CANNOT_CONNECT_NOW,
-            "the server is starting or stopping; run again in a moment",
-        ),
-        (
-            &SqlState::DISK_FULL,
-            "free space on the server, then run again",
-        ),
-        (
-            &SqlState::UNDEFINED_FILE,
-            "install the missing extension or library on the server",
-        ),
-        (
-            &SqlState::FEATURE_NOT_SUPPORTED,
-            "if an extension is not available, install its package on the server",
-        ),
-    ];
-    table
-        .into_iter()
-        .find(|(known, _)| *known == code)
-        .map(|(_, hint)| hint)
 }

@@ -1,25 +1,32 @@
-//! Code shared by the PostgreSQL source and target: connection URLs, passwords, session settings, quoting,
+//! Code shared by the PostgreSQL source and target: addresses, connections, session settings, encodings, quoting,
 //! and the check of SQL scripts.
 //!
 //! The modules [`crate::postgres::source`] and [`crate::postgres::restore`] contain the export and the
 //! import.
 
+pub(crate) mod address;
+pub(crate) mod charset;
+mod client;
 pub(crate) mod endpoint;
 pub(crate) mod failure;
 pub(crate) mod name;
-pub(crate) mod passfile;
+mod order;
+mod passfile;
 pub mod restore;
 pub(crate) mod script;
-pub(crate) mod session;
+mod session;
 pub mod source;
+pub mod stored;
 
+pub use address::without_environment;
 use protocol::manifest::Engine;
 
 use crate::Connector;
 
 pub(crate) const CONNECTOR: Connector = Connector {
     engine: Engine::POSTGRES,
-    prefixes: &["postgres://", "postgresql://"],
+    // Its addresses have too many forms for a list: see `address::is_address`.
+    prefixes: &[],
     noun: "a PostgreSQL database",
     takes_paths: false,
     open_source: |given, index, options| {
@@ -32,3 +39,25 @@ pub(crate) const CONNECTOR: Connector = Connector {
         Ok(Box::new(restore::PostgresTarget::open(&url)?))
     },
 };
+
+/// Passes bytes to each decoder of this connector, for the fuzzer. Opens no connection.
+///
+/// # Panics
+/// A decoder has a fault.
+#[doc(hidden)]
+pub fn decode_all(input: &[u8]) {
+    let charset = charset::Charset::utf8();
+    let text = charset.decode(input);
+    assert_eq!(charset.encode(&text).ok().as_deref(), Some(input));
+    client::message::decode_all(input);
+    address::parse_service_file(&text);
+    if let Ok(given) = address::Parameters::parse(&text) {
+        let url = given.public_url();
+        let again = address::Parameters::parse(&url).map(|again| again.public_url());
+        assert_eq!(again.ok(), Some(url));
+    }
+    drop(restore::source_encoding(input));
+    for range in script::statements(text.as_bytes()).unwrap_or_default() {
+        drop(restore::statement::Statement::parse(text[range].to_owned()).title());
+    }
+}

@@ -1,5 +1,7 @@
 //! Table names in the forms that SQL, the manifest and COPY use.
 
+use super::{client::Row, failure::Failure};
+
 /// Quotes an identifier, even if it does not need it.
 pub(crate) fn quote(identifier: &str) -> String {
     format!("\"{}\"", identifier.replace('"', "\"\""))
@@ -10,6 +12,12 @@ pub(crate) fn literal(text: &str) -> String {
     format!("'{}'", text.replace('\'', "''"))
 }
 
+/// Returns an array of object ids for SQL.
+pub(crate) fn oid_array(oids: impl IntoIterator<Item = u32>) -> String {
+    let oids: Vec<String> = oids.into_iter().map(|oid| oid.to_string()).collect();
+    format!("'{{{}}}'::oid[]", oids.join(","))
+}
+
 /// Name of a table with its schema.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct TableName {
@@ -18,6 +26,14 @@ pub(crate) struct TableName {
 }
 
 impl TableName {
+    /// Takes the schema from a column of a result, and the table from the next one.
+    pub(crate) fn at(row: &Row, column: usize) -> Result<Self, Failure> {
+        Ok(Self {
+            schema: row.get(column)?,
+            table: row.get(column + 1)?,
+        })
+    }
+
     /// Returns the name for SQL, with both parts quoted.
     pub(crate) fn quoted(&self) -> String {
         format!("{}.{}", quote(&self.schema), quote(&self.table))

@@ -3,7 +3,7 @@
 
 use std::{fs::File, io::Read, os::unix::fs::PermissionsExt, path::Path};
 
-use secrecy::{ExposeSecret, SecretString};
+use secrecy::SecretString;
 use zeroize::Zeroizing;
 
 /// Maximum number of bytes to read from a password file.
@@ -74,25 +74,10 @@ fn field(text: &str) -> (Zeroizing<String>, Option<&str>) {
     (out, None)
 }
 
-/// Writes a password file that matches every login, for a child process. The file has mode 0600, and is
-/// deleted when dropped.
-pub(crate) fn temporary(password: &SecretString) -> std::io::Result<tempfile::NamedTempFile> {
-    use std::io::Write;
-    let mut file = tempfile::Builder::new()
-        .permissions(std::fs::Permissions::from_mode(0o600))
-        .tempfile()?;
-    let escaped = password
-        .expose_secret()
-        .replace('\\', "\\\\")
-        .replace(':', "\\:");
-    let line = Zeroizing::new(format!("*:*:*:*:{}\n", *Zeroizing::new(escaped)));
-    file.write_all(line.as_bytes())?;
-    file.flush()?;
-    Ok(file)
-}
-
 #[cfg(test)]
 mod tests {
+    use secrecy::ExposeSecret;
+
     use super::*;
 
     const LOGIN: Login<'_> = Login {
@@ -123,15 +108,9 @@ mod tests {
     }
 
     #[test]
-    fn written_file_is_private_and_read_back() {
-        let file = temporary(&SecretString::from("p:w\\d")).expect("temp file");
-        let mode = file
-            .as_file()
-            .metadata()
-            .expect("metadata")
-            .permissions()
-            .mode();
-        assert_eq!(mode & 0o777, 0o600);
+    fn reads_only_a_private_file() {
+        let file = tempfile::NamedTempFile::new().expect("temp file");
+        std::fs::write(file.path(), "*:*:*:*:p\\:w\\\\d\n").expect("writes");
         let found = find(file.path(), LOGIN).expect("found");
         assert_eq!(found.expose_secret(), "p:w\\d");
         std::fs::set_permissions(file.path(), PermissionsExt::from_mode(0o644)).expect("chmod");

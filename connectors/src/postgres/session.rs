@@ -1,21 +1,16 @@
-//! Connections, with settings that give each value a single lossless text form.
+//! Chooses a server, and begins transactions with settings that give each value a single lossless text form.
+//!
+//! All settings end with their transaction. Behind a pooler, the next transaction on the connection belongs to an application.
 
-use std::{fmt::Write as _, time::Duration};
-
-use postgres::{CancelToken, Client, Config, NoTls, config::SslMode};
-use secrecy::ExposeSecret;
+use std::{fmt::Write as _, sync::Arc};
 
 use super::{
-    endpoint::{Endpoint, Host, TlsMode},
+    charset::Charset,
+    client::{self, Client, Stop},
+    endpoint::{Endpoint, Host, ServerKind},
     failure::Failure,
     name::literal,
 };
-
-const KEEPALIVE_IDLE: Duration = Duration::from_secs(60);
-const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(15);
-const KEEPALIVE_RETRIES: u32 = 4;
-/// Maximum time that sent bytes can stay unacknowledged.
-const UNACKNOWLEDGED_MAX: Duration = Duration::from_secs(120);
 
 /// Settings for writing and reading values. The scripts, the source and the target all use them, because they
 /// determine the text form of values.
@@ -39,99 +34,147 @@ const SETTINGS: [(&str, &str); 17] = [
     ("transform_null_equals", "off"),
 ];
 
-/// Settings that only some server versions have. They are set if they exist.
-const SETTINGS_IF_KNOWN: [&str; 2] = ["transaction_timeout", "idle_session_timeout"];
+/// Settings that reading the values of a snapshot does not need. An import keeps those of the target, as `pg_restore` does,
+/// because checks and materialized views can depend on them.
+const OUTPUT_SETTINGS: [&str; 5] = [
+    "DateStyle",
+    "IntervalStyle",
+    "TimeZone",
+    "extra_float_digits",
+    "bytea_output",
+];
 
-/// Returns the statements at the start of each script.
-pub(crate) fn preamble(encoding: &str) -> String {
+/// Statement of the preamble that names the encoding of the source, if the script has another one.
+pub(crate) const SOURCE_ENCODING: &str = "souverain.source_encoding";
+pub(crate) const CLEAR_SEARCH_PATH: &str =
+    "SELECT pg_catalog.set_config('search_path', '', false);";
+
+/// Purpose of a transaction.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Purpose {
+    /// Reads one state of the database.
+    Export,
+    /// Reads one state of the database, and changes rows.
+    Edit,
+    /// Checks the target of an import. A standby refuses it, as it would refuse the import.
+    Check,
+    Import,
+    /// Is one of several transactions of an import, and sees no objects that others create meanwhile.
+    Stage,
+}
+
+/// Returns the statements at the start of each script. `encoding` is that of the script, and `source` that of the database.
+pub(crate) fn preamble(encoding: &str, source: &str) -> String {
     let mut out = format!("SET client_encoding = {};\n", literal(encoding));
-    for (name, value) in SETTINGS {
+    let of_source = (source != encoding).then_some((SOURCE_ENCODING, source));
+    for (name, value) in of_source.into_iter().chain(SETTINGS) {
         writeln!(out, "SET {name} = {};", literal(value)).expect("writing to a string");
     }
-    out.push_str("SELECT pg_catalog.set_config('search_path', '', false);\n\n");
-    out
+    format!("{out}{CLEAR_SEARCH_PATH}\n\n")
 }
 
-/// Connects to the first available host, and applies all settings. Removes the other hosts from the endpoint.
-pub(crate) fn connect(endpoint: &mut Endpoint) -> Result<Client, Failure> {
-    let mut last = Failure::plain("no host");
-    for host in endpoint.hosts.clone() {
-        match connect_to(endpoint, &host) {
-            Ok(mut client) => {
-                apply_settings(&mut client)?;
-                endpoint.hosts = vec![host];
-                return Ok(client);
+/// Returns true if [`begin`] decides a setting, so that an import does not take it from the script.
+pub(crate) fn decides(setting: &str) -> bool {
+    let names = SETTINGS.iter().map(|(name, _)| *name);
+    let mut names = names.chain(["client_encoding", SOURCE_ENCODING]);
+    names.any(|name| name.eq_ignore_ascii_case(setting))
+}
+
+/// Begins a transaction. It has no snapshot yet.
+pub(crate) fn begin(client: &mut Client, purpose: Purpose) -> Result<(), Failure> {
+    let mut sql = String::from(match purpose {
+        Purpose::Export => "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY;",
+        Purpose::Edit | Purpose::Stage => "BEGIN ISOLATION LEVEL REPEATABLE READ READ WRITE;",
+        Purpose::Check => {
+            "BEGIN ISOLATION LEVEL READ COMMITTED READ WRITE; SET TRANSACTION READ ONLY;"
+        }
+        Purpose::Import => "BEGIN ISOLATION LEVEL READ COMMITTED READ WRITE;",
+    });
+    let reads_rows = matches!(purpose, Purpose::Export | Purpose::Edit);
+    let encoding = client.parameter("server_encoding");
+    let mut settings = vec![("client_encoding", encoding.as_str()), ("search_path", "")];
+    let is_needed = |(name, _): &(&str, &str)| reads_rows || !OUTPUT_SETTINGS.contains(name);
+    settings.extend(SETTINGS.into_iter().filter(is_needed));
+    // Compiling a query of the catalog takes longer than running it.
+    settings.extend([("synchronize_seqscans", "off"), ("jit", "off")]);
+    if !client.is_named {
+        settings.push(("application_name", "souverain"));
+    }
+    if client.major_version() >= 17 {
+        settings.push(("transaction_timeout", "0"));
+    }
+    for (name, value) in settings {
+        write!(sql, "SET LOCAL {name} = {};", literal(value)).expect("writing to a string");
+    }
+    client.execute(&sql)
+}
+
+/// Connects to the first suitable host, and removes the others from the endpoint. `charset` is that of an earlier connection.
+pub(crate) fn connect(
+    endpoint: &mut Endpoint,
+    charset: Option<&Arc<Charset>>,
+    stop: &Stop,
+) -> Result<Client, Failure> {
+    let (host, mut client) = choose(endpoint, stop)?;
+    endpoint.hosts = vec![host];
+    let charset = match charset {
+        Some(known) if known.name() == client.parameter("server_encoding") => known.clone(),
+        _ => {
+            begin(&mut client, Purpose::Export)?;
+            let loaded = Charset::load(&mut client)?;
+            client.execute("ROLLBACK")?;
+            Arc::new(loaded)
+        }
+    };
+    client.set_charset(charset);
+    Ok(client)
+}
+
+fn choose(endpoint: &Endpoint, stop: &Stop) -> Result<(Host, Client), Failure> {
+    let mut hosts = endpoint.hosts.clone();
+    if endpoint.is_balanced {
+        fastrand::shuffle(&mut hosts);
+    }
+    let kinds = match &endpoint.wanted {
+        ServerKind::PreferStandby => &[ServerKind::Standby, ServerKind::Any],
+        kind => std::slice::from_ref(kind),
+    };
+    let mut failures = Vec::new();
+    for kind in kinds {
+        failures.clear();
+        for host in &hosts {
+            let connected = client::connect(endpoint, host, stop);
+            match connected.and_then(|client| check_kind(client, *kind)) {
+                Ok(client) => return Ok((host.clone(), client)),
+                Err(failure) => failures.push((host, failure)),
             }
-            Err(failure) => last = failure,
         }
     }
-    Err(last)
+    let (host, last) = failures.pop().expect("an endpoint has a host");
+    let earlier = failures
+        .iter()
+        .map(|(host, why)| format!("{host}: {why}; "));
+    Err(match earlier.collect::<String>() {
+        earlier if earlier.is_empty() => last,
+        earlier => last.within(&format!("{earlier}{host}")),
+    })
 }
 
-fn connect_to(endpoint: &Endpoint, host: &Host) -> Result<Client, Failure> {
-    let mut config = Config::new();
-    config
-        .user(&endpoint.user)
-        .dbname(&endpoint.database)
-        .port(host.port)
-        .application_name("souverain")
-        .connect_timeout(endpoint.connect_timeout)
-        .keepalives(true)
-        .keepalives_idle(KEEPALIVE_IDLE)
-        .keepalives_interval(KEEPALIVE_INTERVAL)
-        .keepalives_retries(KEEPALIVE_RETRIES)
-        .tcp_user_timeout(UNACKNOWLEDGED_MAX)
-        .notice_callback(|notice| tracing::debug!(message = notice.message(), "server notice"));
-    if host.name.starts_with('/') {
-        config.host_path(&host.name);
-    } else {
-        config.host(&host.name);
-    }
-    if let Some(address) = host.address {
-        config.hostaddr(address);
-    }
-    if let Some(options) = &endpoint.options {
-        config.options(options);
-    }
-    if let Some(password) = endpoint.password(host) {
-        config.password(password.expose_secret());
-    }
-    if endpoint.tls > TlsMode::Prefer && !host.name.starts_with('/') {
-        return Err(Failure::new(
-            "TLS to PostgreSQL is not yet supported",
-            "use a tunnel or a Unix socket, and sslmode=disable",
-        ));
-    }
-    config.ssl_mode(SslMode::Disable);
-    Ok(config.connect(NoTls)?)
-}
-
-fn apply_settings(client: &mut Client) -> Result<(), Failure> {
-    let mut sql = preamble("UTF8");
-    for name in SETTINGS_IF_KNOWN {
-        writeln!(
-            sql,
-            "SELECT pg_catalog.set_config(name, '0', false) FROM pg_catalog.pg_settings WHERE name = '{name}';"
-        )
-        .expect("writing to a string");
-    }
-    Ok(client.batch_execute(&sql)?)
-}
-
-/// Returns the version of the server as number and text, such as 150018 and `15.18`.
-pub(crate) fn version(client: &mut Client) -> Result<(u32, String), Failure> {
-    let row = client.query_one(
-        "SELECT current_setting('server_version_num')::int4, split_part(current_setting('server_version'), ' ', 1)",
-        &[],
-    )?;
-    let number: i32 = row.try_get(0)?;
-    let number = u32::try_from(number).unwrap_or_default();
-    Ok((number, row.try_get(1)?))
-}
-
-/// Tries to cancel the running statement of a session.
-pub(crate) fn cancel(token: &CancelToken) {
-    if let Err(error) = token.cancel_query(NoTls) {
-        tracing::debug!(%error, "cannot cancel");
+fn check_kind(mut client: Client, kind: ServerKind) -> Result<Client, Failure> {
+    let read_only = "pg_catalog.current_setting('transaction_read_only')::pg_catalog.bool";
+    let standby = "pg_catalog.pg_is_in_recovery()";
+    let (question, wanted, problem) = match kind {
+        ServerKind::Any | ServerKind::PreferStandby => return Ok(client),
+        ServerKind::ReadWrite => (read_only, false, "the session is read-only"),
+        ServerKind::ReadOnly => (read_only, true, "the session is not read-only"),
+        ServerKind::Primary => (standby, false, "the server is a standby"),
+        ServerKind::Standby => (standby, true, "the server is not a standby"),
+    };
+    match client.value::<bool>(&format!("SELECT {question}"))? == wanted {
+        true => Ok(client),
+        false => Err(Failure::new(
+            problem,
+            "name a server that fits target_session_attrs, or change that parameter",
+        )),
     }
 }

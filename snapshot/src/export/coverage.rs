@@ -13,7 +13,7 @@ const ACCESS: [&str; 4] = [
     "security labels",
 ];
 /// Parts of warnings about files or rows that are missing or wrong in the snapshot.
-const DATA: [&str; 9] = [
+const DATA: [&str; 10] = [
     "cannot be read, and is left out",
     "is filled with zeros",
     "vanished before it was read",
@@ -21,6 +21,7 @@ const DATA: [&str; 9] = [
     "while it was read",
     "is a SQLite database with further data",
     "rows of foreign table",
+    "rows of unlogged table",
     "large objects",
     "that are not files in",
 ];

@@ -46,7 +46,7 @@ pub fn check(
         }
     }
     let takes_grants =
-        |part: &PlannedSource<'_>| part.format.is_none() && !part.source.grants.is_empty();
+        |part: &PlannedSource<'_>| part.format.is_none() && part.source.engine == Engine::POSTGRES;
     if options.restores_grants && !planned.iter().any(takes_grants) {
         return Err(ImportError::NoGrants);
     }

@@ -1,6 +1,6 @@
 //! Restores streams to their targets.
 
-use std::{fs, io, path::Path, sync::atomic::Ordering};
+use std::{collections::HashMap, fs, io, path::Path, sync::atomic::Ordering};
 
 use protocol::manifest::{Engine, Stream, StreamKind};
 
@@ -31,7 +31,7 @@ pub struct SourceReport {
     pub target: String,
     /// Results for the streams, in the order of the manifest.
     pub streams: Vec<RestoredStream>,
-    /// Owners and privileges that could not be restored.
+    /// Differences from the source that lose no rows.
     pub warnings: Vec<String>,
 }
 
@@ -117,8 +117,8 @@ pub fn import(
     options: ImportOptions,
     progress: &Progress,
 ) -> Result<Vec<SourceReport>, ImportError> {
-    let excerpts: Vec<_> = planned.iter().flat_map(PlannedSource::excerpts).collect();
-    let total = excerpts.iter().map(|part| part.stream.meta.bytes).sum();
+    let excerpts = planned.iter().flat_map(PlannedSource::excerpts);
+    let total = excerpts.map(|part| part.stream.meta.bytes).sum();
     progress.bytes_total.store(total, Ordering::Relaxed);
     check_space(planned, &targets, options)?;
     let _shared = match planned {
@@ -129,40 +129,43 @@ pub fn import(
     };
     // Dropped before the shared directory, which can only be removed once the targets have cleaned up in it.
     let mut targets = targets;
+    let mut arranged = Vec::with_capacity(planned.len());
     for (part, target) in planned.iter().zip(&mut targets) {
         target.begin(part.source, part.options(options))?;
+        arranged.push(arrange(part, target.as_mut())?);
     }
-    let reports = reading::read_streams(
+    let excerpts: Vec<_> = arranged
+        .iter()
+        .flatten()
+        .map(|(_, excerpt)| *excerpt)
+        .collect();
+    let restored = reading::read_streams(
         blocks,
         &snapshot.identities,
         &excerpts,
         &|_, _| true,
         progress,
         |chunks| {
-            let mut reports = Vec::with_capacity(planned.len());
-            for (part, target) in planned.iter().zip(&mut targets) {
-                let mut done = Vec::with_capacity(part.streams.len());
-                for excerpt in part.excerpts() {
+            let mut restored = Vec::with_capacity(planned.len());
+            for (excerpts, target) in arranged.iter().zip(&mut targets) {
+                let mut done = Vec::with_capacity(excerpts.len());
+                for &(position, excerpt) in excerpts {
                     let damage = sql_damage(blocks, snapshot, excerpt.stream, options, progress)?;
                     let target = target.as_mut();
-                    done.push(restore_stream(
+                    let stream = restore_stream(
                         target, snapshot, excerpt, chunks, damage, options, progress,
-                    )?);
+                    )?;
+                    done.push((position, stream));
                 }
-                reports.push(SourceReport {
-                    source: part.source.name.clone(),
-                    engine: part.source.engine.clone(),
-                    target: location::redact(&part.target.to_string_lossy()),
-                    streams: done,
-                    warnings: match options.restores_grants {
-                        true => target.restore_grants(&part.source.grants)?,
-                        false => Vec::new(),
-                    },
-                });
+                done.sort_by_key(|(position, _)| *position);
+                restored.push(done.into_iter().map(|(_, stream)| stream).collect());
             }
-            Ok::<_, ImportError>(reports)
+            Ok::<_, ImportError>(restored)
         },
     )?;
+    let parts = planned.iter().zip(&mut targets).zip(restored);
+    let reports = parts.map(|((part, target), streams)| finish(part, target.as_mut(), streams));
+    let reports = reports.collect::<Result<_, _>>()?;
     let all = targets.len();
     for (done, target) in targets.into_iter().enumerate() {
         match target.commit() {
@@ -172,6 +175,42 @@ pub fn import(
         }
     }
     Ok(reports)
+}
+
+/// Returns the streams of a source in the order in which its target needs them, each with its position in the plan.
+fn arrange<'a>(
+    part: &'a PlannedSource<'_>,
+    target: &mut dyn Target,
+) -> Result<Vec<(usize, Excerpt<'a>)>, TargetError> {
+    let mut excerpts: Vec<_> = part.excerpts().into_iter().enumerate().collect();
+    let mut streams: Vec<&Stream> = excerpts.iter().map(|(_, part)| part.stream).collect();
+    target.arrange(&mut streams)?;
+    let ranks: HashMap<_, usize> = streams
+        .into_iter()
+        .map(std::ptr::from_ref)
+        .zip(0..)
+        .collect();
+    excerpts.sort_by_key(|(_, part)| ranks.get(&std::ptr::from_ref(part.stream)));
+    Ok(excerpts)
+}
+
+/// Lets a target do the work after its last stream, whose report gets the parts that this leaves out.
+fn finish(
+    part: &PlannedSource<'_>,
+    target: &mut dyn Target,
+    mut streams: Vec<RestoredStream>,
+) -> Result<SourceReport, TargetError> {
+    let conclusion = target.finish()?;
+    if let Some(last) = streams.last_mut() {
+        last.skipped.extend(conclusion.skipped);
+    }
+    Ok(SourceReport {
+        source: part.source.name.clone(),
+        engine: part.source.engine.clone(),
+        target: location::redact(&part.target.to_string_lossy()),
+        streams,
+        warnings: conclusion.warnings,
+    })
 }
 
 /// Calls `take` with the content of a stream, or of the selected part of one.

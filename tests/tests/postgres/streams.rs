@@ -26,6 +26,7 @@ pub(crate) const TRUSTED: ImportOptions = ImportOptions {
     skip_damaged: false,
     is_trusted: true,
     restores_grants: false,
+    keeps_going: false,
 };
 /// Maximum number of messages between the source and the collector.
 const QUEUE: usize = 8;

@@ -1,15 +1,14 @@
-//! Imports into PostgreSQL databases, in a single transaction: an import succeeds completely or changes
-//! nothing.
+//! Imports into PostgreSQL databases. An import succeeds completely or changes nothing.
 //!
-//! In an empty database, the import runs the script of [`crate::postgres::source`]: types and tables, then
-//! rows, then indexes, constraints and triggers. The order of the rows therefore does not matter, and no
-//! trigger fires. For other databases, the options decide:
+//! In an empty database, the import runs the script of [`crate::postgres::source`] (see `rebuild.rs`). The order of the rows
+//! therefore does not matter, and no trigger fires. It takes one transaction, unless that would need more locks than the server
+//! has (see `staging/`). For other databases, the options decide:
 //!
 //! - [`Existing::Refuse`] refuses the import.
 //! - [`Existing::Merge`] adds rows to existing tables, which must be empty and have the same columns. It runs
 //!   no SQL of the snapshot. Constraints and triggers of the target apply, as for any COPY; deferrable
 //!   constraints are checked at the end.
-//! - [`Existing::Replace`] drops all user objects before the import.
+//! - [`Existing::Replace`] drops all user objects.
 //!
 //! With `partial`, an import into an empty database creates all tables, but fills only the selected ones and
 //! creates no indexes, constraints or triggers. In other databases, `Merge` works as above, and `Replace`
@@ -19,28 +18,51 @@
 //! have no other rights. Roles that could run programs on the server are refused, unless the snapshot is
 //! trusted (see `rights.rs`).
 
+mod emptying;
+mod encoding;
 mod existing;
-mod grants;
+mod fill;
+mod held;
+mod objects;
+mod rebuild;
 mod rights;
 mod rows;
-mod scripts;
+mod runner;
+mod setup;
+mod staging;
+pub(super) mod statement;
+mod transactions;
 
-use std::collections::BTreeSet;
-
-use ::postgres::Client;
+pub(super) use encoding::source_encoding;
+use fill::Fill;
 use protocol::manifest::{Engine, SourceMeta, Stream, StreamKind, StreamMeta};
-use snapshot::{
-    target::Deletion,
-    target::{Content, Existing, ImportOptions, StreamReport, Target, TargetError},
+use rebuild::Rebuild;
+use setup::{Plan, Setup};
+#[cfg(doc)]
+use snapshot::target::Existing;
+use snapshot::target::{
+    Conclusion, Content, Deletion, ImportOptions, StreamReport, Target, TargetError,
 };
+use transactions::Transactions;
 
-use crate::postgres::{endpoint::Endpoint, failure::Failure, name::TableName, session};
+use crate::postgres::{
+    client::Stop,
+    endpoint::Endpoint,
+    failure::{Failure, code},
+    script::{ScriptError, Splitter},
+    session::{self, Purpose},
+};
 
 /// PostgreSQL database to import into.
 pub struct PostgresTarget {
     endpoint: Endpoint,
-    client: Client,
+    transactions: Transactions,
+    /// Result of [`Target::check`], whose read-only transaction is open.
+    checked: Option<Setup>,
+    import: Option<Import>,
     state: State,
+    /// Remarks about what an interrupted import had left.
+    warnings: Vec<String>,
 }
 
 impl std::fmt::Debug for PostgresTarget {
@@ -49,51 +71,27 @@ impl std::fmt::Debug for PostgresTarget {
     }
 }
 
-enum State {
-    Opened,
-    /// Checked in a read-only transaction.
-    Checked(Setup),
-    Running(Import),
-    /// The import failed or is finished. The transaction must not be committed.
-    Finished,
-}
-
-/// Existing tables of the target, and the plan for them.
-struct Setup {
-    plan: Plan,
-    options: ImportOptions,
-    /// Tables, views and sequences that existed before the import.
-    existing: BTreeSet<TableName>,
-}
-
-/// Running import.
-struct Import {
-    setup: Setup,
-    /// Transaction id, to detect SQL of the snapshot that ends the transaction.
-    transaction: String,
-    /// True if damaged rows were left out, so that constraints can fail.
-    is_damaged: bool,
+enum Import {
+    Rebuild(Box<Rebuild>),
+    Fill(Box<Fill>),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Plan {
-    /// Run the SQL of the snapshot in an empty database.
-    Restore,
-    /// Add rows to existing tables.
-    Fill,
-    /// Replace the rows of existing tables.
-    Refill,
+enum State {
+    /// The import has not begun, or has failed. The transaction must not be committed.
+    Idle,
+    Running,
+    /// Only the commit is missing.
+    Finished,
+    Committed,
 }
 
-fn failed<E: Into<Failure>>(what: impl Into<String>) -> impl FnOnce(E) -> TargetError {
+fn failed(what: impl Into<String>) -> impl FnOnce(Failure) -> TargetError {
     let what = what.into();
-    move |failure| {
-        let failure = failure.into();
-        TargetError::Database {
-            what,
-            hint: failure.hint().map(str::to_owned),
-            cause: Box::new(failure),
-        }
+    move |failure| TargetError::Database {
+        what,
+        hint: failure.hint().map(str::to_owned),
+        cause: Box::new(failure),
     }
 }
 
@@ -104,149 +102,109 @@ fn hostile(meta: &StreamMeta, what: impl Into<String>) -> TargetError {
     }
 }
 
+fn unreadable(meta: &StreamMeta) -> impl FnOnce(std::io::Error) -> TargetError {
+    |cause| TargetError::Content {
+        stream: meta.name.clone(),
+        cause,
+    }
+}
+
+/// Passes each statement of a stream to `visit`.
+pub(crate) fn read_statements(
+    meta: &StreamMeta,
+    content: &mut dyn Content,
+    visit: &mut dyn FnMut(&[u8]) -> Result<(), TargetError>,
+) -> Result<(), TargetError> {
+    let mut splitter = Splitter::default();
+    loop {
+        let portion = splitter.next(content);
+        if !content.gaps().is_empty() {
+            return Err(unreadable(meta)(std::io::Error::other(
+                "damaged SQL cannot be run",
+            )));
+        }
+        match portion {
+            Ok(Some(statements)) => statements.into_iter().try_for_each(&mut *visit)?,
+            Ok(None) => return Ok(()),
+            Err(ScriptError::Unreadable(cause)) => return Err(unreadable(meta)(cause)),
+            Err(ScriptError::Malformed(what)) => return Err(hostile(meta, what)),
+        }
+    }
+}
+
 impl PostgresTarget {
-    /// Connects to the database of a `postgres://` URL; see [`crate::postgres::source::PostgresSource::open`].
+    /// Connects to a database; see [`crate::postgres::source::PostgresSource::open`].
     ///
     /// # Errors
-    /// The URL is malformed, or the server cannot be reached.
-    pub fn open(url: &str) -> Result<Self, TargetError> {
-        let mut endpoint = Endpoint::from_url(url).map_err(failed("cannot read the URL"))?;
-        let client = session::connect(&mut endpoint).map_err(|failure| {
-            let failure = match failure.is_missing_database() {
-                true => Failure::new(
-                    failure.to_string(),
-                    "create the database first: createdb NAME",
-                ),
-                false => failure,
-            };
-            failed(format!("cannot connect to {endpoint}"))(failure)
-        })?;
+    /// The address is malformed, or the server cannot be reached.
+    pub fn open(address: &str) -> Result<Self, TargetError> {
+        let mut endpoint = Endpoint::from_url(address).map_err(failed("cannot use the address"))?;
+        let client =
+            session::connect(&mut endpoint, None, &Stop::default()).map_err(|failure| {
+                let failure = match failure.is(&[code::UNDEFINED_DATABASE]) {
+                    true => failure.with_hint("create the database first: createdb NAME"),
+                    false => failure,
+                };
+                failed(format!("cannot connect to {endpoint}"))(failure)
+            })?;
         Ok(Self {
             endpoint,
-            client,
-            state: State::Opened,
-        })
-    }
-
-    /// Decides how to import, depending on whether the database is empty.
-    fn plan(&self, options: ImportOptions, is_empty: bool) -> Result<Plan, TargetError> {
-        match (options.existing, options.keeps_other_tables()) {
-            _ if is_empty => Ok(Plan::Restore),
-            (Existing::Refuse, _) => Err(TargetError::DatabaseNotEmpty(format!(
-                "database {}",
-                self.endpoint.database
-            ))),
-            (Existing::Merge, _) => Ok(Plan::Fill),
-            (Existing::Replace, true) => Ok(Plan::Refill),
-            (Existing::Replace, false) => Ok(Plan::Restore),
-        }
-    }
-
-    /// Reads the existing tables, and refuses the target if the options require it.
-    fn set_up(&mut self, options: ImportOptions) -> Result<Setup, TargetError> {
-        let existing = existing::relations(&mut self.client)
-            .map_err(failed("cannot list the contents of the target"))?;
-        let plan = self.plan(options, existing.is_empty())?;
-        if plan != Plan::Restore && options.restores_grants {
-            return Err(TargetError::GrantsOfExisting);
-        }
-        if plan == Plan::Restore && !options.is_trusted {
-            rights::refuse_powerful_role(&mut self.client)?;
-        }
-        Ok(Setup {
-            plan,
-            options,
-            existing,
-        })
-    }
-
-    fn prepare(&mut self, options: ImportOptions) -> Result<Import, TargetError> {
-        let cannot_begin = || failed::<::postgres::Error>("cannot begin the import");
-        self.client
-            .batch_execute("BEGIN ISOLATION LEVEL READ COMMITTED READ WRITE")
-            .map_err(cannot_begin())?;
-        let row = self
-            .client
-            .query_one("SELECT txid_current()::text", &[])
-            .map_err(cannot_begin())?;
-        let transaction = row.try_get(0).map_err(cannot_begin())?;
-        self.refuse_second_source()?;
-        let mut setup = self.set_up(options)?;
-        if setup.replaces_all() {
-            existing::drop_all(&mut self.client).map_err(failed("cannot empty the target"))?;
-            setup.existing.clear();
-        }
-        if setup.plan != Plan::Restore {
-            self.client
-                .batch_execute("SET CONSTRAINTS ALL DEFERRED")
-                .map_err(cannot_begin())?;
-        }
-        Ok(Import {
-            setup,
-            transaction,
-            is_damaged: false,
+            transactions: Transactions::new(client),
+            checked: None,
+            import: None,
+            state: State::Idle,
+            warnings: Vec::new(),
         })
     }
 
     /// Fails if this process already restores another source to the database. Both would wait for each other for ever.
     fn refuse_second_source(&mut self) -> Result<(), TargetError> {
-        let sql = "SELECT pg_try_advisory_xact_lock(hashtext('souverain import'), $1)";
-        let locked = self
-            .client
-            .query_one(sql, &[&std::process::id().cast_signed()]);
-        match locked
-            .and_then(|row| row.try_get(0))
-            .map_err(failed("cannot begin the import"))?
-        {
+        let id = std::process::id().cast_signed();
+        let sql = format!("SELECT pg_try_advisory_xact_lock(hashtext('souverain import'), {id})");
+        match (self.transactions.client.value(&sql)).map_err(failed("cannot begin the import"))? {
             true => Ok(()),
             false => Err(TargetError::Overlap(self.endpoint.to_string())),
         }
     }
 
-    fn restore_stream(
-        client: &mut Client,
-        import: &mut Import,
-        meta: &StreamMeta,
-        content: &mut dyn Content,
-    ) -> Result<StreamReport, TargetError> {
-        match meta.kind {
-            StreamKind::Tree => Err(TargetError::Unsuitable(
-                "cannot restore a file tree to a database".into(),
-            )),
-            StreamKind::Table => rows::load(client, import, meta, content),
-            StreamKind::After if import.setup.options.partial => Ok(StreamReport::default()),
-            StreamKind::Before | StreamKind::After if import.setup.plan != Plan::Restore => {
-                Ok(StreamReport::default())
+    /// Runs a step of the import. After an error, no further step runs.
+    fn step<T>(
+        &mut self,
+        next: State,
+        work: impl FnOnce(&mut Import, &mut Transactions) -> Result<T, TargetError>,
+    ) -> Result<T, TargetError> {
+        let is_running = std::mem::replace(&mut self.state, State::Idle) == State::Running;
+        let import = self.import.as_mut().filter(|_| is_running);
+        let import = import.ok_or_else(|| {
+            TargetError::Unsuitable("the import has not begun, or has failed".into())
+        })?;
+        let done = work(import, &mut self.transactions)?;
+        self.state = next;
+        Ok(done)
+    }
+
+    /// Does the work that remains after the commit, or after a failure.
+    fn clean_up(&mut self) -> Result<(), Failure> {
+        let transactions = &mut self.transactions;
+        let is_open =
+            self.state != State::Committed && (self.checked.is_some() || self.import.is_some());
+        // Closing the connection would also roll back, but perhaps only after the caller has gone on.
+        let is_usable = !is_open || transactions.client.execute("ROLLBACK").is_ok();
+        match &self.import {
+            Some(Import::Fill(fill)) if self.state == State::Committed => {
+                fill.clean_up(transactions)
             }
-            StreamKind::Before | StreamKind::After => {
-                let report = scripts::run(client, import.is_damaged, meta, content)?;
-                check_transaction(client, &import.transaction, meta)?;
-                Ok(report)
+            Some(Import::Rebuild(rebuild)) if rebuild.is_staged() => {
+                if !is_usable {
+                    let charset = transactions.client.charset().clone();
+                    transactions.client =
+                        session::connect(&mut self.endpoint, Some(&charset), &Stop::default())?;
+                }
+                rebuild.clean_up(transactions)
             }
+            _ => Ok(()),
         }
     }
-}
-
-impl Setup {
-    /// Returns true if the import first drops all user objects.
-    fn replaces_all(&self) -> bool {
-        self.options.existing == Existing::Replace && !self.options.keeps_other_tables()
-    }
-}
-
-/// Returns the tables of `streams` that have rows. A partial import would delete these rows.
-fn filled_tables(client: &mut Client, streams: &[&Stream]) -> Result<Vec<String>, Failure> {
-    let existing = existing::relations(client)?;
-    let mut filled = Vec::new();
-    for stream in streams.iter().filter(|s| s.meta.kind == StreamKind::Table) {
-        let table = TableName::parse(&stream.meta.name).filter(|table| existing.contains(table));
-        if let Some(table) = table
-            && existing::has_rows(client, &table)?
-        {
-            filled.push(format!("rows of table {table}"));
-        }
-    }
-    Ok(filled)
 }
 
 fn check_engine(source: &SourceMeta) -> Result<(), TargetError> {
@@ -259,57 +217,25 @@ fn check_engine(source: &SourceMeta) -> Result<(), TargetError> {
     )))
 }
 
-/// Checks that the SQL of the snapshot did not end the transaction.
-fn check_transaction(
-    client: &mut Client,
-    begun: &str,
-    meta: &StreamMeta,
-) -> Result<(), TargetError> {
-    let now: String = client
-        .query_one("SELECT txid_current()::text", &[])
-        .and_then(|row| row.try_get(0))
-        .map_err(failed("cannot continue the import"))?;
-    if now == begun {
-        return Ok(());
-    }
-    Err(hostile(meta, "its SQL ends the transaction of the import"))
-}
-
 impl Target for PostgresTarget {
     fn check(&mut self, source: &SourceMeta, options: ImportOptions) -> Result<(), TargetError> {
         check_engine(source)?;
-        // Set READ WRITE first: a standby server refuses it, as it would refuse the import. The transaction
-        // ends when the target is dropped.
-        self.client
-            .batch_execute(
-                "BEGIN ISOLATION LEVEL READ COMMITTED READ WRITE; SET TRANSACTION READ ONLY",
-            )
-            .map_err(failed("cannot begin the import"))?;
-        let setup = self.set_up(options)?;
-        if setup.replaces_all() {
-            existing::check_drop_all(&mut self.client)?;
+        let client = &mut self.transactions.client;
+        session::begin(client, Purpose::Check).map_err(failed("cannot begin the import"))?;
+        let setup = self
+            .checked
+            .insert(Setup::read(client, &self.endpoint.database, options)?);
+        match setup.replaces_all() {
+            true => emptying::check(client),
+            false => Ok(()),
         }
-        self.state = State::Checked(setup);
-        Ok(())
     }
 
     fn check_table(&mut self, meta: &StreamMeta) -> Result<(), TargetError> {
-        let State::Checked(setup) = &self.state else {
-            return Err(TargetError::Unsuitable(
-                "the target was not checked".to_owned(),
-            ));
-        };
-        let head = rows::head_from_manifest(meta)?;
-        let table = &head.table;
-        if setup.plan == Plan::Restore {
-            return rights::check_create(&mut self.client, table, setup.replaces_all());
-        }
-        // Only the size of the head can be checked here, because the stream is not read.
-        if head.encode().len() != meta.head as usize {
-            return Err(rows::loaded_through_parent(table));
-        }
-        rights::check_write(&mut self.client, table, setup.plan)?;
-        existing::check_table(&mut self.client, setup, table, meta)
+        let setup = self.checked.as_ref();
+        let setup = setup
+            .ok_or_else(|| TargetError::Unsuitable("the target was not checked".to_owned()))?;
+        setup.check_table(&mut self.transactions.client, meta)
     }
 
     fn deletion(
@@ -317,10 +243,12 @@ impl Target for PostgresTarget {
         streams: &[&Stream],
         options: ImportOptions,
     ) -> Result<Option<Deletion>, TargetError> {
-        let objects = match options.keeps_other_tables() {
-            true => filled_tables(&mut self.client, streams),
-            false => existing::objects(&mut self.client),
+        let client = &mut self.transactions.client;
+        let begun = match self.checked {
+            Some(_) => Ok(()),
+            None => session::begin(client, Purpose::Check),
         };
+        let objects = begun.and_then(|()| setup::deleted(client, streams, options));
         let objects = objects.map_err(failed("cannot list the contents of the target"))?;
         Ok((!objects.is_empty()).then(|| Deletion {
             target: self.endpoint.to_string(),
@@ -331,9 +259,38 @@ impl Target for PostgresTarget {
 
     fn begin(&mut self, source: &SourceMeta, options: ImportOptions) -> Result<(), TargetError> {
         check_engine(source)?;
-        self.state = State::Finished;
-        self.state = State::Running(self.prepare(options)?);
+        let cannot = || failed("cannot begin the import");
+        if self.checked.take().is_some() {
+            self.transactions
+                .client
+                .execute("ROLLBACK")
+                .map_err(cannot())?;
+        }
+        self.warnings = staging::remove_leftovers(&mut self.transactions)
+            .map_err(failed("cannot remove what an interrupted import has left"))?;
+        self.transactions.begin(Purpose::Import).map_err(cannot())?;
+        self.refuse_second_source()?;
+        let client = &mut self.transactions.client;
+        let setup = Setup::read(client, &self.endpoint.database, options)?;
+        self.import = Some(match setup.plan {
+            Plan::Restore => Import::Rebuild(Rebuild::new(setup, &source.grants)?.into()),
+            Plan::Fill | Plan::Refill => {
+                Import::Fill(Fill::begin(client, setup).map_err(cannot())?.into())
+            }
+        });
+        self.state = State::Running;
         Ok(())
+    }
+
+    fn arrange(&mut self, streams: &mut [&Stream]) -> Result<(), TargetError> {
+        self.step(State::Running, |import, transactions| match import {
+            Import::Rebuild(rebuild) => {
+                rebuild.arrange(streams);
+                Ok(())
+            }
+            Import::Fill(_) => Fill::arrange(&mut transactions.client, streams)
+                .map_err(failed("cannot list the foreign keys of the target")),
+        })
     }
 
     fn stream(
@@ -341,52 +298,38 @@ impl Target for PostgresTarget {
         meta: &StreamMeta,
         content: &mut dyn Content,
     ) -> Result<StreamReport, TargetError> {
-        let State::Running(mut import) = std::mem::replace(&mut self.state, State::Finished) else {
-            return Err(TargetError::Unsuitable(
-                "the import has not begun, or has failed".into(),
-            ));
-        };
-        let report = Self::restore_stream(&mut self.client, &mut import, meta, content)?;
-        self.state = State::Running(import);
-        Ok(report)
+        self.step(State::Running, |import, transactions| match import {
+            _ if meta.kind == StreamKind::Tree => Err(TargetError::Unsuitable(
+                "cannot restore a file tree to a database".into(),
+            )),
+            Import::Rebuild(rebuild) => rebuild.stream(transactions, meta, content),
+            Import::Fill(fill) => fill.stream(&mut transactions.client, meta, content),
+        })
     }
 
-    fn restore_grants(&mut self, grants: &[String]) -> Result<Vec<String>, TargetError> {
-        grants::restore(&mut self.client, grants)
+    fn finish(&mut self) -> Result<Conclusion, TargetError> {
+        let mut conclusion = self.step(State::Finished, |import, transactions| match import {
+            Import::Rebuild(rebuild) => rebuild.finish(transactions),
+            Import::Fill(fill) => fill.finish(transactions),
+        })?;
+        conclusion.warnings.splice(..0, self.warnings.drain(..));
+        Ok(conclusion)
     }
 
     fn commit(mut self: Box<Self>) -> Result<(), TargetError> {
-        let State::Running(import) = std::mem::replace(&mut self.state, State::Finished) else {
-            return Err(TargetError::Unsuitable(
-                "the import has not begun, or has failed".into(),
-            ));
-        };
-        let cannot_commit = || failed::<::postgres::Error>("cannot commit the import");
-        // Override role and database defaults: COMMIT must not return before the data is durable.
-        self.client
-            .batch_execute("SET LOCAL synchronous_commit = on; COMMIT")
-            .map_err(cannot_commit())?;
-        // COMMIT reports no error if the transaction had failed, so query its status.
-        let row = self
-            .client
-            .query_one("SELECT txid_status($1::text::int8)", &[&import.transaction])
-            .map_err(cannot_commit())?;
-        match row.try_get::<_, Option<&str>>(0).map_err(cannot_commit())? {
-            Some("committed") => Ok(()),
-            _ => Err(failed("cannot commit the import")(Failure::plain(
-                "the server rolled it back",
-            ))),
+        if self.state != State::Finished {
+            self.finish()?;
         }
+        (self.transactions.commit()).map_err(failed("cannot commit the import"))?;
+        self.state = State::Committed;
+        Ok(())
     }
 }
 
 impl Drop for PostgresTarget {
     fn drop(&mut self) {
-        // Closing the connection would also roll back, but perhaps only after this function returns.
-        if !self.client.is_closed()
-            && let Err(error) = self.client.batch_execute("ROLLBACK")
-        {
-            tracing::debug!(%error, "cannot roll back");
+        if let Err(error) = self.clean_up() {
+            tracing::warn!(%error, "cannot clean up in {}; the next import into it removes the schemas souverain_import_…", self.endpoint);
         }
     }
 }

@@ -1,10 +1,13 @@
 //! Checks the rights of the importing role: too many for untrusted SQL, or too few for the import.
 
-use ::postgres::Client;
 use snapshot::target::TargetError;
 
-use super::{Plan, failed};
-use crate::postgres::{failure::Failure, name::TableName};
+use super::{Plan, existing, failed};
+use crate::postgres::{
+    client::Client,
+    failure::Failure,
+    name::{TableName, literal},
+};
 
 /// Roles whose members can run programs on the server, directly or by reading and writing its files.
 const POWERFUL_ROLES: [&str; 3] = [
@@ -21,18 +24,20 @@ const CREATEROLE_BOUNDED_SINCE: i32 = 160_000;
 /// All memberships of the session's role count, inherited or not, because SQL of a snapshot can run `SET
 /// ROLE` and `RESET ROLE`.
 pub(super) fn refuse_powerful_role(client: &mut Client) -> Result<(), TargetError> {
-    let sql = "SELECT session_user::text, CASE
-                   WHEN rolsuper THEN 'a superuser'
-                   WHEN rolname = ANY($1) THEN rolname::text
-                   ELSE 'CREATEROLE' END
-               FROM pg_roles
-               WHERE pg_has_role(session_user, oid, 'MEMBER') AND (rolsuper OR rolname = ANY($1)
-                   OR rolcreaterole AND current_setting('server_version_num')::int < $2)
-               ORDER BY rolsuper DESC, rolname LIMIT 1";
-    let parameters: [&(dyn ::postgres::types::ToSql + Sync); 2] =
-        [&POWERFUL_ROLES.as_slice(), &CREATEROLE_BOUNDED_SINCE];
-    let found = client.query_opt(sql, &parameters).and_then(|row| {
-        row.map(|row| Ok((row.try_get(0)?, row.try_get(1)?)))
+    let powerful = POWERFUL_ROLES.map(literal).join(", ");
+    let rows = client.query(&format!(
+        "SELECT session_user::text, CASE
+            WHEN rolsuper THEN 'a superuser'
+            WHEN rolname IN ({powerful}) THEN rolname::text
+            ELSE 'CREATEROLE' END
+         FROM pg_roles
+         WHERE pg_has_role(session_user, oid, 'MEMBER') AND (rolsuper OR rolname IN ({powerful})
+            OR rolcreaterole AND current_setting('server_version_num')::int < {CREATEROLE_BOUNDED_SINCE})
+         ORDER BY rolsuper DESC, rolname LIMIT 1"
+    ));
+    let found = rows.and_then(|rows| {
+        rows.first()
+            .map(|row| Ok((row.get(0)?, row.get(1)?)))
             .transpose()
     });
     match found.map_err(failed("cannot read the rights of the role"))? {
@@ -48,11 +53,12 @@ pub(super) fn check_create(
     table: &TableName,
     is_replaced: bool,
 ) -> Result<(), TargetError> {
-    let sql = "SELECT coalesce((SELECT has_schema_privilege(oid, 'CREATE') FROM pg_namespace
-                   WHERE nspname = $1 AND NOT $2), has_database_privilege(current_database(), 'CREATE'))";
-    let may = client
-        .query_one(sql, &[&table.schema, &is_replaced])
-        .and_then(|row| row.try_get(0));
+    let may = client.value(&format!(
+        "SELECT coalesce((SELECT has_schema_privilege(oid, 'CREATE') OR {is_replaced} AND may
+            FROM pg_namespace WHERE nspname = {}), may)
+         FROM has_database_privilege(current_database(), 'CREATE') may",
+        literal(&table.schema)
+    ));
     let hint = "connect as the owner of the database, or GRANT CREATE to the role";
     refuse_unless(may, || format!("cannot create table {table}"), hint)
 }
@@ -63,19 +69,20 @@ pub(super) fn check_write(
     table: &TableName,
     plan: Plan,
 ) -> Result<(), TargetError> {
-    let sql = "SELECT has_any_column_privilege(oid, 'INSERT')
-                   AND (has_table_privilege(oid, 'TRUNCATE') OR NOT $2)
-               FROM pg_class WHERE oid = to_regclass($1)";
-    let may = client
-        .query_opt(sql, &[&table.quoted(), &(plan == Plan::Refill)])
-        // Other checks report a missing table.
-        .and_then(|row| row.map_or(Ok(true), |row| row.try_get(0)));
+    let may = client.optional(&format!(
+        "SELECT has_any_column_privilege(oid, 'INSERT') AND (has_table_privilege(oid, 'TRUNCATE') OR NOT {})
+         FROM pg_class WHERE oid = {}",
+        plan == Plan::Refill,
+        existing::id(table)
+    ));
+    // Other checks report a missing table.
+    let may = may.map(|may| may.unwrap_or(true));
     let hint = "connect as the owner of the table, or GRANT the missing privilege to the role";
     refuse_unless(may, || format!("cannot write to table {table}"), hint)
 }
 
 fn refuse_unless(
-    may: Result<bool, ::postgres::Error>,
+    may: Result<bool, Failure>,
     what: impl Fn() -> String,
     hint: &str,
 ) -> Result<(), TargetError> {

@@ -1,13 +1,14 @@
 //! Copies the rows of a stream into a table, unchanged.
 
-use std::io::{Read, Write};
+use std::io::Read;
 
-use postgres::{Client, CopyInWriter};
 use protocol::manifest::StreamMeta;
 use snapshot::target::{Content, StreamReport, TargetError};
 
-use super::{Import, Plan, Setup, existing, failed, hostile};
+use super::{encoding::Encodings, failed, hostile, unreadable};
 use crate::postgres::{
+    charset::Charset,
+    client::Client,
     failure::Failure,
     name::{COPY_TAIL, CopyHead, TableName},
 };
@@ -17,79 +18,152 @@ const HEAD_SIZE_MAX: u32 = 512 << 10;
 /// Number of bytes to pass to the connection at once.
 const CHUNK_SIZE: usize = 64 << 10;
 
-/// Imports the rows of a table.
-pub(super) fn load(
-    client: &mut Client,
-    import: &mut Import,
-    meta: &StreamMeta,
-    content: &mut dyn Content,
-) -> Result<StreamReport, TargetError> {
-    let head = head(meta, content)?;
-    let freeze = prepare(client, &import.setup, meta, &head.table)?;
-    let options = if freeze { " WITH (FREEZE)" } else { "" };
-    let cannot = || format!("cannot load table {}", meta.name);
-    let sql = format!("COPY {} FROM STDIN{options}", head.relation());
-    let mut writer = client
-        .copy_in(&sql)
-        .map_err(|e| failed::<Failure>(cannot())(e.into()))?;
-    let fed = feed(&mut writer, meta, content);
-    if let Err(FeedError::Content(error)) = fed {
-        return Err(error);
-    }
-    // If the server refuses the rows, `finish` returns the reason.
-    let rows = writer.finish().map_err(failed(cannot()))?;
-    if let Err(FeedError::Server(failure)) = fed {
-        return Err(failed(cannot())(failure));
-    }
-    let gaps = content.gaps();
-    let mut report = StreamReport {
-        rows,
-        ..StreamReport::default()
-    };
-    if gaps.is_empty() {
-        if meta.rows != Some(rows) {
-            let said = meta.rows.unwrap_or_default();
-            return Err(hostile(
-                meta,
-                format!("it should have {said} rows, but {rows} were inserted"),
-            ));
-        }
-    } else {
-        import.is_damaged = true;
-        let lost = meta.rows.unwrap_or_default().saturating_sub(rows);
-        let bytes: u64 = gaps.iter().map(|gap| gap.end - gap.start).sum();
-        report.skipped.push(format!(
-            "{}: {lost} rows in {bytes} damaged bytes",
-            meta.name
-        ));
-    }
-    Ok(report)
+/// Rows of a stream whose head was read.
+pub(super) struct Rows<'a> {
+    pub(super) meta: &'a StreamMeta,
+    pub(super) head: CopyHead,
+    content: &'a mut dyn Content,
 }
 
-/// Reads the head of a stream. If it is damaged, creates it from the manifest.
-fn head(meta: &StreamMeta, content: &mut dyn Content) -> Result<CopyHead, TargetError> {
-    if meta.head > HEAD_SIZE_MAX || meta.tail as usize != COPY_TAIL.len() {
-        return Err(hostile(meta, "its head or tail has the wrong size"));
+/// Reason why rows were not loaded.
+pub(super) enum LoadError {
+    /// The stream is damaged or malformed.
+    Content(TargetError),
+    Server(Failure),
+}
+
+impl From<Failure> for LoadError {
+    fn from(failure: Failure) -> Self {
+        Self::Server(failure)
     }
-    let unreadable = |cause| TargetError::Content {
-        stream: meta.name.clone(),
-        cause,
-    };
-    // Gaps are only known after the first read.
-    content.fill_buf().map_err(unreadable)?;
-    if content
-        .gaps()
-        .first()
-        .is_some_and(|gap| gap.start < u64::from(meta.head))
-    {
-        return head_from_manifest(meta);
+}
+
+impl LoadError {
+    pub(super) fn of(self, meta: &StreamMeta) -> TargetError {
+        match self {
+            Self::Content(error) => error,
+            Self::Server(failure) => failed(format!("cannot load table {}", meta.name))(failure),
+        }
     }
-    let mut text = vec![0; meta.head as usize];
-    content.read_exact(&mut text).map_err(unreadable)?;
-    std::str::from_utf8(&text)
-        .ok()
-        .and_then(CopyHead::parse)
-        .ok_or_else(|| hostile(meta, "its head is not the COPY statement of its table"))
+}
+
+impl<'a> Rows<'a> {
+    /// Reads the head of a stream. If it is damaged, creates it from the manifest.
+    pub(super) fn open(
+        meta: &'a StreamMeta,
+        content: &'a mut dyn Content,
+        encodings: &Encodings,
+        target: &Charset,
+    ) -> Result<Self, TargetError> {
+        if meta.head > HEAD_SIZE_MAX || meta.tail as usize != COPY_TAIL.len() {
+            return Err(hostile(meta, "its head or tail has the wrong size"));
+        }
+        // Gaps are only known after the first read.
+        content.fill_buf().map_err(unreadable(meta))?;
+        let first_gap = content.gaps().first();
+        let head = if first_gap.is_some_and(|gap| gap.start < u64::from(meta.head)) {
+            head_from_manifest(meta)?
+        } else {
+            let mut text = vec![0; meta.head as usize];
+            content.read_exact(&mut text).map_err(unreadable(meta))?;
+            CopyHead::parse(&encodings.decode(&text, target))
+                .ok_or_else(|| hostile(meta, "its head is not the COPY statement of its table"))?
+        };
+        Ok(Self {
+            meta,
+            head,
+            content,
+        })
+    }
+
+    /// Loads the rows. `freezes` needs a table that this transaction has created.
+    pub(super) fn load(
+        mut self,
+        client: &mut Client,
+        encodings: &Encodings,
+        freezes: bool,
+    ) -> Result<StreamReport, LoadError> {
+        let target = client.charset().clone();
+        let options = [
+            Some(if freezes { "FREEZE" } else { "FORMAT text" }),
+            encodings.copy_option(&target),
+        ];
+        let options = options.into_iter().flatten().collect::<Vec<_>>().join(", ");
+        let mut copy = client.copy_in(&format!(
+            "COPY {} FROM STDIN WITH ({options})",
+            self.head.relation()
+        ))?;
+        let mut escapes = encodings
+            .forbids_escapes(&target)
+            .then(EscapeFinder::default);
+        self.feed(
+            &mut |rows| match escapes.as_mut().is_some_and(|escapes| escapes.find(rows)) {
+                true => Err(encodings.mismatch(&target, "a value has a byte that is no character")),
+                false => copy.write(rows),
+            },
+        )?;
+        let rows = copy
+            .finish()
+            .map_err(|failure| encodings.explain(&target, failure))?;
+        self.report(rows).map_err(LoadError::Content)
+    }
+
+    /// Checks that the stream has no rows, as the manifest says.
+    pub(super) fn skip(mut self) -> Result<StreamReport, LoadError> {
+        let mut len = 0;
+        self.feed(&mut |rows| {
+            len += rows.len();
+            Ok(true)
+        })?;
+        self.report(u64::from(len > 0)).map_err(LoadError::Content)
+    }
+
+    fn report(&self, rows: u64) -> Result<StreamReport, TargetError> {
+        let (gaps, said) = (self.content.gaps(), self.meta.rows.unwrap_or_default());
+        let mut report = StreamReport {
+            rows,
+            ..StreamReport::default()
+        };
+        if !gaps.is_empty() {
+            let bytes: u64 = gaps.iter().map(|gap| gap.end - gap.start).sum();
+            let (name, lost) = (&self.meta.name, said.saturating_sub(rows));
+            report
+                .skipped
+                .push(format!("{name}: {lost} rows in {bytes} damaged bytes"));
+        } else if self.meta.rows != Some(rows) {
+            let what = format!("it should have {said} rows, but {rows} were inserted");
+            return Err(hostile(self.meta, what));
+        }
+        Ok(report)
+    }
+
+    /// Passes the rows to `write`, without the tail of the stream, until it returns false.
+    fn feed(
+        &mut self,
+        write: &mut dyn FnMut(&[u8]) -> Result<bool, Failure>,
+    ) -> Result<(), LoadError> {
+        let meta = self.meta;
+        let mut chunk: Vec<u8> = Vec::with_capacity(CHUNK_SIZE);
+        loop {
+            let mut portion = (&mut *self.content).take((CHUNK_SIZE - chunk.len()) as u64);
+            let read = portion.read_to_end(&mut chunk).map_err(unreadable(meta));
+            if read.map_err(LoadError::Content)? == 0 {
+                break;
+            }
+            let rows = chunk.len().saturating_sub(COPY_TAIL.len());
+            if rows > 0 && !write(&chunk[..rows])? {
+                return Ok(());
+            }
+            chunk.drain(..rows);
+        }
+        let last_gap = self.content.gaps().last();
+        if last_gap.is_some_and(|gap| gap.end > meta.bytes.saturating_sub(u64::from(meta.tail))) {
+            write(&chunk)?;
+        } else if chunk != COPY_TAIL {
+            return Err(LoadError::Content(hostile(meta, "its tail is malformed")));
+        }
+        Ok(())
+    }
 }
 
 /// Returns the head for inserting the rows into the table that the stream is named after.
@@ -106,74 +180,18 @@ pub(super) fn loaded_through_parent(table: &TableName) -> TargetError {
     TargetError::OtherSchema(format!("rows of {table} are loaded through another table"))
 }
 
-/// Prepares the table for the rows. Returns true if COPY can use FREEZE.
-fn prepare(
-    client: &mut Client,
-    setup: &Setup,
-    meta: &StreamMeta,
-    table: &TableName,
-) -> Result<bool, TargetError> {
-    if setup.plan == Plan::Restore {
-        // FREEZE requires a table that was created in this transaction.
-        let is_new = !setup.existing.contains(table);
-        let is_partitioned = existing::is_partitioned(client, table)
-            .map_err(failed(format!("cannot inspect table {table}")))?;
-        return Ok(is_new && !is_partitioned);
-    }
-    let own = head_from_manifest(meta)?.table;
-    if *table != own {
-        return Err(loaded_through_parent(&own));
-    }
-    existing::check_table(client, setup, table, meta)?;
-    if setup.plan == Plan::Refill {
-        existing::truncate(client, table).map_err(failed(format!("cannot empty table {table}")))?;
-    }
-    Ok(false)
+/// Finds `\x` in rows that come in portions.
+#[derive(Default)]
+struct EscapeFinder {
+    follows_backslash: bool,
 }
 
-enum FeedError {
-    Content(TargetError),
-    Server(Failure),
-}
-
-/// Passes the rows to the server, without the tail of the stream.
-fn feed(
-    writer: &mut CopyInWriter<'_>,
-    meta: &StreamMeta,
-    content: &mut dyn Content,
-) -> Result<(), FeedError> {
-    let tail_len = meta.tail as usize;
-    let mut chunk: Vec<u8> = Vec::with_capacity(CHUNK_SIZE);
-    loop {
-        let read = content
-            .take((CHUNK_SIZE - chunk.len()) as u64)
-            .read_to_end(&mut chunk)
-            .map_err(|cause| {
-                FeedError::Content(TargetError::Content {
-                    stream: meta.name.clone(),
-                    cause,
-                })
-            })?;
-        if read == 0 {
-            break;
-        }
-        let rows = chunk.len().saturating_sub(tail_len);
-        writer
-            .write_all(&chunk[..rows])
-            .map_err(|e| FeedError::Server(e.into()))?;
-        chunk.drain(..rows);
+impl EscapeFinder {
+    fn find(&mut self, rows: &[u8]) -> bool {
+        rows.iter().any(|&byte| {
+            let is_escaped = self.follows_backslash;
+            self.follows_backslash = !is_escaped && byte == b'\\';
+            is_escaped && byte == b'x'
+        })
     }
-    let is_tail_damaged = content
-        .gaps()
-        .last()
-        .is_some_and(|gap| gap.end > meta.bytes.saturating_sub(u64::from(meta.tail)));
-    if is_tail_damaged {
-        return writer
-            .write_all(&chunk)
-            .map_err(|e| FeedError::Server(e.into()));
-    }
-    if chunk != COPY_TAIL {
-        return Err(FeedError::Content(hostile(meta, "its tail is malformed")));
-    }
-    Ok(())
 }

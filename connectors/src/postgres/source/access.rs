@@ -5,10 +5,8 @@
 
 use std::fmt::Write as _;
 
-use ::postgres::Client;
-
-use super::{catalog::get, grants};
-use crate::postgres::failure::Failure;
+use super::grants;
+use crate::postgres::{client::Client, failure::Failure};
 
 /// Maximum number of objects in a warning.
 const NAMES_MAX: usize = 100;
@@ -104,22 +102,13 @@ impl Access {
     }
 }
 
-/// Returns the rows of a query with one text column.
-fn texts(client: &mut Client, sql: &str) -> Result<Vec<String>, Failure> {
-    client
-        .query(sql, &[])?
-        .iter()
-        .map(|row| get(row, 0))
-        .collect()
-}
-
 fn owners(client: &mut Client) -> Result<Option<String>, Failure> {
     let sql = format!(
         "{OBJECTS} SELECT count(*) || ' belong to ' || quote_ident(pg_get_userbyid(owner)) FROM described
          WHERE is_users AND pg_get_userbyid(owner) <> current_user
          GROUP BY owner ORDER BY count(*) DESC, owner"
     );
-    Ok(listed(&texts(client, &sql)?).map(|owners| {
+    Ok(listed(&client.values::<String>(&sql)?).map(|owners| {
         format!(
             "only `import --grants` restores the owners of objects ({owners}); otherwise they belong to the role that imports them"
         )
@@ -129,7 +118,7 @@ fn owners(client: &mut Client) -> Result<Option<String>, Failure> {
 fn privileges(client: &mut Client) -> Result<Option<String>, Failure> {
     let sql =
         format!("{OBJECTS} SELECT name FROM changed WHERE type <> 'd' ORDER BY name COLLATE \"C\"");
-    let names = texts(client, &sql)?;
+    let names = client.values::<String>(&sql)?;
     Ok(listed(&names).map(|objects| {
         format!(
             "only `import --grants` restores the privileges (GRANT, REVOKE) on {} objects: {objects}",
@@ -144,7 +133,7 @@ fn restored_public_privileges(client: &mut Client) -> Result<Option<String>, Fai
         "{OBJECTS} SELECT name FROM changed
          WHERE is_closed AND type <> 'd' AND NOT (is_users AND type IN ('f', 'T')) ORDER BY name COLLATE \"C\""
     );
-    Ok(listed(&texts(client, &sql)?).map(|objects| {
+    Ok(listed(&client.values::<String>(&sql)?).map(|objects| {
         format!(
             "only `import --grants` restores REVOKE … FROM PUBLIC; otherwise, all roles have the default privileges on: {objects}"
         )
@@ -161,7 +150,7 @@ fn revocations(client: &mut Client) -> Result<String, Failure> {
     );
     // Start on a new line: the `pg_dump` output may end in a `--` comment.
     let mut out = String::new();
-    for target in texts(client, &sql)? {
+    for target in client.values::<String>(&sql)? {
         write!(out, "\nREVOKE ALL ON {target} FROM PUBLIC;").expect("writing to a string");
     }
     if !out.is_empty() {
@@ -175,7 +164,7 @@ fn settings(client: &mut Client) -> Result<Vec<String>, Failure> {
     let roles = "SELECT 'ALTER DEFAULT PRIVILEGES FOR ROLE ' || quote_ident(pg_get_userbyid(defaclrole))
                  || coalesce(' IN SCHEMA ' || quote_ident(nspname), '')
                  FROM pg_default_acl LEFT JOIN pg_namespace n ON n.oid = defaclnamespace ORDER BY 1";
-    let mut defaults = texts(client, roles)?;
+    let mut defaults = client.values::<String>(roles)?;
     defaults.dedup();
     if let Some(defaults) = listed(&defaults) {
         warnings.push(format!(
@@ -185,25 +174,27 @@ fn settings(client: &mut Client) -> Result<Vec<String>, Failure> {
     // List the names only, because a value can be a secret.
     let names = "SELECT CASE setrole WHEN 0 THEN 'ALTER DATABASE'
                      ELSE 'ALTER ROLE ' || quote_ident(pg_get_userbyid(setrole)) || ' IN DATABASE' END
-                 || ' … SET ' || split_part(setting, '=', 1)
+                 || ' ... SET ' || split_part(setting, '=', 1)
                  FROM pg_db_role_setting s JOIN pg_database d ON d.oid = s.setdatabase, unnest(setconfig) setting
                  WHERE d.datname = current_database() ORDER BY 1";
-    if let Some(settings) = listed(&texts(client, names)?) {
+    if let Some(settings) = listed(&client.values::<String>(names)?) {
         warnings.push(format!(
-            "settings of the database were left out: {settings}"
+            "settings of the database were left out: {}",
+            // Most encodings lack this character, so the query cannot contain it.
+            settings.replace("...", "…")
         ));
     }
-    if !texts(
-        client,
-        &format!("{OBJECTS} SELECT name FROM changed WHERE type = 'd'"),
-    )?
-    .is_empty()
+    if !client
+        .values::<String>(&format!(
+            "{OBJECTS} SELECT name FROM changed WHERE type = 'd'"
+        ))?
+        .is_empty()
     {
         warnings.push("privileges on the database itself were left out: all roles can connect to a new database".to_owned());
     }
     let comment = "SELECT '' FROM pg_database
                    WHERE datname = current_database() AND shobj_description(oid, 'pg_database') IS NOT NULL";
-    if !texts(client, comment)?.is_empty() {
+    if !client.values::<String>(comment)?.is_empty() {
         warnings.push("the comment on the database was left out".to_owned());
     }
     Ok(warnings)

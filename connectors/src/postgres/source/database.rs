@@ -1,14 +1,21 @@
 //! Reads the tables of PostgreSQL several times in one transaction. Its locks keep other sessions from changing the schema.
 
-use std::{io::BufRead, ops::ControlFlow};
+use std::ops::ControlFlow;
 
-use postgres::Client;
 use snapshot::source::{Source, SourceError};
 
-use super::{PostgresSource, Transaction, error::failed, large_objects, tables::Table};
+use super::{
+    PostgresSource, Transaction, encoding::StreamEncoding, error::failed, large_objects,
+    tables::Table,
+};
 use crate::{
     database::{Database, Description, LineVisitor, RowSyntax, Scan, TableDescription},
-    postgres::{failure::Failure, name::quote, session},
+    postgres::{
+        client::{Client, Stop},
+        failure::Failure,
+        name::quote,
+        script,
+    },
 };
 
 /// Makes each query return the rows of a table in their order on disk, whichever columns it needs.
@@ -17,6 +24,7 @@ pub(super) const STABLE_ORDER: &str = "SET LOCAL enable_seqscan = on; SET LOCAL 
 pub(super) struct PostgresDatabase {
     pub(super) client: Client,
     pub(super) tables: Vec<Table>,
+    encoding: StreamEncoding,
     description: Description,
 }
 
@@ -29,17 +37,21 @@ impl PostgresSource {
 
 impl PostgresDatabase {
     pub(super) fn new(mut source: PostgresSource) -> Result<Self, SourceError> {
-        let mut transaction = source.begin()?;
-        let after = transaction.script_after()?;
         let Transaction {
             leader: mut client,
             catalog,
+            encoding,
             before,
+            after,
             ..
-        } = transaction;
-        client
-            .batch_execute(STABLE_ORDER)
-            .map_err(|error| failed("cannot set the order of rows")(error.into()))?;
+        } = source.begin(&Stop::default())?;
+        let [before, after] = [before, after].map(|script| encoding.to_utf8(script));
+        let cannot_read = || failed("cannot read the tables as text");
+        let (before, after) = (
+            before.map_err(cannot_read())?,
+            after.map_err(cannot_read())?,
+        );
+        (client.execute(STABLE_ORDER)).map_err(failed("cannot set the order of rows"))?;
         let describe = |table: &Table| TableDescription {
             name: table.name.to_string(),
             columns: table.columns.clone(),
@@ -57,6 +69,7 @@ impl PostgresDatabase {
         Ok(Self {
             client,
             tables: catalog.tables,
+            encoding,
             description,
         })
     }
@@ -71,29 +84,25 @@ impl PostgresDatabase {
         format!("COPY (SELECT {values} FROM ONLY {name} {condition} LIMIT {limit}) TO STDOUT")
     }
 
+    /// Passes the rows of a query to `visit`. If it ends the pass, the rest of a limited query is skipped, and any other is
+    /// cancelled.
     pub(super) fn copy(
         &mut self,
         sql: &str,
         is_limited: bool,
         visit: &mut LineVisitor<'_>,
     ) -> Result<(), Failure> {
-        let cancel = self.client.cancel_token();
-        let mut reader = self.client.copy_out(sql)?;
-        loop {
-            // The server sends each row in a message of its own.
-            let row = reader.fill_buf()?;
-            let len = row.len();
-            if len == 0 {
-                return Ok(());
+        let (mut buffer, mut is_done) = (Vec::new(), false);
+        // The rollback frees the locks on indexes, of which the server has a limited number.
+        let sql = format!("SAVEPOINT pass; {sql}; ROLLBACK TO pass; RELEASE pass");
+        let copied = self.client.copy_out(&sql, &mut |row| {
+            is_done = is_done || visit(self.encoding.row(row, &mut buffer)).is_break();
+            match is_done && !is_limited {
+                true => ControlFlow::Break(()),
+                false => ControlFlow::Continue(()),
             }
-            if visit(row).is_break() {
-                if !is_limited {
-                    session::cancel(&cancel);
-                }
-                return Ok(());
-            }
-            reader.consume(len);
-        }
+        });
+        copied.map(drop)
     }
 }
 
@@ -127,7 +136,7 @@ impl Database for PostgresDatabase {
                 .continue_value()
                 .ok_or(snapshot::writing::Stopped)
         };
-        match large_objects::statements(&mut self.client, &mut write) {
+        match large_objects::statements(&mut self.client, &self.encoding, &mut write) {
             Err(SourceError::Stopped(_)) => Ok(()),
             read => read,
         }
@@ -141,16 +150,16 @@ impl Database for PostgresDatabase {
     ) -> Option<Result<(), SourceError>> {
         let name = &self.tables[table].name;
         let failed = failed(format!("cannot evaluate the condition for table {name}"));
+        // A simple query can have several statements, and a condition must not end its own.
+        if let Err(failure) = script::check_expression(condition) {
+            return Some(Err(failed(failure)));
+        }
         let search_path = format!("SET LOCAL search_path = {}, public", quote(&name.schema));
         let sql = self.select(table, &format!("({condition}\n) IS TRUE"), None);
-        let mut evaluate = || {
-            self.client.batch_execute(&search_path)?;
-            self.copy(&sql, false, &mut |line| {
-                visit(line == b"t\n");
-                ControlFlow::Continue(())
-            })?;
-            Ok(self.client.batch_execute("SET LOCAL search_path = ''")?)
-        };
-        Some(evaluate().map_err(Failure::without_value).map_err(failed))
+        let evaluated = self.copy(&format!("{search_path}; {sql}"), false, &mut |line| {
+            visit(line == b"t\n");
+            ControlFlow::Continue(())
+        });
+        Some(evaluated.map_err(Failure::without_value).map_err(failed))
     }
 }

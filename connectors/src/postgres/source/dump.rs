@@ -1,41 +1,45 @@
-//! Exports the schema with `pg_dump`.
+//! Exports the schema: `pg_dump` reads it once, and `pg_restore` writes its sections as SQL.
 
 use std::{
-    io::Read,
+    io::{Read, Write},
     path::{Path, PathBuf},
     process::{Child, Command, Stdio},
     thread,
 };
 
-use crate::postgres::{
-    endpoint::{Endpoint, TlsMode},
-    failure::Failure,
-    passfile, script,
-};
+use super::relay::Relay;
+use crate::postgres::{charset::Charset, client::Client, failure::Failure};
 
-/// Maximum size of the schema in bytes of SQL.
+/// Maximum size of a section of the schema in bytes of SQL.
 const SCRIPT_SIZE_MAX: u64 = 64 << 20;
-/// Maximum number of bytes to keep from the error output of `pg_dump`.
+/// Maximum size of the archive, which has both sections, and statements that drop their objects.
+const ARCHIVE_SIZE_MAX: u64 = 4 * SCRIPT_SIZE_MAX;
+/// Maximum number of bytes to keep from the error output of a program.
 const ERROR_TEXT_SIZE_MAX: u64 = 4 << 10;
-/// Lock timeout of `pg_dump` in milliseconds. It is short because the leader already has the same locks: a
-/// session that blocks `pg_dump` waits for the leader itself, so waiting longer would not help.
-const LOCK_TIMEOUT_MS: u32 = 2_000;
+/// Options that leave out what belongs to a server.
+const PORTABLE: [&str; 4] = [
+    "--no-tablespaces",
+    "--no-publications",
+    "--no-subscriptions",
+    "--no-security-labels",
+];
+/// Directories in which distributions install each major version.
+const INSTALLATIONS: [(&str, &str); 2] = [("/usr/lib/postgresql", ""), ("/usr", "pgsql-")];
 
-/// Section of the schema.
-#[derive(Clone, Copy, Debug)]
-pub(super) enum Section {
+/// Schema as plain SQL, without the settings and psql commands of `pg_dump`.
+pub(super) struct Schema {
     /// Types, tables, functions and views.
-    PreData,
+    pub(super) pre_data: String,
     /// Indexes, constraints, triggers and rules.
-    PostData,
+    pub(super) post_data: String,
     /// The whole schema, with owners and privileges.
-    WithGrants,
+    pub(super) with_grants: String,
 }
 
-/// `pg_dump` program that supports the version of the server.
+/// Directory with a `pg_dump` and a `pg_restore` that support the version of the server.
 #[derive(Debug)]
 pub(super) struct Dumper {
-    program: PathBuf,
+    directory: PathBuf,
 }
 
 impl Dumper {
@@ -44,19 +48,22 @@ impl Dumper {
     pub(super) fn find(server_major: u32) -> Result<Self, Failure> {
         let mut found: Vec<(u32, PathBuf)> = candidates()
             .into_iter()
-            .filter_map(|program| Some((major_version(&program)?, program)))
+            .filter_map(|directory| Some((major_version(&directory)?, directory)))
             .collect();
         found.sort_by_key(|(major, _)| *major);
         let newest = found.last().map(|(major, _)| *major);
         let hint = format!(
-            "install PostgreSQL's client programs (Debian: postgresql-client-{server_major})"
+            "install PostgreSQL's client programs (Debian: postgresql-client-{server_major}), or add their directory to PATH"
         );
         found
             .into_iter()
             .find(|(major, _)| *major >= server_major)
-            .map(|(_, program)| Self { program })
+            .map(|(_, directory)| Self { directory })
             .ok_or_else(|| match newest {
-                None => Failure::new("pg_dump is not installed", hint),
+                None => Failure::new(
+                    "pg_dump is not installed, or has no pg_restore beside it",
+                    hint,
+                ),
                 Some(newest) => Failure::new(
                     format!("pg_dump {newest} is older than the server, which is {server_major}"),
                     hint,
@@ -64,111 +71,80 @@ impl Dumper {
             })
     }
 
-    /// Returns a section as plain SQL, without the settings and psql commands of `pg_dump`.
-    pub(super) fn run(
-        &self,
-        endpoint: &Endpoint,
-        section: Section,
-        snapshot: &str,
-        encoding: &str,
-    ) -> Result<String, Failure> {
-        let mut command = Command::new(&self.program);
-        let section: &[&str] = match section {
-            Section::PreData => &["--section=pre-data", "--no-owner", "--no-privileges"],
-            Section::PostData => &["--section=post-data", "--no-owner", "--no-privileges"],
-            Section::WithGrants => &["--schema-only", "--no-comments"],
+    /// Returns the schema that the transaction of `client` sees.
+    pub(super) fn run(&self, client: &mut Client) -> Result<Schema, Failure> {
+        let archive = self.archive(client)?;
+        let charset: &Charset = client.charset();
+        let section = |options: &[&str]| {
+            let mut command = self.command("pg_restore");
+            command.arg("--file=-").args(options);
+            let sql = capture(command, &archive, SCRIPT_SIZE_MAX)?;
+            Ok::<_, Failure>(strip_settings(&charset.decode(&sql)))
         };
+        Ok(Schema {
+            pre_data: section(&["--section=pre-data", "--no-owner", "--no-privileges"])?,
+            post_data: section(&["--section=post-data", "--no-owner", "--no-privileges"])?,
+            with_grants: section(&["--schema-only", "--no-comments"])?,
+        })
+    }
+
+    fn archive(&self, client: &mut Client) -> Result<Vec<u8>, Failure> {
+        let (relay, mut command) = (Relay::open()?, self.command("pg_dump"));
         command
-            .args(section)
-            .arg(format!("--snapshot={snapshot}"))
-            .arg(format!("--encoding={encoding}"))
-            .arg(format!("--lock-wait-timeout={LOCK_TIMEOUT_MS}"))
-            .args(["--no-password", "--no-blobs", "--no-tablespaces"])
             .args([
-                "--no-publications",
-                "--no-subscriptions",
-                "--no-security-labels",
-            ]);
-        let password = endpoint
-            .hosts
-            .first()
-            .and_then(|host| endpoint.password(host));
-        let passfile = password.map(|p| passfile::temporary(&p)).transpose()?;
-        environment(&mut command, endpoint, passfile.as_ref().map(|f| f.path()));
-        let text = capture(&mut command)?;
-        let text = String::from_utf8(text).map_err(|_| {
-            Failure::new(
-                "the schema is not UTF-8",
-                "give the database an encoding other than SQL_ASCII",
-            )
-        })?;
-        let text = strip_settings(&text);
-        script::statements(text.as_bytes())
-            .map_err(|what| Failure::plain(format!("unexpected output of pg_dump: {what}")))?;
-        Ok(text.to_owned())
+                "--format=custom",
+                "--compress=0",
+                "--no-password",
+                "--no-blobs",
+            ])
+            .args(["--section=pre-data", "--section=post-data"]);
+        relay.direct(&mut command);
+        thread::scope(|scope| {
+            let program = scope.spawn(|| capture(command, b"", ARCHIVE_SIZE_MAX));
+            let served = relay.serve(client, &|| program.is_finished());
+            drop(relay);
+            let archive = program.join().expect("it does not panic");
+            // The error of the server has a code and a hint.
+            let served = served?;
+            archive.or_else(|failure| served.and(Err(failure)))
+        })
+    }
+
+    fn command(&self, program: &str) -> Command {
+        let mut command = Command::new(self.directory.join(program));
+        for (name, _) in std::env::vars_os() {
+            if name.as_encoded_bytes().starts_with(b"PG") {
+                command.env_remove(name);
+            }
+        }
+        command.env("LC_ALL", "C").args(PORTABLE);
+        command
     }
 }
 
-/// Returns every `pg_dump` in Debian's version directories and in PATH. The former come first, because
+/// Returns the directories of installed versions, and those in PATH, that have both programs. The former come first, because
 /// Debian's `/usr/bin/pg_dump` is a wrapper that chooses a version by other rules.
 fn candidates() -> Vec<PathBuf> {
-    let mut found: Vec<PathBuf> = std::fs::read_dir("/usr/lib/postgresql")
-        .into_iter()
-        .flatten()
-        .filter_map(|entry| Some(entry.ok()?.path().join("bin/pg_dump")))
-        .collect();
+    let mut found = Vec::new();
+    for (parent, prefix) in INSTALLATIONS {
+        let entries = std::fs::read_dir(parent).into_iter().flatten().flatten();
+        let versions =
+            entries.filter(|entry| entry.file_name().to_string_lossy().starts_with(prefix));
+        found.extend(versions.map(|entry| entry.path().join("bin")));
+    }
     let path = std::env::var_os("PATH").unwrap_or_default();
-    found.extend(std::env::split_paths(&path).map(|dir| dir.join("pg_dump")));
-    found.retain(|program| program.is_file());
+    found.extend(std::env::split_paths(&path).flat_map(std::path::absolute));
+    let programs = ["pg_dump", "pg_restore"];
+    found.retain(|directory| programs.iter().all(|name| directory.join(name).is_file()));
     found
 }
 
-fn major_version(program: &Path) -> Option<u32> {
-    let output = Command::new(program).arg("--version").output().ok()?;
-    let text = String::from_utf8(output.stdout).ok()?;
+fn major_version(directory: &Path) -> Option<u32> {
+    let mut command = Command::new(directory.join("pg_dump"));
+    let text = String::from_utf8(command.arg("--version").output().ok()?.stdout).ok()?;
     let version = text.split_once(") ")?.1;
     let digits = version.bytes().take_while(u8::is_ascii_digit).count();
     version[..digits].parse().ok()
-}
-
-fn environment(command: &mut Command, endpoint: &Endpoint, passfile: Option<&Path>) {
-    for (name, _) in std::env::vars_os() {
-        if name.as_encoded_bytes().starts_with(b"PG") {
-            command.env_remove(name);
-        }
-    }
-    let tls = match endpoint.tls {
-        TlsMode::Disable => "disable",
-        TlsMode::Prefer => "prefer",
-        TlsMode::Require => "require",
-        TlsMode::VerifyCa => "verify-ca",
-        TlsMode::VerifyFull => "verify-full",
-    };
-    command
-        .env("LC_ALL", "C")
-        .env("PGUSER", &endpoint.user)
-        .env("PGDATABASE", &endpoint.database)
-        .env("PGSSLMODE", tls)
-        .env("PGAPPNAME", "souverain")
-        .env(
-            "PGCONNECT_TIMEOUT",
-            endpoint.connect_timeout.as_secs().to_string(),
-        )
-        .env("PGPASSFILE", passfile.unwrap_or(Path::new("/dev/null")));
-    if let Some(host) = endpoint.hosts.first() {
-        command
-            .env("PGHOST", &host.name)
-            .env("PGPORT", host.port.to_string());
-        if let Some(address) = host.address {
-            command.env("PGHOSTADDR", address.to_string());
-        }
-    }
-    if let Some(path) = &endpoint.root_certificate {
-        command.env("PGSSLROOTCERT", path);
-    }
-    if let Some(options) = &endpoint.options {
-        command.env("PGOPTIONS", options);
-    }
 }
 
 /// Child process that is killed when dropped.
@@ -182,56 +158,66 @@ impl Drop for RunningProcess {
     }
 }
 
-fn capture(command: &mut Command) -> Result<Vec<u8>, Failure> {
-    let child = command
-        .stdin(Stdio::null())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped())
-        .spawn()
-        .map_err(|e| Failure::plain(format!("cannot start pg_dump: {e}")))?;
-    let mut running = RunningProcess(child);
-    let stdout = running.0.stdout.take().expect("it is piped");
-    let mut stderr = running.0.stderr.take().expect("it is piped");
-    let error_text = thread::spawn(move || {
-        let mut text = Vec::new();
-        let kept = stderr
-            .by_ref()
-            .take(ERROR_TEXT_SIZE_MAX)
-            .read_to_end(&mut text);
-        // Read the rest too: otherwise `pg_dump` would block on a full pipe.
-        kept.and_then(|_| std::io::copy(&mut stderr, &mut std::io::sink()))
-            .map(|_| text)
-    });
-    let mut text = Vec::new();
-    stdout.take(SCRIPT_SIZE_MAX + 1).read_to_end(&mut text)?;
-    if text.len() as u64 > SCRIPT_SIZE_MAX {
-        return Err(Failure::plain(format!(
-            "the schema is larger than {SCRIPT_SIZE_MAX} bytes"
-        )));
-    }
-    let status = running.0.wait()?;
-    let error_text = error_text.join().expect("reading does not panic")?;
-    if status.success() {
-        return Ok(text);
-    }
-    let error_text = String::from_utf8_lossy(&error_text);
-    Err(Failure::plain(format!(
-        "pg_dump failed: {}",
-        error_text.trim().replace('\n', "; ")
-    )))
+/// Runs a program, and returns at most `limit` bytes of output.
+fn capture(mut command: Command, input: &[u8], limit: u64) -> Result<Vec<u8>, Failure> {
+    let name = Path::new(command.get_program())
+        .file_name()
+        .unwrap_or_default();
+    let name = name.to_string_lossy().into_owned();
+    let broken = |error| Failure::plain(format!("cannot run {name}: {error}"));
+    let command = command.stdin(Stdio::piped()).stdout(Stdio::piped());
+    let child = command.stderr(Stdio::piped()).spawn().map_err(broken)?;
+    thread::scope(|scope| {
+        let mut running = RunningProcess(child);
+        let mut stdin = running.0.stdin.take().expect("it is piped");
+        let stdout = running.0.stdout.take().expect("it is piped");
+        let mut stderr = running.0.stderr.take().expect("it is piped");
+        // A program that does not read all of its input says why in its exit code.
+        scope.spawn(move || stdin.write_all(input).is_ok());
+        let error_text = scope.spawn(move || {
+            let mut text = Vec::new();
+            let kept = (stderr.by_ref().take(ERROR_TEXT_SIZE_MAX)).read_to_end(&mut text);
+            // Read the rest too: otherwise the program would block on a full pipe.
+            kept.and_then(|_| std::io::copy(&mut stderr, &mut std::io::sink()))
+                .map(|_| text)
+        });
+        let mut output = Vec::new();
+        stdout
+            .take(limit + 1)
+            .read_to_end(&mut output)
+            .map_err(broken)?;
+        if output.len() as u64 > limit {
+            let message = format!("the schema is larger than {limit} bytes");
+            return Err(Failure::plain(message));
+        }
+        if running.0.wait().map_err(broken)?.success() {
+            return Ok(output);
+        }
+        let error_text = error_text.join().expect("reading does not panic");
+        let error_text = String::from_utf8_lossy(&error_text.map_err(broken)?).into_owned();
+        let error_text = error_text.trim().replace('\n', "; ");
+        Err(Failure::plain(format!("{name} failed: {error_text}")))
+    })
 }
 
-/// Removes everything that `pg_dump` writes around the schema: settings, which our scripts set themselves,
+/// Removes everything that `pg_restore` writes around the schema: settings, which our scripts set themselves,
 /// and the psql commands `\restrict` and `\unrestrict`.
-fn strip_settings(text: &str) -> &str {
+fn strip_settings(text: &str) -> String {
     let Some(start) = text.find("\n--\n-- Name: ") else {
-        return "";
+        return String::new();
     };
+    // This setting belongs to the first table.
+    let is_method = |line: &&str| {
+        line.starts_with("SET default_table_access_method = ") && !line.ends_with(" heap;")
+    };
+    let method = text[..start].lines().find(is_method);
+    let method = method.map(|line| format!("{line}\n\n")).unwrap_or_default();
     let body = &text[start + 1..];
-    match body.rsplit_once("\n\\unrestrict ") {
-        Some((body, key)) if key.trim().bytes().all(|b| b.is_ascii_alphanumeric()) => body,
-        _ => body,
-    }
+    method
+        + match body.rsplit_once("\n\\unrestrict ") {
+            Some((body, key)) if key.trim().bytes().all(|b| b.is_ascii_alphanumeric()) => body,
+            _ => body,
+        }
 }
 
 #[cfg(test)]

@@ -17,20 +17,23 @@ use crate::{
     postgres::{
         failure::Failure,
         name::{literal, quote},
+        session::{self, Purpose},
     },
 };
 
-/// Replaces the transaction that read the schema. The new one fails if another session changes the same rows.
-const BEGIN: &str = "ROLLBACK; BEGIN ISOLATION LEVEL REPEATABLE READ READ WRITE; SET LOCAL synchronize_seqscans = off; \
-                     SET LOCAL synchronous_commit = on; SET LOCAL lock_timeout = '60s'";
+/// Triggers of the application expect its own search path.
+const SETTINGS: &str = "SET LOCAL synchronous_commit = on; SET LOCAL lock_timeout = '60s'; SET LOCAL search_path TO DEFAULT";
 
 impl PostgresSource {
     /// Reads the schema, and begins a transaction that can write.
     pub(crate) fn into_editable(self) -> Result<Box<dyn EditableDatabase>, SourceError> {
         let mut database = PostgresDatabase::new(self)?;
-        // Triggers of the application expect its own search path.
-        let sql = format!("{BEGIN}; {STABLE_ORDER}; SET LOCAL search_path TO DEFAULT");
-        database.execute(&sql, "cannot begin to change the database")?;
+        let client = &mut database.client;
+        // The new transaction fails if another session changes the same rows.
+        (client.execute("ROLLBACK"))
+            .and_then(|()| session::begin(client, Purpose::Edit))
+            .and_then(|()| client.execute(&format!("{SETTINGS}; {STABLE_ORDER}")))
+            .map_err(failed("cannot begin to change the database"))?;
         Ok(Box::new(database))
     }
 }
@@ -124,14 +127,14 @@ impl PostgresDatabase {
 
     /// Runs SQL. An error omits the details from the server, because they quote rows.
     fn execute(&mut self, sql: &str, what: &str) -> Result<(), SourceError> {
-        self.client.batch_execute(sql).map_err(|error| {
-            failed(what)(match error.as_db_error() {
+        self.client.execute(sql).map_err(|error| {
+            failed(what)(match error.refusal() {
                 Some(refusal) => Failure::new(
-                    refusal.message(),
+                    refusal,
                     "the database is unchanged; if another session interfered, run the command again; otherwise check the \
                      privileges of the role, and the constraints and triggers of the table",
                 ),
-                None => error.into(),
+                None => error,
             })
         })
     }

@@ -4,7 +4,7 @@ use snapshot::source::SourceError;
 
 use crate::postgres::failure::Failure;
 
-pub(super) fn failed(what: impl Into<String>) -> impl FnOnce(Failure) -> SourceError {
+pub(crate) fn failed(what: impl Into<String>) -> impl FnOnce(Failure) -> SourceError {
     let what = what.into();
     move |failure| SourceError::Database {
         what,

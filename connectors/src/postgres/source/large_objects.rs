@@ -1,23 +1,22 @@
 //! Exports large objects as single-line statements that create them with the same ids.
 
-use std::fmt::Write as _;
-
-use ::postgres::Client;
 use snapshot::{
     source::SourceError,
     writing::{SnapshotWriter, Stopped, StreamDecl},
 };
 
-use super::error::failed;
-use crate::postgres::{failure::Failure, name::literal};
+use super::{encoding::StreamEncoding, error::failed};
+use crate::postgres::{client::Client, name::literal};
 
 /// Number of bytes of an object in one statement.
-const CHUNK_SIZE: i32 = 128 << 10;
+const CHUNK_SIZE: usize = 128 << 10;
+/// Number of objects to list at once.
+const BATCH: usize = 1000;
 
 /// Returns a warning that the large objects are left out, if there are any.
 pub(super) fn warn_if_any(client: &mut Client) -> Result<Option<String>, SourceError> {
-    let sql = "SELECT FROM pg_largeobject_metadata LIMIT 1";
-    let found = client.query_opt(sql, &[]).map_err(Failure::from);
+    let sql = "SELECT oid FROM pg_largeobject_metadata LIMIT 1";
+    let found = client.optional::<u32>(sql);
     let found = found.map_err(failed("cannot list the large objects"))?;
     Ok(found.map(|_| "large objects were left out, because they belong to no table".to_owned()))
 }
@@ -26,50 +25,54 @@ pub(super) fn warn_if_any(client: &mut Client) -> Result<Option<String>, SourceE
 pub(super) fn read(
     client: &mut Client,
     decl: StreamDecl,
+    encoding: &StreamEncoding,
     output: &SnapshotWriter,
 ) -> Result<(), SourceError> {
     if warn_if_any(client)?.is_none() {
         return Ok(());
     }
     let mut writer = output.stream(decl);
-    statements(client, &mut |statement| writer.write(statement))?;
+    statements(client, encoding, &mut |statement| writer.write(statement))?;
     Ok(writer.finish(b"")?)
 }
 
 /// Passes the statements that create the large objects to `write`.
 pub(super) fn statements(
     client: &mut Client,
+    encoding: &StreamEncoding,
     write: &mut dyn FnMut(&[u8]) -> Result<(), Stopped>,
 ) -> Result<(), SourceError> {
-    let list = "SELECT oid, obj_description(oid, 'pg_largeobject') FROM pg_largeobject_metadata ORDER BY oid";
-    let cannot =
-        |error: ::postgres::Error| failed("cannot read the large objects")(Failure::from(error));
-    let objects = client.query(list, &[]).map_err(cannot)?;
-    for row in objects {
-        let oid: u32 = row.try_get(0).map_err(cannot)?;
-        let comment: Option<String> = row.try_get(1).map_err(cannot)?;
-        write(format!("SELECT pg_catalog.lo_create({oid});\n").as_bytes())?;
-        let mut offset = 0i64;
-        loop {
-            let chunk: Vec<u8> = client
-                .query_one("SELECT lo_get($1, $2, $3)", &[&oid, &offset, &CHUNK_SIZE])
-                .and_then(|row| row.try_get(0))
-                .map_err(cannot)?;
-            if chunk.is_empty() {
-                break;
+    let cannot = || failed("cannot read the large objects");
+    let mut last = 0u32;
+    loop {
+        let objects = client.query(&format!(
+            "SELECT oid, obj_description(oid, 'pg_largeobject') FROM pg_largeobject_metadata
+             WHERE oid > '{last}' ORDER BY oid LIMIT {BATCH}"
+        ));
+        let objects = objects.map_err(cannot())?;
+        for row in &objects {
+            let oid: u32 = row.get(0).map_err(cannot())?;
+            write(format!("SELECT pg_catalog.lo_create({oid});\n").as_bytes())?;
+            for offset in (0u64..).step_by(CHUNK_SIZE) {
+                let sql = format!("SELECT encode(lo_get('{oid}', {offset}, {CHUNK_SIZE}), 'hex')");
+                let digits: String = client.value(&sql).map_err(cannot())?;
+                if !digits.is_empty() {
+                    let put =
+                        format!("SELECT pg_catalog.lo_put({oid}, {offset}, '\\x{digits}');\n");
+                    write(put.as_bytes())?;
+                }
+                if digits.len() < 2 * CHUNK_SIZE {
+                    break;
+                }
             }
-            let mut line = format!("SELECT pg_catalog.lo_put({oid}, {offset}, '\\x");
-            for byte in &chunk {
-                write!(line, "{byte:02x}").expect("writing to a string");
+            if let Some(comment) = row.get::<Option<String>>(1).map_err(cannot())? {
+                let line = format!("COMMENT ON LARGE OBJECT {oid} IS {};\n", literal(&comment));
+                write(&encoding.text(&line).map_err(cannot())?)?;
             }
-            line.push_str("');\n");
-            write(line.as_bytes())?;
-            offset += i64::from(CHUNK_SIZE);
+            last = oid;
         }
-        if let Some(comment) = comment {
-            let line = format!("COMMENT ON LARGE OBJECT {oid} IS {};\n", literal(&comment));
-            write(line.as_bytes())?;
+        if objects.len() < BATCH {
+            return Ok(());
         }
     }
-    Ok(())
 }

@@ -1,7 +1,7 @@
 //! Exports PostgreSQL databases: the schema with `pg_dump`, the rows with COPY.
 //!
 //! All data comes from one consistent snapshot. A leader connection locks the tables against schema changes
-//! and creates the snapshot, which `pg_dump` and further connections then use. The concatenated streams are a
+//! and creates the snapshot. `pg_dump` runs in its transaction, and further connections join it. The concatenated streams are a
 //! script that `psql -v ON_ERROR_STOP=1 -f FILE` loads into an empty database: types and tables; rows;
 //! sequence values, large objects, indexes, constraints, triggers.
 //!
@@ -15,49 +15,51 @@ mod catalog;
 mod database;
 mod dump;
 mod edit;
-mod error;
+mod encoding;
+pub(crate) mod error;
 mod grants;
 mod large_objects;
+mod locks;
+mod readers;
+mod relay;
 mod schema;
 mod selection;
 mod tables;
 
-use std::{
-    collections::VecDeque,
-    sync::{
-        Mutex,
-        atomic::{AtomicBool, Ordering},
-    },
-    thread,
-};
+use std::sync::Arc;
 
-use ::postgres::Client;
 use access::Access;
 use catalog::Catalog;
-use dump::{Dumper, Section};
+use dump::{Dumper, Schema};
+use encoding::StreamEncoding;
 use error::failed;
 use protocol::{
     manifest::{Engine, SourceMeta, StreamKind, TableKeys},
     selection::Selection,
 };
+use readers::Readers;
 use snapshot::{
     source::{Source, SourceError},
-    writing::{SnapshotWriter, StreamDecl, recovery_file},
+    writing::{SnapshotWriter, Stopped, StreamDecl, recovery_file},
 };
 use tables::Table;
 
 use crate::{
     database::LARGE_OBJECTS,
-    postgres::{endpoint::Endpoint, session},
+    postgres::{
+        charset::Charset,
+        client::{Client, Stop},
+        endpoint::Endpoint,
+        failure::Failure,
+        script, session,
+    },
     tables::TableRules,
 };
 
-/// Maximum number of connections that read tables, besides the leader.
-const READERS_MAX: usize = 4;
-/// Maximum number of attempts to export the schema while others change it.
-const SNAPSHOT_ATTEMPTS_MAX: u32 = 4;
+/// Maximum number of attempts to read the schema while others change it.
+const ATTEMPTS_MAX: u32 = 20;
 /// Minimum server version. Older ones lack parts of the catalog that the export reads.
-const SERVER_VERSION_MIN: u32 = 120_000;
+const SERVER_VERSION_MIN: u32 = 12;
 
 /// PostgreSQL database to export.
 #[derive(Debug)]
@@ -65,39 +67,39 @@ pub struct PostgresSource {
     endpoint: Endpoint,
     index: u32,
     version: String,
+    charset: Arc<Charset>,
     dumper: Dumper,
     size_bytes: Option<u64>,
     rules: TableRules,
 }
 
 impl PostgresSource {
-    /// Connects to the database of a `postgres://` URL, and checks that it can be exported.
+    /// Connects to a database, and checks that it can be exported.
     ///
-    /// The URL has the semantics of libpq, with the `PG…` environment variables and `~/.pgpass`. `index` is
+    /// The address has the semantics of libpq, with service files, the `PG…` environment variables and `~/.pgpass`. `index` is
     /// the position of the source in the snapshot.
     ///
     /// # Errors
-    /// The URL is malformed, the server cannot be reached or is too old, or there is no suitable `pg_dump`.
-    pub fn open(url: &str, index: u32) -> Result<Self, SourceError> {
-        let mut endpoint = Endpoint::from_url(url).map_err(failed("cannot read the URL"))?;
-        let mut client = session::connect(&mut endpoint)
+    /// The address is malformed, the server cannot be reached or is too old, or there is no suitable `pg_dump`.
+    pub fn open(address: &str, index: u32) -> Result<Self, SourceError> {
+        let mut endpoint = Endpoint::from_url(address).map_err(failed("cannot use the address"))?;
+        let mut client = session::connect(&mut endpoint, None, &Stop::default())
             .map_err(failed(format!("cannot connect to {endpoint}")))?;
-        let (number, version) =
-            session::version(&mut client).map_err(failed("cannot read the server's version"))?;
-        if number < SERVER_VERSION_MIN {
+        let (major, version) = (client.major_version(), client.version());
+        if major < SERVER_VERSION_MIN {
             return Err(SourceError::Unsupported {
                 what: format!(
                     "cannot export from PostgreSQL {version}: it is older than version 12"
                 ),
             });
         }
-        let dumper = Dumper::find(number / 10_000).map_err(failed("cannot export the schema"))?;
         Ok(Self {
+            dumper: Dumper::find(major).map_err(failed("cannot export the schema"))?,
             size_bytes: catalog::size_bytes(&mut client),
+            charset: client.charset().clone(),
             endpoint,
             index,
             version,
-            dumper,
             rules: TableRules::default(),
         })
     }
@@ -109,32 +111,56 @@ impl PostgresSource {
     }
 
     /// Connects, begins the transaction of the export, and reads the schema.
-    fn begin(&mut self) -> Result<Transaction, SourceError> {
-        let mut leader = session::connect(&mut self.endpoint)
+    fn begin(&mut self, stop: &Stop) -> Result<Transaction, SourceError> {
+        let mut leader = session::connect(&mut self.endpoint, Some(&self.charset), stop)
             .map_err(failed(format!("cannot connect to {}", self.endpoint)))?;
-        let SchemaSnapshot {
-            mut catalog,
-            snapshot,
-            pre_data,
-            post_data,
-            with_grants,
-        } = self.begin_snapshot(&mut leader)?;
-        let post_data = selection::apply(&mut leader, &self.rules, &mut catalog, post_data)?;
-        let access = Access::read(&mut leader, &with_grants)
-            .map_err(failed("cannot read the privileges"))?;
-        let preamble = session::preamble(&catalog.encoding);
-        let before = format!(
-            "{preamble}{}{pre_data}{}",
-            catalog.roles, access.revocations
-        );
+        let cannot = || failed("cannot export the schema");
+        let (mut catalog, schema, access) = self.read_schema(&mut leader).map_err(cannot())?;
+        let post_data = selection::apply(&mut leader, &self.rules, &mut catalog, schema.post_data)?;
+        catalog.leave_out_unreadable();
+        let before = [&*catalog.roles, &schema.pre_data, &access.revocations].concat();
+        let after = format!("{}\n{post_data}", catalog.sequences);
+        let encoding = StreamEncoding::choose(leader.charset(), &[&before, &after]);
+        let checked = |sql: String| {
+            let bytes = encoding.text(&(encoding.preamble() + &sql))?.into_owned();
+            script::check(&mut bytes.as_slice()).map_err(|what| {
+                let hint = "report this as a bug, with the output of `pg_dump --schema-only`";
+                Failure::new(format!("an import could not read it: {what}"), hint)
+            })?;
+            Ok(bytes)
+        };
         Ok(Transaction {
+            before: checked(before).map_err(cannot())?,
+            after: checked(after).map_err(cannot())?,
             leader,
             catalog,
-            snapshot,
+            encoding,
             access,
-            before,
-            post_data,
         })
+    }
+
+    /// Begins the transaction, and begins again if other sessions drop or replace objects before they are read.
+    fn read_schema(&self, leader: &mut Client) -> Result<(Catalog, Schema, Access), Failure> {
+        let attempt = |leader: &mut Client| {
+            let Some(relations) = locks::begin(leader)? else {
+                return Ok(None);
+            };
+            let catalog = Catalog::read(leader, &relations)?;
+            let schema = self.dumper.run(leader)?;
+            let access = Access::read(leader, &schema.with_grants)?;
+            Ok::<_, Failure>(Some((catalog, schema, access)))
+        };
+        let mut last = Failure::plain("other sessions keep replacing tables");
+        for _ in 0..ATTEMPTS_MAX {
+            match attempt(leader) {
+                Ok(Some(read)) => return Ok(read),
+                Ok(None) => {}
+                Err(failure) if locks::may_be_race(&failure) => last = failure,
+                Err(failure) => return Err(failure),
+            }
+            leader.execute("ROLLBACK")?;
+        }
+        Err(last.with_hint("if other sessions keep changing the schema, export at a quieter time"))
     }
 
     fn meta(&self, warnings: Vec<String>, grants: Vec<String>) -> SourceMeta {
@@ -145,44 +171,6 @@ impl PostgresSource {
             selection: self.selection(),
             warnings,
             grants,
-        }
-    }
-
-    /// Creates the snapshot and exports the schema. If another session wants to alter a table in between, it
-    /// waits for the leader, and `pg_dump` waits for it: then everything starts again.
-    fn begin_snapshot(&self, leader: &mut Client) -> Result<SchemaSnapshot, SourceError> {
-        let mut attempts = 1;
-        loop {
-            let catalog = Catalog::lock_and_read(leader)?;
-            let snapshot = catalog::export_snapshot(leader)
-                .map_err(failed("cannot export the snapshot of the transaction"))?;
-            let dump = |section| {
-                self.dumper
-                    .run(&self.endpoint, section, &snapshot, &catalog.encoding)
-            };
-            let [pre_data, post_data, with_grants] = thread::scope(|scope| {
-                let sections = [Section::PreData, Section::PostData, Section::WithGrants];
-                let running = sections.map(|section| scope.spawn(move || dump(section)));
-                running.map(|dump| dump.join().expect("it does not panic"))
-            });
-            match pre_data.and_then(|pre_data| Ok((pre_data, post_data?, with_grants?))) {
-                Ok((pre_data, post_data, with_grants)) => {
-                    return Ok(SchemaSnapshot {
-                        catalog,
-                        snapshot,
-                        pre_data,
-                        post_data,
-                        with_grants,
-                    });
-                }
-                Err(failure) if failure.is_lock_timeout() && attempts < SNAPSHOT_ATTEMPTS_MAX => {
-                    attempts += 1;
-                    leader
-                        .batch_execute("ROLLBACK")
-                        .map_err(|e| failed("cannot restart the export")(e.into()))?;
-                }
-                Err(failure) => return Err(failed("cannot export the schema")(failure)),
-            }
         }
     }
 
@@ -203,7 +191,7 @@ impl PostgresSource {
         output: &SnapshotWriter,
         position: u32,
         kind: StreamKind,
-        text: &str,
+        sql: &[u8],
     ) -> Result<(), SourceError> {
         let name = if kind == StreamKind::Before {
             "before"
@@ -211,81 +199,35 @@ impl PostgresSource {
             "after"
         };
         let mut writer = output.stream(self.decl(position, kind, name));
-        writer.write(text.as_bytes())?;
+        writer.write(sql)?;
         Ok(writer.finish(b"")?)
     }
 
-    /// Exports all tables over several connections. The leader exports those that the others cannot lock at
-    /// once.
-    fn tables(
-        &self,
-        output: &SnapshotWriter,
-        leader: &mut Client,
-        catalog: &mut Catalog,
-        snapshot: &str,
-    ) -> Result<(), SourceError> {
-        let mut tables = std::mem::take(&mut catalog.tables);
-        for (position, table) in (1..).zip(&mut tables) {
-            table.position = position;
+    fn export(&mut self, output: &SnapshotWriter) -> Result<SourceMeta, SourceError> {
+        let Transaction {
+            mut leader,
+            mut catalog,
+            encoding,
+            access,
+            before,
+            after,
+        } = self.begin(&Stop(vec![output.stop_flag()]))?;
+        self.script(output, 0, StreamKind::Before, &before)?;
+        let next = u32::try_from(catalog.tables.len()).unwrap_or(u32::MAX - 2) + 1;
+        Readers::new(self, &encoding, output, catalog.tables).run(&mut leader)?;
+        let decl = self.decl(next, StreamKind::After, LARGE_OBJECTS);
+        if self.rules.only.is_empty() {
+            large_objects::read(&mut leader, decl, &encoding, output)?;
+        } else {
+            // They belong to no table.
+            (catalog.warnings).extend(large_objects::warn_if_any(&mut leader)?);
         }
-        tables.sort_by_key(|table| std::cmp::Reverse(table.size_bytes));
-        let cores = thread::available_parallelism().map_or(1, usize::from);
-        let count = cores.min(READERS_MAX).min(tables.len());
-        let work = Work {
-            queue: Mutex::new(tables.into()),
-            locked: Mutex::default(),
-            stop: AtomicBool::new(false),
-        };
-        let read_all = || {
-            let done = self.reader(output, snapshot, &catalog.encoding, &work);
-            if done.is_err() {
-                work.stop.store(true, Ordering::Relaxed);
-            }
-            done
-        };
-        thread::scope(|scope| {
-            let readers: Vec<_> = (0..count).map(|_| scope.spawn(read_all)).collect();
-            let mut first = Ok(());
-            for reader in readers {
-                let done = reader.join().expect("readers do not panic");
-                first = more_informative(first, done);
-            }
-            first
-        })?;
-        let locked = std::mem::take(&mut *work.locked.lock().expect("no reader panicked"));
-        for table in locked {
-            table.read(leader, self.table_decl(&table), output, &work.stop)?;
+        self.script(output, next + 1, StreamKind::After, &after)?;
+        // The transaction wrote nothing, so a lost connection does no harm.
+        if let Err(error) = leader.execute("ROLLBACK") {
+            tracing::debug!(%error, "cannot end the export's transaction");
         }
-        Ok(())
-    }
-
-    fn reader(
-        &self,
-        output: &SnapshotWriter,
-        snapshot: &str,
-        encoding: &str,
-        work: &Work,
-    ) -> Result<(), SourceError> {
-        let mut endpoint = self.endpoint.clone();
-        let mut client = session::connect(&mut endpoint).map_err(failed(format!(
-            "cannot open a further connection to {endpoint}"
-        )))?;
-        catalog::join_snapshot(&mut client, snapshot, encoding)
-            .map_err(failed("cannot use the snapshot of the transaction"))?;
-        loop {
-            let next = work.queue.lock().expect("no reader panicked").pop_front();
-            let Some(table) = next else {
-                return Ok(());
-            };
-            if work.stop.load(Ordering::Relaxed) {
-                return Ok(());
-            }
-            if !table.try_lock(&mut client)? {
-                work.locked.lock().expect("no reader panicked").push(table);
-                continue;
-            }
-            table.read(&mut client, self.table_decl(&table), output, &work.stop)?;
-        }
+        Ok(self.meta([catalog.warnings, access.warnings].concat(), access.grants))
     }
 
     fn table_decl(&self, table: &Table) -> StreamDecl {
@@ -297,59 +239,20 @@ impl PostgresSource {
     }
 }
 
-/// Exported state of the database.
-struct SchemaSnapshot {
-    catalog: Catalog,
-    snapshot: String,
-    pre_data: String,
-    post_data: String,
-    with_grants: String,
-}
-
 /// Open transaction of an export, with the schema that it sees.
 struct Transaction {
     leader: Client,
     catalog: Catalog,
-    snapshot: String,
+    encoding: StreamEncoding,
     access: Access,
     /// SQL before the rows.
-    before: String,
-    post_data: String,
-}
-
-impl Transaction {
-    /// Returns the SQL after the rows, with the present values of the sequences.
-    fn script_after(&mut self) -> Result<String, SourceError> {
-        let sequences = catalog::sequence_values(&mut self.leader, &self.catalog.sequences)?;
-        let preamble = session::preamble(&self.catalog.encoding);
-        Ok(format!("{preamble}{sequences}\n{}", self.post_data))
-    }
-}
-
-/// Work queue of the readers.
-struct Work {
-    queue: Mutex<VecDeque<Table>>,
-    /// Tables that another session waits to lock exclusively. Only the leader can read them, because it
-    /// already has its lock.
-    locked: Mutex<Vec<Table>>,
-    /// Set when a reader fails.
-    stop: AtomicBool,
-}
-
-/// Returns the more informative of two results.
-fn more_informative(
-    a: Result<(), SourceError>,
-    b: Result<(), SourceError>,
-) -> Result<(), SourceError> {
-    match (&a, &b) {
-        (Ok(()) | Err(SourceError::Stopped(_)), Err(_)) => b,
-        _ => a,
-    }
+    before: Vec<u8>,
+    after: Vec<u8>,
 }
 
 impl Source for PostgresSource {
     fn identity(&self) -> Vec<u8> {
-        format!("postgres\0{}", self.endpoint.database_address()).into_bytes()
+        self.endpoint.identity()
     }
 
     fn selection(&self) -> Selection {
@@ -361,37 +264,9 @@ impl Source for PostgresSource {
     }
 
     fn read(&mut self, output: &SnapshotWriter) -> Result<SourceMeta, SourceError> {
-        let mut transaction = self.begin()?;
-        let Transaction {
-            leader,
-            catalog,
-            snapshot,
-            before,
-            ..
-        } = &mut transaction;
-        self.script(output, 0, StreamKind::Before, &std::mem::take(before))?;
-
-        let after = u32::try_from(catalog.tables.len()).unwrap_or(u32::MAX - 2) + 1;
-        self.tables(output, leader, catalog, snapshot)?;
-        let decl = self.decl(after, StreamKind::After, LARGE_OBJECTS);
-        if self.rules.only.is_empty() {
-            large_objects::read(leader, decl, output)?;
-        } else {
-            // They belong to no table.
-            catalog.warnings.extend(large_objects::warn_if_any(leader)?);
-        }
-        let text = transaction.script_after()?;
-        let Transaction {
-            mut leader,
-            catalog,
-            access,
-            ..
-        } = transaction;
-        self.script(output, after + 1, StreamKind::After, &text)?;
-        // The transaction wrote nothing, so a lost connection does no harm.
-        if let Err(error) = leader.batch_execute("COMMIT") {
-            tracing::debug!(%error, "cannot end the export's transaction");
-        }
-        Ok(self.meta([catalog.warnings, access.warnings].concat(), access.grants))
+        let stop = Stop(vec![output.stop_flag()]);
+        // A connection that gave up waiting is no error of the database.
+        let explain = |error| if stop.is_set() { Stopped.into() } else { error };
+        self.export(output).map_err(explain)
     }
 }

@@ -5,15 +5,16 @@
 
 use std::{collections::BTreeMap, ops::Range};
 
-use postgres::Client;
 use snapshot::source::SourceError;
 
-use super::{
-    catalog::{Catalog, get},
-    error::failed,
-};
+use super::{catalog::Catalog, error::failed};
 use crate::{
-    postgres::{failure::Failure, name::TableName, script},
+    postgres::{
+        client::{Client, Row},
+        failure::Failure,
+        name::{TableName, oid_array},
+        script,
+    },
     tables::TableRules,
 };
 
@@ -72,12 +73,9 @@ fn partition_roots(client: &mut Client) -> Result<BTreeMap<u32, Vec<TableName>>,
         JOIN pg_namespace n ON n.oid = r.relnamespace
         WHERE c.relispartition AND c.relkind = 'r' AND r.oid <> c.oid";
     let mut found: BTreeMap<u32, Vec<TableName>> = BTreeMap::new();
-    for row in client.query(sql, &[])? {
-        let root = TableName {
-            schema: get(&row, 1)?,
-            table: get(&row, 2)?,
-        };
-        found.entry(get(&row, 0)?).or_default().push(root);
+    for row in client.query(sql)? {
+        let root = TableName::at(&row, 1)?;
+        found.entry(row.get(0)?).or_default().push(root);
     }
     Ok(found)
 }
@@ -105,18 +103,16 @@ fn dangling_keys(client: &mut Client, left_out: &[u32]) -> Result<Vec<DanglingKe
                 OR EXISTS (SELECT FROM pg_partition_tree(c.confrelid) p WHERE p.relid = ANY($1)))
             AND (t.relkind = 'r' AND c.conrelid <> ALL($1)
                 OR EXISTS (SELECT FROM pg_partition_tree(c.conrelid) p WHERE p.isleaf AND p.relid <> ALL($1)))";
-    let key = |row: &postgres::Row| {
+    let key = |row: &Row| {
         Ok(DanglingKey {
-            table: TableName {
-                schema: get(row, 0)?,
-                table: get(row, 1)?,
-            },
-            name: get(row, 2)?,
-            target: get(row, 3)?,
-            comment: get(row, 4)?,
+            table: TableName::at(row, 0)?,
+            name: row.get(2)?,
+            target: row.get(3)?,
+            comment: row.get(4)?,
         })
     };
-    client.query(sql, &[&left_out])?.iter().map(key).collect()
+    let sql = sql.replace("$1", &oid_array(left_out.iter().copied()));
+    client.query(&sql)?.iter().map(key).collect()
 }
 
 /// Removes foreign keys, and comments on them, from a script of `pg_dump`. It writes a title before each statement.

@@ -3,7 +3,19 @@
 //! The check rejects psql commands, transaction control and `COPY … PROGRAM`. It is not a security boundary:
 //! the SQL of a snapshot runs with all rights of the importing role.
 
-use std::ops::Range;
+mod lexer;
+
+use std::{io::Read, ops::Range};
+
+use lexer::Lexer;
+pub(crate) use lexer::Token;
+
+use super::failure::Failure;
+
+/// Minimum number of bytes to read at once.
+const PORTION_SIZE: usize = 1 << 20;
+/// Maximum size of a statement in bytes.
+const STATEMENT_SIZE_MAX: usize = 64 << 20;
 
 /// First words of the statements that schemas consist of.
 const ALLOWED: [&str; 11] = [
@@ -30,6 +42,83 @@ pub(crate) fn statements(script: &[u8]) -> Result<Vec<Range<usize>>, String> {
     Ok(found)
 }
 
+/// Reader of the statements in a stream, which can be larger than memory.
+#[derive(Default)]
+pub(crate) struct Splitter {
+    text: Vec<u8>,
+    /// Length of the statements that were returned last.
+    taken: usize,
+    has_ended: bool,
+}
+
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ScriptError {
+    #[error(transparent)]
+    Unreadable(#[from] std::io::Error),
+    #[error("{0}")]
+    Malformed(String),
+}
+
+impl Splitter {
+    /// Returns the next statements, or `None` at the end of the stream.
+    pub(crate) fn next(&mut self, input: &mut dyn Read) -> Result<Option<Vec<&[u8]>>, ScriptError> {
+        let malformed = |what: &str| Err(ScriptError::Malformed(what.to_owned()));
+        self.text.drain(..std::mem::take(&mut self.taken));
+        if self.has_ended {
+            return match is_blank(&self.text) {
+                Ok(true) => Ok(None),
+                _ => malformed("its last statement is incomplete"),
+            };
+        }
+        if self.text.len() > STATEMENT_SIZE_MAX {
+            return malformed("a statement is too large");
+        }
+        // Double the text each time, so that a long statement is parsed only a few times.
+        let wanted = self.text.len().max(PORTION_SIZE);
+        self.has_ended = input.take(wanted as u64).read_to_end(&mut self.text)? < wanted;
+        let found = statements(&self.text)
+            .map_err(|what| ScriptError::Malformed(format!("it contains {what}")))?;
+        self.taken = found.last().map_or(0, |last| last.end);
+        Ok(Some(
+            found.into_iter().map(|range| &self.text[range]).collect(),
+        ))
+    }
+}
+
+/// Reads a script as an import does.
+pub(crate) fn check(input: &mut dyn Read) -> Result<(), ScriptError> {
+    let mut splitter = Splitter::default();
+    while splitter.next(input)?.is_some() {}
+    Ok(())
+}
+
+/// Refuses an expression that would end the statement around it.
+pub(crate) fn check_expression(expression: &str) -> Result<(), Failure> {
+    let text = format!("{expression}\n)");
+    let (mut depth, mut tokens) = (1, tokens(&text));
+    let end = tokens.find(|(token, _)| {
+        depth +=
+            i32::from(*token == Token::Symbol(b'(')) - i32::from(*token == Token::Symbol(b')'));
+        depth == 0 || *token == Token::Symbol(b';')
+    });
+    match end.is_some() && depth == 0 && tokens.next().is_none() {
+        true => Ok(()),
+        false => Err(Failure::new(
+            "it is not a single expression",
+            "check its parentheses and quotes, and leave out `;`",
+        )),
+    }
+}
+
+/// Returns the tokens of SQL, each with its text. Leaves out digits, and ends before anything malformed.
+pub(crate) fn tokens(sql: &str) -> impl Iterator<Item = (Token, &str)> {
+    let mut lexer = Lexer::new(sql.as_bytes());
+    std::iter::from_fn(move || {
+        let (start, token) = lexer.next().ok()??;
+        Some((token, sql.get(start..lexer.at)?))
+    })
+}
+
 /// Returns the words of a statement in lower case, with an empty word for each string and quoted name.
 pub(crate) fn words(statement: &[u8]) -> Vec<String> {
     let (mut lexer, mut words) = (Lexer::new(statement), Vec::new());
@@ -44,7 +133,7 @@ pub(crate) fn words(statement: &[u8]) -> Vec<String> {
 }
 
 /// Returns true if the script contains only white space and comments.
-pub(crate) fn is_blank(script: &[u8]) -> Result<bool, String> {
+fn is_blank(script: &[u8]) -> Result<bool, String> {
     let mut lexer = Lexer::new(script);
     Ok(lexer.next()?.is_none() && !lexer.is_cut_off)
 }
@@ -55,7 +144,10 @@ struct Statement {
     /// First words of the statement, enough to recognise a function with a body in SQL.
     words: Vec<String>,
     parentheses: u32,
+    /// Depth of `BEGIN ATOMIC … END`, and of `CASE … END` in it.
     blocks: u32,
+    /// True right after the word `begin`, which can also be a name.
+    follows_begin: bool,
 }
 
 impl Statement {
@@ -69,6 +161,7 @@ impl Statement {
             Token::Symbol(b'\\') => return Err("a psql command".into()),
             Token::Symbol(_) | Token::Quoted => {}
         }
+        self.follows_begin = matches!(token, Token::Word(word) if word == "begin");
         if self.words.is_empty() {
             return Err("a statement that does not begin with a word".into());
         }
@@ -84,7 +177,7 @@ impl Statement {
         }
         if self.defines_routine() && self.parentheses == 0 {
             match word {
-                "begin" => self.blocks += 1,
+                "atomic" if self.follows_begin && self.blocks == 0 => self.blocks = 1,
                 "case" if self.blocks > 0 => self.blocks += 1,
                 "end" => self.blocks = self.blocks.saturating_sub(1),
                 _ => {}
@@ -103,194 +196,6 @@ impl Statement {
     }
 }
 
-enum Token {
-    /// Word in lower case.
-    Word(String),
-    /// String or quoted identifier.
-    Quoted,
-    Symbol(u8),
-}
-
-struct Lexer<'a> {
-    script: &'a [u8],
-    at: usize,
-    /// True if the script ends, or may end, inside a token or a comment.
-    is_cut_off: bool,
-}
-
-fn begins_word(byte: u8) -> bool {
-    byte.is_ascii_alphabetic() || byte == b'_' || byte >= 0x80
-}
-
-fn is_in_word(byte: u8) -> bool {
-    begins_word(byte) || byte.is_ascii_digit() || byte == b'$'
-}
-
-impl<'a> Lexer<'a> {
-    fn new(script: &'a [u8]) -> Self {
-        Self {
-            script,
-            at: 0,
-            is_cut_off: false,
-        }
-    }
-
-    /// Returns the next token with its start. Returns `None` at the end of the script, even inside a token.
-    fn next(&mut self) -> Result<Option<(usize, Token)>, String> {
-        loop {
-            let start = self.at;
-            let Some(&byte) = self.script.get(start) else {
-                return Ok(None);
-            };
-            let next = self.script.get(start + 1).copied();
-            let complete = match (byte, next) {
-                (0, _) => return Err("a NUL byte".into()),
-                (b'-' | b'/', None) => false,
-                (b'-', Some(b'-')) => {
-                    self.line_comment();
-                    continue;
-                }
-                (b'/', Some(b'*')) => {
-                    self.block_comment();
-                    continue;
-                }
-                (b'\'', _) => self.string(false),
-                (b'"', _) => self.quoted_until(b'"', false),
-                (b'$', _) => match self.dollar_tag() {
-                    Some(tag) => self.dollar_quoted(tag),
-                    None => return Ok(Some(self.symbol(byte))),
-                },
-                (byte, _)
-                    if byte.is_ascii_whitespace() || byte == 0x0b || byte.is_ascii_digit() =>
-                {
-                    self.at += 1;
-                    continue;
-                }
-                (byte, _) if begins_word(byte) => {
-                    let word = self.word();
-                    if self.at == self.script.len() {
-                        false
-                    } else if word == "e" && self.script.get(self.at) == Some(&b'\'') {
-                        self.string(true)
-                    } else {
-                        return Ok(Some((start, Token::Word(word))));
-                    }
-                }
-                _ => return Ok(Some(self.symbol(byte))),
-            };
-            if !complete {
-                self.at = self.script.len();
-                self.is_cut_off = true;
-                return Ok(None);
-            }
-            return Ok(Some((start, Token::Quoted)));
-        }
-    }
-
-    fn symbol(&mut self, byte: u8) -> (usize, Token) {
-        self.at += 1;
-        (self.at - 1, Token::Symbol(byte))
-    }
-
-    fn word(&mut self) -> String {
-        let rest = &self.script[self.at..];
-        let len = rest.iter().take_while(|&&b| is_in_word(b)).count();
-        self.at += len;
-        String::from_utf8_lossy(&rest[..len]).to_ascii_lowercase()
-    }
-
-    fn line_comment(&mut self) {
-        let rest = &self.script[self.at..];
-        let end = rest.iter().position(|b| matches!(b, b'\n' | b'\r'));
-        self.at += end.unwrap_or(rest.len());
-    }
-
-    fn block_comment(&mut self) {
-        let mut depth = 0u32;
-        while let Some(pair) = self.script.get(self.at..self.at + 2) {
-            match pair {
-                b"/*" => depth += 1,
-                b"*/" => depth -= 1,
-                _ => {
-                    self.at += 1;
-                    continue;
-                }
-            }
-            self.at += 2;
-            if depth == 0 {
-                return;
-            }
-        }
-        self.at = self.script.len();
-        self.is_cut_off = true;
-    }
-
-    /// Skips a string with its continuations: further strings after white space that contains a line break.
-    fn string(&mut self, escapes: bool) -> bool {
-        loop {
-            if !self.quoted_until(b'\'', escapes) {
-                return false;
-            }
-            let end = self.at;
-            let mut broken = false;
-            while let Some(&byte) = self.script.get(self.at) {
-                match byte {
-                    b'\n' | b'\r' => broken = true,
-                    b' ' | b'\t' | 0x0b | 0x0c => {}
-                    b'-' if self.script.get(self.at + 1) == Some(&b'-') => {
-                        self.line_comment();
-                        continue;
-                    }
-                    _ => break,
-                }
-                self.at += 1;
-            }
-            if !broken || self.script.get(self.at) != Some(&b'\'') {
-                self.at = end;
-                return true;
-            }
-        }
-    }
-
-    fn quoted_until(&mut self, quote: u8, escapes: bool) -> bool {
-        self.at += 1;
-        while let Some(&byte) = self.script.get(self.at) {
-            self.at += 1;
-            if byte == b'\\' && escapes {
-                self.at += 1;
-            } else if byte == quote {
-                if self.script.get(self.at) != Some(&quote) {
-                    return true;
-                }
-                self.at += 1;
-            }
-        }
-        false
-    }
-
-    /// Returns the length of the `$tag$` at this position, if there is one.
-    fn dollar_tag(&self) -> Option<usize> {
-        let rest = &self.script[self.at + 1..];
-        let len = rest
-            .iter()
-            .take_while(|&&b| is_in_word(b) && b != b'$')
-            .count();
-        let named = len == 0 || begins_word(rest[0]);
-        (named && rest.get(len) == Some(&b'$')).then_some(len + 2)
-    }
-
-    fn dollar_quoted(&mut self, tag_len: usize) -> bool {
-        let (tag, rest) = self.script[self.at..].split_at(tag_len);
-        match memchr::memmem::find(rest, tag) {
-            Some(end) => {
-                self.at += tag_len + end + tag_len;
-                true
-            }
-            None => false,
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -306,6 +211,8 @@ mod tests {
             "SELECT ';' || E'\\';' || $$;$$ || $a$;$b$;$a$ || \";\";",
             "CREATE FUNCTION f() RETURNS int BEGIN ATOMIC SELECT 1; SELECT CASE WHEN true THEN 2 END; END;",
             "CREATE OR REPLACE PROCEDURE p() BEGIN ATOMIC SELECT 1; END;",
+            "CREATE FUNCTION begin(begin int) RETURNS begin BEGIN ATOMIC SELECT t.begin FROM begin atomic; END;",
+            "CREATE FUNCTION f(begin int) RETURNS int RETURN begin;",
             "CREATE RULE r AS ON INSERT TO t DO ALSO (SELECT 1; SELECT 2);",
             "SELECT 1 /* ; /* ; */ ; */ -- ;\n + 1;",
             "COMMENT ON TABLE t IS 'a\n\\b;';",
@@ -340,6 +247,22 @@ mod tests {
         }
         for script in ["S", "SELECT 1", "'a", "/* x", "-", "$a$"] {
             assert_eq!(is_blank(script.as_bytes()), Ok(false), "{script}");
+        }
+    }
+
+    #[test]
+    fn an_expression_cannot_leave_its_parentheses() {
+        for expression in ["a = ';)'", "(a) OR (b) -- )"] {
+            assert!(check_expression(expression).is_ok(), "{expression}");
+        }
+        for expression in [
+            "a) TO STDOUT; COMMIT; SELECT (1",
+            "a) OR (b",
+            "(a",
+            "a;",
+            "'a",
+        ] {
+            assert!(check_expression(expression).is_err(), "{expression}");
         }
     }
 
