@@ -28,6 +28,9 @@ pub struct Map {
     /// URL of the database, in the maps of a home. This field and the next ones do not change the selection of a tenant.
     #[serde(skip_serializing)]
     pub database: Option<String>,
+    /// Variable that holds the URL with its password.
+    #[serde(skip_serializing)]
+    pub variable: Option<String>,
     /// Rules for the tables with personal data.
     #[serde(skip_serializing)]
     pub personal: BTreeMap<String, PersonalTable>,

@@ -155,6 +155,9 @@ fn start(service: &Service, job: &Job) -> Result<()> {
         "starting a job"
     );
     if !is_confined {
+        for name in job.request.resources(&tenant)?.variables() {
+            command.envs(std::env::var_os(name).map(|value| (name, value)));
+        }
         return process.start(command, &job.id, &arguments);
     }
     // The job needs the keys in its home, but its sources must not reach them.

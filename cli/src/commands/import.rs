@@ -30,8 +30,8 @@ use crate::{
 
 /// Restore a snapshot, or some of its streams, into a target
 ///
-/// A TARGET is a directory, or sqlite:PATH or postgres://USER@HOST/DATABASE for a database of the same type. In a directory, a
-/// PostgreSQL database becomes schema.sql and a file for each table. The target must be empty, unless you pass --merge or
+/// A TARGET is a directory, or sqlite:PATH, postgres://USER@HOST/DATABASE or env:VARIABLE for a database of the same type. In a
+/// directory, a PostgreSQL database becomes schema.sql and a file for each table. The target must be empty, unless you pass --merge or
 /// --replace. The data appears all at once at the end. If an import fails, the target is unchanged.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:\n  \
@@ -81,6 +81,9 @@ pub(super) struct RestoreOptions {
     /// Restore the owners and privileges of a PostgreSQL database, as far as the roles exist
     #[arg(long)]
     grants: bool,
+    /// Leave out the objects and tables that PostgreSQL refuses, and list them; the exit code is then 3
+    #[arg(long, conflicts_with = "replace")]
+    keep_going: bool,
     #[command(flatten)]
     trust: TrustOptions,
     #[command(flatten)]
@@ -131,6 +134,7 @@ impl RestoreOptions {
             || self.format.is_some()
             || self.merge
             || self.skip_damaged
+            || self.keep_going
             || self.dry_run
     }
 
@@ -180,6 +184,7 @@ impl RestoreOptions {
             },
             skip_damaged: self.skip_damaged,
             restores_grants: self.grants,
+            keeps_going: self.keep_going,
             ..ImportOptions::default()
         };
         let trust = &self.trust;

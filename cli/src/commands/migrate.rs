@@ -68,6 +68,9 @@ pub(crate) struct Args {
     /// Restore the owners and privileges of a PostgreSQL database, as far as the roles exist
     #[arg(long)]
     grants: bool,
+    /// Leave out the objects and tables that PostgreSQL refuses, and list them; the exit code is then 3
+    #[arg(long, conflicts_with = "replace")]
+    keep_going: bool,
     #[command(flatten)]
     trust: TrustOptions,
     #[command(flatten)]
@@ -193,6 +196,7 @@ impl Args {
         ImportOptions {
             existing: self.replace.existing(),
             restores_grants: self.grants,
+            keeps_going: self.keep_going,
             ..ImportOptions::default()
         }
     }

@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeSet, path::Path};
 
+use connectors::database::Location;
 use snapshot::catalog::{self, ListedSnapshot, SnapshotRecord, SourceId};
 use store::Store;
 
@@ -25,7 +26,9 @@ impl<'a> SourceRef<'a> {
     ) -> Result<Self, CliError> {
         let is_path = name.contains('/') || connectors::has_prefix(name.as_ref());
         let path = is_path.then(|| connectors::source_path(name)).flatten();
-        let path = path.as_deref().and_then(Path::to_str);
+        let address = is_path.then(|| Location::parse(name).ok()).flatten();
+        let address = address.as_ref().and_then(Location::server_address);
+        let path = path.as_deref().and_then(Path::to_str).or(address);
         let (mut seen, mut ids, mut locations) = (BTreeSet::new(), BTreeSet::new(), Vec::new());
         for record in snapshots.iter().map(|listed| &listed.record) {
             for (id, own) in record.source_ids.iter().zip(&record.sources) {

@@ -70,6 +70,12 @@ impl<'a> Resources<'a> {
         }
     }
 
+    /// Returns the variables that sources name with `env:`.
+    pub(crate) fn variables(&self) -> impl Iterator<Item = &'a str> + use<'a> {
+        let sources = self.sources.iter();
+        sources.filter_map(|source| connectors::environment::variable(source))
+    }
+
     /// Refuses what not even the operator may name.
     pub(crate) fn check_syntax(&self) -> Result<()> {
         for source in self.sources {
@@ -88,7 +94,12 @@ impl<'a> Resources<'a> {
 impl Tenants {
     /// Fails unless the settings of a tenant allow all resources.
     pub(crate) fn check_access(&self, tenant: &Tenant, resources: &Resources<'_>) -> Result<()> {
-        if let Some(what) = resources.privileged {
+        // The variables of the server hold the operator's secrets.
+        let of_variable = resources
+            .variables()
+            .next()
+            .map(|_| "name a source with `env:`");
+        if let Some(what) = resources.privileged.or(of_variable) {
             let hint = "leave this out, or ask the operator; a plan with `restricted = true` has only the rights of its tenant";
             return Err(Refusal::Forbidden.with(format!("only the operator may {what}"), hint));
         }
@@ -216,6 +227,7 @@ fn path_of(source: &str) -> Option<&Path> {
         .split_once(':')
         .filter(|_| connectors::has_prefix(source.as_ref()))
     {
+        _ if connectors::is_remote(source.as_ref()) => None,
         Some((_, rest)) if rest.starts_with("//") => None,
         Some((_, path)) => Some(Path::new(path)),
         None => Some(Path::new(source)),

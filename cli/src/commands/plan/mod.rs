@@ -90,9 +90,9 @@ fn print_plan(context: &Context, kind: &str, plan: &Plan, text: &str) -> Result<
     context.ui.print_result(kind, &printed, line)
 }
 
-/// Splits a source into its prefix, such as `sqlite:` or nothing, and its path. Returns `None` for a URL.
+/// Splits a source into its prefix, such as `sqlite:` or nothing, and its path. Returns `None` for an address.
 fn split_source(source: &str) -> Option<(&str, &str)> {
-    if source.contains("://") {
+    if source.contains("://") || connectors::is_remote(source.as_ref()) {
         return None;
     }
     let prefix_len = match connectors::has_prefix(source.as_ref()) {

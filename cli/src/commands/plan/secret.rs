@@ -7,7 +7,7 @@ use snapshot::location::{has_password, redact};
 use crate::input::secrets;
 
 const DATABASE_HINT: &str = "leave the password out, and put it into ~/.pgpass or into the file that PGPASSFILE names; the \
-     environment variable PGPASSWORD works too";
+     environment variable PGPASSWORD works too, and so does the source env:VARIABLE with the whole URL in that variable";
 pub(super) const SECRET_HINT: &str = "put the secret into a file with mode 0600, and name the file: `--passphrase-file`, `--kubo-auth` and \
      `souverain pin service add --token-file` take one; commands can also read environment variables";
 
@@ -18,7 +18,9 @@ const SECRET_NAMES: [&str; 4] = ["pass", "pwd", "token", "secret"];
 pub(super) fn refuse_secret(text: &str) -> Result<(), (&'static str, &'static str)> {
     let is_url = |word: &str| word.contains("://");
     let mut words = text.split_whitespace();
-    if words.any(|word| is_url(word) && (has_password(word) || redact(word).ends_with('…'))) {
+    if has_password(text) && connectors::is_remote(text.as_ref())
+        || words.any(|word| is_url(word) && (has_password(word) || redact(word).ends_with('…')))
+    {
         return Err(("a plan cannot contain the password of a URL", DATABASE_HINT));
     }
     if secrets::has_key(OsStr::new(text)) || has_assignment(text) || has_secret_option(text) {
@@ -81,6 +83,7 @@ mod tests {
             "postgres://me:secret@db/shop",
             "postgres://me:se/cr@et@db/shop",
             "curl https://me:x@example.org",
+            "host=db password = secret",
             "PGPASSWORD=x pg_dump",
             "curl -H 'Authorization: Bearer abc' https://example.org",
             "notify --token=abc",

@@ -123,6 +123,8 @@ impl Plan {
             .chain(expected)
             // The snapshot contains these owners and privileges.
             .chain(["only `import --grants` restores".to_owned()])
+            // No data is known to be missing.
+            .chain(["with which restores are not tested".to_owned()])
             .collect()
     }
 

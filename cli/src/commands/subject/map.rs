@@ -18,7 +18,7 @@ use crate::{context::Context, errors::CliError, output::Printable};
     souverain subject map postgres://app@db/shop\n  \
     souverain subject map sqlite:shop.sqlite --not-personal settings --reference visits.who=users.id")]
 pub(crate) struct Args {
-    /// sqlite:PATH, or postgres://USER@HOST/DATABASE with the password in PGPASSWORD, PGPASSFILE or ~/.pgpass
+    /// sqlite:PATH, env:VARIABLE, or postgres://USER@HOST/DATABASE with the password in PGPASSWORD, PGPASSFILE or ~/.pgpass
     #[arg(value_name = "DATABASE")]
     database: String,
     /// Declare that a table has no personal data; can be repeated

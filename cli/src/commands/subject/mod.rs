@@ -60,13 +60,17 @@ impl PersonOptions {
         for url in &self.databases {
             let shown = location::redact(url);
             let found = StoredMap::find(home, &Location::parse(url)?.identity)?;
-            chosen.push(
-                found
-                    .ok_or_else(|| missing(format!("this home has no map of {shown}"), &shown))?
-                    .path,
-            );
+            let found =
+                found.ok_or_else(|| missing(format!("this home has no map of {shown}"), &shown))?;
+            // Only a variable adds something: the password.
+            let given = connectors::environment::variable(url).map(|_| url.clone());
+            chosen.push((found.path, given));
         }
-        maps.retain(|map| chosen.is_empty() || chosen.contains(&map.path));
+        maps.retain_mut(|map| {
+            let found = chosen.iter().find(|(path, _)| *path == map.path);
+            map.given = found.and_then(|(_, given)| given.clone());
+            chosen.is_empty() || found.is_some()
+        });
         match maps.is_empty() {
             true => Err(missing(
                 "this home has no map of personal data".to_owned(),

@@ -289,7 +289,11 @@ impl Args {
                     return Ok(None);
                 };
                 let (sample, progress) = (Some(&*sample), &context.progress);
-                let opened = verify::check_content(blocks, &snapshot, &named, sample, progress)?;
+                let mut opened =
+                    verify::check_content(blocks, &snapshot, &named, sample, progress)?;
+                let unreadable =
+                    connectors::postgres::stored::check_schemas(blocks, &snapshot, progress);
+                opened.mismatches.extend(unreadable);
                 Ok(Some(opened))
             };
             // Damaged blocks, which are already reported, explain why the snapshot cannot be decrypted.

@@ -116,7 +116,7 @@ impl<'a> PlannedErasure<'a> {
             if person.is_empty() {
                 continue;
             }
-            let mut database = open_to_edit(&stored.database)?;
+            let mut database = open_to_edit(&stored.address())?;
             let (steps, person) = erase(stored, &mut *database, person, progress)?;
             if is_exact && steps != shown.steps {
                 return Err(failure(

@@ -36,6 +36,8 @@ pub struct StoredMap {
     pub path: PathBuf,
     /// URL of the database, without a password.
     pub database: String,
+    /// `env:NAME`, if the user has named the database so for this command.
+    pub given: Option<String>,
     pub map: Map,
     pub(in crate::subject) text: String,
 }
@@ -156,6 +158,7 @@ impl StoredMap {
                 Self::parse(text, free_path(home, &description.source.name))?
             }
         };
+        stored.remember_variable(url)?;
         let (named, mut added) = stored.decide(&schema, decisions)?;
         let proposal = propose(&stored.map, &schema, &named)?;
         stored.add_to_lists(&proposal.not_personal, &proposal.references)?;
@@ -183,7 +186,36 @@ impl StoredMap {
     /// Opens the database for reading.
     pub(in crate::subject) fn open(&self) -> Result<Box<dyn Database>, PrivacyError> {
         Location::parse(&self.database)?;
-        Ok(connectors::open_database(self.database.as_ref())?)
+        Ok(connectors::open_database(self.address().as_ref())?)
+    }
+
+    /// Returns the address to connect with. A variable counts only while it names the database of the map.
+    pub(in crate::subject) fn address(&self) -> String {
+        let identity = |address: &str| Location::parse(address).ok().map(|own| own.identity);
+        let of_variable = self.map.variable.iter().map(|name| format!("env:{name}"));
+        let mut addresses = self.given.iter().cloned().chain(of_variable);
+        let same = addresses.find(|address| identity(address) == identity(&self.database));
+        same.unwrap_or_else(|| self.database.clone())
+    }
+
+    /// Adds the name in `env:NAME` to the map, unless it has one.
+    fn remember_variable(&mut self, address: &str) -> Result<(), PrivacyError> {
+        let name = connectors::environment::variable(address);
+        if let Some(name) = name.filter(|_| self.map.variable.is_none()) {
+            // Keys at the start of the file belong to no table.
+            let start = if self.text.starts_with(HEADER) {
+                HEADER.len()
+            } else {
+                0
+            };
+            let mut text = self.text.clone();
+            text.insert_str(
+                start,
+                &format!("variable = {}\n", toml_edit::Value::from(name)),
+            );
+            *self = Self::parse(text, self.path.clone())?;
+        }
+        Ok(())
     }
 
     pub(in crate::subject) fn resolve(&self, schema: &Schema) -> Result<SubjectMap, PrivacyError> {
@@ -213,6 +245,7 @@ impl StoredMap {
         Ok(Self {
             path,
             database,
+            given: None,
             map,
             text,
         })
