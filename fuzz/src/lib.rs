@@ -51,6 +51,7 @@ targets! {
     packs
     paths
     plain
+    postgres
     rules
     sealed
     snapshot_walk
