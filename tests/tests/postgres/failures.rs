@@ -161,7 +161,8 @@ fn connection_errors_give_the_cause_but_not_the_password() {
     assert!(!format!("{source:?}").contains("sesame"));
     let wrong = url.replace("postgres@", "scram:shut%20sesame@");
     let none = url.replace("postgres@", "scram@");
-    let nowhere = "postgres://me:sesame@127.0.0.1:1/x".to_owned();
+    let empty = tempfile::tempdir().expect("a directory");
+    let nowhere = format!("postgres://me:sesame@/x?host={}", empty.path().display());
     let missing = SERVER.tcp_url("no such database");
     let down = "hint: is the server running there?";
     for (url, of_source, of_target) in [

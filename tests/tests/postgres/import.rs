@@ -286,9 +286,11 @@ fn failed_import_leaves_the_target_unchanged() {
 fn rejects_hostile_streams() {
     let (_, good) = shop("hostile source");
     let target = SERVER.create_database("hostile target");
+    // The server could write there.
+    let trace = SERVER.data_directory().join("was-here");
     let scripts = [
-        "COPY customer FROM PROGRAM 'touch /tmp/souverain-was-here';",
-        "\\! touch /tmp/souverain-was-here\n",
+        &format!("COPY customer FROM PROGRAM 'touch {}';", trace.display()),
+        &format!("\\! touch {}\n", trace.display()),
         "COMMIT; CREATE TABLE evil ();",
         "SELECT 1",
         "SELECT 'unfinished;",
@@ -325,7 +327,7 @@ fn rejects_hostile_streams() {
         );
     }
     assert!(content(&mut SERVER.connect(&target)).is_empty());
-    assert!(!std::path::Path::new("/tmp/souverain-was-here").exists());
+    assert!(!trace.exists());
 }
 
 #[test]

@@ -16,6 +16,7 @@ use souverain_tests::{
 use crate::postgres::{
     SERVER,
     streams::{Export, Stream, TRUSTED, check_chosen, export, import_chosen},
+    url_of,
 };
 
 const SHOP: &str = "
@@ -24,11 +25,6 @@ const SHOP: &str = "
     CREATE TABLE plain (a int);
     INSERT INTO customer VALUES (1, 'one'); INSERT INTO orders VALUES (1, 1); INSERT INTO plain VALUES (1)";
 const ROWS: &str = "SELECT (SELECT count(*) FROM customer), (SELECT count(*) FROM orders)";
-
-/// Returns the URL of a database for another role.
-fn url_of(role: &str, url: &str) -> String {
-    url.replace("postgres@", &format!("{role}@"))
-}
 
 /// Asserts that an import and its dry run fail for the same reason.
 fn both_refuse(

@@ -8,7 +8,7 @@ use crate::postgres::{
     streams::{TRUSTED, export, import},
 };
 
-fn torture(name: &str) -> String {
+pub(super) fn torture(name: &str) -> String {
     let url = SERVER.create_database(name);
     let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/postgres/torture.sql");
     SERVER.load(&url, Path::new(script));

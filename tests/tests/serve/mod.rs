@@ -7,6 +7,7 @@ mod copies;
 mod faults;
 mod jobs;
 mod operation;
+mod variables;
 
 use std::{
     fs::{self, File},

@@ -1,0 +1,156 @@
+//! Imports that need more locks than one transaction can have.
+
+use std::sync::LazyLock;
+
+use souverain_tests::{
+    federation::{wait_for_exit, wait_until},
+    postgres::PostgresServer,
+    program::Sandbox,
+};
+
+use crate::postgres::{
+    SERVER, import_latest,
+    same::{assert_same, content, schema},
+    torture::torture,
+    url_of,
+};
+
+/// Has room for 250 locks, so that a few dozen tables take several transactions.
+static SMALL: LazyLock<PostgresServer> = LazyLock::new(|| {
+    PostgresServer::start_with("-c max_locks_per_transaction=10 -c max_connections=25")
+});
+
+const STAGED: &str = "SELECT count(*) FROM pg_namespace WHERE nspname LIKE 'souverain%'";
+
+/// Creates tables that refer to each other, with a value in each. The last one can only be loaded while `gate()` lets it.
+fn fill(url: &str, count: u32, value: &str) {
+    let sql = format!(
+        "CREATE EXTENSION IF NOT EXISTS citext; CREATE SCHEMA other; CREATE TYPE mood AS ENUM ('{value}');
+         CREATE FUNCTION gate() RETURNS bool LANGUAGE sql AS
+            'SELECT pg_advisory_xact_lock_shared(1); SELECT current_setting(''gate.closed'', true) IS DISTINCT FROM ''on''';
+         CREATE FUNCTION other.passes() RETURNS bool LANGUAGE sql AS 'SELECT public.gate()';
+         CREATE TABLE other.z (a int CHECK (other.passes())); INSERT INTO other.z VALUES (1);
+         DO $$ BEGIN FOR i IN 1..{count} LOOP EXECUTE format(
+            'CREATE TABLE t%1$s (id serial PRIMARY KEY, first int REFERENCES t1, m mood, c citext); INSERT INTO t%1$s (m) VALUES (%2$L)',
+            i, '{value}'); END LOOP; END $$;
+         CREATE MATERIALIZED VIEW m AS TABLE t2; SELECT lo_from_bytea(7, '{value}'); GRANT SELECT ON t1 TO PUBLIC"
+    );
+    SERVER.psql(url, &sql);
+}
+
+fn state(url: &str) -> String {
+    format!("{}{:?}", schema(url), content(&mut SERVER.connect(url)))
+}
+
+/// Returns a home with a snapshot, the URL of its source, and that of an empty target of a role without special rights.
+fn prepare(name: &str, count: u32) -> (Sandbox, String, String) {
+    let (sandbox, role) = (Sandbox::new(), format!("CREATE ROLE {name} LOGIN"));
+    let [source, target] = [&*SERVER, &*SMALL].map(|server| {
+        server.psql(&server.url("postgres"), &role);
+        url_of(
+            name,
+            &server.create_database_with(name, &format!("OWNER {name}")),
+        )
+    });
+    fill(&source, count, "new");
+    sandbox.ok(&["export", &source]);
+    (sandbox, source, target)
+}
+
+#[test]
+fn restores_every_kind_of_object() {
+    let (source, sandbox) = (torture("staged torture"), Sandbox::new());
+    sandbox.ok(&["export", &source]);
+    let target = SMALL.create_database("staged torture");
+    // The first import swaps schemas. The second keeps the extensions, and so moves objects.
+    for options in [&["--grants"][..], &["--grants", "--replace", "--yes"]] {
+        let ran = import_latest(&sandbox, &target, options).succeeded();
+        assert!(!ran.stderr.contains("cannot"), "{ran:#?}");
+        assert_same(&source, &target);
+    }
+}
+
+#[test]
+fn a_failure_leaves_the_target_as_it_was() {
+    // With 140 tables and their sequences, the switch itself takes several transactions.
+    for (name, count) in [("failing", 40), ("failing_large", 140)] {
+        let (sandbox, source, target) = prepare(name, count);
+        let closed = format!("{target}?options=-c%20gate.closed%3Don");
+        let empty = state(&target);
+        import_latest(&sandbox, &closed, &[]).failed(1, "other.z");
+        assert_eq!(state(&target), empty);
+        fill(&target, 30, "old");
+        let old = state(&target);
+        import_latest(&sandbox, &closed, &["--replace", "--yes"]).failed(1, "other.z");
+        assert_eq!(state(&target), old);
+        let _ = import_latest(&sandbox, &target, &["--replace", "--yes", "--grants"]).succeeded();
+        assert_same(&source, &target);
+        assert_eq!(
+            SERVER.psql(
+                &target,
+                "SELECT has_table_privilege('public', 't1', 'SELECT')"
+            ),
+            "t\n"
+        );
+    }
+}
+
+#[test]
+fn after_a_kill_the_old_data_is_in_place_and_only_the_staging_goes() {
+    let (sandbox, source, target) = prepare("killed", 60);
+    let kill_at_gate = |options: &[&str]| {
+        let mut gate = SERVER.connect(&target);
+        gate.batch_execute("SELECT pg_advisory_lock(1)")
+            .expect("locks");
+        let mut import =
+            sandbox.spawn(&[&["import", "latest", "--into", &target], options].concat());
+        let waits = "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'advisory' AND datname = 'killed'";
+        wait_until("the import waits", || {
+            (SERVER.psql(&target, waits) == "1\n").then_some(())
+        });
+        import.kill().expect("kills");
+        assert_eq!(wait_for_exit(import).signal, Some(9));
+        assert_ne!(SERVER.psql(&target, STAGED), "0\n");
+    };
+    kill_at_gate(&[]);
+    assert_eq!(
+        SERVER.psql(&target, "SELECT to_regclass('t1') IS NULL"),
+        "t\n"
+    );
+    // Neither the table of an application nor a schema with a similar name is staging.
+    SERVER.psql(&target, "CREATE SCHEMA souverain_import_0000000000000000; CREATE SCHEMA souverain_import_0000000000000000_new_0;
+        CREATE TABLE souverain_import_0000000000000000_new_0.mine AS SELECT 1 AS a");
+    import_latest(&sandbox, &target, &[]).failed(1, "is not empty");
+    SERVER.psql(&target, "DROP SCHEMA souverain_import_0000000000000000, souverain_import_0000000000000000_new_0 CASCADE");
+    let ran = import_latest(&sandbox, &target, &[]).succeeded();
+    assert!(
+        ran.stderr.contains("which an interrupted import had left"),
+        "{ran:#?}"
+    );
+    assert_same(&source, &target);
+
+    SERVER.psql(&target, "UPDATE t1 SET c = 'written'");
+    kill_at_gate(&["--replace", "--yes"]);
+    assert_eq!(SERVER.psql(&target, "SELECT c FROM t1"), "written\n");
+    let _ = import_latest(&sandbox, &target, &["--replace", "--yes"]).succeeded();
+    assert_same(&source, &target);
+}
+
+/// Takes about half a minute: the server creates 5,000 tables twice.
+#[test]
+fn restores_5000_tables_with_the_default_number_of_locks() {
+    let server = PostgresServer::start_with("-c max_connections=100");
+    let [source, target] = ["from", "to"].map(|name| server.create_database(name));
+    server.psql(
+        &source,
+        "DO $$ BEGIN FOR i IN 1..5000 LOOP EXECUTE format('CREATE TABLE t%s (id int PRIMARY KEY)', i);
+            IF i % 200 = 0 THEN EXECUTE format('INSERT INTO t%s VALUES (1)', i); COMMIT; END IF; END LOOP; END $$",
+    );
+    let sandbox = Sandbox::new();
+    sandbox.ok(&["export", &source]);
+    let _ = import_latest(&sandbox, &target, &[]).succeeded();
+    let counts =
+        "SELECT count(*), (SELECT id FROM t5000) FROM pg_indexes WHERE schemaname = 'public'";
+    assert_eq!(server.psql(&target, counts), "5000|1\n");
+    assert_eq!(server.psql(&target, STAGED), "0\n");
+}

@@ -1,0 +1,239 @@
+//! TLS and logins, with the meaning that their parameters have in libpq.
+
+use std::{fs, os::unix::fs::PermissionsExt};
+
+use souverain_tests::{
+    child,
+    postgres::{Authority, Credentials, PostgresServer, Version},
+    program::{CommandOutput, Sandbox},
+};
+
+use crate::postgres::{SERVER, run_with};
+
+const HBA: &str = "local all all trust
+    hostssl all scram 127.0.0.1/32 scram-sha-256
+    hostssl all certified 127.0.0.1/32 cert
+    hostnossl all unencrypted 127.0.0.1/32 trust
+    host all cleartext 127.0.0.1/32 password
+    host all postgres 127.0.0.1/32 trust\n";
+const SETUP: &str = "CREATE ROLE scram LOGIN PASSWORD 'sesame'; CREATE ROLE cleartext LOGIN PASSWORD 'sesame';
+    CREATE ROLE certified LOGIN; CREATE ROLE unencrypted LOGIN; CREATE TABLE t AS SELECT generate_series(1, 50000) AS a;
+    GRANT SELECT ON t TO PUBLIC";
+
+struct Lab {
+    server: PostgresServer,
+    authority: Authority,
+    sandbox: Sandbox,
+}
+
+impl Lab {
+    fn start(version: Version) -> Self {
+        let (server, authority) = (
+            PostgresServer::start_version(version, ""),
+            Authority::new("ca"),
+        );
+        server.psql(&server.create_database("shop"), SETUP);
+        server.write_file("pg_hba.conf", HBA);
+        server.serve_tls(
+            &authority.issue("db", &["*.db.test", "127.0.0.1"]),
+            &authority,
+        );
+        let sandbox = Sandbox::new();
+        fs::write(sandbox.path("ca.crt"), authority.pem()).expect("writes");
+        Self {
+            server,
+            authority,
+            sandbox,
+        }
+    }
+
+    /// Returns a connection string. Its address is always that of the server, whatever `host` it names.
+    fn address(&self, parameters: &str) -> String {
+        let port = self.server.port();
+        format!("hostaddr=127.0.0.1 port={port} dbname=shop user=postgres {parameters}")
+    }
+
+    fn run(&self, variables: &[(&str, &str)], args: &[&str]) -> CommandOutput {
+        let path = self.server.search_path().into_string().expect("plain");
+        let common = [("PATH", &*path), ("PGPASSWORD", "sesame")];
+        let ran = run_with(&self.sandbox, &[&common, variables].concat(), args);
+        assert!(!ran.stderr.contains("sesame"), "{ran:#?}");
+        ran
+    }
+
+    fn export(&self, parameters: &str) -> CommandOutput {
+        self.run(&[], &["export", &self.address(parameters)])
+    }
+
+    fn write_key(&self, name: &str, key: &str) {
+        fs::write(self.sandbox.path(name), key).expect("writes");
+        fs::set_permissions(self.sandbox.path(name), PermissionsExt::from_mode(0o600))
+            .expect("chmod");
+    }
+
+    fn openssl(&self, line: &str) {
+        let mut command = child::command("openssl");
+        let ran = command
+            .args(line.split(' '))
+            .current_dir(self.sandbox.path(""))
+            .output();
+        let _ = CommandOutput::of(ran.expect("runs")).succeeded();
+    }
+
+    fn serve_files(&self, certificates: &[&str], key: &str) {
+        let read = |name: &&str| fs::read_to_string(self.sandbox.path(name)).expect("reads");
+        let (certificate, key) = (certificates.iter().map(read).collect(), read(&key));
+        self.server
+            .serve_tls(&Credentials { certificate, key }, &self.authority);
+    }
+}
+
+#[test]
+fn each_mode_connects_as_in_libpq() {
+    let lab = Lab::start(Version::Debian);
+    for parameters in [
+        "user=scram",
+        "user=scram sslmode=allow",
+        "user=unencrypted",
+        "user=scram sslmode=require channel_binding=require require_auth=scram-sha-256",
+        "user=scram sslmode=require ssl_max_protocol_version=TLSv1.2",
+        "host=other.test sslmode=verify-ca sslrootcert=ca.crt",
+        "host=a.DB.test sslmode=verify-full sslrootcert=ca.crt",
+        "sslmode=verify-full sslrootcert=ca.crt",
+    ] {
+        assert_eq!(lab.export(parameters).code, Some(0), "{parameters}");
+    }
+    let system = [("SSL_CERT_FILE", "ca.crt"), ("PGSSLROOTCERT", "system")];
+    let _ = lab.run(&system, &["export", &lab.address("")]).succeeded();
+
+    fs::write(lab.sandbox.path("other.crt"), Authority::new("ca").pem()).expect("writes");
+    for (parameters, cause) in [
+        ("user=scram sslmode=disable", "no pg_hba.conf entry"),
+        ("user=unencrypted sslmode=require", "no pg_hba.conf entry"),
+        ("sslmode=verify-full", "needs a root certificate"),
+        (
+            "sslmode=require sslrootcert=other.crt",
+            "not signed by a trusted",
+        ),
+        ("sslrootcert=system", "not signed by a trusted"),
+        ("sslrootcert=absent.crt sslmode=verify-ca", "absent.crt"),
+        (
+            "host=a.b.db.test sslmode=verify-full sslrootcert=ca.crt",
+            "it is for: *.db.test, 127.0.0.1",
+        ),
+        (
+            "host=db sslmode=verify-full sslrootcert=ca.crt",
+            "does not match the host",
+        ),
+        (
+            "channel_binding=require",
+            "channel_binding (PGCHANNELBINDING) is required",
+        ),
+        (
+            "user=cleartext require_auth=scram-sha-256",
+            "method of login: password",
+        ),
+        ("require_auth=!none", "method of login: none"),
+        ("sslcertmode=require", "no client certificate"),
+        ("gssencmode=require", "GSSAPI"),
+    ] {
+        lab.export(parameters).failed(1, cause);
+    }
+    let expired = lab.authority.issue_expired("127.0.0.1");
+    lab.server.serve_tls(&expired, &lab.authority);
+    lab.export("sslmode=verify-full sslrootcert=ca.crt")
+        .failed(1, "has expired");
+    assert_eq!(lab.sandbox.snapshot_cids().len(), 9);
+}
+
+#[test]
+fn security_settings_never_fall_back_to_clear_text() {
+    SERVER.create_database("no_tls");
+    let (url, sandbox) = (SERVER.tcp_url("no_tls"), Sandbox::new());
+    for (variable, value, cause) in [
+        ("PGSSLMODE", "require", "does not support TLS"),
+        ("PGREQUIRESSL", "1", "does not support TLS"),
+        ("PGSSLROOTCERT", "system", "does not support TLS"),
+        ("PGGSSENCMODE", "require", "GSSAPI"),
+        ("PGCHANNELBINDING", "require", "does not offer it"),
+        ("PGREQUIREAUTH", "scram-sha-256", "method of login: none"),
+    ] {
+        run_with(&sandbox, &[(variable, value)], &["export", &url]).failed(1, cause);
+    }
+    let peer = [("PGREQUIREPEER", "somebody")];
+    run_with(&sandbox, &peer, &["export", &SERVER.url("no_tls")]).failed(1, "names somebody");
+}
+
+#[test]
+fn takes_client_certificates_and_those_of_the_manual_of_postgres() {
+    let lab = Lab::start(Version::Debian);
+    let client = lab.authority.issue("certified", &[]);
+    fs::write(lab.sandbox.path("client.crt"), &client.certificate).expect("writes");
+    lab.write_key("client.key", &client.key);
+    lab.export("user=certified sslmode=require")
+        .failed(1, "requires a valid client certificate");
+    let certified = "user=certified sslmode=require sslcert=client.crt";
+    let _ = lab
+        .export(&format!(
+            "{certified} sslkey=client.key sslcertmode=require"
+        ))
+        .succeeded();
+    lab.openssl("pkcs8 -topk8 -in client.key -out locked.key -passout pass:sesame");
+    lab.export(&format!("{certified} sslkey=locked.key"))
+        .failed(1, "sslpassword");
+    let _ = lab
+        .export(&format!("{certified} sslkey=locked.key sslpassword=sesame"))
+        .succeeded();
+
+    // The certificate is its own authority, and has its name only in the subject.
+    let new = "-new -nodes -newkey ec -pkeyopt ec_paramgen_curve:P-256";
+    lab.openssl(&format!(
+        "req {new} -x509 -subj /CN=own.test -out own.crt -keyout own.key"
+    ));
+    lab.serve_files(&["own.crt"], "own.key");
+    let full = "user=scram sslmode=verify-full channel_binding=require";
+    let _ = lab
+        .export(&format!("{full} host=own.test sslrootcert=own.crt"))
+        .succeeded();
+    lab.export(&format!("{full} host=own.test sslrootcert=ca.crt"))
+        .failed(1, "not signed by a trusted");
+
+    // Without extensions, OpenSSL issues version 1. Such a certificate cannot issue another one.
+    for (name, issuer) in [("old", "own"), ("forged", "old")] {
+        lab.openssl(&format!(
+            "req {new} -subj /CN={name}.test -out {name}.csr -keyout {name}.key"
+        ));
+        lab.openssl(&format!(
+            "x509 -req -in {name}.csr -CA {issuer}.crt -CAkey {issuer}.key -out {name}.crt"
+        ));
+    }
+    lab.serve_files(&["old.crt"], "old.key");
+    let _ = lab
+        .export(&format!("{full} host=old.test sslrootcert=own.crt"))
+        .succeeded();
+    lab.export(&format!("{full} host=own.test sslrootcert=own.crt"))
+        .failed(1, "it is for: old.test");
+    lab.serve_files(&["forged.crt", "old.crt"], "forged.key");
+    lab.export(&format!("{full} host=forged.test sslrootcert=own.crt"))
+        .failed(1, "not signed by a trusted");
+}
+
+#[test]
+fn exports_and_restores_version_18_over_direct_tls() {
+    let lab = Lab::start(Version::Newest);
+    let url = lab.server.url("shop");
+    lab.server.psql(
+        &url,
+        "CREATE TABLE virtual (a int NOT NULL, b int GENERATED ALWAYS AS (a * 2)); INSERT INTO virtual VALUES (4);
+         GRANT SELECT ON virtual TO scram; ALTER ROLE scram SET transaction_timeout = '1min'",
+    );
+    let secure = "user=scram sslmode=verify-full sslrootcert=ca.crt sslnegotiation=direct";
+    let _ = lab.export(secure).succeeded();
+    let copy = lab.server.create_database_with("copy", "OWNER scram");
+    let into = lab.address(&format!("{secure} dbname=copy"));
+    let _ = lab
+        .run(&[], &["import", "latest", "--into", &into])
+        .succeeded();
+    let rows = "SELECT (SELECT sum(a) FROM t), (SELECT b FROM virtual)";
+    assert_eq!(lab.server.psql(&copy, rows), "1250025000|8\n");
+}
