@@ -27,6 +27,7 @@ mod run;
 mod selection;
 mod signals;
 mod souverain;
+mod sqlite;
 mod targets;
 mod transcripts;
 mod usage;

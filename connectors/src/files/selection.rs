@@ -3,9 +3,11 @@
 use std::{
     collections::BTreeSet,
     ffi::OsStr,
-    fs,
-    io::{self, Read},
-    os::{fd::OwnedFd, unix::ffi::OsStrExt},
+    fs, io,
+    os::{
+        fd::OwnedFd,
+        unix::{ffi::OsStrExt, fs::FileExt},
+    },
     path::{self, Path},
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
@@ -14,6 +16,8 @@ use ignore::gitignore::{Gitignore, GitignoreBuilder};
 use protocol::selection::Selection;
 use rustix::fs::{Mode, OFlags, openat};
 use snapshot::source::SourceError;
+
+use crate::sqlite::locks::GuardedFile;
 
 /// Name of the file that marks a cache, and its first bytes: <https://bford.info/cachedir/>.
 const CACHE_TAG: &str = "CACHEDIR.TAG";
@@ -312,7 +316,7 @@ fn is_cache(directory: &OwnedFd) -> bool {
         return false;
     };
     let mut start = [0; CACHE_SIGNATURE.len()];
-    fs::File::from(tag).read_exact(&mut start).is_ok() && start == CACHE_SIGNATURE
+    GuardedFile::from(tag).read_exact_at(&mut start, 0).is_ok() && start == CACHE_SIGNATURE
 }
 
 #[cfg(test)]

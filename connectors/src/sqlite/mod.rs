@@ -4,7 +4,9 @@
 //! [`real`].
 
 pub mod compare;
+mod connection;
 pub mod literal;
+pub(crate) mod locks;
 pub mod real;
 pub mod restore;
 pub mod script;
@@ -14,7 +16,7 @@ pub mod table;
 use std::{ffi::OsStr, os::unix::ffi::OsStrExt, path::Path, time::Duration};
 
 use protocol::manifest::Engine;
-use rusqlite::{Connection, ErrorCode, OpenFlags, config::DbConfig, ffi};
+use rusqlite::{Connection, ErrorCode, ffi};
 
 use crate::Connector;
 
@@ -44,27 +46,6 @@ pub const SQL_LEN_MAX: usize = 1_000_000_000;
 
 /// Timeout for locks of other processes.
 pub(crate) const LOCK_WAIT: Duration = Duration::from_secs(5);
-
-/// Opens a database read-only, and checks that it is a SQLite database.
-pub(crate) fn connect_read_only(path: &Path, wait: Duration) -> rusqlite::Result<Connection> {
-    let connection = connect(path, OpenFlags::SQLITE_OPEN_READ_ONLY)?;
-    connection.busy_timeout(wait)?;
-    connection.set_db_config(DbConfig::SQLITE_DBCONFIG_DEFENSIVE, true)?;
-    connection.query_row("SELECT count(*) FROM sqlite_master", [], |_| Ok(()))?;
-    Ok(connection)
-}
-
-/// Opens a database with an untrusted schema.
-pub(crate) fn connect(path: &Path, flags: OpenFlags) -> rusqlite::Result<Connection> {
-    // Make the path absolute: SQLite would take a relative path that begins with `file:` for a URI.
-    let path =
-        std::path::absolute(path).map_err(|_| rusqlite::Error::InvalidPath(path.to_owned()))?;
-    let connection = Connection::open_with_flags(path, flags | OpenFlags::SQLITE_OPEN_NO_MUTEX)?;
-    connection.busy_timeout(LOCK_WAIT)?;
-    connection.set_db_config(DbConfig::SQLITE_DBCONFIG_TRUSTED_SCHEMA, false)?;
-    connection.execute_batch("PRAGMA mmap_size=0; PRAGMA cell_size_check=ON")?;
-    Ok(connection)
-}
 
 /// Returns the message of a SQLite error, without the SQL statement.
 pub(crate) fn message(error: &rusqlite::Error) -> String {
@@ -97,6 +78,9 @@ pub(crate) fn hint(error: &rusqlite::Error) -> Option<String> {
         ) => {
             "run as a user who may read the database and write to its directory, where WAL mode keeps files; \
              or copy it with its FILE-wal to another directory and export the copy"
+        }
+        (ErrorCode::FileLockingProtocolFailed, _) => {
+            "pass the path by which the application opens the database, not a hard link or a mount of the file alone"
         }
         (ErrorCode::ReadOnly, _) => "run as a user who may write to the database and its directory",
         (ErrorCode::NotADatabase, _) => {
@@ -198,6 +182,7 @@ mod tests {
             (ffi::SQLITE_READONLY_DIRECTORY, "FILE-wal"),
             (ffi::SQLITE_CANTOPEN, "FILE-wal"),
             (ffi::SQLITE_READONLY, "may write"),
+            (ffi::SQLITE_PROTOCOL, "hard link"),
             (ffi::SQLITE_NOTADB, "without `sqlite:`"),
             (ffi::SQLITE_CORRUPT, ".recover"),
             (ffi::SQLITE_FULL, "make room"),

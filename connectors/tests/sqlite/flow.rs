@@ -64,7 +64,17 @@ pub(crate) fn export_while(
     path: &Path,
     meanwhile: impl FnOnce() + Send + 'static,
 ) -> Result<Exported, SourceError> {
-    let mut source = SqliteSource::open(path, 0)?;
+    read_while(&mut SqliteSource::open(path, 0)?, meanwhile)
+}
+
+pub(crate) fn read_source(source: &mut dyn Source) -> Result<Exported, SourceError> {
+    read_while(source, || ())
+}
+
+fn read_while(
+    source: &mut dyn Source,
+    meanwhile: impl FnOnce() + Send + 'static,
+) -> Result<Exported, SourceError> {
     let (sender, receiver) = crossbeam_channel::bounded::<Message>(1);
     let gatherer = std::thread::spawn(move || {
         let mut streams = Vec::new();
@@ -86,9 +96,8 @@ pub(crate) fn export_while(
                     let meta = meta(&end, &chunks, std::mem::take(&mut rows));
                     streams.push(Stream { meta, chunks });
                 }
-                Body::Reused(_) | Body::ReusedChunk(_) | Body::UnitEnd(_) => {
-                    panic!("no units here")
-                }
+                Body::UnitEnd(_) => {}
+                Body::Reused(_) | Body::ReusedChunk(_) => panic!("nothing is looked up"),
             }
         }
         streams

@@ -3,6 +3,7 @@
 mod flow;
 mod hostile;
 mod lacking;
+mod locks;
 mod places;
 mod torture;
 mod values;

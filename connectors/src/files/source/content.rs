@@ -4,7 +4,8 @@ use std::{
     fs::File,
     io,
     ops::Range,
-    os::{fd::OwnedFd, unix::fs::FileExt},
+    os::{fd::AsFd, unix::fs::FileExt},
+    sync::Arc,
 };
 
 use rustix::{
@@ -20,7 +21,10 @@ use super::{
     walk::{Entry, Meta},
     warnings::Warnings,
 };
-use crate::files::archive::{EXTENTS_MAX, Extent};
+use crate::{
+    files::archive::{EXTENTS_MAX, Extent},
+    sqlite::locks::GuardedFile,
+};
 
 /// Minimum size in bytes of a large file. Large files are not read into memory, and each is its own unit.
 pub(super) const LARGE_SIZE_MIN: u64 = 1 << 20;
@@ -43,7 +47,8 @@ const IMAGE_TYPES: [u64; 6] = [
 
 /// Open file.
 pub(super) struct OpenFile {
-    pub(super) fd: OwnedFd,
+    /// Never duplicate the descriptor: closing the duplicate would bypass the guard.
+    pub(super) fd: Arc<GuardedFile>,
     pub(super) meta: Meta,
     /// Continuous data between the holes.
     pub(super) extents: Vec<Extent>,
@@ -57,15 +62,15 @@ pub(super) fn open(root: &mut Root, entry: &Entry) -> io::Result<Option<OpenFile
         .parent(&entry.path)
         .and_then(|(dir, name)| Ok(fs::openat(&*dir, name, flags, Mode::empty())?));
     match opened {
-        Ok(fd) => OpenFile::new(fd).map(Some),
+        Ok(fd) => OpenFile::new(Arc::new(fd.into())).map(Some),
         Err(cause) if cause.kind() == io::ErrorKind::NotFound => Ok(None),
         Err(cause) => Err(cause),
     }
 }
 
 impl OpenFile {
-    fn new(fd: OwnedFd) -> io::Result<Self> {
-        let meta = Meta::of(&fs::fstat(&fd)?);
+    fn new(fd: Arc<GuardedFile>) -> io::Result<Self> {
+        let meta = Meta::of(&fs::fstat(&**fd)?);
         if meta.file_type() != FileType::RegularFile {
             return Err(io::Error::other("it is no longer a file"));
         }
@@ -75,7 +80,7 @@ impl OpenFile {
 
     /// Reads the metadata and extents of the file again.
     pub(super) fn refresh(&self) -> io::Result<Self> {
-        Self::new(self.fd.try_clone()?)
+        Self::new(self.fd.clone())
     }
 
     pub(super) fn is_sparse(&self) -> bool {
@@ -90,20 +95,20 @@ impl OpenFile {
 
 /// Returns true if a file is in a file system image. The creator of an image chooses all of its times, so
 /// another image at the same path can have other content with the same metadata.
-pub(super) fn is_in_image(fd: &OwnedFd) -> bool {
+pub(super) fn is_in_image(fd: &File) -> bool {
     fs::fstatfs(fd).is_ok_and(|found| {
         u64::try_from(found.f_type).is_ok_and(|found| IMAGE_TYPES.contains(&found))
     })
 }
 
 /// Returns true if a file begins like an SQLite database.
-pub(super) fn is_sqlite(fd: &OwnedFd) -> bool {
+pub(super) fn is_sqlite(fd: &File) -> bool {
     let mut start = [0; SQLITE_MAGIC.len()];
     rustix::io::pread(fd, &mut start, 0).is_ok() && start == *SQLITE_MAGIC
 }
 
 /// Returns the data between the holes of a file.
-fn extents(fd: &OwnedFd, meta: &Meta) -> Vec<Extent> {
+fn extents(fd: &File, meta: &Meta) -> Vec<Extent> {
     let size = meta.size;
     let mut extents = Vec::new();
     let mut at = 0;
@@ -237,15 +242,9 @@ fn copy_extents(
     mut hasher: Option<&mut blake3::Hasher>,
 ) -> Result<CopyResult, Stopped> {
     let mut left = extents.iter().map(|extent| extent.len).sum();
-    let file = match opened.fd.try_clone() {
-        Ok(fd) => File::from(fd),
-        Err(cause) => {
-            zeros(left, sink, hasher)?;
-            return Ok(CopyResult::Failed(cause, 0));
-        }
-    };
+    let file: &File = &opened.fd;
     if opened.meta.size >= LARGE_SIZE_MIN {
-        let _only_faster = fs::fadvise(&file, 0, None, Advice::Sequential);
+        let _only_faster = fs::fadvise(file, 0, None, Advice::Sequential);
     }
     let mut short = None;
     for extent in extents {
@@ -273,7 +272,7 @@ fn copy_extents(
             left -= len as u64;
         }
     }
-    Ok(compare(opened, &file, short))
+    Ok(compare(opened, file, short))
 }
 
 fn zeros(
@@ -330,7 +329,7 @@ fn compare(opened: &OpenFile, file: &File, short: Option<u64>) -> CopyResult {
 
 /// Returns the extended attributes that are portable to other machines.
 pub(super) fn xattrs(
-    fd: &OwnedFd,
+    fd: &impl AsFd,
     path: &[u8],
     warnings: &mut Warnings,
 ) -> Vec<(Vec<u8>, Vec<u8>)> {

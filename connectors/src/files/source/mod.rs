@@ -465,7 +465,7 @@ impl<'a> Archiver<'a> {
     }
 
     fn write_file_header(&mut self, entry: &Entry, opened: &OpenFile) -> Result<(), SourceError> {
-        let xattrs = content::xattrs(&opened.fd, &entry.path, &mut self.warnings);
+        let xattrs = content::xattrs(&**opened.fd, &entry.path, &mut self.warnings);
         let sparse = opened.is_sparse().then_some(Sparse {
             extents: &opened.extents,
             real_size: opened.meta.size,

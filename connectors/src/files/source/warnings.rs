@@ -45,7 +45,7 @@ impl Warnings {
         let name = String::from_utf8_lossy(split(path).1);
         let what = format!(
             "is a SQLite database with further data in {name}{ending}: export it as `sqlite:PATH` to \
-             get a consistent copy"
+             get a consistent copy, and leave out its files with `--exclude`"
         );
         self.add(path, &what);
     }

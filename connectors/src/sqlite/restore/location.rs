@@ -2,14 +2,13 @@
 
 use snapshot::target::Deletion;
 use std::{
-    ffi::OsString,
     fs::{self, File, Permissions},
     io,
     os::unix::fs::PermissionsExt,
     path::{Path, PathBuf},
 };
 
-use rusqlite::{Connection, ErrorCode, OpenFlags, config::DbConfig};
+use rusqlite::{ErrorCode, OpenFlags, config::DbConfig};
 use snapshot::{
     disk::{deletion::refuse_home, parents::CreatedParents, staging::StagingDirectory},
     target::{Existing, TargetError},
@@ -17,7 +16,11 @@ use snapshot::{
 use tempfile::TempPath;
 
 use super::{error::failed, size::pragma};
-use crate::sqlite::{LOCK_WAIT, connect, connect_read_only};
+use crate::sqlite::{
+    LOCK_WAIT,
+    connection::{FileConnection, connect, connect_read_only},
+    locks::side_file,
+};
 
 /// Suffixes of the files that SQLite keeps next to a database. Leftover files of another database would
 /// corrupt the new one.
@@ -60,7 +63,7 @@ impl DatabaseLocation {
     pub(super) fn check(
         path: &Path,
         existing: Existing,
-    ) -> Result<Option<(Self, Connection)>, TargetError> {
+    ) -> Result<Option<(Self, FileConnection)>, TargetError> {
         let (path, found) = Self::check_existing(path, existing)?;
         CreatedParents::check(directory(&path)).map_err(|cause| cannot_write(&path, cause))?;
         if (found, existing) != (ExistingFile::Database, Existing::Merge) {
@@ -117,7 +120,7 @@ impl DatabaseLocation {
     pub(super) fn prepare(
         path: &Path,
         existing: Existing,
-    ) -> Result<(Self, Connection), TargetError> {
+    ) -> Result<(Self, FileConnection), TargetError> {
         let (path, found) = Self::check_existing(path, existing)?;
         if (found, existing) == (ExistingFile::Database, Existing::Merge) {
             let connection = open(&path).and_then(|connection| {
@@ -268,7 +271,7 @@ impl ExistingFile {
 }
 
 /// Opens a database for loading, with triggers and foreign keys disabled.
-fn open(path: &Path) -> rusqlite::Result<Connection> {
+fn open(path: &Path) -> rusqlite::Result<FileConnection> {
     let connection = connect(path, OpenFlags::SQLITE_OPEN_READ_WRITE)?;
     for off in [
         DbConfig::SQLITE_DBCONFIG_ENABLE_FKEY,
@@ -283,7 +286,7 @@ fn open(path: &Path) -> rusqlite::Result<Connection> {
 }
 
 /// Locks a database exclusively, and merges its journal files into the main file.
-fn lock_exclusively(path: &Path) -> rusqlite::Result<Connection> {
+fn lock_exclusively(path: &Path) -> rusqlite::Result<FileConnection> {
     let connection = connect(path, OpenFlags::SQLITE_OPEN_READ_WRITE)?;
     connection.query_row("PRAGMA journal_mode=DELETE", [], |_| Ok(()))?;
     connection.execute_batch("BEGIN EXCLUSIVE")?;
@@ -296,11 +299,7 @@ fn remove_side_files(path: &Path) -> io::Result<()> {
 
 /// Returns the existing files that SQLite would treat as part of the database.
 fn side_files(path: &Path) -> impl Iterator<Item = PathBuf> {
-    let names = SIDE_FILE_SUFFIXES.map(|suffix| {
-        let mut name = OsString::from(path);
-        name.push(suffix);
-        PathBuf::from(name)
-    });
+    let names = SIDE_FILE_SUFFIXES.map(|suffix| side_file(path, suffix));
     let exists = |file: &PathBuf| file.symlink_metadata().is_ok();
     names.into_iter().filter(exists)
 }

@@ -30,7 +30,7 @@ use snapshot::{
     target::{Content, Existing, ImportOptions, SpaceNeeded, StreamReport, Target, TargetError},
 };
 
-use crate::sqlite::Encoding;
+use crate::sqlite::{Encoding, connection::FileConnection};
 
 /// SQLite database to import into.
 #[derive(Debug)]
@@ -148,7 +148,7 @@ impl Target for SqliteTarget {
 /// Running import. The order of the fields matters: the connection must be dropped before the file.
 #[derive(Debug)]
 struct DatabaseImport {
-    connection: Connection,
+    connection: FileConnection,
     scratch: Option<Connection>,
     location: DatabaseLocation,
     options: ImportOptions,
@@ -170,7 +170,7 @@ struct DatabaseImport {
 impl DatabaseImport {
     fn new(
         location: DatabaseLocation,
-        connection: Connection,
+        connection: FileConnection,
         options: ImportOptions,
     ) -> Result<Self, TargetError> {
         Ok(Self {
@@ -228,9 +228,7 @@ impl DatabaseImport {
                 .query_row("PRAGMA main.journal_mode=WAL", [], |_| Ok(()))
                 .map_err(&failed)?;
         }
-        self.connection
-            .close()
-            .map_err(|(_, cause)| failed(cause))?;
+        self.connection.close().map_err(failed)?;
         self.location.publish()
     }
 }

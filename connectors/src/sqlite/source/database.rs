@@ -2,14 +2,14 @@
 
 use snapshot::source::SourceError;
 
-use super::{SqliteSource, database, rows};
+use super::{SqliteSource, database, reader::Reader, rows};
 use crate::{
     database::{Database, Description, LineVisitor, Scan},
     sqlite::{Encoding, quoted},
 };
 
 pub(super) struct SqliteDatabase {
-    pub(super) source: SqliteSource,
+    pub(super) reader: Reader,
     encoding: Encoding,
     pub(super) description: Description,
 }
@@ -17,17 +17,16 @@ pub(super) struct SqliteDatabase {
 impl SqliteSource {
     /// Begins a transaction, and reads the schema.
     pub(crate) fn into_database(self) -> Result<Box<dyn Database>, SourceError> {
-        self.begin()?;
-        Ok(Box::new(SqliteDatabase::new(self)?))
+        Ok(Box::new(SqliteDatabase::new(Reader::begin(self)?)?))
     }
 }
 
 impl SqliteDatabase {
-    /// Reads the schema. Needs a transaction.
-    pub(super) fn new(source: SqliteSource) -> Result<Self, SourceError> {
-        let (description, encoding) = source.describe()?;
+    /// Reads the schema.
+    pub(super) fn new(reader: Reader) -> Result<Self, SourceError> {
+        let (description, encoding) = reader.describe()?;
         Ok(Self {
-            source,
+            reader,
             encoding,
             description,
         })
@@ -45,14 +44,15 @@ impl Database for SqliteDatabase {
         visit: &mut LineVisitor<'_>,
     ) -> Result<(), SourceError> {
         let table = self.description.tables[scan.table].in_sqlite();
-        rows::visit(
-            &self.source.connection,
+        let read = rows::visit(
+            &self.reader.connection,
             &table,
             self.encoding,
             scan.columns,
             visit,
         )
-        .map_err(|error| error.of(&self.source.path, &table.name))
+        .map_err(|error| error.of(&self.reader.source.path, &table.name));
+        self.reader.checked(read)
     }
 
     fn evaluate(
@@ -68,18 +68,15 @@ impl Database for SqliteDatabase {
             quoted(name)
         );
         let mut evaluate = || {
-            let mut select = self.source.connection.prepare(&sql)?;
+            let mut select = self.reader.connection.prepare(&sql)?;
             let mut rows = select.query([])?;
             while let Some(row) = rows.next()? {
                 visit(row.get(0)?);
             }
             Ok(())
         };
-        Some(evaluate().map_err(|cause| {
-            database(
-                format!("cannot evaluate the condition for table {name}"),
-                cause,
-            )
-        }))
+        let what = format!("cannot evaluate the condition for table {name}");
+        let evaluated = evaluate().map_err(|cause| database(what, cause));
+        Some(self.reader.checked(evaluated))
     }
 }

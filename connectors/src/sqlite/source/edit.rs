@@ -5,10 +5,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use rusqlite::{Connection, OpenFlags, params_from_iter, types::Value as SqlValue};
 use snapshot::source::SourceError;
 
-use super::{Object, SqliteSource, database, database::SqliteDatabase, module};
+use super::{
+    SqliteSource, database,
+    database::SqliteDatabase,
+    reader::Reader,
+    schema::{Object, module},
+};
 use crate::{
     database::{Edit, EditableDatabase, TableDescription, Value, ValueKind},
-    sqlite::{connect, message, quoted, table::ROWID_NAMES},
+    sqlite::{connection::connect, message, quoted, table::ROWID_NAMES},
 };
 
 /// Foreign keys are off, so that no cascade changes other rows than those of the edits.
@@ -19,19 +24,20 @@ const BEGIN: &str =
 const SAMPLES: &str = "sqlite_stat4";
 
 impl SqliteSource {
-    /// Opens the database again for writing, locks it, and reads the schema.
-    pub(crate) fn into_editable(mut self) -> Result<Box<dyn EditableDatabase>, SourceError> {
+    /// Opens the database for writing, locks it, and reads the schema.
+    pub(crate) fn into_editable(self) -> Result<Box<dyn EditableDatabase>, SourceError> {
         let failed = |cause| database(format!("cannot change {}", self.path.display()), cause);
         let connection = connect(&self.path, OpenFlags::SQLITE_OPEN_READ_WRITE).map_err(failed)?;
         connection.execute_batch(BEGIN).map_err(failed)?;
-        self.connection = connection;
-        Ok(Box::new(SqliteDatabase::new(self)?))
+        self.check_roots(&connection)?;
+        let reader = Reader::of_writer(self, connection);
+        Ok(Box::new(SqliteDatabase::new(reader)?))
     }
 }
 
 impl EditableDatabase for SqliteDatabase {
     fn edit(&mut self, edits: &[Edit]) -> Result<(), SourceError> {
-        let (connection, tables) = (&self.source.connection, &self.description.tables);
+        let (connection, tables) = (&self.reader.connection, &self.description.tables);
         let failed = |table: usize| {
             move |cause| database(format!("cannot change table {}", tables[table].name), cause)
         };
@@ -57,7 +63,7 @@ impl EditableDatabase for SqliteDatabase {
     }
 
     fn commit(self: Box<Self>) -> Result<Vec<String>, SourceError> {
-        let (connection, path) = (&self.source.connection, self.source.path.display());
+        let (connection, path) = (&self.reader.connection, self.reader.source.path.display());
         let committed =
             merge_text_indexes(connection).and_then(|()| connection.execute_batch("COMMIT"));
         committed.map_err(|cause| database(format!("cannot change {path}"), cause))?;

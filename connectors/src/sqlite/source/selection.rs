@@ -9,7 +9,7 @@ use protocol::manifest::{ForeignKey, TableKeys};
 use rusqlite::Connection;
 use snapshot::source::SourceError;
 
-use super::Object;
+use super::schema::Object;
 use crate::tables::TableRules;
 
 /// Tables that an export leaves out.

@@ -280,7 +280,7 @@ fn warns_of_databases_whose_data_is_in_a_side_file() {
     let warning = |name: &str, ending: &str| {
         format!(
             "./{name} is a SQLite database with further data in {name}{ending}: export it as `sqlite:PATH` to \
-             get a consistent copy"
+             get a consistent copy, and leave out its files with `--exclude`"
         )
     };
     let in_wal = warning("wal.sqlite", "-wal");
