@@ -143,3 +143,47 @@ fn exports_are_consistent_with_a_live_writer() {
         assert_eq!(text(&live, BALANCE), "2000 rows, 0");
     }
 }
+
+#[test]
+fn all_commands_take_a_collation_of_the_application() {
+    let sandbox = shop("DELETE");
+    execute(
+        &sandbox,
+        "DROP TABLE debits; DROP TABLE credits;
+        CREATE TABLE labels (name TEXT PRIMARY KEY COLLATE NOCASE, tenant REFERENCES tenants) WITHOUT ROWID;
+        INSERT INTO labels VALUES ('a', 1), ('B', 1);
+        PRAGMA writable_schema=ON; UPDATE sqlite_master SET sql = replace(sql, 'NOCASE', 'appcase')",
+    );
+    let rules = "tables.tenants = { id = 'keep' }\ntables.labels = { name = 'keep' }";
+    fs::write(sandbox.path("rules.toml"), rules).expect("writes");
+    run(&sandbox, "plan add nightly sqlite:app/shop.db");
+    run(&sandbox, "run nightly");
+    for (number, command) in [
+        "export sqlite:app/shop.db",
+        "export sqlite:app/shop.db --tenant tenants.id=1",
+        "anonymize sqlite:app/shop.db --rules rules.toml",
+    ]
+    .into_iter()
+    .enumerate()
+    {
+        let made = run(&sandbox, command).stdout;
+        let cid = made.trim();
+        for restore in ["import", "migrate"] {
+            let file = format!("{restore}{number}.db");
+            let said = run(&sandbox, &format!("{restore} {cid} --quiet --into {file}")).stderr;
+            assert!(
+                said.contains("(appcase): run `REINDEX`"),
+                "{command}: {said}"
+            );
+            let copy = Connection::open(sandbox.path(&file)).expect("opens");
+            let schema = text(&copy, "SELECT sql FROM sqlite_master WHERE name = 'labels'");
+            assert!(schema.contains("COLLATE appcase,"), "{schema}");
+        }
+        let rows = run(&sandbox, &format!("dump {cid} labels --format csv")).stdout;
+        assert_eq!(Vec::from_iter(rows.lines()), ["name,tenant", "a,1", "B,1"]);
+        run(
+            &sandbox,
+            &format!("drill {cid} -i home/identity.txt --against sqlite:app/shop.db"),
+        );
+    }
+}

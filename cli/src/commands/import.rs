@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, ffi::OsString, fs, path::PathBuf};
 
 use cid::Cid;
-use protocol::manifest::StreamKind;
+use protocol::manifest::{Engine, StreamKind};
 use serde::Serialize;
 use snapshot::{
     blocks::Blocks,
@@ -350,7 +350,11 @@ pub(super) fn print_restored(
             );
             print("restored", &restored, text)?;
             for note in &stream.notes {
-                context.ui.note(Printable(note));
+                // A note about SQLite asks for a `REINDEX`, which `--quiet` must not hide.
+                match source.engine == Engine::SQLITE {
+                    true => context.ui.warn(Printable(note))?,
+                    false => context.ui.note(Printable(note)),
+                }
             }
             for reason in &stream.skipped {
                 // The reason already names the file.

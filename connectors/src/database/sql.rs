@@ -5,7 +5,10 @@ use std::ops::Range;
 use super::RowSyntax;
 use crate::{
     postgres,
-    sqlite::script::{self, Kind},
+    sqlite::{
+        collation,
+        script::{self, Kind},
+    },
 };
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -72,6 +75,8 @@ pub fn tokens(syntax: RowSyntax, sql: &str, within: Range<usize>) -> Vec<Token> 
         let rest = &sql[at..within.end];
         let special = if syntax == RowSyntax::Copy {
             postgres_token(rest)
+        } else if found.last().is_some_and(|last: &Token| last.is("COLLATE")) {
+            marked_collation(rest)
         } else {
             None
         };
@@ -104,6 +109,13 @@ fn postgres_token(sql: &str) -> Option<FirstToken> {
         body.to_owned(),
         body.len() + 2 * tag.len(),
     ))
+}
+
+/// Returns the name of a collation if a script for SQLite has a mark in its place. Edits must not take the mark for a comment.
+fn marked_collation(sql: &str) -> Option<FirstToken> {
+    let (name, len) = collation::parse_mark(sql)?;
+    let (kind, text, _) = common_token(name);
+    Some((kind, text, len))
 }
 
 fn common_token(sql: &str) -> FirstToken {

@@ -5,7 +5,7 @@ use std::path::Path;
 use rusqlite::{Connection, types::ValueRef};
 use snapshot::source::SourceError;
 
-use crate::sqlite::{Encoding, LOCK_WAIT, quoted, source::open_read_only};
+use crate::sqlite::{Encoding, LOCK_WAIT, collation::StandIns, quoted, source::open_read_only};
 
 /// Settings that count as content.
 const SETTINGS: [&str; 5] = [
@@ -33,6 +33,7 @@ pub fn content_hash(path: &Path) -> Result<blake3::Hash, SourceError> {
 
 fn hash(connection: &Connection) -> rusqlite::Result<blake3::Hash> {
     connection.execute_batch("BEGIN")?;
+    StandIns::for_schema(connection)?;
     let mut hasher = blake3::Hasher::new();
     for setting in SETTINGS {
         hash_query(connection, &mut hasher, &format!("PRAGMA main.{setting}"))?;

@@ -3,6 +3,7 @@
 //! A script has one line per row. All SQLite versions read the same bytes back from it: see [`literal`] and
 //! [`real`].
 
+pub(crate) mod collation;
 pub mod compare;
 mod connection;
 pub mod literal;

@@ -1,5 +1,6 @@
 //! SQLite as source and target, compared with the `sqlite3` program.
 
+mod collations;
 mod flow;
 mod hostile;
 mod lacking;

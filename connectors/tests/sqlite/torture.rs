@@ -240,29 +240,3 @@ fn large_values_round_trip() {
     crate::flow::load_with_stock_client(&exported.script(), &stock);
     assert_eq!(hash(&stock), hash(&path));
 }
-
-#[test]
-fn a_missing_collation_costs_the_index_only() {
-    let directory = tempfile::tempdir().expect("a directory");
-    let path = directory.path().join("a.db");
-    let connection = database(&path, "CREATE TABLE t(a)");
-    connection
-        .execute_batch(
-            "INSERT INTO t VALUES('x');
-             CREATE INDEX plain ON t(a);
-             PRAGMA writable_schema=ON;
-             UPDATE sqlite_master SET sql='CREATE INDEX plain ON t(a COLLATE klingon)' WHERE name='plain';",
-        )
-        .expect("sound SQL");
-    drop(connection);
-    let exported = export(&path);
-    assert!(exported.meta.warnings[0].contains("klingon"));
-    let copy = directory.path().join("copy.db");
-    let reports = import(&exported, &copy, Default::default()).expect("the rows arrive");
-    let skipped = &reports.last().expect("some").skipped;
-    assert!(skipped[0].contains("index plain"), "{skipped:?}");
-    let rows: i64 = Connection::open(copy)
-        .and_then(|c| c.query_row("SELECT count(*) FROM t", [], |row| row.get(0)))
-        .expect("a database");
-    assert_eq!(rows, 1);
-}

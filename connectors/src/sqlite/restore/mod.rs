@@ -4,10 +4,12 @@
 //! No SQL of a snapshot runs unchecked. Rows are parsed as literals and bound to a prepared statement. Other
 //! statements only run if they define a schema, and an SQLite authorizer checks each of their actions.
 //!
-//! Objects that need a function or collation of the original application are left out and reported; for a
-//! table, this includes its rows. If only some tables are imported, their indexes are created too, but no
-//! triggers and views, which could refer to missing tables.
+//! Objects that need a function of the original application are left out and reported; for a table, this
+//! includes its rows. Its collations get stand-ins. If only some tables are imported, their indexes are
+//! created too, but no triggers and views, which could refer to missing tables.
 
+mod collations;
+mod edits;
 mod error;
 mod location;
 pub(crate) mod rows;
@@ -30,7 +32,7 @@ use snapshot::{
     target::{Content, Existing, ImportOptions, SpaceNeeded, StreamReport, Target, TargetError},
 };
 
-use crate::sqlite::{Encoding, connection::FileConnection};
+use crate::sqlite::{Encoding, collation::StandIns, connection::FileConnection};
 
 /// SQLite database to import into.
 #[derive(Debug)]
@@ -165,6 +167,10 @@ struct DatabaseImport {
     missing_tables: BTreeSet<String>,
     /// True if other schema objects were left out.
     has_missing_objects: bool,
+    stand_ins: StandIns,
+    /// Tables that got rows.
+    filled_tables: Vec<String>,
+    has_asked_for_reindex: bool,
 }
 
 impl DatabaseImport {
@@ -176,6 +182,7 @@ impl DatabaseImport {
         Ok(Self {
             size: SizeLimits::begin(&connection, options.is_trusted)
                 .map_err(failed(location.path()))?,
+            stand_ins: StandIns::for_schema(&connection).map_err(failed(location.path()))?,
             connection,
             options,
             location,
@@ -187,6 +194,8 @@ impl DatabaseImport {
             existing_tables: BTreeSet::new(),
             missing_tables: BTreeSet::new(),
             has_missing_objects: false,
+            filled_tables: Vec::new(),
+            has_asked_for_reindex: false,
         })
     }
 

@@ -56,13 +56,20 @@ impl DatabaseImport {
             let emptied = self.connection.execute_batch("DELETE FROM sqlite_sequence");
             emptied.map_err(self.failed())?;
         }
-        // Rows of the source can violate its own checks, but not those of an existing table.
+        // Rows of the source can violate its own checks, but not those of an existing table. With a stand-in for a collation,
+        // a check could refuse valid rows.
         let is_existing = self
             .existing_tables
             .contains(&meta.name.to_ascii_lowercase());
-        let ignores_checks = if is_existing { "OFF" } else { "ON" };
+        let checks = is_existing && !self.has_own_collation(&meta.name)?;
+        let ignores_checks = if checks { "OFF" } else { "ON" };
         self.set(&format!("ignore_check_constraints={ignores_checks}"))?;
-        let report = self.insert_all(meta, &table, content)?;
+        let mut report = self.insert_all(meta, &table, content)?;
+        if report.rows > 0 {
+            // Keys are complete now. Other indexes follow after all rows.
+            report.notes.extend(self.ask_for_reindex(&meta.name)?);
+            self.filled_tables.push(meta.name.clone());
+        }
         if meta.name == SEQUENCE && self.is_merge() {
             let newest = "DELETE FROM sqlite_sequence WHERE rowid NOT IN \
                           (SELECT max(rowid) FROM sqlite_sequence GROUP BY name)";

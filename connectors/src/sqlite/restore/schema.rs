@@ -9,14 +9,15 @@ use snapshot::target::{Content, StreamReport, TargetError};
 
 use super::{
     DatabaseImport,
+    edits::{TextFix, VirtualTable},
     error::hostile,
     size::{SCHEMA_GROWTH, limit_programs},
 };
 use crate::sqlite::{
     Encoding,
-    literal::{self, Value},
+    collation::{ASK_FOR_REINDEX, RESTORE_NAMES, StandIns, unmark},
     message, quoted,
-    script::{StatementError, creates_virtual, is_equivalent, parse_create, read_statement},
+    script::{StatementError, is_equivalent, parse_create, read_statement},
     table::Table,
 };
 
@@ -30,8 +31,6 @@ const FORBIDDEN_FUNCTIONS: [&str; 5] = [
     "edit",
     "fts3_tokenizer",
 ];
-/// Errors of statements that need an extension of the original application.
-const MISSING_EXTENSION: [&str; 2] = ["no such collation sequence", "no such function"];
 
 impl DatabaseImport {
     /// Runs the statements before or after the rows.
@@ -59,6 +58,9 @@ impl DatabaseImport {
         if meta.kind == StreamKind::After && self.has_lost_rows {
             report.skipped.extend(self.dangling_references()?);
         }
+        for table in std::mem::take(&mut self.filled_tables) {
+            report.notes.extend(self.ask_for_reindex(&table)?);
+        }
         Ok(report)
     }
 
@@ -73,7 +75,9 @@ impl DatabaseImport {
         } else if statement == "BEGIN;" {
             self.begin_transaction()?;
         } else if parse_create(statement).is_some() {
-            return self.create(meta, statement);
+            return self.create(meta, &unmark(statement));
+        } else if [RESTORE_NAMES, ASK_FOR_REINDEX].contains(&statement) {
+            // Only `sqlite3` needs these.
         } else if let Some(literals) = statement.strip_prefix(&Table::schema().prefix()) {
             let object = VirtualTable::parse(literals, self.encoding)
                 .ok_or_else(|| hostile(&meta.name, quote_start(statement)))?;
@@ -183,7 +187,13 @@ impl DatabaseImport {
         if self.is_merge() && self.already_exists(what, name, statement)? {
             return Ok(None);
         }
-        let Err(cause) = run(&self.connection, statement) else {
+        let added = self.stand_ins.add(&self.connection, statement);
+        added.map_err(self.failed())?;
+        let ordinary = self.without_unique(statement)?;
+        let Err(cause) = run(&self.connection, ordinary.as_deref().unwrap_or(statement)) else {
+            if ordinary.is_some() {
+                self.declare_unique(name)?;
+            }
             return Ok(None);
         };
         if is_refusal(&cause) {
@@ -195,7 +205,7 @@ impl DatabaseImport {
             return Ok(None);
         }
         let of_absent = lacks_table && !self.missing_tables.is_empty();
-        if !of_absent && !is_missing_extension(&cause) {
+        if !of_absent && !cause.to_string().contains("no such function") {
             return Err(self.failed()(cause));
         }
         self.has_missing_objects = true;
@@ -235,7 +245,8 @@ impl DatabaseImport {
         if !self.options.is_trusted {
             limit_programs(&scratch).map_err(self.failed())?;
         }
-        let same = run(&scratch, sql).and_then(|()| {
+        let same = StandIns::default().add(&scratch, sql).and_then(|()| {
+            run(&scratch, sql)?;
             Ok(columns(&scratch, name)? == columns(&self.connection, name)?
                 && Table::read(&scratch, name)?
                     .has_columns(&Table::read(&self.connection, name)?.columns))
@@ -260,7 +271,7 @@ impl DatabaseImport {
         Ok(true)
     }
 
-    fn stored_sql(&self, what: &str, name: &str) -> Result<Option<String>, TargetError> {
+    pub(super) fn stored_sql(&self, what: &str, name: &str) -> Result<Option<String>, TargetError> {
         let query = "SELECT sql FROM main.sqlite_master \
                      WHERE type = ?1 AND name = ?2 COLLATE NOCASE";
         self.connection
@@ -325,69 +336,6 @@ impl DatabaseImport {
     }
 }
 
-/// Virtual table, parsed from its declaration.
-struct VirtualTable {
-    name: String,
-    sql: String,
-}
-
-impl VirtualTable {
-    fn parse(literals: &str, encoding: Encoding) -> Option<Self> {
-        let mut line = literals.as_bytes().to_vec();
-        let mut values = Vec::new();
-        let end = literal::parse(&mut line, 0, encoding, 5, &mut values).ok()?;
-        let [kind, name, table, Value::Integer(0), sql] = values.as_slice() else {
-            return None;
-        };
-        let (name, sql) = (text(&line, name, encoding)?, text(&line, sql, encoding)?);
-        let is_virtual = creates_virtual(&sql);
-        let names_itself = parse_create(&sql).is_some_and(|(_, own)| own == name);
-        let as_written = &line[end..] == b");"
-            && text(&line, kind, encoding)? == "table"
-            && text(&line, table, encoding)? == name;
-        (is_virtual && names_itself && as_written).then_some(Self { name, sql })
-    }
-}
-
-/// Original text of a schema statement, parsed from the statement that restores it.
-struct TextFix {
-    sql: String,
-    kind: String,
-    name: String,
-}
-
-impl TextFix {
-    const PREFIX: &str = "UPDATE sqlite_master SET sql=";
-
-    fn parse(rest: &str, encoding: Encoding) -> Option<Self> {
-        let mut line = rest.as_bytes().to_vec();
-        let mut at = 0;
-        let mut next = |before: &str| {
-            if !line.get(at..)?.starts_with(before.as_bytes()) {
-                return None;
-            }
-            let start = at + before.len();
-            let (value, end) = literal::parse_one(&mut line, start, encoding).ok()?;
-            at = end;
-            text(&line, &value, encoding)
-        };
-        let fix = Self {
-            sql: next("")?,
-            kind: next(" WHERE type=")?,
-            name: next(" AND name=")?,
-        };
-        (line.get(at..)? == b";").then_some(fix)
-    }
-}
-
-fn text(line: &[u8], value: &Value, encoding: Encoding) -> Option<String> {
-    match value {
-        Value::Text(range) => Encoding::Utf8.decode(&line[range.clone()]),
-        Value::StoredText(range) => encoding.decode(&line[range.clone()]),
-        _ => None,
-    }
-}
-
 /// Runs a statement that can only define a schema.
 fn run(connection: &Connection, statement: &str) -> rusqlite::Result<()> {
     connection.authorizer(Some(authorize));
@@ -421,13 +369,6 @@ fn authorize(context: AuthContext<'_>) -> Authorization {
 
 fn is_refusal(cause: &rusqlite::Error) -> bool {
     cause.sqlite_error_code() == Some(ErrorCode::AuthorizationForStatementDenied)
-}
-
-fn is_missing_extension(cause: &rusqlite::Error) -> bool {
-    let message = cause.to_string();
-    MISSING_EXTENSION
-        .iter()
-        .any(|lacking| message.contains(lacking))
 }
 
 type ColumnInfo = (String, String, bool, Option<String>, i64, i64);

@@ -76,7 +76,16 @@ impl Database for SqliteDatabase {
             Ok(())
         };
         let what = format!("cannot evaluate the condition for table {name}");
-        let evaluated = evaluate().map_err(|cause| database(what, cause));
+        let evaluated = evaluate().map_err(|cause| database(what.clone(), cause));
+        let stand_ins = &self.reader.stand_ins;
+        if stand_ins.has_compared() {
+            let what = format!(
+                "{what}: it compares texts with a collation of the application ({}); \
+                 add `COLLATE BINARY` or `COLLATE NOCASE` to the comparison",
+                stand_ins.list()
+            );
+            return Some(Err(SourceError::Unsupported { what }));
+        }
         Some(self.reader.checked(evaluated))
     }
 }

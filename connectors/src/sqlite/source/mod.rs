@@ -4,6 +4,7 @@
 //! table, then indexes, views, triggers and virtual tables. The shadow tables of a virtual table are exported
 //! like other tables. The virtual table itself is declared at the end.
 
+mod collations;
 mod database;
 mod edit;
 mod keys;

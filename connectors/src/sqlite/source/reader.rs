@@ -15,6 +15,7 @@ use crate::{
     database::{Description, RowSyntax, TableDescription},
     sqlite::{
         Encoding,
+        collation::StandIns,
         connection::{FileConnection, FileVersion},
         table::Table,
     },
@@ -24,6 +25,7 @@ use crate::{
 pub(super) struct Reader {
     pub(super) source: SqliteSource,
     pub(super) connection: FileConnection,
+    pub(super) stand_ins: StandIns,
     begun: Option<FileVersion>,
 }
 
@@ -32,16 +34,20 @@ impl Reader {
         let connection = source.connect()?;
         Ok(Self {
             begun: connection.begin_reading().map_err(source.failed())?,
+            // Without its collation, SQLite does not even scan a table that has no rowid.
+            stand_ins: StandIns::for_schema(&connection).map_err(source.failed())?,
             source,
             connection,
         })
     }
 
-    /// Reads in the open transaction of a writer.
+    /// Reads in the open transaction of a writer. It gets no stand-ins, so SQLite refuses changes that need a collation of the
+    /// application.
     pub(super) fn of_writer(source: SqliteSource, connection: FileConnection) -> Self {
         Self {
             source,
             connection,
+            stand_ins: StandIns::default(),
             begun: None,
         }
     }

@@ -4,14 +4,14 @@ use std::fmt::Write;
 
 use rusqlite::{Connection, config::DbConfig};
 
+use super::collations::Marks;
 use crate::sqlite::{
-    Encoding, literal, message,
+    Encoding,
+    collation::{ASK_FOR_REINDEX, RESTORE_NAMES, StandIns},
+    literal, message,
     script::{STATEMENT_LEN_MAX, creates_virtual, to_script},
     table::Table,
 };
-
-/// Collations that are built into SQLite.
-const COLLATIONS: [&str; 3] = ["BINARY", "NOCASE", "RTRIM"];
 
 /// Entry of the schema.
 #[derive(Debug)]
@@ -89,9 +89,10 @@ impl Script {
             all.for_each(|object| script.before.push_str(&to_script(&object.sql).text));
             script.before.push_str("PRAGMA writable_schema=OFF;\n");
         }
+        let marks = Marks::choose(connection, objects)?;
         let mut fixes = String::new();
         for object in objects.iter().filter(|o| !internal(o) && !o.is_virtual()) {
-            let statement = to_script(&object.sql);
+            let statement = to_script(marks.sql(object));
             if statement.text.len() > STATEMENT_LEN_MAX {
                 script.too_long = Some(object.name.clone());
             }
@@ -104,11 +105,14 @@ impl Script {
         }
         for kind in ["index", "view", "trigger"] {
             for object in objects.iter().filter(|o| o.kind == kind) {
-                script.after.push_str(&to_script(&object.sql).text);
+                script.after.push_str(&to_script(marks.sql(object)).text);
             }
         }
         for object in objects.iter().filter(|o| o.is_virtual()) {
             fixes.push_str(&object.declaration(encoding));
+        }
+        if !marks.is_empty() {
+            let _ = writeln!(fixes, "{RESTORE_NAMES}\n{ASK_FOR_REINDEX}");
         }
         if !fixes.is_empty() {
             let _ = write!(
@@ -121,7 +125,8 @@ impl Script {
         if journal == "wal" {
             script.after.push_str("PRAGMA journal_mode=WAL;\n");
         }
-        script.warn_about_collations(connection, objects)?;
+        script.warnings = marks.warnings;
+        script.warn_about_modules(objects);
         script.warn_about_functions(objects)?;
         Ok(script)
     }
@@ -142,11 +147,13 @@ impl Script {
     fn warn_about_functions(&mut self, objects: &[Object]) -> rusqlite::Result<()> {
         let scratch = Connection::open_in_memory()?;
         scratch.set_db_config(DbConfig::SQLITE_DBCONFIG_TRUSTED_SCHEMA, false)?;
+        let mut stand_ins = StandIns::default();
         for kind in ["table", "index"] {
             let own = objects
                 .iter()
                 .filter(|o| o.kind == kind && !o.is_internal() && !o.is_virtual());
             for object in own {
+                stand_ins.add(&scratch, &object.sql)?;
                 let made = scratch
                     .prepare(&object.sql)
                     .and_then(|mut statement| statement.raw_execute());
@@ -164,31 +171,7 @@ impl Script {
         Ok(())
     }
 
-    fn warn_about_collations(
-        &mut self,
-        connection: &Connection,
-        objects: &[Object],
-    ) -> rusqlite::Result<()> {
-        let mut indexes =
-            connection.prepare("SELECT name FROM main.sqlite_master WHERE type = 'index'")?;
-        let names: Vec<String> = indexes
-            .query_map([], |row| row.get(0))?
-            .collect::<Result<_, _>>()?;
-        for name in names {
-            let pragma = format!("PRAGMA main.index_xinfo({})", crate::sqlite::quoted(&name));
-            let mut info = connection.prepare(&pragma)?;
-            let mut rows = info.query([])?;
-            while let Some(row) = rows.next()? {
-                let collation: Option<String> = row.get("coll")?;
-                let Some(collation) = collation else { continue };
-                if !COLLATIONS.contains(&collation.to_uppercase().as_str()) {
-                    self.warnings.push(format!(
-                        "index {name} needs the collation {collation}, which SQLite does not include: \
-                         it can only be restored where the collation is registered"
-                    ));
-                }
-            }
-        }
+    fn warn_about_modules(&mut self, objects: &[Object]) {
         let modules = objects.iter().filter(|o| o.is_virtual());
         self.warnings.extend(modules.filter_map(|object| {
             let module = module(&object.sql)?;
@@ -201,7 +184,6 @@ impl Script {
                 )
             })
         }));
-        Ok(())
     }
 }
 
