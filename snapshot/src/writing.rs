@@ -148,9 +148,15 @@ pub struct SnapshotWriter<'a> {
 pub struct OpenedStreams(Arc<Mutex<Vec<StreamDecl>>>);
 
 impl OpenedStreams {
-    fn push(&self, decl: StreamDecl) -> usize {
+    fn push(&self, decl: &StreamDecl) -> usize {
         let mut opened = self.0.lock().expect("no panic while it is held");
-        opened.push(decl);
+        opened.push(StreamDecl {
+            name: decl.name.clone(),
+            file: decl.file.clone(),
+            columns: Vec::new(),
+            keys: TableKeys::default(),
+            ..*decl
+        });
         opened.len() - 1
     }
 
@@ -170,6 +176,7 @@ impl OpenedStreams {
         self.0.lock().expect("no panic while it is held")[number as usize].kind
     }
 
+    /// Returns the description of a stream without its columns and keys, which only [`StreamEnd`] has.
     pub fn stream(&self, number: u32) -> StreamDecl {
         self.0.lock().expect("no panic while it is held")[number as usize].clone()
     }
@@ -227,7 +234,7 @@ impl<'a> SnapshotWriter<'a> {
 
     /// Opens a stream. Streams may be written from several threads at once.
     pub fn stream(&self, decl: StreamDecl) -> StreamWriter<'_> {
-        let number = self.opened.push(decl.clone());
+        let number = self.opened.push(&decl);
         let boundary = match decl.kind {
             StreamKind::Tree => Boundary::Byte,
             StreamKind::Before | StreamKind::Table | StreamKind::After => Boundary::Row,
@@ -251,8 +258,11 @@ impl<'a> SnapshotWriter<'a> {
     }
 }
 
-/// Size of a buffer in bytes. It holds several chunks, so that few bytes are copied to the next buffer.
-const BUFFER_SIZE: usize = 4 << 20;
+/// Size of the first buffer of a stream in bytes. Each further one is twice as large, because a chunk keeps its whole
+/// buffer in memory, and a database can have thousands of small tables.
+const BUFFER_SIZE_MIN: usize = 4 << 10;
+/// Size of the buffers of a long stream in bytes. Each holds several chunks, so that few bytes are copied to the next one.
+const BUFFER_SIZE_MAX: usize = 4 << 20;
 /// Maximum number of full buffers that are kept for reuse while their chunks are being sealed.
 const USED_BUFFERS_MAX: usize = 4;
 
@@ -262,6 +272,8 @@ struct Buffer {
     bytes: BytesMut,
     /// Number of bytes that contain data.
     filled: usize,
+    /// Length that `bytes` had before any chunk was removed.
+    size: usize,
     /// Earlier buffers. Their memory can be reused as soon as all of their chunks are dropped.
     used: Vec<BytesMut>,
 }
@@ -290,20 +302,23 @@ impl Buffer {
     /// Replaces the buffer by an earlier one whose chunks are all dropped, or by a new one.
     fn replace(&mut self) {
         let mut old = std::mem::take(&mut self.bytes);
-        old.clear();
-        self.used.push(old);
+        if self.size == BUFFER_SIZE_MAX {
+            old.clear();
+            self.used.push(old);
+        }
+        self.size = (2 * self.size).clamp(BUFFER_SIZE_MIN, BUFFER_SIZE_MAX);
         let free = self
             .used
             .iter_mut()
-            .position(|used| used.try_reclaim(BUFFER_SIZE));
+            .position(|used| used.try_reclaim(self.size));
         self.bytes = match free {
             Some(free) => self.used.remove(free),
-            None => BytesMut::with_capacity(BUFFER_SIZE),
+            None => BytesMut::with_capacity(self.size),
         };
         if self.used.len() > USED_BUFFERS_MAX {
             self.used.remove(0);
         }
-        self.bytes.resize(BUFFER_SIZE, 0);
+        self.bytes.resize(self.size, 0);
     }
 }
 

@@ -153,10 +153,17 @@ impl<'a, 'd> Collector<'a, 'd> {
         committer: Option<&Committer<'_>>,
     ) -> Result<Collected<'d>, ExportError> {
         for event in events {
-            match event {
-                Event::Placed { stream, placed } => self.waiting.push_back((stream, placed)),
-                Event::Sealed { number, segment } => self.sealed(number, segment)?,
-            }
+            // Only a new segment can complete the parts that are waiting already.
+            let unchecked = match event {
+                Event::Placed { stream, placed } => {
+                    self.waiting.push_back((stream, placed));
+                    1
+                }
+                Event::Sealed { number, segment } => {
+                    self.sealed(number, segment)?;
+                    self.waiting.len()
+                }
+            };
             while self
                 .waiting
                 .front()
@@ -165,7 +172,7 @@ impl<'a, 'd> Collector<'a, 'd> {
                 let (stream, placed) = self.waiting.pop_front().expect("just seen");
                 self.placed(stream, placed)?;
             }
-            self.record_waiting()?;
+            self.record_waiting(unchecked)?;
             if let Some(committer) = committer
                 && self.uncommitted >= self.segment_sealer.options.commit_every
                 && committer.request()?
@@ -345,10 +352,10 @@ impl<'a, 'd> Collector<'a, 'd> {
     }
 
     /// Records chunks whose data is stored, although an earlier part of the stream still waits for its segment. If the
-    /// export is interrupted, the next one finds them.
-    fn record_waiting(&mut self) -> Result<(), ExportError> {
+    /// export is interrupted, the next one finds them. Looks at the last `count` parts that wait.
+    fn record_waiting(&mut self, count: usize) -> Result<(), ExportError> {
         let mut waiting = std::mem::take(&mut self.waiting);
-        for (number, placed) in &mut waiting {
+        for (number, placed) in waiting.range_mut(waiting.len().saturating_sub(count)..) {
             if matches!(placed, Placed::Chunk(chunk) if !chunk.is_known)
                 && self.is_ready(placed)
                 && let Placed::Chunk(chunk) = placed

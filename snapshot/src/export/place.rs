@@ -117,6 +117,8 @@ pub(super) struct Placer<'a> {
     segments: Sender<SegmentData>,
     events: Sender<Event>,
     streams: HashMap<u32, OpenStream>,
+    /// Compares the chunks of all streams that were short in the last snapshot.
+    short_streams: Previous,
     source: u32,
     data: Gathered,
     index: Gathered,
@@ -129,8 +131,8 @@ pub(super) struct Placer<'a> {
 #[derive(Default)]
 struct Gathered {
     number: Option<u64>,
-    parts: Vec<Bytes>,
-    len: usize,
+    /// Copies of the pieces. A reference would keep the whole buffer of each piece in memory.
+    bytes: Vec<u8>,
     small_chunks: Vec<SmallChunk>,
     /// Number of chunks since the segment began.
     age: usize,
@@ -162,6 +164,7 @@ impl<'a> Placer<'a> {
             segments,
             events,
             streams: HashMap::new(),
+            short_streams: Previous::new(Vec::new(), 0),
             source: 0,
             data: Gathered::default(),
             index: Gathered::default(),
@@ -299,7 +302,10 @@ impl<'a> Placer<'a> {
     fn place(&mut self, number: u32, chunk: NewChunk) -> Result<Vec<Place>, ExportError> {
         let source = self.sources[self.source as usize];
         let stream = self.streams.entry(number).or_default();
-        let previous = stream.previous(number, self.known, &self.opened, source)?;
+        let mut previous = stream.previous(number, self.known, &self.opened, source)?;
+        if previous.is_short() {
+            previous = self.short_streams.continue_with(previous);
+        }
         let parts = previous.compare(self.known, &self.private, &chunk.small_chunks)?;
         let hash = (parts.len() == 1).then_some(chunk.hash);
         let mut places = Vec::with_capacity(parts.len());
@@ -334,8 +340,7 @@ impl<'a> Placer<'a> {
         let len = u32::try_from(bytes.len()).expect("a chunk is smaller than 4 GiB");
         if bytes.len() >= CHUNK_SIZE_MIN {
             let segment = self.next_number();
-            let parts = vec![bytes];
-            self.seal(segment, parts, hash, small_chunks.to_vec())?;
+            self.seal(segment, bytes, hash, small_chunks.to_vec())?;
             let offset = 0;
             return Ok(Place::New {
                 segment,
@@ -343,11 +348,11 @@ impl<'a> Placer<'a> {
                 len,
             });
         }
-        if self.data.len + bytes.len() > CHUNK_SIZE_MAX {
+        if self.data.bytes.len() + bytes.len() > CHUNK_SIZE_MAX {
             self.flush_data()?;
         }
         let segment = self.next_number_of(|placer| &mut placer.data);
-        let offset = self.data.push(bytes);
+        let offset = self.data.push(&bytes);
         self.data.small_chunks.extend_from_slice(small_chunks);
         Ok(Place::New {
             segment,
@@ -365,7 +370,7 @@ impl<'a> Placer<'a> {
         let mut index = known_index.map(Place::Stored);
         let mut new_index_key = None;
         if index.is_none() && !end.index.is_empty() {
-            index = Some(self.new_index(end.index.into())?);
+            index = Some(self.new_index(&end.index)?);
             new_index_key = Some(index_key);
         }
         let end = PlacedUnit {
@@ -380,9 +385,9 @@ impl<'a> Placer<'a> {
         self.grow_old()
     }
 
-    fn new_index(&mut self, bytes: Bytes) -> Result<Place, Disconnected> {
+    fn new_index(&mut self, bytes: &[u8]) -> Result<Place, Disconnected> {
         let len = u32::try_from(bytes.len()).expect("the index of a unit is small");
-        if self.index.len + bytes.len() > INDEX_SEGMENT_SIZE {
+        if self.index.bytes.len() + bytes.len() > INDEX_SEGMENT_SIZE {
             self.flush_index()?;
         }
         let segment = self.next_number_of(|placer| &mut placer.index);
@@ -437,7 +442,7 @@ impl<'a> Placer<'a> {
 
     fn seal_gathered(&mut self, gathered: Gathered) -> Result<(), Disconnected> {
         match gathered.number {
-            Some(number) => self.seal(number, gathered.parts, None, gathered.small_chunks),
+            Some(number) => self.seal(number, gathered.bytes.into(), None, gathered.small_chunks),
             None => Ok(()),
         }
     }
@@ -445,14 +450,14 @@ impl<'a> Placer<'a> {
     fn seal(
         &mut self,
         number: u64,
-        parts: Vec<Bytes>,
+        bytes: Bytes,
         hash: Option<blake3::Hash>,
         small_chunks: Vec<SmallChunk>,
     ) -> Result<(), Disconnected> {
         let segment = SegmentData {
             number,
             source: self.sources[self.source as usize],
-            parts,
+            bytes,
             hash,
             small_chunks,
         };
@@ -467,10 +472,9 @@ impl<'a> Placer<'a> {
 
 impl Gathered {
     /// Adds data, and returns its offset in the segment.
-    fn push(&mut self, bytes: Bytes) -> u32 {
-        let offset = u32::try_from(self.len).expect("a segment is smaller than 4 GiB");
-        self.len += bytes.len();
-        self.parts.push(bytes);
+    fn push(&mut self, bytes: &[u8]) -> u32 {
+        let offset = u32::try_from(self.bytes.len()).expect("a segment is smaller than 4 GiB");
+        self.bytes.extend_from_slice(bytes);
         offset
     }
 }

@@ -26,6 +26,8 @@ const CHUNKS_AFTER: usize = 24;
 const SEARCH_CHUNKS: usize = 1 << 12;
 /// Maximum number of fingerprints in memory, of about 70 bytes each.
 const FINGERPRINTS_MAX: usize = 1 << 18;
+/// Maximum number of fingerprints that a short stream takes over from those before it.
+const SHARED_FINGERPRINTS_MAX: usize = FINGERPRINTS_MAX / 4;
 /// Minimum length in bytes of a range that is used again. A shorter one costs about as much as it saves.
 const RANGE_LEN_MIN: u32 = 192;
 
@@ -133,6 +135,22 @@ impl Previous {
             places: HashMap::new(),
             loaded_until: 0,
         }
+    }
+
+    /// Returns true if the stream had a single chunk. Hundreds of such streams can be in one segment.
+    pub(super) fn is_short(&self) -> bool {
+        self.outline.len() == 1
+    }
+
+    /// Continues with a short stream. Keeps the fingerprints of earlier ones of the same source, because loading those of a
+    /// segment takes much longer than comparing a small table.
+    pub(super) fn continue_with(&mut self, short: &Self) -> &mut Self {
+        if self.source != short.source || self.places.len() > SHARED_FINGERPRINTS_MAX {
+            *self = Self::new(Vec::new(), short.source);
+        }
+        self.outline.clone_from(&short.outline);
+        (self.position, self.loaded_until) = (0, 0);
+        self
     }
 
     /// Moves behind an unchanged chunk.

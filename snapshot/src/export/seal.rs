@@ -18,7 +18,7 @@ pub(super) struct SegmentData {
     pub(super) number: u64,
     /// Identity of its source.
     pub(super) source: u64,
-    pub(super) parts: Vec<Bytes>,
+    pub(super) bytes: Bytes,
     /// BLAKE3 hash of the data, if it is known already.
     pub(super) hash: Option<blake3::Hash>,
     pub(super) small_chunks: Vec<SmallChunk>,
@@ -56,12 +56,8 @@ impl SegmentSealer<'_> {
         let mut sealer = self.sealer()?;
         let mut fingerprint_sealer = FingerprintFile::sealer(self.private)?;
         for data in segments {
-            let bytes = match &data.parts[..] {
-                [only] => only.clone(),
-                parts => Bytes::from(parts.concat()),
-            };
-            let hash = data.hash.unwrap_or_else(|| blake3::hash(&bytes));
-            let mut sealed = self.seal_hashed(&mut sealer, &bytes, hash, data.source)?;
+            let hash = data.hash.unwrap_or_else(|| blake3::hash(&data.bytes));
+            let mut sealed = self.seal_hashed(&mut sealer, &data.bytes, hash, data.source)?;
             if self.keeps_fingerprints && !data.small_chunks.is_empty() {
                 let file = FingerprintFile::seal(&mut fingerprint_sealer, &data.small_chunks)?;
                 let block = file.into_block();
