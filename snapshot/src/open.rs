@@ -13,6 +13,7 @@ use crate::{
     blocks::{Blocks, BlocksError},
     erased::ErasedRows,
     keys::Identities,
+    reading::SharedSegments,
     source_names,
 };
 
@@ -24,6 +25,7 @@ pub struct OpenSnapshot {
     /// Class identities that decrypt the segments.
     pub identities: Vec<ClassIdentity>,
     pub(crate) erased: ErasedRows,
+    pub(crate) shared_segments: SharedSegments,
 }
 
 /// Errors of opening a snapshot.
@@ -132,6 +134,7 @@ pub fn open(
         manifest,
         identities: class,
         erased: ErasedRows::default(),
+        shared_segments: SharedSegments::default(),
     })
 }
 

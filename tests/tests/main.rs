@@ -27,6 +27,7 @@ mod log;
 mod log_archive;
 mod log_hostile;
 mod log_verifiers;
+mod many_tables;
 mod migrate;
 mod names;
 mod nights;

@@ -4,7 +4,7 @@ use std::ops::ControlFlow;
 
 use protocol::manifest::{Stream, StreamKind};
 use snapshot::{
-    blocks::Blocks, catalog, import, open::OpenSnapshot, progress::Progress, source::SourceError,
+    blocks::Blocks, catalog, open::OpenSnapshot, progress::Progress, reading, source::SourceError,
     target::TargetError,
 };
 
@@ -115,7 +115,7 @@ impl<'a> StoredDatabase<'a> {
             cause,
         };
         let mut is_abandoned = false;
-        let read = import::read(
+        let read = reading::read_excerpt(
             self.blocks,
             self.snapshot,
             stream.into(),

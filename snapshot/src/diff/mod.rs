@@ -3,15 +3,21 @@
 mod files;
 mod rows;
 
-use std::collections::{BTreeMap, HashMap};
+use std::{
+    collections::{BTreeMap, HashMap},
+    sync::atomic::Ordering,
+};
 
-use protocol::manifest::{Stream, StreamMeta};
+use protocol::{
+    manifest::{Stream, StreamMeta},
+    seal::Opener,
+};
 
 use crate::{
     blocks::{Blocks, BlocksError},
     open::OpenSnapshot,
     progress::Progress,
-    reading::{self, Item},
+    reading::read_list,
 };
 
 pub use files::{Tree, diff_files};
@@ -105,20 +111,17 @@ fn count_bytes(
     segments: &mut HashMap<[u8; 32], [u64; 2]>,
     progress: &Progress,
 ) -> Result<(), BlocksError> {
-    let Some(stream) = stream else { return Ok(()) };
-    reading::read_streams(
-        blocks,
-        &snapshot.identities,
-        &[stream],
-        &|_, _| false,
-        progress,
-        |items| {
-            while let Some(item) = items.next_item()? {
-                if let Item::Skipped(part) = item {
-                    segments.entry(part.segment.hash).or_default()[side] += part.len;
-                }
-            }
-            Ok(())
-        },
-    )
+    // Creating an opener fails only if memory ran out.
+    let (Some(stream), Ok(mut opener)) = (stream, Opener::new(&snapshot.identities)) else {
+        return Ok(());
+    };
+    for listed in &stream.lists {
+        if progress.stop.load(Ordering::Relaxed) {
+            break;
+        }
+        for extent in read_list(blocks, &mut opener, listed, progress)?.unwrap_or_default() {
+            segments.entry(extent.segment.hash).or_default()[side] += u64::from(extent.len);
+        }
+    }
+    Ok(())
 }

@@ -7,10 +7,10 @@ use protocol::manifest::Stream;
 use crate::{
     blocks::Blocks,
     contents::{PlacedPart, placed_parts},
-    import::{self, ImportError},
+    import::ImportError,
     open::OpenSnapshot,
     progress::Progress,
-    reading::Excerpt,
+    reading::{self, Excerpt},
     target::{Content, TargetError},
 };
 
@@ -159,7 +159,7 @@ fn row_hashes(
         hashes.sort_unstable();
         Ok(hashes)
     };
-    import::read(blocks, table.snapshot, excerpt, progress, take)
+    reading::read_excerpt(blocks, table.snapshot, excerpt, progress, take)
 }
 
 /// Counts the elements that only one of two sorted slices has.

@@ -20,6 +20,11 @@ impl SegmentKey {
     pub(super) fn of(segment: &Segment) -> Self {
         Self(segment.block, segment.hash, segment.len)
     }
+
+    /// Returns the length of the plaintext in bytes.
+    pub(super) fn segment_len(&self) -> u64 {
+        self.2.into()
+    }
 }
 
 /// Returns true for each part whose segment stays in memory until its next use.

@@ -5,6 +5,8 @@
 
 mod cache;
 mod planner;
+mod recent;
+mod short;
 
 use std::{collections::HashMap, fmt, ops::Range, sync::atomic::Ordering, thread};
 
@@ -17,9 +19,12 @@ use protocol::{
     seal::Opener,
 };
 
+pub(crate) use self::short::SharedSegments;
+pub use self::short::read_excerpt;
 use self::{
     cache::SegmentKey,
     planner::{Job, Planner, Position, Step},
+    recent::RecentSegments,
 };
 use crate::{
     blocks::{Blocks, BlocksError},
@@ -30,6 +35,9 @@ use crate::{
 const SEGMENTS_AHEAD_MAX: usize = 32;
 /// Maximum number of parts that are planned ahead. After many exports, a segment of a file tree has dozens of them.
 const STEPS_AHEAD_MAX: usize = 1 << 10;
+
+/// Maximum length in bytes of a short stream. Its segments are likely to contain other streams too.
+const SHORT_STREAM_LEN_MAX: u64 = 1 << 20;
 
 /// Plaintext of a segment, or the reason why it is damaged.
 type Opened = Result<Vec<u8>, String>;
@@ -99,6 +107,11 @@ impl Part {
             }
         }
         parts
+    }
+
+    /// Returns true if the segment has further bytes, which may belong to other streams.
+    fn is_partial(&self) -> bool {
+        self.len < u64::from(self.segment.len)
     }
 
     fn is_whole(&self) -> bool {
@@ -294,6 +307,7 @@ pub fn read_streams<'s, R>(
             jobs,
             permits,
             steps,
+            recent: RecentSegments::default(),
         };
         scope.spawn(move || planner.run(&excerpts));
         body(&mut PartReader {

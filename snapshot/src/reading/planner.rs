@@ -10,9 +10,10 @@ use crossbeam_channel::{Receiver, Sender, bounded};
 use protocol::{keys::ClassIdentity, list::Segment, seal::Opener};
 
 use super::{
-    Excerpt, Item, Opened, Part, PartFilter, StreamDamage,
+    Excerpt, Item, Opened, Part, PartFilter, SHORT_STREAM_LEN_MAX, StreamDamage,
     cache::{self, SegmentKey},
     read_list,
+    recent::RecentSegments,
 };
 use crate::{
     blocks::{Blocks, BlocksError},
@@ -58,6 +59,8 @@ pub(super) struct Planner<'a> {
     pub(super) jobs: Sender<Job>,
     pub(super) permits: Sender<()>,
     pub(super) steps: Sender<Step>,
+    /// Segments of short streams, which the reader keeps for the next streams.
+    pub(super) recent: RecentSegments<()>,
 }
 
 /// Parts of consecutive lists, which share the cache.
@@ -71,7 +74,7 @@ struct Batch {
 struct Cancelled;
 
 impl Planner<'_> {
-    pub(super) fn run(self, excerpts: &[Excerpt<'_>]) {
+    pub(super) fn run(mut self, excerpts: &[Excerpt<'_>]) {
         let Ok(mut opener) = Opener::new(self.identities) else {
             return;
         };
@@ -82,13 +85,14 @@ impl Planner<'_> {
         }
     }
 
-    fn excerpt(&self, excerpt: &Excerpt<'_>, opener: &mut Opener<'_>) -> Result<(), Cancelled> {
+    fn excerpt(&mut self, excerpt: &Excerpt<'_>, opener: &mut Opener<'_>) -> Result<(), Cancelled> {
         let name = &excerpt.stream.meta.name;
         let mut position = Position {
             stream: name.as_str().into(),
             number: 0,
             offset: 0,
         };
+        let is_short = excerpt.stream.meta.bytes <= SHORT_STREAM_LEN_MAX;
         let (mut batch, mut next) = (Batch::default(), 0_u64);
         for listed in &excerpt.stream.lists {
             let start = next;
@@ -106,11 +110,11 @@ impl Planner<'_> {
                     batch.parts.extend(parts);
                     batch.extents += extents.len();
                     if !is_scattered || batch.extents >= BATCH_EXTENTS_MAX {
-                        self.send_batch(mem::take(&mut batch), &mut position)?;
+                        self.send_batch(mem::take(&mut batch), &mut position, is_short)?;
                     }
                 }
                 Ok(Err(reason)) => {
-                    self.send_batch(mem::take(&mut batch), &mut position)?;
+                    self.send_batch(mem::take(&mut batch), &mut position, is_short)?;
                     self.send(Step::Ready(Ok(Item::Damaged(StreamDamage {
                         stream: name.clone(),
                         part: None,
@@ -127,25 +131,36 @@ impl Planner<'_> {
                 }
             }
         }
-        self.send_batch(batch, &mut position)?;
+        self.send_batch(batch, &mut position, is_short)?;
         self.send(Step::Ready(Ok(Item::End)))
     }
 
-    fn send_batch(&self, batch: Batch, position: &mut Position) -> Result<(), Cancelled> {
+    fn send_batch(
+        &mut self,
+        batch: Batch,
+        position: &mut Position,
+        is_short: bool,
+    ) -> Result<(), Cancelled> {
         let plan = cache::plan(&batch.parts);
         let mut kept = HashSet::new();
         for (part, keeps) in batch.parts.into_iter().zip(plan) {
             let (key, len) = (SegmentKey::of(&part.segment), part.len);
             if (self.is_wanted)(&part, position.offset) {
-                if kept.insert(key) {
+                if kept.insert(key) && self.recent.remove(&key).is_none() {
                     self.open(part.segment)?;
                 }
+                let is_shared = !keeps && is_short && part.is_partial();
                 let position = position.clone();
                 self.send(Step::Cut {
                     part,
                     position,
-                    keeps,
+                    keeps: keeps || is_shared,
                 })?;
+                if is_shared {
+                    for oldest in self.recent.insert(key, ()) {
+                        self.send(Step::Release(oldest))?;
+                    }
+                }
             } else {
                 if !keeps && kept.contains(&key) {
                     self.send(Step::Release(key))?;

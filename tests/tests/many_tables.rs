@@ -1,0 +1,127 @@
+//! Databases with many small tables: no table may cost a whole buffer or a whole segment.
+
+use std::sync::atomic::Ordering;
+
+use protocol::{
+    chunker::Chunker,
+    content::ContentKey,
+    manifest::{StreamKind, TableKeys},
+};
+use snapshot::{
+    blocks::Blocks,
+    diff::{RowDiff, Table, diff_rows},
+    export::ExportReport,
+    progress::Progress,
+    reading::{Item, read_streams},
+    writing::{Body, SnapshotWriter, StreamDecl},
+};
+use souverain_tests::node::{HEAD, Node, Rows, TAIL, rows};
+use store::Store;
+
+const TABLES: u64 = 300;
+
+/// Returns tables with `count` rows each. A higher count only adds rows.
+fn small_tables(count: u64) -> Rows {
+    let table = |number| (format!("t{number}"), rows(number, count));
+    Rows {
+        tables: (0..TABLES).map(table).collect(),
+        ..Rows::new(&[])
+    }
+}
+
+/// Reads all tables, compares them with `expected`, and returns the number of encrypted bytes that this needed.
+fn read_all(node: &Node, store: &Store, report: &ExportReport, expected: &Rows) -> u64 {
+    let (blocks, progress) = (Blocks::Store(store), Progress::default());
+    let snapshot = node.open(&blocks, report);
+    let streams: Vec<_> = snapshot.manifest.streams.iter().collect();
+    let (identities, all) = (&snapshot.identities, &|_: &_, _| true);
+    read_streams(&blocks, identities, &streams, all, &progress, |items| {
+        for (name, rows) in &expected.tables {
+            let mut content = Vec::new();
+            while let Some(Item::Data { bytes, .. }) = items.next_item().expect("reads") {
+                content.extend(bytes);
+            }
+            assert!(content == [HEAD, rows, TAIL].concat(), "{name}");
+        }
+    });
+    progress.bytes_read.load(Ordering::Relaxed)
+}
+
+#[test]
+fn a_small_table_keeps_no_large_buffer() {
+    for count in [1, 100, 3000] {
+        let (sender, messages) = crossbeam_channel::bounded(2);
+        let (chunker, key) = (Chunker::new(&[0; 32]), ContentKey::new([0; 32]));
+        let output = SnapshotWriter::new(chunker, key, sender, Box::new(|_, _| None));
+        let mut stream = output.stream(StreamDecl {
+            source: 0,
+            position: 0,
+            kind: StreamKind::Table,
+            name: "t".into(),
+            file: "0-t.sql".into(),
+            columns: Vec::new(),
+            keys: TableKeys::default(),
+        });
+        let rows = rows(1, count);
+        stream.write(&rows).expect("writes");
+        stream.finish(b"").expect("finishes");
+        let Body::Chunk(chunk) = messages.recv().expect("a message").body else {
+            panic!("the first message is no chunk");
+        };
+        assert!(chunk.bytes == rows);
+        let buffer = chunk.bytes.try_into_mut().expect("the stream has ended");
+        let capacity = buffer.capacity();
+        assert!(capacity <= 2 * rows.len() + 4096, "{count}: {capacity}");
+    }
+}
+
+#[test]
+fn tables_that_share_a_segment_decrypt_it_once() {
+    let node = Node::new();
+    let store = node.store();
+    let report = node.export(&store, small_tables(60));
+    let read = read_all(&node, &store, &report, &small_tables(60));
+    assert!(read < report.bytes_written, "{read} bytes for {report:?}");
+}
+
+#[test]
+fn tables_are_complete_if_their_segments_do_not_fit_into_memory() {
+    let node = Node::new();
+    let store = node.store();
+    let _ = node.export(&store, small_tables(1500));
+    let report = node.export(&store, small_tables(1510));
+    assert!(report.bytes > 28 << 20, "{report:?}");
+    read_all(&node, &store, &report, &small_tables(1510));
+}
+
+#[test]
+fn each_changed_table_reuses_its_old_rows() {
+    let node = Node::new();
+    let store = node.store();
+    let first = node.export(&store, small_tables(200));
+    let second = node.export(&store, small_tables(201));
+    assert!(second.bytes_written * 3 < first.bytes_written, "{second:?}");
+    read_all(&node, &store, &second, &small_tables(201));
+}
+
+#[test]
+fn comparing_one_table_after_the_other_decrypts_each_segment_once() {
+    let node = Node::new();
+    let store = node.store();
+    let (blocks, progress) = (Blocks::Store(&store), Progress::default());
+    let reports = [60, 62].map(|count| node.export(&store, small_tables(count)));
+    let snapshots = reports.each_ref().map(|report| node.open(&blocks, report));
+    for number in 0..TABLES as usize {
+        let tables = snapshots.each_ref().map(|snapshot| Table {
+            snapshot,
+            stream: &snapshot.manifest.streams[number],
+        });
+        let diff = diff_rows(&blocks, tables, &progress).expect("compares");
+        let (added, removed) = (2, 0);
+        assert_eq!(diff, RowDiff { added, removed });
+    }
+    let read = progress.bytes_read.load(Ordering::Relaxed);
+    let written: u64 = reports.iter().map(|report| report.bytes_written).sum();
+    // Each comparison reads its lists twice.
+    assert!(read < 2 * written, "{read} bytes for {written}");
+}
