@@ -1,6 +1,9 @@
 //! The map of a database: its references, the tables that are shared or excluded, and those with personal data.
 
-use std::{collections::BTreeMap, path::Path};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::Path,
+};
 
 use connectors::{database::Value, tables::TablePattern};
 use protocol::manifest::ForeignKey;
@@ -11,7 +14,7 @@ use crate::{
     input::Row,
     json::{Json, JsonPath},
     rules::{self, OneOrMany, Scalar},
-    schema::{ColumnType, Domain, Schema, Table},
+    schema::{ColumnType, Schema, Table, by_table},
     subject::PersonalTable,
 };
 
@@ -70,7 +73,7 @@ pub(crate) struct Reference {
 }
 
 /// Columns of a table.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Key {
     pub(crate) table: usize,
     pub(crate) columns: Vec<usize>,
@@ -96,25 +99,23 @@ pub(crate) struct ResolvedMap {
 }
 
 impl ResolvedMap {
-    /// Returns the type that decides which values of a column are equal: that of the key that it refers to, or else its own.
-    pub(crate) fn key_domain<'s>(
-        &self,
-        schema: &'s Schema,
-        table: usize,
-        column: usize,
-    ) -> &'s Domain {
-        let reference = self.references.iter().find(|reference| {
-            reference.is_plain()
-                && reference.child.table == table
-                && reference.child.columns == [column]
-        });
-        let (own, key) = (
-            &schema.tables[table].columns[column].domain,
-            reference.map(|reference| &reference.parents[0]),
-        );
-        key.map(|key| &schema.tables[key.table].columns[key.columns[0]].domain)
-            .filter(|key| key.ignores_case || key.ignores_padding || key.is_number())
-            .unwrap_or(own)
+    /// Returns for each table the positions of the references that start at it.
+    pub(crate) fn by_child(&self) -> Vec<Vec<usize>> {
+        let children = self
+            .references
+            .iter()
+            .map(|reference| [reference.child.table]);
+        by_table(self.roles.len(), children)
+    }
+
+    /// Returns the columns that references lead to, each with its table.
+    pub(crate) fn key_columns(&self) -> BTreeSet<(usize, usize)> {
+        let keys = self
+            .references
+            .iter()
+            .flat_map(|reference| &reference.parents);
+        keys.flat_map(|key| key.columns.iter().map(|column| (key.table, *column)))
+            .collect()
     }
 }
 
@@ -151,12 +152,16 @@ impl Map {
                 references.extend(Reference::of_constraint(schema, table, key)?);
             }
         }
+        let children = references.iter().map(|reference| [reference.child.table]);
+        let mut by_child = by_table(roles.len(), children);
+        // A declared reference replaces an equal one.
+        let mut references: Vec<Option<Reference>> = references.into_iter().map(Some).collect();
         for declared in &self.references {
             for reference in declared
                 .resolve(schema)
                 .map_err(|problem| problem.at("[[reference]]"))?
             {
-                let is_same = |known: &Reference| {
+                let is_same = |known: &mut Reference| {
                     (&known.child, &known.parents, &known.path, &known.when)
                         == (
                             &reference.child,
@@ -165,12 +170,14 @@ impl Map {
                             &reference.when,
                         )
                 };
-                references.retain(|known| !is_same(known));
-                references.extend(is_included(reference.child.table).then_some(reference));
+                let own = &mut by_child[reference.child.table];
+                own.retain(|&known| references[known].take_if(is_same).is_none());
+                own.push(references.len());
+                references.push(is_included(reference.child.table).then_some(reference));
             }
         }
         Ok(ResolvedMap {
-            references,
+            references: references.into_iter().flatten().collect(),
             roles,
             hides_keys: false,
         })
@@ -193,6 +200,11 @@ impl Map {
             (&self.exclude, Role::Excluded),
         ] {
             for text in patterns {
+                let named = schema.named(text);
+                if !named.is_empty() {
+                    named.iter().for_each(|table| roles[table.index] = role);
+                    continue;
+                }
                 let pattern = text
                     .strip_prefix("public.")
                     .unwrap_or(text)
@@ -203,13 +215,11 @@ impl Map {
                         .is_ok_and(|pattern| pattern.matches(&table.names))
                 };
                 let matching: Vec<&Table> = schema.user_tables().filter(is_match).collect();
-                let tables = schema.find(text).or_else(|problem| {
-                    if matching.is_empty() {
-                        Err(problem)
-                    } else {
-                        Ok(matching)
-                    }
-                })?;
+                let tables = if matching.is_empty() {
+                    schema.find(text)?
+                } else {
+                    matching
+                };
                 tables.iter().for_each(|table| roles[table.index] = role);
             }
         }
@@ -286,9 +296,10 @@ impl Reference {
         table: &Table,
         foreign: &ForeignKey,
     ) -> Result<Option<Self>, Problem> {
-        let Ok(parents) = schema.find(&schema.plain_name(&foreign.table)) else {
+        let parents = schema.named(&schema.plain_name(&foreign.table));
+        if parents.is_empty() {
             return Ok(None);
-        };
+        }
         let unusable = || {
             Problem::new(
                 format!(
@@ -328,6 +339,14 @@ impl Reference {
             is_constraint: true,
             is_cut: false,
         }))
+    }
+
+    /// Returns the positions of the child and of all parents.
+    pub(crate) fn tables(&self) -> impl Iterator<Item = usize> {
+        self.parents
+            .iter()
+            .chain([&self.child])
+            .map(|key| key.table)
     }
 
     /// Returns true for a reference that every row has in whole columns, like a foreign key.

@@ -11,8 +11,8 @@ use crate::{
     transform::Rule,
 };
 
-/// Maximum size in bytes of a file with rules, a map or a hierarchy.
-const FILE_SIZE_MAX: u64 = 4 << 20;
+/// Maximum size in bytes of a file with rules, a map or a hierarchy. A draft has about 70 bytes for each column.
+const FILE_SIZE_MAX: u64 = 32 << 20;
 
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case", default)]
@@ -109,7 +109,7 @@ pub(crate) fn read_file(path: &Path) -> Result<String, Problem> {
         .and_then(|file| file.take(FILE_SIZE_MAX + 1).read_to_string(&mut text))
     {
         Ok(len) if len as u64 <= FILE_SIZE_MAX => return Ok(text),
-        Ok(_) => "it is larger than 4 MiB".to_owned(),
+        Ok(_) => format!("it is larger than {} MiB", FILE_SIZE_MAX >> 20),
         Err(cause) => cause.to_string(),
     };
     Err(Problem::new(

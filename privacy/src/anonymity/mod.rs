@@ -7,7 +7,10 @@ mod partition;
 mod risk;
 mod tuples;
 
-use std::{collections::BTreeMap, num::NonZeroU64};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    num::NonZeroU64,
+};
 
 use connectors::database::Value;
 use serde::{Deserialize, Serialize};
@@ -115,10 +118,11 @@ impl Study {
                 return Vec::new();
             }
         };
-        let searched: Vec<_> = studies
+        let searched: BTreeSet<(usize, usize)> = studies
             .iter()
             .filter(|study| study.goal.needs_search())
             .flat_map(|study| &study.tables)
+            .flat_map(|(table, columns)| columns.iter().map(|column| (*table, *column)))
             .collect();
         for (table, rules) in schema.tables.iter().zip(rules) {
             for (column, rules) in rules.iter().enumerate() {
@@ -126,11 +130,7 @@ impl Study {
                     Some(Transformer::Generalize(generalize)) => generalize.level.is_none(),
                     _ => false,
                 };
-                if is_open
-                    && !searched
-                        .iter()
-                        .any(|(index, columns)| *index == table.index && columns.contains(&column))
-                {
+                if is_open && !searched.contains(&(table.index, column)) {
                     problems.push(Problem::new(format!("{} has no level", table.label(column)), "add `level`, or name the column as a quasi-identifier in an [anonymity.TABLE] with `k`"));
                 }
             }
@@ -296,15 +296,17 @@ impl Study {
         })
     }
 
-    /// Counts lines that are written to a table of the copy.
+    /// Returns the positions of the table, or of its partitions.
+    pub(crate) fn tables(&self) -> impl Iterator<Item = usize> {
+        self.tables.iter().map(|(table, _)| *table)
+    }
+
+    /// Counts lines that are written to one of its tables in the copy.
     pub(crate) fn add_copied_rows(
         &mut self,
         copy: &Table,
         lines: &[u8],
     ) -> Result<(), PrivacyError> {
-        if self.tables.iter().all(|(table, _)| *table != copy.index) {
-            return Ok(());
-        }
         let tally = match &mut self.copied {
             Some(tally) => tally,
             none => none.insert(Tally::new(&self.goal)?),

@@ -1,6 +1,6 @@
 //! Processes batches of rows in several threads, and keeps their order.
 
-use std::{collections::VecDeque, mem, thread};
+use std::{collections::VecDeque, mem, sync::LazyLock, thread};
 
 use crossbeam_channel::{Sender, bounded};
 
@@ -10,6 +10,13 @@ use crate::PrivacyError;
 const BATCH_SIZE: usize = 256 << 10;
 /// Maximum number of threads. More would wait for the database.
 const THREADS_MAX: usize = 4;
+
+/// Number of threads. Asking the system reads several files, which takes longer than masking a small table.
+static THREADS: LazyLock<usize> = LazyLock::new(|| {
+    thread::available_parallelism()
+        .map_or(1, usize::from)
+        .min(THREADS_MAX)
+});
 
 /// Function that receives a line, with its position in the table.
 pub(super) type LineSink<'a> = dyn FnMut(u64, &[u8]) -> Result<(), PrivacyError> + 'a;
@@ -44,15 +51,16 @@ pub(super) fn process<T: Send, R>(
     work: impl Fn(&Batch) -> Result<T, PrivacyError> + Sync,
     mut finish: impl FnMut(T) -> Result<(), PrivacyError>,
 ) -> Result<R, PrivacyError> {
-    let threads = thread::available_parallelism()
-        .map_or(1, usize::from)
-        .min(THREADS_MAX);
+    let threads = *THREADS;
     thread::scope(|scope| {
         // The threads live as long as the table: with a thread for each batch, the allocator would keep free memory in many arenas.
         let (queue, batches) = bounded::<(Batch, Sender<_>)>(threads + 1);
         let (mut running, mut unstarted, work) = (VecDeque::new(), 0..threads, &work);
         let mut start = |batch: Batch, running_max: usize| {
-            if batch.size() > 0 {
+            let is_only_batch = running_max == 0 && unstarted.start == 0;
+            if batch.size() > 0 && is_only_batch {
+                finish(work(&batch)?)?;
+            } else if batch.size() > 0 {
                 if unstarted.next().is_some() {
                     let batches = batches.clone();
                     scope.spawn(move || {

@@ -1,6 +1,6 @@
 //! Finds the rule of each column. Foreign keys inherit the rule of the key that they refer to.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::{
     PrivacyError, Problem,
@@ -99,8 +99,9 @@ pub(super) fn assign(
         });
     }
     let links = links(map, |(table, column)| !columns[table][column].is_removed());
+    let children = children(&links);
     for group in groups(&links) {
-        problems.extend(inherit(schema, &group, &links, &mut columns).err());
+        problems.extend(inherit(schema, &group, &children, &mut columns).err());
     }
     let mut declared: Vec<&Reference> = map
         .references
@@ -214,7 +215,7 @@ pub(crate) fn groups(links: &[[ColumnId; 2]]) -> Vec<Vec<ColumnId>> {
         neighbours.entry(child).or_default().push(parent);
         neighbours.entry(parent).or_default().push(child);
     }
-    let mut groups = Vec::new();
+    let (mut groups, children) = (Vec::new(), children(links));
     while let Some((first, mut todo)) = neighbours.pop_first() {
         let mut group = vec![first];
         while let Some(next) = todo.pop() {
@@ -223,18 +224,22 @@ pub(crate) fn groups(links: &[[ColumnId; 2]]) -> Vec<Vec<ColumnId>> {
                 todo.extend(further);
             }
         }
-        group
-            .sort_by_cached_key(|column| (links.iter().any(|[child, _]| child == column), *column));
+        group.sort_by_cached_key(|column| (children.contains(column), *column));
         groups.push(group);
     }
     groups
+}
+
+/// Returns the columns that refer to another one.
+fn children(links: &[[ColumnId; 2]]) -> BTreeSet<ColumnId> {
+    links.iter().map(|[child, _]| *child).collect()
 }
 
 /// Gives the rule of a key to all columns of its group.
 fn inherit(
     schema: &Schema,
     group: &[ColumnId],
-    links: &[[ColumnId; 2]],
+    children: &BTreeSet<ColumnId>,
     columns: &mut [Vec<ColumnRules>],
 ) -> Result<(), Problem> {
     let label = |(table, column): ColumnId| schema.tables[table].label(column);
@@ -258,7 +263,7 @@ fn inherit(
             ));
         }
         own.key = Some(schema.tables[first.0].columns[first.1].domain.clone());
-        own.is_inherited = member != first && links.iter().any(|[child, _]| *child == member);
+        own.is_inherited = member != first && children.contains(&member);
         if own.is_inherited && own.rule.is_none() {
             own.rule.clone_from(&rule);
         }

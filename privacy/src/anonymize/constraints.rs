@@ -67,7 +67,7 @@ impl RuledTable<'_> {
         let mut constraints: Vec<(&Constraint, Option<usize>)> = self
             .schema
             .constraints(table)
-            .chain(self.indexes_of_views())
+            .chain(self.schema.indexes_of_views(table))
             .map(|constraint| (constraint, None))
             .collect();
         for (position, (column, rules)) in table.columns.iter().zip(self.columns).enumerate() {
@@ -250,25 +250,6 @@ impl RuledTable<'_> {
         })
     }
 
-    /// Returns the unique indexes of the materialised views that read the table. Their columns usually have the same names.
-    fn indexes_of_views(&self) -> impl Iterator<Item = &Constraint> {
-        let views = self
-            .schema
-            .script
-            .statements
-            .iter()
-            .filter_map(|statement| {
-                let mut cursor = Cursor(&statement.tokens);
-                let is_view = cursor.take("CREATE MATERIALIZED VIEW")
-                    && statement.mentions(self.table.name().rsplit('.').next()?);
-                self.schema
-                    .declarations
-                    .constraints
-                    .get(&is_view.then(|| cursor.name())??)
-            });
-        views.flatten()
-    }
-
     fn check_unique(self, expression: &[Token]) -> Result<(), Problem> {
         let (table, key) = (self.table, self.schema.mentioned(self.table, expression));
         let generated = self
@@ -305,10 +286,7 @@ impl RuledTable<'_> {
                 expression
                     .iter()
                     .any(|token| token.is("coalesce") || token.is("ifnull"))
-                    || self.schema.script.statements.iter().any(|statement| {
-                        statement.mentions(name)
-                            && Cursor(&statement.tokens).find("NULLS NOT DISTINCT")
-                    })
+                    || self.schema.may_have_equal_nulls(name)
             };
             self.columns[*column].is_dropped()
                 || (self.columns[*column].only() == Some(&Transformer::Null {})

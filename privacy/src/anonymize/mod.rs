@@ -32,11 +32,13 @@ use self::{
 };
 use crate::{
     PrivacyError, Problem,
+    anonymity::Study,
     domain::DomainKey,
     leak::LeakSummary,
     output::Output,
     report::Report,
     rules::Choice,
+    schema::by_table,
     sort::{Sorter, random_key},
     subset::Subset,
     transform::{Keys, Transformer},
@@ -159,8 +161,12 @@ impl MaskedSource<'_> {
         ) = (&mut self.plan, &mut self.search);
         let (secret, progress) = (random_key()?, input.progress.clone());
         let (mut sizes, mut promises) = (vec![0; schema.tables.len()], Sorter::default());
+        let studies_of = by_table(schema.tables.len(), studies.iter().map(Study::tables));
         for plan in &self.compiled.tables {
-            let table = &schema.tables[plan.copy.index];
+            let (table, own_studies) = (
+                &schema.tables[plan.copy.index],
+                &studies_of[plan.copy.index],
+            );
             let masker = Masker {
                 syntax: schema.syntax,
                 table,
@@ -184,9 +190,9 @@ impl MaskedSource<'_> {
                         .promises
                         .into_iter()
                         .try_for_each(|promise| promises.push(promise))?;
-                    studies
-                        .iter_mut()
-                        .try_for_each(|study| study.add_copied_rows(&plan.copy, &masked.lines))?;
+                    for &study in own_studies {
+                        studies[study].add_copied_rows(&plan.copy, &masked.lines)?;
+                    }
                     Ok(stream.write(&masked.lines)?)
                 };
                 sizes[table.index] = batch::process(
@@ -196,9 +202,9 @@ impl MaskedSource<'_> {
                 )?;
                 Ok(())
             })?;
-            studies
-                .iter_mut()
-                .try_for_each(|study| study.end_table(table))?;
+            for &study in own_studies {
+                studies[study].end_table(table)?;
+            }
         }
         check_promises(promises)?;
         Ok(sizes)

@@ -16,7 +16,7 @@ use crate::{
     input::{Input, Row},
     json::{Json, Step},
     leak::{Collector, Filter, Ignored, LeakCheck, Place, Searcher},
-    schema::{ColumnType, Domain, Schema, Script, Table},
+    schema::{ColumnType, Domain, Schema, Statement, Table},
     transform::{JsonRules, Rule, Transformer},
 };
 
@@ -221,9 +221,8 @@ impl Search {
             "SELECT pg_catalog . setval",
             "SELECT pg_catalog . set_config",
         ];
-        for statement in Script::new(syntax, [before, after])?
-            .statements
-            .iter()
+        for statement in Statement::read_all(syntax, before, 0..before.len())?
+            .chain(Statement::read_all(syntax, after, 0..after.len())?)
             .filter(|statement| !own.iter().any(|words| statement.starts_with(words)))
         {
             let start = statement.tokens.iter().take_while(|token| {

@@ -3,6 +3,7 @@
 //! Each rule is the first of a few candidates that meets the constraints and masks the sample. A draft contains no values.
 
 mod candidates;
+mod keys;
 mod sample;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,7 +13,7 @@ use snapshot::progress::Progress;
 
 pub(crate) use sample::Sample;
 
-use self::candidates::candidates;
+use self::{candidates::candidates, keys::KeyColumns};
 use crate::{
     PrivacyError, Problem,
     anonymize::{
@@ -27,7 +28,7 @@ use crate::{
     },
     error::printable,
     input::Input,
-    map::{Map, ResolvedMap, Role},
+    map::{Map, Role},
     rules::from_toml,
     schema::{Domain, Schema, Table},
     transform::{Keys, Rule, Transformer},
@@ -52,12 +53,9 @@ pub fn draft(
         .collect();
     map.exclude.extend(shadows.into_iter().map(str::to_owned));
     let resolved = map.resolve(&schema)?;
-    let links = columns::links(&resolved, |_| true);
     let mut drafter = Drafter {
         schema: &schema,
-        groups: columns::groups(&links),
-        map: resolved,
-        links,
+        keys: KeyColumns::new(&resolved),
         key_rules: BTreeMap::new(),
         personal: BTreeSet::new(),
         out: HEADER.to_owned(),
@@ -84,7 +82,7 @@ pub fn draft(
     for table in schema
         .tables
         .iter()
-        .filter(|table| drafter.map.roles[table.index] != Role::Excluded)
+        .filter(|table| resolved.roles[table.index] != Role::Excluded)
     {
         samples.entry(table.name()).or_default().push(table);
     }
@@ -103,10 +101,7 @@ pub fn draft(
 
 struct Drafter<'a> {
     schema: &'a Schema,
-    map: ResolvedMap,
-    links: Vec<[ColumnId; 2]>,
-    /// Columns that hold the same key.
-    groups: Vec<Vec<ColumnId>>,
+    keys: KeyColumns,
     /// Rule of each group, by its first column.
     key_rules: BTreeMap<ColumnId, String>,
     /// Columns with identifiers.
@@ -130,7 +125,7 @@ impl Drafter<'_> {
             .enumerate()
             .filter(|(_, column)| !column.is_rowid)
         {
-            if let Some(parent) = self.parent_of((table.index, position)) {
+            if let Some(parent) = self.keys.parent_of(self.schema, (table.index, position)) {
                 self.out += &format!(
                     "# {} inherits the rule of {}\n",
                     key(&column.name),
@@ -204,30 +199,6 @@ impl Drafter<'_> {
         }
     }
 
-    /// Returns the key whose rule a column inherits.
-    fn parent_of(&self, id: ColumnId) -> Option<String> {
-        let is_first = self.groups.iter().any(|group| group[0] == id);
-        let plain = self
-            .links
-            .iter()
-            .find(|[child, _]| *child == id && !is_first)
-            .map(|[_, (table, column)]| self.schema.tables[*table].label(*column));
-        let mut polymorphic = self.map.references.iter().filter(|reference| {
-            reference.path.is_none()
-                && !reference.is_plain()
-                && columns::has_parent(&self.map, reference)
-        });
-        plain.or_else(|| {
-            polymorphic
-                .any(|reference| {
-                    !is_first
-                        && reference.child.table == id.0
-                        && reference.child.columns.contains(&id.1)
-                })
-                .then(|| "the key that each row refers to".to_owned())
-        })
-    }
-
     /// Returns a rule, and a remark if the user must correct it.
     fn choose(
         &mut self,
@@ -236,27 +207,17 @@ impl Drafter<'_> {
         category: Category,
     ) -> (String, String) {
         let id = (sample.table.index, column);
-        let group = self
-            .groups
-            .iter()
-            .find(|group| group.contains(&id))
-            .cloned()
-            .unwrap_or_default();
+        let group = self.keys.group(id);
         if let Some(rule) = group.first().and_then(|first| self.key_rules.get(first)) {
             return (rule.clone(), "; the same key as another column".to_owned());
         }
         let mut candidates = candidates(category, &sample.table.columns[column].domain);
-        if self.map.references.iter().any(|reference| {
-            reference.is_plain()
-                && reference.child.table == id.0
-                && reference.child.columns.contains(&column)
-                && !columns::has_parent(&self.map, reference)
-        }) {
+        if self.keys.dangling.contains(&id) {
             candidates.insert(0, "\"null\"".to_owned());
         }
         let (rule, remark) = match candidates
             .iter()
-            .find(|rule| *rule == KEEP || self.try_rule(rule, sample, column, &group).is_ok())
+            .find(|rule| *rule == KEEP || self.try_rule(rule, sample, column, group).is_ok())
         {
             Some(rule) if rule == KEEP && category == Category::Unknown => (
                 rule,
@@ -265,7 +226,7 @@ impl Drafter<'_> {
             Some(rule) => (rule, String::new()),
             None => (
                 &candidates[0],
-                self.try_rule(&candidates[0], sample, column, &group)
+                self.try_rule(&candidates[0], sample, column, group)
                     .err()
                     .map(|error| format!("; CORRECT THIS: {error}"))
                     .unwrap_or_default(),
@@ -308,13 +269,7 @@ impl Drafter<'_> {
             })
         };
         let table = sample.table;
-        if self
-            .map
-            .references
-            .iter()
-            .flat_map(|reference| &reference.parents)
-            .any(|key| key.table == table.index && key.columns.contains(&column))
-        {
+        if self.keys.referenced.contains(&(table.index, column)) {
             columns::check_key(&rule.transformer)?;
         }
         group

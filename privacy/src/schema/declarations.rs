@@ -45,6 +45,8 @@ pub(crate) struct Declarations {
     /// Parents of each table that inherits.
     pub(crate) inherits: BTreeMap<String, Vec<String>>,
     partition_of: BTreeMap<String, String>,
+    /// Name of each table of SQLite as it is declared, by its name in lower case.
+    spellings: BTreeMap<String, String>,
 }
 
 #[derive(Debug)]
@@ -177,6 +179,10 @@ impl Declarations {
         let table = cursor.name()?;
         let sql_name = &script.text[span(&start[..start.len() - cursor.0.len()])?];
         let body = cursor.group()?;
+        if script.syntax != RowSyntax::Copy {
+            self.spellings
+                .insert(table.to_ascii_lowercase(), table.clone());
+        }
         let mut end = 0;
         for item in Cursor(body).items() {
             end += item.len() + 1;
@@ -339,11 +345,7 @@ impl Declarations {
         cursor.take("ONLY");
         let mut table = cursor.name()?;
         if script.syntax != RowSyntax::Copy {
-            table = self
-                .columns
-                .keys()
-                .find(|known| known.eq_ignore_ascii_case(&table))?
-                .clone();
+            table.clone_from(self.spellings.get(&table.to_ascii_lowercase())?);
         }
         if cursor.take("USING") {
             cursor.next();

@@ -5,17 +5,22 @@
 
 mod condition;
 mod declarations;
+mod lookup;
 mod postgres_functions;
 mod script;
 mod types;
+
+use std::collections::BTreeSet;
 
 use connectors::database::{Description, RowCodec, RowSyntax, TableDescription, sql::Token};
 
 pub(crate) use condition::{Condition, Evaluator};
 pub(crate) use declarations::{ColumnDefinition, Constraint, ConstraintKind, Declarations};
+pub(crate) use lookup::by_table;
 pub(crate) use script::{Cursor, Edit, Script, Statement};
 pub(crate) use types::{ColumnType, Domain, starts_with_date};
 
+use self::lookup::{Lookup, table_key};
 use crate::{PrivacyError, Problem};
 
 /// Endings of the tables in which virtual tables of SQLite keep their data.
@@ -30,6 +35,7 @@ pub struct Schema {
     pub(crate) tables: Vec<Table>,
     pub(crate) script: Script,
     pub(crate) declarations: Declarations,
+    lookup: Lookup,
 }
 
 /// Table with rows of its own. Names have no quotes, and lack the schema `public`.
@@ -73,6 +79,7 @@ impl Schema {
             tables: Vec::new(),
             script,
             declarations,
+            lookup: Lookup::default(),
         };
         schema.tables = database
             .tables
@@ -80,6 +87,7 @@ impl Schema {
             .enumerate()
             .map(|(index, table)| schema.describe(index, table))
             .collect();
+        schema.lookup = Lookup::new(&schema);
         Ok(schema)
     }
 
@@ -156,14 +164,7 @@ impl Schema {
 
     /// Returns the table with a name, or all its partitions.
     pub(crate) fn find(&self, name: &str) -> Result<Vec<&Table>, Problem> {
-        let is_same = |known: &String| match self.syntax {
-            RowSyntax::Copy => known == name.strip_prefix("public.").unwrap_or(name),
-            _ => known.eq_ignore_ascii_case(name),
-        };
-        let found: Vec<&Table> = self
-            .user_tables()
-            .filter(|table| table.names.iter().any(is_same))
-            .collect();
+        let found = self.named(name);
         match found.is_empty() {
             true => Err(Problem::unknown(
                 "table",
@@ -172,6 +173,17 @@ impl Schema {
             )),
             false => Ok(found),
         }
+    }
+
+    /// Returns the same tables as [`Schema::find`], or none. It does not search all tables for a similar name.
+    pub(crate) fn named(&self, name: &str) -> Vec<&Table> {
+        let name = match self.syntax {
+            RowSyntax::Copy => name.strip_prefix("public.").unwrap_or(name),
+            _ => name,
+        };
+        let positions = self.lookup.tables.get(&table_key(self.syntax, name));
+        let positions = positions.into_iter().flatten();
+        positions.map(|&position| &self.tables[position]).collect()
     }
 
     /// Returns the column with a name such as `orders.id`, in each partition.
@@ -200,6 +212,24 @@ impl Schema {
             .into_iter()
             .filter_map(|name| self.declarations.constraints.get(&name))
             .flatten()
+    }
+
+    /// Returns the unique indexes of the materialised views that read a table. Their columns usually have the same names.
+    pub(crate) fn indexes_of_views<'a>(
+        &'a self,
+        table: &Table,
+    ) -> impl Iterator<Item = &'a Constraint> + use<'a> {
+        let name = table.name().rsplit('.').next().unwrap_or_default();
+        let views = self.lookup.views.get(&name.to_ascii_lowercase());
+        let views = views.into_iter().flatten();
+        views.flat_map(|view| &self.declarations.constraints[view])
+    }
+
+    /// Returns true if a column with this name may be in a key with `NULLS NOT DISTINCT`.
+    pub(crate) fn may_have_equal_nulls(&self, column: &str) -> bool {
+        self.lookup
+            .with_equal_nulls
+            .contains(&column.to_ascii_lowercase())
     }
 
     /// Returns the columns that the database computes.
@@ -243,7 +273,7 @@ impl Schema {
     /// Returns edits that remove what no copy may contain: passwords for other servers, virtual tables, and the second text of
     /// a statement, which other edits would miss.
     pub(crate) fn common_edits(&self) -> Vec<Edit> {
-        let shadows: Vec<&String> = self
+        let shadows: BTreeSet<&String> = self
             .tables
             .iter()
             .filter(|table| table.is_shadow)
@@ -253,12 +283,16 @@ impl Schema {
             .iter()
             .filter_map(|name| self.declarations.virtual_tables.get(*name));
         let mut edits: Vec<Edit> = declared.cloned().map(Edit::remove).collect();
+        let lower_case: BTreeSet<String> = shadows
+            .iter()
+            .map(|name| name.to_ascii_lowercase())
+            .collect();
         for statement in &self.script.statements {
             let mut cursor = Cursor(&statement.tokens);
             let is_removed = if cursor.take("CREATE TABLE") {
-                cursor.name().is_some_and(|name| shadows.contains(&&name))
+                cursor.name().is_some_and(|name| shadows.contains(&name))
             } else if cursor.take("CREATE TRIGGER") || cursor.take("CREATE VIEW") {
-                shadows.iter().any(|name| statement.mentions(name))
+                !statement.names().is_disjoint(&lower_case)
             } else {
                 cursor.take("CREATE USER MAPPING") || cursor.take("UPDATE")
             };

@@ -1,6 +1,11 @@
 //! SQL of a schema as statements of tokens, and changes to it.
 
-use std::{cmp::Reverse, ops::Range};
+use std::{
+    cmp::Reverse,
+    collections::{BTreeSet, HashMap},
+    ops::Range,
+    sync::OnceLock,
+};
 
 use connectors::database::{
     Description, RowSyntax,
@@ -16,6 +21,8 @@ pub(crate) struct Script {
     pub(crate) text: String,
     before_len: usize,
     pub(crate) statements: Vec<Statement>,
+    /// Positions of the statements that mention each name, in lower case. Few rules need them.
+    mentions: OnceLock<HashMap<String, Vec<usize>>>,
 }
 
 #[derive(Debug)]
@@ -48,36 +55,41 @@ impl Edit {
 
 impl Script {
     pub(crate) fn parse(database: &Description) -> Result<Self, Problem> {
-        Self::new(database.syntax, [&database.before, &database.after])
-    }
-
-    pub(crate) fn new(syntax: RowSyntax, [before, after]: [&str; 2]) -> Result<Self, Problem> {
-        let malformed = |what| {
-            Problem::new(
-                format!("cannot read the schema: {what}"),
-                "export the database again",
-            )
-        };
-        let (text, mut statements) = ([before, after].concat(), Vec::new());
-        for (offset, part) in [(0, before), (before.len(), after)] {
-            for span in sql::statements(syntax, part).map_err(malformed)? {
-                let span = offset + span.start..offset + span.end;
-                let (comments, tokens) = sql::tokens(syntax, &text, span.clone())
-                    .into_iter()
-                    .partition(|token| token.kind == TokenKind::Comment);
-                statements.push(Statement {
-                    span,
-                    tokens,
-                    comments,
-                });
-            }
+        let Description {
+            syntax,
+            before,
+            after,
+            ..
+        } = database;
+        let (text, mut statements) = ([before.as_str(), after].concat(), Vec::new());
+        for part in [0..before.len(), before.len()..text.len()] {
+            statements.extend(Statement::read_all(*syntax, &text, part)?);
         }
         Ok(Self {
-            syntax,
+            syntax: *syntax,
             text,
             before_len: before.len(),
             statements,
+            mentions: OnceLock::new(),
         })
+    }
+
+    /// Returns the statements for which [`Statement::mentions`] is true, in their order.
+    pub(crate) fn mentioning(&self, name: &str) -> impl Iterator<Item = &Statement> + use<'_> {
+        let mentions = self.mentions.get_or_init(|| {
+            let mut mentions = HashMap::<_, Vec<usize>>::new();
+            for (position, statement) in self.statements.iter().enumerate() {
+                for name in statement.names() {
+                    mentions.entry(name).or_default().push(position);
+                }
+            }
+            mentions
+        });
+        let positions = mentions
+            .get(&name.to_ascii_lowercase())
+            .into_iter()
+            .flatten();
+        positions.map(|&position| &self.statements[position])
     }
 
     /// Returns the SQL before and after the rows, without comments between statements. Ignores edits inside others.
@@ -106,6 +118,41 @@ impl Script {
 }
 
 impl Statement {
+    /// Parses the statements in a part of a script, one at a time. Tokens need many times the memory of their text.
+    pub(crate) fn read_all(
+        syntax: RowSyntax,
+        text: &str,
+        part: Range<usize>,
+    ) -> Result<impl Iterator<Item = Self>, Problem> {
+        let spans = sql::statements(syntax, &text[part.clone()]).map_err(|what| {
+            Problem::new(
+                format!("cannot read the schema: {what}"),
+                "export the database again",
+            )
+        })?;
+        Ok(spans.into_iter().map(move |span| {
+            let span = part.start + span.start..part.start + span.end;
+            let mut tokens = sql::tokens(syntax, text, span.clone());
+            let is_comment = |token: &mut Token| token.kind == TokenKind::Comment;
+            let mut comments: Vec<Token> = tokens.extract_if(.., is_comment).collect();
+            tokens.shrink_to_fit();
+            comments.shrink_to_fit();
+            Self {
+                span,
+                tokens,
+                comments,
+            }
+        }))
+    }
+
+    /// Returns each name that the statement mentions, in lower case.
+    pub(crate) fn names(&self) -> BTreeSet<String> {
+        let is_name =
+            |token: &&Token| matches!(token.kind, TokenKind::Word | TokenKind::QuotedName);
+        let names = self.tokens.iter().filter(is_name);
+        names.map(|token| token.text.to_ascii_lowercase()).collect()
+    }
+
     pub(crate) fn mentions(&self, name: &str) -> bool {
         self.tokens.iter().any(|token| token.names(name))
     }

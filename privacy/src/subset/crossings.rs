@@ -113,7 +113,10 @@ impl Subset {
                 format!("references {} that {effect}", reference.label(schema)),
             );
         }
-        self.unlinked = unlinked;
+        let with_table = |(index, rows): (usize, RowSet)| {
+            ((self.map.references[index].child.table, index), rows)
+        };
+        self.unlinked = unlinked.into_iter().map(with_table).collect();
     }
 
     /// Names the rows of the examples by their primary keys.

@@ -2,7 +2,10 @@
 //!
 //! Each key becomes a keyed hash with the number of its row. Sorting brings the children of a key behind their parent.
 
-use std::{collections::BTreeSet, ops::Range};
+use std::{
+    collections::{BTreeSet, HashMap},
+    ops::Range,
+};
 
 use connectors::database::Value;
 use snapshot::progress::Progress;
@@ -13,7 +16,7 @@ use crate::{
     PrivacyError, Problem,
     input::{Input, Row, stop_if_asked},
     map::{Key, Reference, ResolvedMap, Role, has_values},
-    schema::{Schema, Table},
+    schema::{Schema, Table, by_table},
     sort::{Sorter, keyed_hash, random_key},
 };
 
@@ -43,16 +46,20 @@ impl Graph {
         mut visit: impl FnMut(u64, Row<'_>) -> Result<(), PrivacyError>,
     ) -> Result<Self, PrivacyError> {
         let references = &map.references[..];
-        let target = |reference: &Reference| {
-            references
-                .iter()
-                .position(|first| first.parents == reference.parents)
-                .expect("it is in the list")
-        };
+        let mut first_with_parents = HashMap::new();
+        let targets = (0..).zip(references).map(|(index, reference)| {
+            *first_with_parents
+                .entry(&reference.parents)
+                .or_insert(index)
+        });
+        let by_table = by_table(
+            schema.tables.len(),
+            references.iter().map(Reference::tables),
+        );
         let mut keys = Keys {
             schema,
             references,
-            targets: references.iter().map(target).collect(),
+            targets: targets.collect(),
             secret: random_key()?,
             records: Sorter::default(),
             is_used: vec![false; references.len()],
@@ -62,7 +69,7 @@ impl Graph {
         for table in &schema.tables {
             let start = end;
             if map.roles[table.index] != Role::Excluded {
-                let mut uses = keys.uses_of(table);
+                let mut uses = keys.uses_of(table, &by_table[table.index]);
                 uses.columns.extend(extra[table.index]);
                 end += input.rows(table, &uses.columns, |row| {
                     keys.add_row(&uses, start + row.number, row)?;
@@ -123,9 +130,11 @@ struct Uses<'a> {
 }
 
 impl<'a> Keys<'a> {
-    fn uses_of(&self, table: &Table) -> Uses<'a> {
+    /// Sorts the references that start or end at a table, given by their positions.
+    fn uses_of(&self, table: &Table, positions: &[usize]) -> Uses<'a> {
         let mut uses = Uses::default();
-        for (index, reference) in self.references.iter().enumerate() {
+        for &index in positions {
+            let reference = &self.references[index];
             if reference.child.table == table.index {
                 uses.as_child.push((index, reference));
                 uses.columns.extend(

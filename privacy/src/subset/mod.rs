@@ -11,7 +11,10 @@ mod select;
 #[cfg(test)]
 mod tests;
 
-use std::{collections::BTreeMap, str::FromStr};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    str::FromStr,
+};
 
 use connectors::database::Scan;
 use serde::Serialize;
@@ -114,9 +117,11 @@ pub(crate) struct Subset {
     /// `None` as long as all rows are selected.
     graph: Option<Graph>,
     selected: RowSet,
-    /// For each reference, the positions in its table of the rows in which it becomes NULL.
-    unlinked: BTreeMap<usize, RowSet>,
+    /// For each table and each of its references, the positions of the rows in which the reference becomes NULL.
+    unlinked: BTreeMap<(usize, usize), RowSet>,
     pub(crate) warnings: Vec<String>,
+    /// Warnings with a count, which must not be repeated.
+    warned: BTreeSet<String>,
 }
 
 impl Subset {
@@ -127,10 +132,11 @@ impl Subset {
         request: &Request,
     ) -> Result<Self, PrivacyError> {
         let paths = paths::find(schema, &map, request.tenant.as_ref())?;
+        let keys = map.key_columns();
         let nullable = map
             .references
             .iter()
-            .map(|reference| nullable_columns(schema, &map, &paths, reference))
+            .map(|reference| nullable_columns(schema, &keys, &paths, reference))
             .collect();
         let mut subset = Self {
             map,
@@ -140,6 +146,7 @@ impl Subset {
             selected: RowSet::default(),
             unlinked: BTreeMap::new(),
             warnings: Vec::new(),
+            warned: BTreeSet::new(),
         };
         let may_dangle = subset
             .map
@@ -183,8 +190,7 @@ impl Subset {
         };
         let unlinked: Vec<_> = self
             .unlinked
-            .iter()
-            .filter(|(index, _)| self.map.references[**index].child.table == table.index)
+            .range((table.index, 0)..(table.index + 1, 0))
             .collect();
         let (mut fields, mut changed) = (Vec::new(), Vec::new());
         let count = input.lines(scan, |number, line| {
@@ -193,7 +199,7 @@ impl Subset {
             }
             let references = unlinked.iter().filter(|(_, rows)| rows.contains(number));
             let nulls: Vec<&usize> = references
-                .flat_map(|(index, _)| self.nullable[**index].iter().flatten())
+                .flat_map(|((_, index), _)| self.nullable[*index].iter().flatten())
                 .collect();
             if nulls.is_empty() {
                 return visit(number, line);
@@ -236,6 +242,7 @@ impl Subset {
     /// Counts the selected rows. `sizes` has the number of rows of each table, and is needed only if all rows are selected.
     pub(crate) fn counts(&self, schema: &Schema, sizes: &[u64]) -> Vec<TableCount> {
         let mut counts: BTreeMap<&str, TableCount> = BTreeMap::new();
+        let has_tenant = self.paths.iter().any(|path| path.has_owners());
         for table in schema.user_tables() {
             let (rows, all) = match self
                 .graph
@@ -255,9 +262,7 @@ impl Subset {
                 Path::Parent(index) => {
                     format!("parent: {}", self.map.references[index].label(schema))
                 }
-                Path::Whole if self.paths.iter().any(|path| path.has_owners()) => {
-                    "shared".to_owned()
-                }
+                Path::Whole if has_tenant => "shared".to_owned(),
                 Path::Whole => String::new(),
                 Path::Excluded => "excluded".to_owned(),
             };
@@ -276,10 +281,11 @@ impl Subset {
     }
 }
 
-/// Returns the columns of a reference that can become NULL without any effect on other constraints.
+/// Returns the columns of a reference that can become NULL without any effect on other constraints. `keys` are the columns
+/// that references lead to.
 fn nullable_columns(
     schema: &Schema,
-    map: &ResolvedMap,
+    keys: &BTreeSet<(usize, usize)>,
     paths: &[Path],
     reference: &Reference,
 ) -> Option<Vec<usize>> {
@@ -297,18 +303,12 @@ fn nullable_columns(
     let mut fixed: Vec<usize> = checks
         .flat_map(|check| schema.mentioned(table, &check.expression))
         .collect();
-    let keys = map
-        .references
-        .iter()
-        .flat_map(|other| &other.parents)
-        .filter(|key| key.table == table.index);
-    fixed.extend(
-        keys.flat_map(|key| &key.columns)
-            .copied()
-            .chain(paths[table.index].column()),
-    );
-    let is_free =
-        |column: &usize| !table.columns[*column].domain.is_required && !fixed.contains(column);
+    fixed.extend(paths[table.index].column());
+    let is_free = |column: &usize| {
+        !table.columns[*column].domain.is_required
+            && !fixed.contains(column)
+            && !keys.contains(&(table.index, *column))
+    };
     Some(
         reference
             .child

@@ -6,7 +6,7 @@ use super::Tenant;
 use crate::{
     PrivacyError, Problem,
     map::{Key, Reference, ResolvedMap, Role},
-    schema::Schema,
+    schema::{Schema, by_table},
 };
 
 /// Reason why a table has rows in a copy, or has none.
@@ -80,24 +80,35 @@ pub(super) fn find(
 }
 
 /// Gives values to tables that have none, until `step` finds no more.
-fn extend<'r, T: Copy + PartialEq>(
+fn extend<'r, T: Copy>(
     values: &mut [Option<T>],
     references: &'r [Reference],
     step: impl Fn(&[Option<T>], usize, &'r Reference) -> Option<(&'r [Key], T)>,
 ) {
-    loop {
-        let known = values.to_vec();
-        for (keys, value) in references
-            .iter()
-            .enumerate()
-            .filter_map(|(index, reference)| step(&known, index, reference))
-        {
-            for key in keys {
-                values[key.table].get_or_insert(value);
+    let by_table = by_table(values.len(), references.iter().map(Reference::tables));
+    spread(values, &by_table, |known, index| {
+        let found = step(known, index, &references[index]).into_iter();
+        found.flat_map(|(keys, value)| keys.iter().map(move |key| (key.table, value)))
+    });
+}
+
+/// Follows links between tables in rounds. `step` returns the values that a link gives to tables, and the first one counts.
+///
+/// `by_table` has the links of each table. A round only follows those of the tables that got a value in the round before.
+fn spread<T, I: IntoIterator<Item = (usize, T)>>(
+    values: &mut [Option<T>],
+    by_table: &[Vec<usize>],
+    step: impl Fn(&[Option<T>], usize) -> I,
+) {
+    let mut links: BTreeSet<usize> = by_table.iter().flatten().copied().collect();
+    while !links.is_empty() {
+        let round = std::mem::take(&mut links).into_iter();
+        let found: Vec<(usize, T)> = round.flat_map(|link| step(values, link)).collect();
+        for (table, value) in found {
+            if values[table].is_none() {
+                values[table] = Some(value);
+                links.extend(&by_table[table]);
             }
-        }
-        if values == known {
-            return;
         }
     }
 }
@@ -153,25 +164,25 @@ fn tenant_columns(
         })
     });
     let pairs: Vec<_> = pairs.collect();
-    loop {
-        let known = columns.clone();
+    let count = columns.len();
+    let by_child = by_table(count, pairs.iter().map(|(child, _)| [child.0]));
+    let by_table = by_table(
+        count,
+        pairs.iter().map(|(child, parent)| [child.0, parent.0]),
+    );
+    spread(&mut columns, &by_table, |known, index| {
         let is_known = |(table, column): (usize, usize)| known[table] == Some(column);
-        for &(child, parent) in &pairs {
-            let has_rival = || {
-                pairs
-                    .iter()
-                    .any(|(other, key)| other.0 == child.0 && other.1 != child.1 && is_known(*key))
-            };
-            if is_known(child) {
-                columns[parent.0].get_or_insert(parent.1);
-            } else if is_known(parent) && !has_rival() {
-                columns[child.0].get_or_insert(child.1);
-            }
+        let (child, parent) = pairs[index];
+        let has_rival = || {
+            let mut own = by_child[child.0].iter().map(|&other| pairs[other]);
+            own.any(|(other, key)| other.1 != child.1 && is_known(key))
+        };
+        match is_known(child) {
+            true => Some(parent),
+            false => (is_known(parent) && !has_rival()).then_some(child),
         }
-        if columns == known {
-            return Ok(columns);
-        }
-    }
+    });
+    Ok(columns)
 }
 
 /// Fails if a table has a column with the name of a tenant column, but the selection would ignore its values.
@@ -195,6 +206,7 @@ fn refuse_unread_columns(
     } else {
         [&tenant.column].into()
     };
+    let by_child = map.by_child();
     for table in schema
         .tables
         .iter()
@@ -216,15 +228,15 @@ fn refuse_unread_columns(
                 }
                 continue;
             };
-            let is_other = |reference: &Reference| {
+            let is_other = |&index: &usize| {
+                let reference = &map.references[index];
                 let parent = &reference.parents[0];
-                reference.child.table == table.index
-                    && reference.child.columns.contains(&column)
+                reference.child.columns.contains(&column)
                     && (!reference.is_owned
                         || !reference.is_plain()
                         || columns[parent.table].is_none_or(|key| !parent.columns.contains(&key)))
             };
-            if !map.references.iter().any(is_other) {
+            if !by_child[table.index].iter().any(is_other) {
                 return Err(Problem::new(
                     format!("cannot tell if {} names the tenant", table.label(column)),
                     format!(

@@ -15,7 +15,8 @@ use super::{
 use crate::{
     PrivacyError, Problem,
     input::Input,
-    schema::{Condition, Evaluator, Schema, Table},
+    map::Reference,
+    schema::{Condition, Domain, Evaluator, Schema, Table},
 };
 
 impl Subset {
@@ -92,7 +93,7 @@ impl Subset {
 
     pub(super) fn warn(&mut self, count: u64, what: String) {
         let warning = format!("{what}: {count}");
-        if count > 0 && !self.warnings.contains(&warning) {
+        if count > 0 && self.warned.insert(warning.clone()) {
             self.warnings.push(warning);
         }
     }
@@ -105,10 +106,16 @@ impl Subset {
         request: &Request,
     ) -> Result<(Graph, RowSet), PrivacyError> {
         let columns: Vec<Option<usize>> = self.paths.iter().map(|path| path.column()).collect();
+        let by_child = self.map.by_child();
         let domains: Vec<_> = columns
             .iter()
             .enumerate()
-            .map(|(table, column)| Some(self.map.key_domain(schema, table, (*column)?)))
+            .map(|(table, column)| {
+                let references = by_child[table]
+                    .iter()
+                    .map(|&index| &self.map.references[index]);
+                Some(key_domain(schema, references, table, (*column)?))
+            })
             .collect();
         let (own, mut foreign, mut similar) = (&mut self.selected, RowSet::default(), 0);
         let mut graph = Graph::read(input, schema, &self.map, &columns, |number, row| {
@@ -207,6 +214,22 @@ impl Subset {
         self.graph = Some(graph);
         Ok(())
     }
+}
+
+/// Returns the type that decides which values of a column are equal: that of the key that it refers to, or else its own.
+/// `references` are those that start at its table.
+fn key_domain<'s, 'r>(
+    schema: &'s Schema,
+    mut references: impl Iterator<Item = &'r Reference>,
+    table: usize,
+    column: usize,
+) -> &'s Domain {
+    references
+        .find(|reference| reference.is_plain() && reference.child.columns == [column])
+        .map(|reference| &reference.parents[0])
+        .map(|key| &schema.tables[key.table].columns[key.columns[0]].domain)
+        .filter(|key| key.ignores_case || key.ignores_padding || key.is_number())
+        .unwrap_or(&schema.tables[table].columns[column].domain)
 }
 
 /// Converts positions in tables to numbers in the graph.

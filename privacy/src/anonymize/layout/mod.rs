@@ -2,7 +2,10 @@
 
 mod table;
 
-use std::collections::BTreeMap;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Range,
+};
 
 use connectors::database::sql::TokenKind;
 
@@ -19,6 +22,9 @@ pub(super) struct Layout<'a> {
     schema: &'a Schema,
     rules: &'a Rules,
     pub(super) edits: Vec<Edit>,
+    /// Start and end of the first `sorted_len` edits.
+    sorted: BTreeSet<(usize, usize)>,
+    sorted_len: usize,
     pub(super) problems: Vec<Problem>,
 }
 
@@ -78,6 +84,8 @@ impl<'a> Layout<'a> {
             schema,
             rules,
             edits: schema.common_edits(),
+            sorted: BTreeSet::new(),
+            sorted_len: 0,
             problems: Vec::new(),
         };
         match (rules.comments, comments(schema)) {
@@ -160,16 +168,26 @@ impl<'a> Layout<'a> {
             ["COMMENT ON CONSTRAINT", "COMMENT ON INDEX", "ALTER INDEX"]
                 .iter()
                 .any(|words| statement.starts_with(words))
-                && statement.mentions(name)
         };
         self.edits.extend(
             self.schema
                 .script
-                .statements
-                .iter()
+                .mentioning(name)
                 .filter(is_about)
                 .map(|statement| Edit::remove(statement.span.clone())),
         );
+    }
+
+    /// Returns true if an edit replaces the byte at a position in a statement.
+    fn is_edited(&mut self, statement: &Range<usize>, position: usize) -> bool {
+        let new = self.edits[self.sorted_len..].iter();
+        self.sorted
+            .extend(new.map(|edit| (edit.span.start, edit.span.end)));
+        self.sorted_len = self.edits.len();
+        let mut earlier = self
+            .sorted
+            .range((statement.start, 0)..=(position, usize::MAX));
+        earlier.any(|(_, end)| position < *end)
     }
 
     fn number_labels(&mut self, name: &str) {

@@ -149,16 +149,10 @@ impl Layout<'_> {
                     .filter(|_| !becomes_text)
                     .map(Edit::remove),
             );
-            for statement in self.schema.script.statements.iter().filter(|statement| {
-                statement.mentions(owner.rsplit('.').next().unwrap_or_default())
-            }) {
+            let own_name = owner.rsplit('.').next().unwrap_or_default();
+            for statement in self.schema.script.mentioning(own_name) {
                 let mut uses = statement.tokens.iter().filter(|token| token.names(name));
-                if uses.any(|token| {
-                    !self
-                        .edits
-                        .iter()
-                        .any(|edit| edit.span.contains(&token.span.start))
-                }) {
+                if uses.any(|token| !self.is_edited(&statement.span, token.span.start)) {
                     self.remove_use(statement, owner, name)?;
                 }
             }
