@@ -1,6 +1,6 @@
 //! Databases with many small tables: no table may cost a whole buffer or a whole segment.
 
-use std::sync::atomic::Ordering;
+use std::{fs, process::Command, sync::atomic::Ordering};
 
 use protocol::{
     chunker::Chunker,
@@ -15,7 +15,10 @@ use snapshot::{
     reading::{Item, read_streams},
     writing::{Body, SnapshotWriter, StreamDecl},
 };
-use souverain_tests::node::{HEAD, Node, Rows, TAIL, rows};
+use souverain_tests::{
+    node::{HEAD, Node, Rows, TAIL, rows},
+    program::{CommandOutput, Sandbox},
+};
 use store::Store;
 
 const TABLES: u64 = 300;
@@ -124,4 +127,90 @@ fn comparing_one_table_after_the_other_decrypts_each_segment_once() {
     let written: u64 = reports.iter().map(|report| report.bytes_written).sum();
     // Each comparison reads its lists twice.
     assert!(read < 2 * written, "{read} bytes for {written}");
+}
+
+/// Runs a script with `sqlite3`, and returns its output.
+fn sqlite(sandbox: &Sandbox, file: &str, sql: &str) -> String {
+    let script = sandbox.path("script.sql");
+    fs::write(&script, sql).expect("writes");
+    let output = Command::new("sqlite3")
+        .arg("-bail")
+        .arg(sandbox.path(file))
+        .stdin(fs::File::open(script).expect("opens"))
+        .output();
+    CommandOutput::of(output.expect("sqlite3 is installed"))
+        .succeeded()
+        .stdout
+}
+
+fn run(sandbox: &Sandbox, command: &str) -> CommandOutput {
+    sandbox.run(&command.split_whitespace().collect::<Vec<_>>())
+}
+
+/// Returns SQL for tables of which each refers to the one before it. Only the first one names the tenant.
+fn chain() -> String {
+    let mut sql = "BEGIN; CREATE TABLE t0 (id INTEGER PRIMARY KEY AUTOINCREMENT, tenant_id INT);
+        INSERT INTO t0 VALUES (1, 1), (2, 2);"
+        .to_owned();
+    for n in 1..TABLES {
+        let parent = n - 1;
+        sql += &format!(
+            "CREATE TABLE t{n} (id INTEGER PRIMARY KEY, parent INT REFERENCES T{parent}, email TEXT UNIQUE);
+            INSERT INTO t{n} VALUES (1, 1, 'ann{n}@corp.test'), (2, 2, 'bob{n}@corp.test');
+            CREATE INDEX i{n} ON T{n} (parent);
+            CREATE VIEW v{n} AS SELECT id FROM t{n};
+            CREATE TRIGGER g{n} INSTEAD OF DELETE ON v{n} BEGIN DELETE FROM t{n}; END;"
+        );
+    }
+    sql + "COMMIT;"
+}
+
+const SCHEMA: &str = "PRAGMA integrity_check;
+    SELECT type, name, tbl_name, sql FROM sqlite_master ORDER BY name;";
+
+#[test]
+fn sqlite_gets_all_objects_of_a_large_schema_back() {
+    for settings in ["", "PRAGMA encoding='UTF-16le'; PRAGMA auto_vacuum=FULL;"] {
+        let sandbox = Sandbox::new();
+        let search = "CREATE VIRTUAL TABLE f USING fts5(x); INSERT INTO f VALUES ('a'); ANALYZE;";
+        sqlite(&sandbox, "a.db", &[settings, &chain(), search].concat());
+        let cid = run(&sandbox, "export sqlite:a.db").succeeded().stdout;
+        let _ = run(&sandbox, &format!("import {cid} --into sqlite:b.db")).succeeded();
+        let query = format!("{SCHEMA} SELECT * FROM t299, f('a'), sqlite_sequence;");
+        let [original, copy] = ["a.db", "b.db"].map(|file| sqlite(&sandbox, file, &query));
+        assert!(original.starts_with("ok\n") && copy == original, "{copy}");
+    }
+}
+
+#[test]
+fn an_index_that_sqlite_cannot_create_costs_no_other_object() {
+    let sandbox = Sandbox::new();
+    sqlite(&sandbox, "a.db", &chain());
+    let expected = sqlite(&sandbox, "a.db", SCHEMA);
+    let unknown = "PRAGMA writable_schema=ON;
+        UPDATE sqlite_master SET sql = 'CREATE INDEX i150 ON T150 (klingon(parent))' WHERE name = 'i150';";
+    sqlite(&sandbox, "a.db", unknown);
+    let export = run(&sandbox, "export sqlite:a.db");
+    assert!(export.stderr.contains("index i150 needs a function"));
+    let cid = export.stdout;
+    let import = run(&sandbox, &format!("import {cid} --into sqlite:b.db"));
+    assert!(import.stderr.contains("index i150: no such function"));
+    let again = format!("CREATE INDEX i150 ON T150 (parent); {SCHEMA}");
+    assert!(sqlite(&sandbox, "b.db", &again) == expected);
+}
+
+#[test]
+fn masks_one_tenant_of_a_long_chain_of_tables_with_large_rules() {
+    let sandbox = Sandbox::new();
+    sqlite(&sandbox, "a.db", &chain());
+    let cid = run(&sandbox, "export sqlite:a.db").succeeded().stdout;
+    let draft = run(&sandbox, &format!("anonymize {cid} --draft")).succeeded();
+    // A draft for 5,000 tables of 20 columns has about this size.
+    let comments = "# A rule and its reason.\n".repeat(280_000);
+    fs::write(sandbox.path("rules.toml"), comments + &draft.stdout).expect("writes");
+    let anonymize = format!("anonymize {cid} --rules rules.toml --tenant tenant_id=2");
+    let masked = run(&sandbox, &anonymize).succeeded().stdout;
+    let _ = run(&sandbox, &format!("import {masked} --into sqlite:b.db")).succeeded();
+    let query = "PRAGMA foreign_key_check; SELECT id, parent, email LIKE '%@example.%' FROM t299;";
+    assert_eq!(sqlite(&sandbox, "b.db", query), "2|2|1\n");
 }

@@ -98,6 +98,7 @@ pub struct RowCodec {
     /// Start of each row.
     prefix: Vec<u8>,
     names: Vec<String>,
+    /// Position of each name, if rows are objects.
     positions: HashMap<String, usize>,
 }
 
@@ -116,7 +117,10 @@ impl RowCodec {
         Self {
             syntax,
             prefix,
-            positions: names.iter().cloned().zip(0..).collect(),
+            positions: match syntax {
+                RowSyntax::Object => names.iter().cloned().zip(0..).collect(),
+                RowSyntax::Copy | RowSyntax::Sqlite(_) => HashMap::new(),
+            },
             names,
         }
     }

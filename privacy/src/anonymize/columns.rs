@@ -22,7 +22,7 @@ pub(crate) struct ColumnRules {
     /// Rules for rows with certain values in other columns.
     cases: Vec<(Vec<(usize, String)>, Rule)>,
     /// Type of the key that the column is or refers to. Values that this type considers equal get the same pseudonym.
-    pub(super) key: Option<Domain>,
+    pub(super) key: Option<Box<Domain>>,
     pub(super) is_inherited: bool,
 }
 
@@ -262,7 +262,9 @@ fn inherit(
                 "remove the rule of a foreign key: it inherits the rule of the key that it refers to",
             ));
         }
-        own.key = Some(schema.tables[first.0].columns[first.1].domain.clone());
+        own.key = Some(Box::new(
+            schema.tables[first.0].columns[first.1].domain.clone(),
+        ));
         own.is_inherited = member != first && children.contains(&member);
         if own.is_inherited && own.rule.is_none() {
             own.rule.clone_from(&rule);

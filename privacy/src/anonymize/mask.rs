@@ -21,9 +21,9 @@ const HARMLESS_FIELDS: usize = 256;
 
 /// Everything that the rules mean for one table.
 #[derive(Debug)]
-pub(crate) struct TablePlan {
-    pub(crate) columns: Vec<ColumnRules>,
-    pub(crate) checks: Vec<Check>,
+pub(crate) struct TablePlan<'a> {
+    pub(crate) columns: &'a [ColumnRules],
+    pub(crate) checks: &'a [Check],
     /// The table as it is in the copy.
     pub(crate) copy: Table,
     /// Columns whose enum labels become numbers.
@@ -33,7 +33,7 @@ pub(crate) struct TablePlan {
 pub(crate) struct Masker<'a> {
     pub(crate) syntax: RowSyntax,
     pub(crate) table: &'a Table,
-    pub(crate) plan: &'a TablePlan,
+    pub(crate) plan: &'a TablePlan<'a>,
     pub(crate) keys: &'a Keys,
     /// Identifiers of the original, and the place of each column. Trials of rules have none.
     pub(crate) identifiers: Option<(&'a Filter, &'a [Place])>,

@@ -64,6 +64,7 @@ impl<'a> Plan<'a> {
         }
         // The search for k-anonymity has completed the rules.
         let compiled = self.compile(Vec::new())?;
+        self.schema.forget_sql();
         let mut search = Search::new(&self.schema, &self.rules.not_identifiers)?;
         for (table, columns) in self.schema.tables.iter().zip(&self.columns) {
             search.collect(&mut self.input, table, columns)?;
@@ -71,8 +72,14 @@ impl<'a> Plan<'a> {
         let columns = compiled
             .tables
             .iter()
-            .flat_map(|table| &table.copy.columns)
-            .map(|column| column.name.as_str());
+            .flat_map(|(table, _)| {
+                self.schema.tables[*table]
+                    .columns
+                    .iter()
+                    .zip(&self.columns[*table])
+            })
+            .filter(|(_, rules)| !rules.is_dropped())
+            .map(|(column, _)| column.name.as_str());
         let names = columns
             .chain(self.trees.iter().map(StoredTree::name))
             .chain([self.input.database.description().source.name.as_str()]);
@@ -149,6 +156,8 @@ impl MaskedSource<'_> {
             Plan {
                 input,
                 schema,
+                rules,
+                columns,
                 studies,
                 ..
             },
@@ -162,11 +171,9 @@ impl MaskedSource<'_> {
         let (secret, progress) = (random_key()?, input.progress.clone());
         let (mut sizes, mut promises) = (vec![0; schema.tables.len()], Sorter::default());
         let studies_of = by_table(schema.tables.len(), studies.iter().map(Study::tables));
-        for plan in &self.compiled.tables {
-            let (table, own_studies) = (
-                &schema.tables[plan.copy.index],
-                &studies_of[plan.copy.index],
-            );
+        for (index, checks) in &self.compiled.tables {
+            let (table, own_studies) = (&schema.tables[*index], &studies_of[*index]);
+            let plan = &layout::plan_table(schema.syntax, rules, table, &columns[*index], checks);
             let masker = Masker {
                 syntax: schema.syntax,
                 table,
@@ -224,11 +231,10 @@ impl MaskedSource<'_> {
             .drain(..)
             .map(|study| study.finish())
             .collect::<Result<_, _>>()?;
-        for plan in &self.compiled.tables {
-            let table = &schema.tables[plan.copy.index];
+        for (index, _) in &self.compiled.tables {
+            let table = &schema.tables[*index];
             let unique = table.description.keys.unique.iter().flatten();
-            for (column, rules) in plan
-                .columns
+            for (column, rules) in self.plan.columns[*index]
                 .iter()
                 .enumerate()
                 .filter(|(_, rules)| !rules.is_inherited)

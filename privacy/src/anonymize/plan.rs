@@ -10,9 +10,8 @@ use snapshot::progress::Progress;
 
 use super::{
     columns::{self, ColumnRules},
-    constraints::RuledTable,
+    constraints::{Check, RuledTable},
     layout::{self, Layout, no_rule},
-    mask::TablePlan,
 };
 use crate::{
     PrivacyError, Problem,
@@ -42,7 +41,8 @@ pub struct Plan<'a> {
 
 /// Tables and SQL of a copy.
 pub(super) struct Compiled {
-    pub(super) tables: Vec<TablePlan>,
+    /// Position of each table in the schema, with the checks for its new rows.
+    pub(super) tables: Vec<(usize, Vec<Check>)>,
     pub(super) scripts: [String; 2],
 }
 
@@ -54,7 +54,7 @@ impl<'a> Plan<'a> {
     pub fn new(
         database: Box<dyn Database + 'a>,
         mut trees: Vec<StoredTree<'a>>,
-        rules: Rules,
+        mut rules: Rules,
         mut request: Request,
         progress: &Progress,
     ) -> Result<Self, PrivacyError> {
@@ -62,6 +62,8 @@ impl<'a> Plan<'a> {
         request.map.extend(rules.map());
         let (mut map, mut problems) = (request.map.resolve(&schema)?, Vec::new());
         let columns = columns::assign(&schema, &mut map, &rules, &mut problems);
+        // Each column has its own copy now.
+        rules.tables.clear();
         let others = [
             ("files", !trees.is_empty(), rules.files),
             (
@@ -140,19 +142,16 @@ impl<'a> Plan<'a> {
             .zip(&self.columns)
             .filter(|(table, _)| self.map.roles[table.index] != Role::Excluded)
         {
-            tables.push(TablePlan {
-                checks: RuledTable {
-                    schema,
-                    table,
-                    columns,
-                }
-                .check(&self.rules.drop_constraints, &mut problems),
-                copy: layout.table(table, columns),
-                relabelled: (0..columns.len())
-                    .filter(|&column| layout.is_relabelled(&table.columns[column].domain))
-                    .collect(),
-                columns: columns.clone(),
-            });
+            let ruled = RuledTable {
+                schema,
+                table,
+                columns,
+            };
+            tables.push((
+                table.index,
+                ruled.check(&self.rules.drop_constraints, &mut problems),
+            ));
+            layout.table(table, columns);
             if schema.syntax == RowSyntax::Copy {
                 sequences += &layout::sequence_updates(table, columns);
             }

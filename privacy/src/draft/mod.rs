@@ -250,7 +250,7 @@ impl Drafter<'_> {
             .expect("the text has one rule");
         rule.transformer
             .complete(&mut |_| Ok::<_, Problem>(String::new()))?;
-        let plan = |(table, column): ColumnId| {
+        let check = |(table, column): ColumnId| {
             let (table, mut problems) = (&self.schema.tables[table], Vec::new());
             let mut columns =
                 vec![ColumnRules::from(Rule::from(Transformer::Keep {})); table.columns.len()];
@@ -261,12 +261,7 @@ impl Drafter<'_> {
                 columns: &columns,
             }
             .check(&[], &mut problems);
-            PrivacyError::check(problems).map(|()| TablePlan {
-                columns,
-                checks,
-                copy: table.clone(),
-                relabelled: Vec::new(),
-            })
+            PrivacyError::check(problems).map(|()| (columns, checks))
         };
         let table = sample.table;
         if self.keys.referenced.contains(&(table.index, column)) {
@@ -274,11 +269,18 @@ impl Drafter<'_> {
         }
         group
             .iter()
-            .try_for_each(|member| plan(*member).map(drop))?;
+            .try_for_each(|member| check(*member).map(drop))?;
+        let (columns, checks) = &check((table.index, column))?;
+        let plan = &TablePlan {
+            columns,
+            checks,
+            copy: table.clone(),
+            relabelled: Vec::new(),
+        };
         let masker = Masker {
             syntax: self.schema.syntax,
             table,
-            plan: &plan((table.index, column))?,
+            plan,
             keys: &Keys::derive(&[0; 32]),
             identifiers: None,
             secret: &[0; 32],

@@ -131,7 +131,8 @@ impl Schema {
                 is_rowid,
             }
         };
-        let columns: Vec<Column> = table.row_columns().enumerate().map(column).collect();
+        let mut columns: Vec<Column> = table.row_columns().enumerate().map(column).collect();
+        columns.shrink_to_fit();
         Table {
             index,
             is_internal: is_sqlite && name.starts_with("sqlite_"),
@@ -148,6 +149,13 @@ impl Schema {
             description: table.clone(),
             codec: RowCodec::new(self.syntax, table),
         }
+    }
+
+    /// Frees the statements and their declarations, which take most of the memory. Only the tables are usable afterwards.
+    pub(crate) fn forget_sql(&mut self) {
+        self.script.clear();
+        self.declarations = Declarations::default();
+        self.lookup.views.clear();
     }
 
     /// Converts the name of a table in a manifest.

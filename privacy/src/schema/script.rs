@@ -74,6 +74,10 @@ impl Script {
         })
     }
 
+    pub(super) fn clear(&mut self) {
+        (self.text, self.statements, self.mentions) = Default::default();
+    }
+
     /// Returns the statements for which [`Statement::mentions`] is true, in their order.
     pub(crate) fn mentioning(&self, name: &str) -> impl Iterator<Item = &Statement> + use<'_> {
         let mentions = self.mentions.get_or_init(|| {

@@ -30,6 +30,8 @@ pub struct TenantSource<'a> {
     input: Input<'a>,
     schema: Schema,
     subset: Subset,
+    /// SQL before and after the rows.
+    scripts: [String; 2],
     tenant: Tenant,
     /// Hash of everything that decided on the selection.
     digest: String,
@@ -48,13 +50,16 @@ impl<'a> TenantSource<'a> {
             tenant: Some(tenant.clone()),
             ..request
         };
-        let schema = Schema::read(database.description())?;
+        let mut schema = Schema::read(database.description())?;
         let mut input = Input::new(database, progress);
         let subset = Subset::select(&mut input, &schema, request.map.resolve(&schema)?, &request)?;
+        let scripts = schema.script.edited(schema.common_edits());
+        schema.forget_sql();
         let mut source = Self {
             input,
             schema,
             subset,
+            scripts,
             tenant,
             digest: request.digest(),
             large_objects: BTreeSet::new(),
@@ -120,8 +125,8 @@ impl<'a> TenantSource<'a> {
     }
 
     fn write(&mut self, mut output: Output<'_>) -> Result<(), PrivacyError> {
-        let [before, after] = self.schema.script.edited(self.schema.common_edits());
-        output.script(StreamKind::Before, &before)?;
+        let [before, after] = &self.scripts;
+        output.script(StreamKind::Before, before)?;
         for table in self
             .schema
             .tables
@@ -147,7 +152,7 @@ impl<'a> TenantSource<'a> {
             })?;
             stream.finish(b"")?;
         }
-        output.script(StreamKind::After, &after)
+        output.script(StreamKind::After, after)
     }
 
     fn scope(&self) -> String {

@@ -1,5 +1,6 @@
 //! Computes the schema of the copy: its comments, defaults, enum labels, constraints and columns.
 
+mod copy;
 mod table;
 
 use std::{
@@ -9,18 +10,18 @@ use std::{
 
 use connectors::database::sql::TokenKind;
 
+pub(super) use self::copy::plan_table;
 use super::columns::ColumnRules;
 use crate::{
     Problem,
     rules::{Choice, Labels, Rules},
-    schema::{ColumnType, Cursor, Domain, Edit, Schema, Statement, Table},
+    schema::{ColumnType, Cursor, Edit, Schema, Statement, Table},
     transform::Transformer,
 };
 
 /// Changes to the schema.
 pub(super) struct Layout<'a> {
     schema: &'a Schema,
-    rules: &'a Rules,
     pub(super) edits: Vec<Edit>,
     /// Start and end of the first `sorted_len` edits.
     sorted: BTreeSet<(usize, usize)>,
@@ -79,10 +80,9 @@ pub(super) fn no_rule(what: &str, line: &str) -> Problem {
 }
 
 impl<'a> Layout<'a> {
-    pub(super) fn new(schema: &'a Schema, rules: &'a Rules) -> Self {
+    pub(super) fn new(schema: &'a Schema, rules: &Rules) -> Self {
         let mut layout = Self {
             schema,
-            rules,
             edits: schema.common_edits(),
             sorted: BTreeSet::new(),
             sorted_len: 0,
@@ -222,14 +222,6 @@ impl<'a> Layout<'a> {
                 format!("'{}'", numbered_label(position(&token.text)?)),
             ))
         }));
-    }
-
-    /// Returns true if the values of a column get new labels.
-    pub(super) fn is_relabelled(&self, domain: &Domain) -> bool {
-        match &domain.kind {
-            ColumnType::Enum { name, .. } => self.rules.enums.get(name) == Some(&Labels::Number),
-            _ => false,
-        }
     }
 }
 

@@ -1,44 +1,22 @@
 //! Drops columns of a table, or turns them into text.
 
-use connectors::database::{RowCodec, RowSyntax};
+use connectors::database::RowSyntax;
 
-use super::{Layout, numbered_label};
+use super::{
+    Layout,
+    copy::{becomes_text, is_dropped},
+};
 use crate::{
     Problem,
     anonymize::columns::ColumnRules,
-    schema::{ColumnType, Cursor, Domain, Edit, Statement, Table},
-    transform::Transformer,
+    schema::{Cursor, Edit, Statement, Table},
 };
 
 impl Layout<'_> {
-    /// Returns a table as it is in the copy.
-    pub(crate) fn table(&mut self, table: &Table, rules: &[ColumnRules]) -> Table {
-        let mut copy = table.clone();
+    /// Changes the SQL of a table.
+    pub(crate) fn table(&mut self, table: &Table, rules: &[ColumnRules]) {
         for (position, (column, rules)) in table.columns.iter().zip(rules).enumerate() {
-            let described = copy
-                .description
-                .columns
-                .iter_mut()
-                .find(|described| described.name == column.name)
-                .expect("it is a column of the table");
-            if self.is_relabelled(&column.domain) {
-                described.labels = (0..described.labels.len()).map(numbered_label).collect();
-            }
-            let becomes_text = match rules.only() {
-                Some(Transformer::Generalize(generalize)) => generalize.needs_text(&column.domain),
-                _ => false,
-            };
-            if becomes_text {
-                *described = protocol::manifest::Column {
-                    name: column.name.clone(),
-                    native_type: "text".to_owned(),
-                    ..Default::default()
-                };
-                copy.columns[position].domain = Domain {
-                    kind: ColumnType::Text,
-                    ..Domain::default()
-                };
-            }
+            let becomes_text = becomes_text(column, rules);
             if (becomes_text || rules.is_dropped())
                 && self.schema.syntax != RowSyntax::Object
                 && let Err(reason) = self.redefine(table, position, becomes_text)
@@ -57,39 +35,17 @@ impl Layout<'_> {
                 ));
             }
         }
-        self.without_dropped(table, copy, rules)
+        self.end_columns(table, rules);
     }
 
-    fn without_dropped(&mut self, table: &Table, mut copy: Table, rules: &[ColumnRules]) -> Table {
-        let is_dropped = |name: &String| {
-            table
-                .column(name)
-                .is_ok_and(|column| rules[column].is_dropped())
-        };
-        copy.columns.retain(|column| !is_dropped(&column.name));
-        let description = &mut copy.description;
-        description
+    /// Checks that a column is left, and removes the comma after the last one.
+    fn end_columns(&mut self, table: &Table, rules: &[ColumnRules]) {
+        let is_dropped = |name: &String| is_dropped(table, rules, name);
+        let mut kept = table
             .columns
-            .retain(|column| !is_dropped(&column.name));
-        description
-            .keys
-            .unique
-            .retain(|key| !key.iter().any(is_dropped));
-        description
-            .keys
-            .foreign
-            .retain(|key| !key.columns.iter().any(is_dropped));
-        // The manifest would repeat expressions that the rules may have changed.
-        description
-            .columns
-            .retain(|column| column.generated.is_none());
-        description
-            .columns
-            .iter_mut()
-            .for_each(|column| column.default = None);
-        if copy.columns.len() < table.columns.len()
-            && copy.columns.iter().all(|column| column.is_rowid)
-        {
+            .iter()
+            .filter(|column| !is_dropped(&column.name));
+        if rules.iter().any(ColumnRules::is_dropped) && kept.all(|column| column.is_rowid) {
             self.problems.push(Problem::new(
                 format!("the rules drop all columns of {}", table.name()),
                 "add the table to `exclude`",
@@ -110,10 +66,6 @@ impl Layout<'_> {
                     .and_then(|definition| definition.comma.clone())
                     .map(Edit::remove),
             );
-        }
-        Table {
-            codec: RowCodec::new(self.schema.syntax, &copy.description),
-            ..copy
         }
     }
 
