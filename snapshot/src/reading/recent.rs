@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use super::cache::SegmentKey;
 
 /// Maximum size in bytes of the remembered segments.
-const BYTES_MAX: u64 = 16 << 20;
+const BYTES_MAX: u64 = 8 << 20;
 /// Maximum number of remembered segments.
 const SEGMENTS_MAX: usize = 256;
 
