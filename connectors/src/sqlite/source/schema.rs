@@ -1,6 +1,6 @@
 //! Reads the schema, and writes the parts of the script before and after the rows.
 
-use std::fmt::Write;
+use std::{collections::BTreeMap, fmt::Write};
 
 use rusqlite::{Connection, config::DbConfig};
 
@@ -148,24 +148,25 @@ impl Script {
         let scratch = Connection::open_in_memory()?;
         scratch.set_db_config(DbConfig::SQLITE_DBCONFIG_TRUSTED_SCHEMA, false)?;
         let mut stand_ins = StandIns::default();
+        let mut by_table = BTreeMap::<String, Vec<&Object>>::new();
         for kind in ["table", "index"] {
-            let own = objects
-                .iter()
-                .filter(|o| o.kind == kind && !o.is_internal() && !o.is_virtual());
-            for object in own {
+            let is_own = |o: &&Object| o.kind == kind && !o.is_internal() && !o.is_virtual();
+            for object in objects.iter().filter(is_own) {
+                by_table
+                    .entry(object.table.to_ascii_lowercase())
+                    .or_default()
+                    .push(object);
+            }
+        }
+        // One table at a time: each object takes a page of memory, and makes the creation of all later ones slower.
+        for objects in by_table.values() {
+            scratch.execute_batch("BEGIN")?;
+            for object in objects {
                 stand_ins.add(&scratch, &object.sql)?;
-                let made = scratch
-                    .prepare(&object.sql)
-                    .and_then(|mut statement| statement.raw_execute());
-                let Err(cause) = made else { continue };
-                if cause.to_string().contains("no such function") {
-                    self.warnings.push(format!(
-                        "{kind} {} needs a function that SQLite does not include ({}): it can only \
-                         be restored where the function is registered",
-                        object.name,
-                        message(&cause)
-                    ));
-                }
+                self.warnings.extend(missing_function(&scratch, object));
+            }
+            if !scratch.is_autocommit() {
+                scratch.execute_batch("ROLLBACK")?;
             }
         }
         Ok(())
@@ -185,6 +186,23 @@ impl Script {
             })
         }));
     }
+}
+
+/// Creates an object, and returns a warning if this needs a function of the application.
+fn missing_function(scratch: &Connection, object: &Object) -> Option<String> {
+    let made = scratch
+        .prepare(&object.sql)
+        .and_then(|mut statement| statement.raw_execute());
+    let cause = made
+        .err()
+        .filter(|cause| cause.to_string().contains("no such function"))?;
+    Some(format!(
+        "{} {} needs a function that SQLite does not include ({}): it can only be restored where the \
+         function is registered",
+        object.kind,
+        object.name,
+        message(&cause)
+    ))
 }
 
 /// Returns the module of a virtual table: the word after `USING`.
