@@ -12,6 +12,7 @@ mod collations;
 mod edits;
 mod error;
 mod location;
+mod parked;
 pub(crate) mod rows;
 mod schema;
 pub(crate) mod size;
@@ -24,6 +25,7 @@ use std::{
 
 use error::{failed, hostile};
 use location::DatabaseLocation;
+use parked::ParkedRows;
 use protocol::manifest::{Engine, SourceMeta, Stream, StreamKind, StreamMeta};
 use rusqlite::Connection;
 use size::SizeLimits;
@@ -168,6 +170,7 @@ struct DatabaseImport {
     /// True if other schema objects were left out.
     has_missing_objects: bool,
     stand_ins: StandIns,
+    parked: ParkedRows,
     /// Tables that got rows.
     filled_tables: Vec<String>,
     has_asked_for_reindex: bool,
@@ -183,6 +186,10 @@ impl DatabaseImport {
             size: SizeLimits::begin(&connection, options.is_trusted)
                 .map_err(failed(location.path()))?,
             stand_ins: StandIns::for_schema(&connection).map_err(failed(location.path()))?,
+            // A merge and a partial import look for objects between their statements.
+            parked: ParkedRows::new(
+                !matches!(location, DatabaseLocation::InPlace(_)) && !options.partial,
+            ),
             connection,
             options,
             location,

@@ -53,8 +53,12 @@ impl DatabaseImport {
             self.size
                 .allow(&self.connection, statement.len(), SCHEMA_GROWTH)
                 .map_err(failed)?;
+            self.complete_schema_for(&statement)?;
             report.skipped.extend(self.statement(meta, &statement)?);
         }
+        self.parked
+            .put_back(&self.connection)
+            .map_err(self.failed())?;
         if meta.kind == StreamKind::After && self.has_lost_rows {
             report.skipped.extend(self.dangling_references()?);
         }
@@ -62,6 +66,19 @@ impl DatabaseImport {
             report.notes.extend(self.ask_for_reindex(&table)?);
         }
         Ok(report)
+    }
+
+    /// Puts the parked rows of the schema table back, unless a statement can do without them.
+    fn complete_schema_for(&mut self, statement: &str) -> Result<(), TargetError> {
+        let done = if statement.starts_with("PRAGMA ") || statement == "BEGIN;" {
+            self.parked.put_back(&self.connection)
+        } else if parse_create(statement).is_none() {
+            // Putting rows back loads the schema, which must not happen after a virtual table was declared.
+            self.parked.stop(&self.connection)
+        } else {
+            Ok(())
+        };
+        done.map_err(self.failed())
     }
 
     /// Runs a statement if an export can have written it. Returns a description if it was left out.
@@ -189,6 +206,11 @@ impl DatabaseImport {
         }
         let added = self.stand_ins.add(&self.connection, statement);
         added.map_err(self.failed())?;
+        if !self.stand_ins.is_empty() {
+            self.parked.stop(&self.connection).map_err(self.failed())?;
+        }
+        let prepared = self.parked.prepare(&self.connection, what, statement);
+        prepared.map_err(self.failed())?;
         let ordinary = self.without_unique(statement)?;
         let Err(cause) = run(&self.connection, ordinary.as_deref().unwrap_or(statement)) else {
             if ordinary.is_some() {
@@ -208,6 +230,7 @@ impl DatabaseImport {
         if !of_absent && !cause.to_string().contains("no such function") {
             return Err(self.failed()(cause));
         }
+        self.parked.stop(&self.connection).map_err(self.failed())?;
         self.has_missing_objects = true;
         if what == "TABLE" {
             self.missing_tables.insert(name.to_ascii_lowercase());
