@@ -9,7 +9,7 @@ use snapshot::{
 };
 
 use super::{Database, Description, LARGE_OBJECTS, LineVisitor, RowSyntax, Scan, TableDescription};
-use crate::lines::Lines;
+use crate::{lines::Lines, postgres};
 
 /// Maximum length of a row in bytes. PostgreSQL and SQLite have lower limits.
 const ROW_LEN_MAX: usize = 1 << 30;
@@ -104,6 +104,14 @@ impl<'a> StoredDatabase<'a> {
             script.extend_from_slice(line);
             ControlFlow::Continue(())
         })?;
+        if self.description.syntax == RowSyntax::Copy && !postgres::restore::is_utf8(&script) {
+            let name = &self.description.source.name;
+            return Err(SourceError::Unsupported {
+                what: format!(
+                    "cannot read the tables of {name} as text: its schema cannot be converted to UTF-8"
+                ),
+            });
+        }
         String::from_utf8(script).map_err(|_| malformed(stream))
     }
 

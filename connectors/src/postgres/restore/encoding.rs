@@ -24,6 +24,12 @@ pub(crate) fn source_encoding(schema: &[u8]) -> String {
     Encodings::read(schema).source
 }
 
+/// Returns true if the streams of a database are text in UTF-8, as far as its schema shows.
+pub(crate) fn is_utf8(schema: &[u8]) -> bool {
+    let streams = Encodings::read(schema).streams;
+    [UTF8, SQL_ASCII].contains(&streams.as_str()) && std::str::from_utf8(schema).is_ok()
+}
+
 impl Encodings {
     /// Reads the first settings of a schema.
     pub(super) fn read(schema: &[u8]) -> Self {

@@ -33,7 +33,7 @@ mod staging;
 pub(super) mod statement;
 mod transactions;
 
-pub(super) use encoding::source_encoding;
+pub(crate) use encoding::{is_utf8, source_encoding};
 use fill::Fill;
 use protocol::manifest::{Engine, SourceMeta, Stream, StreamKind, StreamMeta};
 use rebuild::Rebuild;

@@ -51,7 +51,8 @@ impl<'a> Readers<'a> {
         for (position, table) in (1..).zip(&mut tables) {
             table.position = position;
         }
-        tables.sort_by_key(|table| std::cmp::Reverse(table.size_bytes));
+        // Small tables keep their order, so that a restore finds neighbours in the same segment.
+        tables.sort_by_key(|table| std::cmp::Reverse(table.size_bytes.max(HELPED_SIZE_MIN)));
         let has_failed = Arc::<AtomicBool>::default();
         Self {
             source,
