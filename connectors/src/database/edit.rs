@@ -63,8 +63,10 @@ impl Location {
             });
         }
         let cannot = || failed("cannot use the address");
+        let mut parameters = Parameters::parse(given).map_err(cannot())?;
+        parameters.make_paths_absolute();
         Ok(Self {
-            url: Parameters::parse(given).map_err(cannot())?.public_url(),
+            url: parameters.public_url(),
             identity: Endpoint::from_url(given).map_err(cannot())?.identity(),
         })
     }

@@ -23,6 +23,9 @@ use protocol::manifest::Engine;
 
 use crate::Connector;
 
+/// Start of the names of the schemas in which a large import builds its objects.
+const STAGING_PREFIX: &str = "souverain_import_";
+
 pub(crate) const CONNECTOR: Connector = Connector {
     engine: Engine::POSTGRES,
     // Its addresses have too many forms for a list: see `address::is_address`.
@@ -39,6 +42,14 @@ pub(crate) const CONNECTOR: Connector = Connector {
         Ok(Box::new(restore::PostgresTarget::open(&url)?))
     },
 };
+
+/// Makes the paths of certificates and other files in an address absolute. Returns `None` if none is relative, or if the address is
+/// malformed or has a password.
+#[must_use]
+pub fn with_absolute_paths(address: &str) -> Option<String> {
+    let mut given = address::Parameters::parse(address).ok()?;
+    (given.make_paths_absolute() && !given.has_secret()).then(|| given.public_url())
+}
 
 /// Passes bytes to each decoder of this connector, for the fuzzer. Opens no connection.
 ///

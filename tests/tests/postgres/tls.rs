@@ -219,6 +219,65 @@ fn takes_client_certificates_and_those_of_the_manual_of_postgres() {
 }
 
 #[test]
+fn follows_lists_of_revoked_certificates() {
+    let lab = Lab::start(Version::Debian);
+    let new = "-new -nodes -newkey ec -pkeyopt ec_paramgen_curve:P-256";
+    lab.openssl(&format!(
+        "req {new} -x509 -subj /CN=root -out root.crt -keyout root.key"
+    ));
+    for (name, issuer) in [("middle", "root"), ("db.test", "middle")] {
+        let extension = match name {
+            "middle" => "basicConstraints=CA:TRUE",
+            _ => "basicConstraints=CA:FALSE -addext subjectAltName=DNS:db.test",
+        };
+        lab.openssl(&format!(
+            "req {new} -subj /CN={name} -CA {issuer}.crt -CAkey {issuer}.key -addext {extension} -out {name}.crt -keyout {name}.key"
+        ));
+    }
+    lab.serve_files(&["db.test.crt"], "db.test.key");
+    let join = |names: [&str; 2], to: &str| {
+        let text = names.map(|name| fs::read_to_string(lab.sandbox.path(name)).expect("reads"));
+        fs::write(lab.sandbox.path(to), text.concat()).expect("writes");
+    };
+    join(["middle.crt", "root.crt"], "bundle.crt");
+    // Without a counter, OpenSSL writes lists of version 1.
+    let settings = "[ca]\ndefault_ca = own\n[own]\ndatabase = index\ndefault_md = sha256\ndefault_crl_days = 2\n";
+    fs::write(lab.sandbox.path("ca.cnf"), settings).expect("writes");
+    fs::write(lab.sandbox.path("index"), "").expect("writes");
+    let authority = |name: &str, action: &str| {
+        lab.openssl(&format!(
+            "ca -config ca.cnf -cert {name}.crt -keyfile {name}.key {action}"
+        ))
+    };
+    let export = |lists: &str| {
+        lab.export(&format!(
+            "host=db.test sslmode=verify-full sslrootcert=bundle.crt sslcrl={lists}"
+        ))
+    };
+    authority("middle", "-gencrl -out middle.crl");
+    authority("root", "-gencrl -out root.crl");
+    join(["middle.crl", "root.crl"], "all.crl");
+    let _ = export("all.crl").succeeded();
+    export("middle.crl").failed(1, "cannot be checked for revocation");
+    authority("root", "-revoke middle.crt");
+    authority("root", "-gencrl -out root.crl");
+    join(["middle.crl", "root.crl"], "all.crl");
+    export("all.crl").failed(1, "is revoked");
+    lab.export("sslmode=verify-ca sslrootcert=middle.crt")
+        .failed(1, "is a root");
+
+    // A timer runs in another directory.
+    let relative = lab.address("host=db.test sslmode=verify-full sslrootcert=bundle.crt");
+    lab.sandbox.ok(&["plan", "add", "p", &relative]);
+    let elsewhere = lab
+        .sandbox
+        .command(&["run", "p"])
+        .current_dir(lab.sandbox.home())
+        .output();
+    let _ = CommandOutput::of(elsewhere.expect("runs")).succeeded();
+}
+
+#[test]
 fn exports_and_restores_version_18_over_direct_tls() {
     let lab = Lab::start(Version::Newest);
     let url = lab.server.url("shop");

@@ -193,11 +193,11 @@ fn is_given(matches: &ArgMatches, id: &str) -> bool {
     matches.value_source(id) == Some(ValueSource::CommandLine)
 }
 
-/// Makes the path in a source absolute. URLs, and `-` for standard input, stay as they are.
+/// Makes the paths in a source absolute. `-` for standard input stays as it is.
 fn absolute_source(source: &str) -> String {
     match split_source(source) {
         Some((prefix, path)) if source != "-" => format!("{prefix}{}", absolute(path)),
-        _ => source.to_owned(),
+        _ => connectors::postgres::with_absolute_paths(source).unwrap_or_else(|| source.to_owned()),
     }
 }
 

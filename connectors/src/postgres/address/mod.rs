@@ -64,6 +64,15 @@ const IGNORED: [&str; 13] = [
     "sslkeylogfile",
     "tcp_user_timeout",
 ];
+/// Parameters whose values are paths.
+const FILES: [&str; 6] = [
+    "passfile",
+    "sslcert",
+    "sslcrl",
+    "sslcrldir",
+    "sslkey",
+    "sslrootcert",
+];
 const SECRETS: [&str; 2] = ["password", "sslpassword"];
 
 /// Parameters of a connection, by their names in libpq. An empty value selects the default, and not the variable.
@@ -156,6 +165,26 @@ impl Parameters {
         })
     }
 
+    pub(crate) fn has_secret(&self) -> bool {
+        SECRETS.iter().any(|key| self.text(key).is_some())
+    }
+
+    /// Makes the address independent of the working directory. Returns true if that has changed it.
+    pub(crate) fn make_paths_absolute(&mut self) -> bool {
+        let mut is_changed = false;
+        for key in FILES {
+            let is_relative =
+                |path: &&str| !path.starts_with('/') && (key, *path) != ("sslrootcert", "system");
+            let path = self.text(key).filter(is_relative);
+            if let Some(path) = path.and_then(|path| std::path::absolute(path).ok()) {
+                self.0
+                    .insert(key.to_owned(), path.to_string_lossy().as_ref().into());
+                is_changed = true;
+            }
+        }
+        is_changed
+    }
+
     /// Returns a URL with all parameters except the secrets.
     pub(crate) fn public_url(&self) -> String {
         let is_public = |(key, _): &(&String, _)| !SECRETS.contains(&key.as_str());
@@ -176,6 +205,8 @@ impl Parameters {
             let is_required = value.starts_with('1');
             let mode = if is_required { "require" } else { "prefer" };
             self.0.insert("sslmode".to_owned(), mode.into());
+        } else if key == "replication" && ["0", "false", "no", "off"].contains(&value.as_str()) {
+            // This is an ordinary connection.
         } else if !IGNORED.contains(&key) {
             return Err(unsupported(key));
         }

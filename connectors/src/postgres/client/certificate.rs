@@ -17,11 +17,9 @@ use rustls::{
         SubjectPublicKeyInfoDer, UnixTime,
     },
 };
-use sha2::{Digest, Sha256, Sha384, Sha512};
 use x509_parser::{
     extensions::{GeneralName, ParsedExtension},
-    prelude::{FromDer, X509Certificate, X509Version},
-    signature_algorithm::SignatureAlgorithm,
+    prelude::{CertificateRevocationList, FromDer, X509Certificate, X509Version},
 };
 
 use crate::postgres::failure::Failure;
@@ -33,6 +31,8 @@ const INTERMEDIATES_MAX: u32 = 6;
 #[derive(Debug)]
 pub(super) struct Trust {
     pub(super) roots: Vec<CertificateDer<'static>>,
+    /// Further certificates in the file of the roots.
+    pub(super) intermediates: Vec<CertificateDer<'static>>,
     pub(super) revoked: Vec<CertificateRevocationListDer<'static>>,
     /// True for the public authorities, whose certificates all follow the rules of the web.
     pub(super) is_system: bool,
@@ -53,17 +53,20 @@ impl Verifier {
         host: Option<String>,
         provider: Arc<CryptoProvider>,
     ) -> Result<Self, Failure> {
-        let with_verifier = |trust: Trust| {
+        let with_verifier = |mut trust: Trust| {
+            // As in libpq, only a certificate that has issued itself ends a chain.
+            let is_issued =
+                |der: &mut CertificateDer<'_>| parse(der).is_ok_and(|c| c.subject() != c.issuer());
+            if !trust.is_system {
+                trust.intermediates = trust.roots.extract_if(.., is_issued).collect();
+            }
             let mut store = RootCertStore::empty();
             store.add_parsable_certificates(trust.roots.iter().cloned());
-            let web = WebPkiServerVerifier::builder_with_provider(store.into(), provider.clone())
-                .with_crls(trust.revoked.iter().cloned())
-                .enforce_revocation_expiration();
-            web.build().map(|web| (trust, web)).map_err(|error| {
-                let message = format!(
-                    "cannot use the root certificates or their lists of revoked ones: {error}"
-                );
-                Failure::new(message, "check the files in sslrootcert and sslcrl")
+            let web = WebPkiServerVerifier::builder_with_provider(store.into(), provider.clone());
+            web.build().map(|web| (trust, web)).map_err(|_| {
+                let hint =
+                    "add the certificate of the topmost authority to the file in sslrootcert";
+                Failure::new("none of the trusted certificates is a root", hint)
             })
         };
         Ok(Self {
@@ -73,41 +76,82 @@ impl Verifier {
         })
     }
 
-    /// Follows the issuers of a certificate that the rules of the web cannot read, up to a root.
-    fn check_issuers(
+    /// Returns a certificate and its issuers, up to a root. Checks their dates and signatures.
+    fn chain<'c, 'a>(
         &self,
-        server: &X509Certificate<'_>,
-        sent: &[X509Certificate<'_>],
-        roots: &[X509Certificate<'_>],
-        now: UnixTime,
-    ) -> Result<(), CertificateError> {
-        let usage = server.extended_key_usage().ok().flatten();
-        if usage.is_some_and(|usage| !usage.value.server_auth) {
-            return Err(CertificateError::InvalidPurpose);
-        }
-        let mut current = server;
+        server: &'c X509Certificate<'a>,
+        sent: &'c [X509Certificate<'a>],
+        roots: &'c [X509Certificate<'a>],
+        now: i64,
+    ) -> Result<Vec<&'c X509Certificate<'a>>, CertificateError> {
+        let (mut chain, mut current) = (vec![server], server);
         for below in 0..=INTERMEDIATES_MAX + 1 {
-            check_alone(current, now)?;
+            check_dates(current, now)?;
             if roots.contains(current) {
-                return Ok(());
+                return Ok(chain);
             }
-            let algorithms = self.provider.signature_verification_algorithms.all;
             let is_issuer = |issuer: &&X509Certificate<'_>| {
-                let (signed, signature) =
-                    (current.tbs_certificate.as_ref(), &current.signature_value);
                 issuer.subject() == current.issuer()
-                    && has_signed(issuer, algorithms, signed, &signature.data)
+                    && self.has_issued(
+                        issuer,
+                        current.tbs_certificate.as_ref(),
+                        &current.signature_value.data,
+                    )
             };
             // Old roots have no extensions.
             let is_root = |root: &&X509Certificate<'_>| {
-                root.version() == X509Version::V1 && root.subject() == root.issuer()
-                    || may_issue(root, below)
+                root.version() == X509Version::V1 || may_issue(root, below)
             };
             let others = sent.iter().filter(|other| may_issue(other, below));
             let issuer = roots.iter().filter(is_root).chain(others).find(is_issuer);
             current = issuer.ok_or(CertificateError::UnknownIssuer)?;
+            chain.push(current);
         }
         Err(CertificateError::UnknownIssuer)
+    }
+
+    /// Checks that a current list of each issuer lacks the certificate below it. The rules of the web refuse lists of version 1.
+    fn check_revocation(
+        &self,
+        chain: &[&X509Certificate<'_>],
+        lists: &[CertificateRevocationListDer<'_>],
+        now: i64,
+    ) -> Result<(), CertificateError> {
+        let lists = lists
+            .iter()
+            .filter_map(|der| Some(CertificateRevocationList::from_der(der).ok()?.1));
+        let lists: Vec<_> = lists.collect();
+        for (certificate, issuer) in chain.iter().zip(&chain[1..]) {
+            // A critical extension says that a list is only a part.
+            let is_usable = |list: &&CertificateRevocationList<'_>| {
+                list.issuer() == issuer.subject()
+                    && list.next_update().is_none_or(|end| now <= end.timestamp())
+                    && !list.extensions().iter().any(|extension| extension.critical)
+                    && self.has_issued(
+                        issuer,
+                        list.tbs_cert_list.as_ref(),
+                        &list.signature_value.data,
+                    )
+            };
+            let mut usable = lists.iter().filter(is_usable).peekable();
+            usable
+                .peek()
+                .ok_or(CertificateError::UnknownRevocationStatus)?;
+            let mut revoked = usable.flat_map(CertificateRevocationList::iter_revoked_certificates);
+            if revoked.any(|entry| *entry.serial() == certificate.serial) {
+                return Err(CertificateError::Revoked);
+            }
+        }
+        Ok(())
+    }
+
+    fn has_issued(&self, issuer: &X509Certificate<'_>, signed: &[u8], signature: &[u8]) -> bool {
+        has_signed(
+            issuer,
+            self.provider.signature_verification_algorithms.all,
+            signed,
+            signature,
+        )
     }
 }
 
@@ -123,24 +167,26 @@ impl ServerCertVerifier for Verifier {
         let Some((trust, web)) = &self.trust else {
             return Ok(ServerCertVerified::assertion());
         };
-        let verified = web.verify_server_cert(end_entity, intermediates, name, ocsp_response, now);
-        if trust.is_system {
-            return verified;
-        }
+        let intermediates = [intermediates, &trust.intermediates].concat();
+        let verified = web.verify_server_cert(end_entity, &intermediates, name, ocsp_response, now);
         let server = parse(end_entity)?;
-        let (sent, roots) = (parse_all(intermediates), parse_all(&trust.roots));
-        let is_unusual = server.version() == X509Version::V1 || server.is_ca();
+        let (sent, roots) = (parse_all(&intermediates), parse_all(&trust.roots));
+        let seconds = now.as_secs().cast_signed();
+        let chain = || self.chain(&server, &sent, &roots, seconds);
         match verified {
+            Ok(_) => {}
+            Err(error) if trust.is_system => return Err(error),
             // The name is checked last, so the issuers are right.
-            Ok(_)
-            | Err(Error::InvalidCertificate(
+            Err(Error::InvalidCertificate(
                 CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. },
             )) => {}
-            Err(_) if is_unusual && !trust.revoked.is_empty() => {
-                return Err(CertificateError::UnknownRevocationStatus.into());
+            Err(_) if server.version() == X509Version::V1 || server.is_ca() => {
+                chain()?.into_iter().try_for_each(check_extensions)?;
             }
-            Err(_) if is_unusual => self.check_issuers(&server, &sent, &roots, now)?,
             Err(error) => return Err(error),
+        }
+        if !trust.revoked.is_empty() {
+            self.check_revocation(&chain()?, &trust.revoked, seconds)?;
         }
         // Limits of an authority's names are not applied to a common name.
         let is_limited =
@@ -194,32 +240,6 @@ impl ServerCertVerifier for Verifier {
     }
 }
 
-/// Returns the hash of a certificate for channel binding (RFC 5929), or `None` if its signature has no known hash function.
-pub(super) fn end_point(der: &CertificateDer<'_>) -> Option<Vec<u8>> {
-    let algorithm = parse(der).ok()?.signature_algorithm;
-    let id = match SignatureAlgorithm::try_from(&algorithm) {
-        Ok(SignatureAlgorithm::RSASSA_PSS(pss)) => pss.hash_algorithm_oid().to_id_string(),
-        _ => algorithm.algorithm.to_id_string(),
-    };
-    // RSA, ECDSA, and the hash function alone. SHA-256 replaces MD5 and SHA-1.
-    Some(match id.as_str() {
-        "1.2.840.113549.1.1.4"
-        | "1.2.840.113549.1.1.5"
-        | "1.2.840.10045.4.1"
-        | "1.3.14.3.2.26"
-        | "1.2.840.113549.1.1.11"
-        | "1.2.840.10045.4.3.2"
-        | "2.16.840.1.101.3.4.2.1" => Sha256::digest(der).to_vec(),
-        "1.2.840.113549.1.1.12" | "1.2.840.10045.4.3.3" | "2.16.840.1.101.3.4.2.2" => {
-            Sha384::digest(der).to_vec()
-        }
-        "1.2.840.113549.1.1.13" | "1.2.840.10045.4.3.4" | "2.16.840.1.101.3.4.2.3" => {
-            Sha512::digest(der).to_vec()
-        }
-        _ => return None,
-    })
-}
-
 /// Returns the cause of a failed handshake, and the next step.
 pub(super) fn explain(error: &Error) -> Failure {
     use CertificateError as E;
@@ -248,11 +268,9 @@ pub(super) fn explain(error: &Error) -> Failure {
             "connect with a name in the certificate; hostaddr can still give the address",
         ),
         E::Revoked => ("is revoked".to_owned(), "give the server a new certificate"),
-        E::UnknownRevocationStatus
-        | E::ExpiredRevocationList
-        | E::ExpiredRevocationListContext { .. } => (
+        E::UnknownRevocationStatus => (
             "cannot be checked for revocation".to_owned(),
-            "sslcrl needs a current list from each authority, and the server a certificate of version 3",
+            "sslcrl needs a current and complete list from each authority in the chain",
         ),
         other => (
             format!("is invalid: {other}"),
@@ -284,14 +302,19 @@ fn has_signed(
     })
 }
 
-/// Checks the dates of a certificate, and that it has no limits that [`Verifier::check_issuers`] would ignore.
-fn check_alone(certificate: &X509Certificate<'_>, now: UnixTime) -> Result<(), CertificateError> {
-    let (validity, now) = (certificate.validity(), now.as_secs().cast_signed());
-    if now < validity.not_before.timestamp() {
-        return Err(CertificateError::NotValidYet);
+fn check_dates(certificate: &X509Certificate<'_>, now: i64) -> Result<(), CertificateError> {
+    match certificate.validity() {
+        validity if now < validity.not_before.timestamp() => Err(CertificateError::NotValidYet),
+        validity if now > validity.not_after.timestamp() => Err(CertificateError::Expired),
+        _ => Ok(()),
     }
-    if now > validity.not_after.timestamp() {
-        return Err(CertificateError::Expired);
+}
+
+/// Checks that a certificate is meant for servers, and has no limits that [`Verifier::chain`] would ignore.
+fn check_extensions(certificate: &X509Certificate<'_>) -> Result<(), CertificateError> {
+    let usage = certificate.extended_key_usage().ok().flatten();
+    if usage.is_some_and(|usage| !usage.value.server_auth) {
+        return Err(CertificateError::InvalidPurpose);
     }
     let mut extensions = certificate.extensions().iter();
     let is_understood = extensions.all(|extension| match extension.parsed_extension() {
@@ -348,6 +371,7 @@ fn check_name(
     if names.iter().any(is_match) || address.is_some_and(|address| addresses.contains(&address)) {
         return Ok(());
     }
+    names.dedup();
     let names = names.into_iter().map(str::to_owned);
     Err(CertificateError::NotValidForNameContext {
         expected: expected.to_owned(),

@@ -20,7 +20,7 @@ use socket2::SockAddr;
 use zeroize::Zeroizing;
 
 use super::{
-    Client, State, certificate,
+    Client, State, binding,
     message::{self, frame},
     tls::{Handshake, TlsMode},
     transport::{Stop, Transport, unexpected},
@@ -206,8 +206,7 @@ impl Attempt<'_> {
             .transport
             .tls()
             .filter(|_| rules.binding != Some(false));
-        let end_point =
-            tls.and_then(|tls| certificate::end_point(tls.peer_certificates()?.first()?));
+        let end_point = tls.and_then(|tls| binding::end_point(tls.peer_certificates()?.first()?));
         let (mechanism, binding) = match end_point {
             Some(hash) if offers(SCRAM_SHA_256_PLUS) => (
                 SCRAM_SHA_256_PLUS,

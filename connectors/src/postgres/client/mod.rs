@@ -3,6 +3,7 @@
 //! The client sends only simple queries, so it leaves no prepared statement in a pooled connection. It speaks the encoding of the
 //! database, so the server converts nothing, and every byte can pass.
 
+mod binding;
 mod certificate;
 mod login;
 pub(crate) mod message;

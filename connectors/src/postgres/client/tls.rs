@@ -208,6 +208,7 @@ impl TlsSettings {
         }
         Ok(Some(Trust {
             roots,
+            intermediates: Vec::new(),
             revoked,
             is_system,
         }))
@@ -233,8 +234,8 @@ impl TlsSettings {
         }
         let bytes = Zeroizing::new(fs::read(path).map_err(|error| unusable(&error))?);
         let key = decode_key(&bytes, self.key_password.as_ref()).ok_or_else(|| {
-            unusable(&"it is malformed, or sslpassword does not decrypt it").with_hint(
-                "set sslpassword, or convert the key with `openssl pkcs8 -topk8 -nocrypt`",
+            unusable(&"it is malformed, encrypted in another format than PKCS #8, or sslpassword does not decrypt it").with_hint(
+                "check sslpassword, or convert the key with `openssl pkcs8 -topk8`",
             )
         })?;
         let key = provider.key_provider.load_private_key(key);
