@@ -378,7 +378,7 @@ pub(super) fn print_restored(
         _ => format!("{skipped} parts were left out"),
     })
     .with_hint(
-        "everything else is restored, and the warnings give the reasons; to restore damaged \
-         parts, get an undamaged copy of the snapshot",
+        "everything else is restored, and the warnings give the reasons; if parts of the \
+         snapshot are damaged, get an undamaged copy",
     ))
 }

@@ -6,6 +6,7 @@ use std::io;
 pub(crate) mod code {
     pub(crate) const DEADLOCK: &str = "40P01";
     pub(crate) const DUPLICATE_SCHEMA: &str = "42P06";
+    pub(crate) const FOREIGN_KEY_VIOLATION: &str = "23503";
     pub(crate) const INSUFFICIENT_PRIVILEGE: &str = "42501";
     pub(crate) const INTERNAL_ERROR: &str = "XX000";
     /// No line of `pg_hba.conf` allows the connection.

@@ -127,6 +127,20 @@ fn the_owner_restores_beside_the_extensions_of_an_administrator() {
 }
 
 #[test]
+fn warns_if_default_privileges_open_the_tables() {
+    let (sandbox, _, target) = exported("defaults", "CREATE TABLE secret (a int)");
+    SERVER.psql(
+        &target,
+        "ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO PUBLIC",
+    );
+    let ran = import_latest(&sandbox, &target, &["--grants"]).succeeded();
+    assert!(
+        ran.stderr.contains("open all restored tables to PUBLIC"),
+        "{ran:#?}"
+    );
+}
+
+#[test]
 fn grants_need_not_exist() {
     let (sandbox, _, target) = exported("no_grants", "CREATE EXTENSION citext");
     let _ = import_latest(&sandbox, &target, &["--grants"]).succeeded();

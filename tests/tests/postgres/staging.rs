@@ -33,6 +33,13 @@ fn fill(url: &str, count: u32, value: &str) {
          DO $$ BEGIN FOR i IN 1..{count} LOOP EXECUTE format(
             'CREATE TABLE t%1$s (id serial PRIMARY KEY, first int REFERENCES t1, m mood, c citext); INSERT INTO t%1$s (m) VALUES (%2$L)',
             i, '{value}'); END LOOP; END $$;
+         CREATE OPERATOR === (FUNCTION = int4eq, LEFTARG = int, RIGHTARG = int);
+         CREATE FUNCTION strpos(mood) RETURNS int LANGUAGE sql AS 'SELECT 1';
+         CREATE TABLE \"Odd one\" (); CREATE DOMAIN tables AS regclass[];
+         CREATE TABLE named AS SELECT ARRAY['t' || i, '\"Odd one\"', 'other.z']::tables, 'mood'::regtype FROM generate_series(1, 30) i;
+         CREATE FUNCTION is_filled(name text) RETURNS bool LANGUAGE plpgsql AS
+            'BEGIN EXECUTE format(''SELECT FROM public.%I'', name); RETURN true; END';
+         CREATE TABLE asking (name text CHECK (is_filled(name))); INSERT INTO asking VALUES ('t3'), ('Odd one');
          CREATE MATERIALIZED VIEW m AS TABLE t2; SELECT lo_from_bytea(7, '{value}'); GRANT SELECT ON t1 TO PUBLIC"
     );
     SERVER.psql(url, &sql);
@@ -116,6 +123,13 @@ fn after_a_kill_the_old_data_is_in_place_and_only_the_staging_goes() {
     assert_eq!(
         SERVER.psql(&target, "SELECT to_regclass('t1') IS NULL"),
         "t\n"
+    );
+    let exported = sandbox
+        .run(&["export", &target, "--car", "during.car"])
+        .succeeded();
+    assert!(
+        exported.stderr.contains("is running or was interrupted"),
+        "{exported:#?}"
     );
     // Neither the table of an application nor a schema with a similar name is staging.
     SERVER.psql(&target, "CREATE SCHEMA souverain_import_0000000000000000; CREATE SCHEMA souverain_import_0000000000000000_new_0;

@@ -8,10 +8,10 @@ use crate::{context::Context, errors::CliError};
 
 /// Parses the values of `--into`, and warns of passwords in them.
 pub(crate) fn parse_targets(context: &Context, into: &[OsString]) -> Result<Targets, CliError> {
-    for given in into {
+    let targets = Targets::parse(into)?;
+    for given in targets.locations() {
         context.warn_of_password(&given.to_string_lossy())?;
     }
-    let targets = Targets::parse(into)?;
     // Some shells do not expand a tilde after `=`.
     if targets
         .locations()

@@ -15,7 +15,7 @@ use super::{
 };
 use crate::postgres::{
     client::Client,
-    failure::Failure,
+    failure::{Failure, code},
     name::{TableName, literal},
     order,
     session::{self, Purpose},
@@ -138,7 +138,13 @@ impl Fill {
             _ if self.setup.options.keeps_going => load_or_report(client, rows, &self.encodings),
             _ => rows.load(client, &self.encodings, false),
         };
-        loaded.map_err(|error| error.of(meta))
+        loaded.map_err(|error| match error {
+            LoadError::Server(failure) if failure.is(&[code::FOREIGN_KEY_VIOLATION]) => {
+                let hint = "if the foreign keys of the target form a cycle, make one of them DEFERRABLE; or import into an empty database";
+                LoadError::Server(failure.with_hint(hint)).of(meta)
+            }
+            error => error.of(meta),
+        })
     }
 
     /// Runs a statement if it has exactly the form in which an export writes a large object that the target lacks.

@@ -271,7 +271,15 @@ impl Target for PostgresTarget {
         self.transactions.begin(Purpose::Import).map_err(cannot())?;
         self.refuse_second_source()?;
         let client = &mut self.transactions.client;
-        let setup = Setup::read(client, &self.endpoint.database, options)?;
+        let setup =
+            Setup::read(client, &self.endpoint.database, options).map_err(|error| match error {
+                TargetError::DatabaseNotEmpty(what) if !self.warnings.is_empty() => {
+                    TargetError::DatabaseNotEmpty(format!(
+                        "the tables of an interrupted import are back in their places, so {what}"
+                    ))
+                }
+                error => error,
+            })?;
         self.import = Some(match setup.plan {
             Plan::Restore => Import::Rebuild(Rebuild::new(setup, &source.grants)?.into()),
             Plan::Fill | Plan::Refill => {

@@ -135,6 +135,11 @@ impl Rebuild {
         let replaces = self.setup.replaces_all();
         let cannot = || failed("cannot begin the import");
         let mut locks = self.after_bytes / BYTES_PER_LOCK + schema.iter().map(locks).sum::<u64>();
+        if self.setup.options.restores_grants {
+            self.runner
+                .warn_of_default_privileges(&mut transactions.client)
+                .map_err(cannot())?;
+        }
         if replaces {
             emptying::check(&mut transactions.client)?;
             locks += emptying::locks(&mut transactions.client).map_err(cannot())?;
@@ -280,6 +285,15 @@ impl Rebuild {
             .as_mut()
             .filter(|staging| staging.is_building())
         {
+            if staging.looks_up_names(&rows.head.table) {
+                let keeps_going = self.setup.options.keeps_going;
+                return staging.load_in_portions(
+                    transactions,
+                    rows,
+                    &self.runner.encodings,
+                    keeps_going,
+                );
+            }
             staging.open_table(transactions, &rows.head.table)?;
         }
         let (client, encodings) = (&mut transactions.client, &self.runner.encodings);
@@ -326,6 +340,10 @@ impl Rebuild {
         self.restore_grants(transactions)?;
         let held = std::mem::take(&mut self.held);
         for (statement, is_grant) in &held.statements {
+            if let Some(staging) = &mut self.staging {
+                let placed = staging.place_for(&mut transactions.client, statement);
+                placed.map_err(failed("cannot put the restored objects in place"))?;
+            }
             self.runner
                 .run(&mut transactions.client, statement, *is_grant)?;
         }

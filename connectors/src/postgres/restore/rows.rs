@@ -25,6 +25,52 @@ pub(super) struct Rows<'a> {
     content: &'a mut dyn Content,
 }
 
+/// Table that rows go into.
+pub(super) struct CopyTarget<'a> {
+    pub(super) head: &'a CopyHead,
+    pub(super) encodings: &'a Encodings,
+    pub(super) freezes: bool,
+}
+
+/// Function that takes a part of the rows, and returns false if the server has refused one.
+type Writer<'a> = dyn FnMut(&[u8]) -> Result<bool, Failure> + 'a;
+
+impl CopyTarget<'_> {
+    /// Runs one COPY with the rows that `feed` writes, and returns their number.
+    pub(super) fn copy<E: From<Failure>>(
+        &self,
+        client: &mut Client,
+        feed: impl FnOnce(&mut Writer<'_>) -> Result<(), E>,
+    ) -> Result<u64, E> {
+        let (encodings, target) = (self.encodings, client.charset().clone());
+        let options = [
+            Some(if self.freezes {
+                "FREEZE"
+            } else {
+                "FORMAT text"
+            }),
+            encodings.copy_option(&target),
+        ];
+        let options = options.into_iter().flatten().collect::<Vec<_>>().join(", ");
+        let mut copy = client.copy_in(&format!(
+            "COPY {} FROM STDIN WITH ({options})",
+            self.head.relation()
+        ))?;
+        let mut escapes = encodings
+            .forbids_escapes(&target)
+            .then(EscapeFinder::default);
+        feed(
+            &mut |rows| match escapes.as_mut().is_some_and(|escapes| escapes.find(rows)) {
+                true => Err(encodings.mismatch(&target, "a value has a byte that is no character")),
+                false => copy.write(rows),
+            },
+        )?;
+        Ok(copy
+            .finish()
+            .map_err(|failure| encodings.explain(&target, failure))?)
+    }
+}
+
 /// Reason why rows were not loaded.
 pub(super) enum LoadError {
     /// The stream is damaged or malformed.
@@ -83,28 +129,13 @@ impl<'a> Rows<'a> {
         encodings: &Encodings,
         freezes: bool,
     ) -> Result<StreamReport, LoadError> {
-        let target = client.charset().clone();
-        let options = [
-            Some(if freezes { "FREEZE" } else { "FORMAT text" }),
-            encodings.copy_option(&target),
-        ];
-        let options = options.into_iter().flatten().collect::<Vec<_>>().join(", ");
-        let mut copy = client.copy_in(&format!(
-            "COPY {} FROM STDIN WITH ({options})",
-            self.head.relation()
-        ))?;
-        let mut escapes = encodings
-            .forbids_escapes(&target)
-            .then(EscapeFinder::default);
-        self.feed(
-            &mut |rows| match escapes.as_mut().is_some_and(|escapes| escapes.find(rows)) {
-                true => Err(encodings.mismatch(&target, "a value has a byte that is no character")),
-                false => copy.write(rows),
-            },
-        )?;
-        let rows = copy
-            .finish()
-            .map_err(|failure| encodings.explain(&target, failure))?;
+        let head = &self.head.clone();
+        let target = CopyTarget {
+            head,
+            encodings,
+            freezes,
+        };
+        let rows = target.copy(client, |write| self.feed(write))?;
         self.report(rows).map_err(LoadError::Content)
     }
 
@@ -118,7 +149,7 @@ impl<'a> Rows<'a> {
         self.report(u64::from(len > 0)).map_err(LoadError::Content)
     }
 
-    fn report(&self, rows: u64) -> Result<StreamReport, TargetError> {
+    pub(super) fn report(&self, rows: u64) -> Result<StreamReport, TargetError> {
         let (gaps, said) = (self.content.gaps(), self.meta.rows.unwrap_or_default());
         let mut report = StreamReport {
             rows,
@@ -138,10 +169,7 @@ impl<'a> Rows<'a> {
     }
 
     /// Passes the rows to `write`, without the tail of the stream, until it returns false.
-    fn feed(
-        &mut self,
-        write: &mut dyn FnMut(&[u8]) -> Result<bool, Failure>,
-    ) -> Result<(), LoadError> {
+    pub(super) fn feed(&mut self, write: &mut Writer<'_>) -> Result<(), LoadError> {
         let meta = self.meta;
         let mut chunk: Vec<u8> = Vec::with_capacity(CHUNK_SIZE);
         loop {

@@ -264,6 +264,23 @@ impl Runner {
         Ok(())
     }
 
+    /// Warns if the target gives privileges on each new object, which `--grants` does not take back.
+    pub(super) fn warn_of_default_privileges(
+        &mut self,
+        client: &mut Client,
+    ) -> Result<(), Failure> {
+        let grantees: Option<String> = client.value(
+            "SELECT string_agg(DISTINCT CASE grantee WHEN 0 THEN 'PUBLIC' ELSE grantee::regrole::text END, ', ')
+             FROM pg_default_acl, aclexplode(defaclacl)
+             WHERE pg_get_userbyid(defaclrole) = current_user AND defaclnamespace = 0 AND defaclobjtype = 'r'
+                AND grantee <> defaclrole",
+        )?;
+        self.warnings.extend(grantees.map(|grantees| {
+            format!("default privileges of the target (see `\\ddp` in psql) open all restored tables to {grantees}, whatever the source allowed")
+        }));
+        Ok(())
+    }
+
     pub(super) fn take_warnings(&mut self) -> Vec<String> {
         let created = self.created_roles.iter().map(|role| {
             format!("created role {role}, without login and without members, because a policy or a user mapping names it")
@@ -308,7 +325,7 @@ fn without_role(cause: &str, skipped: &[String]) -> String {
     if skipped.len() > shown.len() {
         text.push_str(&format!(" and {} more.", skipped.len() - shown.len()));
     }
-    if skipped.iter().any(|sql| sql.contains(" OWNER TO ")) {
+    if cause.starts_with("role ") && skipped.iter().any(|sql| sql.contains(" OWNER TO ")) {
         text.push_str(" The importing role owns these objects, and SECURITY DEFINER functions among them have its rights");
     }
     text

@@ -59,7 +59,11 @@ impl Statement {
         let words: Vec<&str> = tokens.iter().map(word).collect();
         let qualified = |position: usize| {
             (words.get(position + 1) == Some(&".")).then_some(())?;
-            let (schema, table) = (name_at(position)?, name_at(position + 2)?);
+            // An operator has no name.
+            let (schema, table) = (
+                name_at(position)?,
+                name_at(position + 2).unwrap_or_default(),
+            );
             Some(TableName { schema, table })
         };
         let mut object = (0..tokens.len()).find_map(qualified);

@@ -8,6 +8,7 @@ use super::{
     tables::Table,
 };
 use crate::postgres::{
+    STAGING_PREFIX,
     client::Client,
     failure::Failure,
     name::{CopyHead, TableName, literal, oid_array, quote},
@@ -204,6 +205,15 @@ fn warnings(client: &mut Client, relations: &[Relation]) -> Result<Vec<String>, 
         UNION ALL
         SELECT 'security labels were left out' WHERE EXISTS (SELECT FROM pg_seclabel)";
     warnings.extend(client.values(sql)?);
+    let staged: Vec<String> = client.values(&format!(
+        "SELECT nspname FROM pg_namespace WHERE nspname ~ '^{STAGING_PREFIX}[0-9a-f]{{16}}$' ORDER BY 1"
+    ))?;
+    warnings.extend(staged.iter().map(|name| {
+        format!(
+            "an import into this database is running or was interrupted, so tables can be in the schemas {name}… instead of \
+             their own; if it was interrupted, run it again"
+        )
+    }));
     let installed: Vec<String> = client.values("SELECT extname FROM pg_extension")?;
     for (extension, name) in UNTESTED_EXTENSIONS {
         if installed.iter().any(|found| found == extension) {

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::postgres::{
+    STAGING_PREFIX,
     client::Client,
     failure::Failure,
     name::{literal, oid_array, quote},
@@ -20,7 +21,6 @@ use crate::postgres::{
 
 /// Number of objects to move in one statement.
 pub(super) const MOVE_BATCH: usize = 8;
-const PREFIX: &str = "souverain_import_";
 /// Start of the comment. JSON follows it.
 const LABEL: &str = "Staging of an import by souverain. The next import removes it. ";
 
@@ -59,6 +59,8 @@ pub(super) enum Phase {
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Mark {
     pub(super) phase: Phase,
+    /// Id of the schema with the mark. A copy of the database has another one, so nothing in it is staging.
+    id: u32,
     /// Real names of the fixed schemas, by their numbers.
     pub(super) fixed: BTreeMap<usize, String>,
     /// Objects outside of schemas that the import has created.
@@ -75,10 +77,11 @@ impl Mark {
     pub(super) fn new() -> Self {
         Self {
             phase: Phase::Building,
+            id: 0,
             fixed: BTreeMap::new(),
             created: Vec::new(),
             replaced: Vec::new(),
-            name: format!("{PREFIX}{:016x}", fastrand::u64(..)),
+            name: format!("{STAGING_PREFIX}{:016x}", fastrand::u64(..)),
             owner: String::new(),
         }
     }
@@ -86,15 +89,16 @@ impl Mark {
     /// Returns the marks whose owners the role may act as.
     fn all(client: &mut Client) -> Result<Vec<Self>, Failure> {
         let rows = client.query(&format!(
-            "SELECT nspname, pg_get_userbyid(nspowner), obj_description(oid, 'pg_namespace') FROM pg_namespace
-             WHERE nspname ~ '^{PREFIX}[0-9a-f]{{16}}$' AND pg_has_role(nspowner, 'USAGE') ORDER BY 1"
+            "SELECT nspname, pg_get_userbyid(nspowner), obj_description(oid, 'pg_namespace'), oid FROM pg_namespace
+             WHERE nspname ~ '^{STAGING_PREFIX}[0-9a-f]{{16}}$' AND pg_has_role(nspowner, 'USAGE') ORDER BY 1"
         ))?;
         let mut marks = Vec::new();
         for row in rows {
             let (name, owner, comment) = (row.get(0)?, row.get(1)?, row.get::<Option<String>>(2)?);
             let mark = comment
                 .and_then(|text| serde_json::from_str::<Self>(text.strip_prefix(LABEL)?).ok());
-            marks.extend(mark.map(|mark| Self {
+            let id: u32 = row.get(3)?;
+            marks.extend(mark.filter(|mark| mark.id == id).map(|mark| Self {
                 name,
                 owner,
                 ..mark
@@ -121,8 +125,9 @@ impl Mark {
         format!("{}_old_{number}", self.name)
     }
 
-    pub(super) fn create(&self, client: &mut Client) -> Result<(), Failure> {
-        client.execute(&format!("CREATE SCHEMA {}", self.name))?;
+    pub(super) fn create(&mut self, client: &mut Client) -> Result<(), Failure> {
+        let (name, id) = (&self.name, objects::schema_id(&self.name));
+        self.id = client.value(&format!("CREATE SCHEMA {name}; SELECT {id}"))?;
         self.write(client)
     }
 

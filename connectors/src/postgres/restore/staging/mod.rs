@@ -7,6 +7,7 @@
 
 mod mark;
 mod names;
+mod portions;
 mod schema;
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
@@ -74,6 +75,10 @@ pub(super) fn is_possible(
             AND NOT ({} AND EXISTS (SELECT FROM pg_foreign_data_wrapper))",
         replaces && schema.iter().any(is_foreign)
     ))
+}
+
+fn keys_of(name: &TableName) -> [Key; 2] {
+    ["", &name.table].map(|table| (name.schema.clone(), table.to_owned()))
 }
 
 impl Staging {
@@ -204,8 +209,47 @@ impl Staging {
         transactions: &mut Transactions,
         name: &TableName,
     ) -> Result<(), Failure> {
-        let key = |table: &str| (name.schema.clone(), table.to_owned());
-        self.open(transactions, vec![key(""), key(&name.table)])
+        self.open(transactions, keys_of(name).into())
+    }
+
+    /// Returns true if loading a table can look up names that are in its rows.
+    pub(super) fn looks_up_names(&self, table: &TableName) -> bool {
+        self.definitions.is_dynamic(keys_of(table).into())
+    }
+
+    /// Returns the schemas and the objects of fixed schemas whose names are in a row.
+    fn named_in_row(&self, row: &str) -> Vec<Key> {
+        let mut keys = Vec::new();
+        for word in names::in_row(row) {
+            let fixed = self
+                .mark
+                .fixed
+                .values()
+                .filter(|name| self.schemas[*name].has_object(&word));
+            keys.extend(fixed.map(|name| (name.clone(), word.clone())));
+            keys.extend(
+                self.schemas
+                    .contains_key(&word)
+                    .then_some((word, String::new())),
+            );
+        }
+        keys
+    }
+
+    /// Moves the objects that a statement needs, if the switch has left them for later transactions.
+    pub(super) fn place_for(
+        &mut self,
+        client: &mut Client,
+        statement: &Statement,
+    ) -> Result<(), Failure> {
+        if !self.has_rest {
+            return Ok(());
+        }
+        let keys = names::mentioned(statement, &|name| self.schemas.contains_key(name));
+        let moves = keys
+            .iter()
+            .filter_map(|(schema, name)| Some(self.schemas.get(schema)?.place(name)));
+        client.execute(&moves.collect::<String>())
     }
 
     /// Notes what a statement has created besides its object.

@@ -10,6 +10,24 @@ use crate::postgres::{
 /// Schema, and a name in it. The empty name stands for the schema itself.
 pub(super) type Key = (String, String);
 
+/// Stands for names that only the rows of a table show.
+const DYNAMIC: Key = (String::new(), String::new());
+/// Types whose values are the names of objects.
+const NAME_TYPES: [&str; 10] = [
+    "regclass",
+    "regcollation",
+    "regconfig",
+    "regdictionary",
+    "regnamespace",
+    "regoper",
+    "regoperator",
+    "regproc",
+    "regprocedure",
+    "regtype",
+];
+/// Maximum length of a name in quotes. A longer text begins with a stray quote.
+const QUOTED_LEN_MAX: usize = 256;
+
 /// Names in the definition of each object. Using the object can run a function, which looks them up again.
 #[derive(Default)]
 pub(super) struct Definitions(HashMap<Key, Vec<Key>>);
@@ -33,6 +51,18 @@ impl Definitions {
         }
     }
 
+    /// Returns true if one of these objects, or one that it uses, can look up names that no definition contains.
+    pub(super) fn is_dynamic(&self, mut keys: Vec<Key>) -> bool {
+        let mut seen = BTreeSet::new();
+        while let Some(key) = keys.pop() {
+            if !seen.contains(&key) {
+                keys.extend_from_slice(self.of(&key));
+                seen.insert(key);
+            }
+        }
+        seen.contains(&DYNAMIC)
+    }
+
     pub(super) fn of(&self, key: &Key) -> &[Key] {
         self.0.get(key).map_or(&[], Vec::as_slice)
     }
@@ -44,7 +74,12 @@ pub(super) fn mentioned(statement: &Statement, is_schema: &dyn Fn(&str) -> bool)
     for token in script::tokens(&statement.sql) {
         match (name(&token), token) {
             (Some(name), _) => pieces.push(name),
-            (None, (Token::Quoted, text)) => split_string(&text.replace("''", "'"), &mut pieces),
+            (None, (Token::Quoted, text)) => {
+                split_string(&text.replace("''", "'"), &mut pieces);
+                // The empty piece marks the end of a string.
+                pieces.push(String::new());
+            }
+            (None, (_, ":")) => {}
             (None, (_, text)) => pieces.push(text.to_owned()),
         }
     }
@@ -63,6 +98,14 @@ pub(super) fn mentioned(statement: &Statement, is_schema: &dyn Fn(&str) -> bool)
         .filter(is_bare)
         .map(|pair| &*pair[1])
         .collect();
+    // A cast of a constant, as in `nextval('s'::regclass)`, shows its name.
+    let is_dynamic = |pair: &[String]| match pair[1].trim_start_matches("to_") {
+        "execute" => is_routine(statement),
+        word => NAME_TYPES.contains(&word) && !pair[0].is_empty(),
+    };
+    if pieces.windows(2).any(is_dynamic) {
+        keys.insert(("", ""));
+    }
     for schema in schemas {
         keys.extend(
             bare.iter()
@@ -73,6 +116,23 @@ pub(super) fn mentioned(statement: &Statement, is_schema: &dyn Fn(&str) -> bool)
     keys.into_iter()
         .map(|(schema, name)| (schema.to_owned(), name.to_owned()))
         .collect()
+}
+
+/// Returns the words and the values in a row of COPY.
+pub(super) fn in_row(row: &str) -> Vec<String> {
+    let mut words = Vec::new();
+    for value in row.trim_end_matches('\n').split('\t') {
+        // An array or a record puts further quotes around a name, and escapes those in it.
+        split_string(&value.replace("\\\\", "\\"), &mut words);
+        let parts = value
+            .split(['"', '\\'])
+            .filter(|part| (1..=QUOTED_LEN_MAX).contains(&part.len()));
+        for part in parts {
+            words.push(part.to_owned());
+            split_string(part, &mut words);
+        }
+    }
+    words
 }
 
 fn is_routine(statement: &Statement) -> bool {
@@ -102,9 +162,6 @@ fn split_string(mut text: &str, pieces: &mut Vec<String>) {
         text = &text[len..];
     }
 }
-
-/// Maximum length of a name in quotes. A longer text begins with a stray quote.
-const QUOTED_LEN_MAX: usize = 256;
 
 #[cfg(test)]
 mod tests {

@@ -139,6 +139,15 @@ impl StagedSchema {
             .is_some_and(|contents| contents.foreign.contains(name))
     }
 
+    /// Returns true if an old or a new object of a fixed schema has this name.
+    pub(super) fn has_object(&self, name: &str) -> bool {
+        let mut indexes = self
+            .fixed
+            .iter()
+            .flat_map(|contents| [&contents.old, &contents.new]);
+        indexes.any(|index| index.by_name.contains_key(name))
+    }
+
     /// Returns the statements that begin to use the schema in a transaction.
     pub(super) fn open(&mut self) -> String {
         let [name, new, old] = [&self.name, &self.new, &self.old].map(|name| quote(name));
@@ -165,15 +174,20 @@ impl StagedSchema {
             return String::new();
         };
         let mut sql = String::new();
-        let (old, new) = (contents.old.find(name), contents.new.find(name));
+        let old = contents.old.find(name);
         if is_replaced && !old.is_empty() {
             sql += &objects::move_statement(&old, &self.name, &self.old);
             contents.aside.extend(old);
         }
-        if !new.is_empty() {
-            sql += &objects::move_statement(&new, &self.new, &self.name);
+        sql + &self.place(name)
+    }
+
+    /// Returns the statement that moves the new objects with a name into a fixed schema.
+    pub(super) fn place(&self, name: &str) -> String {
+        match self.fixed.as_ref().map(|contents| contents.new.find(name)) {
+            Some(new) if !new.is_empty() => objects::move_statement(&new, &self.new, &self.name),
+            _ => String::new(),
         }
-        sql
     }
 
     /// Undoes all that was opened in this transaction.
