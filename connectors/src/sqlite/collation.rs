@@ -1,7 +1,8 @@
 //! Collations that an application registers, and which this program therefore lacks.
 //!
 //! Rows are stored with a *stand-in* that compares bytes. Texts that differ for the application also differ in their bytes, so
-//! no key loses a row. But indexes have the wrong order until the application runs `REINDEX`.
+//! no key loses a row. But indexes have the wrong order until the application runs `REINDEX`. It must do so twice:
+//! SQLite builds the other indexes of a `WITHOUT ROWID` table before it sorts the table itself.
 //!
 //! `sqlite3` refuses to create a table with an unknown collation. So a script has `COLLATE BINARY/*souverain(NAME)souverain*/`
 //! for `COLLATE NAME`, and ends with [`RESTORE_NAMES`].
@@ -25,8 +26,7 @@ pub(crate) const RESTORE_NAMES: &str = "UPDATE sqlite_master SET \
      sql=replace(replace(sql,'BINARY/*souverain(',''),')souverain*/','') \
      WHERE instr(sql,'BINARY/*souverain(');";
 /// Statement that tells the user of `sqlite3` what is left to do.
-pub(crate) const ASK_FOR_REINDEX: &str =
-    "SELECT 'Run REINDEX with the collations of your application before you use this database.';";
+pub(crate) const ASK_FOR_REINDEX: &str = "SELECT 'Run REINDEX twice with the collations of your application before you use this database.';";
 
 const BUILT_IN: [&str; 3] = ["BINARY", "NOCASE", "RTRIM"];
 const MARK_START: &str = "BINARY/*souverain(";

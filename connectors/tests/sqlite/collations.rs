@@ -52,7 +52,7 @@ fn is_intact(connection: &Connection) -> bool {
 #[track_caller]
 fn assert_same_after_reindex(source: &Path, copy: &Path, queries: &[&str]) {
     let (source, copy) = (application(source), application(copy));
-    copy.execute_batch("REINDEX").expect("rebuilds");
+    copy.execute_batch("REINDEX; REINDEX").expect("rebuilds");
     assert!(is_intact(&copy));
     for sql in queries {
         assert_eq!(query(&copy, sql), query(&source, sql), "{sql}");
@@ -71,8 +71,25 @@ fn assert_asks_for_reindex(reports: &[StreamReport]) {
     assert!(reports.iter().all(|r| r.skipped.is_empty()), "{reports:?}");
     let notes = Vec::from_iter(reports.iter().flat_map(|report| &report.notes));
     assert!(
-        matches!(notes[..], [note] if note.contains("(backwards): run `REINDEX`")),
+        matches!(notes[..], [note] if note.contains("(backwards): run `REINDEX` twice")),
         "{notes:?}"
+    );
+}
+
+#[test]
+fn the_second_reindex_mends_the_indexes_of_a_table_without_rowid() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let sql = "CREATE TABLE t (k TEXT COLLATE backwards PRIMARY KEY, v TEXT, w) WITHOUT ROWID; CREATE INDEX i ON t (v);
+        INSERT INTO t VALUES ('az', 'x', 1), ('by', 'x', 1), ('cx', 'x', 1)";
+    let source = create(directory.path(), "a.db", sql);
+    let copy = directory.path().join("b.db");
+    assert_asks_for_reindex(
+        &import(&export(&source), &copy, ImportOptions::default()).expect("own streams"),
+    );
+    assert_same_after_reindex(
+        &source,
+        &copy,
+        &["SELECT k FROM t INDEXED BY i WHERE v = 'x'"],
     );
 }
 

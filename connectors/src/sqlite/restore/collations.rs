@@ -60,7 +60,7 @@ impl DatabaseImport {
         self.has_asked_for_reindex = true;
         Ok(Some(format!(
             "the indexes of {} are not yet in the order of the collations of your application ({}): \
-             run `REINDEX` with these collations before you use the database, or queries can miss rows",
+             run `REINDEX` twice with these collations before you use the database, or queries can miss rows",
             self.location.path().display(),
             self.stand_ins.list()
         )))
