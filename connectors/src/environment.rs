@@ -2,6 +2,7 @@
 
 use std::{borrow::Cow, ffi::OsStr, path::Path};
 
+use percent_encoding::percent_decode_str;
 use snapshot::{source::SourceError, target::TargetError};
 
 use crate::postgres::address;
@@ -15,7 +16,7 @@ pub(crate) enum VariableError {
     Malformed,
     #[error("the variable {0} is not set")]
     Missing(String),
-    #[error("the variable {0} does not hold the address of a PostgreSQL or SQLite database")]
+    #[error("the variable {0} does not hold the address of a PostgreSQL database or a SQLite file")]
     Unknown(String),
 }
 
@@ -43,15 +44,25 @@ pub(crate) fn resolve(given: &OsStr) -> Result<Cow<'_, OsStr>, VariableError> {
     Ok(Cow::Owned(found.into()))
 }
 
-/// Converts the value of a variable. For applications, the path in `sqlite:///shop.db` is relative.
+/// Converts the value of a variable.
 fn database_address(value: &str) -> Option<String> {
-    let path = value
-        .strip_prefix("sqlite:///")
-        .or(value.strip_prefix("sqlite:"));
-    match path {
-        Some(path) => (!path.is_empty()).then(|| format!("sqlite:{path}")),
-        None => address::is_address(value).then(|| value.to_owned()),
+    if address::is_address(value) {
+        return Some(value.to_owned());
     }
+    let value = value.strip_prefix("jdbc:").unwrap_or(value);
+    let (scheme, rest) = value.split_once(':')?;
+    ["sqlite", "sqlite3"]
+        .contains(&scheme.split('+').next()?)
+        .then_some(())?;
+    let rest = rest.split('?').next()?;
+    // For applications, the path in `sqlite:///shop.db` is relative.
+    let path = match rest.strip_prefix("//") {
+        Some(url) => percent_decode_str(url.strip_prefix('/')?)
+            .decode_utf8()
+            .ok()?,
+        None => rest.into(),
+    };
+    (!["", ":memory:"].contains(&&*path)).then(|| format!("sqlite:{path}"))
 }
 
 impl VariableError {
@@ -87,6 +98,26 @@ impl From<VariableError> for TargetError {
             what: VariableError::WHAT.to_owned(),
             hint: error.hint(),
             cause: Box::new(error),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn reads_sqlite_urls_as_applications_do() {
+        for (value, expected) in [
+            ("sqlite:/srv/a.db", Some("sqlite:/srv/a.db")),
+            ("sqlite:///a%20b.db?timeout=20", Some("sqlite:a b.db")),
+            ("sqlite+aiosqlite:////srv/a.db", Some("sqlite:/srv/a.db")),
+            ("jdbc:sqlite:a.db", Some("sqlite:a.db")),
+            ("sqlite:///:memory:", None),
+            ("sqlite://", None),
+            ("/srv/files", None),
+        ] {
+            assert_eq!(database_address(value).as_deref(), expected, "{value}");
         }
     }
 }

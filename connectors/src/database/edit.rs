@@ -65,8 +65,12 @@ impl Location {
         let cannot = || failed("cannot use the address");
         let mut parameters = Parameters::parse(given).map_err(cannot())?;
         parameters.make_paths_absolute();
+        let mut url = parameters.public_url();
+        if given.starts_with("postgresql:") {
+            url = url.replacen("postgres:", "postgresql:", 1);
+        }
         Ok(Self {
-            url: parameters.public_url(),
+            url,
             identity: Endpoint::from_url(given).map_err(cannot())?.identity(),
         })
     }
