@@ -131,11 +131,11 @@ fn warns_if_default_privileges_open_the_tables() {
     let (sandbox, _, target) = exported("defaults", "CREATE TABLE secret (a int)");
     SERVER.psql(
         &target,
-        "ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO PUBLIC",
+        "ALTER DEFAULT PRIVILEGES IN SCHEMA public GRANT SELECT ON TABLES TO PUBLIC",
     );
     let ran = import_latest(&sandbox, &target, &["--grants"]).succeeded();
     assert!(
-        ran.stderr.contains("open all restored tables to PUBLIC"),
+        ran.stderr.contains("open restored objects to PUBLIC"),
         "{ran:#?}"
     );
 }

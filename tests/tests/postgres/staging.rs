@@ -33,6 +33,7 @@ fn fill(url: &str, count: u32, value: &str) {
          DO $$ BEGIN FOR i IN 1..{count} LOOP EXECUTE format(
             'CREATE TABLE t%1$s (id serial PRIMARY KEY, first int REFERENCES t1, m mood, c citext); INSERT INTO t%1$s (m) VALUES (%2$L)',
             i, '{value}'); END LOOP; END $$;
+         CREATE TABLE places (a regnamespace DEFAULT 'public', b regnamespace DEFAULT 'other');
          CREATE OPERATOR === (FUNCTION = int4eq, LEFTARG = int, RIGHTARG = int);
          CREATE FUNCTION strpos(mood) RETURNS int LANGUAGE sql AS 'SELECT 1';
          CREATE TABLE \"Odd one\" (); CREATE DOMAIN tables AS regclass[];
@@ -100,6 +101,32 @@ fn a_failure_leaves_the_target_as_it_was() {
             "t\n"
         );
     }
+}
+
+#[test]
+fn range_types_move_without_their_constructors() {
+    let (sandbox, source, target) = prepare("ranges", 40);
+    let range = |name: &str| {
+        format!(
+            "CREATE TYPE {name} AS RANGE (subtype = float8); CREATE TABLE spans AS SELECT {name}(1, 2)"
+        )
+    };
+    SERVER.psql(&source, &range("new_span"));
+    sandbox.ok(&["export", &source]);
+    SERVER.psql(
+        &target,
+        &format!("CREATE EXTENSION citext; {}", range("old_span")),
+    );
+    let old = state(&target);
+    let closed = format!("{target}?options=-c%20gate.closed%3Don");
+    import_latest(&sandbox, &closed, &["--replace", "--yes"]).failed(1, "other.z");
+    assert_eq!(state(&target), old);
+    let _ = import_latest(&sandbox, &target, &["--replace", "--yes"]).succeeded();
+    assert_same(&source, &target);
+    assert_eq!(
+        SERVER.psql(&target, "SELECT new_span(1, 2) = new_span FROM spans"),
+        "t\n"
+    );
 }
 
 #[test]

@@ -275,7 +275,8 @@ impl Target for PostgresTarget {
             Setup::read(client, &self.endpoint.database, options).map_err(|error| match error {
                 TargetError::DatabaseNotEmpty(what) if !self.warnings.is_empty() => {
                     TargetError::DatabaseNotEmpty(format!(
-                        "the tables of an interrupted import are back in their places, so {what}"
+                        "{}; now {what}",
+                        self.warnings.join("; ")
                     ))
                 }
                 error => error,

@@ -10,9 +10,16 @@ use crate::postgres::{
 pub(super) const USER_SCHEMA: &str = "n.nspname !~ '^pg_' AND n.nspname <> 'information_schema'";
 
 /// Condition for the rows `d` of `pg_depend` that put an object into the schema `d.refobjid`. Leaves out the members of extensions,
-/// and sequences that go wherever their table goes.
+/// sequences that go wherever their table goes, and the constructors of a range type, which can belong to a superuser. Other objects,
+/// such as a default, can depend on a schema because they name it.
 pub(super) const IN_SCHEMA: &str = "d.refclassid = 'pg_namespace'::regclass AND d.deptype = 'n'
-    AND d.classid <> 'pg_extension'::regclass
+    AND CASE d.classid
+        WHEN 'pg_class'::regclass THEN (SELECT relnamespace = d.refobjid AND relkind NOT IN ('i', 'I') FROM pg_class WHERE oid = d.objid)
+        WHEN 'pg_type'::regclass THEN (SELECT typnamespace = d.refobjid FROM pg_type WHERE oid = d.objid)
+        WHEN 'pg_proc'::regclass THEN (SELECT pronamespace = d.refobjid AND (pg_has_role(proowner, 'USAGE') OR NOT EXISTS (
+            SELECT FROM pg_depend WHERE classid = d.classid AND objid = d.objid AND deptype = 'i')) FROM pg_proc WHERE oid = d.objid)
+        ELSE d.classid = ANY('{pg_operator, pg_opclass, pg_opfamily, pg_collation, pg_conversion, pg_statistic_ext,
+            pg_ts_config, pg_ts_dict, pg_ts_parser, pg_ts_template}'::regclass[]) END
     AND NOT EXISTS (SELECT FROM pg_depend e WHERE e.classid = d.classid AND e.objid = d.objid AND e.objsubid = 0
         AND (e.deptype = 'e' OR e.deptype IN ('a', 'i') AND e.refobjsubid > 0 AND e.classid = 'pg_class'::regclass)
         OFFSET 0)";

@@ -132,14 +132,22 @@ impl Rebuild {
         if std::mem::replace(&mut self.is_started, true) {
             return Ok(());
         }
+        self.make_room(transactions, schema)?;
+        let kept = self.staging.as_ref().map(Staging::fixed_schemas);
+        let warned = self
+            .runner
+            .warn_of_default_privileges(&mut transactions.client, kept);
+        warned.map_err(failed("cannot begin the import"))
+    }
+
+    fn make_room(
+        &mut self,
+        transactions: &mut Transactions,
+        schema: &[Statement],
+    ) -> Result<(), TargetError> {
         let replaces = self.setup.replaces_all();
         let cannot = || failed("cannot begin the import");
         let mut locks = self.after_bytes / BYTES_PER_LOCK + schema.iter().map(locks).sum::<u64>();
-        if self.setup.options.restores_grants {
-            self.runner
-                .warn_of_default_privileges(&mut transactions.client)
-                .map_err(cannot())?;
-        }
         if replaces {
             emptying::check(&mut transactions.client)?;
             locks += emptying::locks(&mut transactions.client).map_err(cannot())?;

@@ -264,19 +264,28 @@ impl Runner {
         Ok(())
     }
 
-    /// Warns if the target gives privileges on each new object, which `--grants` does not take back.
+    /// Warns if the target gives privileges on each new object, which `--grants` does not take back. `only_in` names the schemas that
+    /// count, if others are replaced.
     pub(super) fn warn_of_default_privileges(
         &mut self,
         client: &mut Client,
+        only_in: Option<Vec<&String>>,
     ) -> Result<(), Failure> {
-        let grantees: Option<String> = client.value(
+        let schemas = only_in
+            .iter()
+            .flatten()
+            .map(|name| format!(", {}", objects::schema_id(name)));
+        let grantees: Option<String> = client.value(&format!(
             "SELECT string_agg(DISTINCT CASE grantee WHEN 0 THEN 'PUBLIC' ELSE grantee::regrole::text END, ', ')
              FROM pg_default_acl, aclexplode(defaclacl)
-             WHERE pg_get_userbyid(defaclrole) = current_user AND defaclnamespace = 0 AND defaclobjtype = 'r'
-                AND grantee <> defaclrole",
-        )?;
+             WHERE {} AND pg_get_userbyid(defaclrole) = current_user AND ({} OR defaclnamespace IN (0{}))
+                AND grantee <> defaclrole AND (grantee <> 0 OR defaclobjtype NOT IN ('f', 'T'))",
+            self.options.restores_grants,
+            only_in.is_none(),
+            schemas.collect::<String>()
+        ))?;
         self.warnings.extend(grantees.map(|grantees| {
-            format!("default privileges of the target (see `\\ddp` in psql) open all restored tables to {grantees}, whatever the source allowed")
+            format!("default privileges of the target (see `\\ddp` in psql) open restored objects to {grantees}, whatever the source allowed")
         }));
         Ok(())
     }

@@ -206,7 +206,8 @@ fn warnings(client: &mut Client, relations: &[Relation]) -> Result<Vec<String>, 
         SELECT 'security labels were left out' WHERE EXISTS (SELECT FROM pg_seclabel)";
     warnings.extend(client.values(sql)?);
     let staged: Vec<String> = client.values(&format!(
-        "SELECT nspname FROM pg_namespace WHERE nspname ~ '^{STAGING_PREFIX}[0-9a-f]{{16}}$' ORDER BY 1"
+        "SELECT nspname FROM pg_namespace WHERE nspname ~ '^{STAGING_PREFIX}[0-9a-f]{{16}}$'
+            AND obj_description(oid, 'pg_namespace') LIKE '%\"id\":' || oid || ',%' ORDER BY 1"
     ))?;
     warnings.extend(staged.iter().map(|name| {
         format!(

@@ -41,7 +41,8 @@ const DEPENDENT: &str = "
         WHEN 'pg_class'::regclass THEN (SELECT relnamespace FROM pg_class WHERE oid = d.refobjid)
         WHEN 'pg_type'::regclass THEN (SELECT typnamespace FROM pg_type WHERE oid = d.refobjid)
         WHEN 'pg_proc'::regclass THEN (SELECT pronamespace FROM pg_proc WHERE oid = d.refobjid) END = ANY($1)
-        AND NOT EXISTS (SELECT FROM pg_depend WHERE classid = d.classid AND objid = d.objid AND deptype = 'e' OFFSET 0)
+        AND NOT EXISTS (SELECT FROM pg_depend WHERE classid = d.classid AND objid = d.objid
+            AND (deptype = 'e' OR deptype = 'i' AND classid = 'pg_proc'::regclass) OFFSET 0)
         AND pg_describe_object(d.classid, d.objid, 0) NOT LIKE '%pg_toast.%'
     LIMIT 1";
 
@@ -280,11 +281,10 @@ pub(in crate::postgres::restore) fn remove_leftovers(
         transactions.settings = vec![format!("SET LOCAL ROLE {};", quote(&owner))];
         let removed = remove_own(transactions, &name);
         transactions.settings.clear();
-        warnings.extend(
-            removed?.map(|_| {
-                format!("removed the schemas {name}…, which an interrupted import had left")
-            }),
-        );
+        warnings.extend(removed?.map(|phase| {
+            let kept = if phase == Phase::Complete { "of that import" } else { "from before that import" };
+            format!("removed the schemas {name}…, which an interrupted import had left, and kept the data {kept}")
+        }));
     }
     Ok(warnings)
 }

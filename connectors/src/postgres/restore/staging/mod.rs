@@ -62,7 +62,8 @@ pub(super) struct Staging {
     has_rest: bool,
 }
 
-/// Returns false if the role cannot create schemas, or if old and new objects outside of schemas could have the same name.
+/// Returns false if the role cannot create schemas, or if old and new objects that cannot be moved could have the same name: foreign
+/// servers, and the constructors of range types.
 pub(super) fn is_possible(
     client: &mut Client,
     schema: &[Statement],
@@ -70,10 +71,16 @@ pub(super) fn is_possible(
 ) -> Result<bool, Failure> {
     let is_foreign =
         |s: &Statement| s.starts_with("create server") || s.starts_with("create foreign data");
+    let types = schema.iter().filter(|s| s.starts_with("create type"));
+    let types = types.filter_map(|s| Some(format!(", {}", literal(&s.object.as_ref()?.table))));
     client.value(&format!(
-        "SELECT has_database_privilege(current_database(), 'CREATE')
-            AND NOT ({} AND EXISTS (SELECT FROM pg_foreign_data_wrapper))",
-        replaces && schema.iter().any(is_foreign)
+        "SELECT has_database_privilege(current_database(), 'CREATE') AND NOT ({replaces} AND (
+            {} AND EXISTS (SELECT FROM pg_foreign_data_wrapper)
+            OR EXISTS (SELECT FROM pg_proc p JOIN pg_namespace n ON n.oid = pronamespace JOIN pg_range ON rngtypid = prorettype
+                WHERE p.oid >= 16384 AND proname IN (''{}) AND NOT pg_has_role(proowner, 'USAGE') AND {})))",
+        schema.iter().any(is_foreign),
+        types.collect::<String>(),
+        emptying::is_fixed("SELECT oid FROM pg_extension")
     ))
 }
 
@@ -164,6 +171,11 @@ impl Staging {
             self.schemas.insert(name, schema);
         }
         Ok(())
+    }
+
+    /// Returns the schemas of the target that keep their default privileges.
+    pub(super) fn fixed_schemas(&self) -> Vec<&String> {
+        self.mark.fixed.values().collect()
     }
 
     /// Returns true until the last transaction begins.

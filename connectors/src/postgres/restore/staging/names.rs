@@ -28,6 +28,9 @@ const NAME_TYPES: [&str; 10] = [
 /// Maximum length of a name in quotes. A longer text begins with a stray quote.
 const QUOTED_LEN_MAX: usize = 256;
 
+/// Number of arrays and records within each other in which names are found.
+const NESTING_MAX: u32 = 4;
+
 /// Names in the definition of each object. Using the object can run a function, which looks them up again.
 #[derive(Default)]
 pub(super) struct Definitions(HashMap<Key, Vec<Key>>);
@@ -122,17 +125,27 @@ pub(super) fn mentioned(statement: &Statement, is_schema: &dyn Fn(&str) -> bool)
 pub(super) fn in_row(row: &str) -> Vec<String> {
     let mut words = Vec::new();
     for value in row.trim_end_matches('\n').split('\t') {
-        // An array or a record puts further quotes around a name, and escapes those in it.
-        split_string(&value.replace("\\\\", "\\"), &mut words);
-        let parts = value
-            .split(['"', '\\'])
-            .filter(|part| (1..=QUOTED_LEN_MAX).contains(&part.len()));
-        for part in parts {
-            words.push(part.to_owned());
-            split_string(part, &mut words);
-        }
+        split_value(&value.replace("\\\\", "\\"), NESTING_MAX, &mut words);
     }
     words
+}
+
+/// Adds a value and its words, and the same for the elements that an array or a record has in quotes.
+fn split_value(value: &str, depth: u32, words: &mut Vec<String>) {
+    words.extend((value.len() <= QUOTED_LEN_MAX).then(|| value.to_owned()));
+    split_string(value, words);
+    let mut chars = value.chars().peekable();
+    while depth > 0 && chars.any(|c| c == '"') {
+        let mut element = String::new();
+        while let Some(c) = chars.next() {
+            match c {
+                '\\' => element.extend(chars.next()),
+                '"' if chars.next_if_eq(&'"').is_none() => break,
+                c => element.push(c),
+            }
+        }
+        split_value(&element, depth - 1, words);
+    }
 }
 
 fn is_routine(statement: &Statement) -> bool {
@@ -166,6 +179,14 @@ fn split_string(mut text: &str, pieces: &mut Vec<String>) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn finds_quoted_names_in_arrays() {
+        let words = in_row(concat!(r#"{"\\"a\\"\\"b\\".t",u}"#, "\tOther\n"));
+        for name in ["a\"b", "t", "u", "Other"] {
+            assert!(words.iter().any(|word| word == name), "{name}: {words:?}");
+        }
+    }
 
     #[test]
     fn finds_names_in_strings_and_names_of_indexes() {
