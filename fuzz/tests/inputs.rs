@@ -61,6 +61,7 @@ tests! {
     packs
     paths
     plain
+    postgres
     rules
     sealed
     snapshot_walk
