@@ -9,8 +9,10 @@ use crate::postgres::{
     session::{self, Purpose},
 };
 
-/// Number of steps after which the locks are counted.
-const COUNT_INTERVAL: u32 = 16;
+/// Number of locks that a step is expected to take at most. Counting is slow, so it waits until they could be used up.
+const LOCKS_PER_STEP: u64 = 12;
+/// Range of the number of steps between two counts.
+const COUNT_INTERVALS: (u64, u64) = (8, 64);
 /// Number of attempts to take the turn of another import, whose session may still be ending after a kill.
 const TURN_ATTEMPTS_MAX: u32 = 20;
 const TURN_INTERVAL: Duration = Duration::from_millis(500);
@@ -28,7 +30,7 @@ pub(super) struct Transactions {
     reenable: String,
     /// Id of the transaction, to detect SQL of the snapshot that ends it.
     id: String,
-    steps: u32,
+    steps_until_count: u64,
 }
 
 impl Transactions {
@@ -40,7 +42,7 @@ impl Transactions {
             is_silent: false,
             reenable: String::new(),
             id: String::new(),
-            steps: 0,
+            steps_until_count: 0,
         }
     }
 
@@ -102,12 +104,15 @@ impl Transactions {
 
     /// Counts a step. Returns true if the transaction should end, to leave most locks to other sessions.
     pub(super) fn is_full(&mut self) -> Result<bool, Failure> {
-        self.steps += 1;
-        if !self.steps.is_multiple_of(COUNT_INTERVAL) {
+        if self.steps_until_count > 1 {
+            self.steps_until_count -= 1;
             return Ok(false);
         }
         let sql = "SELECT count(*) FROM pg_locks WHERE pid = pg_backend_pid()";
-        Ok(self.client.value::<u64>(sql)? > self.capacity / 4)
+        let room = (self.capacity / 4).saturating_sub(self.client.value(sql)?);
+        let (shortest, longest) = COUNT_INTERVALS;
+        self.steps_until_count = (room / LOCKS_PER_STEP).clamp(shortest, longest);
+        Ok(room <= self.capacity / 16)
     }
 
     pub(super) fn commit(&mut self) -> Result<(), Failure> {

@@ -192,9 +192,10 @@ impl Mark {
         transactions.renew()?;
         let schemas = self.schemas(&mut transactions.client)?;
         let ids = oid_array(schemas.iter().map(|(id, _)| *id));
-        if let Some(dependent) = transactions
-            .client
-            .optional::<String>(&DEPENDENT.replace("$1", &ids))?
+        if !schemas.is_empty()
+            && let Some(dependent) = transactions
+                .client
+                .optional::<String>(&DEPENDENT.replace("$1", &ids))?
         {
             return Err(Failure::new(
                 format!("{dependent} needs an object in the schemas {}_…", self.name),
