@@ -317,6 +317,8 @@ fn own_witness_answers_an_independent_client() {
     let (before, second) = cosigned(&ask(&asked).succeeded().stdout);
     assert_eq!(before, format!("it cosigned {first} entries last, not 0"));
     assert!(second >= first + 2, "{first} {second}");
+    // A later second makes another cosignature of the same checkpoint, which the witness must serve too.
+    std::thread::sleep(std::time::Duration::from_millis(1100));
     // The client already knows the latest cosigned size, so it prints only the result.
     let old = second.to_string();
     let (before, _) = cosigned(

@@ -173,7 +173,7 @@ struct Follower {
     witness: WitnessKey,
     /// Pending cosignature requests.
     calls: HashMap<u64, oneshot::Sender<Result<SignatureLine, Refusal>>>,
-    /// Durable cosignatures that were not sent yet.
+    /// The cosignature that was stored last for each log.
     cosigned: HashMap<Origin, SignatureLine>,
     followed: HashMap<Origin, Member>,
     unvalidated: VecDeque<(GossipId, PeerId)>,
@@ -555,11 +555,9 @@ impl Follower {
                 inputs.push_back(self.store_cosigned(ticket, &checkpoint));
             }
             Effect::Cosign { call, checkpoint } => {
-                let line = match self.cosigned.remove(checkpoint.checkpoint().origin()) {
-                    Some(line) => Ok(line),
-                    // The checkpoint was cosigned earlier.
-                    None => self.cosign(&checkpoint),
-                };
+                // The checkpoint is durable already, so it may be cosigned even if the new time cannot be stored.
+                let line = self.cosign_and_store(&checkpoint);
+                let line = line.or_else(|_| self.cosign(&checkpoint));
                 self.answer(call, line.map_err(|_| Refusal::Busy));
             }
             Effect::Refuse { call, because } => self.answer(call, Err(because)),
@@ -620,26 +618,32 @@ impl Follower {
         (self.witness).cosign(checkpoint.checkpoint(), now_ms() / 1000)
     }
 
-    /// Stores a checkpoint together with its cosignature, so that monitors get both.
-    fn store_cosigned(&mut self, ticket: Ticket, checkpoint: &SignedCheckpoint) -> Input {
+    /// Cosigns a checkpoint and stores it together with the cosignature, so that monitors get both.
+    ///
+    /// A cosignature states its time in seconds, so repeated requests cause at most one write a second.
+    fn cosign_and_store(&mut self, checkpoint: &SignedCheckpoint) -> io::Result<SignatureLine> {
         let origin = checkpoint.checkpoint().origin();
+        let line = self.cosign(checkpoint).map_err(io::Error::other)?;
+        if self.cosigned.get(origin) == Some(&line) {
+            return Ok(line);
+        }
         let keys = self.replica.keys(origin);
         let mut keys = keys.into_iter().flat_map(KeyHistory::keys);
         let key = keys.find(|key| checkpoint.note().verify(key).is_ok());
-        let cosigned = self.cosign(checkpoint).and_then(|line| {
-            let mut cosigned = checkpoint.clone();
-            cosignature::add(&mut cosigned, self.witness.key(), line.clone())?;
-            Ok((line, cosigned))
-        });
-        let kept = match (key, cosigned) {
-            (Some(key), Ok((line, cosigned))) => {
-                let kept = self.files.store_cosigned(key, &cosigned);
-                kept.map(|()| self.cosigned.insert(origin.clone(), line))
-            }
-            (None, _) => Err(io::Error::other("unknown signer")),
-            (_, Err(error)) => Err(io::Error::other(error)),
-        };
-        match kept {
+        let key = key.ok_or_else(|| io::Error::other("unknown signer"))?;
+        let mut cosigned = checkpoint.clone();
+        cosignature::add(&mut cosigned, self.witness.key(), line.clone())
+            .map_err(io::Error::other)?;
+        // After a write that failed, it is unknown which cosignature the file holds.
+        self.cosigned.remove(origin);
+        self.files.store_cosigned(key, &cosigned)?;
+        self.cosigned.insert(origin.clone(), line.clone());
+        Ok(line)
+    }
+
+    fn store_cosigned(&mut self, ticket: Ticket, checkpoint: &SignedCheckpoint) -> Input {
+        let origin = checkpoint.checkpoint().origin();
+        match self.cosign_and_store(checkpoint) {
             Ok(_) => Input::Stored { ticket },
             Err(error) => {
                 tracing::error!(%origin, %error, "cannot store a checkpoint before cosigning it");
