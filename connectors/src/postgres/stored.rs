@@ -47,7 +47,7 @@ pub fn check_schemas(
 /// Returns the encoding of the database that is the source with this index.
 ///
 /// # Errors
-/// Its schema is damaged.
+/// The stored schema of the source is damaged.
 pub fn encoding(
     blocks: &Blocks<'_>,
     snapshot: &OpenSnapshot,

@@ -20,7 +20,7 @@ use std::{
 /// Suffix of the shared memory of a database in WAL mode.
 pub(super) const SHM: &str = "-shm";
 
-/// One entry for each connection of this process.
+/// Databases that this process has open, with an entry for each connection.
 static OPEN: Mutex<Vec<OpenDatabase>> = Mutex::new(Vec::new());
 
 /// Open file that may belong to a database, under any name. Dropping it releases no lock of SQLite.

@@ -1,4 +1,4 @@
-//! One real schema, and the two that keep its new and its old objects while the others have its name.
+//! Staging of one schema: two helper schemas keep its new objects and its old ones during an import.
 //!
 //! Usually the schemas swap their names, which takes no lock. A *fixed* schema must keep its name: it has an extension or other
 //! objects that stay, or the role does not own it. Then its objects move, and only those that a transaction names.
