@@ -23,6 +23,7 @@ pub mod environment;
 pub mod files;
 pub mod json;
 mod lines;
+pub mod location;
 pub mod plain;
 pub mod postgres;
 pub mod roots;
