@@ -24,7 +24,11 @@ use crate::{
     schedule::Schedule,
     service::event,
     stores,
-    tenants::{OWN_TENANT, Tenant, TenantSettings, access::Resources},
+    tenants::{
+        OWN_TENANT, Tenant, TenantSettings,
+        access::Resources,
+        databases::{Databases, Export},
+    },
     tokens::{Scope, Token},
 };
 
@@ -71,6 +75,7 @@ pub fn add_tenant(
         &service.tenants.own_home,
         &[event(Action::TENANT_ADD, token, "tenant", &name)],
     )?;
+    service.tenants.mark_directory()?;
     // Somebody may have removed an earlier tenant of this name by hand.
     service
         .database
@@ -238,6 +243,11 @@ fn authorize(
     if !caller.is_operator() {
         access?;
     }
+    let (new, old) = (
+        Export::of_plan(&settings),
+        old.map(|old| Export::of_plan(&old.settings)),
+    );
+    Databases::of(&service.tenants)?.admit(Some(caller), tenant, &new, old.as_ref())?;
     Ok(Plan {
         settings,
         is_restricted,
@@ -319,7 +329,7 @@ fn check_settings(service: &Service, settings: &TenantSettings) -> Result<()> {
 }
 
 /// Waits for the lock of a file. Its holders only edit settings.
-fn lock(path: &Path) -> Result<File> {
+pub(crate) fn lock(path: &Path) -> Result<File> {
     let file = private_file()
         .create(true)
         .truncate(false)

@@ -71,6 +71,10 @@ impl Server {
         })?;
         let url = url(&service.config, socket.local_addr()?);
         service.remember_start(Some(url.clone()))?;
+        service.report(
+            "mark the directory of the tenants",
+            service.tenants.mark_directory(),
+        );
         // Plans may have changed while no server ran.
         service.database.write(|tables| {
             service

@@ -85,7 +85,8 @@ export class Server {
       age-keygen -o identity.txt; age-keygen -y identity.txt`);
     const [files, database] = [`${this.folder}/data/uploads`, `sqlite:${this.folder}/data/app.db`];
     // No scheduled run may start during the tests.
-    const plan = { schedule: `0 ${(new Date().getUTCHours() + 12) % 24} * * *`, max_age: '26h', export: { exclude: ['*.tmp'] } };
+    const schedule = `0 ${(new Date().getUTCHours() + 12) % 24} * * *`;
+    const plan = { schedule, max_age: '26h', whole_database: true, export: { exclude: ['*.tmp'] } };
     for (const name of ['lumen-dental', 'nordwind-cargo', 'papeterie-huet']) {
       const settings = { roots: [`${this.folder}/data`], quota: { bytes: 2 ** 40 } };
       await this.call('POST', '/tenants', { name, recipients: [recipient], settings });

@@ -15,7 +15,7 @@ use crate::{
     monitor,
     plans::PlanSettings,
     tasks::{PlanStatus, plan_statuses},
-    tenants::Tenant,
+    tenants::{Tenant, databases::Databases},
     tokens::Scope,
 };
 
@@ -44,25 +44,26 @@ async fn list_plans(
                 caller.list_of(of.tenant)?,
                 paging.after().split_once('/').unwrap_or_default(),
             );
-            let mut plans = Vec::new();
+            let (mut plans, databases) = (Vec::new(), databases(caller)?);
             for tenant in service
                 .tenants
                 .matching(only.as_deref(), |name| name >= after.0)?
             {
-                plans.extend(plan_statuses(
-                    service.database.read(),
-                    &tenant,
-                    Time::now(),
-                    |name| (tenant.name.as_str(), name) > after,
-                )?);
+                let found = plan_statuses(service.database.read(), &tenant, Time::now(), |name| {
+                    (tenant.name.as_str(), name) > after
+                })?;
+                plans.extend(
+                    found
+                        .into_iter()
+                        .map(|plan| visible(caller, &databases, &tenant, plan)),
+                );
                 if plans.len() >= paging.wanted()? {
                     break;
                 }
             }
-            paging.page(
-                plans.into_iter().map(|plan| Ok(visible(caller, plan))),
-                |plan| format!("{}/{}", plan.tenant, plan.name),
-            )
+            paging.page(plans.into_iter().map(Ok), |plan| {
+                format!("{}/{}", plan.tenant, plan.name)
+            })
         })
         .await
 }
@@ -80,7 +81,10 @@ async fn read_plan(
     Path((tenant, plan)): Path<(String, String)>,
 ) -> Result<Json<PlanStatus>> {
     caller
-        .run(move |caller, _| status(caller, &*caller.tenant(&tenant, Scope::Read)?, &plan))
+        .run(move |caller, _| {
+            let tenant = caller.tenant(&tenant, Scope::Read)?;
+            status(caller, &databases(caller)?, &tenant, &plan)
+        })
         .await
 }
 
@@ -107,7 +111,11 @@ async fn set_plan(
                 &plan,
                 Some(settings),
             )?;
-            status(caller, &*service.tenants.find(&tenant)?, &plan)
+            let (tenant, databases) = (service.tenants.find(&tenant)?, databases(caller)?);
+            let mut plan = status(caller, &databases, &tenant, &plan)?;
+            let of_others = databases.warnings_of_others(&tenant, &plan.settings.sources);
+            plan.warnings.extend(of_others);
+            Ok(plan)
         })
         .await
 }
@@ -148,7 +156,12 @@ fn change(
     Ok(())
 }
 
-fn status(caller: &Caller, tenant: &Tenant, plan: &str) -> Result<PlanStatus> {
+fn status(
+    caller: &Caller,
+    databases: &Databases,
+    tenant: &Tenant,
+    plan: &str,
+) -> Result<PlanStatus> {
     if tenant.problem.is_some() {
         tenant.require_active()?;
     }
@@ -159,11 +172,30 @@ fn status(caller: &Caller, tenant: &Tenant, plan: &str) -> Result<PlanStatus> {
         |name| name == plan,
     )?
     .pop();
-    Ok(visible(caller, found.ok_or_else(|| not_found("plan"))?))
+    Ok(visible(
+        caller,
+        databases,
+        tenant,
+        found.ok_or_else(|| not_found("plan"))?,
+    ))
 }
 
-/// Hides the operator's commands from others: they often contain secret URLs.
-fn visible(caller: &Caller, mut plan: PlanStatus) -> PlanStatus {
+/// Returns the databases that the caller may know of. A tenant must not learn that its snapshots have the rows of others.
+fn databases(caller: &Caller) -> Result<Databases> {
+    match caller.token.tenant {
+        Some(_) => Ok(Databases::default()),
+        None => Databases::of(&caller.service.tenants),
+    }
+}
+
+/// Adds the warnings, and hides the operator's commands from others: they often contain secret URLs.
+fn visible(
+    caller: &Caller,
+    databases: &Databases,
+    tenant: &Tenant,
+    mut plan: PlanStatus,
+) -> PlanStatus {
+    plan.warnings = databases.warnings(tenant, &plan.name);
     if !caller.token.is_operator() {
         (plan.settings.before, plan.settings.after) = (None, None);
     }

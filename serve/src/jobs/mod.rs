@@ -16,7 +16,10 @@ use crate::{
     error::{Refusal, Result, not_found},
     process::Process,
     service::event,
-    tenants::Tenant,
+    tenants::{
+        Tenant,
+        databases::{Databases, recent},
+    },
     tokens::{Scope, Token},
 };
 
@@ -182,6 +185,9 @@ pub(crate) fn submit(
         caller.require(Scope::Prune)?;
     }
     authorize(service, tenant, &request, caller.is_operator())?;
+    if let Some(export) = request.export() {
+        Databases::of(&service.tenants)?.admit(Some(caller), tenant, &export, None)?;
+    }
     (service.program.check_arguments)(&request.arguments(tenant))
         .map_err(|failure| ServeError::Refused(Refusal::Invalid, failure))?;
     if request.is_change() {
@@ -204,6 +210,16 @@ pub(crate) fn submit(
             )),
         }
     })?;
+    if let Some(export) = job
+        .request
+        .export()
+        .filter(|_| service.tenants_directory().is_some())
+    {
+        service.report(
+            "remember the databases of a job",
+            recent::record(tenant, &export),
+        );
+    }
     service.wake_runner();
     Ok(job)
 }

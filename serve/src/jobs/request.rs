@@ -9,7 +9,7 @@ use utoipa::ToSchema;
 use crate::{
     error::{Refusal, Result, not_found},
     plans::{ExportOptions, KeepRules, PinOptions},
-    tenants::{Tenant, access::Resources},
+    tenants::{Tenant, access::Resources, databases::Export},
     tokens::Scope,
 };
 
@@ -22,6 +22,9 @@ pub(crate) enum JobRequest {
         sources: Vec<String>,
         #[serde(default)]
         options: ExportOptions,
+        /// Lets a hosted tenant have all rows of a database that other tenants use too. Only for the operator.
+        #[serde(default)]
+        whole_database: bool,
         #[serde(default)]
         dry_run: bool,
     },
@@ -87,6 +90,9 @@ pub(crate) enum JobRequest {
         rules: String,
         /// Selects rows by `COLUMN=VALUE`.
         tenant: Option<String>,
+        /// Lets a hosted tenant have all rows of a database that other tenants use too. Only for the operator.
+        #[serde(default)]
+        whole_database: bool,
         /// Further recipients. Only for the operator.
         #[serde(default)]
         to: Vec<String>,
@@ -188,6 +194,32 @@ impl JobRequest {
         })
     }
 
+    /// Returns what a job reads without a plan.
+    pub(crate) fn export(&self) -> Option<Export<'_>> {
+        let (sources, filter, options, whole_database) = match self {
+            Self::Export {
+                sources,
+                options,
+                whole_database,
+                ..
+            } => (&sources[..], &options.tenant, Some(options), whole_database),
+            Self::Anonymize {
+                source,
+                tenant,
+                whole_database,
+                ..
+            } => (std::slice::from_ref(source), tenant, None, whole_database),
+            _ => return None,
+        };
+        Some(Export {
+            sources,
+            filter: filter.as_deref(),
+            options,
+            whole_database: *whole_database,
+            is_plan: false,
+        })
+    }
+
     /// Refuses incomplete requests, and values that the command would take for the name of a file.
     pub(crate) fn check_syntax(&self) -> Result<()> {
         let invalid = |error, hint| Err(Refusal::Invalid.with(error, hint));
@@ -232,6 +264,8 @@ impl JobRequest {
             push_arguments("", &options[name].take(), &mut operands);
         }
         let command = options["command"].take();
+        // Only the server uses this.
+        options["whole_database"].take();
         let words = match self {
             Self::Pin { .. } => "pin add",
             Self::Prove { .. } => "log prove",

@@ -18,6 +18,9 @@ pub(crate) struct PlanSettings {
     /// Keeps the peer-to-peer node of the tenant running.
     #[serde(default)]
     pub(crate) agent: bool,
+    /// Lets a hosted tenant have all rows of a database that other tenants use too. Only the operator can set it.
+    #[serde(default)]
+    pub(crate) whole_database: bool,
     /// Parts of warnings that do not make a run fail.
     #[serde(default)]
     pub(crate) accept_warnings: Vec<String>,
@@ -60,6 +63,17 @@ pub(crate) struct ExportOptions {
     pub(crate) map: Option<String>,
     #[serde(default)]
     skip_unreadable: bool,
+}
+
+impl ExportOptions {
+    /// Returns the options that choose tables.
+    pub(crate) fn tables(&self) -> [&[String]; 3] {
+        [&self.table, &self.exclude_table, &self.shared]
+    }
+
+    pub(crate) fn has_shared_tables(&self) -> bool {
+        !self.shared.is_empty()
+    }
 }
 
 /// Options of `souverain verify`.

@@ -69,6 +69,9 @@ pub(crate) struct PlanStatus {
     pub(crate) settings: PlanSettings,
     /// True if the plan has only the rights of its tenant. Only the operator may change other plans.
     restricted: bool,
+    /// Shared databases that the plan exports whole without `whole_database`. The answer to PUT also has those of other tenants'
+    /// plans for the same databases. Always empty for a token with a tenant.
+    pub(crate) warnings: Vec<Failure>,
     pub(crate) last_good: Option<Snapshot>,
     pub(crate) last_run: Option<LastRun>,
     pub(crate) missed: Option<MissedRun>,
@@ -283,6 +286,7 @@ pub(crate) fn plan_statuses(
             name: task.name,
             settings: plan.settings.clone(),
             restricted: plan.is_restricted,
+            warnings: Vec::new(),
             last_good,
             last_run: elsewhere.or(task.last_run),
             missed: task.missed,

@@ -4,6 +4,7 @@ mod access;
 mod alerts;
 mod contract;
 mod copies;
+mod databases;
 mod faults;
 mod jobs;
 mod operation;

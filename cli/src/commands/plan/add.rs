@@ -12,7 +12,7 @@ use serde::Serialize;
 use snapshot::disk::durable_file;
 
 use super::{
-    file, split_source,
+    file, hosted, split_source,
     stage::{Stage, is_flag, is_path},
 };
 use crate::{
@@ -53,6 +53,9 @@ struct PlanArgs {
     /// Run this shell command at the end, also after a failure
     #[arg(long, value_name = "COMMAND")]
     after: Option<String>,
+    /// Let the tenant of this hosted home have all rows of a database that other tenants use too
+    #[arg(long, conflicts_with = "tenant")]
+    whole_database: bool,
 }
 
 /// Arguments of `plan add`: those of a plan, of `export`, and the rules of `forget`.
@@ -135,6 +138,10 @@ impl FromArgMatches for AddArgs {
                 settings.push(Setting::new(None, key, matches, id, false));
             }
         }
+        settings.extend(
+            plan.whole_database
+                .then(|| Setting::flag(None, "whole-database")),
+        );
         for setting in settings.iter_mut().filter(|setting| setting.key == "car") {
             setting
                 .values
@@ -172,7 +179,7 @@ impl FromArgMatches for AddArgs {
                 let is_pinned = settings.iter().any(|other| other.stage == Some(Stage::Pin));
                 settings.extend(given);
                 // Otherwise the pins would stay for ever.
-                settings.extend(is_pinned.then(|| Setting::flag(stage, "unpin")));
+                settings.extend(is_pinned.then(|| Setting::flag(Some(stage), "unpin")));
             }
         }
         Ok(Self {
@@ -221,9 +228,9 @@ impl Setting {
         }
     }
 
-    fn flag(stage: Stage, key: &str) -> Self {
+    fn flag(stage: Option<Stage>, key: &str) -> Self {
         Self {
-            stage: Some(stage),
+            stage,
             key: key.to_owned(),
             values: Vec::new(),
             is_list: false,
@@ -277,7 +284,7 @@ impl AddArgs {
             // Otherwise each run would warn that the home has no key.
             let is_verify = |setting: &Setting| setting.stage == Some(Stage::Verify);
             let place = self.settings.iter().position(is_verify);
-            let keyless = Setting::flag(Stage::Verify, "keyless");
+            let keyless = Setting::flag(Some(Stage::Verify), "keyless");
             self.settings.insert(place.unwrap_or_default(), keyless);
         }
         for name in &self.holders {
@@ -300,6 +307,7 @@ impl AddArgs {
         };
         let after = format!("{}{separator}{text}", with_newline(&before));
         check(&path, &after, &text)?;
+        hosted::admit(home.path(), &text)?;
         if !self.dry_run {
             // The file can be a link into a repository of settings.
             let path = path.canonicalize().unwrap_or_else(|_| path.clone());
@@ -308,6 +316,7 @@ impl AddArgs {
             })?;
         }
         self.warn_of_missing_sources(context)?;
+        hosted::warn(context, home.path(), [&self.name])?;
         let added = Added {
             plan: &self.name,
             file: path.display().to_string(),

@@ -23,7 +23,7 @@ use crate::{errors::CliError, input::nearest, output::Printable};
 /// Maximum size of the file in bytes.
 const SIZE_MAX: u64 = 1 << 20;
 /// Keys of a plan, beside the tables of its stages.
-const KEYS: [&str; 12] = [
+const KEYS: [&str; 13] = [
     "sources",
     "max-age",
     "accept-warnings",
@@ -36,6 +36,7 @@ const KEYS: [&str; 12] = [
     "time-zone",
     "agent",
     "restricted",
+    "whole-database",
 ];
 
 /// Returns the path of the file with the plans of a home.
@@ -131,8 +132,10 @@ impl Lines<'_> {
                     entry.check_schedule("@daily", Some(plan.time_zone.insert(entry.text()?)))?;
                 }
                 // Only `souverain serve` uses these.
-                "agent" | "restricted" if item.is_bool() => {}
-                "agent" | "restricted" => return Err(entry.expected("true or false")),
+                "agent" | "restricted" | "whole-database" if item.is_bool() => {}
+                "agent" | "restricted" | "whole-database" => {
+                    return Err(entry.expected("true or false"));
+                }
                 "hook-timeout" => plan.hook_timeout = entry.parsed()?,
                 _ => {
                     let stage = Stage::ALL.into_iter().find(|stage| stage.name() == key);

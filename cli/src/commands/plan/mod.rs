@@ -2,6 +2,7 @@
 
 mod add;
 mod file;
+mod hosted;
 mod secret;
 mod settings;
 mod stage;
@@ -72,6 +73,7 @@ impl CheckArgs {
                 plans.collect::<Result<_, _>>()?
             }
         };
+        hosted::warn(context, home.path(), plans.iter().map(|plan| &plan.name))?;
         for plan in &plans {
             let export = plan.export(&[])?;
             export.check(context, &home)?;

@@ -6,9 +6,11 @@ mod options;
 pub(super) mod tenant;
 pub(super) mod token;
 
+use std::collections::BTreeSet;
+
 use secrecy::ExposeSecret;
 use serde_json::json;
-use serve::{Program, Server, tokens};
+use serve::{Failure, Program, Server, tenants::databases::Databases, tokens};
 
 use self::options::{Location, ServerOptions};
 pub(super) use self::options::{failure, program};
@@ -120,14 +122,32 @@ fn serve(context: &Context, program: Program, options: &ServerOptions) -> Result
     Ok(())
 }
 
+/// Prints each distinct warning with its hint.
+pub(super) fn warn_of(
+    context: &Context,
+    warnings: impl IntoIterator<Item = Failure>,
+) -> Result<(), CliError> {
+    let lines = warnings.into_iter().map(|warning| match warning.hint {
+        Some(hint) => format!("{}; {hint}", warning.error),
+        None => warning.error,
+    });
+    let lines: BTreeSet<String> = lines.collect();
+    lines
+        .iter()
+        .try_for_each(|line| context.ui.warn(Printable(line)))
+}
+
 fn check(context: &Context, program: Program, options: &ServerOptions) -> Result<(), CliError> {
     let service = options.open(context, program)?;
     let problems = serve::check(&service)?;
-    service
-        .tenants
-        .all()?
-        .iter()
-        .try_for_each(|one| tenant::warn(context, &service, one))?;
+    let (tenants, databases) = (service.tenants.all()?, Databases::of(&service.tenants)?);
+    for one in &tenants {
+        tenant::warn_of_doubts(context, &tenants, one)?;
+        for plan in one.plans.keys() {
+            warn_of(context, databases.warnings(one, plan))?;
+            warn_of(context, databases.unknown_variable(one, plan))?;
+        }
+    }
     for (tenant, failure) in &problems {
         let hint = failure
             .hint
@@ -144,7 +164,7 @@ fn check(context: &Context, program: Program, options: &ServerOptions) -> Result
                 .with_hint("correct the files in their homes; other tenants are not affected"),
         );
     }
-    let (tenants, channels) = (service.tenants.all()?, service.config.alerts.len());
+    let channels = service.config.alerts.len();
     let (tenants, plans): (usize, usize) = (
         tenants.len(),
         tenants.iter().map(|tenant| tenant.plans.len()).sum(),

@@ -1,12 +1,15 @@
 //! `souverain tenant`: manages the homes that a server hosts.
 
-use std::path::{self, PathBuf};
+use std::{
+    path::{self, PathBuf},
+    sync::Arc,
+};
 
 use agent::log::{OwnLog, now_ms};
 use serde_json::json;
 use serve::{
     Program, Service, hosting,
-    tenants::{Tenant, TenantSettings},
+    tenants::{Tenant, TenantSettings, databases::Databases},
 };
 use snapshot::home::Home;
 
@@ -250,15 +253,26 @@ impl RemoveArgs {
     }
 }
 
-pub(super) fn warn(context: &Context, service: &Service, tenant: &Tenant) -> Result<(), CliError> {
-    tenant
-        .doubts(&service.tenants.all()?)
-        .iter()
-        .try_for_each(|doubt| {
-            context
-                .ui
-                .warn(format!("{}: {}", tenant.name, Printable(doubt)))
-        })
+/// Warns of the new settings of a tenant.
+fn warn(context: &Context, service: &Service, tenant: &Tenant) -> Result<(), CliError> {
+    warn_of_doubts(context, &service.tenants.all()?, tenant)?;
+    let databases = Databases::of(&service.tenants)?;
+    super::warn_of(
+        context,
+        databases.warnings_of_others(tenant, &tenant.settings.urls),
+    )
+}
+
+pub(super) fn warn_of_doubts(
+    context: &Context,
+    all: &[Arc<Tenant>],
+    tenant: &Tenant,
+) -> Result<(), CliError> {
+    tenant.doubts(all).iter().try_for_each(|doubt| {
+        context
+            .ui
+            .warn(format!("{}: {}", tenant.name, Printable(doubt)))
+    })
 }
 
 fn withdraw(mut settings: TenantSettings, rights: &[String]) -> Result<TenantSettings, CliError> {

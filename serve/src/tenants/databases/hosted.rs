@@ -1,0 +1,91 @@
+//! Lets commands that know only the home of a tenant find the other tenants of its server.
+
+use std::{
+    fs,
+    os::unix::ffi::OsStrExt,
+    path::{self, Path, PathBuf},
+    sync::Arc,
+};
+
+use snapshot::disk::durable_file;
+
+use super::{Databases, Export};
+use crate::{
+    Failure, ServeError,
+    error::{Result, at},
+    plans,
+    tenants::{Tenant, Tenants, settings},
+};
+
+/// File in the directory of the tenants with the path of the server's own home.
+const SERVER_FILE: &str = ".server";
+
+/// Home of a hosted tenant, with the databases that all tenants use.
+pub struct HostedHome {
+    tenant: Arc<Tenant>,
+    databases: Databases,
+}
+
+impl HostedHome {
+    /// Returns `None` unless the home is in a directory of tenants.
+    pub fn find(home: &Path, explain: fn(&ServeError) -> Failure) -> Result<Option<Self>> {
+        // The home can be a link in that directory, or be named by a link to it.
+        let paths = [path::absolute(home), home.canonicalize()];
+        let found = paths.into_iter().flatten().find_map(|home| {
+            let (directory, name) = (home.parent()?, home.file_name()?.to_str()?);
+            let server = server_home(&home)?;
+            let tenants = Tenants::new(server, Some(directory.to_owned()), explain);
+            Some((tenants.find(name).ok()?, tenants))
+        });
+        let hosted = |(tenant, tenants)| {
+            let databases = Databases::of(&tenants)?;
+            Ok(Self { tenant, databases })
+        };
+        found.map(hosted).transpose()
+    }
+
+    /// Fails if the new plan in a text would give the tenant a whole shared database, and does not say so.
+    pub fn admit(&self, text: &str) -> Result<()> {
+        plans::parse(text)?.values().try_for_each(|plan| {
+            let export = Export::of_plan(&plan.settings);
+            self.databases.admit(None, &self.tenant, &export, None)
+        })
+    }
+
+    /// Returns the warnings about a plan, and about the plans of others that export all of its databases.
+    #[must_use]
+    pub fn warnings(&self, plan: &str) -> Vec<Failure> {
+        let (databases, tenant) = (&self.databases, &self.tenant);
+        let mut warnings = databases.warnings(tenant, plan);
+        warnings.extend(databases.unknown_variable(tenant, plan));
+        if let Some(plan) = tenant.plans.get(plan) {
+            warnings.extend(databases.warnings_of_others(tenant, &plan.settings.sources));
+        }
+        warnings
+    }
+}
+
+impl Tenants {
+    /// Writes the path of the server's home into the directory of the tenants.
+    pub(crate) fn mark_directory(&self) -> Result<()> {
+        let Some(path) = self.directory.as_ref().map(|all| all.join(SERVER_FILE)) else {
+            return Ok(());
+        };
+        let own_home = self.own_home.as_os_str().as_bytes();
+        match fs::read(&path).is_ok_and(|found| found == own_home) {
+            true => Ok(()),
+            false => durable_file::replace(&path, own_home).map_err(at(&path)),
+        }
+    }
+}
+
+/// Returns the home of the server that hosts `home`. That of an earlier release is unknown, and gets a path without plans.
+fn server_home(home: &Path) -> Option<PathBuf> {
+    let marker = home.with_file_name(SERVER_FILE);
+    if let Ok(bytes) = fs::read(&marker) {
+        let server = PathBuf::from(std::ffi::OsStr::from_bytes(&bytes));
+        return (home.canonicalize().ok()? != server).then_some(server);
+    }
+    // The server's own home can have settings too.
+    (home.join(settings::FILE).exists() && !home.join("serve").exists()).then_some(marker)
+}

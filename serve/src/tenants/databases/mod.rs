@@ -1,0 +1,271 @@
+//! Keeps a hosted tenant from getting a whole database that others use too, unless the operator says so.
+
+mod hosted;
+pub(crate) mod recent;
+mod source;
+
+use std::{path::PathBuf, sync::Arc};
+
+pub use self::hosted::HostedHome;
+use self::source::Source;
+use super::{OWN_TENANT, Tenant, Tenants};
+use crate::{
+    Failure,
+    error::{Refusal, Result},
+    plans::{ExportOptions, PlanSettings},
+    tokens::Token,
+};
+
+const PLAN_HINT: &str = "select the rows of the tenant with a row filter (`--tenant COLUMN=VALUE`, `export.tenant`); \
+    if it may have all rows, set `whole-database = true` in the plan (`--whole-database`, `whole_database` in the API)";
+const JOB_HINT: &str = "select the rows of the tenant with the option `tenant`; if it may have all rows, add \
+    `\"whole_database\": true` beside `command`, like `whole-database = true` in a plan";
+const TENANT_HINT: &str = "ask the operator for a plan that selects the rows of the tenant, or that has `whole-database = true`";
+
+/// Part of a plan or a job that decides which rows its tenant gets.
+pub(crate) struct Export<'a> {
+    pub(crate) sources: &'a [String],
+    /// `COLUMN=VALUE`.
+    pub(crate) filter: Option<&'a str>,
+    pub(crate) options: Option<&'a ExportOptions>,
+    pub(crate) whole_database: bool,
+    pub(crate) is_plan: bool,
+}
+
+impl<'a> Export<'a> {
+    pub(crate) fn of_plan(plan: &'a PlanSettings) -> Self {
+        Self {
+            sources: &plan.sources,
+            filter: plan.export.tenant.as_deref(),
+            options: Some(&plan.export),
+            whole_database: plan.whole_database,
+            is_plan: true,
+        }
+    }
+
+    /// Returns true if both take the same rows from a database, with the same consent.
+    fn selects_like(&self, other: &Self) -> bool {
+        let tables = |export: &Self| export.options.map(ExportOptions::tables);
+        (self.filter, self.whole_database, tables(self))
+            == (other.filter, other.whole_database, tables(other))
+    }
+}
+
+/// Databases that the tenants of a server use, at one time.
+#[derive(Default)]
+pub struct Databases(Vec<User>);
+
+struct User {
+    tenant: Arc<Tenant>,
+    roots: Vec<PathBuf>,
+    uses: Vec<(Source, Use)>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Use {
+    /// A plan or a recent job has a row filter.
+    SomeRows,
+    AllRows,
+    /// The database is one of the URLs of the tenant.
+    Allowed,
+}
+
+impl Databases {
+    pub fn of(tenants: &Tenants) -> Result<Self> {
+        if tenants.directory.is_none() {
+            return Ok(Self::default());
+        }
+        let user = |tenant: Arc<Tenant>| User {
+            roots: tenants.roots(&tenant),
+            uses: uses(&tenant),
+            tenant,
+        };
+        Ok(Self(tenants.all()?.into_iter().map(user).collect()))
+    }
+
+    /// Fails if a plan or a job would newly give its tenant a whole shared database without the operator's consent.
+    ///
+    /// `caller` is `None` on the command line. Check its access to the sources first: the answer tells it that others use them.
+    pub(crate) fn admit(
+        &self,
+        caller: Option<&Token>,
+        tenant: &Tenant,
+        new: &Export<'_>,
+        old: Option<&Export<'_>>,
+    ) -> Result<()> {
+        if new.whole_database && new.filter.is_some() {
+            return Err(Refusal::Invalid.with(
+                "a row filter and `whole-database` contradict each other",
+                "remove one of them",
+            ));
+        }
+        let is_operator = caller.is_none_or(Token::is_operator);
+        let kept = old.filter(|old| old.selects_like(new));
+        let mut added = (new.sources.iter())
+            .filter(|source| !kept.is_some_and(|old| old.sources.contains(source)))
+            .peekable();
+        if new.whole_database && !is_operator && added.peek().is_some() {
+            return Err(Refusal::Forbidden.with(
+                "only the operator may set `whole-database`, or change what such a plan reads",
+                "leave this out, or ask the operator",
+            ));
+        }
+        // Shared tables are exported with all their rows.
+        let shares = new.options.is_some_and(ExportOptions::has_shared_tables);
+        if new.whole_database || new.filter.is_some() && (is_operator || !shares) {
+            return Ok(());
+        }
+        let found = added.find_map(|text| {
+            let source = Source::new(tenant, text);
+            Some((self.sharer(tenant, &source)?, source))
+        });
+        let Some((sharer, source)) = found else {
+            return Ok(());
+        };
+        let (kind, hint) = match new.is_plan {
+            true => ("plan", PLAN_HINT),
+            false => ("job", JOB_HINT),
+        };
+        let sharer = Some(sharer).filter(|_| caller.is_none_or(|token| token.tenant.is_none()));
+        let error = format!(
+            "the {kind} would give {}",
+            describe(tenant, &source, sharer)
+        );
+        Err(match is_operator {
+            true => Refusal::Invalid.with(error, hint),
+            false => Refusal::Forbidden.with(error, TENANT_HINT),
+        })
+    }
+
+    /// Returns a warning for each shared database that a plan exports whole without saying so. It names other tenants.
+    #[must_use]
+    pub fn warnings(&self, tenant: &Tenant, plan: &str) -> Vec<Failure> {
+        unfiltered_sources(tenant, plan)
+            .filter_map(|source| self.warning(tenant, plan, &source))
+            .collect()
+    }
+
+    /// Returns the warnings about the plans of other tenants that export all of a database in `sources`.
+    #[must_use]
+    pub fn warnings_of_others(&self, tenant: &Tenant, sources: &[String]) -> Vec<Failure> {
+        let own = sources.iter().map(|text| Source::new(tenant, text));
+        let own: Vec<_> = own.filter(Source::is_database).collect();
+        let others = self.0.iter().map(|user| &user.tenant);
+        let mut warnings = Vec::new();
+        for other in others.filter(|other| other.name != tenant.name && !own.is_empty()) {
+            for plan in other.plans.keys() {
+                let shared = unfiltered_sources(other, plan)
+                    .filter(|source| own.iter().any(|database| source.covers(database)));
+                warnings.extend(shared.filter_map(|source| self.warning(other, plan, &source)));
+            }
+        }
+        warnings
+    }
+
+    /// Returns a warning if [`Self::warnings`] can miss one, because only the server has a variable that a tenant names.
+    #[must_use]
+    pub fn unknown_variable(&self, tenant: &Tenant, plan: &str) -> Option<Failure> {
+        let is_open = |own: &Source| own.is_database() && self.sharer(tenant, own).is_none();
+        let others = self.0.iter().filter(|user| user.tenant.name != tenant.name);
+        let others = others.flat_map(|user| &user.uses).map(|(source, _)| source);
+        unfiltered_sources(tenant, plan)
+            .filter(is_open)
+            .find_map(|own| {
+                let mut others = others.clone();
+                let name = others.find_map(|other| own.unknown_variable().or(other.unknown_variable()))?;
+                Some(Failure::new(
+                    format!(
+                        "cannot tell if other tenants use {}, which the plan {plan} of {} exports whole: the variable {name} names no database here",
+                        own.text, tenant.name
+                    ),
+                    "set the variable as for the server, and run `souverain serve check`",
+                ))
+            })
+    }
+
+    fn warning(&self, tenant: &Tenant, plan: &str, source: &Source) -> Option<Failure> {
+        let what = describe(tenant, source, Some(self.sharer(tenant, source)?));
+        Some(Failure::new(
+            format!("the plan {plan} gives {what}"),
+            PLAN_HINT,
+        ))
+    }
+
+    /// Returns the name of a tenant that shows that a source has data of others. It is `tenant` itself only if no other does.
+    fn sharer(&self, tenant: &Tenant, source: &Source) -> Option<&str> {
+        let own = self.0.iter().find(|user| user.tenant.name == tenant.name);
+        let own = own.filter(|_| tenant.name != OWN_TENANT)?;
+        // The operator's backup of it, a common root or a row filter do not make a tenant's own database a shared one.
+        let is_given = own.has_in_root(source) || own.has(source, |kind| kind == Use::Allowed);
+        let shares = |other: &&User| {
+            let is_hosted = other.tenant.name != OWN_TENANT;
+            other.tenant.name != tenant.name
+                && (other.has(source, |kind| {
+                    is_hosted || !is_given || kind == Use::SomeRows
+                }) || !is_given && source.is_database() && other.has_in_root(source))
+        };
+        let is_filtered = || !is_given && own.has(source, |kind| kind == Use::SomeRows);
+        let found = self.0.iter().find(shares);
+        let found = found.or_else(|| is_filtered().then_some(own));
+        found.map(|user| user.tenant.name.as_str())
+    }
+}
+
+impl User {
+    fn has(&self, source: &Source, counts: impl Fn(Use) -> bool) -> bool {
+        let mut uses = self.uses.iter();
+        uses.any(|(database, kind)| counts(*kind) && source.covers(database))
+    }
+
+    fn has_in_root(&self, source: &Source) -> bool {
+        let path = source.path();
+        path.is_some_and(|path| self.roots.iter().any(|root| path.starts_with(root)))
+    }
+}
+
+/// Returns the databases in the plans, the recent jobs and the URLs of a tenant.
+fn uses(tenant: &Tenant) -> Vec<(Source, Use)> {
+    let kind = |selects_rows| match selects_rows {
+        true => Use::SomeRows,
+        false => Use::AllRows,
+    };
+    let (mut named, jobs) = (Vec::new(), recent::read(tenant));
+    for plan in tenant.plans.values().map(|plan| &plan.settings) {
+        let kind = kind(plan.export.tenant.is_some());
+        named.extend(plan.sources.iter().map(|source| (source, kind)));
+    }
+    named.extend(jobs.iter().map(|job| (&job.source, kind(job.selects_rows))));
+    named.extend(tenant.settings.urls.iter().map(|url| (url, Use::Allowed)));
+    named.retain(|(text, _)| connectors::has_prefix(text.as_ref()));
+    named.sort();
+    named.dedup();
+    let located = |(text, kind): (&String, Use)| (Source::new(tenant, text), kind);
+    named.into_iter().map(located).collect()
+}
+
+/// Returns the sources of a hosted tenant's plan that has neither a row filter nor `whole-database`.
+fn unfiltered_sources<'a>(
+    tenant: &'a Tenant,
+    plan: &str,
+) -> impl Iterator<Item = Source> + use<'a> {
+    let plan = tenant.plans.get(plan).filter(|_| tenant.name != OWN_TENANT);
+    plan.map(|plan| &plan.settings)
+        .filter(|plan| plan.export.tenant.is_none() && !plan.whole_database)
+        .into_iter()
+        .flat_map(|plan| &plan.sources)
+        .map(|text| Source::new(tenant, text))
+}
+
+/// Describes what a tenant gets. `sharer` is `None` for readers who may not know other tenants.
+fn describe(tenant: &Tenant, source: &Source, sharer: Option<&str>) -> String {
+    let reason = match sharer {
+        None => "others use too".to_owned(),
+        Some(name) if name == tenant.name => "it has so far read with a row filter".to_owned(),
+        Some(name) => format!("the tenant {name} uses too"),
+    };
+    let (name, text) = (&tenant.name, snapshot::location::redact(&source.text));
+    match source.is_database() {
+        true => format!("{name} the whole database {text}, which {reason}"),
+        false => format!("{name} all files in {text}, with a whole database that {reason}"),
+    }
+}
