@@ -201,6 +201,11 @@ export const FRENCH = {
   '{n} plan.|{n} plans.': '{n} plan.|{n} plans.',
   'Needs attention': 'À examiner',
   'Age above its limit, or the last run failed or did not start.': 'Âge au-delà de la limite, ou dernière exécution en échec ou manquée.',
+  'Shared database': 'Base partagée',
+  'Snapshots of these plans can contain the rows of other tenants.':
+    'Les instantanés de ces plans peuvent contenir les lignes d’autres clients.',
+  '{n} plan gives its tenant a whole shared database.|{n} plans give their tenants a whole shared database.':
+    '{n} plan donne à son client toute une base partagée.|{n} plans donnent à leurs clients toute une base partagée.',
   'No snapshot yet': 'Sans instantané',
   'On time': 'À jour',
   'Closest to its limit first.': 'Les plus proches de leur limite d’abord.',
@@ -264,6 +269,12 @@ export const FRENCH = {
   'Sources': 'Sources',
   'One on each line: `/srv/files`, `sqlite:/srv/shop.db` or `postgres://…`':
     'Une par ligne : `/srv/files`, `sqlite:/srv/shop.db` ou `postgres://…`',
+  'Row filter': 'Filtre de lignes',
+  'Such as `tenant_id=42`. Without it, the tenant gets all rows.':
+    'Par exemple `tenant_id=42`. Sans filtre, le client reçoit toutes les lignes.',
+  'Shared tables': 'Tables partagées',
+  'One on each line. The row filter leaves them whole.': 'Une par ligne. Le filtre les laisse entières.',
+  'Export the whole database, even if other tenants use it': 'Exporter toute la base, même si d’autres clients l’utilisent',
   'Schedule': 'Planification',
   'Cron expression': 'Expression cron',
   'Time zone': 'Fuseau horaire',

@@ -94,10 +94,10 @@ export function tenantChoice(screen) {
 }
 
 /** Shows a failure from the API or an exception, in the words of the command line. */
-export function errorWithHint({ error, message, hint }, { note, actions, isWarning } = {}) {
+export function errorWithHint({ error, message, hint }, { note, actions, isWarning, label } = {}) {
   return h('div.problem',
     h('div.error',
-      h('p', isWarning ? h('b.warn', t('Reason:')) : h('b.bad', t('Error:')), ' ', withCode(error ?? message)),
+      h('p', isWarning ? h('b.warn', label ?? t('Reason:')) : h('b.bad', t('Error:')), ' ', withCode(error ?? message)),
       hint && h('p', h('b', t('Hint:')), ' ', withCode(hint)),
       note && h('p.quiet', note)),
     actions && h('div.row', actions));

@@ -286,6 +286,66 @@ test('a single home creates, runs, restores and removes a plan', async (context)
   await verdict('No plan yet.');
 });
 
+test('the form shows and keeps a row filter, and the overview warns of a whole shared database', (context) => inNewProfile(async () => {
+  const host = new Server();
+  context.after(() => host.stop());
+  await host.start('--tenants', `${host.folder}/tenants`);
+  const source = `sqlite:${host.folder}/shop.db`;
+  const plans = (tenant) => readFileSync(`${host.folder}/tenants/${tenant}/plans.toml`, 'utf8');
+  await page.goto(await host.shell(`sqlite3 shop.db 'CREATE TABLE orders (id INTEGER PRIMARY KEY, owner)'
+    for name in acme birch; do souverain tenant add $name --to home/recipients.txt >&2; done
+    souverain --home tenants/acme plan add all ${source} >&2
+    souverain serve login`));
+  await button('Create plan').click();
+  await page.getByLabel('Name', { exact: true }).fill('rows');
+  await dialog().locator('select').selectOption('birch');
+  await page.getByLabel('Sources').fill(source);
+  await page.getByLabel(/^Schedule/).fill('');
+  await button('Save plan').click();
+  await dialog().getByText('which the tenant acme uses too').waitFor();
+  await page.getByLabel(/^Row filter/).fill('owner=2');
+  await button('Save plan').click();
+  await page.getByRole('dialog', { name: 'The plan is saved.' }).getByText('the plan all gives acme the whole database').waitFor();
+  await confirm('Close');
+  await verdict('1 plan gives its tenant a whole shared database.');
+  await checkAccessibility();
+
+  const edited = `[rows]
+sources = "${source}" # A comment
+max-age = "26h"
+after = "true"
+hook-timeout = "5m"
+car = "${host.folder}/copy.car"
+export = { tenant = "owner=2", shared = ["a", "b"], foreign-rows = "unlink", level = 9, exclude-table = ["log_*"] }
+verify = { keyless = true, sample = "1%" }
+forget = { keep-yearly = 2, keep-daily = 7 }
+[[rows.reference]]
+from = "orders.id"
+to = "orders.id"
+`;
+  writeFileSync(`${host.folder}/tenants/birch/plans.toml`, edited);
+  await button('Edit rows of birch').click();
+  assert.equal(await page.getByLabel(/^Row filter/).inputValue(), 'owner=2');
+  await page.getByLabel(/^Row filter/).fill('');
+  await button('Save plan').click();
+  await dialog().getByText('would give birch the whole database').waitFor();
+  await checkAccessibility();
+  await page.getByLabel(/^Row filter/).fill('owner=2');
+  await page.getByLabel(/^Age limit/).fill('2d');
+  // Somebody corrects the filter while the dialog is open.
+  writeFileSync(`${host.folder}/tenants/birch/plans.toml`, edited.replace('owner=2', 'owner=3'));
+  await button('Save plan').click();
+  await page.getByRole('dialog', { name: 'The plan is saved.' }).waitFor();
+  await confirm('Close');
+  assert.equal(plans('birch'), edited.replace('owner=2', 'owner=3').replace('26h', '2d'));
+
+  await button('Edit plan').click();
+  await page.getByLabel('Export the whole database').check();
+  await confirm('Save plan');
+  await verdict(/^2\splans have no snapshot yet/);
+  assert.match(plans('acme'), /^whole-database = true$/m);
+}));
+
 test('the audit of a tenant is shown in both languages, and its HTML file is accessible and loads nothing', () => inNewProfile(async () => {
   await page.goto(await server.shell('souverain serve login'));
   await page.locator('main[data-screen=overview][aria-busy=false]').waitFor();

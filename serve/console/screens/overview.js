@@ -6,7 +6,7 @@ import { age, chart, command, errorWithHint, hidden, longTable, part, sentences,
 import { h } from '../dom.js';
 import { duration, size, t } from '../text.js';
 import { address, chosenTenant, shownTenants, view } from '../view.js';
-import { createButton, editButton } from './plan.js';
+import { createButton, editButton, showWarning } from './plan.js';
 
 /** Position of the limit in its column. The style sheet draws the line there. */
 const LIMIT_PERCENT = 60;
@@ -29,8 +29,13 @@ export function draw({ plans, usage, incidents }) {
   const groups = { failed: [], missed: [], overdue: [], suspended: [], unused: [], good: [] };
   for (const plan of plans) groups[conditionOf(plan)].push(plan);
   const urgent = plans.filter((plan) => plan.overdue || failureOf(plan));
+  const disclosing = plans.filter((plan) => plan.warnings.length > 0);
+  const others = (group) => group.filter((plan) => plan.warnings.length === 0);
   return {
-    verdict: verdict(groups, broken),
+    verdict: sentences(
+      disclosing.length && t('{n} plan gives its tenant a whole shared database.|{n} plans give their tenants a whole shared database.',
+        { n: disclosing.length }),
+      verdict(groups, broken)),
     summary: [
       sentences(t('{n} tenant.|{n} tenants.', { n: tenants.length }), t('{n} plan.|{n} plans.', { n: plans.length })), ' ',
       incidents.length > 0 && h('a', { href: address('access') }, t('{n} open incident.|{n} open incidents.', { n: incidents.length })),
@@ -38,10 +43,11 @@ export function draw({ plans, usage, incidents }) {
     content: [
       broken.length > 0 && part({ title: t('Unreadable settings') },
         broken.map(({ name, problem }) => h('div.empty', h('h3', name), errorWithHint(problem)))),
-      planPart(urgent, t('Needs attention'), t('Age above its limit, or the last run failed or did not start.')),
-      planPart(groups.unused, t('No snapshot yet')),
-      planPart(groups.good, t('On time'), t('Closest to its limit first.')),
-      planPart(groups.suspended, t('Suspended')),
+      planPart(disclosing, t('Shared database'), t('Snapshots of these plans can contain the rows of other tenants.')),
+      planPart(others(urgent), t('Needs attention'), t('Age above its limit, or the last run failed or did not start.')),
+      planPart(others(groups.unused), t('No snapshot yet')),
+      planPart(others(groups.good), t('On time'), t('Closest to its limit first.')),
+      planPart(others(groups.suspended), t('Suspended')),
       h('p.create', { key: 'create' }, createButton(plans.length === 0 ? 'main' : '')),
       tenants.length > 0 ? trends(tenants, usage) : command(['souverain tenant add --help']),
     ],
@@ -91,7 +97,7 @@ function planPart(plans, title, note) {
     [t('Next run'), 'quiet.medium.c-size', (plan) => plan.next_run && timeUntil(plan.next_run)],
     [t('Size'), 'num.medium.c-size', (plan) => size(plan.last_good?.bytes)],
     [t('Copies'), 'num.wide.c-short', (plan) => plan.last_good?.copies.length],
-    [hidden(t('Actions')), 'actions', (plan) => !failureOf(plan) && planActions(plan)],
+    [hidden(t('Actions')), 'actions', (plan) => !failureOf(plan) && plan.warnings.length === 0 && planActions(plan)],
   ];
   const options = { label: title, key: (plan) => `${plan.tenant}/${plan.name}`, below: problem, indent: 3 };
   return plans.length > 0 && part({ title, note, count: plans.length }, longTable(plans, columns, options));
@@ -127,13 +133,16 @@ function lastRun(plan) {
 
 function problem(plan) {
   const failure = failureOf(plan);
-  return failure && errorWithHint(failure, {
+  const warnings = plan.warnings.map((warning, index) =>
+    showWarning(warning, index === 0 && !failure && editButton(plan, t('Edit plan'), { look: 'main' })));
+  if (!failure) return warnings.length > 0 && warnings;
+  return [warnings, errorWithHint(failure, {
     isWarning: !plan.last_run?.failure,
     actions: [
       !plan.job && retryButtons({ tenant: plan.tenant, request: { command: 'run', plan: plan.name }, failure }),
       editButton(plan, t('Edit plan')),
     ],
-  });
+  })];
 }
 
 function trends(tenants, usage) {

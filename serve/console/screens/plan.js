@@ -1,13 +1,14 @@
 // Dialogs that create, edit and remove a plan.
 
 import { actionButton, closeDialogs, openDialog } from '../actions.js';
-import { call, find, isOperator, may, path, read } from '../api.js';
-import { button, field, input, select } from '../components.js';
+import { call, find, isOperator, may, path, read, session } from '../api.js';
+import { button, errorWithHint, field, input, select } from '../components.js';
 import { h } from '../dom.js';
 import { t } from '../text.js';
 import { announce, shownTenants } from '../view.js';
 
 const planPath = ({ tenant, name }) => path`/tenants/${tenant}/plans/${name}`;
+const lines = (text) => text.split(/\r?\n/).filter((line) => line.trim());
 const keepRules = () => Object.entries({
   keep_last: t('Latest'), keep_daily: t('Daily'), keep_weekly: t('Weekly'), keep_monthly: t('Monthly'),
 });
@@ -34,7 +35,7 @@ function create() {
       const target = planPath({ tenant: fields.get('tenant'), name: fields.get('name').trim() });
       if (await find(target)) throw new Error(t('a plan with this name exists'));
       // `souverain plan add` has the same default.
-      await save(target, { verify: { sample: '5%' } }, fields);
+      await save(target, { verify: { sample: '5%' }, ...defaults }, formValues(defaults), fields);
     },
   });
 }
@@ -45,8 +46,8 @@ function edit(plan) {
     content: [settingsFields(plan.settings), h('p.quiet', t('Other settings of the plan stay as they are.'))],
     accept: t('Save plan'),
     extra: button(t('Remove…'), () => remove(plan), { look: 'apart' }),
-    // PUT replaces all settings, and the hidden ones may have changed while the dialog was open.
-    run: async (fields) => save(planPath(plan), (await read(planPath(plan))).settings, fields),
+    // PUT replaces all settings, and they may have changed while the dialog was open.
+    run: async (fields) => save(planPath(plan), (await read(planPath(plan))).settings, formValues(plan.settings), fields),
   });
 }
 
@@ -61,29 +62,60 @@ function remove(plan) {
   });
 }
 
-function settingsFields({ sources, schedule, time_zone, max_age, forget, accept_warnings = [] }) {
+/** Returns the texts of the fields, by their names. */
+function formValues({ sources, schedule, time_zone, max_age, whole_database, accept_warnings, forget, export: options }) {
+  const values = {
+    sources, schedule, time_zone, max_age, accept_warnings, row_filter: options?.tenant, shared: options?.shared,
+    whole_database: whole_database ? 'on' : '', ...Object.fromEntries(keepRules().map(([name]) => [name, forget?.[name]])),
+  };
+  return Object.fromEntries(Object.entries(values).map(([name, value]) => [name, [value ?? ''].flat().join('\n')]));
+}
+
+const offersWholeDatabase = () => session.hosted && isOperator();
+
+function settingsFields(settings) {
+  const values = formValues(settings);
+  const text = (name, attributes) => input(name, values[name], attributes);
   return [
-    field(t('Sources'), h('textarea.mono', { name: 'sources', rows: 3, required: true, spellcheck: 'false' }, sources.join('\n')),
+    field(t('Sources'), h('textarea.mono', { name: 'sources', rows: 3, required: true, spellcheck: 'false' }, values.sources),
       t('One on each line: `/srv/files`, `sqlite:/srv/shop.db` or `postgres://…`')),
     h('div.columns',
-      field(t('Schedule'), input('schedule', schedule), t('Cron expression')),
-      field(t('Time zone'), input('time_zone', time_zone, { placeholder: 'UTC' })),
-      field(t('Age limit'), input('max_age', max_age), t('Such as `26h`'))),
-    field(t('Accepted warnings'), h('textarea', { name: 'accept_warnings', rows: 2 }, accept_warnings.join('\n')),
+      field(t('Row filter'), text('row_filter', { class: 'mono' }), t('Such as `tenant_id=42`. Without it, the tenant gets all rows.')),
+      field(t('Shared tables'), h('textarea.mono', { name: 'shared', rows: 1, spellcheck: 'false' }, values.shared),
+        t('One on each line. The row filter leaves them whole.'))),
+    offersWholeDatabase() && h('div.choice', h('label',
+      input('whole_database', 'on', { type: 'checkbox', checked: Boolean(values.whole_database) }),
+      t('Export the whole database, even if other tenants use it'))),
+    h('div.columns',
+      field(t('Schedule'), text('schedule'), t('Cron expression')),
+      field(t('Time zone'), text('time_zone', { placeholder: 'UTC' })),
+      field(t('Age limit'), text('max_age'), t('Such as `26h`'))),
+    field(t('Accepted warnings'), h('textarea', { name: 'accept_warnings', rows: 2 }, values.accept_warnings),
       t('One part of a warning on each line. Other warnings make a run fail.')),
     may('forget') && h('fieldset', h('legend', t('Snapshots to keep')),
       h('p.sub', t('Each run forgets the snapshots that no rule keeps. Without rules, all stay.')),
-      h('div.columns', keepRules().map(([name, label]) => field(label, input(name, forget?.[name], { type: 'number', min: 0 }))))),
+      h('div.columns', keepRules().map(([name, label]) => field(label, text(name, { type: 'number', min: 0 }))))),
   ];
 }
 
-async function save(target, old, fields) {
-  const settings = { ...old, forget: { ...old.forget } };
-  for (const name of ['sources', 'accept_warnings']) settings[name] = fields.get(name).split(/\r?\n/).filter((line) => line.trim());
-  for (const name of ['schedule', 'time_zone', 'max_age']) settings[name] = fields.get(name).trim() || null;
-  for (const [name] of keepRules()) {
-    if (fields.has(name)) settings.forget[name] = fields.get(name) ? Number(fields.get(name)) : null;
+/** Saves `old` with the fields that differ from the `shown` values. Everything else stays exactly as it is. */
+async function save(target, old, shown, fields) {
+  const settings = { ...old, export: { ...old.export }, forget: { ...old.forget } };
+  // A form leaves out a checkbox that is not checked.
+  const typed = { ...(offersWholeDatabase() && { whole_database: '' }), ...Object.fromEntries(fields) };
+  for (const [name, text] of Object.entries(typed)) {
+    if (!(name in shown) || text.replaceAll('\r\n', '\n') === shown[name]) continue;
+    if (name === 'row_filter') settings.export.tenant = text.trim() || null;
+    else if (name === 'shared') settings.export.shared = lines(text);
+    else if (name === 'whole_database') settings[name] = Boolean(text);
+    else if (name.startsWith('keep_')) settings.forget[name] = text ? Number(text) : null;
+    else if (['sources', 'accept_warnings'].includes(name)) settings[name] = lines(text);
+    else settings[name] = text.trim() || null;
   }
-  await call('PUT', target, settings);
+  const { warnings } = await call('PUT', target, settings);
   announce(t('The plan is saved.'));
+  // The overview may show only this tenant, and a warning can concern another.
+  if (warnings.length > 0) openDialog({ title: t('The plan is saved.'), content: warnings.map((warning) => showWarning(warning)) });
 }
+
+export const showWarning = (warning, actions) => errorWithHint(warning, { isWarning: true, label: t('Warning:'), actions });
