@@ -4,6 +4,7 @@ pub mod deletion;
 pub mod dirs;
 pub mod durable_file;
 pub mod file_tree;
+pub mod names;
 pub mod parents;
 pub mod protected;
 pub mod staging;
