@@ -13,6 +13,9 @@ pub mod restore;
 pub mod selection;
 pub mod source;
 
+/// First bytes of an SQLite database.
+const SQLITE_MAGIC: &[u8; 16] = b"SQLite format 3\0";
+
 pub(crate) const CONNECTOR: Connector = Connector {
     engine: Engine::TREE,
     prefixes: &[],

@@ -6,9 +6,12 @@ use std::{
     fs, io,
     os::{
         fd::OwnedFd,
-        unix::{ffi::OsStrExt, fs::FileExt},
+        unix::{
+            ffi::OsStrExt,
+            fs::{FileExt, MetadataExt},
+        },
     },
-    path::{self, Path},
+    path::{self, Path, PathBuf},
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
@@ -22,6 +25,9 @@ use crate::sqlite::locks::GuardedFile;
 /// Name of the file that marks a cache, and its first bytes: <https://bford.info/cachedir/>.
 const CACHE_TAG: &str = "CACHEDIR.TAG";
 const CACHE_SIGNATURE: &[u8] = b"Signature: 8a477f597d28d172789f06886806bc55";
+
+/// Warning about a folder in [`FileRules::holders`], after its path.
+pub const HOLDER_WARNING: &str = "holds the copies of this node, and is left out";
 
 /// Error of an invalid pattern.
 #[derive(Debug, thiserror::Error)]
@@ -45,6 +51,8 @@ pub struct FileRules {
     pub one_file_system: bool,
     /// Exports only these paths, with everything below them.
     pub only: Option<PathList>,
+    /// Folders with the copies of this node. They are left out, because each copy would contain the earlier ones.
+    pub holders: Vec<PathBuf>,
 }
 
 /// Patterns in the syntax of `.gitignore`.
@@ -300,6 +308,16 @@ impl FileRules {
     /// Returns true if a file is left out because of its size in bytes.
     pub(super) fn excludes_size(&self, size: u64) -> bool {
         self.exclude_larger_than.is_some_and(|max| size > max)
+    }
+
+    /// Returns true if the directory with this name, device and inode is the folder of a holder.
+    pub(super) fn is_holder(&self, name: &[u8], id: (u64, u64)) -> bool {
+        // Compare the names first: looking at a holder whose server is down could block the export.
+        let mut holders = self.holders.iter();
+        holders.any(|holder| {
+            holder.file_name() == Some(OsStr::from_bytes(name))
+                && fs::metadata(holder).is_ok_and(|found| (found.dev(), found.ino()) == id)
+        })
     }
 
     /// Removes the names in a cache, except for its tag.

@@ -105,6 +105,7 @@ impl Selection {
             exclude_larger_than: self.exclude_larger_than,
             one_file_system: self.one_file_system,
             only: list.map(|list| PathList::parse(&list)),
+            holders: Vec::new(),
         })
     }
 

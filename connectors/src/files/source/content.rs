@@ -22,7 +22,10 @@ use super::{
     warnings::Warnings,
 };
 use crate::{
-    files::archive::{EXTENTS_MAX, Extent},
+    files::{
+        SQLITE_MAGIC,
+        archive::{EXTENTS_MAX, Extent},
+    },
     sqlite::locks::GuardedFile,
 };
 
@@ -32,18 +35,6 @@ pub(super) const LARGE_SIZE_MIN: u64 = 1 << 20;
 const XATTRS_SIZE_MAX: usize = 512 << 10;
 /// Maximum size of one extended attribute, or of the list of names, in bytes, as in Linux.
 const XATTR_SIZE_MAX: usize = 64 << 10;
-
-const SQLITE_MAGIC: &[u8; 16] = b"SQLite format 3\0";
-
-/// Types of file systems that are created as an image: squashfs, EROFS, ISO 9660, UDF, cramfs and romfs.
-const IMAGE_TYPES: [u64; 6] = [
-    0x7371_7368,
-    0xe0f5_e1e2,
-    0x9660,
-    0x1501_3346,
-    0x28cd_3d45,
-    0x7275,
-];
 
 /// Open file.
 pub(super) struct OpenFile {
@@ -91,14 +82,6 @@ impl OpenFile {
     pub(super) fn data_size(&self) -> u64 {
         self.extents.iter().map(|extent| extent.len).sum()
     }
-}
-
-/// Returns true if a file is in a file system image. The creator of an image chooses all of its times, so
-/// another image at the same path can have other content with the same metadata.
-pub(super) fn is_in_image(fd: &File) -> bool {
-    fs::fstatfs(fd).is_ok_and(|found| {
-        u64::try_from(found.f_type).is_ok_and(|found| IMAGE_TYPES.contains(&found))
-    })
 }
 
 /// Returns true if a file begins like an SQLite database.

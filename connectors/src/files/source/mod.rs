@@ -10,6 +10,7 @@ mod known_file;
 mod options;
 mod stdin;
 mod stored;
+mod times;
 mod unit;
 mod walk;
 mod warnings;
@@ -22,7 +23,7 @@ pub use stdin::StdinSource;
 pub use stored::StoredTree;
 
 use std::{
-    collections::{HashMap, HashSet},
+    collections::HashSet,
     fs,
     path::{Path, PathBuf},
     time::{Duration, SystemTime, UNIX_EPOCH},
@@ -45,8 +46,9 @@ use tar::EntryType;
 use self::{
     content::{CopyResult, FileBuffer, LARGE_SIZE_MIN, OpenFile},
     header::{EntryHeader, Sparse},
+    times::{FileSystems, is_racy},
     unit::Group,
-    walk::{Entry, Kind, Meta, WAL, Walk},
+    walk::{Entry, Kind, WAL, Walk},
     warnings::Warnings,
 };
 use crate::files::{
@@ -54,9 +56,6 @@ use crate::files::{
     selection::FileRules,
 };
 
-/// Time in seconds before the export in which changes cannot be trusted: another change could leave the same
-/// times.
-const RACY_SECONDS: i64 = 2;
 /// Maximum number of attempts to read a small file without a concurrent change.
 const ATTEMPTS_MAX: u32 = 3;
 /// Maximum number of entries to visit for a size estimate.
@@ -207,8 +206,11 @@ struct Archiver<'a> {
     /// Paths of files that were left out although they have other hard links. Later names must not link to
     /// them.
     left_out: HashSet<Vec<u8>>,
-    /// File systems seen so far by device number, with true for images.
-    images: HashMap<u64, bool>,
+    file_systems: FileSystems,
+    /// True if the user vouches for the times of all file systems.
+    trusts_times: bool,
+    /// True as long as a later export can recognise the current unit by its metadata.
+    is_stable: bool,
     headers: Vec<u8>,
 }
 
@@ -227,7 +229,9 @@ impl<'a> Archiver<'a> {
             buffer: FileBuffer::default(),
             clock: source.options.clock,
             left_out: HashSet::new(),
-            images: HashMap::new(),
+            file_systems: FileSystems::new(source.options.trusts_times),
+            trusts_times: source.options.trusts_times,
+            is_stable: false,
             headers: Vec::new(),
         })
     }
@@ -239,7 +243,7 @@ impl<'a> Archiver<'a> {
         entries
             .iter_mut()
             .for_each(|entry| self.replace_broken_link(entry));
-        let key = unit::key(self.path, &entries, &self.owners);
+        let key = unit::key(self.path, &entries, &self.owners, self.trusts_times);
         let mut known = match self.writer.begin_unit(&key)? {
             UnitWork::Everything => None,
             UnitWork::Chunks(file) => Some(file),
@@ -252,12 +256,12 @@ impl<'a> Archiver<'a> {
             }
         };
         let now = seconds((self.clock)());
-        let mut is_stable = entries.iter().all(|entry| !is_racy(&entry.meta, now));
+        self.is_stable = entries.iter().all(|entry| !is_racy(&entry.meta, now));
         for mut entry in entries {
             self.replace_broken_link(&mut entry);
-            is_stable &= self.write_entry(&entry, known.take())?;
+            self.is_stable &= self.write_entry(&entry, known.take())?;
         }
-        if is_stable {
+        if self.is_stable {
             self.writer.end_unit(key)?;
         } else {
             self.writer.abandon_unit()?;
@@ -273,7 +277,7 @@ impl<'a> Archiver<'a> {
     }
 
     /// Writes an entry. Returns true if a later export can recognise it by its metadata: it was as the walk had found
-    /// it, stayed so, and is not part of an image.
+    /// it, stayed so, and its times show every later change.
     fn write_entry(
         &mut self,
         entry: &Entry,
@@ -375,15 +379,15 @@ impl<'a> Archiver<'a> {
             self.warnings.add_side_file(&entry.path, ending);
         }
         let matches_walk = opened.meta == entry.meta;
-        let in_image = *(self.images)
-            .entry(opened.meta.dev)
-            .or_insert_with(|| content::is_in_image(&opened.fd));
+        let now = seconds((self.clock)());
+        let shows_changes =
+            self.is_stable && (self.file_systems).shows_changes(&opened.fd, &opened.meta, now);
         let is_unchanged = if opened.meta.size < LARGE_SIZE_MIN {
             self.write_small_file(entry, opened)?
         } else {
             self.write_large_file(entry, &opened, known.filter(|_| matches_walk))?
         };
-        Ok(matches_walk && is_unchanged && !in_image)
+        Ok(matches_walk && is_unchanged && shows_changes)
     }
 
     fn remember_left_out(&mut self, entry: &Entry) {
@@ -509,11 +513,6 @@ fn name_in_tar(path: &[u8], directory: bool) -> Vec<u8> {
         name.push(b'/');
     }
     name
-}
-
-fn is_racy(meta: &Meta, now: i64) -> bool {
-    meta.ctime.seconds.saturating_add(RACY_SECONDS) >= now
-        || meta.mtime.seconds.abs_diff(now) <= RACY_SECONDS.unsigned_abs()
 }
 
 /// Converts a time to whole seconds, like file times. Does not limit the range, because the same clock set

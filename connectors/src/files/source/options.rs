@@ -11,6 +11,8 @@ pub struct TreeOptions {
     pub home: Option<PathBuf>,
     /// Leaves out unreadable files with a warning, instead of failing.
     pub skip_unreadable: bool,
+    /// Takes unchanged times for unchanged content on every file system.
+    pub trusts_times: bool,
     /// Chooses the files to export, unless the source is a single file.
     pub rules: FileRules,
     /// Function that returns the current time.
@@ -22,6 +24,7 @@ impl Default for TreeOptions {
         Self {
             home: None,
             skip_unreadable: false,
+            trusts_times: false,
             rules: FileRules::default(),
             clock: SystemTime::now,
         }

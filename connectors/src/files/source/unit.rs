@@ -53,11 +53,13 @@ impl Group {
 ///
 /// Device numbers are left out, because they can change with each mount. Files of different file systems differ by
 /// their absolute path. If another file takes the place of one, its inode or change time differs.
-pub(super) fn key(root: &Path, entries: &[Entry], owners: &Owners) -> [u8; 32] {
+pub(super) fn key(root: &Path, entries: &[Entry], owners: &Owners, trusts_times: bool) -> [u8; 32] {
     let root = root.as_os_str().as_bytes();
     let mut bytes = Vec::with_capacity(root.len() + entries.len() * 160);
     bytes.extend_from_slice(&(root.len() as u64).to_le_bytes());
     bytes.extend_from_slice(root);
+    // Only exports that trust all times may use what such an export has recorded.
+    bytes.push(trusts_times.into());
     for entry in entries {
         let meta = &entry.meta;
         let (kind, link): (u8, &[u8]) = match &entry.kind {
@@ -84,5 +86,5 @@ pub(super) fn key(root: &Path, entries: &[Entry], owners: &Owners) -> [u8; 32] {
             bytes.extend_from_slice(&time.nanos.to_le_bytes());
         }
     }
-    blake3::derive_key("souverain 1 tree unit", &bytes)
+    blake3::derive_key("souverain 2 tree unit", &bytes)
 }

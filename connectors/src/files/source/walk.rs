@@ -17,7 +17,7 @@ use snapshot::{
 use super::warnings::Warnings;
 use crate::files::{
     archive::{PATH_SIZE_MAX, Timestamp},
-    selection::FileRules,
+    selection::{FileRules, HOLDER_WARNING},
 };
 
 /// Maximum number of directories to keep open. Those above are opened again on the way up.
@@ -228,6 +228,10 @@ impl<'a> Walk<'a> {
             FileType::Directory => {
                 if self.is_home(meta.dev, meta.ino) {
                     warnings.add(&path, "is the home of this node, and is left out");
+                    return Ok(None);
+                }
+                if !path.is_empty() && self.rules.is_holder(name, (meta.dev, meta.ino)) {
+                    warnings.add(&path, HOLDER_WARNING);
                     return Ok(None);
                 }
                 if let Err(cause) = self.descend(dir, name, &path) {

@@ -7,9 +7,12 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use snapshot::{disk::dirs::split, source::SourceError};
+use snapshot::{
+    disk::{dirs::split, names::name_text},
+    source::SourceError,
+};
 
-/// Maximum number of warnings to keep. Further ones are only counted.
+/// Maximum number of warnings to keep about unreadable entries, and about others. Further ones are only counted.
 const WARNINGS_MAX: usize = 1000;
 
 /// Collected warnings.
@@ -17,6 +20,8 @@ pub(super) struct Warnings {
     root: PathBuf,
     skip_unreadable: bool,
     texts: Vec<String>,
+    /// Number of the `texts` about unreadable entries. An import needs their paths to protect them.
+    unreadable: usize,
     omitted: u64,
 }
 
@@ -26,15 +31,15 @@ impl Warnings {
             root: root.to_owned(),
             skip_unreadable,
             texts: Vec::new(),
+            unreadable: 0,
             omitted: 0,
         }
     }
 
     /// Adds a warning about the entry at `path`.
     pub(super) fn add(&mut self, path: &[u8], what: &str) {
-        if self.texts.len() < WARNINGS_MAX {
-            let path = String::from_utf8_lossy(path);
-            self.texts.push(format!("./{path} {what}"));
+        if self.texts.len() - self.unreadable < WARNINGS_MAX {
+            self.texts.push(format!("./{} {what}", name_text(path)));
         } else {
             self.omitted += 1;
         }
@@ -42,7 +47,7 @@ impl Warnings {
 
     /// Warns that a copy of an SQLite database may be inconsistent, because a part of its data is in a side file.
     pub(super) fn add_side_file(&mut self, path: &[u8], ending: &str) {
-        let name = String::from_utf8_lossy(split(path).1);
+        let name = name_text(split(path).1);
         let what = format!(
             "is a SQLite database with further data in {name}{ending}: export it as `sqlite:PATH` to \
              get a consistent copy, and leave out its files with `--exclude`"
@@ -79,7 +84,12 @@ impl Warnings {
         what: &str,
     ) -> Result<(), SourceError> {
         if self.skip_unreadable {
-            self.add(path, what);
+            if self.unreadable < WARNINGS_MAX {
+                self.texts.push(format!("./{} {what}", name_text(path)));
+                self.unreadable += 1;
+            } else {
+                self.omitted += 1;
+            }
             return Ok(());
         }
         let path = match path {

@@ -3,6 +3,7 @@
 use std::os::unix::fs::PermissionsExt;
 
 use super::*;
+use crate::files::source::walk::Meta;
 
 fn many(root: &Path, files: usize) {
     fs::create_dir(root).expect("dir");
@@ -47,7 +48,7 @@ fn the_key_depends_on_the_path_of_the_root_but_not_on_the_device() {
             meta: Meta { dev, ..meta },
             side_file: None,
         };
-        unit::key(Path::new(root), &[entry], &Owners::of_this_machine())
+        unit::key(Path::new(root), &[entry], &Owners::of_this_machine(), false)
     };
     assert_eq!(key("/mnt/a", meta.dev), key("/mnt/a", meta.dev + 1));
     // Two new file systems can give the same inode and times to files with the same name.
