@@ -1,8 +1,8 @@
 //! State of the command or agent that uses holders.
 
-use std::{collections::BTreeMap, sync::atomic::Ordering};
+use std::{collections::BTreeMap, path::PathBuf, sync::atomic::Ordering};
 
-use secrecy::SecretString;
+use secrecy::{ExposeSecret, SecretString};
 use snapshot::{home::Home, progress::Progress};
 
 use super::CopyError;
@@ -46,7 +46,11 @@ impl Caller<'_> {
 
 /// Variables with credentials for holders, from the environment of the program or from a file.
 #[derive(Clone, Debug, Default)]
-pub struct Environment(BTreeMap<String, SecretString>);
+pub struct Environment {
+    variables: BTreeMap<String, SecretString>,
+    /// Value of `HOME`, below which the tools of providers keep their files.
+    pub(super) user_directory: Option<PathBuf>,
+}
 
 impl Environment {
     /// Keeps those variables that holders use.
@@ -59,20 +63,37 @@ impl Environment {
             "SOUVERAIN_CLUSTER_",
         ];
         let is_used = |name: &str| PREFIXES.iter().any(|prefix| name.starts_with(prefix));
-        Self(
-            variables
-                .into_iter()
-                .filter(|(name, _)| is_used(name))
-                .collect(),
-        )
+        let mut variables = BTreeMap::from_iter(variables);
+        let user_directory = variables
+            .get("HOME")
+            .map(|path| PathBuf::from(path.expose_secret()));
+        variables.retain(|name, _| is_used(name));
+        Self {
+            variables,
+            user_directory: user_directory.filter(|path| path.is_absolute()),
+        }
     }
 
     #[must_use]
     pub fn get(&self, name: &str) -> Option<&SecretString> {
-        self.0.get(name)
+        self.variables.get(name)
     }
 
     pub fn variables(&self) -> impl Iterator<Item = (&str, &SecretString)> {
-        self.0.iter().map(|(name, value)| (name.as_str(), value))
+        self.variables
+            .iter()
+            .map(|(name, value)| (name.as_str(), value))
+    }
+
+    /// Sets a variable unless it has a value.
+    pub(super) fn set_default(&mut self, name: &str, value: &str) {
+        self.variables
+            .entry(name.to_owned())
+            .or_insert_with(|| value.into());
+    }
+
+    pub(super) fn remove_empty(&mut self) {
+        self.variables
+            .retain(|_, value| !value.expose_secret().is_empty());
     }
 }

@@ -42,6 +42,9 @@ pub struct Options {
     /// URL of a server for object storage.
     pub endpoint: Option<String>,
     pub region: Option<String>,
+    /// Profile of AWS that was in use when the holder was added.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub profile: Option<String>,
     /// Folder of this node in a directory or bucket.
     pub folder: Option<String>,
 }
@@ -95,7 +98,7 @@ impl Settings {
             }
             create_directory(&path.join(&folder))?;
         }
-        let warnings = connect(caller, self)?.test()?;
+        let mut warnings = connect(caller, self)?.test()?;
         match self.address {
             Address::Directory(_) | Address::Bucket(_) if self.options.folder.is_none() => {
                 let mut finder = Finder::open(
@@ -105,6 +108,7 @@ impl Settings {
                     caller.progress,
                 )?;
                 finder.adopt(home, self, &folder)?;
+                warnings.extend(finder.take_skipped().iter().map(ToString::to_string));
             }
             _ => self.save(home)?,
         }
@@ -138,6 +142,7 @@ impl Settings {
     pub(super) fn has_credentials(&self, environment: &Environment) -> bool {
         !matches!(&self.address, Address::Bucket(_))
             || self.options.credentials.is_some()
+            || self.options.profile.is_some()
             || environment
                 .variables()
                 .any(|(name, _)| !name.starts_with("SOUVERAIN_"))

@@ -159,6 +159,9 @@ impl Args {
                 .map(|age| age.0)
                 .or(earlier.keep_at_least),
             limit: self.limit.clone().or(earlier.limit),
+            profile: StorageOptions::defaults(context, address)
+                .profile
+                .or(earlier.profile),
             ..earlier
         })
     }

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use agent::copies::{Address, Cloud, Options, endpoint_in, region_in};
+use agent::copies::{Address, Cloud, Options, endpoint_in, profile_in, region_in};
 
 use crate::{context::Context, errors::CliError, input::secrets};
 
@@ -37,12 +37,13 @@ impl StorageOptions {
         })
     }
 
-    /// Returns the options of a new holder. They keep the endpoint and the region of the environment, because the agent and timers have another one.
+    /// Returns the options of a new holder. They keep the endpoint, the region and the profile of the environment, because the agent and timers have another one.
     pub(crate) fn defaults(context: &Context, address: &Address) -> Options {
         let variables = Some(context.environment()).filter(|_| is_s3(address));
         Options {
             endpoint: variables.and_then(endpoint_in),
             region: variables.and_then(region_in),
+            profile: variables.and_then(profile_in),
             ..Options::default()
         }
     }

@@ -1,27 +1,51 @@
-//! Credentials of buckets: variables such as `AWS_ACCESS_KEY_ID`, from the environment or from a private file.
+//! Chooses the credentials of a bucket: from a private file, from the environment, or from a profile of AWS.
+//!
+//! `object_store` asks the metadata service of the machine whenever it finds no complete credentials. It would then act as
+//! somebody else than the user has meant. So it only gets variables that name one complete source.
+
+mod aws;
+mod profiles;
+#[cfg(test)]
+mod tests;
 
 use std::{fs::File, io::Read, os::unix::fs::PermissionsExt, path::Path};
 
+use object_store::{azure::AzureConfigKey, gcp::GoogleConfigKey};
 use secrecy::{ExposeSecret, SecretString};
 use zeroize::Zeroizing;
 
+pub use self::{aws::profile_in, profiles::Profiles};
 use super::StorageError;
-use crate::copies::{Environment, Options};
+use crate::copies::{Cloud, Environment, Options};
 
-const FILE_SIZE_MAX: usize = 64 << 10;
+const FILE_SIZE_MAX: usize = 1 << 20;
+/// File below the home directory that `gcloud auth application-default login` writes.
+const GOOGLE_DEFAULT_FILE: &str = ".config/gcloud/application_default_credentials.json";
 
-/// Returns the variables in the file of a holder, or those of the environment if it has no file.
-pub(super) fn variables(
+/// Returns the variables for the client of a holder. They have complete credentials. This makes no request.
+pub(super) fn choose(
+    cloud: Cloud,
     options: &Options,
     environment: &Environment,
 ) -> Result<Environment, StorageError> {
+    let profile = options.profile.as_deref();
     let Some(path) = &options.credentials else {
-        return Ok(environment.clone());
+        return complete(cloud, environment.clone(), profile, true);
     };
-    read(path).map_err(|reason| StorageError::Credentials {
+    let failed = |reason| StorageError::Credentials {
         path: path.clone(),
         reason,
-    })
+    };
+    let text = read_private(path).map_err(failed)?;
+    if cloud == Cloud::S3 && text.lines().any(|line| line.starts_with('[')) {
+        let profiles = Profiles::parse(&text).map_err(failed)?;
+        return aws::from_own_file(&profiles, profile);
+    }
+    let mut variables = parse(&text).map_err(failed)?;
+    variables
+        .user_directory
+        .clone_from(&environment.user_directory);
+    complete(cloud, variables, None, false)
 }
 
 /// Returns the URL of the S3 server that variables name.
@@ -39,13 +63,111 @@ pub fn region_in(variables: &Environment) -> Option<String> {
     first(variables, &["AWS_REGION", "AWS_DEFAULT_REGION"])
 }
 
-fn first(variables: &Environment, names: &[&str]) -> Option<String> {
-    let value = names.iter().find_map(|name| variables.get(name));
-    value.map(|value| value.expose_secret().to_owned())
+/// With `has_defaults`, the default files of the provider's tools count too.
+fn complete(
+    cloud: Cloud,
+    mut variables: Environment,
+    profile: Option<&str>,
+    has_defaults: bool,
+) -> Result<Environment, StorageError> {
+    // Service managers and containers often set the variables that they have no value for.
+    variables.remove_empty();
+    match cloud {
+        Cloud::S3 => aws::complete(variables, profile, has_defaults),
+        Cloud::Google => complete_google(variables, has_defaults),
+        Cloud::Azure => require_azure(&variables).map(|()| variables),
+    }
 }
 
-/// Reads lines of the form `NAME=VALUE`. Errors never contain the content.
-fn read(path: &Path) -> Result<Environment, String> {
+fn complete_google(
+    mut variables: Environment,
+    has_defaults: bool,
+) -> Result<Environment, StorageError> {
+    use GoogleConfigKey::{
+        ApplicationCredentials, BearerToken, ServiceAccount, ServiceAccountKey, SkipSignature,
+    };
+    let value = |key| setting(&variables, "GOOGLE_", &key);
+    let sources = [
+        ServiceAccount,
+        ServiceAccountKey,
+        ApplicationCredentials,
+        BearerToken,
+    ];
+    if sources.into_iter().any(|key| value(key).is_some())
+        || is_true(value(SkipSignature))
+        || first(&variables, &["GOOGLE_CREDENTIAL_TYPE"]).as_deref() == Some("metadata")
+    {
+        return Ok(variables);
+    }
+    let directory = variables.user_directory.as_ref().filter(|_| has_defaults);
+    let file = directory.map(|directory| directory.join(GOOGLE_DEFAULT_FILE));
+    let file = file.filter(|file| file.is_file());
+    let file = file.ok_or(StorageError::NoCredentials(Cloud::Google))?;
+    variables.set_default("GOOGLE_APPLICATION_CREDENTIALS", &file.to_string_lossy());
+    Ok(variables)
+}
+
+fn require_azure(variables: &Environment) -> Result<(), StorageError> {
+    use AzureConfigKey as Key;
+    let value = |key| setting(variables, "AZURE_", &key);
+    let has = |key| value(key).is_some();
+    let has_secret = has(Key::ClientSecret) || has(Key::FederatedTokenFile);
+    let fabric = [
+        Key::FabricTokenServiceUrl,
+        Key::FabricWorkloadHost,
+        Key::FabricSessionToken,
+        Key::FabricClusterIdentifier,
+    ];
+    // `object_store` itself refuses a named type whose variables are incomplete.
+    if value(Key::CredentialType).is_some_and(|kind| kind != "auto")
+        || [Key::AccessKey, Key::SasKey, Key::Token].map(has) != [false; 3]
+        || (has_secret && has(Key::ClientId) && has(Key::AuthorityId))
+        || fabric.into_iter().all(has)
+        || [Key::UseEmulator, Key::UseAzureCli, Key::SkipSignature]
+            .into_iter()
+            .any(|key| is_true(value(key)))
+    {
+        return Ok(());
+    }
+    if has_secret || has(Key::AuthorityId) {
+        let missing = match (has(Key::ClientId), has_secret) {
+            (false, _) => "AZURE_CLIENT_ID",
+            (true, true) => "AZURE_TENANT_ID",
+            (true, false) => "AZURE_CLIENT_SECRET or AZURE_FEDERATED_TOKEN_FILE",
+        };
+        return Err(StorageError::Incomplete(format!("{missing} is not set")));
+    }
+    // These only make sense for a managed identity.
+    match [Key::MsiEndpoint, Key::MsiResourceId, Key::ObjectId].map(has) {
+        [false, false, false] => Err(StorageError::NoCredentials(Cloud::Azure)),
+        _ => Ok(()),
+    }
+}
+
+/// Returns the value of a setting of `object_store`, under any of its names. Of several, the last one counts, as it does there.
+fn setting<'a, K: std::str::FromStr + PartialEq>(
+    variables: &'a Environment,
+    prefix: &str,
+    key: &K,
+) -> Option<&'a str> {
+    let is_key = |name: &str| name.to_ascii_lowercase().parse().ok().as_ref() == Some(key);
+    let named = variables.variables();
+    let named = named.filter(|(name, _)| name.starts_with(prefix) && is_key(name));
+    named.last().map(|(_, value)| value.expose_secret())
+}
+
+fn is_true(value: Option<&str>) -> bool {
+    value.is_some_and(|value| ["1", "true", "on", "yes", "y"].contains(&&*value.to_lowercase()))
+}
+
+fn first(variables: &Environment, names: &[&str]) -> Option<String> {
+    let values = names.iter().filter_map(|name| variables.get(name));
+    let mut values = values.map(ExposeSecret::expose_secret);
+    values.find(|value| !value.is_empty()).map(str::to_owned)
+}
+
+/// Reads a file to which only its owner has access. Errors never contain the content.
+fn read_private(path: &Path) -> Result<Zeroizing<String>, String> {
     let file = File::open(path).map_err(|error| error.to_string())?;
     let mode = file
         .metadata()
@@ -58,13 +180,21 @@ fn read(path: &Path) -> Result<Environment, String> {
             mode & 0o7777
         ));
     }
-    let mut text = Zeroizing::new(String::with_capacity(FILE_SIZE_MAX + 1));
-    file.take(FILE_SIZE_MAX as u64)
-        .read_to_string(&mut text)
-        .map_err(|error| error.to_string())?;
-    parse(&text)
+    read(file)
 }
 
+fn read(file: File) -> Result<Zeroizing<String>, String> {
+    let mut text = Zeroizing::new(String::with_capacity(FILE_SIZE_MAX + 2));
+    file.take(FILE_SIZE_MAX as u64 + 1)
+        .read_to_string(&mut text)
+        .map_err(|error| error.to_string())?;
+    match text.len() > FILE_SIZE_MAX {
+        true => Err(format!("it has more than {FILE_SIZE_MAX} bytes")),
+        false => Ok(text),
+    }
+}
+
+/// Parses lines of the form `NAME=VALUE`.
 fn parse(text: &str) -> Result<Environment, String> {
     let mut variables = Vec::new();
     for (line, number) in text.lines().map(str::trim).zip(1..) {
@@ -77,27 +207,4 @@ fn parse(text: &str) -> Result<Environment, String> {
         variables.push((name.trim().to_ascii_uppercase(), SecretString::from(value)));
     }
     Ok(Environment::new(variables))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn reads_variables_as_a_shell_writes_them() {
-        let text =
-            "# keys\nexport AWS_REGION='fr-par'\n\naws_endpoint = http://a/?b=c\nPATH=/bin\n";
-        let variables = parse(text).expect("valid lines");
-        assert_eq!(region_in(&variables).as_deref(), Some("fr-par"));
-        assert_eq!(endpoint_in(&variables).as_deref(), Some("http://a/?b=c"));
-        assert!(variables.get("PATH").is_none());
-    }
-
-    #[test]
-    fn error_does_not_repeat_the_line() {
-        assert_eq!(
-            parse("\nsecret").expect_err("no variable"),
-            "line 2 is not NAME=VALUE"
-        );
-    }
 }
