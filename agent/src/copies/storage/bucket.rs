@@ -1,45 +1,45 @@
 //! Files in object storage: S3, Google Cloud Storage or Azure.
 
-use std::{error::Error, ops::Range, sync::Arc, time::Duration};
+use std::{error::Error, ops::Range, sync::Arc};
 
 use bytes::Bytes;
 use futures_util::StreamExt;
+use http::StatusCode;
 use jiff::Timestamp;
 use network::web::{self, Cause, WaitError};
-use object_store::{
-    GetOptions, ObjectMeta, ObjectStore, ObjectStoreExt, RetryConfig, aws::AmazonS3Builder,
-    azure::MicrosoftAzureBuilder, gcp::GoogleCloudStorageBuilder, path::Path,
-};
-use secrecy::ExposeSecret;
+use object_store::{GetOptions, ObjectMeta, ObjectStore, ObjectStoreExt, path::Path};
 use snapshot::location::redact;
 use tokio::runtime::Runtime;
 
 use super::{
-    FILES_MAX, Stamp, StorageError, credentials, endpoint_in,
+    Deleted, FILES_MAX, Stamp, StorageError,
+    client::clients,
+    credentials, endpoint_in,
     meter::Meter,
     region_in,
-    s3::{S3, Status},
+    s3::{S3, Status, has_code},
     transport::Transport,
 };
 use crate::copies::{Address, Bucket, Cloud, Environment, Options, address::plain_url};
 
-/// Number of times that a failed request is repeated, within a few seconds.
-pub(super) const RETRIES: usize = 5;
 /// Maximum difference of the clocks, as in S3.
 const SKEW_MINUTES_MAX: u64 = 15;
-/// Variables that name credentials for S3. Without one, `object_store` would ask the network for those of the machine.
-const S3_CREDENTIALS: [&str; 5] = [
-    "AWS_ACCESS_KEY_ID",
-    "AWS_WEB_IDENTITY_TOKEN_FILE",
-    "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI",
-    "AWS_CONTAINER_CREDENTIALS_FULL_URI",
-    "AWS_METADATA_ENDPOINT",
-];
+
+/// Kind of request: its verb in errors, and the permission that it needs in S3.
+#[derive(Clone, Copy)]
+pub(super) struct Action(pub(super) &'static str, pub(super) &'static str);
+
+const WRITE: Action = Action("write", "s3:PutObject");
+const WRITE_LOCKED: Action = Action("write", "s3:PutObject and s3:PutObjectRetention");
+const READ: Action = Action("read", "s3:GetObject");
+const READ_VERSION: Action = Action("read a version of", "s3:GetObjectVersion");
+const LIST: Action = Action("list", "s3:ListBucket");
+pub(super) const DELETE: Action = Action("delete", "s3:DeleteObject");
 
 pub(in crate::copies) struct BucketClient {
     bucket: Bucket,
     store: Arc<dyn ObjectStore>,
-    s3: Option<S3>,
+    pub(super) s3: Option<S3>,
     transport: Transport,
     meter: Meter,
     runtime: Runtime,
@@ -59,15 +59,8 @@ impl BucketClient {
         environment: &Environment,
         meter: Meter,
     ) -> Result<Self, StorageError> {
-        let variables = credentials::variables(options, environment)?;
+        let variables = credentials::choose(bucket.cloud, options, environment)?;
         let is_s3 = bucket.cloud == Cloud::S3;
-        if is_s3
-            && S3_CREDENTIALS
-                .iter()
-                .all(|name| variables.get(name).is_none())
-        {
-            return Err(StorageError::NoCredentials);
-        }
         let endpoint = options
             .endpoint
             .clone()
@@ -108,23 +101,20 @@ impl BucketClient {
     ) -> Result<Stamp, StorageError> {
         // The server would close a request that begins during a pause.
         self.meter.wait(0)?;
-        let size = bytes.len() as u64;
-        let Some(until) = locked_until else {
-            let put = async { Ok(self.store.put(&self.path(name), bytes.into()).await?) };
-            let written = self.run("write", name, put)?;
-            // The file may get a lock later, which belongs to one version.
-            let version = written
-                .version
-                .filter(|version| self.s3.is_some() && version != "null");
-            return Ok(Stamp {
-                size,
-                etag: written.e_tag,
-                version,
-                locked_until: None,
-            });
+        let (s3, action) = match (&self.s3, locked_until) {
+            (_, Some(_)) => (self.locks()?, WRITE_LOCKED),
+            (Some(s3), None) => (s3, WRITE),
+            (None, None) => {
+                let size = bytes.len() as u64;
+                let put = async { Ok(self.store.put(&self.path(name), bytes.into()).await?) };
+                return self.run(WRITE, name, put).map(|written| Stamp {
+                    size,
+                    etag: written.e_tag,
+                    ..Stamp::default()
+                });
+            }
         };
-        let s3 = self.locks()?;
-        self.run("write", name, s3.put_locked(&self.key(name), bytes, until))?
+        self.run(action, name, s3.put(&self.key(name), bytes, locked_until))?
             .ok_or(StorageError::NoLock)
     }
 
@@ -134,26 +124,21 @@ impl BucketClient {
         stamp: &Stamp,
         range: Range<u64>,
     ) -> Result<Option<Bytes>, StorageError> {
+        let version = stamp.version_to_read();
         let options = GetOptions::new()
-            .with_range(Some(range.clone()))
-            .with_version(stamp.version.clone());
+            .with_range(Some(range))
+            .with_version(version);
         let get = async {
             match self.store.get_opts(&self.path(name), options).await {
                 Ok(found) => Ok(Some(found.bytes().await?)),
                 Err(object_store::Error::NotFound { .. }) => Ok(None),
-                Err(error) => Err(error.into()),
+                Err(error) => match error.into() {
+                    error if has_code(&error, StatusCode::RANGE_NOT_SATISFIABLE) => Ok(None),
+                    error => Err(error),
+                },
             }
         };
-        match self.run("read", name, get) {
-            // A missing or short file causes several kinds of errors.
-            Err(error @ (StorageError::Denied { .. } | StorageError::Request { .. })) => {
-                let is_there = self
-                    .head(name)?
-                    .is_some_and(|found| found.size >= range.end);
-                if is_there { Err(error) } else { Ok(None) }
-            }
-            read => read,
-        }
+        self.run(version.map_or(READ, |_| READ_VERSION), name, get)
     }
 
     pub(super) fn head(&self, name: &str) -> Result<Option<Stamp>, StorageError> {
@@ -164,7 +149,7 @@ impl BucketClient {
                 Err(error) => Err(error.into()),
             }
         };
-        match self.run("read", name, head) {
+        match self.run(READ, name, head) {
             // Without the permission to list, S3 does not admit that a file is missing.
             Err(StorageError::Denied { .. }) => Ok(None),
             found => found,
@@ -184,64 +169,23 @@ impl BucketClient {
             }
             Ok(files)
         };
-        self.relative(self.run("list", folder, list)?)
+        self.relative(self.run(LIST, folder, list)?)
     }
 
-    pub(super) fn list_versions(&self, folder: &str) -> Result<Vec<(String, Stamp)>, StorageError> {
-        let Some(s3) = &self.s3 else {
-            return self.list(folder);
-        };
-        match self.run("list", folder, s3.list_versions(&self.key(folder))) {
-            Ok(Some(files)) => self.relative(files),
-            Ok(None) | Err(StorageError::Denied { .. }) => self.list(folder),
-            Err(error) => Err(error),
-        }
-    }
-
-    pub(super) fn extend_lock(
-        &self,
-        name: &str,
-        stamp: &Stamp,
-        until: Timestamp,
-    ) -> Result<Timestamp, StorageError> {
-        let (s3, key) = (self.locks()?, self.key(name));
-        let version = stamp.version.as_deref();
-        let Err(error) = self.run("lock", name, s3.lock(&key, version, until)) else {
-            return Ok(until);
-        };
-        // A lock cannot be shortened.
-        let end = self.run("lock", name, s3.lock_end(&key, version));
-        end.ok().flatten().filter(|end| *end >= until).ok_or(error)
-    }
-
-    pub(super) fn delete(&self, name: &str, stamp: &Stamp) -> Result<(), StorageError> {
-        let key = self.key(name);
-        // Old versions without a lock are the business of the bucket's owner.
-        let version = stamp
-            .version
-            .as_deref()
-            .filter(|_| stamp.locked_until.is_some());
+    pub(super) fn delete(&self, name: &str, stamp: &Stamp) -> Result<Deleted, StorageError> {
         if let Some(s3) = &self.s3 {
-            let Err(error) = self.run("delete", name, s3.delete(&key, version)) else {
-                return Ok(());
-            };
-            let end = self
-                .run("delete", name, s3.lock_end(&key, version))
-                .ok()
-                .flatten();
-            let end = end.filter(|end| *end > snapshot::clock::now());
-            return Err(end.map_or(error, StorageError::Locked));
+            return self.delete_in_s3(s3, name, stamp);
         }
-        self.run("delete", name, async {
+        self.run(DELETE, name, async {
             match self.store.delete(&self.path(name)).await {
-                Err(object_store::Error::NotFound { .. }) => Ok(()),
-                deleted => Ok(deleted?),
+                Ok(()) | Err(object_store::Error::NotFound { .. }) => Ok(Deleted::Gone),
+                Err(error) => Err(error.into()),
             }
         })
     }
 
     /// Returns the client for locks, unless the last answer showed that the two clocks disagree about their dates.
-    fn locks(&self) -> Result<&S3, StorageError> {
+    pub(super) fn locks(&self) -> Result<&S3, StorageError> {
         self.check_clock()?;
         self.s3.as_ref().ok_or(StorageError::NoLock)
     }
@@ -254,9 +198,9 @@ impl BucketClient {
     }
 
     /// Runs a request until it ends, stalls, or the user asks to stop.
-    fn run<T>(
+    pub(super) fn run<T>(
         &self,
-        verb: &'static str,
+        Action(verb, permission): Action,
         name: &str,
         request: impl Future<Output = Result<T, Cause>>,
     ) -> Result<T, StorageError> {
@@ -273,6 +217,10 @@ impl BucketClient {
             Err(WaitError::Interrupted) => return Err(StorageError::Interrupted),
             Err(WaitError::Stalled(time)) => format!("no answer for {} s", time.as_secs()).into(),
         };
+        let is_other = |region: &String| self.s3.as_ref().is_some_and(|s3| s3.region != *region);
+        if let Some(region) = self.transport.region().filter(is_other) {
+            return Err(StorageError::Region(region));
+        }
         let url = format!("{}/{name}", Address::Bucket(self.bucket.clone()));
         let Some(status) = Status::of(&*cause) else {
             let causes =
@@ -284,9 +232,17 @@ impl BucketClient {
                 cause: web::printable(&last).into(),
             });
         };
+        if status.is_archived() {
+            return Err(StorageError::Archived { url });
+        }
         if status.is_denied() {
             self.check_clock()?;
-            return Err(StorageError::Denied { verb, url });
+            let permission = self.s3.as_ref().map(|_| permission);
+            return Err(StorageError::Denied {
+                verb,
+                url,
+                permission,
+            });
         }
         Err(StorageError::Request {
             verb,
@@ -295,7 +251,7 @@ impl BucketClient {
         })
     }
 
-    fn key(&self, name: &str) -> String {
+    pub(super) fn key(&self, name: &str) -> String {
         let key = format!("{}/{name}", self.bucket.prefix);
         key.trim_matches('/').to_owned()
     }
@@ -305,7 +261,10 @@ impl BucketClient {
     }
 
     /// Removes the prefix of the bucket from the names in a listing.
-    fn relative(&self, files: Vec<(String, Stamp)>) -> Result<Vec<(String, Stamp)>, StorageError> {
+    pub(super) fn relative(
+        &self,
+        files: Vec<(String, Stamp)>,
+    ) -> Result<Vec<(String, Stamp)>, StorageError> {
         if files.len() > FILES_MAX {
             return Err(StorageError::TooManyFiles);
         }
@@ -315,61 +274,6 @@ impl BucketClient {
             |(key, stamp): (String, Stamp)| Some((key.strip_prefix(prefix)?.to_owned(), stamp));
         Ok(files.into_iter().filter_map(relative).collect())
     }
-}
-
-fn clients(
-    bucket: &Bucket,
-    variables: &Environment,
-    endpoint: Option<String>,
-    region: Option<String>,
-    transport: &Transport,
-) -> object_store::Result<(Arc<dyn ObjectStore>, Option<S3>)> {
-    let retry = RetryConfig {
-        max_retries: RETRIES,
-        // Under a rate limit, the first attempt alone can take long.
-        retry_timeout: Duration::from_secs(10 * 60),
-        ..RetryConfig::default()
-    };
-    // The three builders have the same methods, but no common trait.
-    macro_rules! configured {
-        ($builder:ident, $prefix:literal) => {{
-            let known = variables
-                .variables()
-                .filter(|(name, _)| name.starts_with($prefix));
-            let builder = known.fold($builder::new(), |builder, (name, value)| {
-                match name.to_ascii_lowercase().parse() {
-                    Ok(key) => builder.with_config(key, value.expose_secret()),
-                    Err(_) => builder,
-                }
-            });
-            builder
-                .with_retry(retry)
-                .with_http_connector(transport.clone())
-        }};
-    }
-    Ok(match bucket.cloud {
-        Cloud::S3 => {
-            let builder = configured!(AmazonS3Builder, "AWS_");
-            let (store, s3) = S3::new(builder, &bucket.name, endpoint, region, transport)?;
-            (Arc::new(store), Some(s3))
-        }
-        Cloud::Google => {
-            let builder =
-                configured!(GoogleCloudStorageBuilder, "GOOGLE_").with_bucket_name(&bucket.name);
-            let builder = endpoint
-                .iter()
-                .fold(builder, |builder, url| builder.with_base_url(url));
-            (Arc::new(builder.build()?), None)
-        }
-        Cloud::Azure => {
-            let builder =
-                configured!(MicrosoftAzureBuilder, "AZURE_").with_container_name(&bucket.name);
-            let builder = endpoint
-                .into_iter()
-                .fold(builder, MicrosoftAzureBuilder::with_endpoint);
-            (Arc::new(builder.build()?), None)
-        }
-    })
 }
 
 fn stamp(file: ObjectMeta) -> Stamp {

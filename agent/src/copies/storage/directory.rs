@@ -9,10 +9,11 @@ use std::{
 };
 
 use bytes::Bytes;
+use libp2p_identity::PeerId;
 use rustix::fs::{Advice, Mode, OFlags};
 
 use super::{
-    FILES_MAX, Stamp, StorageError,
+    FILES_MAX, Listing, Stamp, StorageError,
     meter::{Meter, SLICE_SIZE},
 };
 
@@ -94,36 +95,53 @@ impl Directory {
         }
     }
 
-    pub(super) fn list(&self, folder: &str) -> Result<Vec<(String, Stamp)>, StorageError> {
+    /// Follows symbolic links to files and to the folders of nodes. Anything else that is no folder counts as an empty file.
+    pub(super) fn list(&self, folder: &str) -> Result<Listing, StorageError> {
         self.require_folder(folder)?;
-        let mut files = Vec::new();
+        let mut listing = Listing::default();
         let mut folders = vec![PathBuf::from(folder)];
         while let Some(next) = folders.pop() {
-            let path = self.root.join(&next);
-            let failed = |cause| io_error("list", &path, cause);
-            let entries = match fs::read_dir(&path) {
-                // The directory can contain the folders of other users, such as `lost+found`.
-                Err(_) if folder.is_empty() && next != Path::new(folder) => continue,
-                entries => entries.map_err(failed)?,
-            };
-            for entry in entries {
-                let entry = entry.map_err(failed)?;
-                let name = next.join(entry.file_name());
-                // Another process can rename its incomplete files meanwhile.
-                let Ok(metadata) = entry.metadata() else {
-                    continue;
-                };
-                if metadata.is_dir() && name.components().count() < DEPTH_MAX {
-                    folders.push(name);
-                } else if let Some((name, stamp)) = name.to_str().zip(stamp(&metadata)) {
-                    files.push((name.to_owned(), stamp));
+            match self.list_one(&next, &mut listing.files, &mut folders) {
+                Err(error @ StorageError::Io { .. }) if next != Path::new(folder) => {
+                    // The directory can contain the folders of others, such as `lost+found`.
+                    let name =
+                        is_folder_of_node(&next).then(|| next.to_string_lossy().into_owned());
+                    listing.closed.extend(name.map(|name| (name, error)));
                 }
-                if files.len() > FILES_MAX {
-                    return Err(StorageError::TooManyFiles);
-                }
+                listed => listed?,
             }
         }
-        Ok(files)
+        Ok(listing)
+    }
+
+    fn list_one(
+        &self,
+        folder: &Path,
+        files: &mut Vec<(String, Stamp)>,
+        folders: &mut Vec<PathBuf>,
+    ) -> Result<(), StorageError> {
+        let path = self.root.join(folder);
+        let failed = |cause| io_error("list", &path, cause);
+        for entry in fs::read_dir(&path).map_err(failed)? {
+            let entry = entry.map_err(failed)?;
+            let name = folder.join(entry.file_name());
+            let kind = entry.file_type().map_err(failed)?;
+            let is_in_place_of_file = name.components().count() >= DEPTH_MAX || is_record(&name);
+            if !is_in_place_of_file && (kind.is_dir() || is_folder_of_node(&name)) {
+                folders.push(name);
+                continue;
+            }
+            let stamp = match fs::metadata(entry.path()) {
+                // Another process can rename or delete its files meanwhile.
+                Err(error) if error.kind() == ErrorKind::NotFound && !kind.is_symlink() => continue,
+                found => found.ok().as_ref().and_then(stamp).unwrap_or_default(),
+            };
+            files.extend(name.to_str().map(|name| (name.to_owned(), stamp)));
+            if files.len() > FILES_MAX {
+                return Err(StorageError::TooManyFiles);
+            }
+        }
+        Ok(())
     }
 
     /// Also deletes the incomplete file that a killed process left in its place.
@@ -154,6 +172,19 @@ impl Directory {
                 .map_err(|cause| io_error("read", &path, cause)),
         }
     }
+}
+
+fn is_record(name: &Path) -> bool {
+    name.extension().is_some_and(|end| end == "json")
+        && name
+            .parent()
+            .is_some_and(|parent| parent.ends_with("snapshots"))
+}
+
+/// Returns true for `FOLDER`, `packs` and `snapshots`.
+fn is_folder_of_node(name: &Path) -> bool {
+    let last = name.file_name().unwrap_or_default().to_string_lossy();
+    ["packs", "snapshots"].contains(&&*last) || last.parse::<PeerId>().is_ok()
 }
 
 fn temporary_name(path: &Path) -> String {

@@ -1,22 +1,27 @@
 //! Files in a directory or a bucket. A file is written whole or not at all, and names are paths with slashes.
 
 mod bucket;
+mod client;
 mod credentials;
 mod directory;
+mod error;
 pub(super) mod meter;
 mod s3;
 mod transport;
+mod versions;
 
-use std::{io, ops::Range, path::PathBuf};
+use std::ops::Range;
 
 use bytes::Bytes;
 use jiff::Timestamp;
-use network::web::Cause;
 use serde::{Deserialize, Serialize};
 use snapshot::progress::Progress;
 
-pub use self::credentials::{endpoint_in, region_in};
 use self::{bucket::BucketClient, directory::Directory, meter::Meter};
+pub use self::{
+    credentials::{Profiles, endpoint_in, profile_in, region_in},
+    error::StorageError,
+};
 use super::{Address, Environment, Options};
 
 /// Maximum number of files in a listing.
@@ -39,51 +44,55 @@ pub(super) struct Stamp {
     /// Version in a bucket, which stays readable if the file is replaced or deleted.
     pub(super) version: Option<String>,
     pub(super) locked_until: Option<Timestamp>,
+    /// True if the file may have been replaced or deleted, so that only its version can be read.
+    #[serde(skip)]
+    pub(super) is_hidden: bool,
+    /// Time of the upload by the clock of a bucket, as a listing of versions has it.
+    #[serde(skip)]
+    pub(super) uploaded: Option<Timestamp>,
 }
 
-#[derive(Debug, thiserror::Error)]
-pub enum StorageError {
-    #[error("cannot use the credentials in {}: {reason}", path.display())]
-    Credentials { path: PathBuf, reason: String },
-    #[error("there are no credentials for the bucket")]
-    NoCredentials,
-    #[error("{0:?} is not the URL of a server for object storage")]
-    Endpoint(String),
-    #[error("the limit of the holder is not a rate")]
-    Limit,
-    #[error("the directory {} does not exist", .0.display())]
-    Unmounted(PathBuf),
-    #[error("cannot {verb} {}", path.display())]
-    Io {
-        verb: &'static str,
-        path: PathBuf,
-        #[source]
-        cause: io::Error,
-    },
-    #[error("cannot {verb} {url}: the access is denied")]
-    Denied { verb: &'static str, url: String },
-    #[error("cannot {verb} {url}")]
-    Request {
-        verb: &'static str,
-        url: String,
-        #[source]
-        cause: Cause,
-    },
-    #[error("the clock of the bucket differs from that of this machine by {minutes} minutes")]
-    Clock { minutes: u64 },
-    #[error("the bucket does not enforce object locks")]
-    NoLock,
-    #[error("the file is locked until {}", .0.strftime("%F %R UTC"))]
-    Locked(Timestamp),
-    #[error("the holder does not return the file {0} as it was written")]
-    Changed(String),
-    #[error("the holder lists more than {FILES_MAX} files")]
-    TooManyFiles,
-    #[error("interrupted")]
-    Interrupted,
+/// Files with all their versions, the oldest first.
+#[derive(Debug, Default)]
+pub(super) struct Listing {
+    pub(super) files: Vec<(String, Stamp)>,
+    /// Folders of a directory that cannot be listed.
+    pub(super) closed: Vec<(String, StorageError)>,
+    /// Reason why a listing of S3 has only the current versions.
+    pub(super) without_versions: Option<StorageError>,
+}
+
+/// Result of a deletion.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Deleted {
+    Gone,
+    /// The bucket only marked the file as deleted, and still stores it.
+    Hidden,
 }
 
 impl Stamp {
+    /// Returns false for a file that a later one of its name overwrites.
+    pub(super) fn has_version(&self) -> bool {
+        self.version
+            .as_ref()
+            .is_some_and(|version| version != s3::NO_VERSION)
+    }
+
+    /// Returns the stamp with which reads ask for this version, if it has one.
+    pub(super) fn pinned(&self) -> Option<Self> {
+        self.version.as_ref().map(|_| Self {
+            is_hidden: true,
+            ..self.clone()
+        })
+    }
+
+    /// Returns the version for reads. Those of other files name none: that needs a further permission, and Cloudflare R2
+    /// refuses the versions that it has given out.
+    fn version_to_read(&self) -> Option<&str> {
+        let is_needed = self.is_hidden || self.locked_until.is_some();
+        self.version.as_deref().filter(|_| is_needed)
+    }
+
     /// Returns true unless the two are known to be different files.
     pub(super) fn matches(&self, other: &Self) -> bool {
         let etags = self.etag.as_deref().zip(other.etag.as_deref());
@@ -129,8 +138,29 @@ impl Storage {
         }
     }
 
-    /// Reads a range of a file. Returns `None` if the file is missing or too short.
+    /// Reads a range of a file that may not exist. Returns `None` if the file is missing or too short.
     pub(super) fn get(
+        &self,
+        name: &str,
+        stamp: &Stamp,
+        range: Range<u64>,
+    ) -> Result<Option<Bytes>, StorageError> {
+        match (self.get_listed(name, stamp, range.clone()), self) {
+            // A missing or short file causes several kinds of errors.
+            (
+                Err(error @ (StorageError::Denied { .. } | StorageError::Request { .. })),
+                Self::Bucket(bucket),
+            ) => {
+                let found = bucket.head(name)?;
+                let is_there = found.is_some_and(|found| found.size >= range.end);
+                if is_there { Err(error) } else { Ok(None) }
+            }
+            (read, _) => read,
+        }
+    }
+
+    /// As [`get`](Self::get), for a file that the holder has listed. So a refusal is always an error.
+    pub(super) fn get_listed(
         &self,
         name: &str,
         stamp: &Stamp,
@@ -158,13 +188,17 @@ impl Storage {
     /// Returns the files below a folder, which can be empty for all files.
     pub(super) fn list(&self, folder: &str) -> Result<Vec<(String, Stamp)>, StorageError> {
         match self {
-            Self::Directory(directory) => directory.list(folder),
+            Self::Directory(directory) => {
+                let listing = directory.list(folder)?;
+                let closed = listing.closed.into_iter().next();
+                closed.map_or(Ok(listing.files), |(_, error)| Err(error))
+            }
             Self::Bucket(bucket) => bucket.list(folder),
         }
     }
 
-    /// As [`list`](Self::list), but also returns replaced and deleted files that a bucket still has, the oldest first.
-    pub(super) fn list_versions(&self, folder: &str) -> Result<Vec<(String, Stamp)>, StorageError> {
+    /// As [`list`](Self::list), but also returns replaced and deleted files that a bucket still has.
+    pub(super) fn list_versions(&self, folder: &str) -> Result<Listing, StorageError> {
         match self {
             Self::Directory(directory) => directory.list(folder),
             Self::Bucket(bucket) => bucket.list_versions(folder),
@@ -184,11 +218,31 @@ impl Storage {
         }
     }
 
-    /// Deletes a file. Succeeds if it is missing.
-    pub(super) fn delete(&self, name: &str, stamp: &Stamp) -> Result<(), StorageError> {
+    /// Returns the end of the lock of a file, as the bucket reports it.
+    pub(super) fn lock_end(
+        &self,
+        name: &str,
+        stamp: &Stamp,
+    ) -> Result<Option<Timestamp>, StorageError> {
         match self {
-            Self::Directory(directory) => directory.delete(name),
+            Self::Directory(_) => Ok(None),
+            Self::Bucket(bucket) => bucket.lock_end(name, stamp),
+        }
+    }
+
+    /// Deletes a file, in S3 with its version. Succeeds if it is missing.
+    pub(super) fn delete(&self, name: &str, stamp: &Stamp) -> Result<Deleted, StorageError> {
+        match self {
+            Self::Directory(directory) => directory.delete(name).map(|()| Deleted::Gone),
             Self::Bucket(bucket) => bucket.delete(name, stamp),
+        }
+    }
+
+    /// Deletes one version in S3, and never hides the others.
+    pub(super) fn delete_version(&self, name: &str, stamp: &Stamp) -> Result<(), StorageError> {
+        match (self, &stamp.version) {
+            (Self::Bucket(bucket), Some(version)) => bucket.delete_version(name, version),
+            _ => Ok(()),
         }
     }
 }

@@ -1,7 +1,7 @@
 //! HTTP client of `object_store`: that of the rest of the program, with a limit for the rate and for the size of answers.
 
 use std::sync::{
-    Arc,
+    Arc, Mutex,
     atomic::{AtomicU64, Ordering},
 };
 
@@ -32,6 +32,7 @@ pub(super) struct Transport {
     client: reqwest::Client,
     meter: Meter,
     skew_minutes: Arc<AtomicU64>,
+    region: Arc<Mutex<Option<String>>>,
 }
 
 impl Transport {
@@ -40,6 +41,7 @@ impl Transport {
             client: network::web::client().build()?,
             meter,
             skew_minutes: Arc::default(),
+            region: Arc::default(),
         })
     }
 
@@ -48,7 +50,22 @@ impl Transport {
         self.skew_minutes.load(Ordering::Relaxed)
     }
 
+    /// Returns the region of the bucket, if S3 has named it in a redirect or in the answer to a bad request.
+    pub(super) fn region(&self) -> Option<String> {
+        self.region
+            .lock()
+            .expect("no panic while it is held")
+            .clone()
+    }
+
     async fn receive(&self, mut response: reqwest::Response) -> Result<HttpResponse, HttpError> {
+        let status = response.status();
+        if status.is_redirection() || status == http::StatusCode::BAD_REQUEST {
+            let region = response.headers().get("x-amz-bucket-region");
+            let region = region.and_then(|region| region.to_str().ok());
+            *self.region.lock().expect("no panic while it is held") =
+                region.map(network::web::printable);
+        }
         let date = response.headers().get(DATE);
         if let Some(Ok(date)) =
             date.map(|date| DateTimeParser::new().parse_timestamp(date.as_bytes()))

@@ -1,6 +1,6 @@
 //! Hints for copies and their holders.
 
-use agent::copies::{AddressError, CopyError, StorageError};
+use agent::copies::{AddressError, Cloud, CopyError, StorageError};
 
 use crate::errors::advice::{Advice, Explain, NO_HINT, failed, unverified, usage};
 
@@ -46,9 +46,25 @@ impl Explain for CopyError {
 impl Explain for StorageError {
     fn advice(&self) -> Advice {
         match self {
-            Self::Credentials { .. } | Self::NoCredentials => failed(
-                "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or pass `--credentials FILE` with such lines and mode 0600",
+            Self::Credentials { .. } | Self::NoCredentials(Cloud::S3) => failed(
+                "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE; or pass `--credentials FILE` with such lines and mode 0600",
             ),
+            Self::NoCredentials(Cloud::Google) => failed(
+                "set GOOGLE_SERVICE_ACCOUNT_PATH, or GOOGLE_CREDENTIAL_TYPE=metadata for the account of this machine; `--credentials FILE` takes such lines too",
+            ),
+            Self::NoCredentials(Cloud::Azure) => failed(
+                "set AZURE_STORAGE_ACCOUNT_NAME, and AZURE_STORAGE_ACCOUNT_KEY or AZURE_CREDENTIAL_TYPE=managed_identity; `--credentials FILE` takes such lines too",
+            ),
+            Self::Incomplete(_) => failed(
+                "add what is missing, or remove the rest; no other credentials are tried in their place",
+            ),
+            Self::UnsupportedProfile { .. } => failed(
+                "`aws configure export-credentials --format env` prints its keys, for the environment or for `--credentials FILE`",
+            ),
+            Self::Archived { .. } => failed(
+                "restore the archived files, and take the folder out of the lifecycle rules of the bucket",
+            ),
+            Self::Region(region) => failed(format!("pass `--region {region}`")),
             Self::Endpoint(_) => usage(
                 "pass a URL without a user or password, such as `--endpoint https://s3.fr-par.scw.cloud`",
             ),
@@ -71,7 +87,7 @@ impl Explain for StorageError {
             Self::Clock { .. } => {
                 failed("correct the wrong clock: signatures and the dates of locks depend on both")
             }
-            Self::NoLock => {
+            Self::NoLock | Self::NoExtension => {
                 failed("create a bucket with object lock enabled, or leave out `--keep-at-least`")
             }
             Self::Changed(_) => unverified(
