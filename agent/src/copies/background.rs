@@ -228,6 +228,9 @@ impl Shared {
                 .iter()
                 .find_map(|root| copier.release(root).err()),
         );
+        for warning in copier.take_warnings() {
+            tracing::warn!(holder = %name, "{warning}");
+        }
         errors.into_iter().next().map_or(Ok(()), Err)
     }
 

@@ -192,6 +192,14 @@ impl<'a> Copier<'a> {
         }
     }
 
+    /// See [`Holder::take_warnings`].
+    pub fn take_warnings(&mut self) -> Vec<String> {
+        let holder = self.holder.as_mut();
+        holder
+            .map(|holder| holder.take_warnings())
+            .unwrap_or_default()
+    }
+
     /// Removes the holder from the home. Its copies stay where they are.
     pub fn remove(self) -> Result<(), CopyError> {
         self.record(Action::HOLDER_REMOVE, Vec::new(), None)?;

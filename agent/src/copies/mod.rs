@@ -30,7 +30,7 @@ pub use self::{
     ipfs::IpfsError,
     records::{CopyRecord, CopyState, Problem, Records},
     settings::{Options, Settings},
-    storage::{StorageError, endpoint_in, region_in},
+    storage::{Profiles, StorageError, endpoint_in, profile_in, region_in},
 };
 
 /// Connection to a place that keeps copies.
@@ -58,6 +58,11 @@ pub trait Holder {
     /// # Errors
     /// [`CopyError::Kept`] if the holder keeps the copy for some more time.
     fn release(&mut self, root: &Cid, entry: u64) -> Result<(), CopyError>;
+
+    /// Returns the warnings for the user since the last call, such as those about files that a release could not delete.
+    fn take_warnings(&mut self) -> Vec<String> {
+        Vec::new()
+    }
 }
 
 /// Result of a complete copy.

@@ -76,17 +76,20 @@ fn verdict(
     is_read: bool,
 ) -> Result<Verdict, CopyError> {
     let file = record_file(&holder.folder, root);
-    let failed = |file| {
-        Ok(Verdict::Failed(format!(
-            "the file {file} is missing or damaged"
-        )))
+    let failed = |file: String| {
+        let refusals = holder.refusals.lock().expect("no panic while it is held");
+        let reason = refusals.get(&file).cloned();
+        let reason = reason.unwrap_or_else(|| format!("the file {file} is missing or damaged"));
+        Ok(Verdict::Failed(reason))
     };
     let mut snapshot = match holder.written.snapshot(root)? {
         Some(snapshot) if holder.has_record(present, root, &snapshot)? => snapshot,
         _ => return failed(file),
     };
     if let Some(stamp) = snapshot.stamps.last().filter(|_| is_read)
-        && holder.storage.get(&file, stamp, 0..stamp.size)?.as_deref()
+        && holder
+            .read_or_give_up(&file, stamp, 0..stamp.size)?
+            .as_deref()
             != Some(&snapshot.record.to_bytes())
     {
         holder.written.save_snapshot(
@@ -129,9 +132,7 @@ fn damaged_packs(
         parallel(LARGE_REQUESTS, packs.iter(), |(name, stamp, index)| {
             holder.caller.stop_if_interrupted()?;
             let bytes =
-                holder
-                    .storage
-                    .get(&pack_file(&holder.folder, name), stamp, 0..stamp.size)?;
+                holder.read_or_give_up(&pack_file(&holder.folder, name), stamp, 0..stamp.size)?;
             progress.bytes_read.fetch_add(stamp.size, Ordering::Relaxed);
             Ok((!bytes.is_some_and(|bytes| index.is_intact(&bytes))).then_some(*name))
         })?
@@ -147,11 +148,9 @@ fn damaged_packs(
                 return Ok(Some(name));
             };
             let file = pack_file(&holder.folder, name);
-            let bytes = holder.storage.get(&file, stamp, range)?;
+            let bytes = holder.read_or_give_up(&file, stamp, range)?;
             let stored =
-                holder
-                    .storage
-                    .get(&file, stamp, Index::range(stamp.size, index.count()))?;
+                holder.read_or_give_up(&file, stamp, Index::range(stamp.size, index.count()))?;
             let is_intact = bytes.is_some_and(|bytes| block::check(&cid, &bytes).is_ok())
                 && stored.as_deref() == Some(index.as_bytes());
             Ok((!is_intact).then_some(name))

@@ -1,16 +1,24 @@
 //! Directories and buckets as holders. Each node has a folder of its own there, with packs of blocks and a record for each
 //! snapshot.
 
+mod adopt;
 mod check;
 mod fetch;
 mod finder;
 pub mod format;
+mod indexes;
 mod parallel;
+mod probe;
 mod release;
+mod skipped;
 mod upload;
 mod written;
 
-use std::collections::{BTreeMap, HashMap};
+use std::{
+    collections::{BTreeMap, BTreeSet, HashMap},
+    ops::Range,
+    sync::Mutex,
+};
 
 use bytes::Bytes;
 use cid::Cid;
@@ -18,12 +26,15 @@ use jiff::{SignedDuration, Timestamp};
 use snapshot::clock;
 use store::Store;
 
-pub use self::finder::{Finder, Found};
 use self::{
     fetch::Locations,
     format::{pack_file, record_file},
     parallel::{LARGE_REQUESTS, SMALL_REQUESTS, parallel},
     written::{Pack, Snapshot, Written},
+};
+pub use self::{
+    finder::{Finder, Found},
+    skipped::Skipped,
 };
 use super::{
     Caller, Copied, CopyError, Depth, Holder, Settings, Verdict,
@@ -33,10 +44,6 @@ use crate::pull::Scope;
 
 /// Maximum time that a lock lasts longer than it must, so that it is not extended every night.
 const LOCK_SLACK_MAX: SignedDuration = SignedDuration::from_hours(10 * 24);
-/// Duration of the lock on the file that tests the locks.
-const TEST_LOCK: SignedDuration = SignedDuration::from_hours(1);
-const README: &str = "This folder contains encrypted snapshots of Souverain. Do not change or delete single files: snapshots share them.\n\
-    `souverain recover --from THIS_FOLDER -i IDENTITY` lists the snapshots. The files in packs/ are CAR files of IPFS.\n";
 
 pub(super) struct Packs<'a> {
     caller: Caller<'a>,
@@ -44,6 +51,9 @@ pub(super) struct Packs<'a> {
     folder: String,
     storage: Storage,
     written: Written,
+    /// Reasons why the holder has refused to read files, by their names.
+    refusals: Mutex<HashMap<String, String>>,
+    warnings: BTreeSet<String>,
 }
 
 /// Files that the holder has now, by their names.
@@ -70,6 +80,8 @@ impl<'a> Packs<'a> {
             storage: storage.expect("the address is a directory or a bucket"),
             written: Written::new(settings.directory(caller.home.path())),
             settings: settings.clone(),
+            refusals: Mutex::default(),
+            warnings: BTreeSet::new(),
         })
     }
 
@@ -145,10 +157,33 @@ impl<'a> Packs<'a> {
             return Ok(None);
         }
         self.caller.stop_if_interrupted()?;
-        let bytes = self.storage.get(file, found, 0..found.size)?;
+        let bytes = self.read_or_give_up(file, found, 0..found.size)?;
         Ok(bytes
             .filter(|bytes| is_intact(bytes))
             .map(|_| found.clone()))
+    }
+
+    /// Reads a range of a file. Returns `None` if the file is missing or too short, or if the holder refuses this one file.
+    fn read_or_give_up(
+        &self,
+        file: &str,
+        stamp: &Stamp,
+        range: Range<u64>,
+    ) -> Result<Option<Bytes>, CopyError> {
+        let error = match self.storage.get_listed(file, stamp, range) {
+            Err(error) => error,
+            Ok(bytes) => return Ok(bytes),
+        };
+        // Otherwise credentials that have lost a permission would make this node send everything again.
+        let reads_others = || stamp.locked_until.is_none() && probe::is_readable(self);
+        match error {
+            StorageError::Archived { .. } => {}
+            StorageError::Denied { .. } | StorageError::Io { .. } if reads_others() => {}
+            error => return Err(error.into()),
+        }
+        let mut refusals = self.refusals.lock().expect("no panic while it is held");
+        refusals.insert(file.to_owned(), error.describe());
+        Ok(None)
     }
 
     fn lock(&self) -> Option<Lock> {
@@ -173,10 +208,21 @@ impl<'a> Packs<'a> {
         until: Option<Timestamp>,
     ) -> Result<Stamp, CopyError> {
         let tail = bytes.slice(bytes.len() - tail_len..);
-        let stamp = self.storage.put(file, bytes, until)?;
-        let read = self
-            .storage
-            .get(file, &stamp, stamp.size - tail_len as u64..stamp.size)?;
+        let write = || {
+            let stamp = self.storage.put(file, bytes.clone(), until)?;
+            let range = stamp.size - tail_len as u64..stamp.size;
+            self.storage
+                .get(file, &stamp, range)
+                .map(|read| (stamp, read))
+        };
+        let (stamp, read) = match write() {
+            // In Azure, a file that replaces an archived one is archived too.
+            Err(StorageError::Archived { .. }) if !self.storage.can_lock() => {
+                self.storage.delete(file, &Stamp::default())?;
+                write()?
+            }
+            written => written?,
+        };
         match read == Some(tail) {
             true => Ok(stamp),
             false => Err(StorageError::Changed(file.to_owned()).into()),
@@ -242,37 +288,7 @@ impl Holder for Packs<'_> {
         if unlimited.options.limit.take().is_some() {
             return Packs::open(self.caller, &unlimited)?.test();
         }
-        let mut warnings = Vec::new();
-        // This request comes first, because its answer shows the clock of a bucket.
-        match self.storage.list(&self.folder) {
-            Err(StorageError::Denied { .. }) => warnings.push(
-                "the credentials cannot list the bucket: each copy needs more requests, and `souverain recover` needs other credentials or the CID".to_owned(),
-            ),
-            Err(StorageError::Request { .. }) | Ok(_) => {}
-            Err(error) => return Err(error.into()),
-        }
-        let file = format!("{}/README.txt", self.folder);
-        let put = |until| self.put(&file, README.into(), README.len(), until);
-        if self.lock().is_some() {
-            let until = Timestamp::from_second((clock::now() + TEST_LOCK).as_second()).ok();
-            let stamp = put(until)?;
-            // Only the next request tells whether the file is gone.
-            let _ = self.storage.delete(&file, &stamp);
-            if self.storage.get(&file, &stamp, 0..stamp.size)?.is_none() {
-                return Err(StorageError::NoLock.into());
-            }
-            return Ok(warnings);
-        }
-        match self.storage.delete(&file, &put(None)?) {
-            Err(StorageError::Denied { .. }) => warnings.push(
-                "the credentials cannot delete files: the copies of forgotten snapshots stay"
-                    .to_owned(),
-            ),
-            deleted => deleted
-                .map_err(CopyError::from)
-                .and_then(|()| put(None).map(drop))?,
-        }
-        Ok(warnings)
+        probe::test(self)
     }
 
     fn copy(&mut self, root: &Cid) -> Result<Copied, CopyError> {
@@ -285,22 +301,39 @@ impl Holder for Packs<'_> {
 
     fn fetch(&mut self, root: &Cid, into: &Store) -> Result<u64, CopyError> {
         let mut locations = Locations::default();
-        for (name, pack) in self.written.packs()? {
-            if let Some(stamp) = pack.stamp {
-                locations.add(pack_file(&self.folder, &name), stamp, &pack.index);
+        let packs = self.written.packs()?;
+        let mut add = |stamp_of: fn(&Stamp) -> Option<Stamp>| {
+            for (name, pack) in &packs {
+                if let Some(stamp) = pack.stamp.as_ref().and_then(stamp_of) {
+                    locations.add(pack_file(&self.folder, name), stamp, &pack.index);
+                }
             }
-        }
-        locations.fetch(
+        };
+        add(|stamp| Some(stamp.clone()));
+        // A bucket can still have the version of a file that somebody has replaced or deleted.
+        add(|stamp| stamp.pinned().filter(|_| stamp.locked_until.is_none()));
+        let (progress, mut skipped) = (self.caller.progress, Vec::new());
+        let fetched = locations.fetch(
             &self.storage,
             root,
             &Scope::Whole,
             into,
-            self.caller.progress,
-        )
+            progress,
+            &mut skipped,
+        );
+        self.warnings
+            .extend(skipped.iter().map(ToString::to_string));
+        fetched
     }
 
     fn release(&mut self, root: &Cid, _entry: u64) -> Result<(), CopyError> {
-        release::release(self, root)
+        let warnings = release::release(self, root)?;
+        self.warnings.extend(warnings);
+        Ok(())
+    }
+
+    fn take_warnings(&mut self) -> Vec<String> {
+        Vec::from_iter(std::mem::take(&mut self.warnings))
     }
 }
 

@@ -21,7 +21,7 @@ use super::{
     random,
     written::{Pack, Snapshot},
 };
-use crate::copies::{Copied, CopyError, Records};
+use crate::copies::{Copied, CopyError, Records, storage::Stamp};
 
 /// A snapshot leaves out a pack of a forgotten snapshot if it uses less than one of this many parts of it. It sends those
 /// blocks again, so that the pack can be deleted one day.
@@ -223,7 +223,7 @@ fn write_record(
     };
     let bytes = record.to_bytes();
     let mut stamps = known.map(|known| known.stamps).unwrap_or_default();
-    stamps.retain(|stamp| stamp.locked_until.is_some());
+    stamps.retain(Stamp::has_version);
     let mut snapshot = Snapshot {
         record,
         stamps,

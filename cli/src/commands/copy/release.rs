@@ -102,6 +102,10 @@ pub(in crate::commands) fn release_due(
             for root in copier.due()?.releases {
                 released += usize::from(copier.release(&root)?);
             }
+            // No data is lost, so these must not fail a plan.
+            for warning in copier.take_warnings() {
+                context.ui.note(format!("{name}: {warning}"));
+            }
             Ok(())
         };
         if let Err(error) = release() {
