@@ -7,6 +7,7 @@ pub(crate) fn run(bytes: &[u8]) {
         assert_eq!(Record::parse(&record.to_bytes()), Some(record));
     }
     assert!(Index::parse(Index::scan(bytes, 100).as_bytes()).is_some());
+    assert!(Index::find(bytes).is_none_or(|index| bytes.ends_with(index.as_bytes())));
     if let Some(index) = Index::parse(bytes) {
         assert_eq!(index.as_bytes(), bytes);
         let mut end = 0;

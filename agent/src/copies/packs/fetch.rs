@@ -3,7 +3,10 @@
 use std::{
     collections::{HashMap, HashSet},
     ops::Range,
-    sync::atomic::{AtomicU64, Ordering},
+    sync::{
+        OnceLock,
+        atomic::{AtomicU64, Ordering},
+    },
 };
 
 use cid::Cid;
@@ -16,13 +19,14 @@ use snapshot::{catalog, progress::Progress};
 use store::Store;
 
 use super::{
+    Skipped,
     format::Index,
     parallel::{LARGE_REQUESTS, parallel},
 };
 use crate::{
     copies::{
         CopyError,
-        storage::{Stamp, Storage},
+        storage::{Stamp, Storage, StorageError},
     },
     pull::Scope,
 };
@@ -60,7 +64,7 @@ impl Locations {
     }
 
     /// Fetches the blocks below a root that the store lacks, and returns their number. If the holder lacks some of them, it
-    /// still fetches the others.
+    /// still fetches the others, and notes the packs that it cannot read in `skipped`.
     pub(super) fn fetch(
         &self,
         storage: &Storage,
@@ -68,6 +72,7 @@ impl Locations {
         scope: &Scope,
         into: &Store,
         progress: &Progress,
+        skipped: &mut Vec<Skipped>,
     ) -> Result<u64, CopyError> {
         catalog::begin_pull(into, root)?;
         let fetch = Fetch {
@@ -77,9 +82,28 @@ impl Locations {
             progress,
             blocks: AtomicU64::new(0),
             bytes: AtomicU64::new(0),
+            refusals: self.packs.iter().map(|_| OnceLock::new()).collect(),
         };
         let result = fetch.tree(root, matches!(scope, Scope::Top).then_some(OBJECTS));
         into.commit()?;
+        let refusals = self.packs.iter().zip(fetch.refusals);
+        let mut refusals: Vec<_> = refusals
+            .enumerate()
+            .filter_map(|(pack, ((file, _), error))| Some((pack, file, error.into_inner()?)))
+            .collect();
+        skipped.extend(
+            refusals
+                .iter()
+                .map(|(_, file, error)| Skipped::refused(file, error)),
+        );
+        // A refusal is a better explanation than a missing block.
+        if let Err(CopyError::Missing(cid)) = &result {
+            let places = Vec::from_iter((0..).map_while(|attempt| self.place(cid, attempt)));
+            refusals.retain(|(pack, ..)| places.iter().any(|(other, _)| other == pack));
+            if let Some((.., error)) = refusals.into_iter().next() {
+                return Err(error.into());
+            }
+        }
         result.map(|()| fetch.blocks.into_inner())
     }
 
@@ -95,6 +119,8 @@ struct Fetch<'a> {
     progress: &'a Progress,
     blocks: AtomicU64,
     bytes: AtomicU64,
+    /// For each pack, the error with which the holder has refused it.
+    refusals: Vec<OnceLock<StorageError>>,
 }
 
 impl Fetch<'_> {
@@ -174,10 +200,19 @@ impl Fetch<'_> {
         }
         let (file, stamp) = &self.locations.packs[read.pack];
         let start = read.range.start;
-        let bytes = self
-            .storage
-            .get(file, stamp, read.range)?
-            .unwrap_or_default();
+        let refusal = &self.refusals[read.pack];
+        let get = || self.storage.get_listed(file, stamp, read.range);
+        let bytes = match refusal.get().map_or_else(get, |_| Ok(None)) {
+            Err(error) if error.is_unreadable_file() => {
+                // Cloudflare R2 has no other versions to try.
+                if !(stamp.is_hidden && error.is_unsupported()) {
+                    refusal.get_or_init(|| error);
+                }
+                None
+            }
+            bytes => bytes?,
+        };
+        let bytes = bytes.unwrap_or_default();
         let mut damaged = Vec::new();
         for (cid, range) in read.blocks {
             let len = range.end - range.start;

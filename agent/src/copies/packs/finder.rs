@@ -1,30 +1,28 @@
 //! Finds the snapshots in a directory or bucket without a home that knows them.
 //!
-//! An attacker with the credentials can hide locked files behind newer versions or deletions. So this reads every version.
+//! An attacker with the credentials can hide locked files behind newer versions or deletions. So this reads every version. It
+//! goes on after a file that it cannot read, and notes it.
 
-use std::{
-    collections::{BTreeMap, BTreeSet, HashMap},
-    path::Path,
-};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use cid::Cid;
 use jiff::Timestamp;
-use snapshot::{catalog, clock, progress::Progress};
+use snapshot::progress::Progress;
 use store::Store;
 
 use super::{
+    Skipped,
     fetch::Locations,
-    format::{Index, Record, pack_file, parse_record_file, record_file},
+    format::{Index, Record, parse_record_file, record_file},
     parallel::{SMALL_REQUESTS, parallel},
-    upload::{blocks_of, covers},
-    written::{Pack, Snapshot, Written},
 };
 use crate::{
     copies::{
-        Address, AddressError, CopyError, Environment, Options, Records, Settings,
+        Address, AddressError, CopyError, Environment, Options,
         storage::{Stamp, Storage, StorageError},
     },
     pull::Scope,
+    recovery::is_damage,
 };
 
 /// Snapshot that a holder has a record of. Anyone with access to the holder can write such a record.
@@ -33,22 +31,26 @@ pub struct Found {
     pub root: Cid,
     /// Folder of the node that made the copy, usually its peer id. Empty if the address names the folder.
     pub folder: String,
-    pub since: Timestamp,
-    /// Minimum end of the object lock.
-    pub kept_until: Option<Timestamp>,
+    /// Time of the copy. `None` if no version of the record can be read.
+    pub since: Option<Timestamp>,
+    /// Time of the last upload of the record, by the clock of a bucket. The times of files in a directory prove nothing.
+    pub uploaded: Option<Timestamp>,
 }
 
 #[derive(Debug)]
 pub struct Finder {
-    storage: Storage,
+    pub(super) storage: Storage,
     progress: Progress,
     /// Versions of each file, the oldest first; `None` without the permission to list.
-    files: Option<HashMap<String, Vec<Stamp>>>,
-    /// Valid versions of the records by their folder and root, the oldest first.
-    records: BTreeMap<(String, Cid), Vec<(Stamp, Record)>>,
+    pub(super) files: Option<HashMap<String, Vec<Stamp>>>,
+    /// Valid versions of the records by their folder and root, the oldest first. An unreadable record has none.
+    pub(super) records: BTreeMap<(String, Cid), Vec<(Stamp, Record)>>,
     /// Versions of the packs that were read, by their files.
-    packs: HashMap<String, Vec<(Stamp, Index)>>,
-    locations: Locations,
+    pub(super) packs: HashMap<String, Vec<(Stamp, Index)>>,
+    pub(super) locations: Locations,
+    closed: Vec<String>,
+    pub(super) skipped: Vec<Skipped>,
+    reported: BTreeSet<Skipped>,
 }
 
 impl Finder {
@@ -66,27 +68,43 @@ impl Finder {
             records: BTreeMap::new(),
             packs: HashMap::new(),
             locations: Locations::default(),
+            closed: Vec::new(),
+            skipped: Vec::new(),
+            reported: BTreeSet::new(),
         })
     }
 
     /// Returns the snapshots in the folders of all nodes, or only the one with this root, in the order of their copies.
     pub fn snapshots(&mut self, only: Option<&Cid>) -> Result<Vec<Found>, CopyError> {
         let files = match (self.list(""), only) {
-            (Err(StorageError::Denied { .. }), Some(root)) => vec![record_file("", root)],
+            (Err(error @ StorageError::Denied { .. }), Some(root)) => {
+                self.skipped.push(Skipped::refused("", &error));
+                vec![record_file("", root)]
+            }
             (listed, _) => listed?,
         };
         self.read_records(&files, only)?;
-        let found = self
-            .records
-            .iter()
-            .filter(|((_, root), _)| only.is_none_or(|only| only == root));
-        let found = found.map(|((folder, root), versions)| Found {
-            root: *root,
-            folder: folder.clone(),
-            since: versions[0].1.since,
-            kept_until: versions[0].1.kept_until,
-        });
-        let mut found: Vec<Found> = found.collect();
+        let readable = self.records.iter().filter(|(_, valid)| !valid.is_empty());
+        let readable: BTreeSet<Cid> = readable.map(|((_, root), _)| *root).collect();
+        let mut found = Vec::new();
+        for ((folder, root), valid) in &self.records {
+            // A file that only has the name of a snapshot does not make its folder a further node.
+            if only.is_some_and(|only| only != root)
+                || (valid.is_empty() && readable.contains(root))
+            {
+                continue;
+            }
+            let versions = self
+                .files
+                .as_ref()
+                .and_then(|files| files.get(&record_file(folder, root)));
+            found.push(Found {
+                root: *root,
+                folder: folder.clone(),
+                since: valid.first().map(|(_, record)| record.since),
+                uploaded: versions.and_then(|versions| versions.last()?.uploaded),
+            });
+        }
         found.sort_by_key(|one| one.since);
         Ok(found)
     }
@@ -95,157 +113,109 @@ impl Finder {
     /// add the snapshot to the list of the store.
     pub fn fetch(&mut self, root: &Cid, scope: &Scope, into: &Store) -> Result<u64, CopyError> {
         self.read_indexes(|other| other == root)?;
-        self.locations
-            .fetch(&self.storage, root, scope, into, &self.progress)
+        let fetch = |this: &mut Self| {
+            let Self {
+                locations,
+                storage,
+                progress,
+                skipped,
+                ..
+            } = this;
+            locations.fetch(storage, root, scope, into, progress, skipped)
+        };
+        match fetch(self) {
+            // Its record is unreadable, or other packs may have the blocks too.
+            Err(error) if is_damage(&error) && self.read_other_indexes(root)? => fetch(self),
+            fetched => fetched,
+        }
     }
 
-    /// Adds the holder to a home, which takes over a folder with its copies. Those of listed snapshots count as complete if
-    /// the packs name all their blocks. Without the permission to list, it finds only the records that were read before.
-    pub fn adopt(
-        &mut self,
-        home: &Path,
-        settings: &mut Settings,
-        folder: &str,
-    ) -> Result<(), CopyError> {
-        if self.files.is_none() {
-            match self.list(folder) {
-                Err(StorageError::Denied { .. }) => {}
-                listed => self.read_records(&listed?, None)?,
-            }
-        }
-        settings.options.folder = Some(match folder {
-            "" => settings
-                .address
-                .pop()
-                .ok_or_else(|| AddressError::Malformed(settings.address.to_string()))?,
-            folder => folder.to_owned(),
-        });
-        self.records.retain(|(other, _), _| other == folder);
-        self.read_indexes(|_| true)?;
-        settings.save(home)?;
-        let written = Written::new(settings.directory(home));
-        let mut packs = written.packs()?;
-        let store = Store::open_read(home, "copy")?;
-        for ((_, root), versions) in &self.records {
-            let (_, record) = versions
-                .last()
-                .expect("only records with a version are kept");
-            // The dates in a record can be forged. With this one, the next check sets a real lock.
-            let locked = |stamp: &Stamp| Stamp {
-                locked_until: record.kept_until.map(|_| Timestamp::UNIX_EPOCH),
-                ..stamp.clone()
-            };
-            for (name, _) in &record.packs {
-                let first = self
-                    .packs
-                    .get(&pack_file(folder, name))
-                    .and_then(|versions| versions.first());
-                if let Some((stamp, index)) = first.filter(|_| !packs.contains_key(name)) {
-                    let pack = Pack {
-                        stamp: Some(locked(stamp)),
-                        written_for: root.to_string(),
-                        is_damaged: false,
-                        index: index.clone(),
-                    };
-                    written.save_pack(name, &pack)?;
-                    packs.insert(name.clone(), pack);
-                }
-            }
-            let snapshot = Snapshot {
-                record: record.clone(),
-                stamps: versions.iter().map(|(stamp, _)| locked(stamp)).collect(),
-                is_damaged: false,
-            };
-            written.save_snapshot(root, &snapshot)?;
-            if catalog::snapshot(&store, root)?.is_some() {
-                let is_complete =
-                    blocks_of(&store, root).is_ok_and(|blocks| covers(record, &packs, &blocks));
-                Records::update(home, &settings.name, |records| {
-                    let copy = records.want(root);
-                    copy.since = is_complete.then_some(record.since.min(clock::now()));
-                })?;
-            }
-        }
-        Ok(())
+    /// Returns what could not be read since the last call. Nothing is returned twice.
+    pub fn take_skipped(&mut self) -> Vec<Skipped> {
+        let mut skipped = std::mem::take(&mut self.skipped);
+        skipped.retain(|one| self.reported.insert(one.clone()));
+        skipped
+    }
+
+    /// Returns the folders of nodes whose records cannot be listed, named as in [`Found`].
+    #[must_use]
+    pub fn closed_folders(&self) -> &[String] {
+        &self.closed
     }
 
     /// Lists a folder, and returns the names of its files.
-    fn list(&mut self, folder: &str) -> Result<Vec<String>, StorageError> {
+    pub(super) fn list(&mut self, folder: &str) -> Result<Vec<String>, StorageError> {
+        let listing = self.storage.list_versions(folder)?;
+        // `copy add` has a test of its own for this.
+        if let Some(error) = listing.without_versions.filter(|_| folder.is_empty()) {
+            self.skipped.push(Skipped {
+                file: String::new(),
+                reason: format!(
+                    "{}; files that were replaced or deleted are not found",
+                    error.describe()
+                ),
+            });
+        }
+        for (name, error) in listing.closed {
+            self.skipped.push(Skipped::refused(&name, &error));
+            let node = name.trim_end_matches("snapshots").trim_end_matches('/');
+            self.closed
+                .extend((!name.ends_with("packs")).then(|| node.to_owned()));
+        }
         let mut files: HashMap<String, Vec<Stamp>> = HashMap::new();
-        for (file, stamp) in self.storage.list_versions(folder)? {
+        for (file, stamp) in listing.files {
             files.entry(file).or_default().push(stamp);
         }
-        Ok(self.files.insert(files).keys().cloned().collect())
+        let mut names = Vec::from_iter(self.files.insert(files).keys().cloned());
+        names.sort();
+        Ok(names)
     }
 
-    fn versions(&self, file: &str) -> Result<Vec<Stamp>, CopyError> {
+    pub(super) fn versions(&self, file: &str) -> Result<Vec<Stamp>, CopyError> {
         match &self.files {
             Some(files) => Ok(files.get(file).cloned().unwrap_or_default()),
             None => Ok(Vec::from_iter(self.storage.head(file)?)),
         }
     }
 
-    /// Reads the records among some files. Other files, and invalid records, are none of this program's business.
-    fn read_records(&mut self, files: &[String], only: Option<&Cid>) -> Result<(), CopyError> {
+    /// Reads the records among some files. Other files are none of this program's business.
+    pub(super) fn read_records(
+        &mut self,
+        files: &[String],
+        only: Option<&Cid>,
+    ) -> Result<(), CopyError> {
         let named = files
             .iter()
             .filter_map(|file| Some((file, parse_record_file(file)?)));
         let named = named.filter(|(_, (_, root))| only.is_none_or(|only| only == root));
         let read = parallel(SMALL_REQUESTS, named, |(file, (folder, root))| {
-            let mut valid = Vec::new();
+            let (mut valid, mut skipped) = (Vec::new(), Vec::new());
             for stamp in self.versions(file)? {
-                let bytes = self.storage.get(file, &stamp, 0..stamp.size)?;
-                valid.extend(
-                    bytes
+                let record = match self.storage.get_listed(file, &stamp, 0..stamp.size) {
+                    Err(error) if error.is_unreadable_file() => Err(Skipped::refused(file, &error)),
+                    bytes => bytes?
                         .and_then(|bytes| Record::parse(&bytes))
-                        .map(|record| (stamp, record)),
-                );
-            }
-            Ok(((folder.to_owned(), root), valid))
-        })?;
-        self.records
-            .extend(read.into_iter().filter(|(_, valid)| !valid.is_empty()));
-        Ok(())
-    }
-
-    /// Reads the indexes of the packs that the records of some snapshots name.
-    fn read_indexes(&mut self, is_wanted: impl Fn(&Cid) -> bool) -> Result<(), CopyError> {
-        let mut unread = BTreeSet::new();
-        for ((folder, _), versions) in self.records.iter().filter(|((_, root), _)| is_wanted(root))
-        {
-            let packs = versions.iter().flat_map(|(_, record)| &record.packs);
-            unread.extend(packs.map(|(name, blocks)| (pack_file(folder, name), *blocks)));
-        }
-        // A forged record can give a pack another number of blocks.
-        unread.retain(|(file, blocks)| {
-            self.packs
-                .get(file)
-                .is_none_or(|read| read.iter().all(|(_, index)| index.count() != *blocks))
-        });
-        let read = parallel(SMALL_REQUESTS, unread.into_iter(), |(file, blocks)| {
-            let mut valid = Vec::new();
-            for stamp in self.versions(&file)? {
-                let bytes = self
-                    .storage
-                    .get(&file, &stamp, Index::range(stamp.size, blocks))?;
-                let mut index = bytes.and_then(|bytes| Index::parse(&bytes));
-                if index.is_none() {
-                    let pack = self.storage.get(&file, &stamp, 0..stamp.size)?;
-                    index = pack.map(|pack| Index::scan(&pack, blocks));
+                        .ok_or_else(|| {
+                            let state = if stamp.size == 0 {
+                                "is empty"
+                            } else {
+                                "is damaged"
+                            };
+                            Skipped::damaged("record", file, state)
+                        }),
+                };
+                match record {
+                    Ok(record) => valid.push((stamp, record)),
+                    Err(reason) => skipped.push(reason),
                 }
-                valid.extend(
-                    index
-                        .filter(|index| index.count() > 0)
-                        .map(|index| (stamp, index)),
-                );
             }
-            Ok((file, valid))
+            Ok(((folder.to_owned(), root), valid, skipped))
         })?;
-        for (file, valid) in read {
-            for (stamp, index) in &valid {
-                self.locations.add(file.clone(), stamp.clone(), index);
+        for (key, valid, skipped) in read {
+            if !valid.is_empty() || !skipped.is_empty() {
+                self.records.insert(key, valid);
             }
-            self.packs.entry(file).or_default().extend(valid);
+            self.skipped.extend(skipped);
         }
         Ok(())
     }

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 /// Size in bytes at which a pack is complete.
 const PACK_SIZE: usize = 16 << 20;
 /// Maximum number of blocks in a pack, so that its index is a block too.
-const BLOCKS_MAX: usize = 16_384;
+pub(super) const BLOCKS_MAX: usize = 16_384;
 const CID_LEN: usize = 36;
 /// Size of a CID and a length in the index.
 const ENTRY_SIZE: usize = CID_LEN + 4;
@@ -72,6 +72,19 @@ impl Index {
         is_valid.then(|| Self {
             bytes: bytes.to_vec(),
         })
+    }
+
+    /// Finds the index at the end of a pack whose number of blocks is unknown.
+    #[must_use]
+    pub fn find(tail: &[u8]) -> Option<Self> {
+        let prefix = &raw_cid(&[0; 32]).to_bytes()[..CID_LEN - 32];
+        let mut candidates = (1..=BLOCKS_MAX).map_while(|count| {
+            let start = tail.len().checked_sub(count * ENTRY_SIZE + CID_LEN)?;
+            Some(tail[start..].split_at(CID_LEN))
+        });
+        // The entries begin four bytes before these places, so only the section of the index has a CID there.
+        let (cid, index) = candidates.find(|(cid, _)| cid.starts_with(prefix))?;
+        Self::parse(index).filter(|_| cid.ends_with(&sha256(index)))
     }
 
     /// Returns the index of a pack whose own is damaged: up to `blocks` blocks, as far as they can be read.
@@ -193,6 +206,13 @@ pub(super) fn record_file(folder: &str, root: &Cid) -> String {
         .to_owned()
 }
 
+/// Returns the folder and the name in the name of a pack's file.
+pub(super) fn parse_pack_file(file: &str) -> Option<(&str, &str)> {
+    let (rest, name) = file.strip_suffix(".car")?.rsplit_once('/')?;
+    let folder = rest.strip_suffix("packs")?.trim_end_matches('/');
+    (is_pack_name(name) && pack_file(folder, name) == file).then_some((folder, name))
+}
+
 /// Returns the folder and the root in the name of a record.
 pub(super) fn parse_record_file(file: &str) -> Option<(&str, Cid)> {
     let (rest, root) = file.strip_suffix(".json")?.rsplit_once('/')?;
@@ -219,6 +239,8 @@ mod tests {
             Index::parse(slice(Index::range(bytes.len() as u64, 3))).as_ref(),
             Some(&index)
         );
+        assert_eq!(Index::find(&bytes).as_ref(), Some(&index));
+        assert_eq!(Index::find(&bytes[..bytes.len() - 1]), None);
         let found: Vec<_> = index
             .blocks()
             .map(|(_, range)| slice(range).to_vec())
