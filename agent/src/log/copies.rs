@@ -81,7 +81,7 @@ impl<'a> CopyEvent<'a> {
             "pin" | "unpin" => (CopyKind::Pinned, all),
             "copy.release" => (CopyKind::Held, all),
             "copy" if fields.commit.contains_key(HOLDER_NAME) => (CopyKind::Held, first),
-            "pull" | "migrate" | "car.import" => (CopyKind::Received, all),
+            "pull" | "migrate" | "car.import" | "recover" => (CopyKind::Received, all),
             "drill" => (CopyKind::Received, first),
             // An export from a snapshot names that snapshot first.
             "export" | "anonymize" | "copy" => match all {

@@ -97,7 +97,7 @@ impl Readable {
 
 fn record(snapshot: &Readable, segments: u64) -> SnapshotRecord {
     SnapshotRecord {
-        created: format!("{:.0}", snapshot.created),
+        created: format!("{:.0}", snapshot.time()),
         mode: Mode::Portable,
         epoch: 0,
         bytes: snapshot.bytes(),

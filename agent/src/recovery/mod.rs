@@ -30,7 +30,10 @@ pub use self::{
     new_home::NewHome,
 };
 use crate::{
-    copies::{CopyError, packs::Finder},
+    copies::{
+        CopyError,
+        packs::{Finder, Skipped},
+    },
     holding::Recovery,
     log::LogError,
     pull::Scope,
@@ -38,6 +41,8 @@ use crate::{
 
 /// Difference between the clocks of two machines that is not suspicious.
 const CLOCK_TOLERANCE: SignedDuration = SignedDuration::from_mins(10);
+/// Difference of the clocks up to which a bucket accepts an upload.
+const BUCKET_CLOCK_TOLERANCE: SignedDuration = SignedDuration::from_mins(15);
 
 /// Connection to the holder to recover from.
 pub enum Source {
@@ -52,8 +57,10 @@ pub struct Offer {
     pub root: Cid,
     /// Name under which the holder keeps the copies of one node.
     pub owner: String,
-    /// Time of the copy, according to the holder.
-    pub since: Timestamp,
+    /// Time of the copy, according to the holder. `None` if its record cannot be read.
+    pub since: Option<Timestamp>,
+    /// Time of the last upload of the record, by the clock of a bucket.
+    pub uploaded: Option<Timestamp>,
 }
 
 /// Copy that the identities decrypt.
@@ -75,7 +82,7 @@ pub struct Survey {
     /// Number of snapshots whose keys were only in their home.
     pub erasable: usize,
     /// Snapshots that are too damaged to tell, with the reason.
-    pub damaged: Vec<(Cid, RecoveryError)>,
+    pub damaged: Vec<(Offer, RecoveryError)>,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -119,7 +126,48 @@ impl RecoveryError {
     }
 }
 
+impl Offer {
+    /// Returns true if the clock of a bucket shows that the copy had arrived before a time. No snapshot counts as newer than
+    /// its arrival.
+    #[must_use]
+    pub fn has_arrived_before(&self, time: Timestamp) -> bool {
+        self.uploaded
+            .is_some_and(|uploaded| time.duration_since(uploaded) > BUCKET_CLOCK_TOLERANCE)
+    }
+}
+
+impl Readable {
+    /// Returns the time by which the snapshot counts: that of its export, or of its arrival at the holder if that is earlier.
+    /// A snapshot from the future keeps its date, which marks it as suspicious.
+    #[must_use]
+    pub fn time(&self) -> Timestamp {
+        let arrivals = self
+            .offer
+            .since
+            .into_iter()
+            .filter(|_| !is_future(self.created));
+        arrivals.fold(self.created, Timestamp::min)
+    }
+}
+
 impl Source {
+    /// Returns the files that could not be read since the last call.
+    pub fn take_skipped(&mut self) -> Vec<Skipped> {
+        match self {
+            Self::Packs(finder) => finder.take_skipped(),
+            Self::Peer(_) => Vec::new(),
+        }
+    }
+
+    /// Returns the nodes whose copies cannot be listed, named as in [`Offer::owner`].
+    #[must_use]
+    pub fn unlisted_owners(&self) -> &[String] {
+        match self {
+            Self::Packs(finder) => finder.closed_folders(),
+            Self::Peer(_) => &[],
+        }
+    }
+
     /// Returns the copies of the holder. If `only` is given, the result can lack the others.
     pub fn offers(&mut self, only: Option<&Cid>) -> Result<Vec<Offer>, CopyError> {
         let mut offers = Vec::new();
@@ -129,6 +177,7 @@ impl Source {
                     root: found.root,
                     owner: found.folder,
                     since: found.since,
+                    uploaded: found.uploaded,
                 }));
             }
             Self::Peer(peer) => {
@@ -136,7 +185,8 @@ impl Source {
                     offers.extend(owner.snapshots.iter().map(|held| Offer {
                         root: held.root,
                         owner: owner.invite.peer.to_string(),
-                        since: held.since,
+                        since: Some(held.since),
+                        uploaded: None,
                     }));
                 }
             }
@@ -181,8 +231,8 @@ impl Source {
                 }),
                 (_, Err(OpenSnapshotError::NoCapsule { .. })) => survey.erasable += 1,
                 (_, Err(error)) if is_for_others(&error) => survey.foreign += 1,
-                (Err(error), _) => survey.damaged.push((root, error.into())),
-                (_, Err(error)) => survey.damaged.push((root, error.into())),
+                (Err(error), _) => survey.damaged.push((offer, error.into())),
+                (_, Err(error)) => survey.damaged.push((offer, error.into())),
             }
         }
         // A session id begins with the time in milliseconds.
@@ -190,7 +240,7 @@ impl Source {
             let session = one.manifest.snapshot.session.clone();
             (
                 !is_future(one.created),
-                one.created,
+                one.time(),
                 session,
                 one.offer.since,
             )
@@ -202,11 +252,12 @@ impl Source {
 /// Returns true if an error concerns only the copy of one snapshot, so that others can still be fetched.
 #[must_use]
 pub fn is_damage(error: &CopyError) -> bool {
-    matches!(
-        error,
+    match error {
         CopyError::Missing(_)
-            | CopyError::Transfer(snapshot::transfer::TransferError::Damaged { .. })
-    )
+        | CopyError::Transfer(snapshot::transfer::TransferError::Damaged { .. }) => true,
+        CopyError::Storage(error) => error.is_unreadable_file(),
+        _ => false,
+    }
 }
 
 /// Returns true if the time of a snapshot is forged, or one of two clocks is wrong.

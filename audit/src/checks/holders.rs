@@ -5,7 +5,10 @@ use std::{
     path::Path,
 };
 
-use agent::{copies::place_of, log::CopyKind};
+use agent::{
+    copies::{Settings, place_of},
+    log::CopyKind,
+};
 use cid::Cid;
 use snapshot::places::{HOME, Place};
 
@@ -220,13 +223,9 @@ fn withdrawal(
                 )
                 .collect()
         }
-        CopyKind::Held => {
-            let added = evidence.holders.iter().map(|(settings, _)| settings);
-            let added = added.filter(|settings| settings.address.in_log() == *holder);
-            added
-                .map(|settings| format!("copy remove {}", settings.name))
-                .collect()
-        }
+        CopyKind::Held | CopyKind::Received => added(evidence, holder)
+            .map(|settings| format!("copy remove {}", settings.name))
+            .collect(),
         CopyKind::Pinned if holder.contains([':', '/']) => vec![format!(
             "pin remove {root} --backend {}",
             quote(format!("kubo={holder}"))
@@ -264,6 +263,12 @@ fn describe(evidence: &Evidence<'_>, copy: &Copy<'_>) -> Message {
     )
 }
 
+/// Returns the holders from `souverain copy add` that have this address.
+fn added<'a>(evidence: &'a Evidence<'_>, holder: &'a str) -> impl Iterator<Item = &'a Settings> {
+    let all = evidence.holders.iter().map(|(settings, _)| settings);
+    all.filter(move |settings| settings.address.in_log().trim_end_matches('/') == holder)
+}
+
 /// All files of a directory are one holder.
 fn directory_or_name<'a>(evidence: &Evidence<'_>, holder: &'a str) -> &'a str {
     let mut kinds = evidence
@@ -271,7 +276,7 @@ fn directory_or_name<'a>(evidence: &Evidence<'_>, holder: &'a str) -> &'a str {
         .get(holder)
         .into_iter()
         .flat_map(BTreeMap::keys);
-    if kinds.any(|(_, kind)| *kind == CopyKind::Held) {
+    if kinds.any(|(_, kind)| *kind == CopyKind::Held) || added(evidence, holder).next().is_some() {
         return holder;
     }
     let is_multiaddr = ["/ip4/", "/ip6/", "/dns", "/unix/"]

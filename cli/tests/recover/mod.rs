@@ -4,6 +4,7 @@ mod directory;
 mod erasure;
 mod peer;
 mod repair;
+mod unreadable;
 
 use std::{
     fs::{self, Permissions},

@@ -2,7 +2,10 @@
 
 use std::env;
 
-use agent::recovery::{Readable, Survey, is_future};
+use agent::{
+    copies::packs::Skipped,
+    recovery::{Readable, Source, Survey, is_future},
+};
 use serde::Serialize;
 
 use super::Args;
@@ -24,15 +27,23 @@ struct JsonSnapshot<'a> {
     node: &'a str,
     /// Node for which the holder keeps the copy.
     owner: &'a str,
-    copied: String,
+    /// `None` if the record of the copy cannot be read.
+    copied: Option<String>,
     future: bool,
 }
 
 #[derive(Serialize)]
-struct JsonOthers {
+struct JsonOthers<'a> {
     other_recipients: usize,
     erasable: usize,
     damaged: Vec<String>,
+    skipped: Vec<JsonSkipped<'a>>,
+}
+
+#[derive(Serialize)]
+struct JsonSkipped<'a> {
+    file: &'a str,
+    reason: &'a str,
 }
 
 impl Args {
@@ -66,7 +77,7 @@ pub(super) fn print(context: &Context, snapshot: &Readable) -> Result<(), CliErr
         bytes: snapshot.bytes(),
         node: &meta.node,
         owner: &snapshot.offer.owner,
-        copied: format!("{:.0}", snapshot.offer.since),
+        copied: snapshot.offer.since.map(|since| format!("{since:.0}")),
         future: is_future(snapshot.created),
     };
     let mut text = format!(
@@ -80,7 +91,7 @@ pub(super) fn print(context: &Context, snapshot: &Readable) -> Result<(), CliErr
     text += &format!(
         "\n  made by {}, copied {}",
         Printable(json.node),
-        json.copied
+        json.copied.as_deref().unwrap_or("at an unknown time")
     );
     if !json.owner.is_empty() && json.owner != json.node {
         text += &format!(" for {}", Printable(json.owner));
@@ -88,14 +99,34 @@ pub(super) fn print(context: &Context, snapshot: &Readable) -> Result<(), CliErr
     context.ui.print_result("snapshot", &json, text)
 }
 
+/// Warns of the files that could not be read since the last call, and returns them.
+pub(super) fn report_skipped(
+    context: &Context,
+    source: &mut Source,
+) -> Result<Vec<Skipped>, CliError> {
+    let skipped = source.take_skipped();
+    for one in &skipped {
+        context.ui.warn(one)?;
+    }
+    Ok(skipped)
+}
+
 /// Says which copies cannot be recovered, and which are suspicious.
-pub(super) fn explain_others(context: &Context, survey: &Survey) -> Result<(), CliError> {
+pub(super) fn explain_others(
+    context: &Context,
+    survey: &Survey,
+    skipped: &[Skipped],
+) -> Result<(), CliError> {
     if context.ui.is_json() {
         let damaged = survey.damaged.iter();
         let others = JsonOthers {
             other_recipients: survey.foreign,
             erasable: survey.erasable,
-            damaged: damaged.map(|(root, _)| root.to_string()).collect(),
+            damaged: damaged.map(|(offer, _)| offer.root.to_string()).collect(),
+            skipped: skipped
+                .iter()
+                .map(|Skipped { file, reason }| JsonSkipped { file, reason })
+                .collect(),
         };
         context.ui.print_object("unreadable", &others)?;
     }
@@ -111,7 +142,8 @@ pub(super) fn explain_others(context: &Context, survey: &Survey) -> Result<(), C
             snapshots(survey.erasable)
         ));
     }
-    for (root, error) in &survey.damaged {
+    for (offer, error) in &survey.damaged {
+        let root = offer.root;
         context
             .ui
             .warn(format!("the copy of {root} is damaged: {error}"))?;
@@ -121,6 +153,17 @@ pub(super) fn explain_others(context: &Context, survey: &Survey) -> Result<(), C
             "{} is dated in the future ({:.0}): it is forged, or a clock is wrong",
             snapshot.offer.root, snapshot.created
         ))?;
+    }
+    for snapshot in survey
+        .readable
+        .iter()
+        .filter(|one| one.time() < one.created)
+    {
+        context.ui.note(format!(
+            "{} is dated after its arrival at the holder, so it counts as made at {:.0}",
+            snapshot.offer.root,
+            snapshot.time()
+        ));
     }
     Ok(())
 }

@@ -7,7 +7,10 @@ mod restore;
 
 use std::{collections::BTreeSet, ffi::OsString, path::PathBuf};
 
-use agent::recovery::{Source, Survey};
+use agent::{
+    copies::packs::Skipped,
+    recovery::{Source, Survey},
+};
 use snapshot::keys::Identities;
 use store::Store;
 
@@ -118,12 +121,14 @@ impl Args {
         let directory = tempfile::Builder::new().prefix("souverain-").tempdir()?;
         let manifests = Store::open(directory.path(), "recover")?;
         let bar = ProgressBar::start(&context.ui, "listing", &context.progress);
-        let survey = source.survey(offers, &identities, &manifests, &context.progress)?;
+        let survey = source.survey(offers, &identities, &manifests, &context.progress);
         drop(bar);
         context.progress.reset();
-        list::explain_others(context, &survey)?;
+        let skipped = list::report_skipped(context, &mut source)?;
+        let survey = survey?;
+        list::explain_others(context, &survey, &skipped)?;
         if survey.readable.is_empty() {
-            return Err(nothing_found(&survey));
+            return Err(nothing_found(&survey, &skipped, &source));
         }
         Ok(Found {
             source,
@@ -135,10 +140,24 @@ impl Args {
     }
 }
 
-fn nothing_found(survey: &Survey) -> CliError {
+fn nothing_found(survey: &Survey, skipped: &[Skipped], source: &Source) -> CliError {
     if !survey.damaged.is_empty() {
-        return CliError::unverified("the holder has no undamaged snapshot for this identity")
-            .with_hint(OTHER_HOLDER);
+        let cause = skipped.iter().find(|one| !one.file.is_empty());
+        let cause = cause.map(|cause| format!(": {cause}")).unwrap_or_default();
+        return CliError::unverified(format!(
+            "the holder has no undamaged snapshot for this identity{cause}"
+        ))
+        .with_hint(OTHER_HOLDER);
+    }
+    let is_gap = |one: &&Skipped| one.file.is_empty() || !source.unlisted_owners().is_empty();
+    if let Some(gap) = skipped
+        .iter()
+        .find(is_gap)
+        .filter(|_| survey.foreign + survey.erasable == 0)
+    {
+        return CliError::failed(format!("cannot tell whether the holder has snapshots: {gap}")).with_hint(
+            "use credentials or a user with this permission, and pass the whole address of `souverain copy add`, with its prefix",
+        );
     }
     match survey.foreign + survey.erasable {
             0 => CliError::failed("found no snapshot at the holder").with_hint(

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use agent::{
-    copies::{Address, CopyError, Options, Problem, Records, Settings},
+    copies::{Address, CopyError, Options, Problem, Records, Settings, packs::Finder},
     log::{OwnLog, Recorded, now_ms, open_own},
     pull::Scope,
     recovery::{self, ConfirmedLog, NewHome, Source, is_damage},
@@ -90,14 +90,21 @@ impl Args {
             None => OwnLog::new(&home, session).record(now_ms(), &[])?,
         };
         context.log_entry.begin(&home, Action::RECOVER)?;
-        context.log_entry.add_holder(&holder.address.in_log());
+        let address = match found.source {
+            Source::Packs(_) => Finder::holder_of(&holder.address, &owner)?.0.in_log(),
+            Source::Peer(_) => holder.address.in_log(),
+        };
+        context.log_entry.add_holder(&address);
         let damaged = fetch_all(context, &mut found, &store)?;
         let listed = catalog::snapshots(&store)?;
         drop(store);
-        for (root, _) in listed.iter().rev() {
-            context.log_entry.add_subject(root);
+        // The audit takes these for copies at the holder. An earlier run may have recovered others elsewhere.
+        for snapshot in found.survey.readable.iter().rev() {
+            context.log_entry.add_subject(&snapshot.offer.root);
         }
         context.log_entry.record_success()?;
+        context.log_entry.begin(&home, Action::HOLDER_ADD)?;
+        context.log_entry.add_holder(&address);
         add_holder(context, &home, &mut found, &mut holder, &owner, &damaged)?;
         let count = listed.len();
         let is_lost = |root: &Cid| listed.iter().all(|(other, _)| other != root);
@@ -245,13 +252,19 @@ impl Args {
 
 /// Fetches and lists all readable snapshots. Returns those whose copies are damaged.
 fn fetch_all(context: &Context, found: &mut Found, store: &Store) -> Result<Vec<Cid>, CliError> {
-    let mut damaged: Vec<Cid> = found.survey.damaged.iter().map(|(root, _)| *root).collect();
+    let mut damaged: Vec<Cid> = found
+        .survey
+        .damaged
+        .iter()
+        .map(|(offer, _)| offer.root)
+        .collect();
     let (mut complete, progress) = (Vec::new(), &context.progress);
     for snapshot in &found.survey.readable {
         let root = snapshot.offer.root;
         let bar = ProgressBar::start(&context.ui, "fetching", progress);
         let fetched = found.source.fetch(&root, &Scope::Whole, store, progress);
         drop(bar);
+        list::report_skipped(context, &mut found.source)?;
         let problem = match fetched {
             Err(error) if is_damage(&error) => Some(error.to_string()),
             Err(error) => return Err(error.into()),
@@ -276,7 +289,7 @@ fn fetch_all(context: &Context, found: &mut Found, store: &Store) -> Result<Vec<
     Ok(damaged)
 }
 
-/// Adds the holder to the home, with the records of its copies.
+/// Adds the holder to the home, with the records of its copies, and ends the log entry about that.
 fn add_holder(
     context: &Context,
     home: &Home,
@@ -285,17 +298,16 @@ fn add_holder(
     owner: &str,
     damaged: &[Cid],
 ) -> Result<(), CliError> {
-    context.log_entry.begin(home, Action::HOLDER_ADD)?;
-    context.log_entry.add_holder(&holder.address.in_log());
     match &mut found.source {
         Source::Packs(finder) => finder.adopt(home.path(), holder, owner)?,
         Source::Peer(_) => holder.save(home.path())?,
     }
+    list::report_skipped(context, &mut found.source)?;
     Records::update(home.path(), &holder.name, |records| {
         if matches!(found.source, Source::Peer(_)) {
             let offers = found.survey.readable.iter().map(|one| &one.offer);
             for offer in offers.filter(|offer| !damaged.contains(&offer.root)) {
-                records.want(&offer.root).since = Some(offer.since);
+                records.want(&offer.root).since = offer.since;
             }
         }
         for root in damaged {

@@ -19,8 +19,11 @@ use store::Store;
 
 use super::{Args, Found, OTHER_HOLDER, list};
 use crate::{
-    commands::options::parse_targets, context::Context, errors::CliError, input::SnapshotRef,
-    output::ProgressBar,
+    commands::options::parse_targets,
+    context::Context,
+    errors::CliError,
+    input::SnapshotRef,
+    output::{Printable, ProgressBar},
 };
 
 const NAME_A_CID: &str =
@@ -46,10 +49,12 @@ impl Args {
         let (store, _) = Store::open_salvaging(&cache, "recover", &context.wait_limit())?;
         let mut restore = || -> Result<(), CliError> {
             let bar = ProgressBar::start(&context.ui, "fetching", &context.progress);
-            match found
+            let fetched = found
                 .source
-                .fetch(&root, &Scope::Whole, &store, &context.progress)
-            {
+                .fetch(&root, &Scope::Whole, &store, &context.progress);
+            drop(bar);
+            list::report_skipped(context, &mut found.source)?;
+            match fetched {
                 Err(error) if is_damage(&error) && self.restore.skip_damaged => {}
                 Err(error) if is_damage(&error) => {
                     return Err(CliError::from(error).with_hint(format!(
@@ -58,7 +63,6 @@ impl Args {
                 }
                 fetched => drop(fetched?),
             }
-            drop(bar);
             context.progress.reset();
             let blocks = Blocks::Store(&store);
             let open = || Ok(open::open(&blocks, &root, &found.identities, None)?);
@@ -101,18 +105,48 @@ impl Args {
         if is_cid {
             return Ok(chosen);
         }
-        let doubt = if readable.iter().any(|one| is_future(one.created)) {
-            "a snapshot is dated in the future"
-        } else if !found.survey.damaged.is_empty() {
-            "the time of a damaged one is unknown"
-        } else {
-            found.owner()?;
-            return Ok(chosen);
-        };
-        Err(
-            CliError::failed(format!("cannot tell which snapshot is the latest: {doubt}"))
-                .with_hint(NAME_A_CID),
-        )
+        if let Some((doubt, hint)) = self.doubt(found, chosen) {
+            let error = format!("cannot tell which snapshot is the latest: {doubt}");
+            return Err(CliError::failed(error).with_hint(hint));
+        }
+        found.owner()?;
+        Ok(chosen)
+    }
+
+    /// Returns the reason why the holder may have a newer snapshot than the chosen one, and a hint.
+    fn doubt(&self, found: &Found, chosen: &Readable) -> Option<(String, String)> {
+        let Found { survey, source, .. } = found;
+        if survey.readable.iter().any(|one| is_future(one.created)) {
+            return Some((
+                "a snapshot is dated in the future".to_owned(),
+                NAME_A_CID.to_owned(),
+            ));
+        }
+        let root = chosen.offer.root;
+        let hint = format!("{NAME_A_CID}; among the readable ones, the choice would be {root}");
+        let mut damaged = survey.damaged.iter().map(|(offer, _)| offer);
+        if let Some(offer) = damaged.find(|offer| !offer.has_arrived_before(chosen.time())) {
+            let doubt = match offer.since {
+                Some(_) => format!("the time of a damaged one, {}, is unknown", offer.root),
+                None => format!(
+                    "the record snapshots/{}.json cannot be read, and may be newer",
+                    offer.root
+                ),
+            };
+            return Some((doubt, hint));
+        }
+        let mut unlisted = source.unlisted_owners().iter();
+        let owner = unlisted.find(|owner| self.node.as_ref().is_none_or(|node| node == *owner))?;
+        Some((
+            format!(
+                "the records in the folder {} cannot be listed",
+                Printable(owner)
+            ),
+            format!(
+                "if that is the folder of somebody else, pass `--node {}`; or {hint}",
+                Printable(&chosen.offer.owner)
+            ),
+        ))
     }
 
     /// Creates the directory for the blocks of a snapshot. Its name lets the next run find it, also with another holder.
