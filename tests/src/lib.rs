@@ -29,6 +29,7 @@ pub mod python;
 pub mod relay;
 pub mod running;
 pub mod s3;
+pub mod s3_proxy;
 pub mod tlog;
 pub mod web;
 pub mod wire;

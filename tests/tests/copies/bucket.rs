@@ -44,7 +44,7 @@ fn with_bucket(address: &str, more: &[&str]) -> Sandbox {
 }
 
 /// Returns the key and the id of each version in a bucket.
-fn versions(bucket: &str) -> Vec<(String, String)> {
+pub(super) fn versions(bucket: &str) -> Vec<(String, String)> {
     let (_, body) = SERVER.request("GET", &format!("/{bucket}?versions="), &[], b"");
     let body = String::from_utf8(body).expect("XML");
     let version = |text: &str| (element(text, "Key"), element(text, "VersionId"));

@@ -4,6 +4,7 @@ mod automatic;
 mod bucket;
 mod cuts;
 mod directory;
+mod providers;
 
 use std::fs;
 
