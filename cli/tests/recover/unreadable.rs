@@ -104,7 +104,7 @@ fn release_keeps_the_packs_that_an_unreadable_record_may_name() {
     let sandbox = owner(&["disk"]);
     let roots = ["1", "2"].map(|note| export(&sandbox, note, &[], &["disk"]));
     sandbox.ok(&["copy", "remove", "disk"]);
-    sandbox.ok(&["forget", &roots[1], "--yes"]);
+    sandbox.ok(&["forget", &roots[1], "--all", "--yes"]);
     truncate(&record(&sandbox, &roots[1]), 10);
     let added = sandbox.run(&["copy", "add", "disk", "./disk"]).succeeded();
     assert!(added.stderr.contains(&roots[1]), "{added:#?}");
