@@ -9,12 +9,13 @@ use crate::{AuditError, attachments, envelope};
 const PAYLOAD_TYPE: &str = "application/vnd.souverain.statement+json";
 
 /// Names of the questions. The catalogue has their texts.
-pub const QUESTIONS: [&str; 6] = [
+pub const QUESTIONS: [&str; 7] = [
     "ownership",
     "law",
     "staff",
     "contracts",
     "switching",
+    "network",
     "records",
 ];
 

@@ -7,7 +7,7 @@ use crate::{Finding, Status, evidence::Evidence, text::message};
 
 pub(super) const CHECK: Check = Check {
     id: "portability-completeness",
-    criteria: &["gdpr-20", "data-act-retrieval", "secnumcloud-19.4"],
+    criteria: &["gdpr-20", "data-act-retrieval", "secnumcloud-19.1"],
     run,
 };
 

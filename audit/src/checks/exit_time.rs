@@ -13,9 +13,10 @@ pub(super) const CHECK: Check = Check {
     id: "portability-exit-time",
     criteria: &[
         "data-act-transition",
+        "data-act-extension",
         "data-act-charges",
         "csf-sov-4",
-        "secnumcloud-19.4",
+        "secnumcloud-19.1",
     ],
     run,
 };

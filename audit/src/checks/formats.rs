@@ -17,7 +17,7 @@ pub(super) const CHECK: Check = Check {
         "gdpr-20",
         "data-act-retrieval",
         "csf-sov-6",
-        "secnumcloud-19.4",
+        "secnumcloud-19.1",
     ],
     run,
 };

@@ -57,6 +57,7 @@ pub(crate) const CHECKS: &[Check] = &[
     statements::STAFF,
     statements::CONTRACTS,
     statements::SWITCHING,
+    statements::NETWORK,
     statements::RECORDS,
 ];
 

@@ -5,7 +5,7 @@ use crate::{Finding, Status, evidence::Evidence, text::message};
 
 pub(super) const CHECK: Check = Check {
     id: "portability-recover",
-    criteria: &["data-act-retrieval", "csf-sov-6", "secnumcloud-19.4"],
+    criteria: &["data-act-retrieval", "csf-sov-6", "secnumcloud-19.1"],
     run,
 };
 

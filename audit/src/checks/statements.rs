@@ -22,8 +22,9 @@ questions! {
     OWNERSHIP = "ownership": ["gdpr-44", "csf-sov-3"];
     LAW = "law": ["gdpr-44", "secnumcloud-19.2"];
     STAFF = "staff": ["csf-sov-4", "secnumcloud-19.2"];
-    CONTRACTS = "contracts": ["data-act-notice", "data-act-transition", "data-act-retrieval", "secnumcloud-19.4"];
+    CONTRACTS = "contracts": ["data-act-notice", "data-act-transition", "data-act-extension", "data-act-retrieval", "secnumcloud-19.1", "secnumcloud-19.4"];
     SWITCHING = "switching": ["data-act-charges"];
+    NETWORK = "network": ["nis2-4.2"];
     RECORDS = "records": ["gdpr-5", "gdpr-30"];
 }
 

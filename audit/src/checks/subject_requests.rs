@@ -11,7 +11,7 @@ use crate::{
 
 pub(super) const CHECK: Check = Check {
     id: "subjects-requests",
-    criteria: &["gdpr-15", "gdpr-17", "gdpr-20"],
+    criteria: &["gdpr-12", "gdpr-15", "gdpr-17", "gdpr-20"],
     run,
 };
 
