@@ -77,6 +77,8 @@ fn unit_is_hardened_and_edits_are_kept() {
     let install = "serve install --unit souverain.service";
     host.cli(install);
     host.cli(&format!("{install} --jobs 2"));
+    // PostgreSQL would lose its shared memory if it runs as the same user.
+    assert!(!host.shell("cat souverain.service").contains("RemoveIPC"));
     // The tests can run as root, which costs points.
     host.shell("sed -i 's/^User=.*/User=1000/' souverain.service; systemd-analyze security --offline=true --threshold=19 ./souverain.service");
     host.run(install).failed(1, "was edited");
