@@ -1,5 +1,6 @@
 //! Turns problems into incidents. Each incident causes one alert when it begins, and one when it ends.
 
+mod mail;
 pub(crate) mod outbox;
 pub(crate) mod transport;
 mod webhook;

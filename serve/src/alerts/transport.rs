@@ -10,11 +10,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use lettre::{
-    Message, SmtpTransport, Transport as _,
-    message::{MessageBuilder, header::ContentType},
-    transport::smtp::authentication::Credentials,
-};
+use lettre::{Transport as _, message::header::ContentType};
 use rustix::process::{Pid, Signal, kill_process_group};
 use secrecy::ExposeSecret;
 use serde_json::json;
@@ -22,6 +18,7 @@ use snapshot::keys::secret_file;
 
 use super::{
     Incident,
+    mail::{envelope, hello_name, mailer},
     webhook::{self, Webhook},
 };
 use crate::config::Transport;
@@ -116,46 +113,22 @@ pub(super) fn send(transport: &Transport, id: &str, incident: &Incident) -> Resu
                     let message = envelope(from, to)?
                         .subject(format!("[Souverain] {}", incident.title()))
                         .message_id(Some(format!("<{id}@souverain>")));
-                    mailer(url, user.as_deref(), password_file.as_deref())?.send(
-                        &message
-                            .header(ContentType::TEXT_PLAIN)
-                            .body(incident.text())?,
-                    )?;
+                    let mailer = mailer(url, user.as_deref(), password_file.as_deref())?;
+                    mailer
+                        .hello_name(hello_name(url)?)
+                        .timeout(Some(TIMEOUT))
+                        .build()
+                        .send(
+                            &message
+                                .header(ContentType::TEXT_PLAIN)
+                                .body(incident.text())?,
+                        )?;
                     Ok(())
                 }
                 Transport::Command { run } => execute(run, &event),
             }
         };
     sent().map_err(|error| describe(&*error))
-}
-
-fn envelope(from: &str, to: &[String]) -> Result<MessageBuilder> {
-    to.iter()
-        .try_fold(Message::builder().from(from.parse()?), |message, to| {
-            Ok(message.to(to.parse()?))
-        })
-}
-
-fn mailer(url: &str, user: Option<&str>, password_file: Option<&Path>) -> Result<SmtpTransport> {
-    if url.contains('@') {
-        return Err("the URL cannot contain a login: use `user` and `password-file`".into());
-    }
-    let mailer = SmtpTransport::from_url(url)?.timeout(Some(TIMEOUT));
-    match (user, password_file) {
-        (None, None) => Ok(mailer.build()),
-        (Some(user), Some(file)) if url.starts_with("smtps:") || url.ends_with("?tls=required") => {
-            Ok(mailer
-                .credentials(Credentials::new(
-                    user.to_owned(),
-                    secret_file::read(file)?.expose_secret().to_owned(),
-                ))
-                .build())
-        }
-        _ => Err(
-            "a login needs `user`, `password-file`, and a URL with `smtps://` or `?tls=required`"
-                .into(),
-        ),
-    }
 }
 
 /// Runs a program with one line as its standard input.

@@ -7,6 +7,7 @@ mod copies;
 mod databases;
 mod faults;
 mod jobs;
+mod mail;
 mod operation;
 mod variables;
 
