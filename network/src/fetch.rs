@@ -1,6 +1,6 @@
 //! Fetches blocks from trustless gateways over HTTP, and verifies them.
 
-use std::{error::Error, fmt, str::FromStr, time::Duration};
+use std::{error::Error, fmt, str::FromStr, sync::Arc, time::Duration};
 
 use cid::Cid;
 use protocol::{
@@ -9,19 +9,21 @@ use protocol::{
 };
 use reqwest::{
     Response, StatusCode, Url,
-    header::{ACCEPT, RETRY_AFTER},
-    redirect::Policy,
+    header::{ACCEPT, LOCATION, RETRY_AFTER},
 };
 use serde::{Deserialize, Serialize};
 
-use crate::web;
+use crate::{
+    redirects::{Reach, Redirects},
+    web,
+};
 
 /// Timeout without any received data.
 const STALL_TIMEOUT: Duration = Duration::from_secs(15);
 /// Timeout for a whole block.
 const BLOCK_TIMEOUT: Duration = Duration::from_secs(120);
-/// Maximum number of redirects, which must stay within the origin.
-const REDIRECTS_MAX: usize = 4;
+/// Maximum number of redirects for one block.
+const REDIRECTS_MAX: usize = 8;
 /// Default delay before a retry if a busy gateway names none.
 const RETRY_DELAY_DEFAULT: Duration = Duration::from_secs(1);
 /// Maximum delay that a gateway can ask for.
@@ -114,33 +116,34 @@ pub enum FetchError {
     Refused(&'static str),
 }
 
-#[derive(Debug, thiserror::Error)]
-#[error("redirect to another server")]
-struct CrossOriginRedirect;
-
 /// HTTP client for gateways.
 #[derive(Debug)]
-pub struct Client(reqwest::Client);
+pub struct Client {
+    direct: reqwest::Client,
+    /// Clients for redirects to other servers. They keep no connections, because each block can have a host of its own.
+    any: reqwest::Client,
+    public: reqwest::Client,
+    redirects: Redirects,
+}
 
 impl Client {
     /// Returns a client that keeps up to `connections` idle connections per gateway.
-    pub(super) fn new(connections: usize) -> Result<Self, reqwest::Error> {
-        let policy = Policy::custom(|attempt| {
-            let origin = attempt.previous().first().map(Url::origin);
-            if attempt.previous().len() > REDIRECTS_MAX || origin != Some(attempt.url().origin()) {
-                return attempt.error(CrossOriginRedirect);
-            }
-            attempt.follow()
-        });
-        let client = web::client()
-            .referer(false)
-            .redirect(policy)
-            .read_timeout(STALL_TIMEOUT)
-            .pool_max_idle_per_host(connections)
-            .http2_initial_stream_window_size(HTTP2_STREAM_WINDOW)
-            .http2_initial_connection_window_size(HTTP2_CONNECTION_WINDOW)
-            .build()?;
-        Ok(Self(client))
+    pub(super) fn new(connections: usize, redirects: Redirects) -> Result<Self, reqwest::Error> {
+        let client = |reach: Reach, connections| {
+            web::client()
+                .dns_resolver(Arc::new(reach))
+                .read_timeout(STALL_TIMEOUT)
+                .pool_max_idle_per_host(connections)
+                .http2_initial_stream_window_size(HTTP2_STREAM_WINDOW)
+                .http2_initial_connection_window_size(HTTP2_CONNECTION_WINDOW)
+                .build()
+        };
+        Ok(Self {
+            direct: client(Reach::Any, connections)?,
+            any: client(Reach::Any, 0)?,
+            public: client(Reach::Public, 0)?,
+            redirects,
+        })
     }
 
     /// Fetches and verifies a block.
@@ -154,9 +157,8 @@ impl Client {
     }
 
     async fn get(&self, from: &GatewayUrl, cid: &Cid) -> Result<Vec<u8>, FetchError> {
-        let url = format!("{from}/ipfs/{cid}?format=raw");
-        let response = self.0.get(url).header(ACCEPT, MEDIA_RAW).send().await;
-        let mut response = response.map_err(failed)?;
+        let url = Url::parse(&format!("{from}/ipfs/{cid}?format=raw"));
+        let mut response = self.follow(url.expect("a gateway has a base URL")).await?;
         check_status(&response)?;
         let mut bytes = Vec::new();
         while let Some(chunk) = response.chunk().await.map_err(failed)? {
@@ -167,6 +169,33 @@ impl Client {
         }
         Ok(bytes)
     }
+
+    /// Returns the first response that is no redirect. No request carries anything from the one before it.
+    async fn follow(&self, mut url: Url) -> Result<Response, FetchError> {
+        let mut client = &self.direct;
+        for _ in 0..=REDIRECTS_MAX {
+            let request = client.get(url.clone()).header(ACCEPT, MEDIA_RAW);
+            let response = request.send().await.map_err(failed)?;
+            let Some(next) = redirect_target(&response) else {
+                return Ok(response);
+            };
+            let server = response.remote_addr().map(|address| address.ip());
+            let reach = self.redirects.check(&url, server, &next);
+            client = match reach.map_err(FetchError::Refused)? {
+                _ if next.origin() == url.origin() => client,
+                Reach::Any => &self.any,
+                Reach::Public => &self.public,
+            };
+            url = next;
+        }
+        Err(FetchError::Refused("too many redirects"))
+    }
+}
+
+fn redirect_target(response: &Response) -> Option<Url> {
+    let location = response.headers().get(LOCATION)?.to_str().ok()?;
+    let is_redirect = matches!(response.status().as_u16(), 301..=303 | 307 | 308);
+    response.url().join(location).ok().filter(|_| is_redirect)
 }
 
 /// Converts the status of a response to an error.
@@ -196,9 +225,6 @@ fn check_status(response: &Response) -> Result<(), FetchError> {
 
 fn failed(error: reqwest::Error) -> FetchError {
     let error = error.without_url();
-    if error.is_redirect() {
-        return FetchError::Refused("redirect to another server");
-    }
     let first: &dyn Error = &error;
     let chain = std::iter::successors(Some(first), |&error| error.source());
     let texts: Vec<String> = chain.take(CAUSES_MAX).map(ToString::to_string).collect();

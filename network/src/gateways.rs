@@ -15,6 +15,7 @@ use tokio::{runtime, task::JoinSet};
 use crate::{
     fetch::{Client, FetchError, Fetched, GatewayUrl},
     node::{Budget, Inbox, SessionEvent},
+    redirects::Redirects,
 };
 use protocol::bitswap::Wanted;
 
@@ -114,6 +115,7 @@ impl Gateways {
     /// Prepares the gateways. Results are put into `inbox`.
     pub fn new(
         urls: &[GatewayUrl],
+        redirects: Redirects,
         threads: &runtime::Handle,
         inbox: Arc<Inbox>,
         download: Budget,
@@ -135,7 +137,7 @@ impl Gateways {
             return Err(GatewaysError::TooMany);
         }
         Ok(Self {
-            client: Arc::new(Client::new(WINDOW).map_err(GatewaysError::Client)?),
+            client: Arc::new(Client::new(WINDOW, redirects).map_err(GatewaysError::Client)?),
             threads: threads.clone(),
             inbox,
             download,

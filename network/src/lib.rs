@@ -7,6 +7,7 @@ pub mod gateways;
 pub mod links;
 pub mod logs;
 pub mod node;
+pub mod redirects;
 pub mod shared_blocks;
 pub mod sharing;
 pub mod web;

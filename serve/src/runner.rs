@@ -8,6 +8,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use network::fetch::GatewayUrl;
 use protocol::log::entry::Outcome;
 use snapshot::home::Home;
 
@@ -135,17 +136,19 @@ fn start(service: &Service, job: &Job) -> Result<()> {
             "start the job again with another token",
         ));
     }
-    let is_confined = jobs::authorize(
-        service,
-        &tenant,
-        &job.request,
-        token.is_some_and(|token| token.is_operator()),
-    )?;
-    let (process, mut command, arguments) = (
+    let is_operator = token.is_some_and(|token| token.is_operator());
+    let is_confined = jobs::authorize(service, &tenant, &job.request, is_operator)?;
+    let (process, mut command, mut arguments) = (
         job.process(service),
         service.command(&tenant),
         job.request.arguments(&tenant),
     );
+    if !is_operator && matches!(job.request, JobRequest::Pull { .. }) {
+        // The gateways of the job are among these, so the list is empty only if it has none.
+        let urls = tenant.settings.urls.iter();
+        let gateways = urls.filter_map(|url| url.parse::<GatewayUrl>().ok());
+        arguments.splice(1..1, gateways.map(|url| format!("--redirect-within={url}")));
+    }
     command.args(job.token.iter().map(|id| format!("--actor={id}")));
     process.prepare()?;
     tracing::info!(

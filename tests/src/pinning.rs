@@ -37,6 +37,7 @@ struct State {
     /// HTTP error statuses for the next calls, the last one first.
     errors: Vec<u16>,
     calls: Vec<String>,
+    delegates: Vec<String>,
 }
 
 /// A running service. Dropping it stops the service.
@@ -53,6 +54,7 @@ impl FakeService {
     pub fn start(token: &'static str, next_statuses: &[&'static str]) -> Self {
         let state = Arc::new(Mutex::new(State {
             next_statuses: next_statuses.to_vec(),
+            delegates: vec![format!("{}/p2p/{DELEGATE}", loopback::closed_multiaddr())],
             ..State::default()
         }));
         let server = HttpServer::start({
@@ -97,6 +99,11 @@ impl FakeService {
         self.state().next_statuses = next_statuses.to_vec();
     }
 
+    /// Replaces the addresses of the nodes that the service names.
+    pub fn set_delegates(&self, delegates: Vec<String>) {
+        self.state().delegates = delegates;
+    }
+
     /// Adds a request from another client.
     pub fn add(&self, cid: &str, name: &str, status: &str) {
         let pin = json!({ "cid": cid, "name": name });
@@ -130,10 +137,10 @@ fn failure(status: u16, reason: &str) -> Response<Body> {
     reply(status, body(text.to_string()))
 }
 
-fn status(asked: &StoredRequest) -> Value {
+fn status(state: &State, asked: &StoredRequest) -> Value {
     json!({
         "requestid": asked.id, "status": asked.status, "created": asked.created, "pin": asked.pin,
-        "delegates": [format!("{}/p2p/{DELEGATE}", loopback::closed_multiaddr())],
+        "delegates": state.delegates,
         "info": { "status_details": format!("it is {}", asked.status) },
     })
 }
@@ -183,13 +190,13 @@ fn answer(state: &mut State, token: &str, request: &Request<Bytes>) -> Response<
             if let Some(Some(index)) = replaced {
                 state.asked.remove(index);
             }
-            reply(202, body(status(&asked).to_string()))
+            reply(202, body(status(state, &asked).to_string()))
         }
         (&Method::GET, Some(Some(index))) => {
             if !state.next_statuses.is_empty() {
                 state.asked[index].status = state.next_statuses.remove(0).to_owned();
             }
-            reply(200, body(status(&state.asked[index]).to_string()))
+            reply(200, body(status(state, &state.asked[index]).to_string()))
         }
         (&Method::DELETE, Some(Some(index))) => {
             state.asked.remove(index);
@@ -226,7 +233,10 @@ fn results(state: &State, query: &str) -> Response<Body> {
         .map_or(10, |limit| limit.parse().expect("a number"));
     assert!((1..=1000).contains(&limit), "{limit}");
     found.truncate(limit);
-    let results: Vec<Value> = found.into_iter().map(status).collect();
+    let results: Vec<Value> = found
+        .into_iter()
+        .map(|asked| status(state, asked))
+        .collect();
     reply(
         200,
         body(json!({ "count": count, "results": results }).to_string()),

@@ -3,6 +3,7 @@
 use std::{fs, os::unix::fs::PermissionsExt};
 
 use hyper::Response;
+use network::node::PeerId;
 use serde_json::{Value, json};
 use souverain_tests::{
     http::{Body, HttpServer, body, endless, reply},
@@ -44,6 +45,26 @@ fn answer(sandbox: &Sandbox, args: &[&str]) -> Value {
         .succeeded()
         .objects();
     objects.last().expect("an object").clone()
+}
+
+/// The agent has no public address, so only its own dial connects it with Kubo.
+#[test]
+fn agent_dials_the_last_of_many_delegates() {
+    let (service, kubo) = (FakeService::start(TOKEN, &[]), Kubo::start());
+    let (sandbox, root) = home(&service.url());
+    let closed = || format!("{}/p2p/{}", loopback::closed_multiaddr(), PeerId::random());
+    let mut delegates: Vec<String> = std::iter::repeat_with(closed).take(150).collect();
+    delegates.extend(["nonsense".to_owned(), kubo.address("/tcp/")]);
+    service.set_delegates(delegates);
+    let _agent = RunningAgent::start(&sandbox, &[]);
+    let peer = kubo.ok(&["id", "--format", "<id>"]);
+    sandbox.ok(&["share", &root, "--with", peer.trim()]);
+    let add = ["pin", "add", &root, "--pin-service", "shelf", "--wait", "0"];
+    let added = sandbox.run(&add).succeeded();
+    assert!(!added.stderr.contains("Warning"), "{added:?}");
+    kubo.ok(&["--timeout", "120s", "pin", "add", &root]);
+    let listed = answer(&sandbox, &["pin", "list", "--pin-service", "shelf"]);
+    assert_eq!(listed["delegates"].as_array().expect("a list").len(), 152);
 }
 
 #[test]

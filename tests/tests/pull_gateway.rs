@@ -229,17 +229,10 @@ fn pulls_the_rest_from_peers_if_a_gateway_fails_and_vice_versa() {
 #[test]
 fn drops_hostile_gateways_and_uses_others() {
     let snapshot = Snapshot::new(4);
-    let asked_elsewhere = Arc::new(AtomicBool::new(false));
-    let there = {
-        let seen = asked_elsewhere.clone();
-        snapshot.gateway(move |_| {
-            seen.store(true, Ordering::SeqCst);
-            false
-        })
-    };
+    let elsewhere = Trap::start();
     type Instead = Box<dyn Fn(&mut ReceivedRequest) -> bool + Send + Sync>;
-    let location = there.url.clone();
-    let bad: [(&str, Instead); 5] = [
+    let location = format!("http://me:pw@{}", elsewhere.address);
+    let bad: [(&str, Instead); 6] = [
         (
             "does not match its CID",
             Box::new(|asked| {
@@ -255,7 +248,14 @@ fn drops_hostile_gateways_and_uses_others() {
             }),
         ),
         (
-            "redirect to another server",
+            "too many redirects",
+            Box::new(|asked| {
+                asked.answer("302 Found", "Location: /again\r\n", b"");
+                true
+            }),
+        ),
+        (
+            "redirect to a URL with a user or a password",
             Box::new(move |asked| {
                 let to = format!("Location: {location}{}\r\n", asked.target);
                 asked.answer("302 Found", &to, b"");
@@ -288,7 +288,51 @@ fn drops_hostile_gateways_and_uses_others() {
         assert_eq!(sent(&got, &honest.url), snapshot.blocks.len() as u64);
         snapshot.assert_in(&target);
     }
-    assert!(!asked_elsewhere.load(Ordering::SeqCst), "it was followed");
+    elsewhere.assert_unused();
+}
+
+#[test]
+fn follows_a_redirect_to_another_server_except_in_a_drill() {
+    let snapshot = Snapshot::new(1);
+    let there = snapshot.gateway(|_| false);
+    let location = there.url.clone();
+    let front = snapshot.gateway(move |asked| {
+        let to = format!("Location: {location}{}\r\n", asked.target);
+        asked.answer("307 Temporary Redirect", &to, b"");
+        true
+    });
+    let drill = [
+        "drill",
+        &snapshot.root,
+        "--block",
+        "home",
+        "--from",
+        &front.url,
+    ];
+    let identity = ["--identity", "home/identity.txt"];
+    let drilled = snapshot.home.run(&[&drill[..], &identity].concat());
+    assert!(drilled.code != Some(0) && front.count() > 0, "{drilled:?}");
+    assert_eq!(there.count(), 0);
+
+    let target = Sandbox::new();
+    let got = report(pull(&target, &snapshot.root, &["--gateway", &front.url]));
+    assert_eq!(sent(&got, &front.url), snapshot.blocks.len() as u64);
+    snapshot.assert_in(&target);
+}
+
+/// At `localhost`, Kubo redirects each block to `CID.ipfs.localhost`.
+#[test]
+fn follows_kubo_to_its_subdomains() {
+    let snapshot = Snapshot::new(1);
+    let kubo = Kubo::configured(&[("Addresses.Gateway", r#""/ip4/127.0.0.1/tcp/0""#)]);
+    let car = snapshot.home.path("all.car");
+    kubo.ok(&["dag", "import", car.to_str().expect("UTF-8")]);
+    let url = kubo.gateway().replace("127.0.0.1", "localhost");
+    let first = curl(&format!("{url}/ipfs/{}?format=raw", snapshot.root), &[]);
+    assert!(first.header("location").contains(".ipfs.localhost"));
+    let target = Sandbox::new();
+    let _ = pull(&target, &snapshot.root, &["--gateway", &url]).succeeded();
+    snapshot.assert_in(&target);
 }
 
 #[test]

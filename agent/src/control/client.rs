@@ -115,6 +115,7 @@ impl Client {
             scope: scope.clone(),
             peers: wanted.peers.clone(),
             gateways: wanted.gateways.clone(),
+            redirects: wanted.redirects.clone(),
             created: created.to_owned(),
         })?;
         loop {
@@ -154,6 +155,13 @@ impl Client {
             }
         }
         Err(ControlError::Interrupted)
+    }
+
+    /// Tells the agent to connect to peers. Does not wait for the connections.
+    pub(crate) fn dial(mut self, addresses: &[Multiaddr]) -> Result<(), ControlError> {
+        let addresses = addresses.to_vec();
+        self.ask(&Request::Dial { addresses })?;
+        self.done(LINE_TIMEOUT)
     }
 
     /// Tells the agent to let a peer fetch a snapshot for some time.

@@ -4,6 +4,7 @@ use cid::Cid;
 use network::{
     fetch::GatewayUrl,
     node::{Multiaddr, PeerId, Status},
+    redirects::Redirects,
 };
 use serde::{Deserialize, Serialize};
 
@@ -32,9 +33,14 @@ pub(crate) enum Request {
         /// Addresses of peers, which end with the peer id.
         peers: Vec<Multiaddr>,
         gateways: Vec<GatewayUrl>,
+        /// An agent of an earlier release refuses this field, and follows no redirect to another server.
+        #[serde(default, skip_serializing_if = "Redirects::is_anywhere")]
+        redirects: Redirects,
         /// Time for the list of snapshots.
         created: String,
     },
+    /// Begin to connect to peers, whose addresses end with their ids.
+    Dial { addresses: Vec<Multiaddr> },
     /// Send a request to a peer that holds copies.
     AskHolder {
         #[serde(with = "text")]
@@ -124,6 +130,7 @@ mod tests {
             scope: Scope::Objects(vec![protocol::block::raw_cid(&[7; 32])]),
             peers: vec!["/ip4/127.0.0.1/tcp/1".parse().expect("an address")],
             gateways: vec!["http://127.0.0.1:1".parse().expect("a URL")],
+            redirects: Redirects::SameServer,
             created: "2026-01-02T03:04:05Z".to_owned(),
         };
         let text = serde_json::to_string(&pull).expect("it serializes");

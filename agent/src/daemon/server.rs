@@ -18,6 +18,7 @@ use cid::Cid;
 use network::{
     fetch::GatewayUrl,
     node::{self, Handle, Multiaddr, PeerId},
+    redirects::Redirects,
     shared_blocks::{Loan, SharedBlocks},
 };
 use snapshot::{blocks::arrivals::Arrivals, progress::Progress};
@@ -128,6 +129,7 @@ struct Wanted {
     scope: Scope,
     peers: Vec<Multiaddr>,
     gateways: Vec<GatewayUrl>,
+    redirects: Redirects,
     created: String,
 }
 
@@ -165,6 +167,7 @@ async fn answer(mut call: Call, service: &Service) -> io::Result<()> {
             scope,
             peers,
             gateways,
+            redirects,
             created,
         }) => {
             let wanted = Wanted {
@@ -172,6 +175,7 @@ async fn answer(mut call: Call, service: &Service) -> io::Result<()> {
                 scope,
                 peers,
                 gateways,
+                redirects,
                 created,
             };
             service
@@ -187,6 +191,10 @@ async fn answer(mut call: Call, service: &Service) -> io::Result<()> {
             service
                 .ask_holder(peer, &addresses, &request, write)
                 .await?
+        }
+        Ok(Request::Dial { addresses }) => {
+            tokio::spawn(service.node.clone().dial_all(addresses));
+            Reply::Done
         }
         Ok(Request::Lend { root, to }) => service.lend(root, to).await,
         Err(error) => Reply::failed(&error, FailureKind::Other),
@@ -300,6 +308,7 @@ impl Service {
                 node: Some(&node),
                 peers: named,
                 gateways: &wanted.gateways,
+                redirects: wanted.redirects.clone(),
                 download: node.download().clone(),
                 threads: &runtime::Handle::current(),
             };

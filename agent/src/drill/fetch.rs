@@ -4,7 +4,10 @@ use std::path::Path;
 
 use cid::Cid;
 use libp2p_identity::Keypair;
-use network::node::{Dht, Listen, NodeOptions};
+use network::{
+    node::{Dht, Listen, NodeOptions},
+    redirects::Redirects,
+};
 use protocol::block::Block;
 use snapshot::{
     blocks::{Blocks, BlocksError, CarFile, arrivals::Arrivals, folder::SnapshotFolder},
@@ -35,6 +38,8 @@ pub(super) fn fetch(
         root,
         peers: Vec::new(),
         gateways: Vec::new(),
+        // Another server could be a holder that the drill blocks.
+        redirects: Redirects::SameServer,
     };
     let mut failure = DrillError::NoHolder;
     let store = Store::open(directory, "drill")?;

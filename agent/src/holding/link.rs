@@ -245,6 +245,7 @@ impl Remote {
             node: Some(node),
             peers: addresses.map(|address| (self.peer, address)).collect(),
             gateways: &[],
+            redirects: Default::default(),
             download: node.download().clone(),
             threads,
         };

@@ -239,6 +239,7 @@ impl<'a> PeerHolder<'a> {
             root,
             peers: self.remote.addresses.clone(),
             gateways: Vec::new(),
+            redirects: Default::default(),
         };
         // The agent can write only after this commit.
         into.commit()?;

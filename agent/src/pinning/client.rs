@@ -1,7 +1,7 @@
 //! Client of a pinning service: creates, checks and removes requests.
 
 use std::{
-    path::Path,
+    path::{Path, PathBuf},
     sync::{Arc, atomic::AtomicBool},
     time::{Duration, Instant},
 };
@@ -16,15 +16,15 @@ use snapshot::keys::secret_file;
 use tokio::runtime::{Builder, Runtime};
 
 use super::{
-    PinRequest, PinStatus, PinningError, Service, ServiceName, pin_name,
+    PinRequest, PinStatus, PinningError, Service, ServiceName, delegates, pin_name,
     schema::{Failure, Pin, RESULTS_MAX, UnverifiedResults, UnverifiedStatus},
     services,
 };
 
 /// Timeout for a response.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
-/// Maximum size of a response in bytes: a thousand results of 4 KiB.
-const ANSWER_SIZE_MAX: usize = 4 << 20;
+/// Maximum size of a response in bytes: a thousand results of 16 KiB, with a hundred delegates each.
+const ANSWER_SIZE_MAX: usize = 16 << 20;
 /// Maximum number of pages in a list.
 const PAGES_MAX: usize = 100;
 /// Delay before the first status check. It doubles with each further check.
@@ -36,6 +36,7 @@ const POLL_INTERVAL_MAX: Duration = Duration::from_secs(30);
 #[derive(Debug)]
 pub struct PinningService {
     service: Service,
+    home: PathBuf,
     token: SecretString,
     client: Client,
     runtime: Runtime,
@@ -80,6 +81,7 @@ impl PinningService {
         let client = web::client().timeout(RESPONSE_TIMEOUT).build();
         Ok(Self {
             service,
+            home: home.to_owned(),
             token,
             client: client.map_err(|error| PinningError::Client(Box::new(error)))?,
             runtime: runtime.map_err(|error| PinningError::Client(Box::new(error)))?,
@@ -95,19 +97,15 @@ impl PinningService {
         Ok(())
     }
 
-    /// Requests a pin for a snapshot, unless this home has already requested it, and waits up to `wait` for
-    /// its completion. If `wait` is zero, returns when the service has accepted the request. Replaces a
-    /// failed request.
+    /// Requests a pin for a snapshot, unless this home has already requested it. Replaces a failed request.
     ///
     /// # Errors
-    /// The service refuses, fails, or does not finish in time. In the last case, the request remains and a
-    /// second run continues with it.
-    pub fn pin(
+    /// The service refuses or fails.
+    pub fn request_pin(
         &self,
         root: &Cid,
         home: &PeerId,
         origins: &[String],
-        wait: Duration,
     ) -> Result<PinRequest, PinningError> {
         let earlier = self.requests(home, Some(root))?;
         let stands = |request: &&PinRequest| request.status != PinStatus::Failed;
@@ -116,11 +114,15 @@ impl PinningService {
             (None, failed) => self.post(root, home, origins, failed)?,
         };
         tracing::debug!(service = %self.service.name, id = %request.id, status = %request.status, "requested a pin");
-        self.wait(root, request, wait)
+        Ok(request)
     }
 
-    /// Waits for a request like [`Self::pin`].
-    pub(crate) fn wait(
+    /// Waits up to `wait` for the completion of a request, and lets the running agent dial its delegates. If `wait` is zero,
+    /// only dials.
+    ///
+    /// # Errors
+    /// The service fails, or does not finish in time. In the last case, the request remains and a second run continues with it.
+    pub fn wait(
         &self,
         root: &Cid,
         request: PinRequest,
@@ -247,6 +249,8 @@ impl PinningService {
         let end = Instant::now() + wait;
         let mut pause = POLL_INTERVAL_MIN;
         while matches!(request.status, PinStatus::Queued | PinStatus::Pinning) {
+            // Each time, because idle connections close, and a request can be queued for long.
+            delegates::dial(&self.home, &request);
             let left = end.saturating_duration_since(Instant::now());
             if left.is_zero() {
                 break;

@@ -4,14 +4,18 @@
 //! checked against the OpenAPI schemas and against size limits.
 
 mod client;
+mod delegates;
 mod schema;
 mod services;
 
-use std::{net::IpAddr, time::Duration};
+use std::time::Duration;
 
 use cid::Cid;
 use libp2p::{Multiaddr, PeerId, multiaddr::Protocol};
-use network::{node::Status, web::Cause};
+use network::{
+    node::Status,
+    web::{Cause, is_global},
+};
 use snapshot::keys::secret_file::SecretFileError;
 
 pub use self::{
@@ -124,32 +128,6 @@ fn is_public(address: &Multiaddr) -> bool {
             name != "localhost"
         }
         _ => false,
-    }
-}
-
-/// Returns true if an address is globally reachable.
-fn is_global(ip: IpAddr) -> bool {
-    match ip {
-        IpAddr::V4(ip) => {
-            let [a, b, ..] = ip.octets();
-            let is_shared = a == 100 && (64..128).contains(&b);
-            !(ip.is_private()
-                || ip.is_loopback()
-                || ip.is_link_local()
-                || ip.is_documentation()
-                || ip.is_multicast()
-                || is_shared
-                || a == 0
-                || a >= 240)
-        }
-        IpAddr::V6(ip) => match ip.to_ipv4_mapped() {
-            Some(ip) => is_global(ip.into()),
-            // 2000::/3 contains the allocated addresses, and 2001:db8::/32 is for documentation.
-            None => {
-                let [first, second, ..] = ip.segments();
-                first & 0xe000 == 0x2000 && (first, second) != (0x2001, 0x0db8)
-            }
-        },
     }
 }
 

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 /// Maximum number of results in a response.
 pub(super) const RESULTS_MAX: usize = 1000;
-/// Maximum number of addresses in a list.
+/// Maximum number of origins in a request.
 pub(super) const ADDRESSES_MAX: usize = 20;
 /// Maximum number of characters in the name of a pin.
 const NAME_LEN_MAX: usize = 255;
@@ -131,9 +131,6 @@ impl UnverifiedStatus {
         if !self.pin.name.as_ref().is_none_or(name_fits) {
             return Err(format!("a name is longer than {NAME_LEN_MAX} characters"));
         }
-        if self.delegates.len() > ADDRESSES_MAX {
-            return Err(format!("more than {ADDRESSES_MAX} delegates"));
-        }
         let details = self
             .info
             .as_ref()
@@ -217,7 +214,6 @@ mod tests {
             ("pin", json!([])),
             ("delegates", json!("x")),
             ("delegates", Value::Null),
-            ("delegates", json!(vec!["x"; 21])),
             ("info", json!({ "status_details": 7 })),
             ("info", json!([])),
         ] {

@@ -1,7 +1,7 @@
 //! Parameters of a pull: the snapshot, its sources, and the part to pull.
 
 use cid::Cid;
-pub(super) use network::{fetch::GatewayUrl, node::Multiaddr};
+pub(super) use network::{fetch::GatewayUrl, node::Multiaddr, redirects::Redirects};
 use serde::{Deserialize, Serialize};
 
 /// Snapshot to pull, with its sources.
@@ -12,6 +12,7 @@ pub struct PullRequest {
     pub peers: Vec<Multiaddr>,
     /// Gateways that may have it.
     pub gateways: Vec<GatewayUrl>,
+    pub redirects: Redirects,
 }
 
 /// Part of a snapshot to pull.

@@ -11,6 +11,7 @@ use network::{
     fetch::{Fetched, GatewayUrl},
     gateways::Gateways,
     node::{Budget, Handle, Inbox, Providers, Session, SessionEvent, Stopped},
+    redirects::Redirects,
 };
 use protocol::bitswap::Wanted;
 use tokio::runtime;
@@ -26,6 +27,7 @@ pub(crate) struct NamedSources<'a> {
     pub(crate) node: Option<&'a Handle>,
     pub(crate) peers: Vec<(PeerId, Multiaddr)>,
     pub(crate) gateways: &'a [GatewayUrl],
+    pub(crate) redirects: Redirects,
     /// Download budget that peers and gateways share.
     pub(crate) download: Budget,
     /// Runtime for the requests to gateways.
@@ -63,6 +65,7 @@ impl Sources {
             let download = named.download.clone();
             Some(Gateways::new(
                 urls,
+                named.redirects,
                 named.threads,
                 inbox,
                 download,

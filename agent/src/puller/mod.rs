@@ -9,6 +9,7 @@ use libp2p::{Multiaddr, PeerId};
 use libp2p_identity::Keypair;
 use network::{
     node::{self, Budget, Budgets, Dht, Handle, Listen, NodeOptions},
+    redirects::Redirects,
     shared_blocks::SharedBlocks,
 };
 use snapshot::{blocks::arrivals::Arrivals, clock, home::Home, progress::Progress};
@@ -166,6 +167,7 @@ pub(crate) fn pull_anonymously(
         root,
         peers,
         gateways: Vec::new(),
+        redirects: Redirects::default(),
     };
     // The node needs a store of its own, which stays empty.
     let directory = tempfile::tempdir().map_err(|cause| StartError::Io {
@@ -194,6 +196,7 @@ impl TemporaryNode {
             node: self.node.as_ref().map(|(node, _)| node),
             peers: self.peers.clone(),
             gateways: &wanted.gateways,
+            redirects: wanted.redirects.clone(),
             download: self.download.clone(),
             threads: self.runtime.handle(),
         }

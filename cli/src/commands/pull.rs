@@ -10,6 +10,7 @@ use cid::Cid;
 use network::{
     fetch::GatewayUrl,
     node::{Dht, Listen, Multiaddr, NodeOptions},
+    redirects::Redirects,
 };
 use protocol::{
     bitswap::{Rates, Schedule},
@@ -63,6 +64,9 @@ pub(super) struct PullSources {
     /// Fetch from this trustless gateway, of Souverain or any other IPFS software: https://HOST; can be repeated
     #[arg(long, value_name = "URL")]
     gateway: Vec<GatewayUrl>,
+    /// Follow redirects only to this gateway; `souverain serve` passes the URLs of a tenant
+    #[arg(long, value_name = "URL", hide = true)]
+    redirect_within: Vec<GatewayUrl>,
     /// Use the private network with this key, as in Kubo's swarm.key; not possible with a running agent, which has its own
     #[arg(long, value_name = "FILE")]
     swarm_key: Option<PathBuf>,
@@ -103,6 +107,10 @@ impl PullSources {
             root,
             peers,
             gateways: self.gateway.clone(),
+            redirects: match self.redirect_within.as_slice() {
+                [] => Redirects::Anywhere,
+                gateways => Redirects::Within(gateways.to_vec()),
+            },
         };
         let puller = Puller::start(&home, &options, wanted, &context.wait_limit())?;
         if puller.uses_agent() && self.swarm_key.is_some() {

@@ -92,7 +92,7 @@ impl Handle {
         });
     }
 
-    async fn connect(&self, peer: PeerId, addresses: Vec<Multiaddr>) -> io::Result<()> {
+    pub(super) async fn connect(&self, peer: PeerId, addresses: Vec<Multiaddr>) -> io::Result<()> {
         let (reply, connected) = oneshot::channel();
         let command = Command::Connect {
             peer,

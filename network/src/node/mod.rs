@@ -8,6 +8,7 @@ mod behaviour;
 mod budget;
 mod clock;
 mod cosign_stream;
+mod dial_all;
 mod exchange;
 mod frames;
 mod handshakes;

@@ -7,6 +7,8 @@ use souverain_tests::{
     child,
     loopback::{SocketTrap, Trap},
     program::program,
+    running::RunningAgent,
+    web::ScriptedServer,
 };
 
 use super::{Host, column, succeed, text};
@@ -80,6 +82,43 @@ fn other_tenants_seem_not_to_exist() {
     }
     host.run("tenant add ../c --with-identity")
         .failed(2, "the name is invalid");
+}
+
+#[test]
+fn gateway_redirects_a_tenant_only_to_its_urls() {
+    let host = Host::new(&["a"], "");
+    let root = host.cli("export a");
+    let there = ScriptedServer::start(|asked| {
+        asked.answer("404 Not Found", "", b"");
+        true
+    });
+    let location = format!("Location: {}/x\r\n", there.url);
+    let front = ScriptedServer::start(move |asked| {
+        asked.answer("302 Found", &location, b"");
+        true
+    });
+    host.cli(&format!("tenant set a --url {}", front.url));
+    let token = host.token("a", "admin");
+    let follows = |token: &str| {
+        let before = (front.count(), there.count());
+        let pull = format!("'pull','snapshot':'{root}','gateway':['{}']", front.url);
+        host.ends(&host.start(token, &pull), "failed");
+        assert!(front.count() > before.0);
+        there.count() > before.1
+    };
+    assert!(!follows(&token) && follows(&host.admin));
+    // An agent pulls instead of the job.
+    let _agent = RunningAgent::run(&mut host.sandbox.command(&[
+        "--home",
+        "tenants/a",
+        "agent",
+        "run",
+        "--listen",
+        "/ip4/127.0.0.1/tcp/0",
+    ]));
+    assert!(!follows(&token));
+    host.cli(&format!("tenant set a --url {}", there.url));
+    assert!(follows(&token));
 }
 
 #[test]

@@ -9,7 +9,7 @@ use std::{
 };
 
 use cid::Cid;
-use libp2p::{Multiaddr, PeerId};
+use libp2p::PeerId;
 use network::{node::peer_of, sharing};
 use protocol::log::entry::Action;
 use store::Store;
@@ -64,7 +64,7 @@ impl<'a> ServiceHolder<'a> {
 
     /// Lets the nodes of the service fetch a snapshot.
     fn grant(&self, request: &PinRequest) -> Result<(), CopyError> {
-        let (root, nodes) = (&request.cid, nodes(request));
+        let (root, nodes) = (&request.cid, request.nodes());
         let store = Store::open(self.caller.home.path(), "copy")?;
         let turn = store.keep_turn()?;
         let mut share = sharing::share(&store, root).map_err(failed)?;
@@ -131,8 +131,8 @@ impl Holder for ServiceHolder<'_> {
         self.service.check().map_err(failed)?;
         let own = [
             Some("checks rely on the status that the service reports: its API returns no blocks"),
-            self.origins().is_none_or(|origins| origins.is_empty()).then_some(
-                "the service fetches the blocks itself, but this home has no running agent that the internet can reach",
+            self.origins().is_none().then_some(
+                "the service fetches the blocks itself, but this home has no running agent",
             ),
             self.has_limit.then_some(
                 "--limit has no effect on a pinning service: use `souverain agent run --limit-upload`",
@@ -147,15 +147,12 @@ impl Holder for ServiceHolder<'_> {
             .as_ref()
             .map_or(WAIT_WITHOUT_AGENT, |_| WAIT_WITH_AGENT);
         let origins = origins.unwrap_or_default();
-        let request = self.service.pin(root, &home, &origins, Duration::ZERO);
+        let request = self.service.request_pin(root, &home, &origins);
         let request = request.map_err(failed)?;
-        let waited = match request.status {
-            PinStatus::Pinned => Ok(request),
-            _ => {
-                self.grant(&request)?;
-                self.service.wait(root, request, wait)
-            }
-        };
+        if matches!(request.status, PinStatus::Queued | PinStatus::Pinning) {
+            self.grant(&request)?;
+        }
+        let waited = self.service.wait(root, request, wait);
         // After other errors, the service continues to fetch.
         if matches!(waited, Ok(_) | Err(PinningError::Failed { .. })) {
             self.revoke(root)?;
@@ -180,7 +177,7 @@ impl Holder for ServiceHolder<'_> {
 
     fn fetch(&mut self, root: &Cid, into: &Store) -> Result<u64, CopyError> {
         let requests = self.requests(Some(root))?;
-        let nodes = requests.iter().flat_map(nodes).collect();
+        let nodes = requests.iter().flat_map(PinRequest::nodes).collect();
         fetch_from_nodes(&self.caller, nodes, root, into)
     }
 
@@ -191,10 +188,4 @@ impl Holder for ServiceHolder<'_> {
             unpinned => unpinned.map_err(failed),
         }
     }
-}
-
-/// Returns the addresses of the nodes that the service has named for a request.
-fn nodes(request: &PinRequest) -> Vec<Multiaddr> {
-    let parsed = request.delegates.iter().flat_map(|text| text.parse());
-    parsed.filter(|address| peer_of(address).is_ok()).collect()
 }

@@ -7,7 +7,7 @@ use agent::{
     pinning::{self, PinRequest, PinStatus, PinningService, Service, ServiceName},
 };
 use cid::Cid;
-use network::sharing;
+use network::{node::peer_of, sharing};
 use serde::Serialize;
 use snapshot::home::Home;
 use store::Store;
@@ -154,23 +154,35 @@ impl PinServiceArgs {
             .map(Client::status)
             .transpose()?;
         let origins = status.as_ref().map(pinning::origins).unwrap_or_default();
-        if origins.is_empty() {
-            context.ui.warn(
+        if let Some(name) = &self.pin_service {
+            context.log_entry.add_holder(&name.to_string());
+        }
+        let request = service.request_pin(root, &home.peer_id(), &origins)?;
+        let (nodes, share) = (request.nodes(), sharing::share(store, root)?);
+        let mut delegates = nodes.iter().flat_map(peer_of);
+        let is_shared = share.public || delegates.any(|peer| share.peers.contains(&peer));
+        // An agent behind a NAT reaches the service by dialing its delegates.
+        let can_dial = status.is_some() && !nodes.is_empty();
+        if origins.is_empty() && !(can_dial && is_shared) {
+            let remedy = match can_dial {
+                true => format!(
+                    ", unless you share it with the service's peers: `souverain share {root} --with PEER`"
+                ),
+                false => String::new(),
+            };
+            context.ui.warn(format!(
                 "this home has no running agent that the internet can reach, so the service \
-                 can fetch the snapshot only from other nodes",
-            )?;
-        } else if !sharing::share(store, root)?.public {
+                 can fetch the snapshot only from other nodes{remedy}"
+            ))?;
+        } else if !is_shared {
             context.ui.warn(format!(
                 "the snapshot is not public, so the service may be unable to fetch it: share \
                  it with `souverain share {root} --with public`, or only with the service's \
                  peers"
             ))?;
         }
-        if let Some(name) = &self.pin_service {
-            context.log_entry.add_holder(&name.to_string());
-        }
         let wait = self.wait.map_or(SERVICE_TIMEOUT, |limit| limit.0);
-        let request = service.pin(root, &home.peer_id(), &origins, wait)?;
+        let request = service.wait(root, request, wait)?;
         if let (Some(name), PinStatus::Pinned) = (&self.pin_service, request.status) {
             history::record_copy(context, root, &name.to_string());
         }
