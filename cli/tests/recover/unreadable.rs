@@ -137,6 +137,34 @@ fn follows_links_to_moved_folders_and_reports_those_that_are_gone() {
 }
 
 #[test]
+fn folder_that_cannot_be_listed_prevents_latest_unless_another_node_is_named() {
+    let sandbox = owner(&["disk"]);
+    let root = export(&sandbox, "1", &[], &["disk"]);
+    burn(&sandbox);
+    let file = record(&sandbox, &root);
+    let node = file.iter().nth_back(2).and_then(|node| node.to_str());
+    let other = "12D3KooWLANMV3ieUwFH4uUNVVF1f1DoCCYSHoDNGd4JGKRK9RjP";
+    symlink("unmounted", sandbox.path("disk").join(other)).expect("links");
+    recover(&sandbox, "./disk", &["--into", "out"]).failed(1, "cannot be listed");
+    assert!(restores(&sandbox, &["--node", node.expect("a folder")], "1").contains(other));
+}
+
+#[test]
+fn check_repairs_a_folder_that_has_become_an_empty_file() {
+    let sandbox = owner(&["disk"]);
+    export(&sandbox, "1", &[], &["disk"]);
+    let folder = packs(&sandbox)[0]
+        .with_file_name("")
+        .components()
+        .collect::<PathBuf>();
+    fs::remove_dir_all(&folder).expect("removes");
+    fs::write(&folder, "").expect("writes");
+    sandbox.run(&["copy", "test"]).failed(3, "complete again");
+    burn(&sandbox);
+    restores(&sandbox, &[], "1");
+}
+
+#[test]
 fn latest_follows_the_export_but_never_passes_the_arrival() {
     let sandbox = owner(&["disk"]);
     let run_at = |time: &str, args: &[&str]| {

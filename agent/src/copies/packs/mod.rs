@@ -321,8 +321,10 @@ impl Holder for Packs<'_> {
             progress,
             &mut skipped,
         );
-        self.warnings
-            .extend(skipped.iter().map(ToString::to_string));
+        // Otherwise the error names the file that is needed.
+        for file in skipped.iter().filter(|_| fetched.is_ok()) {
+            tracing::warn!(holder = %self.settings.name, "{file}; other files had its blocks");
+        }
         fetched
     }
 

@@ -39,6 +39,10 @@ impl Directory {
         let path = self.root.join(name);
         let parent = path.parent().unwrap_or(&self.root);
         let failed = |cause| io_error("write", &path, cause);
+        // The repair of a file system can leave an empty file in the place of a folder.
+        if fs::symlink_metadata(parent).is_ok_and(|found| found.is_file() && found.len() == 0) {
+            remove(parent).map_err(failed)?;
+        }
         match fs::create_dir(parent) {
             Err(error) if error.kind() == ErrorKind::AlreadyExists => {}
             created => created
@@ -172,6 +176,12 @@ impl Directory {
                 .map_err(|cause| io_error("read", &path, cause)),
         }
     }
+}
+
+/// Returns true if a folder cannot be listed because something else is in its place.
+pub(super) fn is_no_folder(error: &StorageError) -> bool {
+    let kinds = [ErrorKind::NotADirectory, ErrorKind::NotFound];
+    matches!(error, StorageError::Io { cause, .. } if kinds.contains(&cause.kind()))
 }
 
 fn is_record(name: &Path) -> bool {

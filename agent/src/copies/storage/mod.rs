@@ -190,8 +190,10 @@ impl Storage {
         match self {
             Self::Directory(directory) => {
                 let listing = directory.list(folder)?;
-                let closed = listing.closed.into_iter().next();
-                closed.map_or(Ok(listing.files), |(_, error)| Err(error))
+                // A folder that is gone has lost its files. Any other one may still have them.
+                let mut errors = listing.closed.into_iter().map(|(_, error)| error);
+                let error = errors.find(|error| !directory::is_no_folder(error));
+                error.map_or(Ok(listing.files), Err)
             }
             Self::Bucket(bucket) => bucket.list(folder),
         }
