@@ -5,11 +5,14 @@
 
 use std::time::SystemTime;
 
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
 use rustls::{pki_types::UnixTime, time_provider::TimeProvider};
 
 /// The last whole second that jiff represents, so that its milliseconds and nanoseconds are representable too.
 const LATEST: Timestamp = Timestamp::constant(253_402_207_200, 0);
+
+/// Difference between two clocks, or step of one, that is not suspicious.
+pub const TOLERANCE: SignedDuration = SignedDuration::from_mins(10);
 
 /// Returns the current time, or the nearest one between 1970 and 9999.
 #[must_use]
@@ -39,6 +42,17 @@ pub fn now_hour() -> u32 {
 #[must_use]
 pub fn now_text() -> String {
     now().strftime("%Y-%m-%dT%H:%M:%SZ").to_string()
+}
+
+/// Returns true if `time` is later than `other` by more than clocks usually differ.
+#[must_use]
+pub fn is_ahead(time: Timestamp, other: Timestamp) -> bool {
+    time.duration_since(other) > TOLERANCE
+}
+
+/// Returns true if a clock that showed `before`, then `ahead`, and now `time` between them, was more likely wrong then than now.
+pub(crate) fn has_returned(before_ms: i64, time_ms: i64, ahead_ms: i64) -> bool {
+    time_ms.abs_diff(before_ms) < ahead_ms.abs_diff(time_ms)
 }
 
 /// Returns true if the clock shows a time that libraries with unsigned times cannot handle.

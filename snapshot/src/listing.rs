@@ -13,7 +13,8 @@ use store::Store;
 
 use crate::{
     blocks::{Blocks, BlocksError},
-    catalog::{self, SnapshotRecord},
+    catalog::{self, SnapshotRecord, circumstances::Circumstances},
+    clock,
     progress::Progress,
     reading::error_chain,
     transfer::TransferError,
@@ -236,7 +237,11 @@ impl StoredBlocks {
             tags: Vec::new(),
             is_partial: self.missing_object.is_some(),
         };
-        catalog::set_snapshot(store, root, &record)?;
+        let circumstances = Circumstances {
+            arrived_ms: Some(clock::now().as_millisecond()),
+            ..Circumstances::default()
+        };
+        catalog::add_snapshot(store, root, &record, circumstances)?;
         Ok(store.commit()?)
     }
 }

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use protocol::{manifest::SourceMeta, selection::Selection};
 
 use crate::{
+    catalog::series::Mount,
     import::ImportError,
     writing::{SnapshotWriter, Stopped},
 };
@@ -31,6 +32,14 @@ pub trait Source: Send {
             identity.extend_from_slice(rule.as_bytes());
         }
         identity
+    }
+
+    /// Makes [`read`](Self::read) also measure the directories at which disks were mounted in the last export.
+    fn watch_mounts(&mut self, _former: &[Mount]) {}
+
+    /// Returns the present and the former mount points that [`read`](Self::read) has measured.
+    fn mounts(&self) -> Vec<Mount> {
+        Vec::new()
     }
 
     /// Writes all streams of the source to `output`.

@@ -19,6 +19,7 @@ use connectors::{
 use globset::{GlobBuilder, GlobMatcher};
 use protocol::{manifest::SourceMeta, paths::PathKind, selection::Selection};
 use snapshot::{
+    catalog::series::Mount,
     source::{Source, SourceError},
     writing::SnapshotWriter,
 };
@@ -357,6 +358,14 @@ impl Source for TenantFiles<'_> {
             only: [self.scope.clone()].into(),
             ..self.inner.selection()
         }
+    }
+
+    fn watch_mounts(&mut self, former: &[Mount]) {
+        self.inner.watch_mounts(former);
+    }
+
+    fn mounts(&self) -> Vec<Mount> {
+        self.inner.mounts()
     }
 
     fn read(&mut self, output: &SnapshotWriter) -> Result<SourceMeta, SourceError> {

@@ -1,14 +1,20 @@
 //! Records in the store: finished snapshots, and what exports need to recognise unchanged data.
 
+use std::collections::BTreeSet;
+
 use cid::Cid;
 use jiff::Timestamp;
 use protocol::{capsule::Mode, manifest::Manifest};
 use serde::{Deserialize, Serialize};
 use store::{Store, StoreError, Table};
 
+use self::circumstances::Circumstances;
 use crate::clock;
 
+pub mod circumstances;
 pub mod history;
+mod order;
+pub mod recovered;
 pub mod reuse;
 pub mod series;
 pub mod summary;
@@ -118,6 +124,8 @@ struct NumberedRecord<R> {
     /// Order of the changes of recipients; 0 for a snapshot whose recipients never changed.
     #[serde(default)]
     change: u64,
+    #[serde(default)]
+    circumstances: Circumstances,
     #[serde(flatten)]
     record: R,
 }
@@ -144,14 +152,29 @@ pub fn contains_undamaged(store: &Store, cid: &Cid) -> Result<bool, StoreError> 
 /// Key in [`Table::Config`] for the number of the snapshot that was added last.
 const KEY_LAST_NUMBER: &[u8] = b"snapshots-listed";
 
-/// Stages the record of a finished snapshot, which becomes the last one of [`snapshots`].
+/// Stages the record of a finished snapshot that the caller lists in the order of the exports.
 pub fn set_snapshot(store: &Store, root: &Cid, record: &SnapshotRecord) -> Result<(), StoreError> {
+    let circumstances = Circumstances {
+        keeps_place: true,
+        ..Circumstances::default()
+    };
+    add_snapshot(store, root, record, circumstances)
+}
+
+/// Stages the record of a finished snapshot.
+pub(crate) fn add_snapshot(
+    store: &Store,
+    root: &Cid,
+    record: &SnapshotRecord,
+    circumstances: Circumstances,
+) -> Result<(), StoreError> {
     let _turn = store.keep_turn()?;
     let number = next_number(store)?;
     let change = 0;
     let recorded = NumberedRecord {
         number,
         change,
+        circumstances,
         record,
     };
     set_recorded(store, root, &recorded)
@@ -169,9 +192,11 @@ pub fn set_copy(
     let Some(value) = store.value(Table::Snapshots, &original.to_bytes())? else {
         return Ok(());
     };
+    let original = decode_snapshot(&value)?;
     let recorded = NumberedRecord {
-        number: decode_snapshot(&value)?.number,
+        number: original.number,
         change: next_number(store)?,
+        circumstances: original.circumstances,
         record,
     };
     Ok(set_recorded(store, copy, &recorded)?)
@@ -203,7 +228,27 @@ pub fn describe_imported(
     let sources = manifest.sources.iter();
     record.sources = sources.map(|source| source.name.clone()).collect();
     record.tags = meta.tags.clone();
+    recorded.circumstances.began_ms = circumstances::began_ms(meta);
     Ok(set_recorded(store, root, &recorded)?)
+}
+
+/// Stages a change of the circumstances of a snapshot, if it is listed.
+fn change_circumstances(
+    store: &Store,
+    root: &Cid,
+    change: impl FnOnce(&mut Circumstances),
+) -> Result<(), CatalogError> {
+    let _turn = store.keep_turn()?;
+    let Some(value) = store.value(Table::Snapshots, &root.to_bytes())? else {
+        return Ok(());
+    };
+    let mut recorded = decode_snapshot(&value)?;
+    let before = recorded.circumstances.clone();
+    change(&mut recorded.circumstances);
+    if recorded.circumstances != before {
+        set_recorded(store, root, &recorded)?;
+    }
+    Ok(())
 }
 
 fn next_number(store: &Store) -> Result<u64, StoreError> {
@@ -237,6 +282,7 @@ pub fn remove_snapshot(store: &Store, root: &Cid) -> Result<(), StoreError> {
     store.remove(Table::Config, &[KEY_PULLED, &root].concat())?;
     store.remove(Table::Config, &[summary::KEY, &root].concat())?;
     store.remove(Table::Config, &[history::KEY, &root].concat())?;
+    store.remove(Table::Config, &[recovered::KEY, &root].concat())?;
     let hour = clock::now_hour().to_be_bytes();
     store.set(Table::Config, &[KEY_FORGOTTEN, &root].concat(), &hour)
 }
@@ -352,6 +398,7 @@ pub struct ListedSnapshot {
     pub record: SnapshotRecord,
     /// True if the last verification found damage in the snapshot, or in a copy with other recipients.
     pub is_damaged: bool,
+    pub(crate) circumstances: Circumstances,
     number: u64,
 }
 
@@ -363,8 +410,39 @@ impl ListedSnapshot {
             root,
             record,
             is_damaged: false,
+            circumstances: Circumstances::default(),
             number,
         }
+    }
+
+    /// Returns true if a source was empty, much smaller than before or partly missing, and nobody accepted that.
+    #[must_use]
+    pub fn lacks_data(&self) -> bool {
+        self.circumstances.lacks_data
+    }
+
+    /// Returns true if the snapshot can take the place of an older one: it is not known to be damaged or to lack data.
+    #[must_use]
+    pub fn is_good(&self) -> bool {
+        !self.is_damaged && !self.lacks_data()
+    }
+
+    /// Returns the position in the order in which the snapshots were added.
+    #[must_use]
+    pub fn number(&self) -> u64 {
+        self.number
+    }
+
+    /// Returns the time in the record, unless it is unreadable.
+    #[must_use]
+    pub fn created(&self) -> Option<Timestamp> {
+        self.record.created.parse().ok()
+    }
+
+    /// Returns the ids of the sources, or none if they are unknown.
+    #[must_use]
+    pub fn sources(&self) -> BTreeSet<&SourceId> {
+        self.record.source_ids.iter().collect()
     }
 
     /// Returns true if both are copies of one snapshot with different recipients.
@@ -375,8 +453,8 @@ impl ListedSnapshot {
     }
 }
 
-/// Returns all finished snapshots in the order in which they were added, regardless of the clock. Copies with other
-/// recipients come directly after their original.
+/// Returns all finished snapshots in the order of their exports. A wrong clock does not change the order of this home's own
+/// exports. Copies with other recipients come directly after their original.
 pub fn snapshots(store: &Store) -> Result<Vec<(Cid, SnapshotRecord)>, CatalogError> {
     let listed = listed(store)?.into_iter();
     Ok(listed.map(|one| (one.root, one.record)).collect())
@@ -398,8 +476,12 @@ pub fn listed(store: &Store) -> Result<Vec<ListedSnapshot>, CatalogError> {
         (key(a), root_a).cmp(&(key(b), root_b))
     });
     let listed = found.into_iter();
-    let listed = listed.map(|(root, r)| ListedSnapshot::new(root, r.record, r.number));
-    let mut listed: Vec<_> = listed.collect();
+    let listed = listed.map(|(root, recorded)| ListedSnapshot {
+        circumstances: recorded.circumstances,
+        ..ListedSnapshot::new(root, recorded.record, recorded.number)
+    });
+    let mut listed = order::sort(listed.collect());
+    circumstances::infer_lacking_data(&mut listed);
     for copies in listed.chunk_by_mut(ListedSnapshot::has_same_data) {
         let mut is_damaged = false;
         for copy in copies.iter() {

@@ -8,7 +8,7 @@ use protocol::selection::Selection;
 use serde::{Deserialize, Serialize};
 use store::{Store, Table};
 
-use super::{CatalogError, SourceId};
+use super::{CatalogError, SourceId, circumstances::is_much_smaller};
 
 /// Key prefix in [`Table::Config`] of the series of a source, by its id.
 const KEY_SERIES: &[u8] = b"series/";
@@ -24,6 +24,49 @@ pub struct Series {
     selection: Selection,
     /// Size of the source in bytes in the last export whose size was accepted.
     pub last_bytes: Option<u64>,
+    /// Disks that were mounted in the source in that export, and had files.
+    #[serde(default)]
+    pub mounts: Vec<Mount>,
+}
+
+/// Directory in a source at which a disk is mounted, or was in the last accepted export.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Mount {
+    /// Path relative to the source.
+    pub path: Vec<u8>,
+    /// Size of the exported files below the path, with their headers.
+    pub bytes: u64,
+    pub state: MountState,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum MountState {
+    Disk,
+    /// A file system in memory, which is empty after each start.
+    Memory,
+    Unmounted,
+}
+
+impl Mount {
+    /// Returns a warning that begins with the path, if the directory lacks the data that it had in `before`.
+    pub(crate) fn loss(&self, before: &[Self]) -> Option<String> {
+        let before = before.iter().find(|mount| mount.path == self.path)?.bytes;
+        let what = match self.state {
+            MountState::Unmounted if self.bytes == 0 => "is empty, and no longer a mount point",
+            // A program can have written files into the bare directory.
+            MountState::Unmounted if is_much_smaller(self.bytes, before) => {
+                "is much smaller, and no longer a mount point"
+            }
+            // In a container, the directory stays a mount point if the host has lost the disk.
+            MountState::Disk if self.bytes == 0 => "is empty, although it is a mount point",
+            MountState::Disk | MountState::Memory | MountState::Unmounted => return None,
+        };
+        let path = String::from_utf8_lossy(&self.path);
+        Some(format!(
+            "{path} {what}: its disk had {before} bytes in the last export without this warning"
+        ))
+    }
 }
 
 /// Size of a source in a new snapshot.
@@ -33,6 +76,7 @@ pub struct ExportedSize {
     /// Number of the series.
     pub series: u32,
     pub bytes: u64,
+    pub mounts: Vec<Mount>,
 }
 
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -76,6 +120,8 @@ pub fn accept_sizes(store: &Store, sizes: &[ExportedSize]) -> Result<(), Catalog
         let mut series = history.series.iter_mut();
         if let Some(series) = series.find(|series| series.number == size.series) {
             series.last_bytes = Some(size.bytes);
+            let has_data = |mount: &&Mount| mount.state != MountState::Unmounted && mount.bytes > 0;
+            series.mounts = size.mounts.iter().filter(has_data).cloned().collect();
             history.write(store, &size.source)?;
         }
     }
@@ -108,7 +154,7 @@ impl History {
             return Series {
                 number: self.next,
                 selection: selection.clone(),
-                last_bytes: None,
+                ..Series::default()
             };
         };
         Series {

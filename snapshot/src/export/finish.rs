@@ -15,7 +15,7 @@ use super::{
     shrinkage,
 };
 use crate::{
-    catalog::{self, SnapshotRecord, reuse, series::ExportedSize},
+    catalog::{self, SnapshotRecord, circumstances::Circumstances, reuse},
     keys::keyring::{ExportKeys, Keyring},
 };
 
@@ -43,16 +43,6 @@ pub(super) fn finish(
     streams.sort_by_key(|(position, stream)| (stream.meta.source, *position));
     let streams: Vec<_> = streams.into_iter().map(|(_, stream)| stream).collect();
     report.coverage = Coverage::of(&sources, &streams);
-    let sizes = shrinkage::sizes(&sources, &streams);
-    let last = recorded.iter().map(|source| source.series.last_bytes);
-    report.shrinkage = shrinkage::warnings(&sources, &streams, last);
-    report.sizes = (recorded.iter().zip(sizes))
-        .map(|(source, bytes)| ExportedSize {
-            source: source.id.clone(),
-            series: source.series.number,
-            bytes,
-        })
-        .collect();
     merge_uses(&mut uses);
     let mut objects: Vec<Object> = by_segment(&uses).map(|ranges| object(&ranges[0])).collect();
     report.segments = objects.len() as u64;
@@ -77,6 +67,14 @@ pub(super) fn finish(
         snapshot,
         sources,
         streams,
+    };
+    let store = destination.reusable_store();
+    let listed = store.map(catalog::listed).transpose()?.unwrap_or_default();
+    (report.shrinkage, report.sizes) = shrinkage::compare(&manifest, recorded, store, &listed)?;
+    let circumstances = Circumstances {
+        lacks_data: !report.shrinkage.is_empty(),
+        sizes: shrinkage::data_sizes(&manifest.sources, &manifest.streams),
+        ..Circumstances::of_export(&manifest.snapshot, &record.source_ids, &listed)
     };
     let text = manifest.encode();
     if manifest::is_too_large(text.as_bytes()) {
@@ -112,7 +110,7 @@ pub(super) fn finish(
             if options.keeps_summary {
                 catalog::summary::set_summary(store, &root, &manifest)?;
             }
-            catalog::set_snapshot(store, &root, &record)?;
+            catalog::add_snapshot(store, &root, &record, circumstances)?;
             store.commit()?;
         }
     }

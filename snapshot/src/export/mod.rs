@@ -37,7 +37,7 @@ use store::{Store, StoreError};
 use crate::{
     catalog::{
         CatalogError, SourceId,
-        series::{self, ExportedSize, Series},
+        series::{self, ExportedSize, Mount, Series},
     },
     clock,
     home::ClassSecrets,
@@ -61,6 +61,7 @@ mod shrinkage;
 
 pub use coverage::Coverage;
 pub use known::{FileChunk, FoundUnit, KnownFile, KnownUnit, ReusedChunk};
+pub(crate) use shrinkage::data_sizes;
 
 /// Capacity of the channels between threads.
 const QUEUE: usize = 4;
@@ -170,7 +171,9 @@ pub struct ExportReport {
     /// Parts of the sources that could not be exported unchanged.
     pub warnings: Vec<String>,
     pub coverage: Coverage,
-    /// Warnings about sources that are empty, or much smaller than in their last accepted export.
+    /// Warnings about sources that are empty, much smaller than in their last accepted export, or without one of their disks. If
+    /// there are any, the snapshot does not count towards retention rules until the caller
+    /// [accepts it](crate::catalog::circumstances::set_lacks_data).
     pub shrinkage: Vec<String>,
     /// Sizes of the sources. The caller decides whether [`series::accept_sizes`] accepts them.
     pub sizes: Vec<ExportedSize>,
@@ -228,7 +231,7 @@ pub fn export(
     let recorded = sources
         .iter()
         .map(|s| RecordedSource::new(&destination, &**s));
-    let recorded: Vec<_> = recorded.collect::<Result<_, _>>()?;
+    let mut recorded: Vec<_> = recorded.collect::<Result<_, _>>()?;
     let identities: Vec<u64> = (sources.iter().zip(&recorded).enumerate())
         .map(|(index, (source, recorded))| {
             let last_erasure = options.last_erasures.get(index).copied().flatten();
@@ -273,7 +276,7 @@ pub fn export(
         let opened = output.opened();
         let reader = scope.spawn(|| {
             let _guard = stop.on_panic();
-            read_all(sources, output)
+            read_all(sources, &mut recorded, output)
         });
         let mut workers = Vec::new();
         for _ in 0..thread_count() {
@@ -375,6 +378,8 @@ struct RecordedSource {
     /// Id of the exported part of the source.
     part: SourceId,
     series: Series,
+    /// Empty until the source was read.
+    mounts: Vec<Mount>,
 }
 
 impl RecordedSource {
@@ -387,7 +392,12 @@ impl RecordedSource {
             Destination::DryRun(None) | Destination::Car(_) => Series::default(),
         };
         let part = SourceId::new(&source.part_identity());
-        Ok(Self { id, part, series })
+        Ok(Self {
+            id,
+            part,
+            series,
+            mounts: Vec::new(),
+        })
     }
 }
 
@@ -453,11 +463,14 @@ fn thread_count() -> usize {
 
 fn read_all(
     sources: Vec<Box<dyn Source + '_>>,
+    recorded: &mut [RecordedSource],
     output: SnapshotWriter<'_>,
 ) -> Result<Vec<SourceMeta>, ExportError> {
     let mut metas = Vec::with_capacity(sources.len());
-    for mut source in sources {
+    for (mut source, recorded) in sources.into_iter().zip(recorded) {
+        source.watch_mounts(&recorded.series.mounts);
         metas.push(source.read(&output)?);
+        recorded.mounts = source.mounts();
     }
     source_names::make_unique(&mut metas);
     Ok(metas)

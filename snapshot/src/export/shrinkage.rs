@@ -1,43 +1,80 @@
-//! Warns about sources that are empty, or much smaller than in their last export: a disk may not be mounted, or a program
-//! may have failed before it wrote its data.
+//! Warns about sources that are empty, much smaller than in their last export, or without one of their disks: a disk may not be
+//! mounted, or a program may have failed before it wrote its data.
 
 use protocol::{
     content::ContentHash,
-    manifest::{SourceMeta, Stream, StreamKind, StreamMeta},
+    manifest::{Manifest, SourceMeta, Stream, StreamKind, StreamMeta},
+};
+use store::Store;
+
+use super::RecordedSource;
+use crate::catalog::{
+    CatalogError, ListedSnapshot, circumstances::is_much_smaller, recovered, series::ExportedSize,
 };
 
-/// Returns the size of each source in bytes.
-pub(super) fn sizes(sources: &[SourceMeta], streams: &[Stream]) -> Vec<u64> {
-    let mut sizes = vec![0; sources.len()];
-    for stream in streams {
-        sizes[stream.meta.source as usize] += stream.meta.bytes;
-    }
+/// Returns the size of each source in bytes, with 0 for an empty one.
+pub(crate) fn data_sizes(sources: &[SourceMeta], streams: &[Stream]) -> Vec<u64> {
+    let sizes = measure(sources, streams).into_iter();
     sizes
+        .map(|(bytes, has_data)| if has_data { bytes } else { 0 })
+        .collect()
 }
 
-/// Returns the warnings. `last` contains the size of each source in its last accepted export, if there was one.
-pub(super) fn warnings(
-    sources: &[SourceMeta],
-    streams: &[Stream],
-    last: impl Iterator<Item = Option<u64>>,
-) -> Vec<String> {
-    let is_empty = |index: usize| {
-        let mut own = streams.iter().filter(|s| s.meta.source as usize == index);
-        !own.any(|stream| has_data(&stream.meta))
-    };
-    let sizes = sizes(sources, streams);
-    let mut warnings = Vec::new();
-    for (index, ((source, bytes), last)) in sources.iter().zip(sizes).zip(last).enumerate() {
-        let name = &source.name;
-        if is_empty(index) && last != Some(bytes) {
+/// Compares the sources of a new snapshot with their last accepted exports, and with the `listed` snapshots of a lost home. Returns
+/// the warnings, and the sizes with which to compare the next export if this one is accepted.
+pub(super) fn compare(
+    manifest: &Manifest,
+    recorded: Vec<RecordedSource>,
+    store: Option<&Store>,
+    listed: &[ListedSnapshot],
+) -> Result<(Vec<String>, Vec<ExportedSize>), CatalogError> {
+    let measured = measure(&manifest.sources, &manifest.streams);
+    let (mut warnings, mut sizes) = (Vec::new(), Vec::new());
+    for ((source, recorded), (bytes, has_data)) in
+        manifest.sources.iter().zip(recorded).zip(measured)
+    {
+        let (name, last) = (&source.name, recorded.series.last_bytes);
+        let mut good = listed.iter().filter(|snapshot| snapshot.is_good());
+        let is_new = !good.any(|snapshot| snapshot.record.source_ids.contains(&recorded.part));
+        let lost = match store.filter(|_| is_new) {
+            Some(store) => recovered::last_size(store, listed, source, &manifest.snapshot.tags)?,
+            None => None,
+        };
+        let is_larger = |before: &u64| is_much_smaller(bytes, *before);
+        if !has_data && last != Some(bytes) {
             warnings.push(format!("{name} is empty"));
-        } else if let Some(last) = last.filter(|last| bytes < last / 2) {
+        } else if let Some(last) = last.filter(is_larger) {
             warnings.push(format!(
                 "{name} is much smaller than in its last export without this warning: {bytes} bytes instead of {last}"
             ));
+        } else if let Some(lost) = lost.filter(is_larger) {
+            warnings.push(format!(
+                "{name} is much smaller than in the recovered snapshots: {bytes} bytes instead of {lost}"
+            ));
+        }
+        let mounts = recorded.mounts.iter();
+        let missing = mounts.filter_map(|mount| mount.loss(&recorded.series.mounts));
+        warnings.extend(missing.map(|loss| format!("{name}/{loss}")));
+        sizes.push(ExportedSize {
+            source: recorded.id,
+            series: recorded.series.number,
+            bytes,
+            mounts: recorded.mounts,
+        });
+    }
+    Ok((warnings, sizes))
+}
+
+/// Returns the size of each source in bytes, and true if it has any data.
+fn measure(sources: &[SourceMeta], streams: &[Stream]) -> Vec<(u64, bool)> {
+    let mut measured = vec![(0_u64, false); sources.len()];
+    for Stream { meta, .. } in streams {
+        if let Some((bytes, is_filled)) = measured.get_mut(meta.source as usize) {
+            *bytes = bytes.saturating_add(meta.bytes);
+            *is_filled |= has_data(meta);
         }
     }
-    warnings
+    measured
 }
 
 /// Returns true if the stream contains a row, or an entry besides the top directory.
