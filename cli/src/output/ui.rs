@@ -198,6 +198,12 @@ impl Ui {
             self.note(format!("accepted warning: {text}"));
             return Ok(());
         }
+        self.caution(text)
+    }
+
+    /// Prints a warning that means no lost data, and so does not make a plan fail.
+    pub(crate) fn caution(&self, text: impl fmt::Display) -> Result<(), CliError> {
+        let text = text.to_string();
         if self.json {
             return self.print_object("warning", &Warning { warning: &text });
         }

@@ -149,11 +149,8 @@ fn a_wrong_clock_costs_no_snapshot() {
         within: Some(36.hours()),
         ..Rules::default()
     };
-    // The time of the future does not make all others old.
-    assert_eq!(
-        kept(&within, &times, &TimeZone::UTC),
-        [times[1], times[2], times[4]]
-    );
+    // The time of the future does not make all others old, and that of the past does not make its own snapshot old.
+    assert_eq!(kept(&within, &times, &TimeZone::UTC), times[1..]);
     let unreadable = ["yesterday", "2026-12-03T00:00:00Z"];
     assert_eq!(kept(&last, &unreadable, &TimeZone::UTC), unreadable);
 }
@@ -312,4 +309,98 @@ fn the_oldest_snapshot_that_stays_is_undamaged() {
     let now = "2026-12-31T00:00:00Z".parse().expect("a time");
     let reasons = of(&[(Period::Day, 7)]).apply(&snapshots, now, &TimeZone::UTC);
     assert_eq!(reasons[..2], [vec![], vec![Reason::Oldest(Period::Day)]]);
+}
+
+/// Exports at these hours of the clock, and applies the rules after each export. Returns the hours of the snapshots that are left, and
+/// of the exports after which the rules had a doubt.
+fn export_at(rules: &Rules, hours: impl IntoIterator<Item = i64>) -> (Vec<i64>, Vec<i64>) {
+    let start: Timestamp = "2026-01-01T03:00:00Z".parse().expect("a time");
+    let hour = |one: &ListedSnapshot| {
+        one.created()
+            .expect("a time")
+            .duration_since(start)
+            .as_hours()
+    };
+    let (mut left, mut doubted) = (Vec::<ListedSnapshot>::new(), Vec::new());
+    for (number, at) in (1_u64..).zip(hours) {
+        let now = start + at.hours();
+        let root = raw_cid(&sha256(&number.to_be_bytes()));
+        let mut new = ListedSnapshot::new(root, snapshot(&now.to_string(), &["a"]), number);
+        new.circumstances.is_compared = true;
+        new.circumstances.pause_s = left.last().map(|last| (at - hour(last)) * 3600);
+        left.push(new);
+        doubted.extend(rules.doubts(&left, now).first().map(|_| at));
+        let mut reasons = rules.apply(&left, now, &TimeZone::UTC).into_iter();
+        left.retain(|_| reasons.next().is_some_and(|reasons| !reasons.is_empty()));
+    }
+    (left.iter().map(hour).collect(), doubted)
+}
+
+fn within(span: Span) -> Rules {
+    Rules {
+        within: Some(span),
+        ..Rules::default()
+    }
+}
+
+#[test]
+fn regular_exports_raise_no_doubt() {
+    use Period::{Day, Month, Snapshot, Week, Year};
+    let every = |hours: i64| (0..400).map(|number| number * hours).collect::<Vec<_>>();
+    let weekdays = every(24)
+        .into_iter()
+        .filter(|hour| hour / 24 % 7 < 5)
+        .collect();
+    for hours in [every(1), every(24), every(7 * 24), every(31 * 24), weekdays] {
+        for rules in [
+            of(&[(Day, 1)]),
+            of(&[(Snapshot, 2), (Month, 12)]),
+            of(&[(Day, 7), (Week, 4), (Month, 6), (Year, 3)]),
+            within(40.days()),
+        ] {
+            assert_eq!(
+                export_at(&rules, hours.clone()).1,
+                [0; 0],
+                "{rules:?} {}",
+                hours[1]
+            );
+        }
+    }
+}
+
+#[test]
+fn a_gap_stops_the_rules_for_a_week() {
+    let hours = |days: &[i64]| days.iter().map(|day| day * 24).collect::<Vec<_>>();
+    let days: Vec<i64> = (0..5).chain(30..38).collect();
+    let (left, doubted) = export_at(&of(&[(Period::Day, 2)]), hours(&days));
+    assert_eq!((left, doubted), (hours(&[36, 37]), hours(&days[5..12])));
+    let (left, doubted) = export_at(&of(&[(Period::Snapshot, 2)]), hours(&days));
+    assert_eq!((left, doubted), (hours(&[36, 37]), Vec::new()));
+    // After that week, the snapshots from before the gap are still only as old as without it.
+    let (left, _) = export_at(&within(9.days()), hours(&days));
+    assert_eq!(left, hours(&days[2..]));
+}
+
+#[test]
+fn short_gaps_matter_to_short_rules() {
+    let hours = [0, 1, 2, 3, 20];
+    assert_eq!(
+        export_at(&within(6.hours()), hours),
+        (hours.into(), vec![20])
+    );
+}
+
+#[test]
+fn snapshots_that_lack_data_do_not_count() {
+    let day = |day: u32| snapshot(&format!("2026-12-{day:02}T03:00:00Z"), &["a"]);
+    let mut snapshots = listed((1..6).map(day));
+    for lacking in [2, 3] {
+        snapshots[lacking].circumstances.lacks_data = true;
+    }
+    for period in [Period::Snapshot, Period::Day] {
+        let reasons = of(&[(period, 2)]).apply(&snapshots, Timestamp::MAX, &TimeZone::UTC);
+        let kept: Vec<_> = reasons.iter().map(|reasons| !reasons.is_empty()).collect();
+        assert_eq!(kept, [false, true, true, true, true]);
+    }
+    assert_eq!(newest(&snapshots[..4]), [(1, "a"), (3, "a")].into());
 }

@@ -165,6 +165,7 @@ impl Args {
         report::add_to_log(context, &report, &root);
         let printed = report::print(context, &report, started);
         context.log_entry.record_printed(printed)?;
+        self.one_time.record_accepted(&store, &root)?;
         if size_update == SizeUpdate::Now && self.one_time.accepts_sizes(&report) {
             series::accept_sizes(&store, &report.sizes)?;
         }

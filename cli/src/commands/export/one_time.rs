@@ -1,6 +1,11 @@
 //! Options of an export that `souverain run` also has, for a single run of a plan.
 
-use snapshot::export::{ExportReport, PurgeDeleted};
+use cid::Cid;
+use snapshot::{
+    catalog::circumstances,
+    export::{ExportReport, PurgeDeleted},
+};
+use store::Store;
 
 use crate::{context::Context, errors::CliError, input::PurgeAge, output::Printable};
 
@@ -9,9 +14,12 @@ pub(in crate::commands) struct OneTimeOptions {
     /// Encrypt parts of old data again so that rows and files deleted this long ago, such as 30d, are not in the snapshot; with `now`, none are [default: after 180 to 360 days]
     #[arg(long, value_name = "AGE|now")]
     purge_deleted: Option<PurgeAge>,
-    /// Accept that sources are empty or much smaller than before, and compare the next exports with the new sizes
+    /// Accept that sources are empty, much smaller than before or without a mounted disk, and compare the next exports with the new sizes
     #[arg(long)]
     accept_smaller: bool,
+    /// Confirm that the clock is right, so that old snapshots can be forgotten despite a gap between exports
+    #[arg(long)]
+    pub(in crate::commands) accept_gap: bool,
     /// Encrypt all data again with new keys, which removed recipients never had
     #[arg(long)]
     pub(super) new_keys: bool,
@@ -23,6 +31,7 @@ impl OneTimeOptions {
         Self {
             purge_deleted: self.purge_deleted.or(plan.purge_deleted),
             accept_smaller: self.accept_smaller || plan.accept_smaller,
+            accept_gap: self.accept_gap || plan.accept_gap,
             new_keys: self.new_keys || plan.new_keys,
         }
     }
@@ -36,7 +45,18 @@ impl OneTimeOptions {
         self.accept_smaller || report.shrinkage.is_empty()
     }
 
-    /// Warns about sources that are empty or much smaller than before.
+    /// Records what these options accept of a new snapshot. Durable on return.
+    pub(super) fn record_accepted(self, store: &Store, root: &Cid) -> Result<(), CliError> {
+        if self.accept_smaller {
+            circumstances::set_lacks_data(store, root, false)?;
+        }
+        if self.accept_gap {
+            circumstances::accept_times(store, |snapshot| snapshot.root == *root)?;
+        }
+        Ok(store.commit()?)
+    }
+
+    /// Warns about sources that may lack data.
     pub(super) fn warn_of_shrinkage(
         self,
         context: &Context,

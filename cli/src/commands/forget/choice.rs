@@ -5,45 +5,49 @@ use std::collections::{BTreeMap, BTreeSet};
 use cid::Cid;
 use jiff::tz::TimeZone;
 use snapshot::{
-    catalog::{self, ListedSnapshot},
+    catalog::{self, ListedSnapshot, circumstances},
     clock, forget,
     retention::{self, Reason},
 };
 use store::Store;
 
-use super::{Args, report::Decision};
+use super::{Args, doubts, report::Decision};
 use crate::{
+    context::Context,
     errors::CliError,
     input::SnapshotRef,
     output::{Printable, SourceLabels},
 };
 
 impl Args {
+    /// Returns the decisions. `plan` is the name of the running plan, if there is one.
     pub(super) fn decide(
         &self,
+        context: &Context,
         store: &Store,
         labels: &SourceLabels,
+        plan: Option<&str>,
     ) -> Result<Vec<Decision>, CliError> {
-        let mut snapshots = catalog::listed(store)?;
-        if let Some(tag) = &self.tag {
-            snapshots.retain(|snapshot| snapshot.record.tags.contains(tag));
-        }
-        let newest = retention::newest(&snapshots).into_iter();
-        let newest = newest.map(|(place, name)| {
-            let record = &snapshots[place].record;
-            let source = record.sources.iter().position(|source| source == name);
-            let label = source.and_then(|source| labels.of(record).into_iter().nth(source));
-            (place, label.unwrap_or_else(|| name.to_owned()))
-        });
-        let newest: BTreeMap<usize, String> = newest.collect();
+        let mut listed = catalog::listed(store)?;
         if !self.snapshots.is_empty() {
-            return self.named(store, &snapshots, &newest);
+            return self.named(context, store, &listed, &newest(&listed, labels));
         }
+        let (rules, now) = (self.rules.rules(self.tag.as_ref()), clock::now());
+        if self.accept_gap {
+            circumstances::accept_times_in(&mut listed, now, |snapshot| rules.covers(snapshot));
+        }
+        let command = match plan {
+            Some(plan) => format!("run `souverain run {} --accept-gap`", Printable(plan)),
+            None => "repeat the command with `--accept-gap`".to_owned(),
+        };
+        doubts::warn_of_clock(context, &rules, &listed, labels, &command)?;
+        let reasons = rules.apply(&listed, now, &TimeZone::system());
+        let covered = listed.into_iter().zip(reasons);
+        let covered = covered.filter(|(snapshot, _)| rules.covers(snapshot));
+        let (snapshots, mut reasons): (Vec<_>, Vec<_>) = covered.unzip();
         self.rules.refuse_unknown_tags(&snapshots)?;
-        let rules = self.rules.rules();
-        let mut reasons = rules.apply(&snapshots, clock::now(), &TimeZone::system());
         if !self.all {
-            for (place, source) in newest {
+            for (place, source) in newest(&snapshots, labels) {
                 if reasons[place].is_empty() {
                     reasons[place].push(Reason::Newest(source));
                 }
@@ -52,16 +56,20 @@ impl Args {
         let decisions = snapshots.into_iter().zip(reasons);
         let decisions = decisions.map(|(snapshot, reasons)| Decision {
             root: snapshot.root,
-            record: Some(snapshot.record),
             is_damaged: snapshot.is_damaged,
+            lacks_data: snapshot.lacks_data(),
+            record: Some(snapshot.record),
             reasons,
         });
-        Ok(decisions.collect())
+        let decisions: Vec<_> = decisions.collect();
+        doubts::note_lacking_data(context, &decisions);
+        Ok(decisions)
     }
 
     /// Returns the named snapshots. Fails if they include the newest data of a source.
     fn named(
         &self,
+        context: &Context,
         store: &Store,
         snapshots: &[ListedSnapshot],
         newest: &BTreeMap<usize, String>,
@@ -81,18 +89,26 @@ impl Args {
             // A copy with other recipients contains the same data.
             let mut copies = snapshots.iter().filter(|other| other.has_same_data(newest));
             if !self.all && copies.all(|copy| roots.contains(&copy.root)) {
-                let is_later_damaged = snapshots[place + 1..].iter().any(|later| later.is_damaged);
-                let newest_of = match !newest.is_damaged && is_later_damaged {
-                    true => "newest undamaged snapshot",
-                    false => "newest snapshot",
+                let (root, source) = (newest.root, Printable(source));
+                let later = snapshots[place + 1..].iter().filter(|later| {
+                    newest.is_good()
+                        && !later.is_good()
+                        && !later.sources().is_disjoint(&newest.sources())
+                });
+                let newest_of = match later.min_by_key(|later| later.is_damaged) {
+                    Some(later) if later.is_damaged => "newest undamaged snapshot",
+                    Some(_) => {
+                        context.ui.caution(format!(
+                            "the snapshots of {source} after {root} may lack data"
+                        ))?;
+                        continue;
+                    }
+                    None => "newest snapshot",
                 };
-                let message = format!(
-                    "{} is the {newest_of} of {}",
-                    newest.root,
-                    Printable(source)
+                return Err(
+                    CliError::failed(format!("{root} is the {newest_of} of {source}"))
+                        .with_hint("add `--all` to forget it anyway; nothing was forgotten"),
                 );
-                return Err(CliError::failed(message)
-                    .with_hint("add `--all` to forget it anyway; nothing was forgotten"));
             }
         }
         let decisions = roots.into_iter().map(|root| {
@@ -101,11 +117,24 @@ impl Args {
                 root,
                 record: listed.map(|listed| listed.record.clone()),
                 is_damaged: listed.is_some_and(|listed| listed.is_damaged),
+                lacks_data: listed.is_some_and(ListedSnapshot::lacks_data),
                 reasons: Vec::new(),
             }
         });
         Ok(decisions.collect())
     }
+}
+
+/// Returns the positions of the snapshots that always stay, each with the label of its source.
+fn newest(snapshots: &[ListedSnapshot], labels: &SourceLabels) -> BTreeMap<usize, String> {
+    let newest = retention::newest(snapshots).into_iter();
+    let newest = newest.map(|(place, name)| {
+        let record = &snapshots[place].record;
+        let source = record.sources.iter().position(|source| source == name);
+        let label = source.and_then(|source| labels.of(record).into_iter().nth(source));
+        (place, label.unwrap_or_else(|| name.to_owned()))
+    });
+    newest.collect()
 }
 
 /// Also finds a snapshot whose blocks were pruned, if its keys still exist.

@@ -2,6 +2,7 @@
 
 mod choice;
 mod copies;
+mod doubts;
 mod erase;
 pub(super) mod keys;
 mod pins;
@@ -18,7 +19,7 @@ use cid::Cid;
 use network::sharing::{self, Share};
 use protocol::log::entry::{Action, SUBJECTS_MAX};
 use snapshot::{
-    catalog,
+    catalog::{self, circumstances},
     forget::{self, KeyEffects},
     home::Home,
 };
@@ -45,8 +46,9 @@ use crate::{
 /// Remove snapshots from this home, by name or by rules
 ///
 /// With rules, each group of snapshots that have the same sources is treated separately, and one line for each snapshot
-/// says whether it is kept, and why. Damaged snapshots do not count towards the rules. The newest snapshot of a source and
-/// the newest undamaged one always stay, except with --all. Peers lose access to forgotten snapshots. The keys of forgotten
+/// says whether it is kept, and why. Snapshots that are damaged, lack data or have a wrong date do not count towards the
+/// rules, and after a suspicious gap between exports, the rules keep everything. The newest snapshot of a source and
+/// the newest good one always stay, except with --all. Peers lose access to forgotten snapshots. The keys of forgotten
 /// erasable snapshots are destroyed, unless others need them; --erase destroys them in any case. With --prune, or when
 /// `souverain prune` runs next, their disk space is freed.
 #[derive(Debug, clap::Args)]
@@ -63,6 +65,9 @@ pub(crate) struct Args {
     /// Apply the rules only to snapshots with this label, and keep all others
     #[arg(long, value_name = "TAG", requires = "RuleArgs")]
     tag: Option<String>,
+    /// Confirm that the clock is right, and apply the rules despite a gap between exports
+    #[arg(long, requires = "RuleArgs")]
+    accept_gap: bool,
     /// Also forget the newest snapshot of a source
     #[arg(long)]
     all: bool,
@@ -93,10 +98,15 @@ pub(crate) struct Args {
 impl Args {
     /// Returns true if there is a rule for the snapshots to keep.
     pub(super) fn has_rules(&self) -> bool {
-        !self.rules.rules().is_empty()
+        !self.rules.rules(None).is_empty()
     }
 
     pub(crate) fn run(self, context: &Context) -> Result<(), CliError> {
+        self.run_in_plan(context, None)
+    }
+
+    /// Runs the command, as a stage of the plan with this name if there is one.
+    pub(super) fn run_in_plan(self, context: &Context, plan: Option<&str>) -> Result<(), CliError> {
         if self.snapshots.is_empty() && !self.has_rules() {
             return Err(CliError::usage("no CID and no rule was passed")
                 .with_hint("name snapshots to forget, or pass a rule for those to keep, such as `--keep-last 3`"));
@@ -112,7 +122,7 @@ impl Args {
         }
         let store = Store::open_read(home.path(), "forget")?;
         let labels = SourceLabels::read(&store)?;
-        let decisions = self.decide(&store, &labels)?;
+        let decisions = self.decide(context, &store, &labels, plan)?;
         let roots = forgotten(&decisions);
         let shares: BTreeMap<Cid, Share> = sharing::shares(&store)?.into_iter().collect();
         let pins = Pins::find(context, &home, &self.backend, self.unpin, &roots)?;
@@ -140,12 +150,24 @@ impl Args {
             let effects = forget::key_effects(&store, &roots)?;
             drop(store);
             self.confirm_and_forget(context, &home, &pins, report, &roots, &effects)?;
+            self.record_accepted_gap(context)?;
         }
         copy::release_due(context, &home, self.dry_run)?;
         match self.prune && !self.dry_run {
             true => prune::run(context, &home, Settings::after_forget(self.leftovers)),
             false => Ok(()),
         }
+    }
+
+    /// Keeps later commands from doubting the dates that the user has accepted.
+    fn record_accepted_gap(&self, context: &Context) -> Result<(), CliError> {
+        if self.accept_gap {
+            let rules = self.rules.rules(self.tag.as_ref());
+            let store = context.open_store_to_write("forget")?;
+            circumstances::accept_times(&store, |snapshot| rules.covers(snapshot))?;
+            store.commit()?;
+        }
+        Ok(())
     }
 
     fn print_plan(

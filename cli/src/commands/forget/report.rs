@@ -19,6 +19,7 @@ pub(super) struct Decision {
     pub(super) record: Option<SnapshotRecord>,
     /// True if `souverain verify` found damage.
     pub(super) is_damaged: bool,
+    pub(super) lacks_data: bool,
     pub(super) reasons: Vec<Reason>,
 }
 
@@ -37,6 +38,7 @@ struct JsonDecision {
     sources: Vec<String>,
     tags: Vec<String>,
     damaged: bool,
+    lacks_data: bool,
     keep: bool,
     reasons: Vec<String>,
     shared: bool,
@@ -66,6 +68,7 @@ impl Report {
             sources: record.map_or_else(Vec::new, |record| record.sources.clone()),
             tags: record.map_or_else(Vec::new, |record| record.tags.clone()),
             damaged: decision.is_damaged,
+            lacks_data: decision.lacks_data,
             keep: !decision.reasons.is_empty(),
             reasons: decision.reasons.iter().map(ToString::to_string).collect(),
             shared: copies.is_shared,
@@ -129,6 +132,9 @@ fn text(json: &JsonDecision, labels: &[String]) -> String {
     let mut remarks = json.reasons.clone();
     if json.damaged {
         remarks.push("damaged".to_owned());
+    }
+    if json.lacks_data {
+        remarks.push("may lack data".to_owned());
     }
     if !json.keep {
         let states = [(json.shared, "shared"), (json.pinned, "pinned")];

@@ -75,7 +75,8 @@ impl RuleArgs {
         Err(CliError::failed(message).with_hint(Printable(&hint)))
     }
 
-    pub(super) fn rules(&self) -> Rules {
+    /// Returns the rules for all snapshots, or for those with a tag.
+    pub(super) fn rules(&self, only_tag: Option<&String>) -> Rules {
         let periods = [
             (Period::Snapshot, self.keep_last),
             (Period::Hour, self.keep_hourly),
@@ -91,6 +92,7 @@ impl RuleArgs {
                 .collect(),
             within: self.keep_within.map(|age| age.0),
             tags: self.keep_tag.iter().cloned().collect(),
+            only_tag: only_tag.cloned(),
         }
     }
 }

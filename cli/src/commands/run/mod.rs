@@ -8,11 +8,14 @@ mod state;
 
 use std::time::Instant;
 
-use agent::recovery;
 use cid::Cid;
 use protocol::log::entry::Action;
 use serde::Serialize;
-use snapshot::{catalog::series, export::ExportReport, home::Home};
+use snapshot::{
+    catalog::{circumstances, recovered, series},
+    export::ExportReport,
+    home::Home,
+};
 
 pub(super) use self::state::LastRun;
 use self::{hook::Hook, state::PlanLock};
@@ -98,13 +101,32 @@ impl Args {
 fn dry_run(context: &Context, plan: &Plan, one_time: OneTimeOptions) -> Result<(), CliError> {
     let mut export = plan.export(&["--dry-run"])?;
     export.one_time = one_time.or(export.one_time);
+    let accepts_gap = export.one_time.accept_gap;
     export.run(context)?;
     if plan.includes(Stage::Forget) {
-        let more = ["--tag", &plan.name, "--dry-run", "--prune"];
+        let mut more = vec!["--tag", &plan.name, "--dry-run", "--prune"];
+        more.extend(accepts_gap.then_some("--accept-gap"));
         let forget: forget::Args = plan.arguments(Stage::Forget, &more)?;
-        forget.run(context)?;
+        forget.run_in_plan(context, Some(&plan.name))?;
     }
     Ok(())
+}
+
+/// Records whether the new snapshot of a plan can take the place of older ones. After a warning that the plan does not accept,
+/// the sizes to compare with stay, so that every run fails until the user accepts that a source is much smaller.
+fn assess(context: &Context, plan: &Plan, report: &ExportReport) -> Result<(), CliError> {
+    let Some(root) = &report.root else {
+        return Ok(());
+    };
+    let store = context.open_store_to_write("run")?;
+    if context.ui.unaccepted_warnings() == 0 {
+        circumstances::set_lacks_data(&store, root, false)?;
+        series::accept_sizes(&store, &report.sizes)?;
+    } else if report.coverage.left_out > 0 {
+        circumstances::set_lacks_data(&store, root, true)?;
+        store.commit()?;
+    }
+    Ok(recovered::join_series(&store, &plan.name, root)?)
 }
 
 /// State of a run.
@@ -136,10 +158,7 @@ impl Run<'_> {
             let mut export = plan.export(&[])?;
             export.one_time = one_time.or(export.one_time);
             let report = exported.insert(export.run_to_store(context, SizeUpdate::Later)?);
-            if let Some(root) = &report.root {
-                recovery::join_series(&context.open_store_to_write("run")?, &plan.name, root)?;
-            }
-            Ok(())
+            assess(context, plan, report)
         });
         self.exported = exported;
         let Some(root) = self.root() else {
@@ -179,7 +198,7 @@ impl Run<'_> {
             self.stage("forget", || {
                 let more = ["--tag", &plan.name, "--yes", "--prune"];
                 let forget: forget::Args = plan.arguments(Stage::Forget, &more)?;
-                forget.run(context)
+                forget.run_in_plan(context, Some(&plan.name))
             });
         }
     }
@@ -249,16 +268,6 @@ impl Run<'_> {
         self.exported.as_ref().and_then(|report| report.root)
     }
 
-    /// Compares the next exports with the sizes of this one. After a failed run they stay, so that every run fails until the
-    /// user accepts that a source is much smaller.
-    fn accept_sizes(&self) -> Result<(), CliError> {
-        let Some(report) = self.exported.as_ref().filter(|_| self.is_clean()) else {
-            return Ok(());
-        };
-        let store = self.context.open_store_to_write("run")?;
-        Ok(series::accept_sizes(&store, &report.sizes)?)
-    }
-
     fn is_clean(&self) -> bool {
         self.error.is_none() && self.context.ui.unaccepted_warnings() == 0
     }
@@ -269,9 +278,6 @@ impl Run<'_> {
         let warnings = context.ui.unaccepted_warnings();
         if self.error.is_none() && warnings > 0 {
             self.error = Some(self.unaccepted(warnings));
-        }
-        if let Err(error) = self.accept_sizes() {
-            self.add_error(error);
         }
         if let Some(command) = &plan.after {
             let hook = hook("after", command, plan.hook_timeout);

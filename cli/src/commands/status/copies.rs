@@ -60,7 +60,7 @@ impl Copies {
                 let state = records.state(copy);
                 let problem = copy.problem.as_ref().or(records.problem.as_ref());
                 let is_late = state == CopyState::Pending
-                    && clock::now().duration_since(copy.wanted) > PENDING_TIME_MAX;
+                    && clock::now().duration_since(copy.wanted).abs() > PENDING_TIME_MAX;
                 let late = is_late.then(|| format!("waiting since {}", day(copy.wanted)));
                 all.entry(root).or_default().push(HeldCopy {
                     holder: settings.name.clone(),

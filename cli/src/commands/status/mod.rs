@@ -2,26 +2,27 @@
 
 mod copies;
 pub(super) mod erasures;
+mod exports;
 mod held;
 mod scrub;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cid::Cid;
 use jiff::{Timestamp, tz::TimeZone};
 use serde::Serialize;
 use snapshot::{
-    catalog::{
-        self, ListedSnapshot, SourceId,
-        history::{self, Copy, History, Verification},
-    },
+    catalog::{self, SourceId},
     clock,
+    retention::ClockDoubt,
 };
 use store::{Store, free_space};
 
-use self::copies::Copies;
+use self::{
+    copies::Copies,
+    exports::{Export, LastTimes},
+};
 use super::{
-    copy::in_seconds,
+    copy::day,
     plan::{self, Plan},
     run::LastRun,
 };
@@ -34,8 +35,8 @@ use crate::{
 
 /// Print when each plan and source was last exported, verified and copied
 ///
-/// An export is good if it is complete, and no later verification found damage. The exit code is 1 if the last run of a plan failed,
-/// if the newest snapshot or the last verified one is damaged, or if the last good export of a plan is older than its `max-age` in
+/// An export is good if it lacks no data, has a plausible date, and no later verification found damage. The exit code is 1 if the last run of a plan failed,
+/// if the newest snapshot or the last verified one is damaged, if the dates of the exports show a wrong clock, or if the last good export of a plan is older than its `max-age` in
 /// plans.toml. Without this key, the limit of a plan with a schedule is its interval and two hours. Sources that no plan exports have a line of their own.
 ///
 /// Damage that the scrubber could not repair also gives the exit code 1. Members that have not confirmed an erasure are listed.
@@ -65,17 +66,8 @@ struct Subject {
 enum Problem<'a> {
     RunFailed(&'a str),
     Damaged,
+    WrongClock(ClockDoubt),
     TooOld,
-}
-
-/// Newest snapshot without known damage, verification and copy.
-#[derive(Default)]
-struct LastTimes {
-    export: Option<(Cid, String)>,
-    verified: Option<Verification>,
-    copied: Option<Copy>,
-    /// True if the newest snapshot, good or not, is damaged.
-    is_newest_damaged: bool,
 }
 
 #[derive(Serialize)]
@@ -87,6 +79,9 @@ struct JsonStatus<'a> {
     exported: Option<&'a str>,
     verified: Option<&'a str>,
     damaged: bool,
+    lacks_data: bool,
+    /// Reason to think that the clock is or was wrong.
+    clock_error: Option<String>,
     copied: Option<&'a str>,
     copied_to: Option<&'a str>,
     ran: Option<&'a str>,
@@ -128,6 +123,9 @@ impl Args {
         let mut message = match problem {
             Problem::RunFailed(error) => format!("the last run of {name} failed: {error}"),
             Problem::Damaged => format!("a snapshot of {name} is damaged"),
+            Problem::WrongClock(doubt) => {
+                format!("the dates of {name} show a wrong clock: {doubt}")
+            }
             Problem::TooOld => format!("the last good export of {name} is too old"),
         };
         if failing.len() > 1 {
@@ -139,6 +137,11 @@ impl Args {
                 "`souverain verify --all --repair` fetches the damaged blocks from holders"
                     .to_owned()
             }
+            plan if matches!(problem, Problem::WrongClock(_)) => format!(
+                "the clock shows {}; once it is right, `souverain {} --accept-gap` exports now, and confirms the time",
+                context.now(),
+                plan.as_ref().map_or("export SOURCE".to_owned(), |plan| format!("run {plan}"))
+            ),
             Some(plan) => format!("`souverain run {plan}` exports now, and shows errors"),
             None => "`souverain export` exports now, and shows errors".to_owned(),
         }))
@@ -154,30 +157,18 @@ impl Args {
             }
         };
         let store = Store::open_read(home.path(), "status")?;
-        let mut exports = Vec::new();
-        for snapshot in catalog::listed(&store)? {
-            // Other snapshots were pulled or imported.
-            if snapshot.record.epoch > 0 {
-                let mut history = history::history(&store, &snapshot.root)?;
-                let held = copies.last(&snapshot.root).map(|(time, holder)| Copy {
-                    time: in_seconds(time),
-                    place: holder.to_string(),
-                });
-                history.copied = history
-                    .copied
-                    .into_iter()
-                    .chain(held)
-                    .max_by(|a, b| a.time.cmp(&b.time));
-                exports.push((snapshot, history));
-            }
-        }
+        let exports = Export::all(&store, copies)?;
         let mut subjects: Vec<Subject> = Vec::new();
         let mut planned = BTreeSet::new();
         for plan in &plans {
             let of_plan = exports
                 .iter()
-                .filter(|(s, _)| s.record.tags.contains(&plan.name));
-            planned.extend(of_plan.clone().flat_map(|(s, _)| &s.record.source_ids));
+                .filter(|export| export.snapshot.record.tags.contains(&plan.name));
+            planned.extend(
+                of_plan
+                    .clone()
+                    .flat_map(|export| &export.snapshot.record.source_ids),
+            );
             let last_run = LastRun::read(home.path(), &plan.name)?;
             subjects.push(self.plan(plan, last_run, of_plan));
         }
@@ -193,7 +184,7 @@ impl Args {
         &self,
         plan: &Plan,
         last_run: Option<LastRun>,
-        exports: impl Iterator<Item = &'a (ListedSnapshot, History)>,
+        exports: impl Iterator<Item = &'a Export>,
     ) -> Subject {
         Subject {
             plan: Some(plan.name.clone()),
@@ -207,13 +198,13 @@ impl Args {
     /// Returns the sources that no plan exports.
     fn sources(
         &self,
-        exports: &[(ListedSnapshot, History)],
+        exports: &[Export],
         planned: &BTreeSet<&SourceId>,
         labels: &SourceLabels,
         has_plans: bool,
     ) -> Vec<Subject> {
         let mut names = BTreeMap::new();
-        for (snapshot, _) in exports {
+        for Export { snapshot, .. } in exports {
             let ids = snapshot.record.source_ids.iter();
             names.extend(ids.zip(labels.of(&snapshot.record)));
         }
@@ -225,43 +216,13 @@ impl Args {
             last: LastTimes::of(
                 exports
                     .iter()
-                    .filter(|(s, _)| s.record.source_ids.contains(id)),
+                    .filter(|export| export.snapshot.record.source_ids.contains(id)),
             ),
             last_run: None,
         });
         let mut sources: Vec<Subject> = sources.collect();
         sources.sort_by(|a, b| a.sources.cmp(&b.sources));
         sources
-    }
-}
-
-impl LastTimes {
-    /// Finds the last times of some snapshots, which are in the order of their exports.
-    fn of<'a>(exports: impl Iterator<Item = &'a (ListedSnapshot, History)>) -> Self {
-        let mut last = Self::default();
-        for (snapshot, history) in exports {
-            let verified = history.verified.as_ref();
-            last.is_newest_damaged = verified.is_some_and(|verified| verified.is_damaged);
-            if !last.is_newest_damaged {
-                last.export = Some((snapshot.root, snapshot.record.created.clone()));
-            }
-            // Times in RFC 3339 and UTC are in the order of their texts. `verify --all` can verify several snapshots in the
-            // same second: prefer damaged ones.
-            let order = |v: &Verification| (v.time.clone(), v.is_damaged);
-            if verified.map(order) > last.verified.as_ref().map(order) {
-                last.verified = verified.cloned();
-            }
-            let copied = history.copied.as_ref();
-            if copied.map(|c| &c.time) > last.copied.as_ref().map(|c| &c.time) {
-                last.copied = copied.cloned();
-            }
-        }
-        last
-    }
-
-    fn is_damaged(&self) -> bool {
-        let verified = self.verified.as_ref();
-        self.is_newest_damaged || verified.is_some_and(|verified| verified.is_damaged)
     }
 }
 
@@ -280,7 +241,7 @@ impl Subject {
         let oldest = clock::now().to_zoned(TimeZone::UTC).checked_sub(max_age);
         // A span beyond the range of the calendar allows any age.
         let oldest = oldest.map_or(Timestamp::MIN, |oldest| oldest.timestamp());
-        exported.is_none_or(|exported| exported < oldest)
+        exported.is_none_or(|exported| exported < oldest || clock::is_ahead(exported, clock::now()))
     }
 
     /// Returns the problems, with the most important one first.
@@ -288,6 +249,11 @@ impl Subject {
         let error = self.last_run.as_ref().and_then(|run| run.error.as_deref());
         let mut problems: Vec<Problem<'_>> = error.map(Problem::RunFailed).into_iter().collect();
         problems.extend(self.last.is_damaged().then_some(Problem::Damaged));
+        // Without a plan, a source can well be exported once in some years.
+        let is_expected =
+            |doubt: &ClockDoubt| self.plan.is_none() && matches!(doubt, ClockDoubt::Gap { .. });
+        let doubt = self.last.doubt.filter(|doubt| !is_expected(doubt));
+        problems.extend(doubt.map(Problem::WrongClock));
         problems.extend(self.is_overdue().then_some(Problem::TooOld));
         problems
     }
@@ -308,6 +274,11 @@ impl Subject {
             exported: export.as_ref().map(|(_, created)| created.as_str()),
             verified: verified.as_ref().map(|verified| verified.time.as_str()),
             damaged: self.last.is_damaged(),
+            lacks_data: self.last.newest_lacks_data,
+            clock_error: problems.iter().find_map(|problem| match problem {
+                Problem::WrongClock(doubt) => Some(doubt.to_string()),
+                _ => None,
+            }),
             copied: copied.as_ref().map(|copied| copied.time.as_str()),
             copied_to: copied.as_ref().map(|copied| copied.place.as_str()),
             ran: last_run.map(|run| run.time.as_str()),
@@ -327,12 +298,16 @@ impl Subject {
         if let Some(place) = status.copied_to {
             text.push_str(&format!(" to {}", Printable(place)));
         }
+        if status.lacks_data {
+            text.push_str("  the newest snapshot may lack data");
+        }
         for problem in problems {
             text.push_str(&match problem {
                 Problem::RunFailed(error) => {
                     format!("  {}: {}", event("FAILED", status.ran), Printable(error))
                 }
                 Problem::Damaged => "  DAMAGED".to_owned(),
+                Problem::WrongClock(doubt) => format!("  WRONG CLOCK: {doubt}"),
                 Problem::TooOld => "  TOO OLD".to_owned(),
             });
         }
@@ -348,6 +323,9 @@ fn event(event: &str, time: Option<&str>) -> String {
     let Ok(then) = time.parse::<Timestamp>() else {
         return format!("{event} {}", Printable(time));
     };
+    if clock::is_ahead(then, clock::now()) {
+        return format!("{event} in the future ({})", day(then));
+    }
     let minutes = clock::now().duration_since(then).as_mins();
     let (count, unit) = match minutes {
         ..1 => return format!("{event} just now"),
@@ -381,6 +359,7 @@ mod tests {
         ] {
             assert_eq!(ago(minutes), expected);
         }
+        assert!(ago(-1440).starts_with("exported in the future (2"));
         assert_eq!(event("copied", None), "never copied");
     }
 }

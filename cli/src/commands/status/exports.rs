@@ -1,0 +1,113 @@
+//! Finds the last good export, verification and copy for `souverain status`.
+
+use std::collections::BTreeMap;
+
+use cid::Cid;
+use jiff::Timestamp;
+use snapshot::{
+    catalog::{
+        self, ListedSnapshot,
+        history::{self, Copy, History, Verification},
+    },
+    clock,
+    retention::{self, ClockDoubt, Rules},
+};
+use store::Store;
+
+use super::copies::Copies;
+use crate::{commands::copy::in_seconds, errors::CliError};
+
+/// Snapshot that this home has exported.
+pub(super) struct Export {
+    pub(super) snapshot: ListedSnapshot,
+    history: History,
+    is_misdated: bool,
+    /// Sign of a wrong clock in the dates of the snapshots of the same sources.
+    doubt: Option<ClockDoubt>,
+}
+
+/// Newest good snapshot, verification and copy.
+#[derive(Default)]
+pub(super) struct LastTimes {
+    pub(super) export: Option<(Cid, String)>,
+    pub(super) verified: Option<Verification>,
+    pub(super) copied: Option<Copy>,
+    /// True if the newest snapshot, good or not, is damaged.
+    is_newest_damaged: bool,
+    pub(super) newest_lacks_data: bool,
+    pub(super) doubt: Option<ClockDoubt>,
+}
+
+impl Export {
+    /// Returns the exports of the home, oldest first.
+    pub(super) fn all(store: &Store, copies: &Copies) -> Result<Vec<Self>, CliError> {
+        let (listed, now) = (catalog::listed(store)?, clock::now());
+        let misdated = retention::misdated(&listed, now);
+        // Without a rule that reads dates, only serious doubts remain.
+        let doubts = Rules::default().doubts(&listed, now).into_iter();
+        let doubts: BTreeMap<_, _> = doubts
+            .map(|(newest, doubt)| (newest.sources(), doubt))
+            .collect();
+        let mut exports = Vec::new();
+        // Other snapshots were pulled or imported.
+        for snapshot in listed.iter().filter(|snapshot| snapshot.record.epoch > 0) {
+            let mut history = history::history(store, &snapshot.root)?;
+            let held = copies.last(&snapshot.root).map(|(time, holder)| Copy {
+                time: in_seconds(time),
+                place: holder.to_string(),
+            });
+            let copied = history.copied.into_iter().chain(held);
+            history.copied = copied.max_by_key(|copy| past_time(&copy.time));
+            exports.push(Self {
+                snapshot: snapshot.clone(),
+                history,
+                is_misdated: misdated.contains(&snapshot.root),
+                doubt: doubts.get(&snapshot.sources()).copied(),
+            });
+        }
+        Ok(exports)
+    }
+}
+
+impl LastTimes {
+    /// Finds the last times of some snapshots, which are in the order of their exports.
+    pub(super) fn of<'a>(exports: impl Iterator<Item = &'a Export>) -> Self {
+        let (mut last, mut has_good) = (Self::default(), false);
+        for export in exports {
+            let Export {
+                snapshot, history, ..
+            } = export;
+            let verified = history.verified.as_ref();
+            last.is_newest_damaged = verified.is_some_and(|verified| verified.is_damaged);
+            (last.newest_lacks_data, last.doubt) = (snapshot.lacks_data(), export.doubt);
+            // An empty snapshot or a wrong date must not hide how long ago the last good export was.
+            let is_good = !export.is_misdated && !snapshot.lacks_data();
+            if !last.is_newest_damaged && (is_good || !has_good) {
+                last.export = Some((snapshot.root, snapshot.record.created.clone()));
+                has_good = is_good;
+            }
+            // `verify --all` can verify several snapshots in the same second: prefer damaged ones.
+            let order = |v: &Verification| (past_time(&v.time), v.is_damaged);
+            if verified.map(order) > last.verified.as_ref().map(order) {
+                last.verified = verified.cloned();
+            }
+            let copied = history.copied.as_ref();
+            let order = |copy: &Copy| past_time(&copy.time);
+            if copied.map(order) > last.copied.as_ref().map(order) {
+                last.copied = copied.cloned();
+            }
+        }
+        last
+    }
+
+    pub(super) fn is_damaged(&self) -> bool {
+        let verified = self.verified.as_ref();
+        self.is_newest_damaged || verified.is_some_and(|verified| verified.is_damaged)
+    }
+}
+
+/// Returns a time by which to order events. One in the future comes first, so that it cannot hide later events.
+fn past_time(text: &str) -> Option<Timestamp> {
+    let time = text.parse().ok()?;
+    (!clock::is_ahead(time, clock::now())).then_some(time)
+}
