@@ -44,6 +44,10 @@ pub struct CopyRecord {
     pub failed_check: Option<Problem>,
     /// True if the home has forgotten the snapshot, so that the copy will be released.
     pub is_forgotten: bool,
+    /// True if the forgotten snapshot was damaged or lacked data.
+    pub was_bad: bool,
+    /// Position of the forgotten snapshot in the order of the exports; 0 if it is unknown.
+    pub number: u64,
     /// Index of the log entry that releases the copy.
     pub release: Option<u64>,
     /// True if the holder refused the last release as too early. The next one uses the same log entry.
