@@ -7,6 +7,7 @@
 mod content;
 mod header;
 mod known_file;
+mod mounts;
 mod options;
 mod stdin;
 mod stored;
@@ -35,6 +36,7 @@ use protocol::{
     selection::Selection,
 };
 use snapshot::{
+    catalog::series::Mount,
     disk::dirs::Root,
     export::KnownFile,
     home,
@@ -46,6 +48,7 @@ use tar::EntryType;
 use self::{
     content::{CopyResult, FileBuffer, LARGE_SIZE_MIN, OpenFile},
     header::{EntryHeader, Sparse},
+    mounts::Mounts,
     times::{FileSystems, is_racy},
     unit::Group,
     walk::{Entry, Kind, WAL, Walk},
@@ -70,6 +73,7 @@ pub struct TreeSource {
     /// Name of the exported file in `root`, if the source is a single file.
     single_file: Option<Vec<u8>>,
     options: TreeOptions,
+    mounts: Mounts,
 }
 
 impl TreeSource {
@@ -94,6 +98,7 @@ impl TreeSource {
             single_file: None,
             root: root.clone(),
             options,
+            mounts: Mounts::default(),
         };
         if metadata.is_file() {
             source.single_file = Some(name.as_encoded_bytes().to_vec());
@@ -151,7 +156,16 @@ impl Source for TreeSource {
         None
     }
 
+    fn watch_mounts(&mut self, former: &[Mount]) {
+        self.mounts = Mounts::after(former);
+    }
+
+    fn mounts(&self) -> Vec<Mount> {
+        self.mounts.measured()
+    }
+
     fn read(&mut self, output: &SnapshotWriter) -> Result<SourceMeta, SourceError> {
+        let mut mounts = std::mem::take(&mut self.mounts);
         let mut walk = self.walk()?;
         let writer = output.stream(StreamDecl {
             source: self.index,
@@ -171,6 +185,7 @@ impl Source for TreeSource {
         let mut group = Group::default();
         while let Some(entry) = walk.next(&mut archiver.warnings)? {
             output.count_entry();
+            mounts.add(&self.root, &entry);
             if matches!(entry.kind, Kind::File) && entry.meta.size >= LARGE_SIZE_MIN {
                 archiver.write_unit(group.take())?;
                 archiver.write_unit(vec![entry])?;
@@ -182,12 +197,14 @@ impl Source for TreeSource {
         // A tar ends with two blocks of zeros.
         archiver.writer.write(&[0; 2 * BLOCK_SIZE])?;
         archiver.writer.finish(&[])?;
+        let warnings = archiver.warnings.finish();
+        self.mounts = mounts;
         Ok(SourceMeta {
             engine: Engine::TREE,
             name: self.name.clone(),
             version: None,
             selection: self.selection(),
-            warnings: archiver.warnings.finish(),
+            warnings,
             grants: Vec::new(),
         })
     }

@@ -1,0 +1,114 @@
+//! Measures the files on each disk that is mounted in a tree, so that a later export notices if the disk is missing.
+
+use std::{ffi::OsStr, os::unix::ffi::OsStrExt, path::Path};
+
+use rustix::fs::{self, AtFlags, StatxAttributes, StatxFlags};
+use snapshot::catalog::series::{Mount, MountState};
+
+use super::walk::{Entry, Kind, Meta};
+use crate::files::archive::BLOCK_SIZE;
+
+/// Maximum number of mount points to measure in one tree.
+const MOUNTS_MAX: usize = 1000;
+/// Types of `statfs` for tmpfs and ramfs.
+const IN_MEMORY: [u32; 2] = [0x0102_1994, 0x8584_58f6];
+/// Types of `statfs` for overlayfs, squashfs, proc, sysfs, devpts, cgroup and cgroup2. These only show data that is stored
+/// elsewhere, and come and go with containers and packages.
+const VIEWS: [u32; 7] = [
+    0x794c_7630,
+    0x7371_7368,
+    0x9fa0,
+    0x6265_6572,
+    0x1cd1,
+    0x0027_e0eb,
+    0x6367_7270,
+];
+
+/// Present and former mount points in a tree.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Mounts {
+    all: Vec<Mount>,
+    /// Positions in `all` of those above the current entry.
+    above: Vec<usize>,
+}
+
+impl Mounts {
+    /// Begins with the mount points of the last export, each of which counts as empty until the walk reaches it.
+    pub(super) fn after(former: &[Mount]) -> Self {
+        let all = former.iter().map(|mount| Mount {
+            path: mount.path.clone(),
+            bytes: 0,
+            state: MountState::Unmounted,
+        });
+        Self {
+            all: all.collect(),
+            above: Vec::new(),
+        }
+    }
+
+    /// Counts the next entry of a walk of the tree at `root`.
+    pub(super) fn add(&mut self, root: &Path, entry: &Entry) {
+        self.above.retain(|&place| {
+            let rest = entry.path.strip_prefix(&self.all[place].path[..]);
+            rest.is_some_and(|rest| rest.starts_with(b"/"))
+        });
+        if entry.kind != Kind::Directory {
+            for &place in &self.above {
+                let bytes = &mut self.all[place].bytes;
+                *bytes = bytes
+                    .saturating_add(entry.meta.size)
+                    .saturating_add(BLOCK_SIZE as u64);
+            }
+        } else if !entry.path.is_empty() {
+            self.enter(&root.join(OsStr::from_bytes(&entry.path)), entry);
+        }
+    }
+
+    pub(super) fn measured(&self) -> Vec<Mount> {
+        self.all.clone()
+    }
+
+    fn enter(&mut self, directory: &Path, entry: &Entry) {
+        let state = state(directory, entry.meta.dev);
+        let place = match self.all.iter().position(|mount| mount.path == entry.path) {
+            Some(place) => place,
+            None if state == MountState::Unmounted || self.all.len() >= MOUNTS_MAX => return,
+            None => {
+                let path = entry.path.clone();
+                self.all.push(Mount {
+                    path,
+                    bytes: 0,
+                    state,
+                });
+                self.all.len() - 1
+            }
+        };
+        self.all[place].state = state;
+        self.above.push(place);
+    }
+}
+
+fn state(directory: &Path, device: u64) -> MountState {
+    if !is_mount_point(directory, device) {
+        return MountState::Unmounted;
+    }
+    // The field is signed on some architectures, but the types have 32 bits.
+    match fs::statfs(directory).map(|found| found.f_type as u32) {
+        Ok(kind) if VIEWS.contains(&kind) => MountState::Unmounted,
+        Ok(kind) if IN_MEMORY.contains(&kind) => MountState::Memory,
+        _ => MountState::Disk,
+    }
+}
+
+fn is_mount_point(directory: &Path, device: u64) -> bool {
+    let flags = AtFlags::SYMLINK_NOFOLLOW | AtFlags::NO_AUTOMOUNT | AtFlags::STATX_DONT_SYNC;
+    let root = StatxAttributes::MOUNT_ROOT;
+    match fs::statx(fs::CWD, directory, flags, StatxFlags::empty()) {
+        Ok(found) if found.stx_attributes_mask.contains(root) => {
+            found.stx_attributes.contains(root)
+        }
+        // Before Linux 5.8. This misses bind mounts from the same disk.
+        _ => (directory.parent().and_then(|parent| fs::stat(parent).ok()))
+            .is_some_and(|parent| Meta::of(&parent).dev != device),
+    }
+}
