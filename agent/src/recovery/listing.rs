@@ -2,16 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use cid::Cid;
 use jiff::Timestamp;
 use protocol::capsule::Mode;
-use snapshot::catalog::{self, CatalogError, SnapshotRecord};
-use store::{Store, Table};
+use snapshot::catalog::{self, CatalogError, SnapshotRecord, recovered};
+use store::Store;
 
 use super::{Readable, is_future};
-
-/// Key prefix in [`Table::Config`] of recovered snapshots whose sources are unknown.
-const KEY: &[u8] = b"recovered/";
 
 /// Lists snapshots with their times, sources and tags, and sorts the whole list by time. The store must have no exports of
 /// its own. Durable on return.
@@ -24,7 +20,7 @@ pub fn list(store: &Store, snapshots: &[&Readable]) -> Result<(), CatalogError> 
         let segments = earlier.remove(&root).map_or(0, |record| record.segments);
         all.push((root, record(one, segments), Some(&one.manifest.snapshot)));
         if !is_future(one.created) {
-            store.set(Table::Config, &key(&root), &[])?;
+            recovered::set_own(store, &root)?;
         }
     }
     all.extend(
@@ -47,37 +43,10 @@ pub fn list(store: &Store, snapshots: &[&Readable]) -> Result<(), CatalogError> 
         }
         previous = export.map(|export| (root, export));
     }
-    Ok(store.commit()?)
-}
-
-/// Gives the sources of a plan's new snapshot to the recovered snapshots of that plan, so that its retention rules apply to
-/// them. Durable on return.
-///
-/// A manifest has only the short names of its sources. These alone could confuse two sources, and a rule would then forget
-/// the last snapshot of one of them.
-pub fn join_series(store: &Store, plan: &str, exported: &Cid) -> Result<(), CatalogError> {
-    let Some(new) = catalog::snapshot(store, exported)? else {
-        return Ok(());
-    };
-    for (root, mut record) in catalog::snapshots(store)? {
-        if record.source_ids.is_empty()
-            && record.sources == new.sources
-            && record.tags.iter().any(|tag| tag == plan)
-            && store.value(Table::Config, &key(&root))?.is_some()
-        {
-            record.source_ids.clone_from(&new.source_ids);
-            catalog::set_copy(store, &root, &root, &record)?;
-            store.remove(Table::Config, &key(&root))?;
-        }
+    for one in snapshots {
+        recovered::describe(store, &one.offer.root, &one.manifest)?;
     }
     Ok(store.commit()?)
-}
-
-/// Returns true if this home has exported a snapshot, or the lost one that it continues.
-pub fn is_own(store: &Store, root: &Cid, record: &SnapshotRecord) -> Result<bool, CatalogError> {
-    Ok(record.epoch > 0
-        || !record.source_ids.is_empty()
-        || store.value(Table::Config, &key(root))?.is_some())
 }
 
 impl Readable {
@@ -108,8 +77,4 @@ fn record(snapshot: &Readable, segments: u64) -> SnapshotRecord {
         tags: snapshot.manifest.snapshot.tags.clone(),
         is_partial: false,
     }
-}
-
-fn key(root: &Cid) -> Vec<u8> {
-    [KEY, &root.to_bytes()].concat()
 }

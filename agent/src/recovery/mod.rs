@@ -25,7 +25,7 @@ use snapshot::{
 use store::{Store, StoreError};
 
 pub use self::{
-    listing::{is_own, join_series, list},
+    listing::list,
     log::{ConfirmedLog, continue_log},
     new_home::NewHome,
 };
