@@ -4,7 +4,9 @@ use std::collections::BTreeSet;
 
 use agent::copies::{Due, Records, Settings};
 use cid::Cid;
-use snapshot::{clock, home::Home, rewrite::Rewritten};
+use snapshot::{catalog, clock, home::Home, rewrite::Rewritten};
+
+use store::Store;
 
 use super::{day, is_left_to_agent, open};
 use crate::{context::Context, errors::CliError};
@@ -49,12 +51,20 @@ pub(in crate::commands) fn report_forgotten(
 }
 
 /// Notes at each holder that these snapshots are about to be forgotten. A copy is released only once its snapshot has left the list.
-pub(in crate::commands) fn mark_forgotten(home: &Home, roots: &[Cid]) -> Result<(), CliError> {
+pub(in crate::commands) fn mark_forgotten(
+    home: &Home,
+    store: &Store,
+    roots: &[Cid],
+) -> Result<(), CliError> {
+    let listed = catalog::listed(store)?;
     for name in Settings::names(home.path())? {
         Records::update(home.path(), &name, |records| {
             for root in roots {
                 if let Some(copy) = records.get_mut(root) {
                     copy.is_forgotten = true;
+                    if let Some(snapshot) = listed.iter().find(|snapshot| snapshot.root == *root) {
+                        (copy.number, copy.was_bad) = (snapshot.number(), !snapshot.is_good());
+                    }
                 }
             }
         })?;
@@ -87,7 +97,16 @@ pub(in crate::commands) fn release_due(
 ) -> Result<(), CliError> {
     for settings in Settings::list(home.path())? {
         let name = &settings.name;
-        let due = Due::find(home.path(), &settings)?.releases.len();
+        let Due {
+            releases, withheld, ..
+        } = Due::find(home.path(), &settings)?;
+        if withheld > 0 {
+            context.ui.note(format!(
+                "copies of forgotten snapshots stay at {name} ({withheld}): the clock may be wrong, so their minimum time may not \
+                 be over. Once it is right, export again with `--accept-gap`"
+            ));
+        }
+        let due = releases.len();
         if due > 0 && dry_run {
             context.ui.note(format!(
                 "this also deletes copies of forgotten snapshots at {name} ({due})"

@@ -137,7 +137,7 @@ fn replace(
         }
         forgotten.push(copy.old);
     }
-    copy::mark_forgotten(home, &forgotten)?;
+    copy::mark_forgotten(home, &store, &forgotten)?;
     let erased = erasure.commit(&store, rewritten)?;
     copy::replace_wanted(home, rewritten)?;
     let mut was_shared = false;

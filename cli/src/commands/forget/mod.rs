@@ -297,11 +297,11 @@ impl Args {
                     .collect()
             };
             context.log_entry.begin(home, Action::FORGET)?;
-            copy::mark_forgotten(home, roots)?;
             roots
                 .iter()
                 .for_each(|root| context.log_entry.add_subject(root));
             let store = Store::open_within(home.path(), "forget", &context.wait_limit())?;
+            copy::mark_forgotten(home, &store, roots)?;
             let turn = store.keep_turn()?;
             for root in roots {
                 if !sharing::share(&store, root)?.is_empty() {
