@@ -12,6 +12,8 @@ use connectors::database::{
     sql::{self, Token, TokenKind},
 };
 
+pub(crate) use connectors::database::sql::Cursor;
+
 use crate::Problem;
 
 #[derive(Debug)]
@@ -163,80 +165,6 @@ impl Statement {
 
     pub(crate) fn starts_with(&self, words: &str) -> bool {
         Cursor(&self.tokens).take(words)
-    }
-}
-
-/// Tokens that a parser has not read yet.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Cursor<'a>(pub(crate) &'a [Token]);
-
-impl<'a> Cursor<'a> {
-    pub(crate) fn next(&mut self) -> Option<&'a Token> {
-        self.0.split_off_first()
-    }
-
-    /// Skips keywords or symbols, which spaces separate, if they come next.
-    pub(crate) fn take(&mut self, words: &str) -> bool {
-        let mut after = *self;
-        let is_next = words
-            .split(' ')
-            .all(|word| after.next().is_some_and(|token| token.is(word)));
-        if is_next {
-            *self = after;
-        }
-        is_next
-    }
-
-    /// Skips to the end of the next occurrence of keywords outside of parentheses.
-    pub(crate) fn find(&mut self, words: &str) -> bool {
-        while !self.0.is_empty() {
-            if self.take(words) {
-                return true;
-            }
-            self.skip();
-        }
-        false
-    }
-
-    /// Skips a token, or a pair of parentheses or brackets with their content. Returns the skipped tokens.
-    pub(crate) fn skip(&mut self) -> &'a [Token] {
-        let mut depth = 0;
-        let last = self.0.iter().position(|token| {
-            depth += i32::from(token.is("(") || token.is("["))
-                - i32::from(token.is(")") || token.is("]"));
-            depth <= 0
-        });
-        self.0
-            .split_off(..last.map_or(self.0.len(), |last| last + 1))
-            .unwrap_or_default()
-    }
-
-    /// Returns the content of the parentheses that come next.
-    pub(crate) fn group(&mut self) -> Option<&'a [Token]> {
-        self.0.first().filter(|token| token.is("("))?;
-        let group = self.skip();
-        group.get(1..group.len() - 1)
-    }
-
-    /// Reads a name that can have a schema. Leaves out the schema `public`.
-    pub(crate) fn name(&mut self) -> Option<String> {
-        let first = &self.next()?.text;
-        Some(match self.take(".") {
-            true if first == "public" => self.next()?.text.clone(),
-            true => format!("{first}.{}", self.next()?.text),
-            false => first.clone(),
-        })
-    }
-
-    /// Splits the rest at commas outside of parentheses.
-    pub(crate) fn items(mut self) -> Vec<&'a [Token]> {
-        let mut items = Vec::new();
-        while !self.0.is_empty() {
-            let start = self.0;
-            let comma = usize::from(self.find(","));
-            items.push(&start[..start.len() - self.0.len() - comma]);
-        }
-        items
     }
 }
 
