@@ -13,7 +13,7 @@ use std::{
 use crate::{
     disk::Disk,
     error::{StoreError, io_error},
-    index::{BlockTotals, Changes, Location, Page, Table},
+    index::{BlockTotals, Changes, Compaction, Location, Page, Table},
     index_copy::IndexCopy,
     load::{Loaded, index_dir, load, require_index},
     lock::Lock,
@@ -216,9 +216,9 @@ impl Catalog {
     }
 
     /// Compacts the index, like [`OpenIndex::compact`].
-    pub(crate) fn compact(&self) -> io::Result<()> {
+    pub(crate) fn compact(&self, when: Compaction) -> io::Result<bool> {
         match &*self.access.read().expect("no panic while it is held") {
-            Access::Owner(owner) => owner.index.compact(),
+            Access::Owner(owner) => owner.index.compact(when),
             Access::Remote(_) | Access::Copy(_) | Access::Detached => {
                 Err(io::ErrorKind::PermissionDenied.into())
             }

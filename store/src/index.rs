@@ -43,7 +43,14 @@ pub(crate) const SCHEMA_OLDEST: u32 = 1;
 /// Time to wait until the background threads of sled release its file.
 const RELEASE_WAIT: Duration = Duration::from_secs(10);
 
-/// A smaller index is never compacted.
+/// Condition for writing the index anew.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Compaction {
+    IfMostlyUnused,
+    Always,
+}
+
+/// A smaller index is not worth compacting.
 const COMPACT_SIZE_MIN: u64 = 4 << 20;
 /// An index is compacted if its file is larger than its keys and values by this factor.
 const UNUSED_FACTOR: u64 = 4;
@@ -293,11 +300,13 @@ impl Index {
 
     /// Writes all entries to a new index in `dir`, if this one consists mostly of bytes that sled no longer uses. Returns
     /// false if nothing was written.
-    pub(crate) fn copy_used(&self, dir: &Path, disk: &Disk) -> io::Result<bool> {
+    pub(crate) fn copy_used(&self, dir: &Path, when: Compaction, disk: &Disk) -> io::Result<bool> {
         let len = self.file.metadata()?.len();
         let mut used = 0;
         for entry in self.db.iter() {
-            if len < COMPACT_SIZE_MIN.max(UNUSED_FACTOR * used) {
+            if when == Compaction::IfMostlyUnused
+                && len < COMPACT_SIZE_MIN.max(UNUSED_FACTOR * used)
+            {
                 return Ok(false);
             }
             let (key, value) = entry.map_err(to_io_error)?;

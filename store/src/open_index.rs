@@ -10,7 +10,7 @@ use crate::{
     commit_counter::CommitCounter,
     disk::Disk,
     error::{StoreError, io_error},
-    index::{BlockTotals, Changes, Index, Location, Page, Table, wait_until_closed},
+    index::{BlockTotals, Changes, Compaction, Index, Location, Page, Table, wait_until_closed},
     index_files::remove_dir,
 };
 
@@ -113,21 +113,21 @@ impl OpenIndex {
         result
     }
 
-    /// Writes the index anew if most of its file is unused, because sled frees little of it.
+    /// Writes the index anew, because sled frees little of its file. Returns false if the index stays as it is.
     ///
     /// The new index takes the place of the old one in a single step, so that a crash leaves one of them.
-    pub(crate) fn compact(&self) -> io::Result<()> {
+    pub(crate) fn compact(&self, when: Compaction) -> io::Result<bool> {
         let _published = self.published.write().expect("no panic while it is held");
         self.reopen()?;
         let mut index = self.index.write().expect("no panic while it is held");
         let new = self.dir.with_extension("new");
         let open = index.as_ref().expect("it was just opened");
-        if !open.copy_used(&new, &self.disk)? {
-            return Ok(());
+        if !open.copy_used(&new, when, &self.disk)? {
+            return Ok(false);
         }
         let old = index.take().expect("it was just opened").close();
         wait_until_closed(&old)?;
-        match self.disk.exchange(&new, &self.dir) {
+        let is_replaced = match self.disk.exchange(&new, &self.dir) {
             Err(e)
                 if matches!(
                     e.kind(),
@@ -135,11 +135,13 @@ impl OpenIndex {
                 ) =>
             {
                 tracing::debug!("this file system cannot exchange directories");
+                false
             }
-            exchanged => exchanged?,
-        }
+            exchanged => exchanged.map(|()| true)?,
+        };
         self.disk.sync_dir(self.dir.parent().unwrap_or(&self.dir))?;
-        remove_dir(&new, &self.disk)
+        remove_dir(&new, &self.disk)?;
+        Ok(is_replaced)
     }
 
     fn query<T>(&self, read: impl Fn(&Index) -> io::Result<T>) -> Result<T, StoreError> {

@@ -14,7 +14,7 @@ use crate::{
     digests::SHA2_256,
     disk::{free_space, private_file},
     error::{StoreError, io_error},
-    index::{BlockTotals, Changes, Location, Table, Value},
+    index::{BlockTotals, Changes, Compaction, Location, Table, Value},
     pack::pack_path,
     staged::{Portion, WriterState},
     store::Store,
@@ -241,11 +241,21 @@ impl Store {
 
     /// Frees unused disk space of the index.
     pub fn compact_index(&self) -> Result<(), StoreError> {
+        self.compact(Compaction::IfMostlyUnused).map(drop)
+    }
+
+    /// Writes the index anew, so that its files no longer contain removed values. Returns false if there is too little space, or
+    /// if the file system cannot exchange directories.
+    pub fn rewrite_index(&self) -> Result<bool, StoreError> {
+        self.compact(Compaction::Always)
+    }
+
+    fn compact(&self, when: Compaction) -> Result<bool, StoreError> {
         let writer = self.writer()?;
         let _kept = writer.keep_turn()?;
         let _committing = writer.lock_commits();
         let failed = |cause| io_error("compact", &self.home().join("index"), cause);
-        writer.catalog.compact().map_err(failed)
+        writer.catalog.compact(when).map_err(failed)
     }
 
     /// Deletes packs that contain no blocks. None of them can be the last pack. Needs little free disk space.
