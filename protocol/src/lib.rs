@@ -11,6 +11,7 @@ pub mod car;
 pub mod chunker;
 pub mod content;
 pub mod fingerprint;
+pub mod format1;
 pub mod gateway;
 pub mod keys;
 pub mod list;

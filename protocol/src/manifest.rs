@@ -13,6 +13,8 @@ use crate::{
     block::{digest_of, raw_cid},
     capsule::Mode,
     content::ContentKey,
+    format1,
+    list::{List, Segment},
     selection::Selection,
 };
 
@@ -29,6 +31,14 @@ const ELEMENTS_MAX: usize = 1 << 21;
 pub fn is_too_large(text: &[u8]) -> bool {
     let is_element = |byte: &&u8| matches!(byte, b',' | b'[' | b'{');
     text.len() > MANIFEST_SIZE_MAX || text.iter().filter(is_element).count() > ELEMENTS_MAX
+}
+
+/// Version of the snapshot format.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Format {
+    /// See [`crate::format1`].
+    V1,
+    V2,
 }
 
 /// Content of a snapshot.
@@ -53,7 +63,8 @@ pub struct SnapshotMeta {
     pub program: String,
     /// Session id of the export, a UUIDv7.
     pub session: String,
-    /// Key of the content hashes in hexadecimal; see [`crate::content::ContentKey`].
+    /// Key of the content hashes in hexadecimal; see [`Manifest::content_key`]. Empty in format 1.
+    #[serde(skip_serializing_if = "String::is_empty", default)]
     pub key: String,
     /// Labels that the user chose, sorted.
     #[serde(skip_serializing_if = "Vec::is_empty", default)]
@@ -302,9 +313,23 @@ pub struct ListRef {
     pub extents: u32,
     /// Number of bytes of the stream in its extents.
     pub bytes: u64,
+    /// Format of the list, which is that of its manifest.
+    pub format: Format,
 }
 
 impl ListRef {
+    /// Refers to a new list. `sealed` is its encrypted text.
+    #[must_use]
+    pub fn new(sealed: &Segment, list: &List) -> Self {
+        Self {
+            block: sealed.block,
+            len: sealed.len,
+            extents: list.extents,
+            bytes: list.bytes,
+            format: Format::V2,
+        }
+    }
+
     /// Returns the CID of the encrypted list.
     #[must_use]
     pub fn cid(&self) -> Cid {
@@ -317,9 +342,6 @@ impl ListRef {
 pub enum ManifestError {
     #[error("the manifest is of a later format version")]
     FutureVersion,
-    /// The first version was never released.
-    #[error("the manifest is of format version 1, which this program no longer reads")]
-    OldVersion,
     #[error("the manifest is too large")]
     TooLarge,
     #[error("the snapshot has an invalid key or tag")]
@@ -339,10 +361,28 @@ pub enum ManifestError {
 }
 
 impl Manifest {
+    #[must_use]
+    pub fn format(&self) -> Format {
+        match self.snapshot.key.is_empty() {
+            true => Format::V1,
+            false => Format::V2,
+        }
+    }
+
+    /// Returns the key of the content hashes. Format 1 has none, so it gets one that derives from its manifest.
+    #[must_use]
+    pub fn content_key(&self) -> ContentKey {
+        ContentKey::parse(&self.snapshot.key).unwrap_or_else(|| format1::content_key(self))
+    }
+
     /// Encodes the manifest as text.
     #[must_use]
     pub fn encode(&self) -> String {
-        let mut out = format!("{HEADER}\nsnapshot {}\n", json(&self.snapshot));
+        let header = match self.format() {
+            Format::V1 => format1::HEADER,
+            Format::V2 => HEADER,
+        };
+        let mut out = format!("{header}\nsnapshot {}\n", json(&self.snapshot));
         for source in &self.sources {
             out.push_str(&format!("source {}\n", json(source)));
         }
@@ -375,21 +415,21 @@ impl Manifest {
         }
         let text = std::str::from_utf8(bytes).map_err(|_| malformed(1))?;
         let mut lines = text.split('\n').enumerate().map(|(i, line)| (i + 1, line));
-        match lines.next() {
-            Some((_, HEADER)) => {}
-            Some((_, "souverain manifest 1")) => return Err(ManifestError::OldVersion),
+        let is_valid = match lines.next() {
+            Some((_, HEADER)) => SnapshotMeta::is_valid,
+            Some((_, format1::HEADER)) => format1::allows_snapshot,
             Some((_, other)) if other.starts_with("souverain manifest ") => {
                 return Err(ManifestError::FutureVersion);
             }
             _ => return Err(malformed(1)),
-        }
+        };
         let snapshot = lines
             .next()
             .and_then(|(_, line)| line.strip_prefix("snapshot "));
         let snapshot: SnapshotMeta = snapshot
             .and_then(|s| serde_json::from_str(s).ok())
             .ok_or(malformed(2))?;
-        if !snapshot.is_valid() {
+        if !is_valid(&snapshot) {
             return Err(ManifestError::InvalidSnapshot);
         }
         let mut manifest = Self {
@@ -423,10 +463,14 @@ impl Manifest {
 
     fn take_line(&mut self, line: &str) -> Option<()> {
         let (keyword, rest) = line.split_once(' ')?;
+        let format = self.format();
+        let is_old = format == Format::V1;
         match keyword {
             "source" if self.streams.is_empty() => {
                 let source: SourceMeta = serde_json::from_str(rest).ok()?;
-                if source.version.as_deref() == Some("") {
+                if source.version.as_deref() == Some("")
+                    || (is_old && !format1::allows_source(&source))
+                {
                     return None;
                 }
                 self.sources.push(source);
@@ -436,15 +480,27 @@ impl Manifest {
                 let _number = words.next()?;
                 let file = words.next()?.to_owned();
                 let meta = serde_json::from_str(words.next()?).ok()?;
-                self.streams.push(Stream {
+                let stream = Stream {
                     file,
                     meta,
                     lists: Vec::new(),
                     index: Vec::new(),
-                });
+                };
+                if is_old && !format1::allows_stream(&stream) {
+                    return None;
+                }
+                self.streams.push(stream);
             }
-            "list" => self.streams.last_mut()?.lists.push(parse_list(rest)?),
-            "index" => self.streams.last_mut()?.index.push(parse_list(rest)?),
+            "list" => self
+                .streams
+                .last_mut()?
+                .lists
+                .push(parse_list(rest, format)?),
+            "index" if !is_old => self
+                .streams
+                .last_mut()?
+                .index
+                .push(parse_list(rest, format)?),
             _ => return None,
         }
         Some(())
@@ -517,7 +573,7 @@ impl Manifest {
     }
 }
 
-fn parse_list(text: &str) -> Option<ListRef> {
+fn parse_list(text: &str, format: Format) -> Option<ListRef> {
     let mut words = text.split(' ');
     let cid: Cid = words.next()?.parse().ok()?;
     Some(ListRef {
@@ -525,6 +581,7 @@ fn parse_list(text: &str) -> Option<ListRef> {
         len: words.next()?.parse().ok()?,
         extents: words.next()?.parse().ok()?,
         bytes: words.next()?.parse().ok()?,
+        format,
     })
 }
 
@@ -618,12 +675,14 @@ pub(crate) mod tests {
                         len: 10,
                         extents: 1,
                         bytes: 900,
+                        format: Format::V2,
                     }],
                     index: vec![ListRef {
                         block: [3; 32],
                         len: 11,
                         extents: 2,
                         bytes: 90,
+                        format: Format::V2,
                     }],
                 },
                 Stream {
@@ -634,6 +693,7 @@ pub(crate) mod tests {
                         len: 10,
                         extents: 1,
                         bytes: 900,
+                        format: Format::V2,
                     }],
                     index: vec![],
                 },
@@ -696,7 +756,7 @@ pub(crate) mod tests {
         let old = replaced("manifest 2", "manifest 1");
         assert!(matches!(
             Manifest::parse(old.as_bytes()),
-            Err(ManifestError::OldVersion)
+            Err(ManifestError::InvalidSnapshot)
         ));
         let later = replaced("manifest 2", "manifest 3");
         assert!(matches!(

@@ -11,6 +11,7 @@ use store::{Store, StoreError};
 use crate::{
     blocks::{Blocks, BlocksError},
     catalog::{self, CatalogError, history},
+    contents::ContentsError,
     keys::{
         Identities,
         keyring::{CapsuleRecipients, Change, Keyring, KeyringError},
@@ -43,6 +44,8 @@ pub enum RecipientsError {
     Damaged(StreamDamage),
     #[error(transparent)]
     PathIndex(#[from] PathError),
+    #[error(transparent)]
+    Contents(#[from] ContentsError),
     #[error("interrupted")]
     Interrupted,
 }

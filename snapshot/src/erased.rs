@@ -12,7 +12,7 @@ use std::{
 };
 
 use protocol::{
-    content::{ContentHash, ContentKey},
+    content::ContentHash,
     manifest::{Stream, StreamKind, StreamMeta},
 };
 
@@ -75,8 +75,7 @@ impl OpenSnapshot {
         let Some(changes) = self.changes(stream) else {
             return Cow::Borrowed(&stream.meta);
         };
-        let key = ContentKey::parse(&self.manifest.snapshot.key)
-            .expect("checked when the manifest was parsed");
+        let key = self.manifest.content_key();
         let mut meta = stream.meta.clone();
         let mut hash = blake3::Hash::from_hex(&meta.content)
             .map(ContentHash::from)

@@ -6,6 +6,7 @@ use protocol::{
     block::{Block, digest_of},
     capsule::Mode,
     chunker::{Boundary, CHUNK_SIZE_MAX, Chunker},
+    content::ContentKey,
     keys::ClassIdentity,
     list::{Extent, List, ListBuilder, Segment},
     manifest::{ListRef, Manifest, Stream, StreamKind},
@@ -20,6 +21,7 @@ use crate::{
     access::{RecipientsError, kept_capsule},
     blocks::Blocks,
     catalog::{self, SnapshotRecord, SourceId},
+    format1,
     keys::{
         Identities,
         keyring::{Change, Keyring, KeyringError},
@@ -68,7 +70,11 @@ pub fn copy(
         objects: Vec::new(),
         uncommitted: 0,
     };
-    let manifest = copier.manifest(original, progress)?;
+    let mut manifest = copier.manifest(&original, progress)?;
+    let key = ContentKey::new(blake3::derive_key("souverain 2 content hashes", &*secret));
+    format1::complete_copy(&blocks, &original, &mut manifest, &key, progress, |plain| {
+        copier.segment(plain)
+    })?;
     let sealed_manifest = copier.sealer.seal(manifest.encode().as_bytes())?;
     let written = copier.objects.iter().map(|object| u64::from(object.len));
     let record = SnapshotRecord {
@@ -114,19 +120,19 @@ impl Copier<'_> {
     /// Copies all streams, and returns the manifest of the copy.
     fn manifest(
         &mut self,
-        original: OpenSnapshot,
+        original: &OpenSnapshot,
         progress: &Progress,
     ) -> Result<Manifest, RecipientsError> {
-        let (mut manifest, identities) = (original.manifest, original.identities);
+        let (mut manifest, identities) = (original.manifest.clone(), &original.identities);
         for stream in &mut manifest.streams {
             if let Some(index) = stream.path_index() {
-                stream.index = self.stream(&index, Content::PathIndex, &identities, progress)?;
+                stream.index = self.stream(&index, Content::PathIndex, identities, progress)?;
             }
             let content = match stream.meta.kind {
                 StreamKind::Tree => Content::Tree,
                 StreamKind::Before | StreamKind::Table | StreamKind::After => Content::Sql,
             };
-            stream.lists = self.stream(stream, content, &identities, progress)?;
+            stream.lists = self.stream(stream, content, identities, progress)?;
         }
         Ok(manifest)
     }
@@ -201,12 +207,7 @@ impl Copier<'_> {
 
     fn list(&mut self, list: &List) -> Result<ListRef, RecipientsError> {
         let segment = self.segment(list.text.as_bytes())?;
-        Ok(ListRef {
-            block: segment.block,
-            len: segment.len,
-            extents: list.extents,
-            bytes: list.bytes,
-        })
+        Ok(ListRef::new(&segment, list))
     }
 
     fn segment(&mut self, plain: &[u8]) -> Result<Segment, RecipientsError> {

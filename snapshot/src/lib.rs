@@ -14,6 +14,7 @@ pub mod erased;
 pub mod export;
 pub mod federation;
 pub mod forget;
+pub mod format1;
 pub mod home;
 pub mod import;
 pub mod isolation;

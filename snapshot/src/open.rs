@@ -12,6 +12,7 @@ use protocol::{
 use crate::{
     blocks::{Blocks, BlocksError},
     erased::ErasedRows,
+    format1::DerivedIndexes,
     keys::Identities,
     reading::SharedSegments,
     source_names,
@@ -26,6 +27,7 @@ pub struct OpenSnapshot {
     pub identities: Vec<ClassIdentity>,
     pub(crate) erased: ErasedRows,
     pub(crate) shared_segments: SharedSegments,
+    pub(crate) derived_indexes: DerivedIndexes,
 }
 
 /// Errors of opening a snapshot.
@@ -135,6 +137,7 @@ pub fn open(
         identities: class,
         erased: ErasedRows::default(),
         shared_segments: SharedSegments::default(),
+        derived_indexes: DerivedIndexes::default(),
     })
 }
 

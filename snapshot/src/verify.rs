@@ -17,6 +17,7 @@ use protocol::{
 
 use crate::{
     blocks::{Blocks, BlocksError},
+    format1,
     open::OpenSnapshot,
     progress::Progress,
     reading::{self, Item, Part, PartFilter, PartReader, StreamDamage},
@@ -335,6 +336,7 @@ fn check_segments(
             Ok::<(), BlocksError>(())
         },
     )?;
+    (report.mismatches).extend(format1::false_hashes(blocks, snapshot, progress)?);
     let are_lists_complete = report.damage.iter().all(|d| d.part.is_some());
     let extra = listed_blocks.blocks.difference(&listed).count();
     if are_lists_complete && extra > 0 {

@@ -12,8 +12,8 @@ use protocol::{
     keys::{ClassIdentity, KeyKind},
     list::{Extent, List, ListBuilder, Segment},
     manifest::{
-        Engine, ListRef, Manifest, SnapshotMeta, SourceMeta, Stream, StreamKind, StreamMeta,
-        TableKeys,
+        Engine, Format, ListRef, Manifest, SnapshotMeta, SourceMeta, Stream, StreamKind,
+        StreamMeta, TableKeys,
     },
     seal::{Sealed, Sealer},
     selection::Selection,
@@ -112,6 +112,7 @@ impl Forger {
     pub fn list(&mut self, list: &List) -> ListRef {
         let sealed = self.sealer.seal(list.text.as_bytes()).expect("seals");
         ListRef {
+            format: Format::V2,
             block: self.keep(sealed),
             len: u32::try_from(list.text.len()).expect("small"),
             extents: list.extents,

@@ -135,9 +135,12 @@ const CASES: &[Case] = &[
     ("an unknown keyword", 3, "malformed", |f| {
         lying(f, "source {", "sauce {")
     }),
-    ("an old manifest", 1, "format version 1", |f| {
-        lying(f, "manifest 2", "manifest 1")
-    }),
+    (
+        "a manifest of format 1 with a key",
+        3,
+        "invalid key or tag",
+        |f| lying(f, "manifest 2", "manifest 1"),
+    ),
     ("a later manifest", 1, "later format version", |f| {
         lying(f, "manifest 2", "manifest 3")
     }),

@@ -8,7 +8,9 @@ use std::{
 };
 
 use protocol::{
+    block::{raw_cid, sha256},
     capsule::Capsule,
+    format1,
     manifest::{Engine, is_safe_file},
     recover::{RECOVER_SH, RECOVER_SH_NAME},
 };
@@ -170,7 +172,10 @@ impl Restorer<'_> {
         transfer::export_directory(self.blocks, &snapshot.root, &folder, self.progress)?;
         let script = folder.join(RECOVER_SH_NAME);
         // Whoever made the snapshot has chosen this script.
-        if !self.is_trusted && fs::read(&script).map_err(at(&script))? != RECOVER_SH.as_bytes() {
+        let text = fs::read(&script).map_err(at(&script))?;
+        let is_own =
+            text == RECOVER_SH.as_bytes() || format1::is_recover_script(&raw_cid(&sha256(&text)));
+        if !self.is_trusted && !is_own {
             return Err(DrillError::OtherScript);
         }
         let capsule = folder.join("capsule.age");

@@ -14,6 +14,8 @@ use protocol::{
     migration::{Content, Migrated, Omitted},
 };
 use snapshot::{
+    blocks::Blocks,
+    format1,
     import::{ImportError, PlannedSource},
     open::OpenSnapshot,
     progress::Progress,
@@ -31,31 +33,42 @@ const QUEUE: usize = 4;
 /// # Errors
 /// A target cannot be read.
 pub fn read_back(
+    blocks: &Blocks<'_>,
     snapshot: &OpenSnapshot,
     planned: &[PlannedSource<'_>],
     progress: &Progress,
 ) -> Result<Vec<Migrated>, MigrateError> {
     let mut migrated = Vec::new();
     for part in planned {
+        let expected = part
+            .streams
+            .iter()
+            .map(|stream| expected_content(blocks, snapshot, stream, progress));
+        let expected = expected.collect::<Result<Vec<_>, _>>()?;
         let mut found = HashMap::new();
         for target in candidate_paths(part) {
             found = contents(snapshot, part, &target, progress)?;
-            if all_same(snapshot, part, &found) {
+            if all_same(part, &expected, &found) {
                 break;
             }
         }
-        migrated.extend(part.streams.iter().map(|stream| Migrated {
-            source: part.source.name.clone(),
-            kind: stream.meta.kind,
-            name: stream.meta.name.clone(),
-            snapshot: expected_content(snapshot, stream),
-            erased: snapshot.erased_rows(stream),
-            restored: found.remove(&key(
-                &part.source.engine,
-                stream.meta.kind,
-                &stream.meta.name,
-            )),
-        }));
+        migrated.extend(
+            part.streams
+                .iter()
+                .zip(expected)
+                .map(|(stream, expected)| Migrated {
+                    source: part.source.name.clone(),
+                    kind: stream.meta.kind,
+                    name: stream.meta.name.clone(),
+                    snapshot: expected,
+                    erased: snapshot.erased_rows(stream),
+                    restored: found.remove(&key(
+                        &part.source.engine,
+                        stream.meta.kind,
+                        &stream.meta.name,
+                    )),
+                }),
+        );
     }
     Ok(migrated)
 }
@@ -78,23 +91,26 @@ pub fn omitted(snapshot: &OpenSnapshot, planned: &[PlannedSource<'_>]) -> Vec<Om
 }
 
 /// Returns the content of a stream according to the snapshot, without erased rows.
-fn expected_content(snapshot: &OpenSnapshot, stream: &Stream) -> Content {
-    let meta = snapshot.restored_meta(stream);
-    Content {
+fn expected_content(
+    blocks: &Blocks<'_>,
+    snapshot: &OpenSnapshot,
+    stream: &Stream,
+    progress: &Progress,
+) -> Result<Content, ImportError> {
+    let (mut stream, key) = (stream.clone(), snapshot.manifest.content_key());
+    stream.meta.content = format1::content_hash(blocks, snapshot, &stream, &key, progress)?;
+    let meta = snapshot.restored_meta(&stream);
+    Ok(Content {
         bytes: meta.bytes,
         rows: meta.rows,
         hash: meta.content.clone(),
-    }
+    })
 }
 
-fn all_same(
-    snapshot: &OpenSnapshot,
-    part: &PlannedSource<'_>,
-    found: &HashMap<Key, Content>,
-) -> bool {
-    part.streams.iter().all(|stream| {
+fn all_same(part: &PlannedSource<'_>, expected: &[Content], found: &HashMap<Key, Content>) -> bool {
+    part.streams.iter().zip(expected).all(|(stream, expected)| {
         let key = key(&part.source.engine, stream.meta.kind, &stream.meta.name);
-        found.get(&key) == Some(&expected_content(snapshot, stream))
+        found.get(&key) == Some(expected)
     })
 }
 
@@ -127,8 +143,7 @@ fn contents(
     target: &OsStr,
     progress: &Progress,
 ) -> Result<HashMap<Key, Content>, MigrateError> {
-    let key_text = &snapshot.manifest.snapshot.key;
-    let content_key = ContentKey::parse(key_text).expect("checked when the manifest was parsed");
+    let content_key = snapshot.manifest.content_key();
     let is_compared = |stream: &&&Stream| {
         !part.partial || matches!(stream.meta.kind, StreamKind::Table | StreamKind::Tree)
     };

@@ -145,7 +145,7 @@ impl Args {
         let mut done = self.migrate(context, &puller, &store, &snapshot, &planned, options)?;
         done.pulled.add(early);
         let bar = ProgressBar::start(&context.ui, "reading back", &Default::default());
-        let streams = migrate::read_back(&snapshot, &planned, progress)?;
+        let streams = migrate::read_back(&blocks, &snapshot, &planned, progress)?;
         drop(bar);
         let migration = Migration {
             root: root.to_string(),

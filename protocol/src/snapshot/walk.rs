@@ -11,7 +11,7 @@ use super::{
 };
 use crate::{
     block::{BLOCK_SIZE_MAX, Block, CODEC_RAW, UnverifiedBlock},
-    recover,
+    format1, recover,
     unixfs::{self, DIRECTORY_SIZE_MAX, Entry, Node, SHARD_DEPTH_MAX, Slot},
 };
 
@@ -153,11 +153,16 @@ impl<E> Walk<'_, E> {
                 .into());
         }
         let (block, node) = self.directory(location)?;
+        // Without a key, only the texts show that the snapshot can have format 1.
+        let size_max = match self.summary.has_other_texts {
+            true => format1::DIRECTORY_SIZE_MAX,
+            false => DIRECTORY_SIZE_MAX,
+        };
         match node {
             Node::Directory(entries) if entries.is_empty() => {
                 Err(location.unexpected("the folder is empty").into())
             }
-            Node::Directory(_) if block.bytes().len() > DIRECTORY_SIZE_MAX => Err(location
+            Node::Directory(_) if block.bytes().len() > size_max => Err(location
                 .unexpected("the folder is large, but not sharded")
                 .into()),
             Node::Directory(entries) => {

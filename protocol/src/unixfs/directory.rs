@@ -17,6 +17,15 @@ const EMPTY_LEN: usize = 4;
 /// # Errors
 /// Fails if a name is invalid or occurs twice, or if `emit` fails.
 pub fn directory<E: From<BuildError>>(
+    entries: Vec<Entry>,
+    emit: &mut dyn FnMut(Block) -> Result<(), E>,
+) -> Result<Link, E> {
+    directory_sharded_above(DIRECTORY_SIZE_MAX, entries, emit)
+}
+
+/// Builds a directory as [`directory`] does, with another limit in bytes for a single block.
+pub fn directory_sharded_above<E: From<BuildError>>(
+    size_max: usize,
     mut entries: Vec<Entry>,
     emit: &mut dyn FnMut(Block) -> Result<(), E>,
 ) -> Result<Link, E> {
@@ -24,7 +33,7 @@ pub fn directory<E: From<BuildError>>(
         let name = bad.name.clone();
         return Err(BuildError::Name { name }.into());
     }
-    if basic_len(entries.iter()) <= DIRECTORY_SIZE_MAX as u64 {
+    if basic_len(entries.iter()) <= size_max as u64 {
         entries.sort_by(|a, b| a.name.cmp(&b.name));
         if let Some(pair) = entries.windows(2).find(|p| p[0].name == p[1].name) {
             let name = pair[0].name.clone();

@@ -12,7 +12,7 @@ mod folder;
 mod node;
 mod wire;
 
-pub use directory::directory;
+pub use directory::{directory, directory_sharded_above};
 pub use file::file;
 pub use folder::folder;
 pub use node::{File, Node, Part, Slot};

@@ -15,6 +15,7 @@ use protocol::{
         BLOCK_SIZE_MAX, CODEC_RAW, FOREIGN_BLOCK_SIZE_MAX, UnverifiedBlock, digest_of, raw_cid,
         sha256,
     },
+    format1,
     recover::{RECOVER_MD_NAME, RECOVER_SH_NAME},
     snapshot::{
         CAPSULE, CAPSULE_FILE_SIZE_MAX, MANIFEST, MANIFEST_FILE_SIZE_MAX, OBJECTS, TEXT_SIZE_MAX,
@@ -73,16 +74,29 @@ impl SnapshotFolder {
                 entries.push(entry(name.to_owned(), link));
             }
         }
+        let is_old = entries
+            .iter()
+            .any(|file| format1::is_recover_script(&file.cid));
+        let size_max = match is_old {
+            true => format1::DIRECTORY_SIZE_MAX,
+            false => unixfs::DIRECTORY_SIZE_MAX,
+        };
+        let mut add_directory = |entries| {
+            unixfs::directory_sharded_above(size_max, entries, &mut |block| {
+                blocks.insert(*block.cid(), block.into_bytes());
+                Ok::<_, BuildError>(())
+            })
+        };
         let mut folders = Vec::new();
         for name in names(&path.join(OBJECTS))? {
             let objects = objects(&path.join(OBJECTS).join(&name))?;
-            folders.push(entry(name, add_directory(objects, &mut blocks)?));
+            folders.push(entry(name, add_directory(objects)?));
         }
-        let objects = add_directory(folders, &mut blocks)?;
+        let objects = add_directory(folders)?;
         entries.push(entry(OBJECTS.to_owned(), objects));
         Ok(Self {
             path: path.to_owned(),
-            root: add_directory(entries, &mut blocks)?.cid,
+            root: add_directory(entries)?.cid,
             blocks,
         })
     }
@@ -169,16 +183,6 @@ fn add_file(bytes: &[u8], blocks: &mut HashMap<Cid, Vec<u8>>) -> Result<Link, Bu
         leaves.push((cid, leaf.len() as u64));
     }
     unixfs::file(&leaves, &mut |block| {
-        blocks.insert(*block.cid(), block.into_bytes());
-        Ok::<_, BuildError>(())
-    })
-}
-
-fn add_directory(
-    entries: Vec<Entry>,
-    blocks: &mut HashMap<Cid, Vec<u8>>,
-) -> Result<Link, BuildError> {
-    unixfs::directory(entries, &mut |block| {
         blocks.insert(*block.cid(), block.into_bytes());
         Ok::<_, BuildError>(())
     })

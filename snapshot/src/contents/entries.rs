@@ -7,9 +7,10 @@ use protocol::{manifest::Stream, paths::PathEntry};
 use super::ContentsError;
 use crate::{
     blocks::Blocks,
+    format1,
     open::OpenSnapshot,
     progress::Progress,
-    reading::{self, Excerpt, Item, PartReader},
+    reading::{self, Excerpt, Item},
 };
 
 /// Entry of a file tree, and its place in the archive.
@@ -44,10 +45,12 @@ impl IndexPart {
     };
 }
 
+/// Function that returns the next whole lines of a path index, or `None` at its end.
+type NextLines<'a> = dyn FnMut() -> Result<Option<Vec<u8>>, ContentsError> + 'a;
+
 /// Iterates over the entries of a path index.
-#[derive(Debug)]
 pub(crate) struct EntryReader<'a> {
-    parts: &'a mut PartReader,
+    next_lines: &'a mut NextLines<'a>,
     stream: &'a Stream,
     bytes: Vec<u8>,
     at: usize,
@@ -78,12 +81,9 @@ impl EntryReader<'_> {
             if self.has_ended {
                 return Ok(None);
             }
-            match self.parts.next_item()? {
-                Some(Item::Data { bytes, .. }) => (self.bytes, self.at) = (bytes, 0),
-                Some(Item::Skipped(_)) => {}
-                Some(Item::End) => self.has_ended = true,
-                Some(Item::Damaged(damage)) => return Err(ContentsError::Damaged(damage)),
-                None => return Err(ContentsError::Interrupted),
+            match (self.next_lines)()? {
+                Some(bytes) => (self.bytes, self.at) = (bytes, 0),
+                None => self.has_ended = true,
             }
         }
         let rest = &self.bytes[self.at..];
@@ -150,6 +150,27 @@ pub(crate) fn read_lines<R>(
     progress: &Progress,
     body: impl FnOnce(&mut EntryReader<'_>) -> R,
 ) -> R {
+    let read = |next_lines: &mut NextLines<'_>| {
+        body(&mut EntryReader {
+            next_lines: &mut || next_lines(),
+            stream: tree,
+            bytes: Vec::new(),
+            at: 0,
+            offset: 0,
+            has_ended: false,
+        })
+    };
+    match format1::path_index(blocks, snapshot, tree, progress) {
+        Ok(None) => {}
+        Ok(Some(derived)) => {
+            let mut parts = derived.lines(places);
+            return read(&mut || Ok(parts.next().map(<[u8]>::to_vec)));
+        }
+        Err(failure) => {
+            let mut failure = Some(failure);
+            return read(&mut || Err(failure.take().unwrap_or_else(|| malformed(tree))));
+        }
+    }
     let index = index_of(tree);
     let excerpt = Excerpt {
         stream: &index,
@@ -162,13 +183,12 @@ pub(crate) fn read_lines<R>(
         &|_, _| true,
         progress,
         |parts| {
-            body(&mut EntryReader {
-                parts,
-                stream: tree,
-                bytes: Vec::new(),
-                at: 0,
-                offset: 0,
-                has_ended: false,
+            read(&mut || match parts.next_item()? {
+                Some(Item::Data { bytes, .. }) => Ok(Some(bytes)),
+                Some(Item::Skipped(_)) => Ok(Some(Vec::new())),
+                Some(Item::End) => Ok(None),
+                Some(Item::Damaged(damage)) => Err(ContentsError::Damaged(damage)),
+                None => Err(ContentsError::Interrupted),
             })
         },
     )

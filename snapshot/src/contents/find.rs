@@ -7,7 +7,7 @@ use protocol::{list::Extent, paths::PathEntry};
 use super::{
     ContentsError, Item, PathPattern,
     entries::{EntryReader, malformed, read_lines},
-    search::{PlacedPart, placed_parts},
+    search::{PlacedPart, index_parts},
 };
 use crate::{blocks::Blocks, open::OpenSnapshot, progress::Progress};
 
@@ -86,7 +86,7 @@ impl<'a> Search<'a> {
                 prefixes: self.prefixes(&snapshot.manifest.sources[source].name, location),
             };
             let stream = item.stream;
-            let parts = placed_parts(blocks, snapshot, stream, &stream.index, progress)?;
+            let parts = index_parts(blocks, snapshot, stream, progress)?;
             let is_new = |part: &&PlacedPart| !self.parts.contains_key(&tree.key(&part.extent));
             let new: Vec<PlacedPart> = parts.iter().filter(is_new).copied().collect();
             if !new.is_empty() {

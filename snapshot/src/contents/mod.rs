@@ -22,7 +22,7 @@ pub(crate) use entries::{EntryReader, read_lines};
 pub use find::{FileVersion, Search};
 pub use listing::list_files;
 pub use pattern::{PathPattern, PatternError};
-pub(crate) use search::{PlacedPart, placed_parts, tree_order};
+pub(crate) use search::{PlacedPart, index_parts, placed_parts, tree_order};
 pub use selection::{SelectedFiles, no_match, select_files};
 
 /// A file tree or a table of a snapshot.

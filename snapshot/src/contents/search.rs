@@ -4,7 +4,7 @@ use std::{cmp::Ordering, collections::HashMap};
 
 use protocol::{
     list::Extent,
-    manifest::{ListRef, Stream},
+    manifest::{Format, ListRef, Stream},
     paths::PathEntry,
     seal::Opener,
 };
@@ -15,6 +15,7 @@ use super::{
 };
 use crate::{
     blocks::Blocks,
+    format1,
     open::OpenSnapshot,
     progress::Progress,
     reading::{self, StreamDamage},
@@ -57,7 +58,6 @@ pub(crate) fn placed_parts(
 ) -> Result<Vec<PlacedPart>, ContentsError> {
     let mut opener = opener(snapshot)?;
     let mut parts = Vec::new();
-    let (mut line, mut offset) = (0_u64, 0_u64);
     for listed in lists {
         let extents = reading::read_list(blocks, &mut opener, listed, progress)?;
         let extents = extents.map_err(|reason| {
@@ -65,7 +65,7 @@ pub(crate) fn placed_parts(
                 stream: stream.meta.name.clone(),
                 part: None,
                 cid: listed.cid(),
-                offset: line,
+                offset: parts.last().map_or(0, |last: &PlacedPart| last.lines().end),
                 bytes: listed.bytes,
                 reason,
             })
@@ -77,17 +77,35 @@ pub(crate) fn placed_parts(
                 max: PARTS_MAX,
             });
         }
-        for extent in extents {
-            parts.push(PlacedPart {
-                extent,
-                line,
-                offset,
-            });
-            line = line.saturating_add(extent.len.into());
-            offset = offset.saturating_add(extent.covers);
-        }
+        append(&mut parts, extents);
     }
     Ok(parts)
+}
+
+/// Returns the parts of the path index of a file tree.
+pub(crate) fn index_parts(
+    blocks: &Blocks<'_>,
+    snapshot: &OpenSnapshot,
+    tree: &Stream,
+    progress: &Progress,
+) -> Result<Vec<PlacedPart>, ContentsError> {
+    let Some(derived) = format1::path_index(blocks, snapshot, tree, progress)? else {
+        return placed_parts(blocks, snapshot, tree, &tree.index, progress);
+    };
+    let mut parts = Vec::new();
+    append(&mut parts, derived.extents());
+    Ok(parts)
+}
+
+fn append(parts: &mut Vec<PlacedPart>, extents: impl IntoIterator<Item = Extent>) {
+    for extent in extents {
+        let last = parts.last();
+        parts.push(PlacedPart {
+            extent,
+            line: last.map_or(0, |last| last.lines().end),
+            offset: last.map_or(0, |last| last.offset.saturating_add(last.extent.covers)),
+        });
+    }
 }
 
 fn opener(snapshot: &OpenSnapshot) -> Result<Opener<'_>, ContentsError> {
@@ -104,6 +122,9 @@ pub(super) fn locate(
     path: &[u8],
     progress: &Progress,
 ) -> Result<IndexPart, ContentsError> {
+    if snapshot.manifest.format() == Format::V1 {
+        return Ok(IndexPart::ALL);
+    }
     let mut first = FirstPaths {
         parts: placed_parts(blocks, snapshot, tree, &tree.index, progress)?,
         opener: opener(snapshot)?,

@@ -10,7 +10,7 @@ use protocol::{
 
 use crate::{
     blocks::Blocks,
-    contents::{ContentsError, EntryReader, placed_parts, read_lines, tree_order},
+    contents::{ContentsError, EntryReader, index_parts, read_lines, tree_order},
     open::OpenSnapshot,
     progress::Progress,
 };
@@ -34,10 +34,7 @@ pub fn diff_files<E: From<ContentsError>>(
     progress: &Progress,
     mut visit: impl FnMut(Option<&PathEntry>, Option<&PathEntry>) -> Result<(), E>,
 ) -> Result<(), E> {
-    let parts = |tree: &Tree<'_>| {
-        let lists = &tree.stream.index;
-        placed_parts(blocks, tree.snapshot, tree.stream, lists, progress)
-    };
+    let parts = |tree: &Tree<'_>| index_parts(blocks, tree.snapshot, tree.stream, progress);
     let (old, new) = (parts(&before)?, parts(&after)?);
     let place = |extent: &Extent| (extent.segment.block, extent.offset, extent.len);
     let places = [&old, &new].map(|parts| parts.iter().map(|part| place(&part.extent)));

@@ -15,6 +15,7 @@ use protocol::{
 
 use crate::{
     blocks::{Blocks, BlocksError},
+    format1,
     open::OpenSnapshot,
     progress::Progress,
     reading::read_list,
@@ -69,7 +70,16 @@ pub fn diff<'a>(
     for ((source, _), [old, new]) in streams {
         let name = |s: &Stream| s.meta.name.clone();
         let change = match (old, new) {
-            (Some(old), Some(new)) if old.meta.content == new.meta.content => StreamChange::Same,
+            (Some(old), Some(new))
+                if old.meta.content == new.meta.content
+                    || format1::have_same_content(
+                        blocks,
+                        [(before, old), (after, new)],
+                        progress,
+                    )? =>
+            {
+                StreamChange::Same
+            }
             (Some(_), Some(_)) => StreamChange::Changed,
             (Some(_), None) => StreamChange::Removed,
             (None, _) => StreamChange::Added,

@@ -9,7 +9,7 @@ use crossbeam_channel::Receiver;
 use protocol::{
     content::ContentHash,
     list::{Extent, List, ListBuilder},
-    manifest::{ListRef, Stream, StreamKind, StreamMeta},
+    manifest::{Format, ListRef, Stream, StreamKind, StreamMeta},
     seal::Sealer,
 };
 
@@ -512,6 +512,7 @@ impl<'a, 'd> Collector<'a, 'd> {
             block: segment.block,
             len: segment.len,
             extents: list.extents,
+            format: Format::V2,
             bytes: list.bytes,
         })
     }

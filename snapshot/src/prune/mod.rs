@@ -110,6 +110,7 @@ pub fn prune(
     remove_directories(store, &mut needs, &directories, &mut pruned, progress)?;
     packs::replace(store, options.max_unused, &mut pruned, progress)?;
     records::remove_outdated(store, &needs.unneeded_segments, progress)?;
+    crate::format1::remove_reuse_records(store)?;
     needs.clear_marks()?;
     store.commit()?;
     store.compact_index()?;

@@ -13,9 +13,10 @@ use std::{collections::HashMap, fmt, ops::Range, sync::atomic::Ordering, thread}
 use cid::Cid;
 use crossbeam_channel::{Receiver, bounded};
 use protocol::{
+    format1,
     keys::ClassIdentity,
     list::{self, Extent, Segment},
-    manifest::{ListRef, Stream},
+    manifest::{Format, ListRef, Stream},
     seal::Opener,
 };
 
@@ -368,7 +369,11 @@ pub fn read_list(
 ) -> Result<Result<Vec<Extent>, String>, BlocksError> {
     let (cid, len) = (listed.cid(), listed.len as usize);
     let text = open_object(blocks, Some(opener), &cid, len, progress)?;
-    let extents = text.and_then(|text| list::parse(&text).map_err(|err| err.to_string()));
+    let parse = match listed.format {
+        Format::V1 => format1::parse_list,
+        Format::V2 => list::parse,
+    };
+    let extents = text.and_then(|text| parse(&text).map_err(|err| err.to_string()));
     Ok(extents.and_then(|extents| {
         let bytes: u64 = extents.iter().map(|extent| u64::from(extent.len)).sum();
         if extents.len() == listed.extents as usize && bytes == listed.bytes {

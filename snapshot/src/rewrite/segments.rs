@@ -11,6 +11,7 @@ use std::{
 use cid::Cid;
 use protocol::{
     block::{Block, digest_of},
+    content::ContentKey,
     list::{Extent, ListBuilder, Segment},
     manifest::{ListRef, Stream},
     seal::{LEVEL_DEFAULT, Opener, Sealer},
@@ -22,7 +23,8 @@ use crate::{
     access::RecipientsError,
     blocks::Blocks,
     catalog::{self, SnapshotRecord},
-    keys::keyring::ExportKeys,
+    format1,
+    keys::keyring::{ExportKeys, KeyringError},
     open::{OpenSnapshot, OpenSnapshotError},
     progress::Progress,
     reading::{self, StreamDamage},
@@ -40,6 +42,8 @@ pub(super) struct Rewriter<'a> {
     progress: &'a Progress,
     sealer: Sealer,
     epoch: u32,
+    /// Key of the content hashes in copies of snapshots that have none.
+    content_key: ContentKey,
     scanned_lists: HashSet<Digest>,
     /// Ranges that the snapshots use of each old segment.
     used: HashMap<Digest, Vec<Range<u32>>>,
@@ -64,12 +68,15 @@ impl<'a> Rewriter<'a> {
         keys: &ExportKeys,
         progress: &'a Progress,
     ) -> Result<Self, RecipientsError> {
+        let mut content_key = [0; 32];
+        getrandom::fill(&mut content_key).map_err(|_| KeyringError::Random)?;
         Ok(Self {
             store,
             progress,
             // Nothing records if the originals were padded.
             sealer: Sealer::new(Box::new(keys.recipient.clone()), LEVEL_DEFAULT, true)?,
             epoch: keys.epoch.number,
+            content_key: ContentKey::new(content_key),
             scanned_lists: HashSet::new(),
             used: HashMap::new(),
             segments: HashMap::new(),
@@ -122,6 +129,16 @@ impl<'a> Rewriter<'a> {
                 }
             }
         }
+        let (blocks, key, progress) = (
+            Blocks::Store(store),
+            self.content_key.clone(),
+            self.progress,
+        );
+        format1::complete_copy(&blocks, original, &mut manifest, &key, progress, |plain| {
+            let (segment, object) = self.seal(plain)?;
+            objects.push(object);
+            Ok::<_, RecipientsError>(segment)
+        })?;
         let distinct: HashSet<Digest> =
             objects.iter().map(|object: &Object| object.block).collect();
         let parts = SnapshotParts {
@@ -170,12 +187,7 @@ impl<'a> Rewriter<'a> {
         for list in texts {
             let (segment, object) = self.seal(list.text.as_bytes())?;
             objects.push(object);
-            lists.push(ListRef {
-                block: segment.block,
-                len: segment.len,
-                extents: list.extents,
-                bytes: list.bytes,
-            });
+            lists.push(ListRef::new(&segment, &list));
         }
         Ok((lists, objects))
     }

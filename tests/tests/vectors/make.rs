@@ -11,7 +11,7 @@ use protocol::{
     keys::{ClassIdentity, KeyKind},
     list::{Extent, List, ListBuilder, Segment},
     manifest::{
-        Engine, ListRef, Manifest, SnapshotMeta, SourceMeta, Stream, StreamKind, StreamMeta,
+        Engine, Format, ListRef, Manifest, SnapshotMeta, SourceMeta, Stream, StreamKind, StreamMeta,
     },
     seal::{LEVEL_DEFAULT, Sealed, Sealer},
     selection::Selection,
@@ -207,6 +207,7 @@ impl Maker {
     fn list(&mut self, list: &List, epoch: usize) -> ListRef {
         let sealed = self.seal(list.text.as_bytes(), epoch, true);
         ListRef {
+            format: Format::V2,
             block: self.put(sealed),
             len: u32::try_from(list.text.len()).expect("small"),
             extents: list.extents,

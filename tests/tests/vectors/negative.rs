@@ -98,7 +98,7 @@ fn texts(maker: &Maker, manifest: &Manifest) -> Vec<Row> {
             "manifest",
             &manifest,
             &[
-                ("old", "manifest 2", "manifest 1", "is of format version 1"),
+                ("old", "manifest 2", "manifest 1", "invalid key or tag"),
                 ("later", "manifest 2", "manifest 3", later),
                 ("no-header", "souverain manifest 2\n", "", "malformed"),
                 ("no-snapshot", "snapshot {", "source {", "malformed"),

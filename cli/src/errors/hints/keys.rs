@@ -76,7 +76,7 @@ impl Explain for RecipientsError {
             Self::Catalog(cause) => cause.advice(),
             Self::Blocks(cause) => cause.advice(),
             Self::Seal(cause) => cause.advice(),
-            Self::Damaged(_) | Self::PathIndex(_) => unverified(OTHER_COPY),
+            Self::Damaged(_) | Self::PathIndex(_) | Self::Contents(_) => unverified(OTHER_COPY),
             _ => NO_HINT,
         }
     }

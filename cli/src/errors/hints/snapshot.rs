@@ -345,7 +345,6 @@ impl Explain for Damage {
 impl Explain for ManifestError {
     fn advice(&self) -> Advice {
         match self {
-            Self::OldVersion => failed("export the data again"),
             Self::FutureVersion => failed(LATER_VERSION),
             _ => unverified(
                 "ask the creator of the snapshot for another one; souverain does not write such manifests",

@@ -201,7 +201,6 @@ fn snapshots() -> Vec<String> {
         entry(OpenSnapshotError::Capsule { root, cause: CapsuleError::Open(OpenError::NoMatchingIdentity) }),
         entry(OpenSnapshotError::Manifest { root, cause: OpenError::NotAFrame }),
         entry(OpenSnapshotError::Malformed { root, cause: ManifestError::FutureVersion }),
-        entry(OpenSnapshotError::Malformed { root, cause: ManifestError::OldVersion }),
         entry(TransferError::Damaged { path: "s/a".into(), cid: root, reason: "missing".into() }),
         entry(TransferError::NotEmpty { path: "x".into() }),
         entry(TransferError::Write { path: "x".into(), cause: disk_full() }),
