@@ -45,7 +45,7 @@ pub struct KeyEffects {
 /// Returns the effects of [`forget`] on keys. The store can be open for reading only.
 pub fn key_effects(store: &Store, roots: &BTreeSet<Cid>) -> Result<KeyEffects, ForgetError> {
     let (forgotten, listed) = erasable_epochs(store, roots)?;
-    let unneeded = unneeded(&forgotten, &listed);
+    let unneeded = unneeded(store, &forgotten, &listed)?;
     let mut effects = KeyEffects::default();
     for (root, epoch) in catalog::unerased(store)? {
         if unneeded.contains(&epoch) || Keyring::new(store).is_destroyed(epoch)? {
@@ -57,7 +57,8 @@ pub fn key_effects(store: &Store, roots: &BTreeSet<Cid>) -> Result<KeyEffects, F
             effects.destroyed.insert(root);
             continue;
         }
-        let needing = listed.iter().filter(|(_, other)| **other == epoch);
+        let sharing = Keyring::new(store).with_shared_keys([epoch].into())?;
+        let needing = listed.iter().filter(|(_, other)| sharing.contains(other));
         let needing = needing.map(|(root, _)| *root).collect();
         effects.kept.insert(root, needing);
     }
@@ -65,10 +66,18 @@ pub fn key_effects(store: &Store, roots: &BTreeSet<Cid>) -> Result<KeyEffects, F
 }
 
 /// Returns the epochs that only forgotten snapshots need.
-fn unneeded(forgotten: &ErasableSnapshots, listed: &ErasableSnapshots) -> BTreeSet<u32> {
-    let needed: BTreeSet<u32> = listed.values().copied().collect();
-    let forgotten = forgotten.values().copied();
-    forgotten.filter(|epoch| !needed.contains(epoch)).collect()
+fn unneeded(
+    store: &Store,
+    forgotten: &ErasableSnapshots,
+    listed: &ErasableSnapshots,
+) -> Result<BTreeSet<u32>, KeyringError> {
+    if forgotten.is_empty() {
+        return Ok(BTreeSet::new());
+    }
+    let epochs = |of: &ErasableSnapshots| {
+        Keyring::new(store).with_shared_keys(of.values().copied().collect())
+    };
+    Ok(&epochs(forgotten)? - &epochs(listed)?)
 }
 
 /// Erasable snapshots with the numbers of their epochs.
@@ -104,7 +113,7 @@ pub fn forget(store: &Store, roots: &BTreeSet<Cid>) -> Result<Vec<Cid>, ForgetEr
     for root in roots {
         catalog::remove_snapshot(store, root)?;
     }
-    keyring.destroy(&unneeded(&forgotten, &listed))?;
+    keyring.destroy(&unneeded(store, &forgotten, &listed)?)?;
     store.commit()?;
     finish_erasing(store)
 }

@@ -95,10 +95,13 @@ impl KeyErasure {
             roots: roots.clone(),
             ..Self::default()
         };
-        for (root, epoch) in &readable {
-            if all_forgotten || roots.contains(root) {
-                erasure.staying.entry(*epoch).or_default();
-            }
+        let chosen = readable
+            .iter()
+            .filter(|(root, _)| all_forgotten || roots.contains(root));
+        let epochs =
+            Keyring::new(store).with_shared_keys(chosen.map(|(_, epoch)| *epoch).collect());
+        for epoch in epochs.map_err(ForgetError::from)? {
+            erasure.staying.insert(epoch, Vec::new());
         }
         readable.retain(|(_, epoch)| erasure.staying.contains_key(epoch));
         erasure.erased = readable.into_iter().map(|(root, _)| root).collect();

@@ -22,6 +22,8 @@ const TAG_SIZE: usize = 16;
 const LABEL: &[u8] = b"souverain/erasable-capsule/v1";
 /// Start of an age file. Earlier versions stored the capsules of erasable epochs without further encryption.
 const AGE_MAGIC: &[u8] = b"age-encryption.org/v1";
+/// Key in [`Table::Epochs`] that is set as long as the files of the index can contain such a capsule after its removal.
+const KEY_IN_INDEX: &[u8] = b"removed-capsule-in-index";
 
 impl Keyring<'_> {
     /// Returns the stored capsule of an epoch of this node, which opens its erasable snapshots. Returns `None` if it does
@@ -58,11 +60,38 @@ impl Keyring<'_> {
                 key
             }
         };
+        self.note_removal(epoch)?;
         // A new salt for each capsule, because the derived key can encrypt only one.
         let salt = random::<SALT_SIZE>()?;
         let sealed = aead_encrypt(&derived(&key, &salt), capsule);
         let stored = [salt.as_slice(), &sealed].concat();
         Ok(self.store.set(Table::Epochs, &place, &stored)?)
+    }
+
+    /// Returns erasable epochs together with all that share a class identity with them, so that they can only be destroyed
+    /// together. In snapshot format 1, the capsule of an erasable epoch also contained the identities of earlier ones.
+    pub fn with_shared_keys(
+        &self,
+        mut numbers: BTreeSet<u32>,
+    ) -> Result<BTreeSet<u32>, KeyringError> {
+        if numbers.is_empty() {
+            return Ok(numbers);
+        }
+        let class = Class::from(Mode::Erasable);
+        let mut capsules = Vec::new();
+        for number in 1..=self.current_number(class)?.unwrap_or(0) {
+            let members = self
+                .record(Epoch { class, number })?
+                .map(|record| record.members);
+            capsules.extend(members.filter(|members| members.len() > 1));
+        }
+        while let Some(linked) = capsules
+            .iter()
+            .position(|members| members.iter().any(|one| numbers.contains(one)))
+        {
+            numbers.extend(capsules.swap_remove(linked));
+        }
+        Ok(numbers)
     }
 
     /// Stages the removal of capsules. Call [`Keyring::finish_destroying`] after the commit.
@@ -74,6 +103,7 @@ impl Keyring<'_> {
                 continue;
             };
             self.store.set(Table::Epochs, &destroyed_key(number), &[])?;
+            self.note_removal(epoch)?;
             for key in [
                 capsule_key(epoch),
                 epoch_key(epoch),
@@ -95,7 +125,27 @@ impl Keyring<'_> {
                 tracing::info!(epoch = number, "keys of erasable snapshots destroyed");
             }
         }
+        if self.store.value(Table::Epochs, KEY_IN_INDEX)?.is_some() {
+            let _turn = self.store.keep_turn()?;
+            if self.store.rewrite_index()? {
+                self.store.remove(Table::Epochs, KEY_IN_INDEX)?;
+            } else {
+                tracing::warn!(
+                    "cannot write the index anew, so its files can still contain destroyed keys; the next prune tries again"
+                );
+            }
+        }
         Ok(())
+    }
+
+    /// Stages that the index must be written anew, if the capsule that is about to be removed has no key of its own.
+    fn note_removal(&self, epoch: Epoch) -> Result<(), StoreError> {
+        match self.store.value(Table::Epochs, &capsule_key(epoch))? {
+            Some(stored) if stored.starts_with(AGE_MAGIC) => {
+                self.store.set(Table::Epochs, KEY_IN_INDEX, &[])
+            }
+            _ => Ok(()),
+        }
     }
 
     /// Returns true if the keys of an erasable epoch were destroyed, or will be with the next commit.

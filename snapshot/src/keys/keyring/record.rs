@@ -100,7 +100,8 @@ struct EncodedRecord {
     #[serde(default)]
     sources: BTreeSet<SourceId>,
     members: Vec<u32>,
-    domain: u32,
+    /// Missing in the epochs of snapshot format 1.
+    domain: Option<u32>,
     #[serde(default)]
     retired: bool,
 }
@@ -117,7 +118,7 @@ impl EpochRecord {
             others: self.others.clone(),
             sources: self.sources.clone(),
             members: self.members.clone(),
-            domain: self.domain,
+            domain: Some(self.domain),
             retired: self.retired,
         };
         serde_json::to_vec(&encoded).expect("strings and numbers encode")
@@ -130,6 +131,7 @@ impl EpochRecord {
         let sound = encoded.v == RECORD_VERSION
             && encoded.kind == kind_name(kind)
             && encoded.members.first() == Some(&epoch.number);
+        let domain = encoded.domain.or(encoded.members.last().copied())?;
         sound.then_some(Self {
             kind,
             recipient,
@@ -137,7 +139,7 @@ impl EpochRecord {
             others: encoded.others,
             sources: encoded.sources,
             members: encoded.members,
-            domain: encoded.domain,
+            domain,
             retired: encoded.retired,
         })
     }
@@ -228,7 +230,7 @@ impl Keyring<'_> {
         }))
     }
 
-    fn record(&self, epoch: Epoch) -> Result<Option<EpochRecord>, KeyringError> {
+    pub(super) fn record(&self, epoch: Epoch) -> Result<Option<EpochRecord>, KeyringError> {
         let bytes = self.store.value(Table::Epochs, &epoch_key(epoch))?;
         let record = bytes.map(|bytes| EpochRecord::decode(&bytes, epoch));
         record
