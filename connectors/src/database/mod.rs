@@ -3,6 +3,7 @@
 //! An export reads each table once, and does not look into its rows. Selecting and masking rows needs more passes, and the
 //! values of each row.
 
+mod declared;
 mod edit;
 mod file;
 mod row;

@@ -64,6 +64,7 @@ impl<'a> StoredDatabase<'a> {
         }
         let Description { syntax, before, .. } = &mut database.description;
         syntax.set_encoding(before.as_bytes());
+        database.description.complete_from_sql();
         Ok(database)
     }
 

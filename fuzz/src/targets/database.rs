@@ -31,7 +31,7 @@ pub(crate) fn run(input: &[u8]) {
         _ => RowSyntax::Copy,
     };
     let columns = [("a", "public.d"), ("email", "text")].map(|(name, kind)| Column { name: name.into(), native_type: kind.into(), ..Column::default() });
-    let description = Description {
+    let mut description = Description {
         identity: Vec::new(),
         source: SourceMeta { engine: Engine::POSTGRES, name: "d".into(), version: None, selection: Default::default(), warnings: Vec::new(), grants: Vec::new() },
         syntax,
@@ -40,6 +40,7 @@ pub(crate) fn run(input: &[u8]) {
         tables: vec![TableDescription { name: "t".into(), columns: columns.into(), keys: Default::default() }],
         has_large_objects: false,
     };
+    description.complete_from_sql();
     let (database, progress) = (Box::new(Given(description, rows)), Progress::default());
     let drafted = draft(database.clone(), false, Default::default(), &progress);
     for text in drafted.as_deref().into_iter().chain([RULES]) {
