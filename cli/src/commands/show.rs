@@ -43,6 +43,8 @@ struct JsonStream<'a> {
     bytes: u64,
     rows: Option<u64>,
     extents: u64,
+    /// Name of `extents` in snapshot format 1, where each extent is a whole segment.
+    segments: u64,
     columns: &'a [Column],
     content: &'a str,
     file: &'a str,
@@ -136,17 +138,19 @@ fn format_source(source: &SourceMeta, name: &str) -> String {
 
 fn show_stream(context: &Context, stream: &Stream) -> Result<(), CliError> {
     let meta = &stream.meta;
+    let extents = stream
+        .lists
+        .iter()
+        .map(|list| u64::from(list.extents))
+        .sum();
     let shown = JsonStream {
         source: meta.source,
         name: &meta.name,
         kind: meta.kind,
         bytes: meta.bytes,
         rows: meta.rows,
-        extents: stream
-            .lists
-            .iter()
-            .map(|list| u64::from(list.extents))
-            .sum(),
+        extents,
+        segments: extents,
         columns: &meta.columns,
         content: &meta.content,
         file: &stream.file,

@@ -41,6 +41,8 @@ struct JsonFork {
     kind: &'static str,
     signers: Vec<String>,
     vouched: bool,
+    /// Earlier name of `vouched`.
+    trusted: bool,
 }
 
 impl Args {
@@ -82,6 +84,7 @@ impl Args {
             kind: kind(fork.evidence()),
             signers,
             vouched: !self.vkey.is_empty(),
+            trusted: !self.vkey.is_empty(),
         };
         let signers = proven.signers.join(" and ");
         let mut text = format!("{}: two histories, both signed by {signers}", proven.origin);

@@ -39,6 +39,8 @@ struct Bundled {
     size: u64,
     vkey: String,
     vouched: bool,
+    /// Earlier name of `vouched`.
+    trusted: bool,
     revoked: u64,
     cosigned: u64,
     disclosed: Vec<Disclosed>,
@@ -228,6 +230,7 @@ fn verify_bundle(
         size: audited.checkpoint.checkpoint().size(),
         vkey: audited.vkey.to_string(),
         vouched,
+        trusted: vouched,
         revoked: audited.entries.iter().filter(revoked).count() as u64,
         cosigned: audited.cosigned.len() as u64,
         disclosed: audited

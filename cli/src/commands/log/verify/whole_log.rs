@@ -21,6 +21,8 @@ struct VerifiedLog {
     keys: u64,
     revoked: u64,
     vouched: bool,
+    /// Earlier name of `vouched`.
+    trusted: bool,
     cosigned: Option<usize>,
 }
 
@@ -50,6 +52,7 @@ pub(super) fn verify_log(
         keys: verified.keys,
         revoked: verified.revoked,
         vouched: is_key_confirmed,
+        trusted: is_key_confirmed,
         cosigned,
     };
     let result = match (is_key_confirmed, depth) {
