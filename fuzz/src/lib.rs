@@ -31,6 +31,7 @@ targets! {
     drill
     erasures
     federation
+    format1
     gateway_request
     hold_message
     json

@@ -29,6 +29,7 @@ use snapshot::{
 use souverain_tests::child;
 
 mod example;
+mod format1;
 mod make;
 mod negative;
 mod quotes;
