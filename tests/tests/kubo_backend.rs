@@ -129,6 +129,9 @@ fn publishes_to_kubo_and_reads_back() {
             (&Value::Bool(true), &0.into())
         );
     }
+    let logged = answer(source.run(&["log", "show", "--details", "--json"]));
+    let details = &logged["details"];
+    assert!(details["at"].is_string() && details["at"] == details["holder"]);
     assert!(
         source
             .ok(&["pin", "list", "--backend", &backend])

@@ -141,6 +141,8 @@ impl AddArgs {
         let mut text = Some(text.as_str());
         if let Some(kubo) = &kubo {
             context.log_entry.add_holder(self.backend.holder());
+            // The first release had this name for the holder.
+            context.log_entry.add_detail("at", self.backend.holder());
             let published = publish(context, kubo, &home, &store, &root)?;
             context.log_entry.record_success()?;
             print_published(context, &self.backend, &root, &published, text.take())?;
