@@ -1,5 +1,9 @@
 //! The program continues with the homes of earlier releases, which `tests/homes/make` has archived.
 
+mod format1;
+mod format1_keys;
+mod interface;
+
 use std::{
     fs,
     path::{Path, PathBuf},
@@ -15,10 +19,12 @@ use souverain_tests::{
 struct OldHome(Sandbox);
 
 impl OldHome {
-    fn unpack(archive: &Path) -> Self {
+    fn unpack(name: &str) -> Self {
+        let archive = repository().join(format!("tests/homes/{name}.tar.zst"));
         let sandbox = Sandbox::empty();
         let mut tar = child::command("tar");
-        tar.args(["--no-same-owner", "-xpf"]).arg(archive);
+        tar.args(["--no-same-owner", "--warning=no-timestamp", "-xpf"])
+            .arg(archive);
         let status = tar.current_dir(sandbox.path("")).status();
         assert!(status.expect("tar runs").success());
         Self(sandbox)
@@ -69,8 +75,9 @@ fn old_homes() -> Vec<OldHome> {
         .lines()
         .filter_map(|line| line.strip_prefix("## ")?.split(' ').next())
         .filter(|version| version.starts_with(|c: char| c.is_ascii_digit()))
-        .map(|version| {
-            OldHome::unpack(&repository().join(format!("tests/homes/{version}.tar.zst")))
+        .map(|version| match version {
+            "0.2.0" => OldHome::unpack("0.2.0-cce07c1d"),
+            version => OldHome::unpack(version),
         })
         .collect();
     assert!(!homes.is_empty());

@@ -1,0 +1,56 @@
+//! The program still has each command, option, JSON field and route of each release.
+
+use std::{collections::HashSet, fs};
+
+use souverain_tests::{
+    child,
+    program::{CommandOutput, Sandbox, program},
+};
+
+use super::repository;
+
+/// Takes more than five seconds, because it runs about 250 commands.
+#[test]
+fn offers_everything_that_a_release_offered() {
+    let homes = repository().join("tests/homes");
+    let mut list = child::command("python3");
+    let listed = list.arg(homes.join("interface.py")).arg(program()).output();
+    let today = CommandOutput::of(listed.expect("Python runs")).succeeded();
+    // A field that was null in a release can have any type.
+    let fields = today
+        .stdout
+        .lines()
+        .filter_map(|line| Some(line.rsplit_once(" is ")?.0));
+    let today: HashSet<&str> = today.stdout.lines().chain(fields).collect();
+    let mut releases = 0;
+    for file in fs::read_dir(homes).expect("a folder") {
+        let path = file.expect("an entry").path();
+        if path.extension().is_some_and(|ending| ending == "interface") {
+            let offered = fs::read_to_string(&path).expect("reads");
+            let gone: Vec<_> = offered
+                .lines()
+                .filter(|line| !today.contains(line))
+                .collect();
+            assert!(gone.is_empty(), "gone since {}: {gone:#?}", path.display());
+            releases += 1;
+        }
+    }
+    assert!(releases >= 2);
+}
+
+/// The first release did not ask. A script that deletes data must say so.
+#[test]
+fn replace_still_requires_yes() {
+    let sandbox = Sandbox::new();
+    for folder in ["files", "target"] {
+        fs::create_dir(sandbox.path(folder)).expect("creates");
+        fs::write(sandbox.path(folder).join("name"), folder).expect("writes");
+    }
+    let cid = sandbox.ok(&["export", "files"]);
+    let import = ["import", &cid, "--into", "target", "--replace"];
+    sandbox.run(&import).failed(1, "--yes");
+    let content = || fs::read_to_string(sandbox.path("target/name")).expect("reads");
+    assert_eq!(content(), "target");
+    sandbox.ok(&[&import[..], &["--yes"]].concat());
+    assert_eq!(content(), "files");
+}
