@@ -53,6 +53,7 @@ targets! {
     paths
     plain
     postgres
+    profiles
     rules
     sealed
     snapshot_walk

@@ -62,6 +62,7 @@ tests! {
     paths
     plain
     postgres
+    profiles
     rules
     sealed
     snapshot_walk
