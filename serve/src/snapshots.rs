@@ -5,6 +5,7 @@ use std::{collections::BTreeMap, fs};
 use agent::copies::{CopyState, Records};
 use serde::{Deserialize, Serialize};
 use snapshot::catalog::{self, ListedSnapshot, history, summary};
+use snapshot::clock;
 use store::Store;
 use utoipa::ToSchema;
 
@@ -36,6 +37,9 @@ pub(crate) struct Snapshot {
     /// Time of the last verification.
     verified: Option<Time>,
     pub(crate) damaged: bool,
+    /// True if a source was empty or much smaller than before, and nobody accepted that.
+    #[serde(default)]
+    lacks_data: bool,
     /// Copies at the holders of the home from which the snapshot can be restored, and the latest other copy.
     pub(crate) copies: Vec<SnapshotCopy>,
     /// Id of the job that made the snapshot.
@@ -87,13 +91,22 @@ impl StoreSummary {
     }
 }
 
-/// Returns the newest undamaged snapshot of a plan whose job, if it had one, succeeded in all stages.
-pub(crate) fn last_good(tables: Tables<'_>, tenant: &str, plan: &str) -> Result<Option<Snapshot>> {
+/// Returns the newest undamaged snapshot of a plan whose job, if it had one, succeeded in all stages. One that is dated in the
+/// future would hide that the plan has stopped.
+pub(crate) fn last_good(
+    tables: Tables<'_>,
+    tenant: &str,
+    plan: &str,
+    now: Time,
+) -> Result<Option<Snapshot>> {
     // Only exports of this home know how much they wrote.
     let condition = "tenant = ? AND ? IN (SELECT value FROM json_each(snapshots.json, '$.tags'))
-        AND json ->> 'written' NOT NULL AND NOT json ->> 'damaged'
+        AND json ->> 'written' NOT NULL AND NOT json ->> 'damaged' AND json ->> 'lacks_data' IS NOT 1 AND created <= ?
         AND NOT EXISTS (SELECT 1 FROM jobs WHERE id = job AND state <> 'done') ORDER BY created DESC, job DESC";
-    tables.first(condition, &[&tenant, &plan])
+    tables.first(
+        condition,
+        &[&tenant, &plan, &(now + clock::TOLERANCE.as_secs())],
+    )
 }
 
 /// Reads the store of a tenant again if it has changed.
@@ -169,8 +182,9 @@ fn describe(
     store: &Store,
     tenant: &str,
     holders: &[(String, Records)],
-    ListedSnapshot { root, record, .. }: ListedSnapshot,
+    listed: ListedSnapshot,
 ) -> Result<Snapshot> {
+    let (lacks_data, root, record) = (listed.lacks_data(), listed.root, listed.record);
     let (history, summary) = (
         history::history(store, &root)?,
         summary::summary(store, &root)?,
@@ -218,6 +232,7 @@ fn describe(
             .is_some_and(|verified| verified.is_damaged),
         verified: history.verified.map(|verified| time(verified.time)),
         copies,
+        lacks_data,
         job: summary.map(|summary| summary.session),
     })
 }

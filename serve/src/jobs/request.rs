@@ -33,6 +33,9 @@ pub(crate) enum JobRequest {
         plan: String,
         #[serde(default)]
         accept_smaller: bool,
+        /// Confirms the clock, so that the plan forgets old snapshots despite a gap between exports.
+        #[serde(default)]
+        accept_gap: bool,
     },
     /// Verifies one snapshot, or all. A home without an identity verifies the encrypted blocks.
     #[schema(title = "VerifyJob")]
@@ -154,6 +157,7 @@ impl JobRequest {
             plan => Self::Run {
                 plan: plan.to_owned(),
                 accept_smaller: false,
+                accept_gap: false,
             },
         }
     }

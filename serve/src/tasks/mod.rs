@@ -267,7 +267,7 @@ pub(crate) fn plan_statuses(
         let task = Task::find(tables, &tenant.name, name, now)?;
         let (job, last_good) = (
             task.unfinished_job(tables)?,
-            last_good(tables, &tenant.name, name)?,
+            last_good(tables, &tenant.name, name, now)?,
         );
         let max_age_seconds = plan.settings.max_age.as_deref().and_then(seconds_in);
         let age = now
@@ -292,7 +292,7 @@ pub(crate) fn plan_statuses(
             missed: task.missed,
             overdue: store.is_known()
                 && !tenant.settings.suspended
-                && max_age_seconds.is_some_and(|limit| age > limit),
+                && max_age_seconds.is_some_and(|limit| age.abs() > limit),
             max_age_seconds,
             interval_seconds: task.interval,
             next_run: task.due,
