@@ -40,6 +40,7 @@ mod prune;
 mod pull_gateway;
 mod readers;
 mod recover;
+mod retention;
 mod rollback;
 mod secrets;
 mod selection;
