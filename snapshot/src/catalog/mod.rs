@@ -124,6 +124,9 @@ struct NumberedRecord<R> {
     /// Order of the changes of recipients; 0 for a snapshot whose recipients never changed.
     #[serde(default)]
     change: u64,
+    /// Time at which the first release listed the snapshot. It orders records without a number that have the same `created`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    recorded_ns: Option<u64>,
     #[serde(default)]
     circumstances: Circumstances,
     #[serde(flatten)]
@@ -174,6 +177,7 @@ pub(crate) fn add_snapshot(
     let recorded = NumberedRecord {
         number,
         change,
+        recorded_ns: None,
         circumstances,
         record,
     };
@@ -196,6 +200,7 @@ pub fn set_copy(
     let recorded = NumberedRecord {
         number: original.number,
         change: next_number(store)?,
+        recorded_ns: original.recorded_ns,
         circumstances: original.circumstances,
         record,
     };
@@ -471,8 +476,9 @@ pub fn listed(store: &Store) -> Result<Vec<ListedSnapshot>, CatalogError> {
     }
     // Records of earlier versions have no number, and come first.
     found.sort_by(|(root_a, a), (root_b, b)| {
-        let key =
-            |r: &NumberedRecord<SnapshotRecord>| (r.number, r.record.created.clone(), r.change);
+        let key = |r: &NumberedRecord<SnapshotRecord>| {
+            (r.number, r.record.created.clone(), r.recorded_ns, r.change)
+        };
         (key(a), root_a).cmp(&(key(b), root_b))
     });
     let listed = found.into_iter();

@@ -97,6 +97,15 @@ fn lists_and_verifies_what_the_first_release_wrote() {
     assert_eq!(printed.stdout, "public\nfriends\n");
 }
 
+/// The second and the third export began in the same second.
+#[test]
+fn latest_follows_the_order_of_the_exports() {
+    let home = old_home();
+    let names = ["latest", "latest~1", "latest~2", "latest~3"];
+    let numbers = names.map(|name| home.0.ok(&["dump", name, "number"]));
+    assert_eq!(numbers, ["4", "3", "2", "1"]);
+}
+
 #[test]
 fn restores_with_each_kind_of_key_and_from_each_place() {
     let printed = old_home().script(
