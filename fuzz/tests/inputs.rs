@@ -41,6 +41,7 @@ tests! {
     drill
     erasures
     federation
+    format1
     gateway_request
     hold_message
     json
