@@ -6,7 +6,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use snapshot::disk::{deletion::refuse_home, staging::StagingDirectory};
+use snapshot::disk::{deletion::refuse_home, durable_file, staging::StagingDirectory};
 use tempfile::NamedTempFile;
 
 use crate::errors::CliError;
@@ -82,13 +82,14 @@ impl OutputFile {
         file.as_file()
             .sync_all()
             .map_err(|cause| cannot_write(&path, &cause))?;
+        let file = file.into_temp_path();
         let published = match replaces {
-            true => file.persist(&path),
-            false => file.persist_noclobber(&path),
+            true => file.persist(&path).map_err(std::io::Error::from),
+            false => durable_file::persist_new(file, &path),
         };
-        published.map_err(|failed| match failed.error.kind() {
+        published.map_err(|cause| match cause.kind() {
             ErrorKind::AlreadyExists => exists(&path),
-            _ => cannot_write(&path, &failed.error),
+            _ => cannot_write(&path, &cause),
         })?;
         File::open(directory_of(&path))
             .and_then(|directory| directory.sync_all())

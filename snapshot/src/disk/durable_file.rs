@@ -1,4 +1,4 @@
-//! Replaces small files atomically: after a crash, there is either the old file or the new one.
+//! Puts files in place atomically: after a crash, there is either the old file or the new one.
 
 use std::{
     fs::{File, Permissions},
@@ -6,6 +6,9 @@ use std::{
     os::unix::fs::PermissionsExt,
     path::Path,
 };
+
+use rustix::io::Errno;
+use tempfile::TempPath;
 
 /// Replaces a file durably. Only its owner can read the new file.
 ///
@@ -20,4 +23,24 @@ pub fn replace(path: &Path, content: &[u8]) -> io::Result<()> {
     file.as_file().sync_all()?;
     file.persist(path).map_err(|failed| failed.error)?;
     File::open(directory)?.sync_all()
+}
+
+/// Moves a temporary file to a path that must be free. The caller syncs the file and the directory.
+///
+/// # Errors
+/// [`io::ErrorKind::AlreadyExists`] if the path is taken.
+pub fn persist_new(file: TempPath, path: &Path) -> io::Result<()> {
+    let Err(failed) = file.persist_noclobber(path) else {
+        return Ok(());
+    };
+    let cause = Errno::from_io_error(&failed.error);
+    if !matches!(cause, Some(Errno::PERM | Errno::NOSYS | Errno::NOTSUP)) {
+        return Err(failed.error);
+    }
+    // Some file systems have neither an exclusive rename nor hard links, such as exFAT with FUSE.
+    match path.symlink_metadata() {
+        Ok(_) => Err(Errno::EXIST.into()),
+        Err(cause) if cause.kind() == io::ErrorKind::NotFound => Ok(failed.path.persist(path)?),
+        Err(cause) => Err(cause),
+    }
 }

@@ -6,6 +6,7 @@ pub mod durable_file;
 pub mod file_tree;
 pub mod names;
 pub mod parents;
+pub mod permissions;
 pub mod protected;
 pub mod staging;
 mod staging_marker;

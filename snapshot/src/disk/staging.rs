@@ -10,6 +10,8 @@ use std::{
     io::{self, Write},
     os::unix::fs::{FileExt, PermissionsExt},
     path::{Path, PathBuf},
+    thread,
+    time::Duration,
 };
 
 use rustix::fs::{FlockOperation, flock};
@@ -20,12 +22,16 @@ use crate::disk::{
     staging_marker::{KEEP_TEXT, MARKER, MARKER_TEXT, PREFIX, lock_marked, open_marker},
 };
 
+/// Maximum number of further attempts to remove a directory that still contains deleted files.
+const REMOVALS_MAX: u32 = 100;
+const REMOVAL_PAUSE: Duration = Duration::from_millis(10);
+
 /// A new directory that only its owner can enter, deleted when it is dropped.
 #[derive(Debug)]
 pub struct StagingDirectory {
-    /// Empty if there is nothing left to delete.
     path: PathBuf,
-    marker: File,
+    /// `None` once the directory is deleted.
+    marker: Option<File>,
     is_protected: bool,
 }
 
@@ -46,7 +52,7 @@ impl StagingDirectory {
         }
         Ok(Self {
             path: directory.keep(),
-            marker,
+            marker: Some(marker),
             is_protected: false,
         })
     }
@@ -60,7 +66,7 @@ impl StagingDirectory {
     /// Prevents the deletion of the directory, even after this process is killed: it is about to hold the only copy
     /// of files of the user.
     pub fn protect(&mut self) -> io::Result<()> {
-        mark(&self.marker, KEEP_TEXT)?;
+        mark(self.marker(), KEEP_TEXT)?;
         self.is_protected = true;
         Ok(())
     }
@@ -68,21 +74,26 @@ impl StagingDirectory {
     /// Undoes [`StagingDirectory::protect`].
     pub fn unprotect(&mut self) {
         self.is_protected = false;
-        mark_or_log(&self.marker, MARKER_TEXT);
+        mark_or_log(self.marker(), MARKER_TEXT);
     }
 
     /// Deletes the directory with the replaced files of the user in it. Warns if some of them cannot be deleted.
     pub fn delete_replaced(mut self) {
-        delete(&std::mem::take(&mut self.path), &self.marker);
+        if let Some(marker) = self.marker.take() {
+            delete(&self.path, marker);
+        }
+    }
+
+    fn marker(&self) -> &File {
+        self.marker.as_ref().expect("only the deletion takes it")
     }
 }
 
 impl Drop for StagingDirectory {
     fn drop(&mut self) {
-        if self.path.as_os_str().is_empty() || self.is_protected {
-            return;
-        }
-        if let Err(error) = file_tree::remove(&self.path) {
+        if !self.is_protected
+            && let Err(error) = remove(&self.path, &mut self.marker)
+        {
             tracing::warn!(path = %self.path.display(), %error, "cannot delete a staging directory");
         }
     }
@@ -116,7 +127,7 @@ pub fn delete_stale(parent: &Path) {
     for entry in fs::read_dir(parent).into_iter().flatten().flatten() {
         let path = entry.path();
         if let Some(marker) = lock_marked(&path, MARKER_TEXT) {
-            delete(&path, &marker);
+            delete(&path, marker);
         } else if lock_marked(&path, KEEP_TEXT).is_some() {
             tracing::warn!(
                 path = %path.display(),
@@ -131,22 +142,46 @@ pub fn delete_stale(parent: &Path) {
 ///
 /// If some of the contents must be kept, nothing is deleted. The marker then prevents later commands from deleting
 /// the rest.
-fn delete(path: &Path, marker: &File) {
+fn delete(path: &Path, marker: File) {
     let checked = protected::check(path, &mut |step, entry| {
         if step == Step::Enter {
             // If this fails, the check fails as well.
             let _ = entry.allow_reading();
         }
     });
-    let deleted = checked.map_err(io::Error::other).and_then(|()| {
+    if checked.is_ok() {
         // The next command may complete a deletion that was interrupted.
-        mark_or_log(marker, MARKER_TEXT);
-        file_tree::remove(path)
-    });
-    if let Err(error) = deleted {
-        mark_or_log(marker, KEEP_TEXT);
+        mark_or_log(&marker, MARKER_TEXT);
+    }
+    let (checked, mut marker) = (checked.map_err(io::Error::other), Some(marker));
+    if let Err(error) = checked.and_then(|()| remove(path, &mut marker)) {
+        if let Some(marker) = &marker {
+            mark_or_log(marker, KEEP_TEXT);
+        }
         tracing::warn!(path = %path.display(), %error, "cannot delete replaced files: the remaining ones stay there");
     }
+}
+
+/// Removes a staging directory, unless its marker is gone. Closes the marker if that is necessary.
+fn remove(path: &Path, marker: &mut Option<File>) -> io::Result<()> {
+    if marker.is_none() {
+        return Ok(());
+    }
+    let mut result = file_tree::remove(path);
+    // FUSE and NFS keep a deleted file under another name until shortly after it is closed.
+    let is_delayed = |cause: &io::Error| {
+        use io::ErrorKind::{DirectoryNotEmpty, NotFound, ResourceBusy};
+        matches!(cause.kind(), DirectoryNotEmpty | NotFound | ResourceBusy) && path.exists()
+    };
+    for _ in 0..REMOVALS_MAX {
+        if !result.as_ref().is_err_and(is_delayed) {
+            break;
+        }
+        *marker = None;
+        thread::sleep(REMOVAL_PAUSE);
+        result = file_tree::remove(path);
+    }
+    result
 }
 
 /// Replaces the text of a marker. On a full disk, the marker stays empty: then only this process deletes the directory.

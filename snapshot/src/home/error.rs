@@ -41,6 +41,8 @@ pub enum HomeError {
         /// Mode that the file should have.
         wanted: u32,
     },
+    #[error("cannot keep keys in {}: its file system does not store permissions", path.display())]
+    NoPermissions { path: PathBuf },
     /// Another user owns the home or a key in it, and could control this program.
     #[error("{} belongs to another user (uid {owner})", path.display())]
     Owner { path: PathBuf, owner: u32 },
@@ -86,6 +88,9 @@ impl HomeError {
             Self::UnknownVersion { .. } => "use a later version of souverain".into(),
             Self::Permissions { path, wanted, .. } => {
                 format!("run `chmod {wanted:o} {}`", path.display())
+            }
+            Self::NoPermissions { .. } => {
+                "choose a Linux file system, such as ext4, for the home; this disk can hold copies: see `souverain copy add`".into()
             }
             Self::Owner { owner, .. } => {
                 format!("run souverain as that user: `sudo -u '#{owner}' souverain …`")

@@ -10,6 +10,7 @@ use std::{
 use zeroize::Zeroizing;
 
 use super::error::{HomeError, io_error};
+use crate::disk::durable_file;
 
 /// Maximum size of a file with a secret, in bytes.
 const SECRET_FILE_SIZE_MAX: u64 = 4096;
@@ -41,10 +42,10 @@ pub(super) fn write_once(
         .map_err(failed)?;
     file.write_all(&content).map_err(failed)?;
     file.as_file().sync_all().map_err(failed)?;
-    match file.persist_noclobber(path) {
-        Ok(_) => sync_directory(directory),
-        Err(err) if err.error.kind() == io::ErrorKind::AlreadyExists => Ok(()),
-        Err(err) => Err(failed(err.error)),
+    match durable_file::persist_new(file.into_temp_path(), path) {
+        Ok(()) => sync_directory(directory),
+        Err(cause) if cause.kind() == io::ErrorKind::AlreadyExists => Ok(()),
+        Err(cause) => Err(failed(cause)),
     }
 }
 
@@ -115,6 +116,16 @@ pub(super) fn check_owner(path: &Path, metadata: &Metadata) -> Result<(), HomeEr
         path: path.to_owned(),
         owner,
     })
+}
+
+/// Takes all rights to a directory from other users. Some file systems ignore that, and must not get the keys.
+pub(super) fn make_private(path: &Path) -> Result<(), HomeError> {
+    std::fs::set_permissions(path, PermissionsExt::from_mode(0o700))
+        .map_err(|cause| io_error("protect", path, cause))?;
+    match check_private(path, 0o700) {
+        Err(HomeError::Permissions { path, .. }) => Err(HomeError::NoPermissions { path }),
+        checked => checked,
+    }
 }
 
 /// Checks that a file or directory belongs to this user, and that nobody else has access to it.

@@ -20,7 +20,7 @@ mod tests;
 
 use std::{
     fmt, io,
-    os::unix::fs::{DirBuilderExt, PermissionsExt},
+    os::unix::fs::DirBuilderExt,
     path::{Path, PathBuf},
 };
 
@@ -268,7 +268,7 @@ fn make_directory(path: &Path) -> Result<(), HomeError> {
             });
         }
     }
-    std::fs::set_permissions(path, PermissionsExt::from_mode(0o700)).map_err(failed("protect"))?;
+    files::make_private(path)?;
     sync_directory(path.parent().unwrap_or(path))
 }
 

@@ -10,7 +10,9 @@ use std::{
 
 use rusqlite::{ErrorCode, OpenFlags, config::DbConfig};
 use snapshot::{
-    disk::{deletion::refuse_home, parents::CreatedParents, staging::StagingDirectory},
+    disk::{
+        deletion::refuse_home, durable_file, parents::CreatedParents, staging::StagingDirectory,
+    },
     target::{Existing, TargetError},
 };
 use tempfile::TempPath;
@@ -189,10 +191,10 @@ impl DatabaseLocation {
         };
         remove_side_files(&path).map_err(io)?;
         let placed = match found {
-            ExistingFile::Missing => file.persist_noclobber(&path),
-            _ => file.persist(&path),
+            ExistingFile::Missing => durable_file::persist_new(file, &path),
+            _ => file.persist(&path).map_err(io::Error::from),
         };
-        placed.map_err(|error| io(error.error))?;
+        placed.map_err(io)?;
         File::open(directory(&path))
             .and_then(|directory| directory.sync_all())
             .map_err(io)

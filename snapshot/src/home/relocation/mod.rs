@@ -17,7 +17,7 @@ mod tests;
 use std::{
     fs::{self, DirBuilder, File},
     io,
-    os::unix::fs::{DirBuilderExt, MetadataExt, PermissionsExt, symlink},
+    os::unix::fs::{DirBuilderExt, MetadataExt, symlink},
     path::{Path, PathBuf},
 };
 
@@ -27,7 +27,7 @@ use self::journal::Journal;
 use super::{
     Home, HomeError, MOVE_JOURNAL, MOVED_TO, VERSION, VERSION_1,
     error::io_error,
-    files::{TEMPORARY_PREFIX, check_owner, check_private, sync_directory},
+    files::{TEMPORARY_PREFIX, check_owner, make_private, sync_directory},
     is_home, write_private,
 };
 use crate::{disk::parents, progress::Progress};
@@ -164,10 +164,8 @@ impl Relocation {
             .recursive(true)
             .mode(0o700)
             .create(to)
-            .and_then(|()| fs::set_permissions(to, PermissionsExt::from_mode(0o700)))
             .map_err(|cause| io_error("create", to, cause))?;
-        // Some file systems ignore permissions. They must not get the keys.
-        check_private(to, 0o700)?;
+        make_private(to)?;
         self.journal.write(to, &self.from)?;
         self.journal.copy_files(&self.from, to, progress)?;
         sync_parent(to).and(sync_directory(&self.from))
