@@ -36,15 +36,23 @@ pub(super) fn copy(existing: &Path, new: &Path) -> io::Result<()> {
     if has_acl(existing) {
         return Err(Errno::NOTSUP.into());
     }
+    remove_acls(new)?;
+    let access = fs::metadata(existing)?;
+    chown(new, Some(access.uid()), Some(access.gid()))?;
+    fs::set_permissions(new, access.permissions())
+}
+
+pub(super) fn remove_acls(directory: &Path) -> io::Result<()> {
+    if !has_acl(directory) {
+        return Ok(());
+    }
     for acl in ACLS {
-        match sys::removexattr(new, acl) {
+        match sys::removexattr(directory, acl) {
             Ok(()) | Err(Errno::NODATA | Errno::NOTSUP) => {}
             Err(cause) => return Err(cause.into()),
         }
     }
-    let access = fs::metadata(existing)?;
-    chown(new, Some(access.uid()), Some(access.gid()))?;
-    fs::set_permissions(new, access.permissions())
+    Ok(())
 }
 
 fn has_acl(directory: &Path) -> bool {

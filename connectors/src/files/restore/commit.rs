@@ -259,9 +259,7 @@ impl TreeLocation {
                 .map_err(failed)?,
         };
         staging.directory.protect().map_err(failed)?;
-        let moved = mover
-            .run(&plan)
-            .map_err(|(cause, taken)| (failed(cause), taken));
+        let moved = mover.run(&plan);
         let moved =
             moved.and_then(|()| check_replaced(&staging).map_err(|refusal| (refusal, plan.len())));
         if let Err((error, taken)) = moved {

@@ -7,7 +7,10 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use rustix::fs::{self as sys, AtFlags, FileType, Statx, StatxAttributes, StatxFlags};
+use rustix::{
+    fs::{self as sys, Access, AtFlags, FileType, Statx, StatxAttributes, StatxFlags},
+    io::Errno,
+};
 use snapshot::{
     disk::{
         deletion::{needed_file_error, refuse_if_home},
@@ -16,7 +19,13 @@ use snapshot::{
     target::TargetError,
 };
 
-use super::{header::Kind, reader::Reader};
+use super::{
+    header::Kind,
+    journals::Journals,
+    places::is_name_error,
+    reader::{Entry, Reader},
+};
+use crate::files::SQLITE_MAGIC;
 
 /// A directory that is not empty, and that a merge adds to.
 pub(super) struct MergeTarget<'a> {
@@ -25,6 +34,7 @@ pub(super) struct MergeTarget<'a> {
     root_stat: Statx,
     /// Canonical paths of the files that must not be replaced.
     protected_files: &'a [PathBuf],
+    journals: Journals,
 }
 
 impl<'a> MergeTarget<'a> {
@@ -45,6 +55,7 @@ impl<'a> MergeTarget<'a> {
             root,
             root_stat,
             protected_files,
+            journals: Journals::default(),
         })
     }
 
@@ -58,8 +69,26 @@ impl<'a> MergeTarget<'a> {
             if !entry.path.is_empty() {
                 self.check(&entry.path, entry.kind == Kind::Directory)?;
             }
+            if entry.kind != Kind::Directory {
+                self.add_file(&entry.path, entry.size, || is_database(&entry, reader))?;
+            }
         }
-        Ok(())
+        self.check_journals()
+    }
+
+    /// Adds a new file for [`MergeTarget::check_journals`]. `is_database` looks at its content.
+    pub(super) fn add_file(
+        &mut self,
+        path: &[u8],
+        size: u64,
+        is_database: impl FnOnce() -> Result<bool, TargetError>,
+    ) -> Result<(), TargetError> {
+        self.journals.add(&mut self.root, path, size, is_database)
+    }
+
+    /// Checks that the added files put no SQLite database beside the journal of another one.
+    pub(super) fn check_journals(&self) -> Result<(), TargetError> {
+        self.journals.check(self.path)
     }
 
     /// Checks that a directory, or another entry, can be put at `path`. Returns true if the path exists.
@@ -74,11 +103,11 @@ impl<'a> MergeTarget<'a> {
             cause,
         };
         let (directory, name) = match self.root.parent(path) {
-            Err(cause) if cause.kind() == io::ErrorKind::NotFound => return Ok(false),
+            Err(cause) if is_absent(&cause) => return Ok(false),
             parent => parent.map_err(failed)?,
         };
         let old = match stat(&directory, name) {
-            Err(cause) if cause.kind() == io::ErrorKind::NotFound => None,
+            Err(cause) if is_absent(&cause) => None,
             old => Some(old.map_err(failed)?),
         };
         let problem = match (is_new_directory, old.as_ref().map(is_directory)) {
@@ -86,8 +115,12 @@ impl<'a> MergeTarget<'a> {
             (true, Some(false)) => "is not a directory, but the snapshot has one there",
             (false, Some(true)) => "is a directory, but the snapshot has a file there",
             (_, None) | (false, Some(false)) => {
-                let directory = stat(&directory, b"").map_err(failed)?;
-                self.check_move(full_path, &directory, old.as_ref())?;
+                let parent = stat(&directory, b"").map_err(failed)?;
+                self.check_move(full_path.clone(), &parent, old.as_ref())?;
+                check_access(&directory, &parent).map_err(|cause| TargetError::Io {
+                    path: full_path.parent().unwrap_or(&full_path).to_owned(),
+                    cause,
+                })?;
                 return Ok(old.is_some());
             }
         };
@@ -137,6 +170,31 @@ impl<'a> MergeTarget<'a> {
         }
         is_device(old).then_some("it is a device")
     }
+}
+
+/// Checks that this user can change a directory. Its owner can, by changing its permissions for a moment.
+fn check_access(directory: impl AsFd, stat: &Statx) -> io::Result<()> {
+    if stat.stx_uid == rustix::process::geteuid().as_raw() {
+        return Ok(());
+    }
+    let access = Access::WRITE_OK | Access::EXEC_OK;
+    Ok(sys::accessat(directory, ".", access, AtFlags::EACCESS)?)
+}
+
+/// Returns true if an error means that nothing has a name, or that nothing can have it.
+fn is_absent(cause: &io::Error) -> bool {
+    cause.kind() == io::ErrorKind::NotFound
+        || Errno::from_io_error(cause).is_some_and(is_name_error)
+}
+
+/// Reads the data of an entry, and returns true if it begins like an SQLite database.
+fn is_database(entry: &Entry, reader: &mut Reader<'_>) -> Result<bool, TargetError> {
+    let mut start = Vec::<u8>::new();
+    reader.body(entry, &mut |_, bytes| {
+        start.extend(bytes.iter().take(SQLITE_MAGIC.len() - start.len()));
+        Ok(())
+    })?;
+    Ok(start == SQLITE_MAGIC)
 }
 
 /// Reads the attributes of an entry, or of `directory` itself if `name` is empty. Symlinks are not followed.

@@ -5,11 +5,14 @@
 //! import of a single file creates a directory with that file in it.
 
 mod access;
+mod attributes;
 mod commit;
 mod header;
+mod journals;
 mod merge;
 mod mover;
 pub(crate) mod new_files;
+mod places;
 mod reader;
 mod skipped;
 mod staging;
@@ -26,7 +29,7 @@ use std::{
 use protocol::manifest::{Engine, SourceMeta, Stream, StreamKind, StreamMeta};
 use snapshot::{
     target::Deletion,
-    target::{Content, ImportOptions, SpaceNeeded, StreamReport, Target, TargetError},
+    target::{Conclusion, Content, ImportOptions, SpaceNeeded, StreamReport, Target, TargetError},
 };
 
 use self::{
@@ -36,6 +39,9 @@ use self::{
 /// Upper limit for the size of tar headers in proportion to the path index. The shortest line of the index has 32 bytes, and
 /// the headers of its entry have 1536. Other data in the tar takes at least as much space in a file system.
 const HEADERS_PER_INDEX_BYTE: u64 = 48;
+
+/// Part of each report about something that the file system of the target lacks.
+pub const UNFIT: &str = "the file system cannot";
 
 /// Directory to restore a tree to.
 #[derive(Debug)]
@@ -151,6 +157,16 @@ impl Target for TreeTarget {
         }
         let mut reader = Reader::new(content, &meta.name, meta.bytes, import.skip_damaged);
         import.staging.unpack(&mut reader)
+    }
+
+    fn finish(&mut self) -> Result<Conclusion, TargetError> {
+        let imports = self.import.iter();
+        Ok(Conclusion {
+            warnings: imports
+                .flat_map(|import| import.staging.warnings())
+                .collect(),
+            ..Conclusion::default()
+        })
     }
 
     fn commit(self: Box<Self>) -> Result<(), TargetError> {

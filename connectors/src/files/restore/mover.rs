@@ -3,7 +3,10 @@
 use std::{
     ffi::OsStr,
     io,
-    os::unix::ffi::OsStrExt,
+    os::{
+        fd::{AsRawFd, OwnedFd},
+        unix::ffi::OsStrExt,
+    },
     path::{Path, PathBuf},
 };
 
@@ -16,7 +19,7 @@ use snapshot::{
     target::TargetError,
 };
 
-use super::{merge::MergeTarget, staging::Staging};
+use super::{journals::is_database, merge::MergeTarget, staging::Staging};
 
 /// Step of moving a tree into place.
 #[derive(Debug)]
@@ -75,21 +78,39 @@ impl Mover {
         let (mut steps, mut unvisited) = (Vec::new(), self.entries_in(b"")?);
         while let Some(path) = unvisited.pop() {
             let stat = self.new.stat(&path);
-            let mode = stat.map_err(|cause| self.failed(&path, cause))?.st_mode;
-            let is_directory = FileType::from_raw_mode(mode) == FileType::Directory;
+            let stat = stat.map_err(|cause| self.failed(&path, cause))?;
+            let kind = FileType::from_raw_mode(stat.st_mode);
+            let is_directory = kind == FileType::Directory;
             let is_there = target.check(&path, is_directory)?;
+            if !is_directory {
+                // A file that its owner cannot read may be a database.
+                let is_database =
+                    || Ok(kind.is_file() && is_database(&mut self.new, &path).unwrap_or(true));
+                target.add_file(&path, stat.st_size.unsigned_abs(), is_database)?;
+            }
             match (is_there, is_directory) {
                 (false, _) => steps.push(Step::MoveIn(path)),
                 (true, false) => steps.extend([Step::MoveOut(path.clone()), Step::MoveIn(path)]),
                 (true, true) => {
                     // Replaced files keep their paths, so that they can be found after a crash.
                     let made = self.create_old_directory(&path);
+                    let made = made.and_then(|()| self.open_up(&path));
                     made.map_err(|cause| self.failed(&path, cause))?;
                     unvisited.extend(self.entries_in(&path)?);
                 }
             }
         }
+        target.check_journals()?;
         Ok(steps)
+    }
+
+    /// Gives the owner all rights to a new directory of which only the entries are moved.
+    fn open_up(&mut self, path: &[u8]) -> io::Result<()> {
+        let directory = self.new.dir(path)?;
+        match Mode::from_raw_mode(sys::fstat(&directory)?.st_mode).contains(Mode::RWXU) {
+            true => Ok(()),
+            false => set_mode(&directory, Mode::RWXU),
+        }
     }
 
     /// Returns the paths of the new entries in a directory, the last one first.
@@ -112,13 +133,14 @@ impl Mover {
     }
 
     /// Takes all steps, or returns the number of those taken before one failed.
-    pub(super) fn run(&mut self, steps: &[Step]) -> Result<(), (io::Error, usize)> {
+    pub(super) fn run(&mut self, steps: &[Step]) -> Result<(), (TargetError, usize)> {
         for (taken, step) in steps.iter().enumerate() {
             let moved = match step {
                 Step::MoveOut(path) => rename(&mut self.target, path, &mut self.old, path),
                 Step::MoveIn(path) => rename(&mut self.new, path, &mut self.target, path),
             };
-            moved.map_err(|cause| (cause, taken))?;
+            let (Step::MoveOut(path) | Step::MoveIn(path)) = step;
+            moved.map_err(|cause| (self.failed(path, cause), taken))?;
         }
         Ok(())
     }
@@ -139,7 +161,7 @@ fn rename(from: &mut Root, path: &[u8], to: &mut Root, new_path: &[u8]) -> io::R
     let stat = from.stat(path)?;
     let (from_dir, from_name) = from.parent(path)?;
     let (to_dir, to_name) = to.parent(new_path)?;
-    let moved = || -> io::Result<()> {
+    let once = || -> io::Result<()> {
         let flags = RenameFlags::NOREPLACE;
         match sys::renameat_with(&*from_dir, from_name, &*to_dir, to_name, flags) {
             Err(Errno::INVAL | Errno::NOSYS) => {
@@ -147,6 +169,12 @@ fn rename(from: &mut Root, path: &[u8], to: &mut Root, new_path: &[u8]) -> io::R
             }
             result => Ok(result?),
         }
+    };
+    let moved = || match once() {
+        Err(cause) if Errno::from_io_error(&cause) == Some(Errno::ACCESS) => {
+            while_writable(&from_dir, || while_writable(&to_dir, once))
+        }
+        result => result,
     };
     let mode = Mode::from_raw_mode(stat.st_mode);
     let directory = FileType::from_raw_mode(stat.st_mode) == FileType::Directory;
@@ -162,4 +190,24 @@ fn rename(from: &mut Root, path: &[u8], to: &mut Root, new_path: &[u8]) -> io::R
     };
     sys::chmodat(&**dir, name, mode, AtFlags::empty())?;
     result
+}
+
+/// Lets the owner of a read-only directory write to it while `change` runs.
+fn while_writable(directory: &OwnedFd, change: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
+    let mode = Mode::from_raw_mode(sys::fstat(directory)?.st_mode);
+    if mode.contains(Mode::WUSR) || set_mode(directory, mode | Mode::WUSR).is_err() {
+        return change();
+    }
+    let result = change();
+    // The result must say if the entry has moved, so that the caller can undo it.
+    if let Err(error) = set_mode(directory, mode) {
+        tracing::warn!(%error, "cannot make a directory read-only again");
+    }
+    result
+}
+
+/// Changes the mode of a directory that is open only as a path, which `fchmod` refuses.
+fn set_mode(directory: &OwnedFd, mode: Mode) -> io::Result<()> {
+    let path = format!("/proc/self/fd/{}", directory.as_raw_fd());
+    Ok(sys::chmod(path, mode)?)
 }

@@ -1,5 +1,7 @@
 //! Notes about the parts of a tree that were not restored.
 
+use snapshot::disk::names::name_text;
+
 /// Maximum number of notes to keep. Further ones are only counted.
 const NOTES_MAX: usize = 1000;
 
@@ -13,7 +15,7 @@ pub(super) struct Skipped {
 impl Skipped {
     /// Adds a note about the entry at `path`.
     pub(super) fn add_entry(&mut self, path: &[u8], what: &str) {
-        let path = String::from_utf8_lossy(path);
+        let path = name_text(path);
         self.add(format!("./{path} {what}"));
     }
 
@@ -46,7 +48,7 @@ impl WithheldPrivileges {
     /// Adds the file or directory at `path`.
     pub(super) fn add(&mut self, path: &[u8]) {
         if self.count == 0 {
-            self.first = format!("./{}", String::from_utf8_lossy(path));
+            self.first = format!("./{}", name_text(path));
         }
         self.count += 1;
     }

@@ -7,40 +7,38 @@ use std::{
     collections::{BTreeMap, HashMap},
     fs::{self, File},
     io,
-    os::{
-        fd::{AsFd, OwnedFd},
-        unix::fs::FileExt,
-    },
+    os::{fd::OwnedFd, unix::fs::FileExt},
     path::{Path, PathBuf},
 };
 
-use rustix::fs::{
-    self as sys, AtFlags, FileType, Gid, Mode, OFlags, Timespec, Timestamps, Uid, XattrFlags,
+use rustix::{
+    fs::{self as sys, AtFlags, FileType, Mode, OFlags},
+    io::Errno,
 };
 use snapshot::{
     disk::{
         dirs::{open_list, split},
+        names::name_text,
+        permissions,
         staging::StagingDirectory,
     },
     target::{StreamReport, TargetError},
 };
 
 use super::{
+    UNFIT, access,
+    attributes::{self, AttributeWriter},
     header::Kind,
+    places::Places,
     reader::{Attributes, Entry, Reader},
-    skipped::{Skipped, WithheldPrivileges},
+    skipped::Skipped,
     writeback::WriteBack,
 };
-use crate::files::archive::owners::Owners;
 
 /// Maximum size of the paths and attributes of directories and symlinks in bytes. They are kept in memory
 /// until the end.
 const PENDING_SIZE_MAX: usize = 1 << 30;
 const PENDING_OVERHEAD: usize = 256;
-/// The setuid and setgid bits. Only root restores them, and only from trusted snapshots.
-const SETID_BITS: u32 = 0o6000;
-/// Attribute with the capabilities of a program, which can give the same rights as the setuid bit.
-const CAPABILITIES: &[u8] = b"security.capability";
 
 /// Staging directory. `new` contains the restored tree, and `old` the files that it replaces.
 #[derive(Debug)]
@@ -52,12 +50,11 @@ pub(super) struct Staging {
     /// Sorted, so that imports are reproducible.
     symlinks: BTreeMap<Vec<u8>, (Vec<u8>, Attributes)>,
     reserved: usize,
-    is_root: bool,
-    /// True if root restores setuid bits, setgid bits and capabilities.
-    is_trusted: bool,
-    owners: Owners,
+    /// Number of hard links that became copies of their files.
+    copied_links: u64,
+    places: Places,
+    attributes: AttributeWriter,
     skipped: Skipped,
-    withheld: WithheldPrivileges,
 }
 
 impl Staging {
@@ -66,7 +63,9 @@ impl Staging {
         let directory = StagingDirectory::create(parent, "import")?;
         let new = directory.path().join("new");
         fs::create_dir(&new)?;
-        fs::create_dir(directory.path().join("old"))?;
+        let old = directory.path().join("old");
+        fs::create_dir(&old)?;
+        let stores_access = permissions::are_stored(&old);
         Ok(Self {
             new: sys::open(
                 &new,
@@ -78,11 +77,10 @@ impl Staging {
             directories: HashMap::from([(Vec::new(), None)]),
             symlinks: BTreeMap::new(),
             reserved: 0,
-            is_root: rustix::process::geteuid().is_root(),
-            is_trusted,
-            owners: Owners::of_this_machine(),
+            copied_links: 0,
+            places: Places::default(),
+            attributes: AttributeWriter::new(is_trusted, stores_access),
             skipped: Skipped::default(),
-            withheld: WithheldPrivileges::default(),
         })
     }
 
@@ -109,7 +107,7 @@ impl Staging {
     /// Sets the attributes of `directory` to those of the tree's root.
     pub(super) fn set_root_attributes(&mut self, directory: &OwnedFd) -> io::Result<()> {
         match self.directories.remove(&b""[..]) {
-            Some(Some(attributes)) => self.set_attributes(directory, b"", &attributes),
+            Some(Some(attributes)) => self.attributes.set(directory, b"", &attributes),
             _ => Ok(()),
         }
     }
@@ -117,18 +115,15 @@ impl Staging {
     /// Sets the times and user attributes of `directory` to those of the tree's root, if the user is allowed
     /// to. Keeps its owner and permissions.
     pub(super) fn set_root_attributes_except_access(&mut self, directory: &OwnedFd) {
-        let Some(Some(attributes)) = self.directories.remove(&b""[..]) else {
-            return;
-        };
-        let xattrs = attributes.xattrs.iter();
-        for (name, value) in xattrs.filter(|(name, _)| name.starts_with(b"user.")) {
-            let _ = sys::fsetxattr(directory, &**name, value, XattrFlags::empty());
+        if let Some(Some(attributes)) = self.directories.remove(&b""[..]) {
+            attributes::set_except_access(directory, &attributes);
         }
-        let _ = sys::futimens(directory, &times(&attributes));
     }
 
     /// Unpacks all entries.
     pub(super) fn unpack(&mut self, reader: &mut Reader<'_>) -> Result<StreamReport, TargetError> {
+        // Otherwise all entries would inherit rights from the directory above the target.
+        access::remove_acls(&self.new_path()).map_err(|cause| self.failed(b"", cause))?;
         let mut report = StreamReport::default();
         while let Some(entry) = reader.next()? {
             let path = entry.path.clone();
@@ -144,12 +139,27 @@ impl Staging {
                 Err(error) => return Err(error),
             }
         }
-        self.make_symlinks()?;
+        report.entries -= self.make_symlinks()?;
         self.set_directory_attributes()?;
         report.skipped = reader.skipped.take();
         report.skipped.extend(self.skipped.take());
-        report.notes.extend(self.withheld.note());
+        self.attributes.report(&mut report);
         Ok(report)
+    }
+
+    /// Returns the differences from the snapshot that lose no content.
+    pub(super) fn warnings(&self) -> Vec<String> {
+        let mut warnings = Vec::new();
+        if !self.attributes.stores_access {
+            warnings.push(format!(
+                "{UNFIT} store owners and permissions: whoever can read the disk can read the restored files"
+            ));
+        }
+        if self.copied_links > 0 {
+            let count = self.copied_links;
+            warnings.push(format!("hard links that are restored as copies: {count}"));
+        }
+        warnings
     }
 
     fn create_entry(&mut self, entry: Entry, reader: &mut Reader<'_>) -> Result<bool, TargetError> {
@@ -160,9 +170,9 @@ impl Staging {
         match &entry.kind {
             Kind::File => return self.file(&entry, reader),
             Kind::Directory => self.directory(entry, reader)?,
-            Kind::HardLink(first) => self.hard_link(first, &entry.path, reader)?,
+            Kind::HardLink(first) => self.hard_link(first, &entry, reader)?,
             Kind::Symlink(_) => self.symlink(entry, reader)?,
-            Kind::Fifo => self.fifo(&entry, reader)?,
+            Kind::Fifo => return self.fifo(&entry, reader),
         }
         Ok(true)
     }
@@ -182,9 +192,28 @@ impl Staging {
         self.reserve_memory(parent.len(), reader)
     }
 
-    fn make_directory(&self, path: &[u8], reader: &Reader<'_>) -> Result<(), TargetError> {
-        let made = sys::mkdirat(&self.new, path, Mode::RWXU);
-        made.map_err(|cause| self.creation_error(path, cause.into(), reader))
+    /// Creates an entry with `create`, which gets the root and a place below it. Returns its result and the place.
+    fn create<T>(
+        &mut self,
+        path: &[u8],
+        create: impl Fn(&OwnedFd, &[u8]) -> Result<T, Errno>,
+    ) -> Result<(T, Vec<u8>), Errno> {
+        let root = &self.new;
+        let created = self
+            .places
+            .create(root, path, |place| create(root, place))?;
+        if let Some(problem) = created.problem {
+            let name = name_text(split(&created.place).1);
+            let what = format!("is restored as {name}: {UNFIT} {problem}");
+            self.skipped.add_entry(path, &what);
+        }
+        Ok((created.value, created.place))
+    }
+
+    fn make_directory(&mut self, path: &[u8], reader: &Reader<'_>) -> Result<(), TargetError> {
+        let made = self.create(path, |root, place| sys::mkdirat(root, place, Mode::RWXU));
+        made.map(drop)
+            .map_err(|cause| self.creation_error(path, cause, reader))
     }
 
     fn directory(&mut self, entry: Entry, reader: &Reader<'_>) -> Result<(), TargetError> {
@@ -203,7 +232,10 @@ impl Staging {
         let Kind::Symlink(target) = entry.kind else {
             return Ok(());
         };
-        if sys::statat(&self.new, &*entry.path, AtFlags::SYMLINK_NOFOLLOW).is_ok() {
+        let place = self.places.of(&entry.path);
+        if sys::statat(&self.new, &*place, AtFlags::SYMLINK_NOFOLLOW).is_ok()
+            && self.places.is_duplicate(&self.new, &entry.path, &place)
+        {
             return Err(reader.hostile(duplicate(&entry.path)));
         }
         self.reserve_memory(
@@ -214,55 +246,84 @@ impl Staging {
         Ok(())
     }
 
-    fn hard_link(&self, first: &[u8], path: &[u8], reader: &Reader<'_>) -> Result<(), TargetError> {
-        let stat = sys::statat(&self.new, first, AtFlags::SYMLINK_NOFOLLOW);
+    fn hard_link(
+        &mut self,
+        first: &[u8],
+        entry: &Entry,
+        reader: &Reader<'_>,
+    ) -> Result<(), TargetError> {
+        let (path, original) = (&*entry.path, self.places.of(first));
+        let stat = sys::statat(&self.new, &*original, AtFlags::SYMLINK_NOFOLLOW);
         let is_file = |mode| FileType::from_raw_mode(mode) == FileType::RegularFile;
         if !stat.is_ok_and(|stat| is_file(stat.st_mode)) {
-            let (path, first) = (
-                String::from_utf8_lossy(path),
-                String::from_utf8_lossy(first),
-            );
+            let (path, first) = (name_text(path), name_text(first));
             return Err(reader.hostile(format!(
                 "{path} is a hard link to {first}, which is not an earlier file"
             )));
         }
-        let linked = sys::linkat(&self.new, first, &self.new, path, AtFlags::empty());
-        linked.map_err(|cause| self.creation_error(path, cause.into(), reader))
+        let flags = AtFlags::empty();
+        match self.create(path, |root, place| {
+            sys::linkat(root, &*original, root, place, flags)
+        }) {
+            Ok(_) => return Ok(()),
+            Err(cause) if is_unsupported(cause) || cause == Errno::MLINK => {}
+            Err(cause) => return Err(self.creation_error(path, cause, reader)),
+        }
+        let (mut copy, _) = self.create_file(path, reader)?;
+        self.copied_links += 1;
+        let flags = OFlags::RDONLY | OFlags::NOFOLLOW | OFlags::CLOEXEC;
+        sys::openat(&self.new, &*original, flags, Mode::empty())
+            .map_err(io::Error::from)
+            .and_then(|original| io::copy(&mut File::from(original), &mut copy))
+            .and_then(|_| self.attributes.set(&copy, path, &entry.attributes))
+            .map_err(|cause| self.failed(path, cause))
     }
 
-    fn fifo(&mut self, entry: &Entry, reader: &Reader<'_>) -> Result<(), TargetError> {
-        let (path, attributes) = (&*entry.path, &entry.attributes);
-        sys::mkfifoat(&self.new, path, Mode::RUSR | Mode::WUSR)
-            .map_err(|cause| self.creation_error(path, cause.into(), reader))?;
-        let (uid, gid) = self.ids(attributes);
-        let has_owner =
-            !self.is_root || sys::chownat(&self.new, path, uid, gid, AtFlags::empty()).is_ok();
-        if self.withholds_privileges(attributes) {
-            self.withheld.add(path);
-        }
-        let mode = self.mode(attributes, has_owner);
-        sys::chmodat(&self.new, path, mode, AtFlags::empty())
-            .and_then(|()| {
-                sys::utimensat(
-                    &self.new,
-                    path,
-                    &times(attributes),
-                    AtFlags::SYMLINK_NOFOLLOW,
-                )
-            })
-            .map_err(|cause| self.failed(path, cause.into()))?;
-        self.report_missing_owner(path, has_owner);
-        Ok(())
+    /// Creates a FIFO. Returns false if the file system has none.
+    fn fifo(&mut self, entry: &Entry, reader: &Reader<'_>) -> Result<bool, TargetError> {
+        let path = &*entry.path;
+        let made = self.create(path, |root, place| {
+            match sys::mkfifoat(root, place, Mode::RUSR | Mode::WUSR) {
+                // exfat-fuse creates a regular file, which the kernel then rejects.
+                Err(Errno::IO) => {
+                    sys::unlinkat(root, place, AtFlags::empty()).and(Err(Errno::NOTSUP))
+                }
+                made => made,
+            }
+        });
+        let place = match made {
+            Ok(((), place)) => place,
+            Err(cause) if is_unsupported(cause) => {
+                let what = format!("is left out: {UNFIT} store a FIFO");
+                self.skipped.add_entry(path, &what);
+                return Ok(false);
+            }
+            Err(cause) => return Err(self.creation_error(path, cause, reader)),
+        };
+        self.attributes
+            .set_on_fifo(&self.new, &place, path, &entry.attributes)
+            .map_err(|cause| self.failed(path, cause))?;
+        Ok(true)
+    }
+
+    /// Creates an empty file, and returns it with its place.
+    fn create_file(
+        &mut self,
+        path: &[u8],
+        reader: &Reader<'_>,
+    ) -> Result<(File, Vec<u8>), TargetError> {
+        let flags =
+            OFlags::WRONLY | OFlags::CREATE | OFlags::EXCL | OFlags::NOFOLLOW | OFlags::CLOEXEC;
+        let created = self.create(path, |root, place| {
+            sys::openat(root, place, flags, Mode::RUSR | Mode::WUSR).map(File::from)
+        });
+        created.map_err(|cause| self.creation_error(path, cause, reader))
     }
 
     /// Writes a file. Returns false if it is damaged and was left out.
     fn file(&mut self, entry: &Entry, reader: &mut Reader<'_>) -> Result<bool, TargetError> {
         let path = &*entry.path;
-        let flags =
-            OFlags::WRONLY | OFlags::CREATE | OFlags::EXCL | OFlags::NOFOLLOW | OFlags::CLOEXEC;
-        let file = sys::openat(&self.new, path, flags, Mode::RUSR | Mode::WUSR)
-            .map_err(|cause| self.creation_error(path, cause.into(), reader))?;
-        let file = File::from(file);
+        let (file, place) = self.create_file(path, reader)?;
         let is_intact = reader.body(entry, &mut |offset, bytes| {
             file.write_all_at(bytes, offset)
                 .map_err(|cause| self.failed(path, cause))?;
@@ -272,7 +333,8 @@ impl Staging {
             Ok(())
         })?;
         if !is_intact {
-            sys::unlinkat(&self.new, path, AtFlags::empty())
+            drop(file);
+            sys::unlinkat(&self.new, &*place, AtFlags::empty())
                 .map_err(|cause| self.failed(path, cause.into()))?;
             self.skipped.add_entry(path, "is damaged, and is left out");
             return Ok(false);
@@ -285,28 +347,31 @@ impl Staging {
             file.set_len(entry.size)
                 .map_err(|cause| self.failed(path, cause))?;
         }
-        self.set_attributes(&file, path, &entry.attributes)
+        self.attributes
+            .set(&file, path, &entry.attributes)
             .map_err(|cause| self.failed(path, cause))?;
         Ok(true)
     }
 
-    fn make_symlinks(&mut self) -> Result<(), TargetError> {
+    /// Creates the symlinks. Returns the number of those that are left out, because the file system has none.
+    fn make_symlinks(&mut self) -> Result<u64, TargetError> {
+        let mut left_out = 0;
         for (path, (target, attributes)) in std::mem::take(&mut self.symlinks) {
-            let made = sys::symlinkat(&*target, &self.new, &*path);
-            made.map_err(|cause| self.failed(&path, cause.into()))?;
-            let (uid, gid) = self.ids(&attributes);
-            let has_owner = !self.is_root
-                || sys::chownat(&self.new, &*path, uid, gid, AtFlags::SYMLINK_NOFOLLOW).is_ok();
-            sys::utimensat(
-                &self.new,
-                &*path,
-                &times(&attributes),
-                AtFlags::SYMLINK_NOFOLLOW,
-            )
-            .map_err(|cause| self.failed(&path, cause.into()))?;
-            self.report_missing_owner(&path, has_owner);
+            match self.create(&path, |root, place| sys::symlinkat(&*target, root, place)) {
+                Ok(((), place)) => self
+                    .attributes
+                    .set_on_symlink(&self.new, &place, &path, &attributes)
+                    .map_err(|cause| self.failed(&path, cause))?,
+                Err(cause) if is_unsupported(cause) => {
+                    let target = name_text(&target);
+                    let what = format!("is left out: {UNFIT} store a symbolic link to {target}");
+                    self.skipped.add_entry(&path, &what);
+                    left_out += 1;
+                }
+                Err(cause) => return Err(self.failed(&path, cause.into())),
+            }
         }
-        Ok(())
+        Ok(left_out)
     }
 
     /// Sets the attributes of all directories, the deepest first, because creating entries changes the times
@@ -316,86 +381,22 @@ impl Staging {
         let mut directories: Vec<_> = std::mem::take(&mut self.directories).into_iter().collect();
         directories.sort_unstable_by(|(a, _), (b, _)| (b.len(), b).cmp(&(a.len(), a)));
         for (path, attributes) in directories {
-            let result = open_list(&self.new, &path).and_then(|fd| match attributes {
-                Some(attributes) => self.set_attributes(&fd, &path, &attributes),
-                None => Ok(sys::fchmod(&fd, Mode::from_raw_mode(0o755))?),
-            });
+            let result =
+                open_list(&self.new, &self.places.of(&path)).and_then(|fd| match attributes {
+                    Some(attributes) => self.attributes.set(&fd, &path, &attributes),
+                    None if !self.attributes.stores_access => Ok(()),
+                    None => Ok(sys::fchmod(&fd, Mode::from_raw_mode(0o755))?),
+                });
             result.map_err(|cause| self.failed(&path, cause))?;
         }
         if let Some(attributes) = &root {
             let fd = open_list(&self.new, b".").map_err(|cause| self.failed(b"", cause))?;
-            self.set_attributes(&fd, b"", attributes)
+            self.attributes
+                .set(&fd, b"", attributes)
                 .map_err(|cause| self.failed(b"", cause))?;
         }
         self.directories.insert(Vec::new(), root);
         Ok(())
-    }
-
-    /// Sets the attributes of a file or directory.
-    fn set_attributes(
-        &mut self,
-        fd: impl AsFd,
-        path: &[u8],
-        attributes: &Attributes,
-    ) -> io::Result<()> {
-        let (uid, gid) = self.ids(attributes);
-        let has_owner = !self.is_root || sys::fchown(&fd, uid, gid).is_ok();
-        sys::fchmod(&fd, self.mode(attributes, has_owner))?;
-        let withholds_privileges = self.withholds_privileges(attributes);
-        if withholds_privileges {
-            self.withheld.add(path);
-        }
-        for (name, value) in &attributes.xattrs {
-            let is_privilege =
-                !name.starts_with(b"user.") && !name.starts_with(b"system.posix_acl_");
-            if withholds_privileges && name == CAPABILITIES {
-                continue;
-            }
-            if is_privilege && !(self.is_root && name == CAPABILITIES) {
-                self.skipped
-                    .add_entry(path, "has an extended attribute that is not restored");
-            } else if sys::fsetxattr(&fd, &**name, value, XattrFlags::empty()).is_err() {
-                self.skipped.add_entry(
-                    path,
-                    "has an extended attribute that cannot be restored here",
-                );
-            }
-        }
-        sys::futimens(&fd, &times(attributes))?;
-        self.report_missing_owner(path, has_owner);
-        Ok(())
-    }
-
-    fn report_missing_owner(&mut self, path: &[u8], has_owner: bool) {
-        if !has_owner {
-            self.skipped
-                .add_entry(path, "cannot be given its original owner");
-        }
-    }
-
-    fn ids(&self, attributes: &Attributes) -> (Option<Uid>, Option<Gid>) {
-        let uid = self.owners.user_id(&attributes.owner_name, attributes.uid);
-        let gid = self.owners.group_id(&attributes.group_name, attributes.gid);
-        (Some(Uid::from_raw(uid)), Some(Gid::from_raw(gid)))
-    }
-
-    /// Returns true if root could restore more rights of a file, but does not trust the snapshot.
-    fn withholds_privileges(&self, attributes: &Attributes) -> bool {
-        let is_privileged = attributes.mode & SETID_BITS != 0
-            || attributes
-                .xattrs
-                .iter()
-                .any(|(name, _)| name == CAPABILITIES);
-        self.is_root && !self.is_trusted && is_privileged
-    }
-
-    fn mode(&self, attributes: &Attributes, has_owner: bool) -> Mode {
-        let mode = if self.is_root && self.is_trusted && has_owner {
-            attributes.mode
-        } else {
-            attributes.mode & !SETID_BITS
-        };
-        Mode::from_raw_mode(mode)
     }
 
     fn reserve_memory(&mut self, size: usize, reader: &Reader<'_>) -> Result<(), TargetError> {
@@ -414,10 +415,10 @@ impl Staging {
         }
     }
 
-    fn creation_error(&self, path: &[u8], cause: io::Error, reader: &Reader<'_>) -> TargetError {
-        match cause.kind() {
-            io::ErrorKind::AlreadyExists => reader.hostile(duplicate(path)),
-            _ => self.failed(path, cause),
+    fn creation_error(&self, path: &[u8], cause: Errno, reader: &Reader<'_>) -> TargetError {
+        match cause {
+            Errno::EXIST => reader.hostile(duplicate(path)),
+            _ => self.failed(path, cause.into()),
         }
     }
 }
@@ -430,17 +431,11 @@ impl Attributes {
     }
 }
 
-fn duplicate(path: &[u8]) -> String {
-    format!("{} appears twice", String::from_utf8_lossy(path))
+/// Returns true if an error means that the file system has no entries of a kind.
+fn is_unsupported(cause: Errno) -> bool {
+    matches!(cause, Errno::PERM | Errno::NOSYS | Errno::NOTSUP)
 }
 
-fn times(attributes: &Attributes) -> Timestamps {
-    let time = Timespec {
-        tv_sec: attributes.mtime.seconds,
-        tv_nsec: attributes.mtime.nanos.into(),
-    };
-    Timestamps {
-        last_access: time,
-        last_modification: time,
-    }
+fn duplicate(path: &[u8]) -> String {
+    format!("{} appears twice", String::from_utf8_lossy(path))
 }

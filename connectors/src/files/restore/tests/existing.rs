@@ -175,6 +175,9 @@ fn merging_does_not_replace_a_directory_by_a_file() {
 
 #[test]
 fn a_merge_that_fails_half_way_is_taken_back() {
+    if !is_root() {
+        return;
+    }
     let (_dir, to, tar) = two_trees();
     let options = ImportOptions {
         existing: Existing::Merge,
@@ -183,15 +186,17 @@ fn a_merge_that_fails_half_way_is_taken_back() {
     open_to_all(_dir.path());
     open_to_all(&to);
     open_to_all(&to.join("both"));
-    // The last directory of the merge is read-only.
-    fs::set_permissions(to.join("both/deep"), fs::Permissions::from_mode(0o555)).expect("mode");
+    // In this directory, only the owner of a file can move it, and only the attempt shows that.
+    fs::set_permissions(to.join("both/deep"), fs::Permissions::from_mode(0o1777)).expect("mode");
     let before: Vec<_> = facts(&to).into_keys().collect();
     unprivileged(|| {
         let mut target = begin(&to, options).expect("begun");
         let mut content = Parts::new(&tar, 4096, Vec::new());
         take(&mut target, tar.len(), &mut content).expect("unpacked");
         let failed = target.commit();
-        assert!(matches!(failed, Err(TargetError::Io { .. })), "{failed:?}");
+        let is_named =
+            matches!(&failed, Err(TargetError::Io { path, .. }) if path.ends_with("deep/f"));
+        assert!(is_named, "{failed:?}");
     });
     let after: Vec<_> = facts(&to).into_keys().collect();
     assert_eq!(before, after);
