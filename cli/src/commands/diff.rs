@@ -5,6 +5,7 @@ use serde::Serialize;
 use snapshot::{
     blocks::Blocks,
     diff::{self, RowDiff, StreamChange, StreamDiff, Table, Tree},
+    disk::names::name_text,
     open::OpenSnapshot,
 };
 
@@ -117,7 +118,7 @@ fn print_files(
     let progress = &context.progress;
     diff::diff_files(blocks, trees, progress, |before, after| {
         let path = before.or(after).map_or(&b""[..], |entry| &entry.path);
-        let path = String::from_utf8_lossy(path.strip_prefix(b"./").unwrap_or(path));
+        let path = name_text(path.strip_prefix(b"./").unwrap_or(path));
         let bytes = [before, after].map(|entry| entry.map(|entry| entry.size));
         let (sign, change) = sign(match (before, after) {
             (None, _) => StreamChange::Added,

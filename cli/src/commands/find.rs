@@ -7,6 +7,7 @@ use snapshot::{
     blocks::Blocks,
     catalog::{self, ListedSnapshot},
     contents::{self, FileVersion, PathPattern, Search},
+    disk::names::name_text,
     import::{self, Selection},
     open,
 };
@@ -14,7 +15,7 @@ use snapshot::{
 use crate::{
     context::Context,
     errors::CliError,
-    input::KeyOptions,
+    input::{KeyOptions, path_pattern},
     output::{Lines, Printable, Size, file_time, iso_time, local_time, short_cid},
 };
 
@@ -28,7 +29,7 @@ use crate::{
     souverain find 'uploads/42/**/*.pdf'")]
 pub(crate) struct Args {
     /// Name or glob; without a slash, it matches in every directory. Can begin with the name or the absolute path of the source
-    #[arg(value_name = "PATTERN")]
+    #[arg(value_name = "PATTERN", value_parser = path_pattern())]
     pattern: PathPattern,
     #[command(flatten)]
     keys: KeyOptions,
@@ -126,7 +127,7 @@ fn print(
     version: &FileVersion,
     snapshots: &[ListedSnapshot],
 ) -> Result<(), CliError> {
-    let (name, entry) = (String::from_utf8_lossy(&version.name), &version.entry);
+    let (name, entry) = (name_text(&version.name), &version.entry);
     // The root of the only tree has no name.
     let name = if name.is_empty() { ".".into() } else { name };
     let (first, last) = (&snapshots[version.first], &snapshots[version.last]);

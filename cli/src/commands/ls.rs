@@ -7,13 +7,14 @@ use protocol::{
 use serde::Serialize;
 use snapshot::{
     contents::{self, PathPattern},
+    disk::names::name_text,
     import::{self, Selection},
 };
 
 use crate::{
     context::Context,
     errors::CliError,
-    input::{KeyOptions, SnapshotInput},
+    input::{KeyOptions, SnapshotInput, path_pattern},
     output::{Lines, Printable, Size, file_time, iso_time},
 };
 
@@ -27,7 +28,7 @@ pub(crate) struct Args {
     #[arg(value_name = "CID|FILE.car")]
     input: SnapshotInput,
     /// List only this file, or this directory and everything in it; can be a glob, such as '**/*.pdf'
-    #[arg(value_name = "PATH")]
+    #[arg(value_name = "PATH", value_parser = path_pattern())]
     path: Option<PathPattern>,
     /// List only this source (see `souverain show`); can be repeated
     #[arg(long = "source", value_name = "NAME")]
@@ -95,7 +96,7 @@ impl Args {
 }
 
 fn print_file(lines: &mut Lines<'_>, name: &[u8], entry: &PathEntry) -> Result<(), CliError> {
-    let name = String::from_utf8_lossy(name);
+    let name = name_text(name);
     // The root of the only tree has no name.
     let name = match &*name {
         "" => ".",

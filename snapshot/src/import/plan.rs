@@ -101,7 +101,11 @@ pub fn plan_files<'a>(
 ) -> Result<Vec<PlannedSource<'a>>, ImportError> {
     let mut planned = select_for(snapshot, into, selection)?;
     let mut trees = contents::trees(&planned);
-    let mut files = contents::select_files(blocks, snapshot, &trees, patterns, progress);
+    let with_parents = into.locations() != ["-"];
+    let select = |trees: &[contents::Item<'_>]| {
+        contents::select_files(blocks, snapshot, trees, patterns, with_parents, progress)
+    };
+    let mut files = select(&trees);
     // The files of a single tree have no name of the source, but users often write it.
     if let (Err(ContentsError::NoMatch { .. }), [tree]) = (&files, &mut trees[..]) {
         let source = &snapshot.manifest.sources[tree.stream.meta.source as usize];
@@ -110,7 +114,7 @@ pub fn plan_files<'a>(
             .iter()
             .all(|pattern| pattern.to_string().starts_with(&tree.name))
         {
-            files = contents::select_files(blocks, snapshot, &trees, patterns, progress);
+            files = select(&trees);
         }
     }
     let mut files = files?;

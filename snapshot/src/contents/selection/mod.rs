@@ -1,9 +1,12 @@
 //! Selects files by their names, so that an import reads only them.
 
+mod parents;
+
 use std::{collections::HashSet, io, ops::Range};
 
 use protocol::{manifest::Stream, paths::PathKind};
 
+use self::parents::Parents;
 use super::{
     ContentsError, Item, PathPattern,
     entries::{IndexedEntry, read_entries},
@@ -11,6 +14,7 @@ use super::{
 };
 use crate::{
     blocks::Blocks,
+    disk::names::name_text,
     import::content::{StreamContent, TAR_END_LEN},
     open::OpenSnapshot,
     progress::Progress,
@@ -63,6 +67,7 @@ struct Found {
     ranges: Vec<Range<u64>>,
     /// Places of the hard links among them.
     links: Vec<Range<u64>>,
+    parents: Parents,
     count: u64,
     kind: Option<PathKind>,
     /// See [`SelectedFiles::linked_file`].
@@ -75,6 +80,7 @@ impl Found {
         if entry.entry.kind == PathKind::HardLink {
             push_range(&mut self.links, entry.range());
         }
+        self.parents.add(&entry.entry);
         self.count += 1;
         self.kind.get_or_insert(entry.entry.kind);
     }
@@ -82,6 +88,7 @@ impl Found {
     fn append(&mut self, mut other: Self) {
         self.ranges.append(&mut other.ranges);
         self.links.append(&mut other.links);
+        self.parents.append(other.parents);
         self.count += other.count;
         self.kind = self.kind.or(other.kind);
     }
@@ -93,7 +100,7 @@ struct Nearest(Option<((bool, f64), String)>);
 
 impl Nearest {
     fn compare(&mut self, pattern: &str, name: &[u8]) {
-        let name = String::from_utf8_lossy(name);
+        let name = name_text(name);
         let last = |path: &str| path.rsplit('/').next().map(str::to_owned);
         // A file of the same name in another directory is nearer than any other name.
         let score = (
@@ -108,7 +115,7 @@ impl Nearest {
 
 /// Selects the files that match any of the patterns, with everything in matching directories. Hard links include the files
 /// that they lead to. If a glob is also the name of a file, it selects only this file. Returns a value for each tree that has
-/// such files.
+/// such files. `with_parents` adds the directories above them, which [`SelectedFiles::count`] does not count.
 ///
 /// # Errors
 /// A pattern matches nothing, or a path index is damaged.
@@ -117,37 +124,32 @@ pub fn select_files(
     snapshot: &OpenSnapshot,
     trees: &[Item<'_>],
     patterns: &[PathPattern],
+    with_parents: bool,
     progress: &Progress,
 ) -> Result<Vec<SelectedFiles>, ContentsError> {
     let progress = &progress.uncounted();
     let mut found: Vec<Found> = trees.iter().map(|_| Found::default()).collect();
     for pattern in patterns {
-        let mut count = 0;
-        let (mut named, mut globbed) = (Vec::new(), Vec::new());
-        for tree in trees {
-            let (mut by_name, mut by_glob) = (Found::default(), Found::default());
-            count += list_files(
+        // For each way to match, the files of each tree.
+        let mut ways: [Vec<Found>; 3] =
+            std::array::from_fn(|_| trees.iter().map(|_| Found::default()).collect());
+        for (number, tree) in trees.iter().enumerate() {
+            list_files(
                 blocks,
                 snapshot,
                 tree,
                 Some(pattern),
                 progress,
                 |name, entry| {
-                    match pattern.is_name_of(name) {
-                        true => by_name.add(entry),
-                        false => by_glob.add(entry),
-                    }
+                    ways[pattern.match_of(name) as usize][number].add(entry);
                     Ok::<_, ContentsError>(())
                 },
             )?;
-            named.push(by_name);
-            globbed.push(by_glob);
         }
-        if count == 0 {
+        let has_files = |way: &Vec<Found>| way.iter().any(|found| found.count > 0);
+        let Some(chosen) = ways.into_iter().find(has_files) else {
             return Err(no_match(blocks, snapshot, trees, pattern, progress));
-        }
-        let is_name = named.iter().any(|found| found.count > 0);
-        let chosen = if is_name { named } else { globbed };
+        };
         for (found, chosen) in found.iter_mut().zip(chosen) {
             found.append(chosen);
         }
@@ -156,6 +158,11 @@ pub fn select_files(
     for (tree, mut found) in trees.iter().zip(found) {
         if !found.links.is_empty() {
             add_linked_files(blocks, snapshot, tree, &mut found, progress)?;
+        }
+        if with_parents {
+            let parents = std::mem::take(&mut found.parents);
+            let ranges = parents.ranges(blocks, snapshot, tree.stream, progress)?;
+            found.ranges.extend(ranges);
         }
         selected.extend(SelectedFiles::new(tree.stream, found));
     }
@@ -236,7 +243,8 @@ fn add_linked_files(
                 continue;
             }
             push_range(&mut found.ranges, entry.range());
-            let name = || String::from_utf8_lossy(path).into_owned();
+            found.parents.add(&entry.entry);
+            let name = || name_text(path).into_owned();
             found.linked_file.get_or_insert_with(name);
         }
         Ok::<_, ContentsError>(())
