@@ -65,17 +65,28 @@ impl Coverage {
         self.left_out as f64 / self.items.saturating_add(self.left_out).max(1) as f64
     }
 
+    /// Returns true if a warning of an export can mean that files or rows are missing or wrong.
+    #[must_use]
+    pub fn is_about_data(warning: &str) -> bool {
+        let mentions = |parts: &[&str]| parts.iter().any(|part| warning.contains(part));
+        let is_about_access = !warning.starts_with("./") && mentions(&ACCESS);
+        further_warnings(warning).is_some() || (mentions(&DATA) && !is_about_access)
+    }
+
     fn count(&mut self, warning: &str, has_roles: bool) {
         let mentions = |parts: &[&str]| parts.iter().any(|part| warning.contains(part));
         // A tree only counts its last warnings. Assume the worst of them.
-        let more = warning
-            .strip_prefix("and ")
-            .and_then(|rest| rest.strip_suffix(" more"));
-        match more.and_then(|count| count.parse::<u64>().ok()) {
+        match further_warnings(warning) {
             Some(count) => self.left_out += count,
             None if has_roles && mentions(&ACCESS) => self.access_warnings += 1,
             None if mentions(&DATA) => self.left_out += 1,
             None => self.other_warnings += 1,
         }
     }
+}
+
+/// Returns the number in a last warning such as `and 7 more`.
+fn further_warnings(warning: &str) -> Option<u64> {
+    let count = warning.strip_prefix("and ")?.strip_suffix(" more")?;
+    count.parse().ok()
 }

@@ -3,6 +3,7 @@
 mod check;
 pub(crate) mod content;
 mod error;
+mod gaps;
 mod plan;
 mod restore;
 mod space;
@@ -10,6 +11,7 @@ mod targets;
 
 pub use check::{check, check_merged_paths};
 pub use error::ImportError;
+pub use gaps::{Gap, only_copies};
 pub use plan::{PlannedSource, Selection, plan, plan_files, select};
 pub use restore::{RestoredStream, SourceReport, import, read};
 pub use space::check_space;
