@@ -41,6 +41,8 @@ pub struct SourceOptions {
     pub home: Option<PathBuf>,
     /// Leaves out files that cannot be read, with a warning, instead of failing.
     pub skip_unreadable: bool,
+    /// Takes unchanged times of files for unchanged content on every file system.
+    pub trusts_times: bool,
     /// Name in the snapshot for the file that standard input becomes.
     pub stdin_name: String,
     /// Chooses the files of directories.

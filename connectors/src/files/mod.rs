@@ -33,6 +33,7 @@ pub(crate) fn open_source(
     let options = source::TreeOptions {
         home: options.home.clone(),
         skip_unreadable: options.skip_unreadable,
+        trusts_times: options.trusts_times,
         rules: options.files.clone(),
         ..source::TreeOptions::default()
     };

@@ -63,6 +63,8 @@ pub(crate) struct ExportOptions {
     pub(crate) map: Option<String>,
     #[serde(default)]
     skip_unreadable: bool,
+    /// Age such as `30d`, after which a run reads all files again, even if their times are unchanged.
+    reread_every: Option<String>,
 }
 
 impl ExportOptions {

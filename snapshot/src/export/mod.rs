@@ -52,6 +52,7 @@ mod collect;
 mod commit;
 mod coverage;
 mod finish;
+mod full_read;
 mod known;
 mod place;
 mod previous;
@@ -60,6 +61,7 @@ mod seal;
 mod shrinkage;
 
 pub use coverage::Coverage;
+pub use full_read::FullRead;
 pub use known::{FileChunk, FoundUnit, KnownFile, KnownUnit, ReusedChunk};
 pub(crate) use shrinkage::data_sizes;
 
@@ -118,6 +120,8 @@ pub struct ExportOptions {
     pub today: u32,
     /// Stores fingerprints and records of chunks, for later exports with the same secrets.
     pub is_reusable: bool,
+    /// Reads all files, even if their metadata are unchanged.
+    pub rereads: bool,
     /// Keeps a [summary](crate::catalog::summary) of the snapshot in the home.
     pub keeps_summary: bool,
 }
@@ -146,6 +150,7 @@ impl Default for ExportOptions {
             last_erasures: Vec::new(),
             today: clock::today(),
             is_reusable: true,
+            rereads: false,
             keeps_summary: false,
         }
     }
@@ -261,6 +266,9 @@ pub fn export(
     let (segment_sender, segments) = bounded(QUEUE);
     let (event_sender, events) = bounded(QUEUE);
     let find_unit = |source: u32, key: &[u8; 32]| {
+        if options.rereads {
+            return None;
+        }
         let key = known::unit_key(&secrets.chunks, key);
         let source = identities[source as usize];
         known.unit(&key, source).ok().flatten()

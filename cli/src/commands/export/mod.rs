@@ -12,7 +12,7 @@ use connectors::{SourceOptions, files::selection::Patterns};
 use protocol::{capsule::Mode, log::entry::Action};
 use snapshot::{
     catalog::{self, SourceId, series},
-    export::{self, Destination, ExportOptions, ExportReport, PurgeDeleted},
+    export::{self, Destination, ExportOptions, ExportReport, FullRead, PurgeDeleted},
     home::{ClassSecrets, Home},
     keys::{
         Identities, RecipientSet,
@@ -25,12 +25,14 @@ use store::Store;
 mod car_file;
 mod one_time;
 mod report;
+mod reread;
 mod tenant;
 
 pub(super) use one_time::OneTimeOptions;
 
 use self::{
     car_file::write_car,
+    reread::RereadOptions,
     tenant::{OpenSources, TenantOptions},
 };
 use super::pin;
@@ -77,6 +79,8 @@ pub(crate) struct Args {
     service: pin::PinServiceArgs,
     #[command(flatten)]
     pub(super) one_time: OneTimeOptions,
+    #[command(flatten)]
+    reread: RereadOptions,
     /// Name of the file in the snapshot that contains standard input
     #[arg(long, value_name = "NAME", default_value = "stdin")]
     stdin_name: String,
@@ -299,7 +303,9 @@ impl Args {
         destination: Destination<'_>,
     ) -> Result<ExportReport, CliError> {
         let snapshot = self.encryption.snapshot(context, home);
+        let full_read = FullRead::of(&sources, secrets);
         let options = ExportOptions {
+            rereads: self.one_time.reread || self.reread.is_due(&full_read, &destination)?,
             last_erasures: last_erasures(context, home, &sources)?,
             level: self.level,
             padded: self.pad,
@@ -312,7 +318,11 @@ impl Args {
             },
             ..ExportOptions::default()
         };
-        if let Destination::Store(store) = &destination {
+        let store = match destination {
+            Destination::Store(store) => Some(store),
+            Destination::Car(_) | Destination::DryRun(_) => None,
+        };
+        if let Some(store) = store {
             for source in &sources {
                 catalog::record_source(store, &source.part_identity())?;
             }
@@ -337,6 +347,9 @@ impl Args {
             progress,
         )?;
         drop(bar);
+        if let Some(store) = store.filter(|_| options.rereads) {
+            full_read.record(store)?;
+        }
         report::add_facts_to_log(context, &report, ids, tags);
         for warning in &report.warnings {
             context.ui.warn(Printable(warning))?;
@@ -359,8 +372,9 @@ impl Args {
             // An export of the home into itself would never end, and would give away its keys.
             home: home.map(|home| home.path().to_owned()),
             skip_unreadable: self.skip_unreadable,
+            trusts_times: self.reread.trust_times,
             stdin_name: self.stdin_name.clone(),
-            files: self.selection.files()?,
+            files: self.selection.files(home)?,
             tables: self.selection.tables(),
         };
         self.tenant

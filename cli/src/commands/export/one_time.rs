@@ -23,6 +23,9 @@ pub(in crate::commands) struct OneTimeOptions {
     /// Encrypt all data again with new keys, which removed recipients never had
     #[arg(long)]
     pub(super) new_keys: bool,
+    /// Read all files again, even if their sizes and times are unchanged
+    #[arg(long)]
+    pub(super) reread: bool,
 }
 
 impl OneTimeOptions {
@@ -33,6 +36,7 @@ impl OneTimeOptions {
             accept_smaller: self.accept_smaller || plan.accept_smaller,
             accept_gap: self.accept_gap || plan.accept_gap,
             new_keys: self.new_keys || plan.new_keys,
+            reread: self.reread || plan.reread,
         }
     }
 

@@ -8,13 +8,14 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use agent::copies::{Address, Settings};
 use connectors::{
     files::selection::{FileRules, PathList, Patterns},
     has_prefix,
     tables::{TablePattern, TableRules},
 };
 use protocol::size;
-use snapshot::import::PlannedSource;
+use snapshot::{export::Coverage, home::Home, import::PlannedSource};
 
 use crate::{context::Context, errors::CliError, output::Printable};
 
@@ -86,8 +87,8 @@ impl Selection {
             || self.files_from.is_some()
     }
 
-    /// Returns the rules for files, and reads the files that contain some.
-    pub(crate) fn files(&self) -> Result<FileRules, CliError> {
+    /// Returns the rules for files, and reads the files that contain some. The rules leave out the copies of `home`.
+    pub(crate) fn files(&self, home: Option<&Home>) -> Result<FileRules, CliError> {
         let mut patterns = Vec::new();
         for path in &self.exclude_from {
             let text = String::from_utf8(read(path)?).map_err(|cause| {
@@ -105,7 +106,7 @@ impl Selection {
             exclude_larger_than: self.exclude_larger_than,
             one_file_system: self.one_file_system,
             only: list.map(|list| PathList::parse(&list)),
-            holders: Vec::new(),
+            holders: home.map(holder_folders).unwrap_or_default(),
         })
     }
 
@@ -131,6 +132,20 @@ impl Selection {
             without: self.exclude_tables.clone(),
         }
     }
+}
+
+/// Returns the folders in which directories hold the copies of a home. Damaged settings must not stop an export.
+fn holder_folders(home: &Home) -> Vec<PathBuf> {
+    let folder = |name| {
+        let holder = Settings::find(home.path(), &name).ok()?;
+        let Address::Directory(directory) = holder.address else {
+            return None;
+        };
+        let folder = holder.options.folder;
+        Some(directory.join(folder.unwrap_or_else(|| home.peer_id().to_string())))
+    };
+    let names = Settings::names(home.path()).unwrap_or_default();
+    names.into_iter().filter_map(folder).collect()
 }
 
 /// Reads a file, or standard input for `-`.
@@ -175,7 +190,9 @@ pub(crate) fn warn_of_parts(
             context.ui.warn(format!(
                 "the snapshot contains only a part of {name}: {rules}"
             ))?;
-            for warning in &source.warnings {
+            // `warn_of_gaps` prints the others.
+            let warnings = source.warnings.iter();
+            for warning in warnings.filter(|warning| !Coverage::is_about_data(warning)) {
                 context.ui.warn(Printable(warning))?;
             }
         }

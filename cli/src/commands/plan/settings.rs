@@ -6,6 +6,7 @@ use clap::{
     FromArgMatches,
     error::{ContextKind, ContextValue},
 };
+use connectors::files::selection::HOLDER_WARNING;
 use jiff::Span;
 use privacy::map::DeclaredReference;
 use serve::schedule::Schedule;
@@ -123,6 +124,8 @@ impl Plan {
             .chain(expected)
             // The snapshot contains these owners and privileges.
             .chain(["only `import --grants` restores".to_owned()])
+            // The copies are not data of the source.
+            .chain([HOLDER_WARNING.to_owned()])
             // No data is known to be missing.
             .chain(["with which restores are not tested".to_owned()])
             .collect()
