@@ -18,11 +18,11 @@ use snapshot::{
     target::{Content, ImportOptions, TableFormat, Target, TargetError},
 };
 
-use super::options::{ErasureOptions, FormatArg};
+use super::options::{ErasureOptions, FormatArg, warn_of_gaps};
 use crate::{
     context::Context,
     errors::CliError,
-    input::{KeyOptions, SnapshotInput},
+    input::{KeyOptions, SnapshotInput, path_pattern},
 };
 
 /// Write one file or table of a snapshot to standard output
@@ -39,7 +39,7 @@ pub(crate) struct Args {
     #[arg(value_name = "CID|FILE.car")]
     input: SnapshotInput,
     /// File or table, as `souverain ls` prints it; if both have this name, the table. The schema of a table can be left out
-    #[arg(value_name = "PATH|TABLE")]
+    #[arg(value_name = "PATH|TABLE", value_parser = path_pattern())]
     item: PathPattern,
     /// Look only in this source (see `souverain show`); can be repeated
     #[arg(long = "source", value_name = "NAME")]
@@ -71,6 +71,7 @@ impl Args {
                     import::Targets::Common("-".into()),
                     std::slice::from_ref(&self.item),
                 );
+                warn_of_gaps(context, &sources, files)?;
                 let progress = &context.progress;
                 match import::plan_files(blocks, &snapshot, &into, &selection, files, progress) {
                     Ok(files) => write_file(context, blocks, &snapshot, &files)?,

@@ -3,6 +3,7 @@
 use std::{collections::BTreeSet, ffi::OsString, fs, path::PathBuf};
 
 use cid::Cid;
+use connectors::files::restore::UNFIT;
 use protocol::manifest::{Engine, StreamKind};
 use serde::Serialize;
 use snapshot::{
@@ -18,13 +19,13 @@ use super::{
     dump::{begin_log_entry, write_selected},
     options::{
         ErasureOptions, FormatArg, ReplaceOptions, TrustOptions, parse_targets, replace,
-        warn_of_parts,
+        warn_of_gaps, warn_of_parts,
     },
 };
 use crate::{
     context::Context,
     errors::CliError,
-    input::{KeyOptions, SnapshotInput},
+    input::{KeyOptions, SnapshotInput, path_pattern},
     output::{Printable, ProgressBar, Size},
 };
 
@@ -63,7 +64,7 @@ pub(super) struct RestoreOptions {
     #[arg(long = "source", value_name = "NAME")]
     sources: Vec<String>,
     /// Restore only this file, or this directory and everything in it (see `souverain ls`); can be a glob, and repeated
-    #[arg(long = "path", value_name = "PATH", conflicts_with_all = ["streams", "replace"])]
+    #[arg(long = "path", value_name = "PATH", value_parser = path_pattern(), conflicts_with_all = ["streams", "replace"])]
     paths: Vec<PathPattern>,
     /// Write tables to a directory or to standard output in this plain format [default for PostgreSQL: csv]
     #[arg(long, value_name = "FORMAT", value_enum)]
@@ -157,13 +158,8 @@ impl RestoreOptions {
             format: self.format.map(Into::into),
         };
         connectors::check_target_names(into)?;
-        let progress = &context.progress;
         let to_stdout = into.locations() == ["-"];
-        let planned = match &self.paths[..] {
-            [] if to_stdout => import::select(&snapshot, &selection)?,
-            [] => import::plan(&snapshot, into, &selection)?,
-            paths => import::plan_files(blocks, &snapshot, into, &selection, paths, progress)?,
-        };
+        let planned = self.plan(context, blocks, &snapshot, into, &selection)?;
         let erasures = self.erasures.load(context, &self.keys)?;
         erasures.apply(context, blocks, &snapshot, &planned)?;
         if to_stdout && !self.dry_run {
@@ -225,6 +221,28 @@ impl RestoreOptions {
         }
         print_restored(context, &reports, |kind, restored, text| {
             context.ui.print_result(kind, restored, text)
+        })
+    }
+
+    /// Selects the data to restore, and warns about the parts of it that the snapshot lacks.
+    fn plan<'a>(
+        &self,
+        context: &Context,
+        blocks: &Blocks<'_>,
+        snapshot: &'a OpenSnapshot,
+        into: &Targets,
+        selection: &Selection,
+    ) -> Result<Vec<PlannedSource<'a>>, CliError> {
+        let (paths, progress) = (&self.paths, &context.progress);
+        let sources = match paths.is_empty() && into.locations() != ["-"] {
+            true => import::plan(snapshot, into, selection)?,
+            false => import::select(snapshot, selection)?,
+        };
+        // First, because a gap can be the reason why a path matches nothing.
+        warn_of_gaps(context, &sources, paths)?;
+        Ok(match paths.is_empty() {
+            true => sources,
+            false => import::plan_files(blocks, snapshot, into, selection, paths, progress)?,
         })
     }
 
@@ -372,6 +390,15 @@ pub(super) fn print_restored(
     }
     if skipped == 0 {
         return Ok(());
+    }
+    let streams = reports.iter().flat_map(|source| &source.streams);
+    let mut reasons = streams.flat_map(|stream| &stream.skipped);
+    if reasons.all(|reason| reason.contains(UNFIT)) {
+        let message = format!("entries that are renamed or left out: {skipped}");
+        return Err(CliError::unverified(message).with_hint(
+            "the content of all files is restored, and the snapshot is undamaged; for an exact \
+             copy, restore to a Linux file system such as ext4",
+        ));
     }
     Err(CliError::unverified(match skipped {
         1 => "1 part was left out".to_owned(),

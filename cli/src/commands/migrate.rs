@@ -25,7 +25,7 @@ use super::{
     import::{print_plan, print_restored},
     options::{
         ErasureOptions, Erasures, ReplaceOptions, TrustOptions, parse_targets, replace,
-        warn_of_parts,
+        warn_of_gaps, warn_of_parts,
     },
     pull::PullSources,
 };
@@ -123,6 +123,7 @@ impl Args {
             ))
             .into());
         }
+        warn_of_gaps(context, &planned, &[])?;
         let trust = &self.trust;
         let (options, deletions) =
             trust.check(context, &blocks, &root, &snapshot, &planned, self.options())?;

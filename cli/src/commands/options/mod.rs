@@ -3,6 +3,7 @@
 mod encryption;
 mod erasures;
 mod format;
+mod gaps;
 mod kubo;
 pub(super) mod replace;
 mod rows;
@@ -16,6 +17,7 @@ pub(super) use erasures::{
     ErasureOptions, Erasures, last_erasures, read_list, warn_of_lost_erasures,
 };
 pub(super) use format::FormatArg;
+pub(super) use gaps::warn_of_gaps;
 pub(super) use kubo::{KuboOptions, without_embedded};
 pub(super) use replace::ReplaceOptions;
 pub(crate) use rows::RowOptions;

@@ -7,9 +7,10 @@ use snapshot::{
     import::{self, ImportError, PlannedSource},
     open::OpenSnapshot,
     target::Deletion,
-    target::{ImportOptions, TargetError},
+    target::{Existing, ImportOptions, TargetError},
 };
 
+use super::gaps::refuse_only_copies;
 use crate::{context::Context, errors::CliError};
 
 #[derive(Debug, clap::Args)]
@@ -33,6 +34,9 @@ impl TrustOptions {
         planned: &[PlannedSource<'_>],
         options: ImportOptions,
     ) -> Result<(ImportOptions, Vec<Deletion>), CliError> {
+        if options.existing == Existing::Replace {
+            refuse_only_copies(planned)?;
+        }
         let check = |is_trusted| {
             let options = ImportOptions {
                 is_trusted,
