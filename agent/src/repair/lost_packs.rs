@@ -1,4 +1,4 @@
-//! Makes a store usable again whose packs were deleted or truncated, so that the lost blocks can be fetched.
+//! Makes a store usable again whose packs were deleted, truncated or overwritten, so that the lost blocks can be fetched.
 
 use std::{
     collections::BTreeMap,
@@ -12,8 +12,8 @@ use store::{PACK_SIZE_MAX, Store, StoreError, WaitLimit, private_file};
 
 use crate::copies::CopyError;
 
-/// Fills lost parts of packs with zeros, and removes their blocks from the index. Changes no byte that is still there. Returns
-/// the paths of these packs.
+/// Fills lost parts of packs with zeros, and removes their blocks from the index. Changes no byte that is still there,
+/// except for a damaged header. Returns the paths of these packs.
 pub fn give_up_lost_packs(home: &Path, wait: &WaitLimit) -> Result<Vec<PathBuf>, CopyError> {
     let (mut paths, mut lengths) = (Vec::new(), BTreeMap::new());
     loop {
@@ -22,9 +22,7 @@ pub fn give_up_lost_packs(home: &Path, wait: &WaitLimit) -> Result<Vec<PathBuf>,
             Ok(_) => break,
             Err(StoreError::Damaged { path, what }) => {
                 let number = pack_number(home, &path).filter(|_| !paths.contains(&path));
-                let Some(number) =
-                    number.filter(|_| what.contains("missing") || what.contains("durable"))
-                else {
+                let Some(number) = number else {
                     return Err(StoreError::Damaged { path, what }.into());
                 };
                 lengths.insert(
@@ -72,9 +70,7 @@ fn extend(path: &Path) -> io::Result<u64> {
         .open(path)?;
     let len = file.metadata()?.len();
     let header = car::Writer::new(Vec::new(), &[])?.finish()?;
-    if len < header.len() as u64 {
-        io::Write::write_all(&mut &file, &header)?;
-    }
+    io::Write::write_all(&mut &file, &header)?;
     file.set_len(len.max(PACK_SIZE_MAX))?;
     file.sync_all()?;
     File::open(path.parent().unwrap_or(path))?.sync_all()?;

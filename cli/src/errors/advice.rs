@@ -4,8 +4,7 @@ use std::{error::Error, io};
 
 pub(super) const LATER_VERSION: &str = "use a later version of souverain";
 pub(super) const MAKE_ROOM: &str = "free some disk space and run the same command again";
-pub(super) const OTHER_COPY: &str =
-    "`souverain verify` lists the damage; get an undamaged copy of the snapshot";
+pub(super) const OTHER_COPY: &str = "`souverain verify --all --repair` repairs a home from its holders; otherwise, get an undamaged copy of the snapshot";
 
 /// Kind of an error. It decides the exit code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -79,6 +78,9 @@ impl Explain for io::Error {
             ),
             io::ErrorKind::PermissionDenied => {
                 failed("run as a user with access, or change the permissions")
+            }
+            io::ErrorKind::FileTooLarge => {
+                failed("choose a file system for larger files: FAT32 holds none of 4 GiB or more")
             }
             io::ErrorKind::NotADirectory => {
                 failed("a parent directory in this path is a file; choose another path")

@@ -31,7 +31,7 @@ impl Args {
         if !Settings::names(home.path())?.is_empty() {
             for pack in give_up_lost_packs(home.path(), &context.wait_limit())? {
                 context.ui.warn(format!(
-                    "{} was deleted or truncated; `souverain verify --all --repair` fetches its blocks for all snapshots",
+                    "{} was deleted, truncated or overwritten; `souverain verify --all --repair` fetches its blocks for all snapshots",
                     pack.display()
                 ))?;
             }

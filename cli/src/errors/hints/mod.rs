@@ -5,6 +5,7 @@
 
 mod audit;
 mod copies;
+mod damage;
 mod drill;
 mod holding;
 mod keys;

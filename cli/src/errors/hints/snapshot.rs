@@ -28,8 +28,8 @@ use crate::{
 
 const SOURCES: &str = "a SOURCE is a directory or file, `sqlite:PATH`, `postgres://USER@HOST/DATABASE`, `csv:FILE`, `jsonl:FILE` or `json:FILE`";
 const TARGETS: &str = "a TARGET is a directory, or `sqlite:PATH` or `postgres://USER@HOST/DATABASE` for a database of the same kind";
-const SKIP_DAMAGED: &str =
-    "nothing was restored; pass `--skip-damaged` to restore everything that is undamaged";
+const SKIP_DAMAGED: &str = "nothing was restored; `souverain verify --all --repair` repairs a home from its holders; or pass \
+     `--skip-damaged` to restore everything that is undamaged";
 const UNDAMAGED_FILE: &str = "get an undamaged copy of the file";
 
 impl Explain for StoreError {
@@ -52,10 +52,8 @@ impl Explain for StoreError {
                 "put the archive back in its place: its CID is {root}. `souverain log show --from {}` shows the entries after it",
                 last + 1
             )),
-            Self::Damaged { .. } => failed(
-                "keep a copy of the home as it is; then copy all undamaged blocks to a new home with \
-                 `souverain --home NEW init` and `souverain --home NEW car import HOME/packs/*.car`",
-            ),
+            Self::Damaged { path, .. } => failed(super::damage::remedy(path)),
+            Self::DamagedBlock { .. } => failed(OTHER_COPY),
             Self::Io { cause, .. } => cause.advice(),
             _ => NO_HINT,
         }
@@ -93,7 +91,7 @@ impl Explain for PruneError {
             Self::Keyring(cause) => cause.advice(),
             Self::Temporary(cause) => cause.advice(),
             Self::Incomplete { root, .. } => failed(format!(
-                "nothing was deleted that it needs; repair it with `souverain pull {root}` or `souverain car import FILE`, \
+                "nothing was deleted that it needs; repair it with `souverain verify --all --repair`, `souverain pull {root}` or `souverain car import FILE`, \
                  or forget it with `souverain forget {root}`"
             )),
             Self::Roots(_) | Self::Interrupted => NO_HINT,
@@ -173,7 +171,7 @@ impl Explain for ContentsError {
         match self {
             Self::Blocks(cause) => cause.advice(),
             Self::Damaged(_) | Self::Malformed { .. } | Self::Links { .. } => unverified(
-                "`souverain verify` lists the damage; `souverain import` without `--path` does not need the index",
+                "`souverain verify --all --repair` repairs a home from its holders; `souverain import` without `--path` does not need the index",
             ),
             Self::TooLarge { .. } => {
                 failed("`souverain import` without `--path` does not need the index")

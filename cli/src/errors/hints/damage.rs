@@ -1,0 +1,29 @@
+//! Hints for damaged files of a home.
+
+use std::path::Path;
+
+const FROM_PACKS: &str = "without a holder, copy all undamaged blocks to a new home with \
+     `souverain --home NEW init` and `souverain --home NEW car import HOME/packs/*.car`";
+
+/// Returns the way to repair a damaged pack, index or log.
+pub(super) fn remedy(path: &Path) -> String {
+    // Look from the end, because the directories above the home can have any name.
+    let is_archived = path.ends_with("archive/index");
+    let mut names = path
+        .iter()
+        .rev()
+        .skip(is_archived.into())
+        .filter_map(|name| name.to_str());
+    match names.find(|name| ["packs", "index", "log"].contains(name)) {
+        Some("packs") => format!(
+            "put the file back if you can, or fetch its blocks from the holders with `souverain verify --all --repair`; {FROM_PACKS}"
+        ),
+        Some("log") => "the snapshots are not affected; keep a copy of the folder `log` of the home, and put it back from a \
+             backup; or, to begin a new log, move this folder and all files `log-*.key` out of the home"
+            .to_owned(),
+        _ => format!(
+            "keep the home as it is, and make a new one with \
+             `souverain --home NEW recover --from HOLDER -i HOME/identity.txt --new-home`; {FROM_PACKS}"
+        ),
+    }
+}
