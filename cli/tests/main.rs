@@ -7,6 +7,7 @@ mod drill;
 mod drill_verdicts;
 mod erase;
 mod export;
+mod files;
 mod forget;
 mod help;
 mod home;

@@ -1,4 +1,4 @@
-//! Small disks for tests of full and read-only disks: a tmpfs in a private mount namespace.
+//! Small disks for tests of full and read-only disks, and of exFAT, in a private mount namespace.
 
 use std::{
     ffi::OsStr,
@@ -10,7 +10,7 @@ use std::{
 
 use crate::child;
 
-/// Tmpfs that is visible only to commands started with [`SmallDisk::on`].
+/// Disk that is visible only to commands started with [`SmallDisk::on`].
 #[derive(Debug)]
 pub struct SmallDisk {
     holder: Child,
@@ -24,31 +24,55 @@ impl SmallDisk {
     pub fn mount(place: &Path, mib: u64) -> Option<Self> {
         let script =
             r#"mount -t tmpfs -o "size=$1m,mode=700" none "$2" && echo mounted && read line"#;
-        for how in ["-m", "-rm"] {
-            let mut holder = child::command("unshare")
-                .args([how, "sh", "-c", script, "sh", &mib.to_string()])
-                .arg(place)
-                .stdin(Stdio::piped())
-                .stdout(Stdio::piped())
-                .stderr(Stdio::null())
-                .spawn()
-                .expect("unshare runs");
-            let mut line = String::new();
-            let stdout = holder.stdout.take().expect("is captured");
-            BufReader::new(stdout).read_line(&mut line).expect("reads");
-            if line == "mounted\n" {
-                return Some(Self {
-                    holder,
-                    place: place.to_owned(),
-                    as_root: how == "-m",
-                });
-            }
-            let _ = holder.wait();
+        let mounted = ["-m", "-rm"]
+            .into_iter()
+            .find_map(|how| Self::hold(how, script, place, mib));
+        if mounted.is_none() {
+            crate::program::note(
+                "NOT TESTED: this user may not mount a tmpfs, so no disk is full here",
+            );
         }
-        crate::program::note(
-            "NOT TESTED: this user may not mount a tmpfs, so no disk is full here",
-        );
-        None
+        mounted
+    }
+
+    /// Mounts an image with exFAT on a directory, and keeps the image beside it. Needs root, loop devices and FUSE: without
+    /// them, prints a note and returns `None`.
+    #[must_use]
+    pub fn mount_exfat(place: &Path, mib: u64) -> Option<Self> {
+        // The kernel frees a detached loop device when it is unmounted.
+        let script = r#"truncate -s "$1M" "$2.img" && mkfs.exfat "$2.img" >&2 && loop=$(losetup --find --show "$2.img") || exit
+            mount.exfat-fuse "$loop" "$2" >&2; status=$?; losetup --detach "$loop"
+            [ $status = 0 ] && echo mounted && read line; umount --lazy "$2""#;
+        for program in ["mkfs.exfat", "mount.exfat-fuse"] {
+            let found = ["/usr/sbin", "/sbin"].map(|folder| Path::new(folder).join(program));
+            assert!(found.iter().any(|path| path.exists()), "install {program}");
+        }
+        let mounted = Self::hold("-m", script, place, mib);
+        if mounted.is_none() {
+            crate::program::note("NOT TESTED: this user may not mount an exFAT image");
+        }
+        mounted
+    }
+
+    /// Runs a script that mounts the disk, in the namespaces that `how` names.
+    fn hold(how: &str, script: &str, place: &Path, mib: u64) -> Option<Self> {
+        let mut holder = child::command("unshare")
+            .args([how, "sh", "-c", script, "sh", &mib.to_string()])
+            .arg(place)
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::null())
+            .spawn()
+            .expect("unshare runs");
+        let mut line = String::new();
+        let stdout = holder.stdout.take().expect("is captured");
+        BufReader::new(stdout).read_line(&mut line).expect("reads");
+        let disk = Self {
+            holder,
+            place: place.to_owned(),
+            as_root: how == "-m",
+        };
+        (line == "mounted\n").then_some(disk)
     }
 
     /// Resizes the disk to `mib` MiB.
