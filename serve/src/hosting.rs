@@ -25,7 +25,7 @@ use crate::{
     service::event,
     stores,
     tenants::{
-        OWN_TENANT, Tenant, TenantSettings,
+        OWN_TENANT, REMOVED, Tenant, TenantSettings,
         access::Resources,
         databases::{Databases, Export},
     },
@@ -115,7 +115,7 @@ pub fn path_after_removal(service: &Service, tenant: &Tenant) -> Result<PathBuf>
             "remove its plans instead",
         ));
     }
-    let path = |second| format!(".removed/{}-{second}", tenant.name);
+    let path = |second| format!("{REMOVED}/{}-{second}", tenant.name);
     let directory = directory(service)?;
     Ok((Time::now().0..)
         .map(|second| directory.join(path(second)))

@@ -25,6 +25,8 @@ use crate::{
 
 /// Name of the home of the server as a tenant. Beside a directory of tenants, the home is one only if it has plans.
 pub(crate) const OWN_TENANT: &str = "default";
+/// Directory among the homes of the tenants that contains those of removed ones.
+pub(crate) const REMOVED: &str = ".removed";
 
 /// Home with its settings at one time.
 #[derive(Debug, Default)]
@@ -111,6 +113,21 @@ impl Tenants {
             }
             _ => return Err(not_found("tenant")),
         };
+        self.load(name, home)
+    }
+
+    /// Returns the tenants whose homes were moved out of the way. Each has the name of its new directory.
+    fn removed(&self) -> Vec<Arc<Tenant>> {
+        let directory = self.directory.iter().map(|all| all.join(REMOVED));
+        let entries = directory.flat_map(fs::read_dir).flatten().flatten();
+        let load = |entry: fs::DirEntry| {
+            let name = format!("{REMOVED}/{}", entry.file_name().display());
+            self.load(&name, entry.path()).ok()
+        };
+        entries.filter_map(load).collect()
+    }
+
+    fn load(&self, name: &str, home: PathBuf) -> Result<Arc<Tenant>> {
         let stamps = stamps(
             &home,
             &[

@@ -3,7 +3,7 @@
 use std::fs;
 
 use serde_json::{Value, json};
-use souverain_tests::{loopback::Trap, running::RunningAgent};
+use souverain_tests::{loopback::Trap, program::CommandOutput, running::RunningAgent};
 
 use super::{Host, text};
 
@@ -55,6 +55,8 @@ fn new_plans_and_jobs_must_say_that_they_export_a_whole_shared_file() {
         "POST tenants/a/jobs {'command':'anonymize','source':'sqlite:~/link/db','rules':'r'}",
     )
     .refused(422, SHARED);
+    host.call("PUT tenants/a/plans/p {'sources':['sqlite:~/a/db'],'export':{'shared':['t']}}")
+        .refused(422, "shared tables need a row filter");
     assert!(!host.sandbox.path("tenants/a/plans.toml").exists());
     assert_eq!(host.call("GET jobs").ok()["items"], json!([]));
 
@@ -225,4 +227,33 @@ fn the_backup_of_the_operator_shares_only_databases_that_the_tenant_was_not_give
         .failed(2, "the tenant default uses too");
     host.run("--home tenants/a plan add p sqlite:b/db")
         .failed(2, SHARED);
+}
+
+#[test]
+fn a_database_stays_shared_if_its_other_tenant_is_broken_or_removed() {
+    let host = Host::stopped(&["a", "b"], "");
+    host.cli("--home tenants/b plan add p sqlite:shop/db --tenant owner=2");
+    let add = "--home tenants/a plan add p sqlite:shop/db";
+    host.shell("cp tenants/b/plans.toml good; echo oops >> tenants/b/plans.toml");
+    host.run(add).failed(2, "the tenant b may use too");
+    host.cli("--home tenants/a plan add own sqlite:a/db");
+    host.shell("cp good tenants/b/plans.toml");
+    host.cli("tenant remove b --yes");
+    host.run(add).failed(2, "the tenant in .removed/b-");
+    host.shell("rm -r tenants/.removed");
+    host.cli(add);
+}
+
+#[test]
+fn variables_of_the_command_line_can_name_a_shared_database() {
+    let (host, trap) = (Host::stopped(&["a", "b"], ""), Trap::start());
+    let server = format!("postgres://app@127.0.0.1:{}", trap.address.port());
+    host.cli(&format!(
+        "--home tenants/b plan add p {server}/shop --tenant owner=2"
+    ));
+    let mut add = host
+        .sandbox
+        .command(&["--home", "tenants/a", "plan", "add", "p", &server]);
+    let ran = add.env("PGDATABASE", "shop").output().expect("runs");
+    CommandOutput::of(ran).failed(2, SHARED);
 }

@@ -76,7 +76,11 @@ impl CheckArgs {
         hosted::warn(context, home.path(), plans.iter().map(|plan| &plan.name))?;
         for plan in &plans {
             let export = plan.export(&[])?;
-            export.check(context, &home)?;
+            let checked = export.check(context, &home);
+            checked.map_err(|error| match plans.len() {
+                1 => error,
+                _ => error.with_more_hints(&format!("this concerns the plan {}", plan.name)),
+            })?;
             print_plan(context, "plan_valid", plan, "valid")?;
         }
         Ok(())

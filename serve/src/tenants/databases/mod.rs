@@ -8,7 +8,7 @@ use std::{path::PathBuf, sync::Arc};
 
 pub use self::hosted::HostedHome;
 use self::source::Source;
-use super::{OWN_TENANT, Tenant, Tenants};
+use super::{OWN_TENANT, REMOVED, Tenant, Tenants};
 use crate::{
     Failure,
     error::{Refusal, Result},
@@ -80,7 +80,23 @@ impl Databases {
             uses: uses(&tenant),
             tenant,
         };
-        Ok(Self(tenants.all()?.into_iter().map(user).collect()))
+        let mut users: Vec<User> = tenants.all()?.into_iter().map(user).collect();
+        // The rows of a removed tenant can still be in a shared database.
+        for tenant in tenants
+            .removed()
+            .into_iter()
+            .filter(|tenant| tenant.problem.is_none())
+        {
+            let mut uses = uses(&tenant);
+            uses.retain(|(_, kind)| *kind == Use::SomeRows);
+            let roots = Vec::new();
+            users.push(User {
+                tenant,
+                roots,
+                uses,
+            });
+        }
+        Ok(Self(users))
     }
 
     /// Fails if a plan or a job would newly give its tenant a whole shared database without the operator's consent.
@@ -99,6 +115,14 @@ impl Databases {
                 "remove one of them",
             ));
         }
+        // Shared tables are exported with all their rows.
+        let shares = new.options.is_some_and(ExportOptions::has_shared_tables);
+        if shares && new.filter.is_none() {
+            return Err(Refusal::Invalid.with(
+                "shared tables need a row filter",
+                "add the filter, or remove the shared tables",
+            ));
+        }
         let is_operator = caller.is_none_or(Token::is_operator);
         let kept = old.filter(|old| old.selects_like(new));
         let mut added = (new.sources.iter())
@@ -110,8 +134,6 @@ impl Databases {
                 "leave this out, or ask the operator",
             ));
         }
-        // Shared tables are exported with all their rows.
-        let shares = new.options.is_some_and(ExportOptions::has_shared_tables);
         if new.whole_database || new.filter.is_some() && (is_operator || !shares) {
             return Ok(());
         }
@@ -151,6 +173,7 @@ impl Databases {
         let own = sources.iter().map(|text| Source::new(tenant, text));
         let own: Vec<_> = own.filter(Source::is_database).collect();
         let others = self.0.iter().map(|user| &user.tenant);
+        let others = others.filter(|other| !other.name.starts_with(REMOVED));
         let mut warnings = Vec::new();
         for other in others.filter(|other| other.name != tenant.name && !own.is_empty()) {
             for plan in other.plans.keys() {
@@ -191,8 +214,8 @@ impl Databases {
         ))
     }
 
-    /// Returns the name of a tenant that shows that a source has data of others. It is `tenant` itself only if no other does.
-    fn sharer(&self, tenant: &Tenant, source: &Source) -> Option<&str> {
+    /// Returns a tenant that shows that a source has data of others. It is `tenant` itself only if no other does.
+    fn sharer(&self, tenant: &Tenant, source: &Source) -> Option<&User> {
         let own = self.0.iter().find(|user| user.tenant.name == tenant.name);
         let own = own.filter(|_| tenant.name != OWN_TENANT)?;
         // The operator's backup of it, a common root or a row filter do not make a tenant's own database a shared one.
@@ -207,7 +230,13 @@ impl Databases {
         let is_filtered = || !is_given && own.has(source, |kind| kind == Use::SomeRows);
         let found = self.0.iter().find(shares);
         let found = found.or_else(|| is_filtered().then_some(own));
-        found.map(|user| user.tenant.name.as_str())
+        let may_share = |other: &&User| {
+            other.tenant.problem.is_some()
+                && other.tenant.name != tenant.name
+                && !is_given
+                && source.is_database()
+        };
+        found.or_else(|| self.0.iter().find(may_share))
     }
 }
 
@@ -256,12 +285,36 @@ fn unfiltered_sources<'a>(
         .map(|text| Source::new(tenant, text))
 }
 
+/// Returns true if a recent job of a tenant has read a source, but none of its plans does.
+fn is_only_in_jobs(tenant: &Tenant, source: &Source) -> bool {
+    let is_read = |text: &String| source.covers(&Source::new(tenant, text));
+    let mut planned = tenant
+        .plans
+        .values()
+        .flat_map(|plan| &plan.settings.sources);
+    !planned.any(is_read) && recent::read(tenant).iter().any(|job| is_read(&job.source))
+}
+
 /// Describes what a tenant gets. `sharer` is `None` for readers who may not know other tenants.
-fn describe(tenant: &Tenant, source: &Source, sharer: Option<&str>) -> String {
-    let reason = match sharer {
+fn describe(tenant: &Tenant, source: &Source, sharer: Option<&User>) -> String {
+    let reason = match sharer.map(|user| (&user.tenant, &user.tenant.name)) {
         None => "others use too".to_owned(),
-        Some(name) if name == tenant.name => "it has so far read with a row filter".to_owned(),
-        Some(name) => format!("the tenant {name} uses too"),
+        Some((_, name)) if *name == tenant.name => {
+            "it has so far read with a row filter".to_owned()
+        }
+        Some((_, name)) if name.starts_with(REMOVED) => {
+            format!("the tenant in {name} has used too")
+        }
+        Some((other, name)) if other.problem.is_some() => {
+            format!("the tenant {name} may use too (its plans or settings cannot be read)")
+        }
+        Some((other, name)) if is_only_in_jobs(other, source) => {
+            format!(
+                "the tenant {name} uses too (in a job that {} in its home lists)",
+                recent::FILE
+            )
+        }
+        Some((_, name)) => format!("the tenant {name} uses too"),
     };
     let (name, text) = (&tenant.name, snapshot::location::redact(&source.text));
     match source.is_database() {

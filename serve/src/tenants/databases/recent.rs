@@ -13,7 +13,7 @@ use crate::{
     time::DAY,
 };
 
-const FILE: &str = "databases.json";
+pub(super) const FILE: &str = "databases.json";
 /// Seconds for which a job counts as a use of its database.
 const LIFETIME: i64 = 90 * DAY;
 const USES_MAX: usize = 100;

@@ -24,6 +24,8 @@ const LOOKUP_LIFETIME: Duration = Duration::from_secs(300);
 pub(super) struct Source {
     pub(super) text: String,
     location: Option<Location>,
+    /// Location for `souverain run` on the command line, which has variables such as `PGDATABASE`.
+    by_hand: Option<Location>,
     /// Device and inode, which hard links and bind mounts keep.
     file: Option<(u64, u64)>,
 }
@@ -39,11 +41,21 @@ impl Source {
         let mut source = Self {
             text: text.to_owned(),
             location: Location::of(text, &variables),
+            by_hand: Location::of(text, &|name| std::env::var(name).ok()),
             file: None,
         };
         let found = source.path().and_then(|path| path.metadata().ok());
         source.file = found.map(|found| (found.dev(), found.ino()));
         source
+    }
+
+    /// Returns the hosts and the name of each PostgreSQL database that the source can stand for.
+    fn servers(&self) -> impl Iterator<Item = (&Vec<(String, u16)>, &String)> {
+        let locations = self.location.iter().chain(&self.by_hand);
+        locations.filter_map(|location| match location {
+            Location::Server { hosts, database } => Some((hosts, database)),
+            Location::Files(_) | Location::Tables(_) => None,
+        })
     }
 
     pub(super) fn path(&self) -> Option<&Path> {
@@ -64,19 +76,18 @@ impl Source {
 
     /// Returns true if an export of this source reads `other`: it is the same database, or a directory with its file.
     pub(super) fn covers(&self, other: &Self) -> bool {
-        let (Some(own), Some(location)) = (&self.location, &other.location) else {
+        for (hosts, database) in self.servers() {
+            for (others, _) in other.servers().filter(|(_, name)| *name == database) {
+                if hosts
+                    .iter()
+                    .any(|host| others.iter().any(|other| is_same_server(host, other)))
+                {
+                    return true;
+                }
+            }
+        }
+        if self.location.is_none() || other.location.is_none() {
             return self.text == other.text;
-        };
-        if let (
-            Location::Server { hosts, database },
-            Location::Server {
-                hosts: others,
-                database: name,
-            },
-        ) = (own, location)
-        {
-            let is_shared = |host| others.iter().any(|other| is_same_server(host, other));
-            return database == name && hosts.iter().any(is_shared);
         }
         let paths = self.path().zip(other.path());
         paths.is_some_and(|(own, path)| path.starts_with(own))
