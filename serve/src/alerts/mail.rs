@@ -54,6 +54,9 @@ pub(super) fn mailer(
 pub(super) fn hello_name(url: &str) -> Result<ClientId> {
     let url = Url::parse(url)?;
     let chosen = url.path().trim_matches('/');
+    if chosen.contains('/') {
+        return Err("the path of the URL must be the name of this host".into());
+    }
     if !chosen.is_empty() {
         return Ok(ClientId::Domain(chosen.to_owned()));
     }
