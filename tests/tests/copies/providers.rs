@@ -418,3 +418,14 @@ fn holder_keeps_the_profile_with_which_it_was_added() {
     copy(&home, &export(&home, 1, 1000), "vault");
     assert_eq!(states(&home), ["copied"]);
 }
+
+#[test]
+fn wrong_credentials_are_no_missing_right_and_no_damage() {
+    let home = Proxied::new("rotated", &Kind::Plain);
+    for code in ["InvalidAccessKeyId", "SignatureDoesNotMatch"] {
+        home.proxy.answer(move |_, _| error(403, code));
+        home.add(&[]).failed(1, "the credentials are wrong");
+        home.recover(&Sandbox::empty(), &[])
+            .failed(1, "the credentials are wrong");
+    }
+}

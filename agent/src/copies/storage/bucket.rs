@@ -235,6 +235,10 @@ impl BucketClient {
         if status.is_archived() {
             return Err(StorageError::Archived { url });
         }
+        if status.is_wrong_key() {
+            self.check_clock()?;
+            return Err(StorageError::WrongKey { verb, url });
+        }
         if status.is_denied() {
             self.check_clock()?;
             let permission = self.s3.as_ref().map(|_| permission);

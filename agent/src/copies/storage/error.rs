@@ -37,6 +37,10 @@ pub enum StorageError {
         url: String,
         permission: Option<&'static str>,
     },
+    #[error(
+        "cannot {verb} {url}: the access is denied, because the credentials are wrong or have expired"
+    )]
+    WrongKey { verb: &'static str, url: String },
     #[error("cannot read {url}: the file is archived, and must first be restored at the provider")]
     Archived { url: String },
     #[error("the bucket is in another region, {0}")]

@@ -102,6 +102,17 @@ impl Status {
         [StatusCode::UNAUTHORIZED, StatusCode::FORBIDDEN].contains(&self.code)
     }
 
+    /// Returns true if the credentials themselves are wrong, so that no other request can succeed.
+    pub(super) fn is_wrong_key(&self) -> bool {
+        let codes = [
+            "InvalidAccessKeyId",
+            "SignatureDoesNotMatch",
+            "ExpiredToken",
+            "InvalidToken",
+        ];
+        codes.iter().any(|code| self.detail.contains(code))
+    }
+
     /// S3 answers with 403, and Azure with 409.
     pub(super) fn is_archived(&self) -> bool {
         let codes = ["InvalidObjectState", "BlobArchived", "BlobBeingRehydrated"];

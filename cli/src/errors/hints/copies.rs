@@ -78,6 +78,9 @@ impl Explain for StorageError {
                 }
                 advice => advice,
             },
+            Self::WrongKey { .. } => failed(
+                "check the credentials and `--region`; keys in variables such as AWS_ACCESS_KEY_ID come before a profile",
+            ),
             Self::Denied { .. } => {
                 failed("check the credentials, their permissions and `--region`")
             }
