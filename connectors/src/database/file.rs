@@ -1,6 +1,6 @@
 //! Reads a CSV or JSON file as a database with one table.
 
-use std::{ops::ControlFlow, thread};
+use std::{ffi::OsStr, ops::ControlFlow, os::unix::ffi::OsStrExt, path::PathBuf, thread};
 
 use protocol::{chunker::Chunker, content::ContentKey, manifest::SourceMeta};
 use snapshot::{
@@ -50,6 +50,12 @@ impl FileDatabase {
 impl Database for FileDatabase {
     fn description(&self) -> &Description {
         &self.description
+    }
+
+    fn files(&self) -> Vec<PathBuf> {
+        // The identity is the format, a zero byte, and the canonical path.
+        let path = self.description.identity.split(|byte| *byte == 0).skip(1);
+        path.map(|path| OsStr::from_bytes(path).into()).collect()
     }
 
     fn read_rows(&mut self, _: Scan<'_>, visit: &mut LineVisitor<'_>) -> Result<(), SourceError> {

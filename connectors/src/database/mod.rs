@@ -10,7 +10,7 @@ mod row;
 pub mod sql;
 mod stored;
 
-use std::ops::ControlFlow;
+use std::{ops::ControlFlow, path::PathBuf};
 
 use protocol::manifest::{Column, SourceMeta, TableKeys};
 use snapshot::source::SourceError;
@@ -37,6 +37,11 @@ pub type LineVisitor<'a> = dyn FnMut(&[u8]) -> ControlFlow<()> + 'a;
 pub trait Database: Send {
     fn description(&self) -> &Description;
 
+    /// Returns the files of this machine that can contain its rows, without symbolic links. Some may not exist.
+    fn files(&self) -> Vec<PathBuf> {
+        Vec::new()
+    }
+
     /// Passes the rows of a table to `visit`, in the syntax of its stream.
     fn read_rows(&mut self, scan: Scan<'_>, visit: &mut LineVisitor<'_>)
     -> Result<(), SourceError>;
@@ -61,6 +66,10 @@ pub trait Database: Send {
 impl<D: Database + ?Sized> Database for &mut D {
     fn description(&self) -> &Description {
         (**self).description()
+    }
+
+    fn files(&self) -> Vec<PathBuf> {
+        (**self).files()
     }
 
     fn read_rows(

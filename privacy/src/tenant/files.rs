@@ -114,6 +114,34 @@ impl Tree<'_> {
         }
         refusal.map_or(Ok(found), Err)
     }
+
+    /// Removes a file with the rows of all tenants from the `found` paths. Each directory above it is replaced by its entries.
+    fn leave_out(&self, file: &Path, found: &mut BTreeSet<PathBuf>) -> Result<(), SourceError> {
+        let Self::Live(root) = self else {
+            return Ok(());
+        };
+        let failed = |path: &Path, cause| SourceError::Io {
+            path: path.to_owned(),
+            cause,
+        };
+        let root = root.canonicalize().map_err(|cause| failed(root, cause))?;
+        let Ok(file) = file.strip_prefix(&root) else {
+            return Ok(());
+        };
+        let above: Vec<&Path> = file.ancestors().skip(1).collect();
+        for directory in above.into_iter().rev() {
+            if found.remove(directory) {
+                let path = root.join(directory);
+                for entry in fs::read_dir(&path).map_err(|cause| failed(&path, cause))? {
+                    found.insert(
+                        directory.join(entry.map_err(|cause| failed(&path, cause))?.file_name()),
+                    );
+                }
+            }
+        }
+        found.remove(file);
+        Ok(())
+    }
 }
 
 struct Glob {
@@ -170,7 +198,10 @@ impl<'a> TenantSource<'a> {
                     self.expand(tree, &relative.to_string_lossy(), &mut wanted)?;
                 }
             }
-            let found = tree.find(&wanted)?;
+            let mut found = tree.find(&wanted)?;
+            for file in self.input.database.files() {
+                tree.leave_out(&file, &mut found)?;
+            }
             let (missing, name) = (
                 wanted.files.difference(&found).count() + wanted.outside,
                 tree.name(),

@@ -219,3 +219,23 @@ fn refuses_keys_that_differ_only_in_their_type() {
     run(&sandbox, "export sqlite:a.db --tenant tenant=1")
         .failed(2, "cannot tell the keys of two parents apart");
 }
+
+#[test]
+fn no_pattern_selects_the_file_with_the_rows_of_all_tenants() {
+    let sandbox = Sandbox::new();
+    write(&sandbox, "app/var/logo", "");
+    sqlite(
+        &sandbox,
+        "app/var/a.db",
+        "CREATE TABLE t (id INTEGER PRIMARY KEY, tenant INT); INSERT INTO t VALUES (1, 1), (2, 2)",
+    );
+    for pattern in ["app/**", "app/*/**", "app/var/**", "app/var/*", "app/var"] {
+        let export = format!("export sqlite:app/var/a.db --tenant tenant=1 --files {pattern}");
+        let made = run(&sandbox, &export).succeeded();
+        let listed = sandbox.ok(&["ls", made.stdout.trim()]);
+        assert!(
+            listed.contains("logo") && !listed.contains("a.db"),
+            "{pattern}: {listed}"
+        );
+    }
+}

@@ -1,5 +1,7 @@
 //! Reads the tables of SQLite several times in one transaction.
 
+use std::path::PathBuf;
+
 use snapshot::source::SourceError;
 
 use super::{SqliteSource, database, reader::Reader, rows};
@@ -36,6 +38,18 @@ impl SqliteDatabase {
 impl Database for SqliteDatabase {
     fn description(&self) -> &Description {
         &self.description
+    }
+
+    fn files(&self) -> Vec<PathBuf> {
+        let Ok(path) = self.reader.source.path.canonicalize() else {
+            return Vec::new();
+        };
+        let with_ending = |ending| {
+            let mut name = path.clone().into_os_string();
+            name.push(ending);
+            PathBuf::from(name)
+        };
+        ["", "-wal", "-shm", "-journal"].map(with_ending).into()
     }
 
     fn read_rows(
