@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use protocol::{manifest::SourceMeta, selection::Selection};
 
 use crate::{
-    catalog::series::Mount,
+    catalog::series::{FileSizes, Mount},
     import::ImportError,
     writing::{SnapshotWriter, Stopped},
 };
@@ -37,9 +37,9 @@ pub trait Source: Send {
     /// Makes [`read`](Self::read) also measure the directories at which disks were mounted in the last export.
     fn watch_mounts(&mut self, _former: &[Mount]) {}
 
-    /// Returns the present and the former mount points that [`read`](Self::read) has measured.
-    fn mounts(&self) -> Vec<Mount> {
-        Vec::new()
+    /// Returns the sizes that [`read`](Self::read) has measured, with the present and the former mount points.
+    fn file_sizes(&self) -> FileSizes {
+        FileSizes::default()
     }
 
     /// Writes all streams of the source to `output`.

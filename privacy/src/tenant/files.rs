@@ -19,7 +19,7 @@ use connectors::{
 use globset::{GlobBuilder, GlobMatcher};
 use protocol::{manifest::SourceMeta, paths::PathKind, selection::Selection};
 use snapshot::{
-    catalog::series::Mount,
+    catalog::series::{FileSizes, Mount},
     source::{Source, SourceError},
     writing::SnapshotWriter,
 };
@@ -395,8 +395,8 @@ impl Source for TenantFiles<'_> {
         self.inner.watch_mounts(former);
     }
 
-    fn mounts(&self) -> Vec<Mount> {
-        self.inner.mounts()
+    fn file_sizes(&self) -> FileSizes {
+        self.inner.file_sizes()
     }
 
     fn read(&mut self, output: &SnapshotWriter) -> Result<SourceMeta, SourceError> {

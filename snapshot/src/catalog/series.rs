@@ -24,6 +24,9 @@ pub struct Series {
     selection: Selection,
     /// Size of the source in bytes in the last export whose size was accepted.
     pub last_bytes: Option<u64>,
+    /// Size of the contents of its files in that export, without their headers.
+    #[serde(default)]
+    pub last_file_bytes: u64,
     /// Disks that were mounted in the source in that export, and had files.
     #[serde(default)]
     pub mounts: Vec<Mount>,
@@ -76,6 +79,14 @@ pub struct ExportedSize {
     /// Number of the series.
     pub series: u32,
     pub bytes: u64,
+    pub files: FileSizes,
+}
+
+/// Sizes of the files that an export has read from a source.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct FileSizes {
+    /// Size of their contents.
+    pub bytes: u64,
     pub mounts: Vec<Mount>,
 }
 
@@ -121,7 +132,8 @@ pub fn accept_sizes(store: &Store, sizes: &[ExportedSize]) -> Result<(), Catalog
         if let Some(series) = series.find(|series| series.number == size.series) {
             series.last_bytes = Some(size.bytes);
             let has_data = |mount: &&Mount| mount.state != MountState::Unmounted && mount.bytes > 0;
-            series.mounts = size.mounts.iter().filter(has_data).cloned().collect();
+            series.last_file_bytes = size.files.bytes;
+            series.mounts = size.files.mounts.iter().filter(has_data).cloned().collect();
             history.write(store, &size.source)?;
         }
     }

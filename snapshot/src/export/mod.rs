@@ -37,7 +37,7 @@ use store::{Store, StoreError};
 use crate::{
     catalog::{
         CatalogError, SourceId,
-        series::{self, ExportedSize, Mount, Series},
+        series::{self, ExportedSize, FileSizes, Series},
     },
     clock,
     home::ClassSecrets,
@@ -387,7 +387,7 @@ struct RecordedSource {
     part: SourceId,
     series: Series,
     /// Empty until the source was read.
-    mounts: Vec<Mount>,
+    files: FileSizes,
 }
 
 impl RecordedSource {
@@ -404,7 +404,7 @@ impl RecordedSource {
             id,
             part,
             series,
-            mounts: Vec::new(),
+            files: FileSizes::default(),
         })
     }
 }
@@ -478,7 +478,7 @@ fn read_all(
     for (mut source, recorded) in sources.into_iter().zip(recorded) {
         source.watch_mounts(&recorded.series.mounts);
         metas.push(source.read(&output)?);
-        recorded.mounts = source.mounts();
+        recorded.files = source.file_sizes();
     }
     source_names::make_unique(&mut metas);
     Ok(metas)

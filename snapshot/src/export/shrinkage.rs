@@ -12,6 +12,11 @@ use crate::catalog::{
     CatalogError, ListedSnapshot, circumstances::is_much_smaller, recovered, series::ExportedSize,
 };
 
+/// The headers of small files hide that their contents are gone. So a source is also much smaller if its files had this many
+/// bytes, and have kept less than one of [`EMPTIED_RATIO`] parts of them.
+const EMPTIED_SIZE_MIN: u64 = 16 << 10;
+const EMPTIED_RATIO: u64 = 10;
+
 /// Returns the size of each source in bytes, with 0 for an empty one.
 pub(crate) fn data_sizes(sources: &[SourceMeta], streams: &[Stream]) -> Vec<u64> {
     let sizes = measure(sources, streams).into_iter();
@@ -40,6 +45,7 @@ pub(super) fn compare(
             Some(store) => recovered::last_size(store, listed, source, &manifest.snapshot.tags)?,
             None => None,
         };
+        let file_bytes = recorded.series.last_file_bytes;
         let is_larger = |before: &u64| is_much_smaller(bytes, *before);
         if !has_data && last != Some(bytes) {
             warnings.push(format!("{name} is empty"));
@@ -51,15 +57,22 @@ pub(super) fn compare(
             warnings.push(format!(
                 "{name} is much smaller than in the recovered snapshots: {bytes} bytes instead of {lost}"
             ));
+        } else if file_bytes >= EMPTIED_SIZE_MIN
+            && recorded.files.bytes < file_bytes / EMPTIED_RATIO
+        {
+            warnings.push(format!(
+                "{name} is much smaller than in its last export without this warning: its files have {} bytes instead of {file_bytes}",
+                recorded.files.bytes
+            ));
         }
-        let mounts = recorded.mounts.iter();
+        let mounts = recorded.files.mounts.iter();
         let missing = mounts.filter_map(|mount| mount.loss(&recorded.series.mounts));
         warnings.extend(missing.map(|loss| format!("{name}/{loss}")));
         sizes.push(ExportedSize {
             source: recorded.id,
             series: recorded.series.number,
             bytes,
-            mounts: recorded.mounts,
+            files: recorded.files,
         });
     }
     Ok((warnings, sizes))

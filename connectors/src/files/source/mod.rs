@@ -36,7 +36,7 @@ use protocol::{
     selection::Selection,
 };
 use snapshot::{
-    catalog::series::Mount,
+    catalog::series::{FileSizes, Mount},
     disk::dirs::Root,
     export::KnownFile,
     home,
@@ -160,7 +160,7 @@ impl Source for TreeSource {
         self.mounts = Mounts::after(former);
     }
 
-    fn mounts(&self) -> Vec<Mount> {
+    fn file_sizes(&self) -> FileSizes {
         self.mounts.measured()
     }
 

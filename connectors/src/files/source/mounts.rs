@@ -1,9 +1,9 @@
-//! Measures the files on each disk that is mounted in a tree, so that a later export notices if the disk is missing.
+//! Measures the files of a tree, and of each disk that is mounted in it, so that a later export notices if a disk is missing.
 
 use std::{ffi::OsStr, os::unix::ffi::OsStrExt, path::Path};
 
 use rustix::fs::{self, AtFlags, StatxAttributes, StatxFlags};
-use snapshot::catalog::series::{Mount, MountState};
+use snapshot::catalog::series::{FileSizes, Mount, MountState};
 
 use super::walk::{Entry, Kind, Meta};
 use crate::files::archive::BLOCK_SIZE;
@@ -27,6 +27,8 @@ const VIEWS: [u32; 7] = [
 /// Present and former mount points in a tree.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Mounts {
+    /// Size of the contents of all files so far.
+    file_bytes: u64,
     all: Vec<Mount>,
     /// Positions in `all` of those above the current entry.
     above: Vec<usize>,
@@ -42,7 +44,7 @@ impl Mounts {
         });
         Self {
             all: all.collect(),
-            above: Vec::new(),
+            ..Self::default()
         }
     }
 
@@ -53,6 +55,7 @@ impl Mounts {
             rest.is_some_and(|rest| rest.starts_with(b"/"))
         });
         if entry.kind != Kind::Directory {
+            self.file_bytes = self.file_bytes.saturating_add(entry.meta.size);
             for &place in &self.above {
                 let bytes = &mut self.all[place].bytes;
                 *bytes = bytes
@@ -64,8 +67,11 @@ impl Mounts {
         }
     }
 
-    pub(super) fn measured(&self) -> Vec<Mount> {
-        self.all.clone()
+    pub(super) fn measured(&self) -> FileSizes {
+        FileSizes {
+            bytes: self.file_bytes,
+            mounts: self.all.clone(),
+        }
     }
 
     fn enter(&mut self, directory: &Path, entry: &Entry) {
