@@ -64,6 +64,7 @@ struct JsonDifference<'a> {
 
 impl Args {
     pub(crate) fn run(self, context: &Context) -> Result<(), CliError> {
+        context.describe_with_named_keys(&self.keys);
         let store = context.open_store_to_read("diff")?;
         let blocks = Blocks::Store(&store);
         let mut opened = Vec::with_capacity(2);

@@ -55,7 +55,7 @@ pub(crate) struct Args {
 
 impl Args {
     pub(crate) fn run(self, context: &Context) -> Result<(), CliError> {
-        context.with_blocks(&self.input, "dump", |blocks, root| {
+        context.with_blocks(&self.input, &self.keys, "dump", |blocks, root| {
             begin_log_entry(context, &root, "standard output")?;
             let snapshot = context.open_snapshot(blocks, &root, &self.keys)?;
             let selection = Selection {

@@ -121,7 +121,7 @@ struct WouldRestore<'a> {
 impl Args {
     pub(crate) fn run(self, context: &Context) -> Result<(), CliError> {
         let into = parse_targets(context, &self.into)?;
-        context.with_blocks(&self.input, "import", |blocks, root| {
+        context.with_blocks(&self.input, &self.options.keys, "import", |blocks, root| {
             let open = || context.open_snapshot(blocks, &root, &self.options.keys);
             self.options.restore(context, blocks, root, &into, open)
         })

@@ -56,7 +56,7 @@ struct JsonTable<'a> {
 
 impl Args {
     pub(crate) fn run(self, context: &Context) -> Result<(), CliError> {
-        context.with_blocks(&self.input, "ls", |blocks, root| {
+        context.with_blocks(&self.input, &self.keys, "ls", |blocks, root| {
             let snapshot = context.open_snapshot(blocks, &root, &self.keys)?;
             let selection = Selection {
                 sources: self.sources.clone(),

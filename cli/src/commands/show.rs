@@ -52,17 +52,18 @@ struct JsonStream<'a> {
 
 impl Args {
     pub(crate) fn run(self, context: &Context) -> Result<(), CliError> {
-        let (snapshot, labels) = context.with_blocks(&self.input, "show", |blocks, root| {
-            let snapshot = context.open_snapshot(blocks, &root, &self.keys)?;
-            let labels = match blocks {
-                Blocks::Store(store) => match catalog::snapshot(store, &root)? {
-                    Some(record) => SourceLabels::read(store)?.of(&record),
-                    None => Vec::new(),
-                },
-                _ => Vec::new(),
-            };
-            Ok((snapshot, labels))
-        })?;
+        let (snapshot, labels) =
+            context.with_blocks(&self.input, &self.keys, "show", |blocks, root| {
+                let snapshot = context.open_snapshot(blocks, &root, &self.keys)?;
+                let labels = match blocks {
+                    Blocks::Store(store) => match catalog::snapshot(store, &root)? {
+                        Some(record) => SourceLabels::read(store)?.of(&record),
+                        None => Vec::new(),
+                    },
+                    _ => Vec::new(),
+                };
+                Ok((snapshot, labels))
+            })?;
         show(context, &snapshot, &labels)
     }
 }

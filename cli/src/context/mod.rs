@@ -1,6 +1,7 @@
 //! Everything that a command needs: the home, the store, the output, the log entry and the flag that stops it.
 
 mod home;
+mod listed;
 mod lock;
 mod log_entry;
 mod names;
@@ -194,13 +195,21 @@ impl Context {
     pub(crate) fn with_blocks<T>(
         &self,
         input: &SnapshotInput,
+        keys: &KeyOptions,
         purpose: &str,
         f: impl FnOnce(&Blocks<'_>, Cid) -> Result<T, CliError>,
     ) -> Result<T, CliError> {
         match self.locate(input)? {
             Located::Snapshot(snapshot) => {
+                let is_name = !matches!(snapshot, SnapshotRef::Cid(_));
+                if is_name {
+                    self.describe_with_named_keys(keys);
+                }
                 let store = self.open_store_to_read(purpose)?;
                 let (root, _held) = resolve_and_hold(snapshot, &store)?;
+                if is_name {
+                    self.warn_of_lacking_data(&store, &root)?;
+                }
                 let record = catalog::snapshot(&store, &root)?;
                 let is_partial = record.is_some_and(|record| record.is_partial);
                 f(&Blocks::Store(&store), root).map_err(|error| match is_partial {
@@ -289,25 +298,6 @@ impl Context {
             refuse_log(blocks, root)?;
         }
         Ok(opened)
-    }
-
-    /// Records when and from what snapshots of other nodes were exported, as far as a key decrypts them without a question to
-    /// the user. Otherwise, the home knows only when they arrived.
-    pub(crate) fn describe_imported(&self, roots: &[Cid], keys: &KeyOptions) {
-        let describe = || -> Result<(), CliError> {
-            let identities = keys.load_without_prompt(self.open_home_if_any()?.as_ref())?;
-            let store = self.open_store_to_write("describe snapshots")?;
-            let blocks = Blocks::Store(&store);
-            for root in roots {
-                if let Ok(snapshot) = snapshot::open::open(&blocks, root, &identities, None) {
-                    catalog::describe_imported(&store, root, &snapshot.manifest)?;
-                }
-            }
-            Ok(store.commit()?)
-        };
-        if let Err(error) = describe() {
-            tracing::debug!(%error, "cannot describe the imported snapshots");
-        }
     }
 
     /// Returns true if there is any key to try, named or in the home.

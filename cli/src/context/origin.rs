@@ -43,7 +43,7 @@ impl Context {
         erase: impl FnOnce(&Blocks<'_>, &OpenSnapshot, usize) -> Result<(), CliError>,
         f: impl for<'a> FnOnce(Box<dyn Database + 'a>, Vec<StoredTree<'a>>) -> Result<T, CliError>,
     ) -> Result<T, CliError> {
-        self.with_blocks(input, "read a snapshot", |blocks, root| {
+        self.with_blocks(input, keys, "read a snapshot", |blocks, root| {
             self.log_entry.add_detail("source", &root.to_string());
             let snapshot = self.open_snapshot(blocks, &root, keys)?;
             // The new snapshot has the SQL and the files of this one, so an import must not trust it more.

@@ -36,6 +36,12 @@ impl KeyOptions {
             || std::env::var_os(passphrase::VARIABLE).is_some()
     }
 
+    /// Returns false if a named file is a pipe, which gives its secret only once.
+    pub(crate) fn can_be_read_again(&self) -> bool {
+        let mut files = self.identities.iter().chain(&self.passphrase_file);
+        files.all(|file| file.is_file())
+    }
+
     pub(crate) fn identity_files(&self) -> &[PathBuf] {
         &self.identities
     }

@@ -119,14 +119,13 @@ pub(crate) fn is_much_smaller(bytes: u64, before: u64) -> bool {
 /// Marks the snapshots that lack data among those that no export of this home compared: recovered ones, and those of earlier
 /// versions. Nothing says whether somebody accepted their sizes, unless a later snapshot that counts is as small.
 pub(super) fn infer_lacking_data(snapshots: &mut [ListedSnapshot]) {
-    let mut groups = BTreeMap::<Vec<SourceId>, Vec<usize>>::new();
+    let mut groups = BTreeMap::<_, Vec<usize>>::new();
     for (place, snapshot) in snapshots.iter().enumerate() {
-        if !snapshot.record.source_ids.is_empty() {
-            let sources = snapshot.record.source_ids.clone();
-            groups.entry(sources).or_default().push(place);
+        if let Some(series) = snapshot.series() {
+            groups.entry(series).or_default().push(place);
         }
     }
-    for places in groups.into_values() {
+    for places in Vec::from_iter(groups.into_values()) {
         let is_accepted = |place: &usize| {
             let circumstances = &snapshots[*place].circumstances;
             circumstances.is_compared && !circumstances.lacks_data

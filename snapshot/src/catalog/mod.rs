@@ -444,6 +444,18 @@ impl ListedSnapshot {
         self.record.created.parse().ok()
     }
 
+    /// Returns the sources by which to compare sizes: their ids, or for a recovered snapshot without ids, their names and its tags.
+    /// Returns `None` for a snapshot of another node.
+    #[must_use]
+    pub fn series(&self) -> Option<(&[SourceId], &[String], &[String])> {
+        let record = &self.record;
+        match record.source_ids.is_empty() {
+            false => Some((&record.source_ids, &[], &[])),
+            true if self.circumstances.parts.is_empty() => None,
+            true => Some((&[], &record.sources, &record.tags)),
+        }
+    }
+
     /// Returns the ids of the sources, or none if they are unknown.
     #[must_use]
     pub fn sources(&self) -> BTreeSet<&SourceId> {

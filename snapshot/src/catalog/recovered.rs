@@ -74,8 +74,10 @@ pub(crate) fn last_size(
 ) -> Result<Option<u64>, CatalogError> {
     let mut sizes = Vec::new();
     for snapshot in snapshots.iter().filter(|one| one.record.epoch == 0) {
+        // The clock of this home may have been behind, so that the snapshot did not count as its own.
+        let is_described = snapshot.record.source_ids.is_empty() && snapshot.series().is_some();
         if let Some(bytes) = size_in(snapshot, source)
-            && is_waiting(store, &snapshot.root)?
+            && (is_described || is_waiting(store, &snapshot.root)?)
         {
             let has_tag = snapshot.record.tags.iter().any(|tag| tags.contains(tag));
             sizes.push((has_tag, bytes));

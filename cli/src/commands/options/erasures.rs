@@ -262,7 +262,7 @@ pub(crate) fn read_list(
     };
     let bytes = match bytes {
         Some(bytes) => bytes,
-        None => context.with_blocks(input, "read erasures", |blocks, root| {
+        None => context.with_blocks(input, keys, "read erasures", |blocks, root| {
             read_only_file(
                 context,
                 blocks,

@@ -219,16 +219,19 @@ impl Args {
     fn verify_blocks(&self, context: &Context, input: &SnapshotInput) -> Result<(), CliError> {
         let (mut damaged, mut snapshot) = (Vec::new(), None);
         let verified =
-            context.with_blocks(input, "verify", |blocks, root| {
-                match LogFolder::find(blocks, root)? {
+            context.with_blocks(
+                input,
+                &self.keys,
+                "verify",
+                |blocks, root| match LogFolder::find(blocks, root)? {
                     Some(folder) => verify_folder(context, folder, &Requirements::default()),
                     None => {
                         snapshot = matches!(blocks, Blocks::Store(_)).then_some(root);
                         let mut sample = self.sample(context);
                         self.verify_snapshot(context, blocks, root, &mut sample, &mut damaged)
                     }
-                }
-            });
+                },
+            );
         if let Some(root) = snapshot {
             if !damaged.is_empty() {
                 record_damage(context, &damaged)?;

@@ -1,0 +1,62 @@
+//! Completes and reports what the list of the home says about the snapshots that a command names.
+
+use cid::Cid;
+use snapshot::{blocks::Blocks, catalog};
+use store::Store;
+
+use super::Context;
+use crate::{errors::CliError, input::KeyOptions};
+
+impl Context {
+    /// Records when and from what snapshots of other nodes were exported, as far as a key decrypts them without a question to
+    /// the user. Otherwise, the home knows only when they arrived.
+    pub(crate) fn describe_imported(&self, roots: &[Cid], keys: &KeyOptions) {
+        let describe = || -> Result<(), CliError> {
+            let identities = keys.load_without_prompt(self.open_home_if_any()?.as_ref())?;
+            let store = self.open_store_to_write("describe snapshots")?;
+            let blocks = Blocks::Store(&store);
+            for root in roots {
+                if let Ok(snapshot) = snapshot::open::open(&blocks, root, &identities, None) {
+                    catalog::describe_imported(&store, root, &snapshot.manifest)?;
+                }
+            }
+            Ok(store.commit()?)
+        };
+        if let Err(error) = describe() {
+            tracing::debug!(%error, "cannot describe the imported snapshots");
+        }
+    }
+
+    /// Reads the times of the snapshots that only the named keys decrypt, so that `latest` does not follow their arrival.
+    pub(crate) fn describe_with_named_keys(&self, keys: &KeyOptions) {
+        if !keys.is_any_given() || !keys.can_be_read_again() {
+            return;
+        }
+        let store = self.open_store_to_read("look up a name");
+        let listed = store.and_then(|store| Ok(catalog::listed(&store)?));
+        let listed = listed.unwrap_or_default();
+        let unknown = listed
+            .iter()
+            .filter(|one| one.record.epoch == 0 && one.record.sources.is_empty());
+        let unknown: Vec<Cid> = unknown.map(|one| one.root).collect();
+        if !unknown.is_empty() {
+            self.describe_imported(&unknown, keys);
+        }
+    }
+
+    /// Warns if a name such as `latest` stands for a snapshot that may lack data, and an earlier one does not.
+    pub(crate) fn warn_of_lacking_data(&self, store: &Store, root: &Cid) -> Result<(), CliError> {
+        let listed = catalog::listed(store)?;
+        let mut earlier = listed.iter().rev().skip_while(|one| one.root != *root);
+        let Some(named) = earlier.next().filter(|named| named.lacks_data()) else {
+            return Ok(());
+        };
+        match earlier.find(|one| one.is_good() && one.series() == named.series()) {
+            Some(good) => self.ui.caution(format!(
+                "{root} may lack data: a source was empty, much smaller than before, or partly missing. The last good snapshot is {}",
+                good.root
+            )),
+            None => Ok(()),
+        }
+    }
+}
