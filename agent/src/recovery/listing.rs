@@ -28,9 +28,16 @@ pub fn list(store: &Store, snapshots: &[&Readable]) -> Result<(), CatalogError> 
             .into_iter()
             .map(|(root, record)| (root, record, None)),
     );
-    all.sort_by_cached_key(|(_, record, _)| {
+    let places: BTreeMap<_, _> = snapshots
+        .iter()
+        .map(|one| (one.offer.root, one.place()))
+        .collect();
+    all.sort_by_cached_key(|(root, record, _)| {
         let created = record.created.parse().unwrap_or(Timestamp::MAX);
-        (!is_future(created), created)
+        (
+            !is_future(created),
+            places.get(root).copied().unwrap_or(created),
+        )
     });
     let mut previous = None;
     for (root, record, export) in &all {

@@ -7,6 +7,7 @@ mod log;
 mod new_home;
 
 use std::{
+    collections::HashMap,
     io,
     path::{Path, PathBuf},
 };
@@ -61,6 +62,8 @@ pub struct Offer {
     pub since: Option<Timestamp>,
     /// Time of the last upload of the record, by the clock of a bucket.
     pub uploaded: Option<Timestamp>,
+    /// Snapshots that were exported before this one, although they have later dates.
+    pub follows: Vec<Cid>,
 }
 
 /// Copy that the identities decrypt.
@@ -70,6 +73,8 @@ pub struct Readable {
     /// Start of the export, according to the manifest.
     pub created: Timestamp,
     pub manifest: Manifest,
+    /// Time of a snapshot that was exported before this one, if it is later than [`time`](Self::time).
+    pub not_before: Option<Timestamp>,
 }
 
 /// Copies of a holder, by what the identities can do with them.
@@ -148,6 +153,35 @@ impl Readable {
             .filter(|_| !is_future(self.created));
         arrivals.fold(self.created, Timestamp::min)
     }
+
+    /// Returns the time by which the snapshot is ordered.
+    fn place(&self) -> Timestamp {
+        self.not_before.unwrap_or_else(|| self.time())
+    }
+}
+
+impl Survey {
+    fn sort(&mut self) {
+        let past = self.readable.iter().filter(|one| !is_future(one.created));
+        let times: HashMap<Cid, _> = past.map(|one| (one.offer.root, one.time())).collect();
+        for one in &mut self.readable {
+            let earlier = one.offer.follows.iter().filter_map(|root| times.get(root));
+            one.not_before = earlier.max().copied().filter(|time| *time > one.time());
+        }
+        // A session id begins with the time in milliseconds.
+        self.readable.sort_by_cached_key(|one| {
+            let session = one.manifest.snapshot.session.clone();
+            let is_past = !is_future(one.created);
+            (
+                is_past,
+                one.place(),
+                one.not_before,
+                one.time(),
+                session,
+                one.offer.since,
+            )
+        });
+    }
 }
 
 impl Source {
@@ -178,6 +212,7 @@ impl Source {
                     owner: found.folder,
                     since: found.since,
                     uploaded: found.uploaded,
+                    follows: found.follows,
                 }));
             }
             Self::Peer(peer) => {
@@ -187,6 +222,7 @@ impl Source {
                         owner: owner.invite.peer.to_string(),
                         since: Some(held.since),
                         uploaded: None,
+                        follows: Vec::new(),
                     }));
                 }
             }
@@ -228,6 +264,7 @@ impl Source {
                     offer,
                     created: (snapshot.manifest.snapshot.created.parse()).unwrap_or(Timestamp::MAX),
                     manifest: snapshot.manifest,
+                    not_before: None,
                 }),
                 (_, Err(OpenSnapshotError::NoCapsule { .. })) => survey.erasable += 1,
                 (_, Err(error)) if is_for_others(&error) => survey.foreign += 1,
@@ -235,16 +272,7 @@ impl Source {
                 (_, Err(error)) => survey.damaged.push((offer, error.into())),
             }
         }
-        // A session id begins with the time in milliseconds.
-        survey.readable.sort_by_cached_key(|one| {
-            let session = one.manifest.snapshot.session.clone();
-            (
-                !is_future(one.created),
-                one.time(),
-                session,
-                one.offer.since,
-            )
-        });
+        survey.sort();
         Ok(survey)
     }
 }

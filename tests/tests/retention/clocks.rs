@@ -80,7 +80,8 @@ fn an_outage_keeps_everything_until_it_is_accepted() {
     let made = [0, 1, 2, 30].map(|day| machine.night(day));
     assert_eq!(machine.listed(), made);
     // An outage is no reason for an alarm once it is over.
-    let _ = machine.at(30, &["status"]).succeeded();
+    let ran = machine.at(30, &["status"]).succeeded();
+    assert!(ran.stdout.contains("after a gap"), "{ran:?}");
     let forget = ["forget", "--keep-within", "7d", "--accept-gap"];
     let ran = machine
         .at(30, &[&forget[..], &["--dry-run"]].concat())
@@ -141,4 +142,40 @@ fn a_clock_that_is_ahead_does_not_end_the_minimum_time_of_a_copy() {
     assert!(machine.is_on_disk(&old) && !machine.listed().contains(&old));
     machine.night(31);
     assert!(!machine.is_on_disk(&old));
+}
+
+#[test]
+fn a_recovery_keeps_the_order_of_exports_with_wrong_dates() {
+    for days in [[-2, -1, -400], [-50, -5, -48]] {
+        let rules = ["--keep-daily", "2"];
+        let machine = Machine::new(&rules);
+        let made = days.map(|day| machine.night(day));
+        let kept = machine.listed();
+        let recover = ["recover", "--from", "./usb", "-i", "key", "--into", "out"];
+        machine
+            .at(0, &recover)
+            .failed(1, &format!("{} was exported last", made[2]));
+        machine.reinstall(0, &rules);
+        assert_eq!(machine.listed(), kept);
+        machine.night(0);
+        assert!(machine.is_on_disk(&made[2]), "{days:?}");
+    }
+}
+
+#[test]
+fn latest_follows_the_exports_that_only_a_named_key_decrypts() {
+    let (origin, other) = (Machine::new(&[]), Machine::new(&[]));
+    for name in ["old", "new"] {
+        origin.write("name", name);
+        let car = other.sandbox.path(name);
+        origin
+            .sandbox
+            .ok(&["export", "src", "--car", &car.to_string_lossy()]);
+    }
+    for name in ["new", "old"] {
+        other.sandbox.ok(&["car", "import", name]);
+    }
+    let key = origin.sandbox.path("key");
+    let dump = ["dump", "latest", "name", "-i", &key.to_string_lossy()];
+    assert_eq!(other.sandbox.ok(&dump), "new");
 }

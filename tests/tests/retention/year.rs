@@ -14,7 +14,7 @@ const RULES: [&[&str]; 3] = [
 ];
 /// Longest incident that still makes good snapshots. After a longer one, the rules rightly forget the state before it.
 const GOOD_NIGHTS_MAX: u64 = 5;
-/// Seed with which every kind of incident occurs. `SOUVERAIN_SEED` chooses another year.
+/// `SOUVERAIN_SEED` chooses another year.
 const SEED: u64 = 1;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -30,9 +30,11 @@ enum Incident {
     Reinstalled,
     /// The machine is lost while its source is empty.
     EmptyAndReinstalled,
+    /// The machine is lost while its clock is behind.
+    BehindAndReinstalled,
 }
 
-const INCIDENTS: [Incident; 11] = [
+const INCIDENTS: [Incident; 12] = [
     Incident::SourceEmpty,
     Incident::SourceMissing,
     Incident::DiskUnplugged,
@@ -44,6 +46,7 @@ const INCIDENTS: [Incident; 11] = [
     Incident::ClockBehind(365),
     Incident::Reinstalled,
     Incident::EmptyAndReinstalled,
+    Incident::BehindAndReinstalled,
 ];
 
 struct Year {
@@ -64,7 +67,7 @@ fn the_last_good_state_before_each_incident_is_restorable_after_it() {
         recoveries: 0,
     };
     let (mut waiting, mut seen, mut made) = (Vec::new(), BTreeSet::new(), Vec::new());
-    while year.day < 365 {
+    while year.day < 365 || seen.len() < INCIDENTS.len() {
         for _ in 0..year.nights(3) {
             made.push(year.good_night());
         }
@@ -79,7 +82,6 @@ fn the_last_good_state_before_each_incident_is_restorable_after_it() {
         made.push(year.good_night());
         year.assert_restorable(&before);
     }
-    assert_eq!(seen.len(), INCIDENTS.len());
 
     // Caution must not keep everything for ever.
     let accept = ["run", "n", "--accept-gap"];
@@ -130,6 +132,10 @@ impl Year {
             Incident::ClockBehind(days) => self.bad_nights(GOOD_NIGHTS_MAX, 0, |day| day - days),
             Incident::EmptyAndReinstalled => {
                 self.suffer(Incident::SourceEmpty);
+                self.suffer(Incident::Reinstalled);
+            }
+            Incident::BehindAndReinstalled => {
+                self.suffer(Incident::ClockBehind(400));
                 self.suffer(Incident::Reinstalled);
             }
             Incident::Reinstalled => {

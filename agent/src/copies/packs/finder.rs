@@ -35,6 +35,8 @@ pub struct Found {
     pub since: Option<Timestamp>,
     /// Time of the last upload of the record, by the clock of a bucket. The times of files in a directory prove nothing.
     pub uploaded: Option<Timestamp>,
+    /// Snapshots that were exported before this one, although they have later dates.
+    pub follows: Vec<Cid>,
 }
 
 #[derive(Debug)]
@@ -98,7 +100,12 @@ impl Finder {
                 .files
                 .as_ref()
                 .and_then(|files| files.get(&record_file(folder, root)));
+            let follows = valid
+                .first()
+                .into_iter()
+                .flat_map(|(_, record)| &record.follows);
             found.push(Found {
+                follows: follows.filter_map(|root| root.parse().ok()).collect(),
                 root: *root,
                 folder: folder.clone(),
                 since: valid.first().map(|(_, record)| record.since),

@@ -28,6 +28,9 @@ pub struct Record {
     pub kept_until: Option<Timestamp>,
     /// Name and number of blocks of each pack.
     pub packs: Vec<(String, u32)>,
+    /// CIDs of snapshots that were exported before this one, although they have later dates. One of the dates is wrong.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub follows: Vec<String>,
 }
 
 /// Blocks of a pack, with their ranges in the file.

@@ -11,7 +11,7 @@ use protocol::{
     block::digest_of,
     snapshot::{Visit, walk},
 };
-use snapshot::{blocks::Blocks, clock, transfer::TransferError};
+use snapshot::{blocks::Blocks, catalog, clock, transfer::TransferError};
 use store::Store;
 
 use super::{
@@ -26,6 +26,8 @@ use crate::copies::{Copied, CopyError, Records, storage::Stamp};
 /// A snapshot leaves out a pack of a forgotten snapshot if it uses less than one of this many parts of it. It sends those
 /// blocks again, so that the pack can be deleted one day.
 const SPARSE_RATIO: u64 = 4;
+/// Maximum length of [`Record::follows`].
+const FOLLOWS_MAX: usize = 32;
 
 pub(super) fn copy(holder: &Packs<'_>, root: &Cid) -> Result<Copied, CopyError> {
     let store = Store::open_read(holder.caller.home.path(), "copy")?;
@@ -80,7 +82,7 @@ pub(super) fn copy(holder: &Packs<'_>, root: &Cid) -> Result<Copied, CopyError> 
         .map(|(cid, _)| cid)
         .filter(|cid| missing.remove(&digest_of(cid)).is_some());
     packs.extend(upload(holder, &store, root, unsent)?);
-    let mut snapshot = write_record(holder, root, known, &packs)?;
+    let mut snapshot = write_record(holder, root, known, &packs, follows(&store, root)?)?;
     copied.kept_until = holder.renew_locks(root, &mut snapshot, &mut packs)?;
     Ok(copied)
 }
@@ -203,11 +205,30 @@ fn upload<'a>(
     )
 }
 
+/// Returns the last snapshots of the same sources that were exported before a snapshot, but have later dates.
+fn follows(store: &Store, root: &Cid) -> Result<Vec<String>, CopyError> {
+    let listed = catalog::listed(store)?;
+    let mut earlier = listed
+        .iter()
+        .rev()
+        .skip_while(|snapshot| snapshot.root != *root);
+    let Some(own) = earlier.next().filter(|own| !own.sources().is_empty()) else {
+        return Ok(Vec::new());
+    };
+    let later =
+        earlier.filter(|other| other.sources() == own.sources() && other.created() > own.created());
+    Ok(later
+        .take(FOLLOWS_MAX)
+        .map(|other| other.root.to_string())
+        .collect())
+}
+
 fn write_record(
     holder: &Packs<'_>,
     root: &Cid,
     known: Option<Snapshot>,
     packs: &BTreeMap<String, Pack>,
+    follows: Vec<String>,
 ) -> Result<Snapshot, CopyError> {
     let lock = holder.lock();
     let record = Record {
@@ -220,6 +241,7 @@ fn write_record(
             .iter()
             .map(|(name, pack)| (name.clone(), pack.index.count()))
             .collect(),
+        follows,
     };
     let bytes = record.to_bytes();
     let mut stamps = known.map(|known| known.stamps).unwrap_or_default();

@@ -34,7 +34,7 @@ impl Args {
         let into = parse_targets(context, &self.into)?;
         connectors::check_target_names(&into)?;
         let mut found = self.find(context)?;
-        let chosen = self.choose(&found)?;
+        let chosen = self.choose(context, &found)?;
         let root = chosen.offer.root;
         if let Ok((Address::Directory(holder), _)) = self.from.storage(context) {
             let folder = holder.join(&chosen.offer.owner);
@@ -84,7 +84,7 @@ impl Args {
     }
 
     /// Finds the snapshot that the user has named. Does not guess if a wrong guess could go unnoticed.
-    fn choose<'a>(&self, found: &'a Found) -> Result<&'a Readable, CliError> {
+    fn choose<'a>(&self, context: &Context, found: &'a Found) -> Result<&'a Readable, CliError> {
         let readable: Vec<_> = found.survey.readable.iter().collect();
         recovery::list(&found.manifests, &readable)?;
         let name = self.snapshot.clone().unwrap_or(SnapshotRef::Latest {
@@ -110,6 +110,7 @@ impl Args {
             return Err(CliError::failed(error).with_hint(hint));
         }
         found.owner()?;
+        context.warn_of_lacking_data(&found.manifests, &root)?;
         Ok(chosen)
     }
 
@@ -124,6 +125,12 @@ impl Args {
         }
         let root = chosen.offer.root;
         let hint = format!("{NAME_A_CID}; among the readable ones, the choice would be {root}");
+        if chosen.not_before.is_some() {
+            let doubt = format!(
+                "the holder says that {root} was exported last, but another one has a later date"
+            );
+            return Some((doubt, format!("a clock was wrong; {NAME_A_CID}")));
+        }
         let mut damaged = survey.damaged.iter().map(|(offer, _)| offer);
         if let Some(offer) = damaged.find(|offer| !offer.has_arrived_before(chosen.time())) {
             let doubt = match offer.since {
