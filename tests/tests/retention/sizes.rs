@@ -17,6 +17,19 @@ fn empty_snapshots_do_not_push_out_good_ones() {
     for _ in 0..2 {
         machine.at(0, &["run", "n"]).failed(1, "--accept-smaller");
     }
+    let recover = ["recover", "--from", "./usb", "-i", "key", "--into", "out"];
+    for reads in [
+        &["ls", "latest"][..],
+        &["import", "n", "--into", "in"],
+        &recover,
+    ] {
+        let ran = machine.at(0, reads).succeeded();
+        assert!(
+            ran.stderr
+                .contains(&format!("The last good snapshot is {good}")),
+            "{ran:?}"
+        );
+    }
     // `forget` follows the same rule, and warns if it gets the CID.
     let forget = ["forget", "--keep-last", "1", "--yes"];
     let ran = machine.at(0, &forget).succeeded();
@@ -148,4 +161,34 @@ fn a_disk_that_is_no_longer_mounted_counts_as_missing_data() {
     machine.night(0);
     fs::remove_file(photos.join("wedding.jpg")).expect("deletes");
     machine.night(0);
+}
+
+#[test]
+fn small_files_that_lost_their_contents_count_as_missing_data() {
+    let machine = Machine::new(&["--keep-last", "1"]);
+    machine.empty();
+    let write_all =
+        |len| (0..50).for_each(|file| machine.write(&file.to_string(), noise(file, len)));
+    write_all(400);
+    let good = machine.night(0);
+    write_all(0);
+    let ran = machine.at(0, &["run", "n"]).failed(1, "--accept-smaller");
+    assert!(
+        ran.stderr
+            .contains("its files have 0 bytes instead of 20000"),
+        "{ran:?}"
+    );
+    assert!(machine.listed().contains(&good));
+}
+
+#[test]
+fn a_plan_that_accepts_every_run_gets_a_warning() {
+    let machine = Machine::new(&[]);
+    let ran = machine
+        .at(0, &["plan", "add", "p", "src", "--accept-smaller"])
+        .succeeded();
+    assert!(
+        ran.stderr.contains("`accept-smaller` applies to every run"),
+        "{ran:?}"
+    );
 }

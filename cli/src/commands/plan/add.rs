@@ -316,6 +316,7 @@ impl AddArgs {
             })?;
         }
         self.warn_of_missing_sources(context)?;
+        self.warn_of_lasting_consent(context)?;
         hosted::warn(context, home.path(), [&self.name])?;
         let added = Added {
             plan: &self.name,
@@ -344,6 +345,28 @@ impl AddArgs {
                 self.name
             ),
         });
+        Ok(())
+    }
+
+    fn warn_of_lasting_consent(&self, context: &Context) -> Result<(), CliError> {
+        let guards = [
+            (
+                "accept-smaller",
+                "an empty source can replace all good snapshots",
+            ),
+            (
+                "accept-gap",
+                "a wrong clock can make the rules forget good snapshots",
+            ),
+        ];
+        for (key, effect) in guards {
+            if self.settings.iter().any(|setting| setting.key == key) {
+                context.ui.warn(format!(
+                    "`{key}` applies to every run of the plan, so {effect}; to accept one run, remove it from plans.toml, and pass \
+                     `--{key}` to `souverain run`"
+                ))?;
+            }
+        }
         Ok(())
     }
 

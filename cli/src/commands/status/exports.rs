@@ -10,7 +10,7 @@ use snapshot::{
         history::{self, Copy, History, Verification},
     },
     clock,
-    retention::{self, ClockDoubt, Rules},
+    retention::{self, ClockDoubt, Period, Rules},
 };
 use store::Store;
 
@@ -43,8 +43,12 @@ impl Export {
     pub(super) fn all(store: &Store, copies: &Copies) -> Result<Vec<Self>, CliError> {
         let (listed, now) = (catalog::listed(store)?, clock::now());
         let misdated = retention::misdated(&listed, now);
-        // Without a rule that reads dates, only serious doubts remain.
-        let doubts = Rules::default().doubts(&listed, now).into_iter();
+        // Only a rule that reads dates doubts a short gap.
+        let daily = Rules {
+            periods: [(Period::Day, 1)].into(),
+            ..Rules::default()
+        };
+        let doubts = daily.doubts(&listed, now).into_iter();
         let doubts: BTreeMap<_, _> = doubts
             .map(|(newest, doubt)| (newest.sources(), doubt))
             .collect();

@@ -252,7 +252,10 @@ impl Subject {
         // Without a plan, a source can well be exported once in some years.
         let is_expected =
             |doubt: &ClockDoubt| self.plan.is_none() && matches!(doubt, ClockDoubt::Gap { .. });
-        let doubt = self.last.doubt.filter(|doubt| !is_expected(doubt));
+        let doubt = self
+            .last
+            .doubt
+            .filter(|doubt| doubt.is_serious() && !is_expected(doubt));
         problems.extend(doubt.map(Problem::WrongClock));
         problems.extend(self.is_overdue().then_some(Problem::TooOld));
         problems
@@ -300,6 +303,11 @@ impl Subject {
         }
         if status.lacks_data {
             text.push_str("  the newest snapshot may lack data");
+        }
+        if let (Some(ClockDoubt::Gap { from, to, .. }), None) =
+            (self.last.doubt, &status.clock_error)
+        {
+            text.push_str(&format!("  after a gap from {} to {}", day(from), day(to)));
         }
         for problem in problems {
             text.push_str(&match problem {
