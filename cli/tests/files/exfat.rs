@@ -132,6 +132,11 @@ fn restores_the_content_of_every_file() {
     }
     lab.run("import latest --into m/to --merge --dry-run")
         .succeeded();
+    for path in ["readme.md", "docs/a"] {
+        lab.run(&format!("import latest --into m/to --merge --path {path}"))
+            .failed(1, "exists with other upper and lower case");
+        assert_eq!(lab.files("to"), expected, "{path}");
+    }
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! Checks that a merge can put new entries into an existing directory.
 
 use std::{
+    collections::{HashMap, HashSet, hash_map},
     ffi::OsStr,
     io,
     os::{fd::AsFd, unix::ffi::OsStrExt},
@@ -14,7 +15,7 @@ use rustix::{
 use snapshot::{
     disk::{
         deletion::{needed_file_error, refuse_if_home},
-        dirs::Root,
+        dirs::{Root, split},
     },
     target::TargetError,
 };
@@ -35,6 +36,8 @@ pub(super) struct MergeTarget<'a> {
     /// Canonical paths of the files that must not be replaced.
     protected_files: &'a [PathBuf],
     journals: Journals,
+    /// Names in the directories that take several spellings for one name, by their paths.
+    spellings: HashMap<Vec<u8>, HashSet<Box<[u8]>>>,
 }
 
 impl<'a> MergeTarget<'a> {
@@ -56,6 +59,7 @@ impl<'a> MergeTarget<'a> {
             root_stat,
             protected_files,
             journals: Journals::default(),
+            spellings: HashMap::new(),
         })
     }
 
@@ -126,6 +130,39 @@ impl<'a> MergeTarget<'a> {
         };
         let path = full_path;
         Err(TargetError::InTheWay { path, problem })
+    }
+
+    /// Checks that an existing entry has exactly this name. On a disk that ignores case, `readme` would replace `README`.
+    pub(super) fn check_spelling(&mut self, path: &[u8]) -> Result<(), TargetError> {
+        let full_path = self.path.join(OsStr::from_bytes(path));
+        let failed = |cause| TargetError::Io {
+            path: full_path.clone(),
+            cause,
+        };
+        let (directory, name) = self.root.parent(path).map_err(failed)?;
+        let text = String::from_utf8_lossy(name);
+        let is_found =
+            |other: &String| *other != text && stat(&directory, other.as_bytes()).is_ok();
+        if ![text.to_lowercase(), text.to_uppercase()]
+            .iter()
+            .any(is_found)
+        {
+            return Ok(());
+        }
+        let parent = split(path).0;
+        let names = match self.spellings.entry(parent.to_vec()) {
+            hash_map::Entry::Occupied(known) => known.into_mut(),
+            hash_map::Entry::Vacant(new) => {
+                new.insert(HashSet::from_iter(self.root.names(parent).map_err(failed)?))
+            }
+        };
+        match names.contains(name) {
+            true => Ok(()),
+            false => Err(TargetError::InTheWay {
+                path: full_path,
+                problem: "exists with other upper and lower case, and the file system cannot tell the two names apart",
+            }),
+        }
     }
 
     /// Checks that an entry can be moved to `path` in `directory`, in place of `old` if the path exists.

@@ -82,6 +82,9 @@ impl Mover {
             let kind = FileType::from_raw_mode(stat.st_mode);
             let is_directory = kind == FileType::Directory;
             let is_there = target.check(&path, is_directory)?;
+            if is_there {
+                target.check_spelling(&path)?;
+            }
             if !is_directory {
                 // A file that its owner cannot read may be a database.
                 let is_database =
