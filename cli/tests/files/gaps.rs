@@ -71,3 +71,18 @@ fn replace_keeps_a_skipped_file_whose_name_is_not_utf8() {
         .failed(1, "which the snapshot lacks");
     assert!(file.exists());
 }
+
+#[test]
+fn replace_deletes_nothing_if_the_snapshot_names_only_some_skipped_files() {
+    let sandbox = sandbox_with(&[("src/a", "a"), ("to/f2000", "only copy")]);
+    for number in 1000..=2000 {
+        let name = format!("src/f{number}");
+        fs::write(sandbox.path(&name), "locked").expect("writes");
+        set_mode(&sandbox, &name, 0);
+    }
+    export_without(&sandbox, "src/f2000");
+    let replace = |to| sandbox.run(&["import", "latest", "--into", to, "--replace", "--yes"]);
+    replace("to").failed(1, "could not read more files than it names");
+    assert_eq!(read(&sandbox, "to/f2000"), "only copy");
+    replace("new").succeeded();
+}

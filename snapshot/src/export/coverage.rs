@@ -86,7 +86,7 @@ impl Coverage {
 }
 
 /// Returns the number in a last warning such as `and 7 more`.
-fn further_warnings(warning: &str) -> Option<u64> {
+pub(crate) fn further_warnings(warning: &str) -> Option<u64> {
     let count = warning.strip_prefix("and ")?.strip_suffix(" more")?;
     count.parse().ok()
 }

@@ -9,7 +9,10 @@ use std::{
 
 use protocol::manifest::{Engine, SourceMeta};
 
-use crate::{disk::names::unescape, export::Coverage};
+use crate::{
+    disk::names::unescape,
+    export::{Coverage, further_warnings},
+};
 
 /// Text after the path in the warnings about files that an export could not read, or not to their end.
 const UNREADABLE: [&str; 2] = [
@@ -53,6 +56,16 @@ pub fn only_copies(source: &SourceMeta, target: &Path) -> Vec<PathBuf> {
     let paths = Gap::all(source).filter_map(|gap| gap.unreadable);
     let found = paths.flat_map(|path| places(target, path));
     found.filter(|place| may_have_data(place)).collect()
+}
+
+/// Returns true if `target` has data, and the export of a source could not read more files than its warnings name.
+#[must_use]
+pub fn may_have_unnamed_copies(source: &SourceMeta, target: &Path) -> bool {
+    let is_cut = source
+        .warnings
+        .iter()
+        .any(|warning| further_warnings(warning).is_some());
+    is_cut && Gap::all(source).any(|gap| gap.unreadable.is_some()) && may_have_data(target)
 }
 
 /// Returns the places in a directory that the path in a warning can mean.

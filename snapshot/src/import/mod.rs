@@ -11,7 +11,7 @@ mod targets;
 
 pub use check::{check, check_merged_paths};
 pub use error::ImportError;
-pub use gaps::{Gap, only_copies};
+pub use gaps::{Gap, may_have_unnamed_copies, only_copies};
 pub use plan::{PlannedSource, Selection, plan, plan_files, select};
 pub use restore::{RestoredStream, SourceReport, import, read};
 pub use space::check_space;

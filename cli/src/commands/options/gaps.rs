@@ -4,7 +4,7 @@ use std::path::Path;
 
 use snapshot::{
     contents::PathPattern,
-    import::{Gap, PlannedSource, only_copies},
+    import::{Gap, PlannedSource, may_have_unnamed_copies, only_copies},
 };
 
 use crate::{context::Context, errors::CliError, output::Printable};
@@ -44,7 +44,7 @@ pub(super) fn refuse_only_copies(planned: &[PlannedSource<'_>]) -> Result<(), Cl
     let mut found =
         (planned.iter()).flat_map(|part| only_copies(part.source, Path::new(&part.target)));
     let Some(first) = found.next() else {
-        return Ok(());
+        return refuse_unnamed_copies(planned);
     };
     let others = match found.count() {
         0 => String::new(),
@@ -57,5 +57,20 @@ pub(super) fn refuse_only_copies(planned: &[PlannedSource<'_>]) -> Result<(), Cl
     Err(CliError::failed(message).with_hint(
         "nothing was changed; move such files out of the target, or keep them with `souverain import --merge`; \
          `souverain show` lists them",
+    ))
+}
+
+fn refuse_unnamed_copies(planned: &[PlannedSource<'_>]) -> Result<(), CliError> {
+    let is_unsafe =
+        |part: &&PlannedSource<'_>| may_have_unnamed_copies(part.source, Path::new(&part.target));
+    let Some(part) = planned.iter().find(is_unsafe) else {
+        return Ok(());
+    };
+    let message = format!(
+        "`--replace` may delete files that the snapshot lacks: the export of {} could not read more files than it names",
+        Printable(&part.source.name)
+    );
+    Err(CliError::failed(message).with_hint(
+        "nothing was changed; restore into a new directory, or use `souverain import --merge`",
     ))
 }
