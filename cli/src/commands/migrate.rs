@@ -94,6 +94,7 @@ struct JsonResult<'a> {
 impl Args {
     pub(crate) fn run(self, context: &Context) -> Result<(), CliError> {
         let into = parse_targets(context, &self.into)?;
+        context.examine_name(&self.snapshot, &self.keys)?;
         let root = context.root_to_fetch(&self.snapshot)?;
         let home = context.open_home()?;
         let began = context.now();

@@ -1,13 +1,37 @@
 //! Completes and reports what the list of the home says about the snapshots that a command names.
 
 use cid::Cid;
-use snapshot::{blocks::Blocks, catalog};
+use snapshot::{
+    blocks::Blocks,
+    catalog::{self, ListedSnapshot},
+};
 use store::Store;
 
 use super::Context;
-use crate::{errors::CliError, input::KeyOptions};
+use crate::{
+    errors::CliError,
+    input::{KeyOptions, SnapshotRef},
+};
 
 impl Context {
+    /// Makes a name such as `latest` follow the exports that only `keys` decrypt, and warns if it stands for a snapshot that may
+    /// lack data. The caller reports a name that stands for none.
+    pub(crate) fn examine_name(
+        &self,
+        name: &SnapshotRef,
+        keys: &KeyOptions,
+    ) -> Result<(), CliError> {
+        if matches!(name, SnapshotRef::Cid(_)) {
+            return Ok(());
+        }
+        self.describe_with_named_keys(keys);
+        let store = self.open_store_to_read("look up a name");
+        match store.and_then(|store| Ok((name.resolve(&store)?, store))) {
+            Ok((root, store)) => self.warn_of_lacking_data(&store, &root),
+            Err(_) => Ok(()),
+        }
+    }
+
     /// Records when and from what snapshots of other nodes were exported, as far as a key decrypts them without a question to
     /// the user. Otherwise, the home knows only when they arrived.
     pub(crate) fn describe_imported(&self, roots: &[Cid], keys: &KeyOptions) {
@@ -51,7 +75,14 @@ impl Context {
         let Some(named) = earlier.next().filter(|named| named.lacks_data()) else {
             return Ok(());
         };
-        match earlier.find(|one| one.is_good() && one.series() == named.series()) {
+        // Recovered snapshots have only the names of their sources.
+        let is_recovered =
+            |one: &ListedSnapshot| one.sources().is_empty() && one.series().is_some();
+        let has_same_sources = |one: &ListedSnapshot| {
+            one.series() == named.series()
+                || is_recovered(one) && one.record.sources == named.record.sources
+        };
+        match earlier.find(|one| one.is_good() && has_same_sources(one)) {
             Some(good) => self.ui.caution(format!(
                 "{root} may lack data: a source was empty, much smaller than before, or partly missing. The last good snapshot is {}",
                 good.root

@@ -201,15 +201,9 @@ impl Context {
     ) -> Result<T, CliError> {
         match self.locate(input)? {
             Located::Snapshot(snapshot) => {
-                let is_name = !matches!(snapshot, SnapshotRef::Cid(_));
-                if is_name {
-                    self.describe_with_named_keys(keys);
-                }
+                self.examine_name(snapshot, keys)?;
                 let store = self.open_store_to_read(purpose)?;
                 let (root, _held) = resolve_and_hold(snapshot, &store)?;
-                if is_name {
-                    self.warn_of_lacking_data(&store, &root)?;
-                }
                 let record = catalog::snapshot(&store, &root)?;
                 let is_partial = record.is_some_and(|record| record.is_partial);
                 f(&Blocks::Store(&store), root).map_err(|error| match is_partial {

@@ -21,6 +21,7 @@ fn empty_snapshots_do_not_push_out_good_ones() {
     for reads in [
         &["ls", "latest"][..],
         &["import", "n", "--into", "in"],
+        &["migrate", "latest", "--into", "moved"],
         &recover,
     ] {
         let ran = machine.at(0, reads).succeeded();
@@ -90,6 +91,12 @@ fn a_reinstalled_machine_keeps_the_recovered_snapshots_until_its_data_is_back() 
         let ran = machine.at(0, &["run", "n"]).failed(1, "--accept-smaller");
         assert!(ran.stderr.contains(smaller), "{ran:?}");
     }
+    let ran = machine.at(0, &["ls", "latest"]).succeeded();
+    assert!(
+        ran.stderr
+            .contains(&format!("The last good snapshot is {good}")),
+        "{ran:?}"
+    );
     machine.fill();
     machine.night(0);
     assert!(machine.listed().contains(&good) && machine.is_on_disk(&good));

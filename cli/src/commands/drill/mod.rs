@@ -131,6 +131,7 @@ impl Args {
     }
 
     pub(crate) fn run(self, context: &Context) -> Result<(), CliError> {
+        context.examine_name(&self.snapshot, &self.keys)?;
         let root = self.snapshot.root(|| context.open_store_to_read("drill"))?;
         let home = context.open_home_if_any()?;
         let known = Known::read(home.as_ref(), &root)?;
