@@ -237,6 +237,8 @@ fn a_database_stays_shared_if_its_other_tenant_is_broken_or_removed() {
     host.shell("cp tenants/b/plans.toml good; echo oops >> tenants/b/plans.toml");
     host.run(add).failed(2, "the tenant b may use too");
     host.cli("--home tenants/a plan add own sqlite:a/db");
+    host.shell("sed s/^sources/source/ good > tenants/b/plans.toml");
+    host.run(add).failed(2, "the tenant b may use too");
     host.shell("cp good tenants/b/plans.toml");
     host.cli("tenant remove b --yes");
     host.run(add).failed(2, "the tenant in .removed/b-");

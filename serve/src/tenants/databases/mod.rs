@@ -82,11 +82,7 @@ impl Databases {
         };
         let mut users: Vec<User> = tenants.all()?.into_iter().map(user).collect();
         // The rows of a removed tenant can still be in a shared database.
-        for tenant in tenants
-            .removed()
-            .into_iter()
-            .filter(|tenant| tenant.problem.is_none())
-        {
+        for tenant in tenants.removed() {
             let mut uses = uses(&tenant);
             uses.retain(|(_, kind)| *kind == Use::SomeRows);
             let roots = Vec::new();
@@ -231,7 +227,7 @@ impl Databases {
         let found = self.0.iter().find(shares);
         let found = found.or_else(|| is_filtered().then_some(own));
         let may_share = |other: &&User| {
-            other.tenant.problem.is_some()
+            is_unreadable(&other.tenant)
                 && other.tenant.name != tenant.name
                 && !is_given
                 && source.is_database()
@@ -285,6 +281,15 @@ fn unfiltered_sources<'a>(
         .map(|text| Source::new(tenant, text))
 }
 
+/// Returns true if the databases of a tenant are unknown. A plan without sources has a misspelt key.
+fn is_unreadable(tenant: &Tenant) -> bool {
+    tenant.problem.is_some()
+        || tenant
+            .plans
+            .values()
+            .any(|plan| plan.settings.sources.is_empty())
+}
+
 /// Returns true if a recent job of a tenant has read a source, but none of its plans does.
 fn is_only_in_jobs(tenant: &Tenant, source: &Source) -> bool {
     let is_read = |text: &String| source.covers(&Source::new(tenant, text));
@@ -302,11 +307,11 @@ fn describe(tenant: &Tenant, source: &Source, sharer: Option<&User>) -> String {
         Some((_, name)) if *name == tenant.name => {
             "it has so far read with a row filter".to_owned()
         }
+        Some((other, name)) if is_unreadable(other) => {
+            format!("the tenant {name} may use too (its plans or settings cannot be read)")
+        }
         Some((_, name)) if name.starts_with(REMOVED) => {
             format!("the tenant in {name} has used too")
-        }
-        Some((other, name)) if other.problem.is_some() => {
-            format!("the tenant {name} may use too (its plans or settings cannot be read)")
         }
         Some((other, name)) if is_only_in_jobs(other, source) => {
             format!(
