@@ -149,8 +149,10 @@ fn a_wrong_clock_costs_no_snapshot() {
         within: Some(36.hours()),
         ..Rules::default()
     };
-    // The time of the future does not make all others old, and that of the past does not make its own snapshot old.
-    assert_eq!(kept(&within, &times, &TimeZone::UTC), times[1..]);
+    // The time of the future does not make all others old, and that of the past does not make its own snapshot old. The first one
+    // stays as the last before a wrong date.
+    let longer = [&["2026-11-30T00:00:00Z"][..], &times].concat();
+    assert_eq!(kept(&within, &longer, &TimeZone::UTC), times);
     let unreadable = ["yesterday", "2026-12-03T00:00:00Z"];
     assert_eq!(kept(&last, &unreadable, &TimeZone::UTC), unreadable);
 }
