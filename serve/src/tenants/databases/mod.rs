@@ -43,6 +43,16 @@ impl<'a> Export<'a> {
         }
     }
 
+    fn require_filter_for_shared_tables(&self) -> Result<()> {
+        match self.filter.is_none() && self.options.is_some_and(ExportOptions::has_shared_tables) {
+            true => Err(Refusal::Invalid.with(
+                "shared tables need a row filter",
+                "add the filter, or remove the shared tables",
+            )),
+            false => Ok(()),
+        }
+    }
+
     /// Returns true if both take the same rows from a database, with the same consent.
     fn selects_like(&self, other: &Self) -> bool {
         let tables = |export: &Self| export.options.map(ExportOptions::tables);
@@ -113,12 +123,6 @@ impl Databases {
         }
         // Shared tables are exported with all their rows.
         let shares = new.options.is_some_and(ExportOptions::has_shared_tables);
-        if shares && new.filter.is_none() {
-            return Err(Refusal::Invalid.with(
-                "shared tables need a row filter",
-                "add the filter, or remove the shared tables",
-            ));
-        }
         let is_operator = caller.is_none_or(Token::is_operator);
         let kept = old.filter(|old| old.selects_like(new));
         let mut added = (new.sources.iter())
@@ -131,14 +135,14 @@ impl Databases {
             ));
         }
         if new.whole_database || new.filter.is_some() && (is_operator || !shares) {
-            return Ok(());
+            return new.require_filter_for_shared_tables();
         }
         let found = added.find_map(|text| {
             let source = Source::new(tenant, text);
             Some((self.sharer(tenant, &source)?, source))
         });
         let Some((sharer, source)) = found else {
-            return Ok(());
+            return new.require_filter_for_shared_tables();
         };
         let (kind, hint) = match new.is_plan {
             true => ("plan", PLAN_HINT),
