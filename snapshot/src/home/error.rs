@@ -9,6 +9,9 @@ use store::StoreError;
 
 use crate::keys::RecipientError;
 
+const RECOVER: &str =
+    "make a new home with `souverain --home NEW recover --from HOLDER -i IDENTITY --new-home`";
+
 /// Errors of creating or opening a home.
 #[derive(Debug, thiserror::Error)]
 pub enum HomeError {
@@ -85,7 +88,7 @@ impl HomeError {
                 "choose an empty or a new directory, on a disk with room for the home".into()
             }
             Self::Occupied { .. } => "choose an empty or a new directory".into(),
-            Self::UnknownVersion { .. } => "use a later version of souverain".into(),
+            Self::UnknownVersion { .. } => format!("use a later version of souverain; if the file is damaged, {RECOVER}"),
             Self::Permissions { path, wanted, .. } => {
                 format!("run `chmod {wanted:o} {}`", path.display())
             }
@@ -95,7 +98,7 @@ impl HomeError {
             Self::Owner { owner, .. } => {
                 format!("run souverain as that user: `sudo -u '#{owner}' souverain …`")
             }
-            Self::Damaged { .. } => "restore the file from a backup of the home".into(),
+            Self::Damaged { .. } => format!("restore the file from a backup of the home, or {RECOVER}"),
             Self::Recipients(cause) => return cause.hint(),
             Self::Io { .. } | Self::Store(_) | Self::Random => return None,
         })

@@ -3,7 +3,8 @@
 use std::path::Path;
 
 const FROM_PACKS: &str = "without a holder, copy all undamaged blocks to a new home with \
-     `souverain --home NEW init` and `souverain --home NEW car import HOME/packs/*.car`";
+     `souverain --home NEW init` and `souverain --home NEW car import HOME/packs/*.car`, and restore there with \
+     `-i HOME/identity.txt`. Keep the old home: only it has the keys of erasable snapshots";
 
 /// Returns the way to repair a damaged pack, index or log.
 pub(super) fn remedy(path: &Path) -> String {

@@ -35,9 +35,9 @@ const UNDAMAGED_FILE: &str = "get an undamaged copy of the file";
 impl Explain for StoreError {
     fn advice(&self) -> Advice {
         match self {
-            Self::InUse { .. } => {
-                failed("wait until that command ends, or use another `--home DIR`")
-            }
+            Self::InUse { .. } => failed(
+                "wait until that command ends, or use another `--home DIR`; restart an agent of an earlier version",
+            ),
             Self::Missing { .. } => failed("run `souverain init` first"),
             Self::NoCopy { .. } => failed("set TMPDIR to a directory with more free space"),
             Self::Full { .. } => failed(
