@@ -57,6 +57,7 @@ targets! {
     rules
     sealed
     snapshot_walk
+    text
     unixfs_node
     value
 }

@@ -25,4 +25,5 @@ pub mod seal;
 pub mod selection;
 pub mod size;
 pub mod snapshot;
+pub mod text;
 pub mod unixfs;
