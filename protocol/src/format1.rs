@@ -46,6 +46,7 @@ pub(crate) fn allows_source(source: &SourceMeta) -> bool {
     [Engine::TREE, Engine::SQLITE, Engine::POSTGRES].contains(&source.engine)
         && source.selection.is_everything()
         && source.grants.is_empty()
+        && source.dialect.is_none()
 }
 
 /// Returns true if a `stream` line has no member of format 2.

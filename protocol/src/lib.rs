@@ -10,6 +10,7 @@ pub mod capsule;
 pub mod car;
 pub mod chunker;
 pub mod content;
+pub mod dialect;
 pub mod fingerprint;
 pub mod format1;
 pub mod gateway;

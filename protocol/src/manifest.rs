@@ -13,6 +13,7 @@ use crate::{
     block::{digest_of, raw_cid},
     capsule::Mode,
     content::ContentKey,
+    dialect::Dialect,
     format1,
     list::{List, Segment},
     selection::Selection,
@@ -154,6 +155,9 @@ pub struct SourceMeta {
     /// SQL statements that restore owners and privileges. They are in no stream, because they need the roles of a server.
     #[serde(skip_serializing_if = "Vec::is_empty", default)]
     pub grants: Vec<String>,
+    /// Dialect of a CSV file, unless it is the default.
+    #[serde(skip_serializing_if = "Option::is_none", default)]
+    pub dialect: Option<Dialect>,
 }
 
 /// Type of the content of a stream.
@@ -651,6 +655,7 @@ pub(crate) mod tests {
             selection: Selection::default(),
             warnings: vec![],
             grants: Vec::new(),
+            dialect: None,
         };
         Manifest {
             snapshot: SnapshotMeta {

@@ -77,6 +77,14 @@ pub enum SourceError {
         /// Line, column and cause.
         problem: String,
     },
+    /// A file cannot be read in the dialect that was detected or given.
+    #[error("cannot read {}: {problem}", path.display())]
+    Dialect {
+        path: PathBuf,
+        problem: String,
+        /// Option or change of the file that settles the problem.
+        hint: String,
+    },
     /// The database returned an error or closed the connection.
     #[error("{what}")]
     Database {
@@ -112,6 +120,7 @@ impl SourceError {
     pub fn hint(&self) -> Option<String> {
         match self {
             Self::Database { hint, .. } => hint.clone(),
+            Self::Dialect { hint, .. } => Some(hint.clone()),
             Self::NoTable { nearest, .. } => {
                 let nearest = nearest.as_ref()?;
                 Some(format!("the nearest name is {nearest:?}"))

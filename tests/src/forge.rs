@@ -234,6 +234,7 @@ pub fn manifest(engine: Engine, streams: Vec<Stream>) -> Manifest {
             selection: Selection::default(),
             warnings: vec![],
             grants: Vec::new(),
+            dialect: None,
         }],
         streams,
     }

@@ -102,6 +102,7 @@ impl Source for Rows {
             selection: self.selection.clone(),
             warnings: vec![],
             grants: Vec::new(),
+            dialect: None,
         })
     }
 }

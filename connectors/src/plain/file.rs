@@ -78,6 +78,7 @@ impl TableFile {
             version: None,
             warnings: Vec::new(),
             grants: Vec::new(),
+            dialect: None,
             selection: Selection::default(),
         }
     }

@@ -33,7 +33,7 @@ pub(crate) fn run(input: &[u8]) {
     let columns = [("a", "public.d"), ("email", "text")].map(|(name, kind)| Column { name: name.into(), native_type: kind.into(), ..Column::default() });
     let mut description = Description {
         identity: Vec::new(),
-        source: SourceMeta { engine: Engine::POSTGRES, name: "d".into(), version: None, selection: Default::default(), warnings: Vec::new(), grants: Vec::new() },
+        source: SourceMeta { engine: Engine::POSTGRES, name: "d".into(), version: None, selection: Default::default(), warnings: Vec::new(), grants: Vec::new(), dialect: None },
         syntax,
         before: String::from_utf8_lossy(sql).into_owned(),
         after: String::new(),

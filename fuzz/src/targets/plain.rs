@@ -48,6 +48,7 @@ fn written(engine: &Engine, rows: usize, stream: &[u8], format: TableFormat) -> 
         version: None,
         warnings: Vec::new(),
         grants: Vec::new(),
+        dialect: None,
         selection: Selection::default(),
     };
     let column = |(name, native_type): (&str, &str)| Column {

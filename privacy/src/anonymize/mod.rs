@@ -321,6 +321,7 @@ impl Source for &mut MaskedSource<'_> {
             selection: self.selection(),
             warnings: Vec::new(),
             grants: Vec::new(),
+            dialect: None,
             ..self.plan.input.database.description().source.clone()
         })
     }

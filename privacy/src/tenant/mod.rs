@@ -194,6 +194,7 @@ impl Source for TenantSource<'_> {
             selection: self.selection(),
             warnings: Vec::new(),
             grants: Vec::new(),
+            dialect: None,
             ..self.input.database.description().source.clone()
         })
     }

@@ -132,6 +132,7 @@ impl Maker {
                 selection: Selection::default(),
                 warnings,
                 grants: Vec::new(),
+                dialect: None,
             };
         let changed = "notes/\"a\\b\"\t.txt changed while it was read".to_owned();
         let streams = streams().into_iter().enumerate();

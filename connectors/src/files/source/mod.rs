@@ -206,6 +206,7 @@ impl Source for TreeSource {
             selection: self.selection(),
             warnings,
             grants: Vec::new(),
+            dialect: None,
         })
     }
 }

@@ -155,6 +155,7 @@ impl Source for StdinSource {
             selection: Selection::default(),
             warnings: Vec::new(),
             grants: Vec::new(),
+            dialect: None,
         })
     }
 }

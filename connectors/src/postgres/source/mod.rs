@@ -171,6 +171,7 @@ impl PostgresSource {
             selection: self.selection(),
             warnings,
             grants,
+            dialect: None,
         }
     }
 

@@ -89,6 +89,7 @@ impl Reader {
             selection: self.source.selection(),
             warnings: [script.warnings, left_out.warnings, dangling_keys].concat(),
             grants: Vec::new(),
+            dialect: None,
         };
         let description = Description {
             identity: self.source.identity(),

@@ -401,6 +401,7 @@ fn streams_that_are_not_trees_are_refused() {
         selection: Selection::default(),
         warnings: Vec::new(),
         grants: Vec::new(),
+        dialect: None,
     };
     let refused = target.begin(&source, ImportOptions::default());
     assert!(matches!(refused, Err(TargetError::Unsuitable(_))));

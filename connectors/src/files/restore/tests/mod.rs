@@ -86,6 +86,7 @@ fn begin(to: &Path, options: ImportOptions) -> Result<Box<TreeTarget>, TargetErr
         selection: Selection::default(),
         warnings: Vec::new(),
         grants: Vec::new(),
+        dialect: None,
     };
     target.begin(&source, options)?;
     Ok(target)

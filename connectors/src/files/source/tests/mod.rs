@@ -105,6 +105,7 @@ fn gather(
             selection: Selection::default(),
             warnings: Vec::new(),
             grants: Vec::new(),
+            dialect: None,
         },
         units: Units::new(),
         reused: 0,
