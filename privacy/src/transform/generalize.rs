@@ -6,6 +6,7 @@ use connectors::database::{Value, ValueKind};
 use serde::Deserialize;
 
 use super::{
+    hierarchy::parse_hierarchy,
     invalid,
     shift::{is_placeholder, not_a_date},
 };
@@ -199,41 +200,4 @@ impl Interval {
         };
         Ok([&text[..kept], &"0000-01-01"[kept..]].concat())
     }
-}
-
-/// Parses a hierarchy in the format of ARX: each line has a value and its labels, with `;` between them.
-fn parse_hierarchy(text: &str) -> Result<Vec<Level>, Problem> {
-    let (mut lines, mut width) = (HashMap::new(), None);
-    for (number, line) in (1..)
-        .zip(text.trim_start_matches('\u{feff}').lines())
-        .filter(|(_, line)| !line.is_empty())
-    {
-        let labels: Vec<String> = line.split(';').map(str::to_owned).collect();
-        if labels.len() < 2 || labels.len() != *width.get_or_insert(labels.len()) {
-            return Err(Problem::new(
-                format!("line {number} has the wrong number of labels"),
-                "write a value and the same number of labels in each line, with `;` between them",
-            ));
-        }
-        if lines.insert(labels[0].clone(), labels).is_some() {
-            return Err(Problem::new(
-                format!("line {number} repeats a value"),
-                "keep one line for each value",
-            ));
-        }
-    }
-    let (lines, width) = (
-        Arc::new(lines),
-        width.ok_or_else(|| invalid("the hierarchy is empty"))?,
-    );
-    let mut levels: Vec<Level> = (0..width)
-        .map(|level| Level::Hierarchy(lines.clone(), level))
-        .collect();
-    let mut tops = lines.values().map(|line| &line[width - 1]);
-    if let Some(top) = tops.next()
-        && tops.all(|other| other == top)
-    {
-        levels[width - 1] = Level::Top(top.clone());
-    }
-    Ok(levels)
 }

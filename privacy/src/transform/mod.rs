@@ -6,6 +6,7 @@ mod command;
 mod fake;
 mod ff1;
 mod generalize;
+mod hierarchy;
 mod in_json;
 mod permute;
 mod properties;
