@@ -23,6 +23,8 @@ pub enum TableFormat {
     Jsonl,
     /// A JSON array of objects.
     Json,
+    /// A workbook for spreadsheets, with a sheet for each table.
+    Xlsx,
 }
 
 impl TableFormat {
@@ -33,6 +35,7 @@ impl TableFormat {
             Self::Csv => "csv",
             Self::Jsonl => "jsonl",
             Self::Json => "json",
+            Self::Xlsx => "xlsx",
         }
     }
 }
@@ -110,6 +113,8 @@ pub struct StreamReport {
 pub struct Conclusion {
     /// Differences from the source that lose no rows, such as owners that do not exist.
     pub warnings: Vec<String>,
+    /// Remarks about the form of data that is complete and exact, such as formulas in a CSV file.
+    pub cautions: Vec<String>,
     /// Skipped parts, each with the reason.
     pub skipped: Vec<String>,
 }

@@ -1,6 +1,6 @@
 //! `souverain dump`: writes one file or table to standard output.
 
-use std::io::{self, Write};
+use std::io::{self, IsTerminal, Write};
 
 use cid::Cid;
 use connectors::plain::TableTarget;
@@ -23,24 +23,26 @@ use crate::{
     context::Context,
     errors::CliError,
     input::{KeyOptions, SnapshotInput, path_pattern},
+    output::Printable,
 };
 
 /// Write one file or table of a snapshot to standard output
 ///
 /// Without --format, a table is written as SQL, which the program of the database can load into an existing table: INSERT
-/// statements for sqlite3, or COPY for psql.
+/// statements for sqlite3, or COPY for psql. With --format xlsx and no table, all tables of a source become one workbook.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:\n  \
     souverain dump latest uploads/42/contract.txt | less\n  \
     souverain dump latest~3 public.orders | psql shop\n  \
-    souverain dump latest public.orders --format csv > orders.csv")]
+    souverain dump latest public.orders --format csv > orders.csv\n  \
+    souverain dump latest --format xlsx > shop.xlsx")]
 pub(crate) struct Args {
     /// Snapshot (see `souverain list --help`), or a CAR file
     #[arg(value_name = "CID|FILE.car")]
     input: SnapshotInput,
     /// File or table, as `souverain ls` prints it; if both have this name, the table. The schema of a table can be left out
-    #[arg(value_name = "PATH|TABLE", value_parser = path_pattern())]
-    item: PathPattern,
+    #[arg(value_name = "PATH|TABLE", value_parser = path_pattern(), required_unless_present = "format")]
+    item: Option<PathPattern>,
     /// Look only in this source (see `souverain show`); can be repeated
     #[arg(long = "source", value_name = "NAME")]
     sources: Vec<String>,
@@ -55,6 +57,13 @@ pub(crate) struct Args {
 
 impl Args {
     pub(crate) fn run(self, context: &Context) -> Result<(), CliError> {
+        if self.item.is_none() && self.format != Some(FormatArg::Xlsx) {
+            return Err(
+                CliError::usage("this format takes only one table").with_hint(
+                    "name a table (see `souverain ls`), or write all with `--format xlsx`",
+                ),
+            );
+        }
         context.with_blocks(&self.input, &self.keys, "dump", |blocks, root| {
             begin_log_entry(context, &root, "standard output")?;
             let snapshot = context.open_snapshot(blocks, &root, &self.keys)?;
@@ -64,12 +73,19 @@ impl Args {
                 ..Selection::default()
             };
             let sources = import::select(&snapshot, &selection)?;
-            let (tables, name) = (contents::tables(&sources), self.item.to_string());
+            let Some(item) = &self.item else {
+                let source = std::slice::from_ref(only_source_with_tables(&sources)?);
+                let erasures = self.erasures.load(context, &self.keys)?;
+                erasures.apply(context, blocks, &snapshot, source)?;
+                write_plain(context, blocks, &snapshot, source, TableFormat::Xlsx)?;
+                return context.log_entry.record_restore();
+            };
+            let (tables, name) = (contents::tables(&sources), item.to_string());
             let mut table = tables.iter().find(|table| table.name == name);
             if table.is_none() {
                 let (into, files) = (
                     import::Targets::Common("-".into()),
-                    std::slice::from_ref(&self.item),
+                    std::slice::from_ref(item),
                 );
                 warn_of_gaps(context, &sources, files)?;
                 let progress = &context.progress;
@@ -131,6 +147,42 @@ fn find_table<'a>(
     }
 }
 
+/// Returns the source whose tables become a workbook.
+fn only_source_with_tables<'p, 's>(
+    sources: &'p [PlannedSource<'s>],
+) -> Result<&'p PlannedSource<'s>, CliError> {
+    let has_tables = |part: &&PlannedSource<'_>| {
+        let mut streams = part.streams.iter();
+        streams.any(|stream| stream.meta.kind == StreamKind::Table)
+    };
+    match sources.iter().filter(has_tables).collect::<Vec<_>>()[..] {
+        [] => Err(
+            CliError::failed("cannot write a workbook: there is no table")
+                .with_hint("`souverain ls` lists the contents of the snapshot"),
+        ),
+        [source] => Ok(source),
+        ref several => {
+            let names: Vec<_> = several.iter().map(|part| &*part.source.name).collect();
+            let message = format!(
+                "a workbook takes one source, but {} have tables",
+                names.len()
+            );
+            let hint = format!(
+                "choose one with `--source`: {}",
+                Printable(&names.join(", "))
+            );
+            Err(CliError::usage(message).with_hint(hint))
+        }
+    }
+}
+
+/// Prints remarks about data that is complete. They change no exit code, even if nobody can read them.
+pub(super) fn print_cautions(context: &Context, cautions: &[String]) {
+    for caution in cautions {
+        let _ = context.ui.caution(Printable(caution));
+    }
+}
+
 /// Begins the log entry of a restore.
 pub(super) fn begin_log_entry(context: &Context, root: &Cid, target: &str) -> Result<(), CliError> {
     if let Some(home) = context.open_home_if_any()? {
@@ -144,7 +196,7 @@ pub(super) fn begin_log_entry(context: &Context, root: &Cid, target: &str) -> Re
     Ok(())
 }
 
-/// Writes the only selected file or table to standard output.
+/// Writes the only selected file or table to standard output, or a workbook with all selected tables.
 pub(super) fn write_selected(
     context: &Context,
     blocks: &Blocks<'_>,
@@ -154,6 +206,10 @@ pub(super) fn write_selected(
 ) -> Result<(), CliError> {
     if sources.iter().any(|part| part.files.is_some()) {
         return write_file(context, blocks, snapshot, sources);
+    }
+    if selection.format == Some(TableFormat::Xlsx) {
+        let source = std::slice::from_ref(only_source_with_tables(sources)?);
+        return write_plain(context, blocks, snapshot, source, TableFormat::Xlsx);
     }
     let streams = sources.iter().flat_map(|part| &part.streams);
     let is_wanted = |stream: &&&_| {
@@ -232,8 +288,6 @@ fn write_plain_table(
     table: &Stream,
     format: TableFormat,
 ) -> Result<(), CliError> {
-    refuse_json(context)?;
-    context.log_entry.add_detail("format", format.name());
     let source = &snapshot.manifest.sources[table.meta.source as usize];
     let selection = Selection {
         sources: vec![source.name.clone()],
@@ -241,10 +295,31 @@ fn write_plain_table(
         ..Selection::default()
     };
     let planned = import::select(snapshot, &selection)?;
+    write_plain(context, blocks, snapshot, &planned, format)
+}
+
+/// Writes the selected tables of one source in a plain format.
+fn write_plain(
+    context: &Context,
+    blocks: &Blocks<'_>,
+    snapshot: &OpenSnapshot,
+    planned: &[PlannedSource<'_>],
+    format: TableFormat,
+) -> Result<(), CliError> {
+    refuse_json(context)?;
+    if format == TableFormat::Xlsx && io::stdout().is_terminal() {
+        return Err(
+            CliError::usage("cannot write a workbook to the terminal: it is binary")
+                .with_hint("redirect the output: add `> FILE.xlsx`"),
+        );
+    }
+    context.log_entry.add_detail("format", format.name());
     let target = TableTarget::new(io::stdout(), "standard output", format);
     let (options, progress) = (ImportOptions::default(), &context.progress);
     let targets: Vec<Box<dyn Target>> = vec![Box::new(target)];
-    import::import(blocks, snapshot, &planned, targets, options, progress)?;
+    for report in import::import(blocks, snapshot, planned, targets, options, progress)? {
+        print_cautions(context, &report.cautions);
+    }
     Ok(())
 }
 

@@ -16,7 +16,7 @@ use snapshot::{
 };
 
 use super::{
-    dump::{begin_log_entry, write_selected},
+    dump::{begin_log_entry, print_cautions, write_selected},
     options::{
         ErasureOptions, FormatArg, ReplaceOptions, TrustOptions, parse_targets, replace,
         warn_of_gaps, warn_of_parts,
@@ -387,6 +387,7 @@ pub(super) fn print_restored(
         for warning in &source.warnings {
             context.ui.warn(Printable(warning))?;
         }
+        print_cautions(context, &source.cautions);
     }
     if skipped == 0 {
         return Ok(());

@@ -5,7 +5,8 @@ use serde::de::IgnoredAny;
 
 use super::{
     decode::{RowDecoder, RowError},
-    encode::{RowEncoder, Value},
+    encode::Value,
+    rows::Values,
 };
 use crate::postgres::name::COPY_TAIL;
 
@@ -61,7 +62,7 @@ impl RowDecoder for CopyRows {
         COPY_TAIL
     }
 
-    fn decode(&mut self, line: &mut [u8], out: &mut RowEncoder) -> Result<(), RowError> {
+    fn decode(&mut self, line: &mut [u8], out: &mut dyn Values) -> Result<(), RowError> {
         let row = line.strip_suffix(b"\n").ok_or(RowError::Malformed)?;
         let row = std::str::from_utf8(row).map_err(|_| RowError::NotUtf8)?;
         let mut rest = Some(row).filter(|row| !row.is_empty() || !self.columns.is_empty());
@@ -137,7 +138,7 @@ fn take_field<'row: 'text, 'text>(
     }
 }
 
-fn put_value(kind: ColumnKind, text: &str, out: &mut RowEncoder) {
+fn put_value(kind: ColumnKind, text: &str, out: &mut dyn Values) {
     let value = match kind {
         // NaN and infinity are text in JSON.
         ColumnKind::Number if is_json_number(text) => Value::Number(text),
@@ -151,7 +152,7 @@ fn put_value(kind: ColumnKind, text: &str, out: &mut RowEncoder) {
 }
 
 /// Writes a timestamp as in ISO 8601. Infinity and years before 1 stay as PostgreSQL writes them.
-fn put_timestamp(text: &str, out: &mut RowEncoder) {
+fn put_timestamp(text: &str, out: &mut dyn Values) {
     /// Length of the longest timestamp: `294276-12-31 23:59:59.999999+00`.
     const LEN_MAX: usize = 31;
     let mut buffer = [0; LEN_MAX + 3];
@@ -193,6 +194,10 @@ mod tests {
     use snapshot::target::TableFormat;
 
     use super::*;
+    use crate::plain::{
+        rows::{RowWriter, TextRows},
+        tally::Tally,
+    };
 
     fn decoded(types: &[&str], row: &str) -> Result<String, RowError> {
         let column = |native_type: &&str| Column {
@@ -212,12 +217,14 @@ mod tests {
             keys: TableKeys::default(),
             content: String::new(),
         };
-        let names = table.columns.iter().map(|column| column.name.as_str());
-        let mut out = RowEncoder::new(TableFormat::Jsonl, names);
+        let (mut text, mut formulas) = (Vec::new(), Tally::default());
+        let mut out = TextRows::new(&table, TableFormat::Jsonl, &mut text, &mut formulas);
         out.begin_row();
         CopyRows::new(&table).decode(format!("{row}\n").as_bytes().to_vec().as_mut(), &mut out)?;
-        out.end_row();
-        let text = String::from_utf8(out.output().clone()).expect("text");
+        out.end_row()
+            .and_then(|()| out.end_table())
+            .expect("writes");
+        let text = String::from_utf8(text).expect("text");
         Ok(text.replace("\"c\":", "").trim_end().to_owned())
     }
 

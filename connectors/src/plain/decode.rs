@@ -1,9 +1,8 @@
 //! Decodes the rows of snapshots into values.
 
 use protocol::manifest::{Engine, StreamMeta};
-use snapshot::target::TableFormat;
 
-use super::{copy::CopyRows, encode::RowEncoder, object::ObjectRows, sqlite::SqliteRows};
+use super::{copy::CopyRows, object::ObjectRows, rows::Values, sqlite::SqliteRows};
 use crate::sqlite::Encoding;
 
 /// Decoder for the rows of one table.
@@ -14,7 +13,7 @@ pub(super) trait RowDecoder {
     }
 
     /// Passes the values of a line, which ends in a newline, to `out`. Can change the line.
-    fn decode(&mut self, line: &mut [u8], out: &mut RowEncoder) -> Result<(), RowError>;
+    fn decode(&mut self, line: &mut [u8], out: &mut dyn Values) -> Result<(), RowError>;
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -62,11 +61,11 @@ impl RowSyntax {
         *encoding = known.into_iter().find(is_found).unwrap_or(*encoding);
     }
 
-    pub(super) fn decoder(self, table: &StreamMeta, format: TableFormat) -> Box<dyn RowDecoder> {
+    pub(super) fn decoder(self, table: &StreamMeta) -> Box<dyn RowDecoder> {
         match self {
             Self::Copy => Box::new(CopyRows::new(table)),
             Self::Sqlite(encoding) => Box::new(SqliteRows::new(table, encoding)),
-            Self::Object => Box::new(ObjectRows::new(table, format)),
+            Self::Object => Box::new(ObjectRows::new(table)),
         }
     }
 }

@@ -51,6 +51,7 @@ impl RowEncoder {
             TableFormat::Csv => out.push(b'\n'),
             TableFormat::Jsonl => {}
             TableFormat::Json => out.push(b'['),
+            TableFormat::Xlsx => unreachable!("a workbook has its own writer"),
         }
         Self {
             format,
@@ -78,7 +79,7 @@ impl RowEncoder {
         self.column += 1;
         match self.format {
             TableFormat::Csv => put_csv_value(&mut self.out, value),
-            TableFormat::Jsonl | TableFormat::Json => put_json_value(&mut self.out, value),
+            _ => put_json_value(&mut self.out, value),
         }
     }
 
@@ -175,7 +176,7 @@ fn put_json(out: &mut Vec<u8>, text: &str) {
 
 /// Writes text as a CSV value. Only NULL is empty: empty text is `""`.
 pub fn put_csv(out: &mut Vec<u8>, text: &str) {
-    let mut rest = text.as_bytes();
+    let rest = text.as_bytes();
     let is_plain = !rest.is_empty()
         && memchr::memchr3(b',', b'"', b'\n', rest).is_none()
         && memchr::memchr(b'\r', rest).is_none()
@@ -184,6 +185,12 @@ pub fn put_csv(out: &mut Vec<u8>, text: &str) {
     if is_plain {
         return out.extend_from_slice(rest);
     }
+    put_quoted_csv(out, text);
+}
+
+/// Writes text as a CSV value in quotes, even if it needs none.
+pub fn put_quoted_csv(out: &mut Vec<u8>, text: &str) {
+    let mut rest = text.as_bytes();
     out.push(b'"');
     while let Some(quote) = memchr::memchr(b'"', rest) {
         out.extend_from_slice(&rest[..=quote]);

@@ -1,13 +1,14 @@
-//! Restores databases to a directory: `schema.sql`, and a file for each table.
+//! Restores databases to a directory: `schema.sql`, and a file for each table or one workbook.
 
 use std::{
-    io::Write,
+    io::{self, Write},
     path::{Path, PathBuf},
 };
 
 use protocol::manifest::{Engine, SourceMeta, Stream, StreamKind, StreamMeta};
 use snapshot::target::{
-    Content, Deletion, ImportOptions, SpaceNeeded, StreamReport, TableFormat, Target, TargetError,
+    Conclusion, Content, Deletion, ImportOptions, SpaceNeeded, StreamReport, TableFormat, Target,
+    TargetError,
 };
 
 use super::table::TableSource;
@@ -37,6 +38,8 @@ struct StartedImport {
     source: TableSource,
     /// True if `schema.sql` also loads the tables.
     loads_tables: bool,
+    /// Name of the file that takes all tables, if the format is a workbook.
+    workbook: Option<String>,
 }
 
 impl FolderTarget {
@@ -89,8 +92,13 @@ impl Target for FolderTarget {
     }
 
     fn space_needed(&self, streams: &[&Stream], _: ImportOptions) -> Option<SpaceNeeded> {
+        // Compression can make the tables of a workbook almost any size.
+        let is_compressed = |stream: &Stream| {
+            self.format == TableFormat::Xlsx && stream.meta.kind == StreamKind::Table
+        };
         let sizes = streams
             .iter()
+            .filter(|stream| !is_compressed(stream))
             .map(|stream| min_size(&self.engine, &stream.meta));
         Some(SpaceNeeded {
             path: self.path.clone(),
@@ -111,6 +119,8 @@ impl Target for FolderTarget {
             source: TableSource::new(source, self.format, options)?,
             files: NewFiles::begin(&self.path, options.existing)?,
             loads_tables: source.engine == Engine::POSTGRES && self.format == TableFormat::Csv,
+            workbook: (self.format == TableFormat::Xlsx)
+                .then(|| file_name(&source.name, self.format)),
         });
         Ok(())
     }
@@ -130,7 +140,10 @@ impl Target for FolderTarget {
             return Ok(StreamReport::default());
         }
         let name = file_name(&meta.name, self.format);
-        let mut file = import.files.create(&name)?;
+        let mut file = match &import.workbook {
+            Some(workbook) => import.files.append(workbook)?,
+            None => import.files.create(&name)?,
+        };
         let path = file.path.clone();
         let report = import.source.write_rows(meta, content, &mut file, &path)?;
         if let Some(command) = load_command(meta, &name).filter(|_| import.loads_tables) {
@@ -142,6 +155,18 @@ impl Target for FolderTarget {
             })?;
         }
         Ok(report)
+    }
+
+    fn finish(&mut self) -> Result<Conclusion, TargetError> {
+        let Some(import) = &mut self.import else {
+            return Ok(Conclusion::default());
+        };
+        let Some(workbook) = &import.workbook else {
+            return import.source.finish(&mut io::sink(), &self.path);
+        };
+        let mut file = import.files.append(workbook)?;
+        let path = file.path.clone();
+        import.source.finish(&mut file, &path)
     }
 
     fn commit(self: Box<Self>) -> Result<(), TargetError> {

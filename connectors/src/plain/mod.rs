@@ -1,7 +1,7 @@
-//! Plain formats: restores tables as CSV, JSON Lines or JSON.
+//! Plain formats: restores tables as CSV, JSON Lines, JSON or a workbook.
 //!
-//! A [`FolderTarget`] writes a file for each table of a source. A [`TableTarget`] writes a single table to any
-//! [`std::io::Write`]. The rows of all sources are decoded to the same values, and then encoded: see
+//! A [`FolderTarget`] writes a file for each table of a source, or one workbook. A [`TableTarget`] writes a single table
+//! or workbook to any [`std::io::Write`]. The rows of all sources are decoded to the same values, and then encoded: see
 //! `docs/databases.md` for the form of each value.
 
 mod copy;
@@ -9,13 +9,18 @@ pub(crate) mod decode;
 pub(crate) mod encode;
 pub(crate) mod file;
 mod folder;
+mod formula;
 mod object;
+mod rows;
 mod sqlite;
 mod table;
+mod tally;
+mod workbook;
 
-pub use encode::put_csv;
+pub use encode::{put_csv, put_quoted_csv};
 pub use folder::{FolderTarget, file_name};
 pub use table::TableTarget;
+pub use workbook::Workbook;
 
 use std::ffi::OsStr;
 

@@ -3,17 +3,16 @@
 use std::{collections::HashMap, ops::Range};
 
 use protocol::manifest::StreamMeta;
-use snapshot::target::TableFormat;
 
 use super::{
     decode::{RowDecoder, RowError},
-    encode::{RowEncoder, Value},
+    encode::Value,
+    rows::Values,
 };
 use crate::json::object::{Text, offset_in, parse};
 
 /// Decoder for the rows of one table.
 pub(super) struct ObjectRows {
-    format: TableFormat,
     /// Positions of the columns by name.
     columns: HashMap<String, usize>,
     /// Places of the values in the row, by column. Empty if the object has no such member.
@@ -21,10 +20,9 @@ pub(super) struct ObjectRows {
 }
 
 impl ObjectRows {
-    pub(super) fn new(table: &StreamMeta, format: TableFormat) -> Self {
+    pub(super) fn new(table: &StreamMeta) -> Self {
         let names = table.row_columns().map(|column| column.name.clone());
         Self {
-            format,
             columns: names.zip(0..).collect(),
             values: Vec::new(),
         }
@@ -32,12 +30,11 @@ impl ObjectRows {
 }
 
 impl RowDecoder for ObjectRows {
-    fn decode(&mut self, line: &mut [u8], out: &mut RowEncoder) -> Result<(), RowError> {
+    fn decode(&mut self, line: &mut [u8], out: &mut dyn Values) -> Result<(), RowError> {
         let row = std::str::from_utf8(line).map_err(|_| RowError::NotUtf8)?;
         let row = row.trim_end();
         let members = parse(row).map_err(|_| RowError::Malformed)?;
-        if self.format != TableFormat::Csv {
-            out.object(row);
+        if out.object(row) {
             return Ok(());
         }
         self.values.clear();

@@ -6,7 +6,8 @@ use protocol::manifest::StreamMeta;
 
 use super::{
     decode::{RowDecoder, RowError},
-    encode::{RowEncoder, Value},
+    encode::Value,
+    rows::Values,
 };
 use crate::sqlite::{Encoding, literal, restore::rows::RowReader, table::Table};
 
@@ -38,7 +39,7 @@ impl RowDecoder for SqliteRows {
         self.tail.as_bytes()
     }
 
-    fn decode(&mut self, line: &mut [u8], out: &mut RowEncoder) -> Result<(), RowError> {
+    fn decode(&mut self, line: &mut [u8], out: &mut dyn Values) -> Result<(), RowError> {
         let read = self.reader.read(line);
         read.map_err(|literal::Malformed| RowError::Malformed)?;
         for value in &self.reader.values {
@@ -74,14 +75,14 @@ impl RowDecoder for SqliteRows {
     }
 }
 
-fn put_number(buffer: &mut String, number: std::fmt::Arguments<'_>, out: &mut RowEncoder) {
+fn put_number(buffer: &mut String, number: std::fmt::Arguments<'_>, out: &mut dyn Values) {
     buffer.clear();
     buffer.write_fmt(number).expect("writing to a string");
     out.value(Value::Number(buffer));
 }
 
 /// Writes text. SQLite also stores malformed text, which is then written like a blob.
-fn put_text(text: &[u8], out: &mut RowEncoder) {
+fn put_text(text: &[u8], out: &mut dyn Values) {
     out.value(match std::str::from_utf8(text) {
         Ok(text) => Value::Text(text),
         Err(_) => Value::Binary(text),

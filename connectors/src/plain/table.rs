@@ -5,14 +5,17 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use protocol::manifest::{SourceMeta, Stream, StreamKind, StreamMeta};
+use protocol::manifest::{Engine, SourceMeta, Stream, StreamKind, StreamMeta};
 use snapshot::target::{
-    Content, Deletion, ImportOptions, StreamReport, TableFormat, Target, TargetError,
+    Conclusion, Content, Deletion, ImportOptions, StreamReport, TableFormat, Target, TargetError,
 };
 
 use super::{
     decode::{RowError, RowSyntax},
-    encode::RowEncoder,
+    formula,
+    rows::{RowWriter, TextRows},
+    tally::Tally,
+    workbook::{Column, Sheets, Workbook},
 };
 use crate::lines::Lines;
 
@@ -20,15 +23,18 @@ use crate::lines::Lines;
 const ROW_LEN_MAX: usize = 1 << 30;
 /// Maximum length of the part before the rows.
 const HEAD_LEN_MAX: u32 = 1 << 20;
-/// Number of encoded bytes to collect before writing.
-const FLUSH_LEN: usize = 64 << 10;
 
 /// Source whose tables are written, as known from its manifest and its schema.
-#[derive(Clone, Copy, Debug)]
+#[derive(Debug)]
 pub(super) struct TableSource {
     pub(super) syntax: RowSyntax,
     pub(super) format: TableFormat,
     pub(super) skip_damaged: bool,
+    /// False for a CSV file, whose values are all text.
+    has_types: bool,
+    /// Workbook that takes all tables, if that is the format.
+    workbook: Option<Workbook>,
+    formulas: Tally,
 }
 
 impl TableSource {
@@ -47,6 +53,9 @@ impl TableSource {
             syntax,
             format,
             skip_damaged: options.skip_damaged,
+            has_types: source.engine != Engine::CSV,
+            workbook: (format == TableFormat::Xlsx).then(Workbook::default),
+            formulas: Tally::default(),
         })
     }
 
@@ -79,68 +88,117 @@ impl TableSource {
         }
     }
 
-    /// Writes all rows of a table to `out`, which is at `path` for messages.
+    /// Writes all rows of a table to `out`, which is at `path` for messages. A workbook needs the same `out` each time.
     pub(super) fn write_rows(
-        &self,
+        &mut self,
         table: &StreamMeta,
         content: &mut dyn Content,
         out: &mut dyn Write,
         path: &Path,
     ) -> Result<StreamReport, TargetError> {
-        let unreadable = |cause| TargetError::Content {
-            stream: table.name.clone(),
-            cause,
+        let (syntax, skip_damaged) = (self.syntax, self.skip_damaged);
+        let mut writer = self.writer(table, out).map_err(unwritable(path))?;
+        copy_rows(table, syntax, skip_damaged, content, &mut *writer, path)
+    }
+
+    /// Completes the workbook in `out`, if that is the format. Returns the remarks about all tables.
+    pub(super) fn finish(
+        &mut self,
+        out: &mut dyn Write,
+        path: &Path,
+    ) -> Result<Conclusion, TargetError> {
+        let cautions = match self.workbook.take() {
+            Some(workbook) => workbook.finish(out).map_err(unwritable(path))?,
+            None => formula::warning(&self.formulas).into_iter().collect(),
         };
-        let unwritable = |cause| TargetError::Io {
-            path: path.to_owned(),
-            cause,
+        Ok(Conclusion {
+            cautions,
+            ..Conclusion::default()
+        })
+    }
+
+    fn writer<'a>(
+        &'a mut self,
+        table: &'a StreamMeta,
+        out: &'a mut dyn Write,
+    ) -> io::Result<Box<dyn RowWriter + 'a>> {
+        let Some(workbook) = &mut self.workbook else {
+            return Ok(Box::new(TextRows::new(
+                table,
+                self.format,
+                out,
+                &mut self.formulas,
+            )));
         };
-        if table.head > HEAD_LEN_MAX {
-            return Err(hostile(table, "its head is too long"));
+        let columns = table.row_columns().map(|column| match self.has_types {
+            true => Column::declared(&column.name, &column.native_type),
+            false => Column::untyped(&column.name),
+        });
+        Ok(Box::new(Sheets::new(
+            workbook,
+            &table.name,
+            columns.collect(),
+            out,
+        )?))
+    }
+}
+
+fn copy_rows(
+    table: &StreamMeta,
+    syntax: RowSyntax,
+    skip_damaged: bool,
+    content: &mut dyn Content,
+    writer: &mut dyn RowWriter,
+    path: &Path,
+) -> Result<StreamReport, TargetError> {
+    let unreadable = |cause| TargetError::Content {
+        stream: table.name.clone(),
+        cause,
+    };
+    if table.head > HEAD_LEN_MAX {
+        return Err(hostile(table, "its head is too long"));
+    }
+    let mut decoder = syntax.decoder(table);
+    let mut lines = Lines::new(content, ROW_LEN_MAX);
+    lines.read_head(table.head as usize).map_err(unreadable)?;
+    let mut rows = 0;
+    let mut at_end = decoder.tail().is_empty();
+    while lines.next().map_err(unreadable)? {
+        if !at_end && lines.line == decoder.tail() {
+            at_end = true;
+            continue;
         }
-        let mut decoder = self.syntax.decoder(table, self.format);
-        let names = table.row_columns().map(|column| column.name.as_str());
-        let mut encoder = RowEncoder::new(self.format, names);
-        let mut lines = Lines::new(content, ROW_LEN_MAX);
-        lines.read_head(table.head as usize).map_err(unreadable)?;
-        let mut rows = 0;
-        let mut at_end = decoder.tail().is_empty();
-        while lines.next().map_err(unreadable)? {
-            if !at_end && lines.line == decoder.tail() {
-                at_end = true;
-                continue;
-            }
-            encoder.begin_row();
-            let decoded = decoder.decode(&mut lines.line, &mut encoder);
-            if decoded.is_ok() && lines.is_whole() {
-                encoder.end_row();
-                rows += 1;
-            } else if self.skip_damaged && lines.has_gaps() {
-                encoder.undo_row();
-            } else {
-                return Err(refusal(table, rows + 1, decoded));
-            }
-            let encoded = encoder.output();
-            if encoded.len() >= FLUSH_LEN {
-                out.write_all(encoded).map_err(unwritable)?;
-                encoded.clear();
-            }
+        writer.begin_row();
+        let decoded = decoder.decode(&mut lines.line, writer);
+        if decoded.is_ok() && lines.is_whole() {
+            writer.end_row().map_err(unwritable(path))?;
+            rows += 1;
+        } else if skip_damaged && lines.has_gaps() {
+            writer.undo_row();
+        } else {
+            return Err(refusal(table, rows + 1, decoded));
         }
-        encoder.finish();
-        out.write_all(encoder.output()).map_err(unwritable)?;
-        let expected = table.rows.unwrap_or_default();
-        let mut report = StreamReport {
-            rows,
-            ..StreamReport::default()
-        };
-        if lines.has_gaps() {
-            let lost = expected.saturating_sub(rows);
-            report.skipped.push(format!("{lost} rows"));
-        } else if !at_end || rows != expected {
-            let what = format!("it has {rows} rows, which is not the expected number");
-            return Err(hostile(table, what));
-        }
-        Ok(report)
+    }
+    writer.end_table().map_err(unwritable(path))?;
+    let expected = table.rows.unwrap_or_default();
+    let mut report = StreamReport {
+        rows,
+        ..StreamReport::default()
+    };
+    if lines.has_gaps() {
+        let lost = expected.saturating_sub(rows);
+        report.skipped.push(format!("{lost} rows"));
+    } else if !at_end || rows != expected {
+        let what = format!("it has {rows} rows, which is not the expected number");
+        return Err(hostile(table, what));
+    }
+    Ok(report)
+}
+
+fn unwritable(path: &Path) -> impl FnOnce(io::Error) -> TargetError {
+    |cause| TargetError::Io {
+        path: path.to_owned(),
+        cause,
     }
 }
 
@@ -163,7 +221,8 @@ fn hostile(table: &StreamMeta, what: impl Into<String>) -> TargetError {
 
 /// Target that writes the rows of a single table to a [`Write`], such as standard output.
 ///
-/// Import exactly one table with it. It needs the `before` stream of the source too, and ignores all other streams.
+/// Import exactly one table with it, or any number as a workbook. It needs the `before` stream of the source too, and
+/// ignores all other streams.
 #[derive(Debug)]
 pub struct TableTarget<W> {
     out: W,
@@ -216,6 +275,13 @@ impl<W: Write> Target for TableTarget<W> {
         }
         source.copy_schema(meta, content, &mut io::sink(), &self.name)?;
         Ok(StreamReport::default())
+    }
+
+    fn finish(&mut self) -> Result<Conclusion, TargetError> {
+        match &mut self.source {
+            Some(source) => source.finish(&mut self.out, &self.name),
+            None => Ok(Conclusion::default()),
+        }
     }
 
     fn commit(mut self: Box<Self>) -> Result<(), TargetError> {

@@ -33,6 +33,8 @@ pub struct SourceReport {
     pub streams: Vec<RestoredStream>,
     /// Differences from the source that lose no rows.
     pub warnings: Vec<String>,
+    /// Remarks about the form of data that is complete and exact.
+    pub cautions: Vec<String>,
 }
 
 /// Result of an import for one stream.
@@ -210,6 +212,7 @@ fn finish(
         target: location::redact(&part.target.to_string_lossy()),
         streams,
         warnings: conclusion.warnings,
+        cautions: conclusion.cautions,
     })
 }
 

@@ -10,6 +10,8 @@ pub(crate) enum FormatArg {
     Jsonl,
     /// An array of objects
     Json,
+    /// A workbook for spreadsheets: a sheet for each table, typed cells, and no formulas
+    Xlsx,
 }
 
 impl From<FormatArg> for TableFormat {
@@ -18,6 +20,7 @@ impl From<FormatArg> for TableFormat {
             FormatArg::Csv => Self::Csv,
             FormatArg::Jsonl => Self::Jsonl,
             FormatArg::Json => Self::Json,
+            FormatArg::Xlsx => Self::Xlsx,
         }
     }
 }

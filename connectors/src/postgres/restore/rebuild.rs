@@ -372,6 +372,7 @@ impl Rebuild {
         Ok(Conclusion {
             warnings: self.runner.take_warnings(),
             skipped: std::mem::take(&mut self.runner.skipped),
+            ..Conclusion::default()
         })
     }
 

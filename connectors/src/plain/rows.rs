@@ -1,0 +1,130 @@
+//! Receivers of decoded rows, and the one for formats that are text.
+
+use std::io::{self, Write};
+
+use protocol::manifest::StreamMeta;
+use snapshot::target::TableFormat;
+
+use super::{
+    encode::{RowEncoder, Value},
+    formula,
+    tally::Tally,
+};
+
+/// Number of encoded bytes to collect before writing.
+const FLUSH_LEN: usize = 64 << 10;
+
+/// Receiver of the values of a row.
+pub(super) trait Values {
+    /// Adds the value of the next column.
+    fn value(&mut self, value: Value<'_>);
+
+    /// Adds all values of the row as an object in JSON. Returns false if the format needs single values.
+    fn object(&mut self, _object: &str) -> bool {
+        false
+    }
+}
+
+/// Writer of the rows of one table.
+pub(super) trait RowWriter: Values {
+    /// Begins a row, in which each column must then get a value.
+    fn begin_row(&mut self);
+
+    /// Removes a row that has begun and not ended.
+    fn undo_row(&mut self);
+
+    fn end_row(&mut self) -> io::Result<()>;
+
+    fn end_table(&mut self) -> io::Result<()>;
+}
+
+/// Writer of a table as CSV, JSON Lines or JSON.
+pub(super) struct TextRows<'a> {
+    table: &'a StreamMeta,
+    encoder: RowEncoder,
+    out: &'a mut dyn Write,
+    is_csv: bool,
+    column: usize,
+    /// Columns in which the current row has a formula.
+    row_formulas: Vec<usize>,
+    /// Number of formulas in each column.
+    counts: Vec<u64>,
+    formulas: &'a mut Tally,
+}
+
+impl<'a> TextRows<'a> {
+    /// Creates a writer, which adds to `formulas` the cells of CSV that a spreadsheet would run.
+    pub(super) fn new(
+        table: &'a StreamMeta,
+        format: TableFormat,
+        out: &'a mut dyn Write,
+        formulas: &'a mut Tally,
+    ) -> Self {
+        let names = || table.row_columns().map(|column| column.name.as_str());
+        let is_csv = format == TableFormat::Csv;
+        let count = |name| u64::from(is_csv && formula::would_run(name));
+        Self {
+            table,
+            encoder: RowEncoder::new(format, names()),
+            out,
+            is_csv,
+            column: 0,
+            row_formulas: Vec::new(),
+            counts: names().map(count).collect(),
+            formulas,
+        }
+    }
+}
+
+impl Values for TextRows<'_> {
+    fn value(&mut self, value: Value<'_>) {
+        if let Value::Text(text) | Value::Json(text) = value
+            && self.is_csv
+            && formula::would_run(text)
+        {
+            self.row_formulas.push(self.column);
+        }
+        self.column += 1;
+        self.encoder.value(value);
+    }
+
+    fn object(&mut self, object: &str) -> bool {
+        if !self.is_csv {
+            self.encoder.object(object);
+        }
+        !self.is_csv
+    }
+}
+
+impl RowWriter for TextRows<'_> {
+    fn begin_row(&mut self) {
+        self.column = 0;
+        self.row_formulas.clear();
+        self.encoder.begin_row();
+    }
+
+    fn undo_row(&mut self) {
+        self.encoder.undo_row();
+    }
+
+    fn end_row(&mut self) -> io::Result<()> {
+        for column in &self.row_formulas {
+            self.counts[*column] += 1;
+        }
+        self.encoder.end_row();
+        let encoded = self.encoder.output();
+        if encoded.len() >= FLUSH_LEN {
+            self.out.write_all(encoded)?;
+            encoded.clear();
+        }
+        Ok(())
+    }
+
+    fn end_table(&mut self) -> io::Result<()> {
+        for (column, count) in self.table.row_columns().zip(&self.counts) {
+            self.formulas.add(&self.table.name, &column.name, *count);
+        }
+        self.encoder.finish();
+        self.out.write_all(self.encoder.output())
+    }
+}
