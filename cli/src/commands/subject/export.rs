@@ -12,6 +12,7 @@ use snapshot::{disk::deletion::refuse_home, home::Home, keys::RecipientSet};
 
 use super::{PersonOptions, log_requests, rows};
 use crate::{
+    commands::dump::print_cautions,
     context::Context,
     errors::CliError,
     input::{passphrase, terminal_prompt},
@@ -20,7 +21,7 @@ use crate::{
 
 /// Export the data of one person, and print the path of the result
 ///
-/// The result is a directory with a page to read (index.html), the rows as JSON and CSV, and a description of the fields. If it
+/// The result is a directory with a page to read (index.html), the rows as JSON and as CSV or xlsx, and a description of the fields. If it
 /// is encrypted, it is a tar archive that `age -d` decrypts. The open requests of the person for this export are closed.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:\n  \
@@ -35,6 +36,9 @@ pub(crate) struct Args {
     /// Write to this new directory, or file if encrypted [default: personal-data-N or personal-data-N.tar.age, after the request]
     #[arg(long, short = 'o', value_name = "PATH")]
     output: Option<PathBuf>,
+    /// Write the tables in this format
+    #[arg(long, value_name = "FORMAT", value_enum, default_value = "csv")]
+    format: Format,
     /// Write the page in this language [default: that in the person's rows, or else en]
     #[arg(long, value_name = "en|fr", value_parser = |text: &str| Language::of(text).ok_or("neither en nor fr"))]
     language: Option<Language>,
@@ -47,6 +51,14 @@ pub(crate) struct Args {
     /// Encrypt to the passphrase in the first line of this file
     #[arg(long, value_name = "FILE", conflicts_with = "to")]
     passphrase_file: Option<PathBuf>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+enum Format {
+    /// A file for each table; a text that looks like a formula gets a leading apostrophe
+    Csv,
+    /// A workbook for each database, with a sheet for each table, typed cells, and no formulas
+    Xlsx,
 }
 
 #[derive(Serialize)]
@@ -76,7 +88,7 @@ impl Args {
         };
         context.log_entry.begin(home, Action::SUBJECT_EXPORT)?;
         let bar = ProgressBar::start(&context.ui, "searching", &context.progress);
-        let data = PersonalData::collect(&maps, who, scope, &context.progress)?;
+        let mut data = PersonalData::collect(&maps, who, scope, &context.progress)?;
         drop(bar);
         data.warnings
             .iter()
@@ -85,6 +97,9 @@ impl Args {
             return Err(CliError::failed("no database has a row of this person").with_hint(
                 "check the spelling and the maps; if you hold no data, tell the person, and run `souverain subject requests close ID`",
             ));
+        }
+        if self.format == Format::Xlsx {
+            print_cautions(context, &data.make_workbooks()?);
         }
         let mut register = Register::open(home)?;
         let extension = if recipients.is_some() { ".tar.age" } else { "" };

@@ -1,9 +1,9 @@
-//! Collects the data of a person, and writes it as JSON, CSV and a page.
+//! Collects the data of a person, and writes it as JSON, tables for spreadsheets, and a page.
 
 mod page;
+mod spreadsheet;
 
 use std::{
-    borrow::Cow,
     fs::{DirBuilder, File, OpenOptions},
     io::{self, Write},
     os::unix::fs::{DirBuilderExt, OpenOptionsExt},
@@ -12,7 +12,7 @@ use std::{
 
 use connectors::{
     database::{Value, ValueKind},
-    plain::{file_name, put_csv},
+    plain::file_name,
 };
 use serde::Serialize;
 use snapshot::{
@@ -55,6 +55,8 @@ pub struct PersonalData {
     pub is_known: bool,
     scope: Scope,
     tables: Vec<TableData>,
+    /// Name and content of the workbook of each database. Without any, each table has a CSV file.
+    workbooks: Vec<(String, Vec<u8>)>,
 }
 
 /// Rows of the person in one table. The serialized fields are its description.
@@ -63,6 +65,9 @@ struct TableData {
     database: String,
     table: String,
     file: String,
+    /// First sheet of the table, if the file is a workbook.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    sheet: Option<String>,
     purpose: Option<String>,
     /// Legal ground on which the rows are kept after an erasure.
     retention: Option<String>,
@@ -96,6 +101,7 @@ impl PersonalData {
             is_known: false,
             scope,
             tables: Vec::new(),
+            workbooks: Vec::new(),
         };
         for ((mut search, person), stored) in identify(maps, who, progress)?.into_iter().zip(maps) {
             let found = search.find(person)?;
@@ -255,11 +261,7 @@ impl PersonalData {
             ("data.json".to_owned(), self.to_json().into_bytes()),
             ("fields.json".to_owned(), fields),
         ];
-        files.extend(
-            self.tables
-                .iter()
-                .map(|table| (table.file.clone(), table.to_csv())),
-        );
+        files.extend(self.spreadsheet_files());
         files
     }
 
@@ -293,6 +295,7 @@ impl TableData {
             database: database.to_owned(),
             table: table.name().to_owned(),
             file: format!("{database}/{}", file_name(table.name(), TableFormat::Csv)),
+            sheet: None,
             purpose: rule.declared.purpose.clone(),
             retention: rule.declared.ground.clone(),
             fields: columns.iter().map(field).collect(),
@@ -334,34 +337,6 @@ impl TableData {
                 })
                 .collect(),
         )
-    }
-
-    fn to_csv(&self) -> Vec<u8> {
-        let header = self
-            .fields
-            .iter()
-            .map(|field| Some(Value::text(&field.name)))
-            .collect();
-        let mut out = Vec::new();
-        for row in [&header].into_iter().chain(&self.rows) {
-            for (position, value) in row.iter().enumerate() {
-                out.extend((position > 0).then_some(b','));
-                value
-                    .iter()
-                    .for_each(|value| put_csv(&mut out, &without_formula(&value.text)));
-            }
-            out.push(b'\n');
-        }
-        out
-    }
-}
-
-/// Puts an apostrophe before a text that a spreadsheet would run as a formula. Numbers stay as they are.
-fn without_formula(text: &str) -> Cow<'_, str> {
-    let is_number = text.parse::<f64>().is_ok_and(f64::is_finite);
-    match text.starts_with(['=', '+', '-', '@', '\t', '\r']) && !is_number {
-        true => format!("'{text}").into(),
-        false => text.into(),
     }
 }
 

@@ -36,7 +36,8 @@ struct Texts {
     all: &'static str,
     provided: &'static str,
     date: &'static str,
-    files: &'static str,
+    /// Sentence about the other files: with CSV files, and with workbooks.
+    files: [&'static str; 2],
     empty: &'static str,
     purpose: &'static str,
     retention: &'static str,
@@ -56,7 +57,10 @@ const ENGLISH: Texts = Texts {
     all: "This page shows the data about you in our databases (GDPR, article 15).",
     provided: "This page shows the data that you gave us, so that you can take it elsewhere (GDPR, article 20).",
     date: "Date of this copy:",
-    files: "Programs can read the same data in data.json and in the CSV files. The file fields.json describes the fields.",
+    files: [
+        "Programs can read the same data in data.json and in the CSV files. The file fields.json describes the fields.",
+        "Programs can read the same data in data.json, and spreadsheets in the xlsx files. The file fields.json describes the fields.",
+    ],
     empty: "There is no such data.",
     purpose: "Purpose:",
     retention: "Kept even after an erasure, on this ground:",
@@ -76,7 +80,10 @@ const FRENCH: Texts = Texts {
     all: "Cette page présente les données qui vous concernent dans nos bases de données (RGPD, article 15).",
     provided: "Cette page présente les données que vous nous avez fournies, pour que vous puissiez les réutiliser (RGPD, article 20).",
     date: "Date de cette copie\u{a0}:",
-    files: "Un logiciel peut lire les mêmes données dans data.json et dans les fichiers CSV. Le fichier fields.json décrit les champs.",
+    files: [
+        "Un logiciel peut lire les mêmes données dans data.json et dans les fichiers CSV. Le fichier fields.json décrit les champs.",
+        "Un logiciel peut lire les mêmes données dans data.json, et un tableur dans les fichiers xlsx. Le fichier fields.json décrit les champs.",
+    ],
     empty: "Il n’existe aucune donnée de ce type.",
     purpose: "Finalité\u{a0}:",
     retention: "Données conservées même après un effacement, pour ce motif\u{a0}:",
@@ -118,7 +125,7 @@ pub(super) fn render(data: &PersonalData, language: Language) -> String {
         if data.tables.is_empty() {
             texts.empty
         } else {
-            files
+            files[usize::from(!data.workbooks.is_empty())]
         }
     );
     for table in &data.tables {
