@@ -6,6 +6,7 @@
 //!
 //! Modules depend only on those to their left: `errors`, `output`, `input`, `context`, `commands`.
 
+mod allocator;
 mod commands;
 mod context;
 mod errors;
@@ -26,6 +27,7 @@ use crate::{
 };
 
 fn main() -> ExitCode {
+    allocator::fit_to_address_space();
     let ui = Ui::from_raw_arguments(std::env::args_os());
     panic::install_hook(&ui);
     let outcome = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| run(&ui)));
