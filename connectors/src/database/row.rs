@@ -6,7 +6,7 @@ use data_encoding::HEXLOWER_PERMISSIVE as HEX;
 
 use super::{RowSyntax, TableDescription};
 use crate::{
-    json::object::{self, Text},
+    json::{object, string},
     postgres::charset,
     sqlite::{Encoding, literal, real, table::Table},
 };
@@ -61,11 +61,7 @@ impl<'a> Value<'a> {
     pub fn from_json(json: &'a str) -> Result<Option<Self>, MalformedRow> {
         Ok(Some(match json.as_bytes().first() {
             None | Some(b'n') => return Ok(None),
-            Some(b'"') => Self::text(
-                serde_json::from_str::<Text<'_>>(json)
-                    .map_err(|_| MalformedRow)?
-                    .0,
-            ),
+            Some(b'"') => Self::text(string::decode(json.trim_end()).ok_or(MalformedRow)?),
             Some(b't' | b'f' | b'[' | b'{') => Self::new(ValueKind::Json, json),
             Some(_) => Self::new(ValueKind::Number, json),
         }))
@@ -82,7 +78,10 @@ impl<'a> Value<'a> {
     }
 
     fn binary(bytes: &[u8]) -> Self {
-        Self::new(ValueKind::Binary, format!("\\x{}", HEX.encode(bytes)))
+        let mut text = String::with_capacity(2 + 2 * bytes.len());
+        text.push_str("\\x");
+        HEX.encode_append(bytes, &mut text);
+        Self::new(ValueKind::Binary, text)
     }
 }
 

@@ -6,6 +6,7 @@
 pub mod object;
 mod reader;
 mod source;
+pub(crate) mod string;
 
 pub use reader::{JsonError, Layout, Reader};
 

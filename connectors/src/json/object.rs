@@ -1,9 +1,15 @@
 //! Strict JSON objects: no name appears twice, and nesting is limited.
 
-use std::{borrow::Cow, collections::HashSet, fmt};
+use std::{
+    borrow::Cow,
+    fmt,
+    hash::{BuildHasher, RandomState},
+};
 
 use serde::de::{self, Deserialize, Deserializer, MapAccess, Visitor};
 use serde_json::value::RawValue;
+
+use super::string;
 
 /// Maximum number of objects and arrays within each other.
 pub(crate) const DEPTH_MAX: usize = 100;
@@ -18,7 +24,7 @@ pub struct Members<'a>(pub Vec<(Text<'a>, &'a RawValue)>);
 
 /// Error in an object.
 #[derive(Debug)]
-pub(crate) struct ObjectError {
+pub struct ObjectError {
     /// Offset in the text of the object.
     pub(crate) offset: usize,
     pub(crate) what: String,
@@ -27,55 +33,104 @@ pub(crate) struct ObjectError {
 /// Parses an object, and checks all objects in it too.
 pub(crate) fn parse(text: &str) -> Result<Members<'_>, ObjectError> {
     let members = serde_json::from_str(text).map_err(|error| syntax(text, &error))?;
-    check_members(text, &members, 1)?;
+    check_valid(text)?;
     Ok(members)
 }
 
-fn check_members(text: &str, members: &Members<'_>, depth: usize) -> Result<(), ObjectError> {
-    let mut names = HashSet::with_capacity(members.0.len());
-    for (name, value) in &members.0 {
-        if !names.insert(&name.0) {
-            return Err(ObjectError {
-                offset: offset_in(text, value.get()),
-                what: format!("the name {:?} appears twice in an object", name.0),
-            });
+/// Checks an object as [`parse`] does, with at most 16 bytes of memory for each member, and none for elements of arrays.
+pub fn check(text: &str) -> Result<(), ObjectError> {
+    visit_members(text, |_, _| {})?;
+    check_valid(text)
+}
+
+/// Passes the members of an object to `visit`. Checks only the syntax.
+pub(crate) fn visit_members<'a>(
+    text: &'a str,
+    visit: impl FnMut(Text<'a>, &'a RawValue),
+) -> Result<(), ObjectError> {
+    let mut deserializer = serde_json::Deserializer::from_str(text);
+    let read = deserializer.deserialize_map(MemberVisitor(visit));
+    read.and_then(|()| deserializer.end())
+        .map_err(|error| syntax(text, &error))
+}
+
+/// Checks the levels, the names and the strings of JSON with valid syntax.
+fn check_valid(text: &str) -> Result<(), ObjectError> {
+    let (bytes, hasher) = (text.as_bytes(), RandomState::new());
+    // Hashes and offsets of the names in all open objects, and the position in `names` where each level begins.
+    let (mut names, mut levels) = (Vec::<(u32, u32)>::new(), Vec::new());
+    let (mut at, mut last_string) = (0, 0..0);
+    while let Some(byte) = bytes.get(at) {
+        let failed = |offset, what| ObjectError { offset, what };
+        match byte {
+            b'"' => {
+                let len = string::len(&bytes[at..]).map_err(|bad| half_pair(text, at + bad))?;
+                last_string = at..at + len;
+                at += len - 1;
+            }
+            b':' => {
+                let hash = hasher.hash_one(string::decode(&text[last_string.clone()]));
+                let offset = u32::try_from(last_string.start);
+                let offset = offset.map_err(|_| failed(0, "it is too long".to_owned()))?;
+                names.push((hash as u32, offset));
+            }
+            b'{' | b'[' if levels.len() == DEPTH_MAX => {
+                return Err(failed(at, format!("it has more than {DEPTH_MAX} levels")));
+            }
+            b'{' | b'[' => levels.push(names.len()),
+            b'}' | b']' => {
+                let first = levels.pop().unwrap_or_default();
+                check_names(text, &mut names[first..])?;
+                names.truncate(first);
+            }
+            _ => {}
         }
-        check_value(text, value, depth)?;
+        at += 1;
     }
     Ok(())
 }
 
-fn check_value(text: &str, value: &RawValue, depth: usize) -> Result<(), ObjectError> {
-    let value = value.get();
-    let offset = offset_in(text, value);
-    let failed = |error: serde_json::Error| {
-        let inner = syntax(value, &error);
-        ObjectError {
-            offset: offset + inner.offset,
-            ..inner
-        }
+/// Refuses the first name of an object that repeats an earlier one. `names` has their hashes and offsets.
+fn check_names(text: &str, names: &mut [(u32, u32)]) -> Result<(), ObjectError> {
+    /// Number of characters of a name that a message shows.
+    const SHOWN_LEN: usize = 100;
+    let quoted = |offset: u32| {
+        let rest = &text[offset as usize..];
+        &rest[..string::len(rest.as_bytes()).unwrap_or_default()]
     };
-    let is_nested = value.starts_with(['{', '[']);
-    if is_nested && depth == DEPTH_MAX {
-        return Err(ObjectError {
-            offset,
-            what: format!("it has more than {DEPTH_MAX} levels"),
-        });
+    let name = |offset| string::decode(quoted(offset)).unwrap_or_default();
+    names.sort_unstable();
+    let repeated = names.chunk_by(|a, b| a.0 == b.0).filter_map(|alike| {
+        let repeats = |&at: &usize| {
+            alike[..at]
+                .iter()
+                .any(|(_, earlier)| name(*earlier) == name(alike[at].1))
+        };
+        (1..alike.len()).find(repeats).map(|at| alike[at].1)
+    });
+    let Some(offset) = repeated.min() else {
+        return Ok(());
+    };
+    let after = &text[offset as usize + quoted(offset).len()..];
+    let value = after.trim_start().trim_start_matches(':').trim_start();
+    let shown: String = name(offset).chars().take(SHOWN_LEN).collect();
+    Err(ObjectError {
+        offset: offset_in(text, value),
+        what: format!("the name {shown:?} appears twice in an object"),
+    })
+}
+
+/// Returns the error for half of a surrogate pair, which is valid syntax, but no text.
+fn half_pair(text: &str, offset: usize) -> ObjectError {
+    let escapes: String = std::iter::once('"')
+        .chain(text[offset..].chars().take(12))
+        .collect();
+    let error = serde_json::from_str::<Text<'_>>(&escapes).expect_err("it begins with half a pair");
+    let inner = syntax(&escapes, &error);
+    ObjectError {
+        offset: offset + inner.offset.saturating_sub(1),
+        ..inner
     }
-    if value.starts_with('{') {
-        let members = serde_json::from_str(value).map_err(failed)?;
-        return check_members(text, &members, depth + 1);
-    }
-    if is_nested {
-        let elements: Vec<&RawValue> = serde_json::from_str(value).map_err(failed)?;
-        let mut elements = elements.into_iter();
-        return elements.try_for_each(|element| check_value(text, element, depth + 1));
-    }
-    // A raw value can have half of a surrogate pair, which is no text.
-    if value.contains("\\u") {
-        serde_json::from_str::<Text<'_>>(value).map_err(failed)?;
-    }
-    Ok(())
 }
 
 /// Returns the offset of a part of `text`.
@@ -121,23 +176,26 @@ impl<'de> Deserialize<'de> for Text<'de> {
 
 impl<'de> Deserialize<'de> for Members<'de> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        struct MembersVisitor;
-        impl<'de> Visitor<'de> for MembersVisitor {
-            type Value = Members<'de>;
+        let mut members = Vec::new();
+        deserializer.deserialize_map(MemberVisitor(|name, value| members.push((name, value))))?;
+        Ok(Self(members))
+    }
+}
 
-            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("an object")
-            }
+struct MemberVisitor<F>(F);
 
-            fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Members<'de>, A::Error> {
-                let mut members = Vec::new();
-                while let Some(member) = map.next_entry()? {
-                    members.push(member);
-                }
-                Ok(Members(members))
-            }
+impl<'de, F: FnMut(Text<'de>, &'de RawValue)> Visitor<'de> for MemberVisitor<F> {
+    type Value = ();
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("an object")
+    }
+
+    fn visit_map<A: MapAccess<'de>>(mut self, mut map: A) -> Result<(), A::Error> {
+        while let Some((name, value)) = map.next_entry()? {
+            self.0(name, value);
         }
-        deserializer.deserialize_map(MembersVisitor)
+        Ok(())
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::{collections::HashSet, path::Path};
 
-use protocol::manifest::{Column, Engine, SourceMeta};
+use protocol::manifest::{Column, Engine, MANIFEST_SIZE_MAX, SourceMeta};
 use snapshot::{
     source::{Source, SourceError},
     writing::SnapshotWriter,
@@ -55,11 +55,9 @@ impl Source for JsonSource {
         let mut stream = output.stream(self.file.stream(Vec::new()));
         let mut columns = Columns::default();
         while let Some(object) = reader.next_object().map_err(|error| self.failed(error))? {
-            columns.add(object);
-            if columns.known.len() > COLUMNS_MAX {
-                let problem = format!("the objects have more than {COLUMNS_MAX} different names");
-                return Err(self.file.malformed(&problem));
-            }
+            columns
+                .add(object)
+                .map_err(|problem| self.file.malformed(&problem))?;
             stream.write(object.as_bytes())?;
             stream.write(b"\n")?;
         }
@@ -74,20 +72,39 @@ impl Source for JsonSource {
 struct Columns {
     known: HashSet<String>,
     list: Vec<Column>,
+    /// Length of all names in bytes.
+    names_len: usize,
 }
 
 impl Columns {
-    fn add(&mut self, object: &str) {
-        let members = object::parse(object).expect("the reader has checked it");
-        for (name, _) in &members.0 {
-            if !self.known.contains(&*name.0) {
+    /// Adds the names of an object. The error describes the limit that they exceed.
+    fn add(&mut self, object: &str) -> Result<(), String> {
+        let visited = object::visit_members(object, |name, _| {
+            if self.list.len() > COLUMNS_MAX || self.known.contains(&*name.0) {
+                return;
+            }
+            self.names_len += name.0.len();
+            if self.names_len <= MANIFEST_SIZE_MAX {
                 self.known.insert(name.0.to_string());
                 self.list.push(Column {
-                    name: name.0.to_string(),
+                    name: name.0.into_owned(),
                     native_type: "json".to_owned(),
                     ..Column::default()
                 });
             }
+        });
+        visited.expect("the reader has checked it");
+        if self.list.len() > COLUMNS_MAX {
+            return Err(format!(
+                "the objects have more than {COLUMNS_MAX} different names"
+            ));
         }
+        if self.names_len > MANIFEST_SIZE_MAX {
+            let limit = MANIFEST_SIZE_MAX >> 20;
+            return Err(format!(
+                "the names in the objects are longer than {limit} MiB together"
+            ));
+        }
+        Ok(())
     }
 }
