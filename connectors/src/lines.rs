@@ -1,8 +1,13 @@
 //! Reads the lines of a table stream, and detects those that damage cut.
 
-use std::io::{self, BufRead, Read};
+use std::io::{self, Read};
 
 use snapshot::target::Content;
+
+use crate::database::memory;
+
+/// Maximum length of a row in a snapshot. The longest is a CSV row of control characters, which take six bytes each in JSON.
+pub(crate) const ROW_LEN_MAX: usize = 2 << 30;
 
 /// Reader for the lines of a stream.
 pub(crate) struct Lines<'a> {
@@ -28,8 +33,17 @@ impl<'a> Lines<'a> {
     pub(crate) fn next(&mut self) -> io::Result<bool> {
         self.start += self.line.len() as u64;
         self.line.clear();
-        let mut limited = Read::take(&mut *self.content, self.len_max as u64);
-        Ok(limited.read_until(b'\n', &mut self.line)? > 0)
+        while !self.line.ends_with(b"\n") && self.line.len() < self.len_max {
+            let bytes = self.content.fill_buf()?;
+            let len = memchr::memchr(b'\n', bytes).map_or(bytes.len(), |end| end + 1);
+            let len = len.min(self.len_max - self.line.len());
+            if len == 0 {
+                break;
+            }
+            memory::append(&mut self.line, &bytes[..len])?;
+            self.content.consume(len);
+        }
+        Ok(!self.line.is_empty())
     }
 
     /// Reads the part before the rows. Returns `None` if it is damaged.

@@ -8,7 +8,7 @@ use snapshot::{
     writing::{Body, SnapshotWriter},
 };
 
-use super::{Database, Description, LineVisitor, RowSyntax, Scan, TableDescription};
+use super::{Database, Description, LineVisitor, RowSyntax, Scan, TableDescription, memory};
 
 /// Source of one table, which is parsed again for each pass.
 pub(crate) struct FileDatabase {
@@ -86,7 +86,11 @@ fn read(source: &mut dyn Source, visit: &mut LineVisitor<'_>) -> Result<Option<P
                 Body::Chunk(chunk) => {
                     hasher.update(&chunk.bytes);
                     for part in chunk.bytes.split_inclusive(|&byte| byte == b'\n') {
-                        line.extend_from_slice(part);
+                        memory::append(&mut line, part).map_err(|cause| {
+                            SourceError::Unsupported {
+                                what: cause.to_string(),
+                            }
+                        })?;
                         if part.ends_with(b"\n") && visit(line.drain(..).as_slice()).is_break() {
                             return Ok(None);
                         }

@@ -6,6 +6,7 @@
 mod declared;
 mod edit;
 mod file;
+pub mod memory;
 mod row;
 pub mod sql;
 mod stored;

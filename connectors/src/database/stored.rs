@@ -9,10 +9,11 @@ use snapshot::{
 };
 
 use super::{Database, Description, LARGE_OBJECTS, LineVisitor, RowSyntax, Scan, TableDescription};
-use crate::{lines::Lines, postgres};
+use crate::{
+    lines::{Lines, ROW_LEN_MAX},
+    postgres,
+};
 
-/// Maximum length of a row in bytes. PostgreSQL and SQLite have lower limits.
-const ROW_LEN_MAX: usize = 1 << 30;
 /// Maximum size in bytes of the SQL before the rows, of that after them, and of the head of a table.
 const SCRIPT_SIZE_MAX: u64 = 128 << 20;
 

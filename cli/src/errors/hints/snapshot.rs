@@ -278,6 +278,8 @@ impl Explain for TargetError {
             Self::NoSpace { .. } => failed(format!(
                 "nothing was changed; {MAKE_ROOM}, or choose another target"
             )),
+            // Nothing is damaged, and the cause has the advice.
+            Self::Content { cause, .. } if cause.kind() == io::ErrorKind::OutOfMemory => NO_HINT,
             Self::Content { .. } => unverified(SKIP_DAMAGED),
             Self::Io { cause, .. } => cause.advice(),
             Self::Database { .. } => self.hint().map_or(NO_HINT, failed),

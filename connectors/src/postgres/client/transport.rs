@@ -20,6 +20,8 @@ use rustix::{
 use rustls::ClientConnection;
 use socket2::{SockAddr, Socket, TcpKeepalive, Type};
 
+use crate::database::memory;
+
 const KEEPALIVE: TcpKeepalive = TcpKeepalive::new()
     .with_time(Duration::from_secs(60))
     .with_interval(Duration::from_secs(15))
@@ -250,6 +252,8 @@ impl Transport {
         }
         self.body = 0..0;
         if size > self.buffer.len() || size < self.buffer.len() / 16 {
+            let more = size.saturating_sub(self.buffer.len());
+            memory::reserve(&mut self.buffer, more)?;
             self.buffer.resize(size, 0);
             self.buffer.shrink_to_fit();
         }

@@ -10,7 +10,7 @@ use protocol::manifest::{StreamKind, StreamMeta};
 use rusqlite::{Connection, ErrorCode, limits::Limit};
 
 use super::location::{CACHE_SIZE, DatabaseLocation};
-use crate::sqlite::table::Table;
+use crate::{database::memory, sqlite::table::Table};
 
 /// Number of pages that every import can use: 64 MiB with pages of 4 KiB.
 const PAGES_FREE: u64 = 16 << 10;
@@ -30,6 +30,9 @@ const PROGRAM_LEN_MAX: i32 = 1 << 20;
 /// Number of bytes after which SQLite gets a new limit, because each update runs a statement. Well below the
 /// free allowance.
 const STEP: u64 = 8 << 20;
+
+/// Maximum number of copies of a row in memory: the line, the bound values, the record, and the key of an index.
+const ROW_COPIES: u64 = 5;
 
 /// Upper limit for the length of SQL literals in proportion to the stored values. Blobs have two digits per byte, and numbers
 /// up to three.
@@ -131,8 +134,10 @@ impl SizeLimits {
     ) -> bool {
         match error.sqlite_error_code() {
             _ if self.is_trusted => false,
-            // SQLite reports a program that is too long as out of memory.
-            Some(ErrorCode::OutOfMemory) => true,
+            // SQLite reports a program that is too long as out of memory. A long row can also exhaust it.
+            Some(ErrorCode::OutOfMemory) => {
+                self.longest < VALUE_FREE || memory::check(ROW_COPIES * self.longest).is_ok()
+            }
             Some(ErrorCode::TooBig) => self.value_max() < VALUE_MAX,
             // SQLite uses this code for the page limit and for a full disk. It was the limit if the disk has
             // room for the allowed size.

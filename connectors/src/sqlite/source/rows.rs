@@ -1,6 +1,6 @@
 //! Exports the rows of a table, one per line.
 
-use std::{convert::Infallible, path::Path};
+use std::{io, path::Path};
 
 use rusqlite::{Connection, Row, types::ValueRef};
 use snapshot::{
@@ -8,7 +8,7 @@ use snapshot::{
     writing::{Stopped, StreamWriter},
 };
 
-use crate::database::LineVisitor;
+use crate::database::{LineVisitor, memory};
 use crate::sqlite::{
     Encoding, SQL_LEN_MAX,
     literal::{self, Sink},
@@ -24,17 +24,12 @@ pub(super) enum RowsError {
     Stopped(Stopped),
     Read(rusqlite::Error),
     TooLong,
+    Memory(io::Error),
 }
 
 impl From<Stopped> for RowsError {
     fn from(stopped: Stopped) -> Self {
         Self::Stopped(stopped)
-    }
-}
-
-impl From<Infallible> for RowsError {
-    fn from(never: Infallible) -> Self {
-        match never {}
     }
 }
 
@@ -52,6 +47,9 @@ impl RowsError {
                 what: format!("cannot read table {table} of {}", path.display()),
                 hint: crate::sqlite::hint(&cause),
                 cause: Box::new(cause),
+            },
+            Self::Memory(cause) => SourceError::Unsupported {
+                what: format!("cannot read table {table} of {}: {cause}", path.display()),
             },
             Self::TooLong => SourceError::TooLarge {
                 what: format!(
@@ -107,6 +105,20 @@ impl Lines<'_> {
     }
 }
 
+/// One whole line.
+struct Line(Vec<u8>);
+
+impl Sink for Line {
+    type Error = RowsError;
+
+    fn put(&mut self, bytes: &[u8]) -> Result<(), RowsError> {
+        if self.0.len() + bytes.len() > SQL_LEN_MAX {
+            return Err(RowsError::TooLong);
+        }
+        memory::append(&mut self.0, bytes).map_err(RowsError::Memory)
+    }
+}
+
 /// Writes all rows of `table` to `stream`.
 pub(super) fn write(
     connection: &Connection,
@@ -143,18 +155,15 @@ pub(super) fn visit(
     needed: Option<&[usize]>,
     visit: &mut LineVisitor<'_>,
 ) -> Result<(), RowsError> {
-    let mut line = table.prefix().into_bytes();
-    let prefix_len = line.len();
+    let mut line = Line(table.prefix().into_bytes());
+    let prefix_len = line.0.len();
     let mut select = connection.prepare(&table.select(encoding))?;
     let mut rows = select.query([])?;
     while let Some(row) = rows.next()? {
-        line.truncate(prefix_len);
+        line.0.truncate(prefix_len);
         put_values(&mut line, row, table, encoding, needed)?;
-        line.extend_from_slice(Table::SUFFIX.as_bytes());
-        if line.len() > SQL_LEN_MAX {
-            return Err(RowsError::TooLong);
-        }
-        if visit(&line).is_break() {
+        line.put(Table::SUFFIX.as_bytes())?;
+        if visit(&line.0).is_break() {
             break;
         }
     }
