@@ -7,9 +7,11 @@ mod encoding;
 mod reader;
 #[cfg(test)]
 mod tests;
+mod whole;
 
 pub use encoding::{Encoding, UnknownEncoding};
 pub use reader::Reader;
+pub use whole::{as_written, decode_unless_binary, read, trim};
 
 use std::io;
 
