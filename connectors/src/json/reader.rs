@@ -1,6 +1,8 @@
 //! Reads the objects of a JSON file one by one, and names the place of each error.
 
-use std::io::{self, BufRead};
+use std::io::{self, BufRead, Read};
+
+use protocol::text::{self, TextError};
 
 use super::object;
 
@@ -34,22 +36,34 @@ pub enum JsonError {
 struct Place {
     line: u64,
     column: u64,
+    /// True after CR, which ends a line with or without LF.
+    follows_cr: bool,
 }
 
 impl Place {
     fn advance(&mut self, byte: u8) {
         match byte {
-            b'\n' => (self.line, self.column) = (self.line + 1, 1),
+            b'\n' if self.follows_cr => {}
+            b'\n' | b'\r' => (self.line, self.column) = (self.line + 1, 1),
             // Continuation byte of a character.
             0x80..=0xbf => {}
             _ => self.column += 1,
         }
+        self.follows_cr = byte == b'\r';
     }
 
     /// Returns the place after some bytes.
     fn after(mut self, bytes: &[u8]) -> Self {
         bytes.iter().for_each(|byte| self.advance(*byte));
         self
+    }
+
+    /// Returns the error for input that fails at this place.
+    fn unreadable(self, cause: io::Error) -> JsonError {
+        match TextError::of(&cause) {
+            Some(problem) => self.error(format!("{problem}; save the file as UTF-8")),
+            None => cause.into(),
+        }
     }
 
     fn error(self, problem: impl Into<String>) -> JsonError {
@@ -64,7 +78,7 @@ impl Place {
 /// Reader for the objects of a file.
 #[derive(Debug)]
 pub struct Reader<R> {
-    input: R,
+    input: text::Reader<R>,
     layout: Layout,
     /// Place of the next byte.
     place: Place,
@@ -73,12 +87,16 @@ pub struct Reader<R> {
     object: String,
 }
 
-impl<R: BufRead> Reader<R> {
+impl<R: Read> Reader<R> {
     pub fn new(input: R, layout: Layout) -> Self {
         Self {
-            input,
+            input: text::Reader::new(input),
             layout,
-            place: Place { line: 1, column: 1 },
+            place: Place {
+                line: 1,
+                column: 1,
+                follows_cr: false,
+            },
             has_begun: false,
             object: String::new(),
         }
@@ -139,11 +157,17 @@ impl<R: BufRead> Reader<R> {
     }
 
     /// Skips white space. Returns the next byte without skipping it, or `None` at the end of the file.
-    fn skip_space(&mut self) -> io::Result<Option<u8>> {
+    fn skip_space(&mut self) -> Result<Option<u8>, JsonError> {
         loop {
-            match self.input.fill_buf()?.first() {
-                Some(b' ' | b'\t' | b'\r' | b'\n') => self.skip_byte(),
-                next => return Ok(next.copied()),
+            match self
+                .input
+                .fill_buf()
+                .map_err(|cause| self.place.unreadable(cause))?
+            {
+                [b' ' | b'\t' | b'\r' | b'\n', ..] => self.skip_byte(),
+                // Files that were joined keep their byte order marks.
+                [0xef, 0xbb, 0xbf, ..] => self.input.consume(3),
+                next => return Ok(next.first().copied()),
             }
         }
     }
@@ -163,7 +187,10 @@ impl<R: BufRead> Reader<R> {
         bytes.clear();
         let mut scan = ObjectScan::default();
         while !scan.has_ended {
-            let buffer = self.input.fill_buf()?;
+            let buffer = self
+                .input
+                .fill_buf()
+                .map_err(|cause| self.place.unreadable(cause))?;
             if buffer.is_empty() {
                 return Err(start.error("this object never ends"));
             }
@@ -176,11 +203,7 @@ impl<R: BufRead> Reader<R> {
                 return Err(start.error(format!("this object is longer than {limit} MiB")));
             }
         }
-        self.object = String::from_utf8(bytes).map_err(|error| {
-            let valid = error.utf8_error().valid_up_to();
-            let place = start.after(&error.as_bytes()[..valid]);
-            place.error("invalid UTF-8")
-        })?;
+        self.object = String::from_utf8(bytes).expect("the input is decoded");
         Ok(())
     }
 }
@@ -236,9 +259,7 @@ mod tests {
     use super::*;
 
     fn objects(layout: Layout, bytes: &[u8]) -> Result<Vec<String>, String> {
-        // A small buffer, so that objects span several.
-        let input = io::BufReader::with_capacity(3, bytes);
-        let mut reader = Reader::new(input, layout);
+        let mut reader = Reader::new(bytes, layout);
         let mut objects = Vec::new();
         while let Some(object) = reader.next_object().map_err(|error| error.to_string())? {
             objects.push(object.to_owned());
@@ -265,6 +286,12 @@ mod tests {
             read.map(|read| read[..2].to_vec()).as_deref(),
             Ok(&expected[..2])
         );
+        // These objects span several buffers.
+        let many = objects(
+            Layout::Lines,
+            format!("\u{feff}{lines}\r").repeat(9999).as_bytes(),
+        );
+        assert!(many.expect("reads").chunks(3).eq([&expected[..]; 9999]));
         assert_eq!(objects(Layout::Array, b"[ ]"), Ok(vec![]));
         assert_eq!(objects(Layout::Lines, b"\n"), Ok(vec![]));
     }
@@ -292,7 +319,12 @@ mod tests {
             (
                 Lines,
                 b"{\"\xc3\xa9\":\"\xff\"}",
-                "line 1, column 7: invalid UTF-8",
+                "line 1, column 7: invalid UTF-8; save the file as UTF-8",
+            ),
+            (
+                Lines,
+                b"\xef\xbb\xbf{}\r{}\r\n\r {\"a\":nil}",
+                "line 4, column 8: expected ident",
             ),
             (Lines, b"{\"a\":nil}", "line 1, column 7: expected ident"),
             (
