@@ -212,8 +212,14 @@ impl Restorer<'_> {
     }
 }
 
+/// Returns false for an identity file that `age` cannot read, such as one with a byte order mark.
+fn suits_age(file: &Path) -> bool {
+    let bytes = Zeroizing::new(fs::read(file).unwrap_or_default());
+    *protocol::text::decode_unless_binary(&bytes) == *bytes
+}
+
 impl StockKeys {
-    /// Chooses the identity file that opens the capsule without a question. If there is none, writes the class identities
+    /// Chooses the identity file with which `age` opens the capsule without a question. If there is none, writes the class identities
     /// to a file: `age` asks for passphrases only on a terminal.
     pub(super) fn choose(
         request: &Request<'_>,
@@ -227,7 +233,9 @@ impl StockKeys {
             .unwrap_or_default();
         let opens = |file: &&PathBuf| {
             let identities = || Identities::load(&[file], None, Arc::new(NoPrompt)).ok();
-            let identities = file.is_file().then(identities).flatten();
+            let identities = (file.is_file() && suits_age(file))
+                .then(identities)
+                .flatten();
             identities.is_some_and(|identities| Capsule::open(identities.iter(), &capsule).is_ok())
         };
         let write = |name: &str, content: &[u8]| {

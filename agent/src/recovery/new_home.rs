@@ -2,7 +2,7 @@
 
 use std::{
     fs::{self, File},
-    io::{self, Read},
+    io,
     path::{Path, PathBuf},
 };
 
@@ -108,15 +108,11 @@ fn has_exported(path: &Path) -> Result<bool, CopyError> {
 
 /// Returns the lines of unencrypted age identities, or `None` if a file has anything else.
 fn plain_identities(files: &[PathBuf]) -> Option<Zeroizing<String>> {
-    // Neither buffer grows, which would leave copies of the keys in memory.
-    let buffer =
-        |files: usize| Zeroizing::new(String::with_capacity(files * (IDENTITY_SIZE_MAX + 1)));
-    let mut lines = buffer(files.len());
+    // The buffer never grows, which would leave copies of the keys in memory.
+    let mut lines = Zeroizing::new(String::with_capacity(files.len() * (IDENTITY_SIZE_MAX + 1)));
     for file in files {
-        let mut text = buffer(1);
-        let mut file = File::open(file).ok()?.take(IDENTITY_SIZE_MAX as u64);
-        file.read_to_string(&mut text).ok()?;
-        for line in text.lines().map(str::trim) {
+        let text = protocol::text::read(File::open(file).ok()?, IDENTITY_SIZE_MAX).ok()?;
+        for line in text.lines().map(protocol::text::trim) {
             if !line.is_empty() && !line.starts_with('#') {
                 line.parse::<ClassIdentity>().ok()?;
                 lines.push_str(line);

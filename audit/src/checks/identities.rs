@@ -128,7 +128,11 @@ fn is_identity(
     {
         return false;
     }
-    let content = Zeroizing::new(fs::read(path).unwrap_or_default());
+    let bytes = Zeroizing::new(fs::read(path).unwrap_or_default());
+    // Without its zeros, a key in UTF-16 is ASCII. PowerShell also appends UTF-16 to files in other encodings.
+    let mut content = Zeroizing::new(Vec::with_capacity(2 * bytes.len() + 1));
+    content.extend(bytes.iter().chain(b"\n"));
+    content.extend(bytes.iter().filter(|byte| **byte != 0));
     let has = |text: &str| memmem::find(&content, text.as_bytes()).is_some();
     if !has(KEY_START) && !has("PRIVATE KEY-----") {
         return false;

@@ -2,10 +2,9 @@
 
 use std::{fs, path::PathBuf, sync::Arc};
 
-use secrecy::SecretString;
 use snapshot::{
     home::Home,
-    keys::{Identities, NoPrompt, Prompt},
+    keys::{Identities, NoPrompt, Passphrase, Prompt},
 };
 
 use super::{passphrase, secrets, terminal::terminal_prompt};
@@ -62,7 +61,7 @@ impl KeyOptions {
         &self,
         home: Option<&Home>,
         ui: &Ui,
-    ) -> Result<(Identities, SecretString), CliError> {
+    ) -> Result<(Identities, Passphrase), CliError> {
         let passphrase = match self.given_passphrase()? {
             Some(given) => given,
             None => passphrase::ask("Passphrase of the snapshots: ")?
@@ -78,14 +77,14 @@ impl KeyOptions {
         self.load_with(home, self.given_passphrase()?, Arc::new(NoPrompt))
     }
 
-    fn given_passphrase(&self) -> Result<Option<SecretString>, CliError> {
+    fn given_passphrase(&self) -> Result<Option<Passphrase>, CliError> {
         passphrase::read_without_prompt(self.passphrase_file.as_deref())
     }
 
     fn load_with(
         &self,
         home: Option<&Home>,
-        passphrase: Option<SecretString>,
+        passphrase: Option<Passphrase>,
         prompt: Arc<dyn Prompt>,
     ) -> Result<Identities, CliError> {
         for file in &self.identities {

@@ -298,9 +298,9 @@ fn make_identity(path: &Path, post_quantum: bool) -> Result<String, HomeError> {
     let damaged = || HomeError::Damaged {
         path: path.to_owned(),
     };
-    let text = read_secret(path)?;
-    let text = std::str::from_utf8(&text).map_err(|_| damaged())?;
-    let line = text.lines().find(|line| !line.starts_with('#'));
+    let text = protocol::text::decode(&read_secret(path)?).map_err(|_| damaged())?;
+    let mut lines = text.lines().map(str::trim);
+    let line = lines.find(|line| !line.is_empty() && !line.starts_with('#'));
     let identity: ClassIdentity = line.ok_or_else(damaged)?.parse().map_err(|_| damaged())?;
     Ok(format!("{}\n", identity.to_public()))
 }

@@ -7,6 +7,7 @@ mod identities;
 mod key_file;
 pub mod keyring;
 pub mod log;
+mod passphrase;
 mod prompt;
 mod recipient;
 mod recipients;
@@ -14,6 +15,7 @@ pub mod secret_file;
 mod typo;
 
 pub use identities::{Identities, IdentityError};
+pub use passphrase::Passphrase;
 pub use prompt::{NoPrompt, Prompt};
 pub use recipient::RecipientError;
 pub use recipients::{RecipientSealError, RecipientSet};

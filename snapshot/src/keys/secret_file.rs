@@ -7,11 +7,14 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use protocol::text;
 use secrecy::SecretString;
 use zeroize::Zeroizing;
 
 /// Maximum length of a secret in bytes.
 pub const SECRET_LEN_MAX: usize = 4096;
+/// Number of bytes that hold the longest secret in UTF-16, with a byte order mark and a line end.
+const START_LEN: usize = 2 * (SECRET_LEN_MAX + 3);
 
 /// Errors of reading a secret.
 #[derive(Debug, thiserror::Error)]
@@ -54,14 +57,15 @@ pub fn read(path: &Path) -> Result<SecretString, SecretFileError> {
         let path = path.to_owned();
         return Err(SecretFileError::Permissions { path, mode });
     }
-    let mut bytes = Zeroizing::new(Vec::with_capacity(SECRET_LEN_MAX + 2));
-    file.take(SECRET_LEN_MAX as u64 + 1)
+    let mut bytes = Zeroizing::new(Vec::with_capacity(START_LEN + 1));
+    file.take(START_LEN as u64)
         .read_to_end(&mut bytes)
         .map_err(failed)?;
+    let bytes = text::decode_unless_binary(&bytes);
     let line = bytes.split(|&b| b == b'\n').next().unwrap_or_default();
-    let line = line.strip_suffix(b"\r").unwrap_or(line);
     std::str::from_utf8(line)
         .ok()
+        .map(text::trim)
         .filter(|text| is_secret(text))
         .map(SecretString::from)
         .ok_or_else(|| SecretFileError::Malformed {
@@ -92,7 +96,13 @@ mod tests {
             fs::set_permissions(&path, PermissionsExt::from_mode(mode)).expect("restricts");
             read(&path)
         };
-        for content in ["s3cret", "s3cret\n", "s3cret\r\nmore"] {
+        for content in [
+            "s3cret",
+            "s3cret\n",
+            "s3cret\r\nmore",
+            "\u{feff}s3cret \rmore",
+            "s\x003\0c\0r\0e\0t\0\n\0",
+        ] {
             let secret = with(content.as_bytes(), 0o600).expect("reads");
             assert_eq!(secret.expose_secret(), "s3cret");
             assert!(!format!("{secret:?}").contains("s3cret"));

@@ -12,7 +12,6 @@ use std::{
 
 use cid::Cid;
 use protocol::capsule::{Epoch, Mode};
-use secrecy::SecretString;
 use store::{Store, StoreError};
 
 use self::segments::Rewriter;
@@ -22,7 +21,7 @@ use crate::{
     catalog::{self, CatalogError, SnapshotRecord, history, summary},
     clock,
     forget::{self, ForgetError},
-    keys::{Identities, keyring::Keyring},
+    keys::{Identities, Passphrase, keyring::Keyring},
     open::{self, OpenSnapshot},
     progress::Progress,
     verify::{self, Sample},
@@ -129,7 +128,7 @@ impl KeyErasure {
         &self,
         store: &Store,
         identities: &Identities,
-        passphrase: Option<&SecretString>,
+        passphrase: Option<&Passphrase>,
         progress: &Progress,
     ) -> Result<Vec<Rewritten>, RewriteError> {
         let mut rewritten = Vec::new();

@@ -113,7 +113,7 @@ impl Args {
             return Ok(true);
         }
         // Only the same bytes can replace other kinds of keys.
-        let Ok(text) = std::str::from_utf8(&original) else {
+        let Ok(text) = protocol::text::decode(&original) else {
             return Ok(false);
         };
         for line in text

@@ -8,11 +8,11 @@ use std::{
 
 use age::secrecy::ExposeSecret;
 use age_core::format::{FileKey, Stanza};
-use protocol::keys::ClassIdentity;
-use secrecy::SecretString;
+use protocol::{keys::ClassIdentity, text};
 use zeroize::Zeroizing;
 
 use super::{
+    Passphrase,
     key_file::{KEY_FILE_SIZE_MAX, read_key_file},
     prompt::{Callbacks, NoPrompt, Prompt, plugin_name},
     typo::Typo,
@@ -112,7 +112,7 @@ impl Identities {
     /// Returns the error of the first file that cannot be used.
     pub fn load<P: AsRef<Path>>(
         paths: &[P],
-        passphrase: Option<SecretString>,
+        passphrase: Option<Passphrase>,
         prompt: Arc<dyn Prompt>,
     ) -> Result<Self, IdentityError> {
         let mut identities = Vec::new();
@@ -125,15 +125,18 @@ impl Identities {
             };
             file.load()?;
         }
-        identities.push(Box::new(Passphrase::new(passphrase, prompt)));
+        identities.push(Box::new(PassphraseIdentity::new(passphrase, prompt)));
         Ok(Self(identities))
     }
 
     /// Returns an identity that opens only capsules sealed to this passphrase.
     #[must_use]
-    pub fn passphrase(passphrase: SecretString) -> Self {
+    pub fn passphrase(passphrase: Passphrase) -> Self {
         let silent = Arc::new(NoPrompt);
-        Self(vec![Box::new(Passphrase::new(Some(passphrase), silent))])
+        Self(vec![Box::new(PassphraseIdentity::new(
+            Some(passphrase),
+            silent,
+        ))])
     }
 
     /// Decrypts the result of [`RecipientSet::encrypt`](super::RecipientSet::encrypt).
@@ -161,7 +164,7 @@ impl fmt::Debug for Identities {
 /// An identity file that is being loaded.
 struct File<'a> {
     path: &'a Path,
-    passphrase: Option<&'a SecretString>,
+    passphrase: Option<&'a Passphrase>,
     prompt: &'a Arc<dyn Prompt>,
     identities: &'a mut Vec<Boxed>,
 }
@@ -185,7 +188,7 @@ impl File<'_> {
         let start = bytes.trim_ascii_start();
         if start.starts_with(ARMOR_BEGIN) || start.starts_with(AGE_BEGIN) {
             let plain = self.decrypt(start)?;
-            self.lines(&plain)
+            self.lines(&text::decode_unless_binary(&plain))
         } else if start.starts_with(PEM_BEGIN) {
             self.ssh(start)
         } else {
@@ -193,13 +196,14 @@ impl File<'_> {
         }
     }
 
-    fn ask(&self) -> Result<SecretString, IdentityError> {
+    fn ask(&self) -> Result<Passphrase, IdentityError> {
         if let Some(passphrase) = self.passphrase {
             return Ok(passphrase.clone());
         }
         let description = format!("Passphrase for {}", self.path.display());
         self.prompt
             .passphrase(&description)
+            .map(|typed| typed.expose_secret().into())
             .ok_or_else(|| IdentityError::NoPassphrase {
                 path: self.path.to_owned(),
             })
@@ -217,20 +221,18 @@ impl File<'_> {
             path: self.path.to_owned(),
             cause,
         };
-        let reader = age::armor::ArmoredReader::new(bytes);
-        let decryptor = age::Decryptor::new_buffered(reader).map_err(encrypted)?;
-        if !decryptor.is_scrypt() {
+        let decryptor = || age::Decryptor::new_buffered(age::armor::ArmoredReader::new(bytes));
+        if !decryptor().map_err(encrypted)?.is_scrypt() {
             return Err(encrypted(age::DecryptError::NoMatchingKeys));
         }
-        let mut identity = age::scrypt::Identity::new(self.ask()?);
-        identity.set_max_work_factor(SCRYPT_WORK_FACTOR_MAX);
+        let opened = self.ask()?.try_forms(|form| {
+            decryptor()?.decrypt(std::iter::once(&scrypt(form) as &dyn age::Identity))
+        });
+        let mut reader = opened.map_err(|cause| match cause {
+            age::DecryptError::KeyDecryptionFailed => self.wrong_passphrase(),
+            cause => encrypted(cause),
+        })?;
         let mut plain = Zeroizing::new(Vec::with_capacity(bytes.len()));
-        let mut reader = decryptor
-            .decrypt(std::iter::once(&identity as &dyn age::Identity))
-            .map_err(|cause| match cause {
-                age::DecryptError::DecryptionFailed => self.wrong_passphrase(),
-                cause => encrypted(cause),
-            })?;
         io::Read::read_to_end(&mut reader, &mut plain).map_err(|cause| encrypted(cause.into()))?;
         Ok(plain)
     }
@@ -243,7 +245,10 @@ impl File<'_> {
         let identity = age::ssh::Identity::from_buffer(bytes, None)
             .map_err(|_| unsupported("it is damaged, or not an OpenSSH key"))?;
         let identity = match identity {
-            age::ssh::Identity::Encrypted(key) => match key.decrypt(self.ask()?) {
+            age::ssh::Identity::Encrypted(key) => match self
+                .ask()?
+                .try_forms(|form| key.decrypt(form))
+            {
                 Ok(key) => age::ssh::Identity::from(key),
                 Err(age::DecryptError::KeyDecryptionFailed) => return Err(self.wrong_passphrase()),
                 Err(err) => return Err(unsupported(&err.to_string())),
@@ -262,7 +267,7 @@ impl File<'_> {
                 path: self.path.to_owned(),
                 line: index + 1,
             };
-            let line = std::str::from_utf8(line).map_err(|_| malformed())?.trim();
+            let line = text::trim(std::str::from_utf8(line).map_err(|_| malformed())?);
             if line.is_empty() || line.starts_with('#') {
                 continue;
             }
@@ -304,6 +309,12 @@ impl File<'_> {
     }
 }
 
+pub(super) fn scrypt(passphrase: secrecy::SecretString) -> age::scrypt::Identity {
+    let mut identity = age::scrypt::Identity::new(passphrase);
+    identity.set_max_work_factor(SCRYPT_WORK_FACTOR_MAX);
+    identity
+}
+
 fn ssh_reason(key: &age::ssh::UnsupportedKey) -> String {
     use age::ssh::UnsupportedKey as Key;
     match key {
@@ -316,13 +327,13 @@ fn ssh_reason(key: &age::ssh::UnsupportedKey) -> String {
 
 /// Identity for files that are encrypted with a passphrase. Asks for the passphrase once, when the first such file
 /// is opened.
-struct Passphrase {
-    passphrase: OnceLock<Option<SecretString>>,
+struct PassphraseIdentity {
+    passphrase: OnceLock<Option<Passphrase>>,
     prompt: Arc<dyn Prompt>,
 }
 
-impl Passphrase {
-    fn new(passphrase: Option<SecretString>, prompt: Arc<dyn Prompt>) -> Self {
+impl PassphraseIdentity {
+    fn new(passphrase: Option<Passphrase>, prompt: Arc<dyn Prompt>) -> Self {
         let cell = OnceLock::new();
         if passphrase.is_some() {
             cell.get_or_init(|| passphrase);
@@ -334,21 +345,18 @@ impl Passphrase {
     }
 }
 
-impl age::Identity for Passphrase {
+impl age::Identity for PassphraseIdentity {
     fn unwrap_stanza(&self, stanza: &Stanza) -> Option<Result<FileKey, age::DecryptError>> {
         if stanza.tag != "scrypt" {
             return None;
         }
-        let asked = || self.prompt.passphrase("Passphrase of the snapshot");
+        let asked = || {
+            let typed = self.prompt.passphrase("Passphrase of the snapshot")?;
+            Some(typed.expose_secret().into())
+        };
         let passphrase = self.passphrase.get_or_init(asked).as_ref()?;
-        let passphrase = SecretString::from(passphrase.expose_secret());
-        let mut identity = age::scrypt::Identity::new(passphrase);
-        identity.set_max_work_factor(SCRYPT_WORK_FACTOR_MAX);
-        let unwrapped = identity.unwrap_stanza(stanza)?;
-        Some(unwrapped.map_err(|err| match err {
-            age::DecryptError::DecryptionFailed => age::DecryptError::KeyDecryptionFailed,
-            err => err,
-        }))
+        let unwrapped = passphrase.try_forms(|form| scrypt(form).unwrap_stanza(stanza).transpose());
+        unwrapped.transpose()
     }
 }
 

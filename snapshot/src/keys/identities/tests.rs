@@ -7,6 +7,8 @@ use std::{
 
 use protocol::{capsule::Capsule, keys::KeyKind};
 
+use secrecy::SecretString;
+
 use super::*;
 use crate::keys::{NoPrompt, RecipientSet};
 
@@ -70,8 +72,12 @@ fn load_asking(
 
 /// Returns an age identity, and a file with it that is encrypted with [`PASSPHRASE`].
 fn encrypted(format: age::armor::Format) -> (ClassIdentity, Vec<u8>) {
+    encrypted_with(format, PASSPHRASE)
+}
+
+fn encrypted_with(format: age::armor::Format, passphrase: &str) -> (ClassIdentity, Vec<u8>) {
     let identity = ClassIdentity::generate(KeyKind::Hybrid);
-    let mut recipient = age::scrypt::Recipient::new(PASSPHRASE.into());
+    let mut recipient = age::scrypt::Recipient::new(passphrase.into());
     recipient.set_work_factor(4);
     let encryptor = age::Encryptor::with_recipients(std::iter::once(&recipient as _));
     let armored = age::armor::ArmoredWriter::wrap_output(Vec::new(), format).expect("writes");
@@ -107,6 +113,25 @@ fn takes_age_identities_of_every_kind() {
     }
     let other = ClassIdentity::generate(KeyKind::X25519).to_public();
     assert!(!opens(&identities, &other.to_string()));
+}
+
+#[test]
+fn takes_text_keys_in_utf16_with_passphrases_as_earlier_releases_read_them() {
+    let armored = |passphrase| encrypted_with(age::armor::Format::AsciiArmor, passphrase).1;
+    for (content, passphrase_file) in [
+        (armored("\u{feff}a"), "\u{feff}a\r\n"),
+        (armored("a\rb"), "a\rb\r"),
+        (SSH_ED25519_ENCRYPTED.into(), "\u{feff}open sesame\r\n"),
+    ] {
+        let text = String::from_utf8(content)
+            .expect("text")
+            .replace('\n', "\r\n");
+        let path = file(Vec::from_iter(
+            text.encode_utf16().flat_map(u16::to_le_bytes),
+        ));
+        let passphrase = Passphrase::of_file(passphrase_file.as_bytes()).expect("text");
+        Identities::load(&[path.path()], Some(passphrase), Arc::new(NoPrompt)).expect("loads");
+    }
 }
 
 #[test]

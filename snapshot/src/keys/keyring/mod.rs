@@ -408,6 +408,8 @@ struct Opener<'a> {
     given: Option<&'a Identities>,
     /// The passphrase of the recipient set, which also opens capsules.
     passphrase: Option<Identities>,
+    /// The same passphrase, but only in the form that it is typed in.
+    typed: Option<age::scrypt::Identity>,
 }
 
 impl<'a> Opener<'a> {
@@ -415,6 +417,9 @@ impl<'a> Opener<'a> {
         let passphrase = recipients.as_passphrase().cloned();
         Self {
             given,
+            typed: passphrase
+                .as_ref()
+                .map(|given| super::identities::scrypt(given.typed().clone())),
             passphrase: passphrase.map(Identities::passphrase),
         }
     }
@@ -425,7 +430,14 @@ impl<'a> Opener<'a> {
         let Some(identities) = self.passphrase.as_ref().or(self.given) else {
             return Ok(None);
         };
-        match Capsule::open(identities.iter(), sealed) {
+        Self::open_with(identities.iter(), sealed)
+    }
+
+    fn open_with<'i>(
+        identities: impl Iterator<Item = &'i dyn age::Identity>,
+        sealed: &[u8],
+    ) -> Result<Option<Capsule>, KeyringError> {
+        match Capsule::open(identities, sealed) {
             Ok(capsule) => Ok(Some(capsule)),
             Err(CapsuleError::Open(OpenError::NoMatchingIdentity)) => Ok(None),
             Err(CapsuleError::Open(OpenError::Decrypt(cause))) if is_key_problem(&cause) => {
@@ -436,9 +448,14 @@ impl<'a> Opener<'a> {
         }
     }
 
-    /// Returns true if the export uses no passphrase, or if its passphrase opens the capsule.
+    /// Returns true if the export uses no passphrase, or if its passphrase opens the capsule as typed. A capsule with a byte order
+    /// mark in its passphrase gets a successor, which can reuse its data.
     fn knows_passphrase(&self, stored: &StoredEpoch) -> Result<bool, KeyringError> {
-        Ok(self.passphrase.is_none() || self.open(&stored.capsule)?.is_some())
+        let Some(typed) = &self.typed else {
+            return Ok(true);
+        };
+        let identities = std::iter::once(typed as &dyn age::Identity);
+        Ok(Self::open_with(identities, &stored.capsule)?.is_some())
     }
 }
 

@@ -3,10 +3,12 @@
 use std::collections::BTreeSet;
 
 use protocol::capsule::{Capsule, Epoch};
-use secrecy::SecretString;
 
 use super::{Audience, ExportKeys, Keyring, KeyringError, damaged, record::SealedTo};
-use crate::{catalog::SourceId, keys::RecipientSet};
+use crate::{
+    catalog::SourceId,
+    keys::{Passphrase, RecipientSet},
+};
 
 impl Keyring<'_> {
     /// Begins an epoch with a new class identity and the recipients of `old`. If exports would continue `old`, they continue
@@ -17,7 +19,7 @@ impl Keyring<'_> {
     pub fn for_rewrite(
         &self,
         old: Epoch,
-        passphrase: Option<&SecretString>,
+        passphrase: Option<&Passphrase>,
     ) -> Result<ExportKeys, KeyringError> {
         let _turn = self.store.keep_turn()?;
         let record = self.stored(old)?.ok_or_else(|| damaged(old))?.record;

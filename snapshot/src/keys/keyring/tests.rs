@@ -6,7 +6,7 @@ use age::x25519;
 use store::Table;
 
 use super::*;
-use crate::keys::NoPrompt;
+use crate::keys::{NoPrompt, Passphrase};
 
 mod destroy;
 
@@ -286,6 +286,20 @@ fn a_passphrase_alone_is_recognised_by_opening() {
             age::DecryptError::KeyDecryptionFailed
         )))
     ));
+}
+
+/// Each use of a passphrase takes a second.
+#[test]
+fn a_series_with_a_mark_in_its_passphrase_continues_without_the_mark() {
+    let node = Node::new();
+    let export =
+        |passphrase| node.export(Mode::Portable, &RecipientSet::passphrase(passphrase), None);
+    export(Passphrase::exactly("\u{feff}horse")).expect("keys");
+    let file = Passphrase::of_file("\u{feff}horse\r\n".as_bytes()).expect("text");
+    let next = export(file).expect("keys");
+    assert_eq!(numbers(&next), [1, 2]);
+    let stock = age::scrypt::Identity::new("horse".into());
+    assert!(Capsule::open(std::iter::once(&stock as _), bytes(&next)).is_ok());
 }
 
 #[test]

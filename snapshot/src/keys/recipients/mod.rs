@@ -14,11 +14,11 @@ use protocol::{
     keys::{KeyKind, hybrid},
     log::detail::Details,
     seal::{SealError, Sealed},
+    text,
 };
-use secrecy::SecretString;
 
 use super::{
-    Identities,
+    Identities, Passphrase,
     key_file::read_key_file,
     prompt::{Callbacks, NoPrompt, Prompt, plugin_name},
     recipient::{RECIPIENTS_MAX, Recipient, RecipientError},
@@ -35,7 +35,7 @@ pub struct RecipientSet {
 enum Set {
     /// Recipients by their canonical strings.
     Recipients(BTreeMap<String, Recipient>),
-    Passphrase(SecretString),
+    Passphrase(Passphrase),
 }
 
 impl RecipientSet {
@@ -69,7 +69,7 @@ impl RecipientSet {
 
     /// Creates a set that consists of a passphrase, which cannot be combined with recipients.
     #[must_use]
-    pub fn passphrase(passphrase: SecretString) -> Self {
+    pub fn passphrase(passphrase: Passphrase) -> Self {
         Self::new(Set::Passphrase(passphrase))
     }
 
@@ -116,7 +116,7 @@ impl RecipientSet {
 
     /// Returns the passphrase, if the set consists of one.
     #[must_use]
-    pub fn as_passphrase(&self) -> Option<&SecretString> {
+    pub fn as_passphrase(&self) -> Option<&Passphrase> {
         match &self.set {
             Set::Recipients(_) => None,
             Set::Passphrase(passphrase) => Some(passphrase),
@@ -198,7 +198,7 @@ impl RecipientSet {
     ) -> Result<Vec<Box<dyn age::Recipient + Send + Sync>>, RecipientError> {
         let recipients = match &self.set {
             Set::Passphrase(passphrase) => {
-                let recipient = age::scrypt::Recipient::new(passphrase.clone());
+                let recipient = age::scrypt::Recipient::new(passphrase.typed().clone());
                 return Ok(vec![Box::new(recipient)]);
             }
             Set::Recipients(recipients) => recipients,
@@ -277,7 +277,7 @@ const PASSPHRASE_TEXT: &str = "a passphrase";
 
 /// Adds the recipient, or the recipients in the file, that an argument names.
 fn add_argument(given: &str, into: &mut BTreeMap<String, Recipient>) -> Result<(), RecipientError> {
-    let unknown = match Recipient::parse(given.trim()) {
+    let unknown = match Recipient::parse(text::trim(given)) {
         Ok(recipient) => return add_recipient(recipient, into),
         Err(unknown @ (RecipientError::Unknown { .. } | RecipientError::Mistyped { .. })) => {
             unknown
@@ -314,7 +314,7 @@ fn add_file(path: &Path, into: &mut BTreeMap<String, Recipient>) -> Result<(), R
                 given: "a line that is not UTF-8".to_owned(),
             })
         })?;
-        let text = text.trim();
+        let text = text::trim(text);
         if text.is_empty() || text.starts_with('#') {
             continue;
         }
