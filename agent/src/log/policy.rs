@@ -72,9 +72,10 @@ impl OwnPolicy {
         let mut bytes = Vec::new();
         let file = File::open(path).map_err(failed)?;
         let read = file
-            .take(POLICY_SIZE_MAX as u64 + 1)
+            .take(4 * POLICY_SIZE_MAX as u64 + 4)
             .read_to_end(&mut bytes);
         read.map_err(failed)?;
+        let bytes = protocol::text::as_written(&bytes);
         let policy = Policy::parse(&bytes).map_err(|error| PolicyFileError::Policy {
             path: path.to_owned(),
             error,

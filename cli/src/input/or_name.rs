@@ -23,6 +23,7 @@ impl<T: FromStr> FromStr for OrName<T> {
     type Err = T::Err;
 
     fn from_str(text: &str) -> Result<Self, T::Err> {
+        let text = protocol::text::trim(text);
         Self::new(text, text.parse())
     }
 }

@@ -4,16 +4,19 @@ use std::{fs::File, io::Read, path::Path};
 
 use crate::errors::CliError;
 
-/// Reads up to one byte more than `size_max`. In a text, replaces CRLF with LF.
+/// Reads a file as this program wrote it, up to one byte more than `size_max`.
 ///
-/// No signed text contains a carriage return. A mail program that adds them must not make an honest log look forged.
+/// No signed text contains a byte order mark or a carriage return. A program that adds them must not make an honest log look forged.
 pub(crate) fn read_signed(path: &Path, size_max: usize) -> Result<Vec<u8>, CliError> {
     let mut bytes = Vec::new();
+    // UTF-16 doubles the size, and CRLF can do so again.
+    let saved_size_max = 4 * size_max + 2;
     File::open(path)
-        .and_then(|file| file.take(size_max as u64 + 1).read_to_end(&mut bytes))
+        .and_then(|file| file.take(saved_size_max as u64 + 1).read_to_end(&mut bytes))
         .map_err(|cause| CliError::cannot_read(path, &cause))?;
-    Ok(match std::str::from_utf8(&bytes) {
-        Ok(text) if bytes.len() <= size_max => text.replace("\r\n", "\n").into_bytes(),
-        _ => bytes,
-    })
+    if bytes.len() <= saved_size_max {
+        bytes = protocol::text::as_written(&bytes);
+    }
+    bytes.truncate(size_max + 1);
+    Ok(bytes)
 }

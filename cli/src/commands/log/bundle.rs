@@ -3,6 +3,7 @@
 use std::{io::Write, path::PathBuf};
 
 use agent::log::{self, OwnPolicy};
+use protocol::text;
 use serde::Serialize;
 use snapshot::keys::Identities;
 
@@ -65,7 +66,9 @@ impl Args {
             false => Some(self.keys.load(Some(&home), &context.ui)?),
         };
         let read = |path: &PathBuf| {
-            std::fs::read_to_string(path).map_err(|cause| CliError::cannot_read(path, &cause))
+            let text = std::fs::read(path).and_then(|bytes| Ok(text::decode(&bytes)?));
+            let text = text.map_err(|cause| CliError::cannot_read(path, &cause))?;
+            Ok::<_, CliError>(format!("{}\n", text.trim_end_matches('\n')))
         };
         let inclusions = log::Inclusions {
             home: self.log.is_own().then(|| home.path()),

@@ -270,7 +270,7 @@ pub(crate) fn read_list(
             )
         })?,
     };
-    ErasureList::parse(&bytes).ok_or_else(not_a_list)
+    ErasureList::parse_file(&bytes).ok_or_else(not_a_list)
 }
 
 fn read_unless_car(path: &Path) -> Result<Option<Vec<u8>>, CliError> {

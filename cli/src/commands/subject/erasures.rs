@@ -75,12 +75,13 @@ impl Args {
 
 /// Returns true if replacing a file with the list loses nothing.
 fn is_older_copy(path: &Path, list: &ErasureList) -> bool {
-    let (mut bytes, len_max) = (Vec::new(), list.encode().len() as u64);
+    // UTF-16 and CRLF make a copy longer.
+    let (mut bytes, len_max) = (Vec::new(), 4 * list.encode().len() as u64);
     let is_read = path.is_file()
         && std::fs::File::open(path)
             .and_then(|file| file.take(len_max).read_to_end(&mut bytes))
             .is_ok();
-    ErasureList::parse(&bytes).is_some_and(|mut old| {
+    ErasureList::parse_file(&bytes).is_some_and(|mut old| {
         old.merge(list.clone());
         is_read && old == *list
     })

@@ -12,6 +12,7 @@ use protocol::{
     },
     migration::HEADER as STATEMENT_HEADER,
     note::VerifierKey,
+    text,
 };
 use snapshot::federation::Invite;
 use snapshot::{blocks::folder::SnapshotFolder, keys::RecipientSet};
@@ -90,6 +91,10 @@ impl FileKind {
                 _ => Self::Car,
             });
         }
+        if is_home_key(path, &start) {
+            return Ok(Self::Unverifiable(Unverifiable::HomeKey));
+        }
+        let start = decoded(&start);
         // Only the start of a long file was read, which can end inside a character.
         let compact: Vec<u8> = start
             .iter()
@@ -102,9 +107,6 @@ impl FileKind {
         }
         if compact.starts_with(br#"{"payload"#) {
             return Ok(Self::Envelope);
-        }
-        if is_home_key(path, &start) {
-            return Ok(Self::Unverifiable(Unverifiable::HomeKey));
         }
         if AGE_HEADERS.iter().any(|header| start.starts_with(header)) {
             return Ok(Self::Unverifiable(Unverifiable::Sealed));
@@ -227,6 +229,17 @@ impl Unverifiable {
         };
         error.with_hint(hint)
     }
+}
+
+/// Returns the start of a text as this program writes it, and that of another file as it is.
+fn decoded(start: &[u8]) -> Vec<u8> {
+    if text::evident_encoding(start).is_none() {
+        return text::as_written(start);
+    }
+    let mut decoded = Vec::new();
+    // The text before a cut character is enough.
+    let _ = text::Reader::new(start).read_to_end(&mut decoded);
+    text::as_written(&decoded)
 }
 
 /// Returns true for the binary keys of a home, such as `log-1.key`, wherever they were moved.

@@ -105,8 +105,14 @@ impl ErasureList {
             )
         };
         folder::read(&path)?
-            .map(|bytes| Self::parse(&bytes).ok_or_else(damaged))
+            .map(|bytes| Self::parse_file(&bytes).ok_or_else(damaged))
             .transpose()
+    }
+
+    /// Parses a list that can have passed through an editor or a mail program.
+    #[must_use]
+    pub fn parse_file(bytes: &[u8]) -> Option<Self> {
+        Self::parse(bytes).or_else(|| Self::parse(&protocol::text::as_written(bytes)))
     }
 
     /// Returns `None` for everything that [`ErasureList::encode`] would not write, such as a truncated list.
@@ -257,11 +263,16 @@ mod tests {
             entries: [entry(1), entry(2)].into(),
         };
         let bytes = list.encode().into_bytes();
+        let mailed = format!("\u{feff}{}", list.encode().replace('\n', "\r\n"));
+        assert_eq!(
+            ErasureList::parse_file(mailed.as_bytes()).as_ref(),
+            Some(&list)
+        );
         assert_eq!(ErasureList::parse(&bytes), Some(list));
         for at in 0..bytes.len() {
             let mut changed = bytes.clone();
             changed[at] ^= 1;
-            assert_eq!(ErasureList::parse(&changed), None);
+            assert_eq!(ErasureList::parse_file(&changed), None);
             assert_eq!(ErasureList::parse(&bytes[..at]), None);
         }
     }

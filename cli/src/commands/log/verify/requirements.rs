@@ -40,7 +40,7 @@ impl Requirements {
             return Ok(None);
         };
         let text = std::fs::read(path).map_err(|cause| CliError::cannot_read(path, &cause))?;
-        Ok(Some(Policy::parse(&text)?))
+        Ok(Some(Policy::parse(&protocol::text::as_written(&text))?))
     }
 
     /// Returns how many witnesses of the policy cosigned a checkpoint, or `None` without a policy. Fails if they are not a
