@@ -55,6 +55,19 @@ pub struct Environment {
 impl Environment {
     /// Keeps those variables that holders use.
     pub fn new(variables: impl IntoIterator<Item = (String, SecretString)>) -> Self {
+        let mut variables = BTreeMap::from_iter(variables);
+        let user_directory = variables
+            .get("HOME")
+            .map(|path| PathBuf::from(path.expose_secret()));
+        variables.retain(|name, _| Self::uses(name));
+        Self {
+            variables,
+            user_directory: user_directory.filter(|path| path.is_absolute()),
+        }
+    }
+
+    /// Returns true if holders use the variable with this name.
+    pub(super) fn uses(name: &str) -> bool {
         const PREFIXES: [&str; 5] = [
             "AWS_",
             "GOOGLE_",
@@ -62,16 +75,7 @@ impl Environment {
             "SOUVERAIN_KUBO_",
             "SOUVERAIN_CLUSTER_",
         ];
-        let is_used = |name: &str| PREFIXES.iter().any(|prefix| name.starts_with(prefix));
-        let mut variables = BTreeMap::from_iter(variables);
-        let user_directory = variables
-            .get("HOME")
-            .map(|path| PathBuf::from(path.expose_secret()));
-        variables.retain(|name, _| is_used(name));
-        Self {
-            variables,
-            user_directory: user_directory.filter(|path| path.is_absolute()),
-        }
+        PREFIXES.iter().any(|prefix| name.starts_with(prefix))
     }
 
     #[must_use]

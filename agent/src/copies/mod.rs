@@ -30,7 +30,7 @@ pub use self::{
     ipfs::IpfsError,
     records::{CopyRecord, CopyState, Problem, Records},
     settings::{Options, Settings},
-    storage::{Profiles, StorageError, endpoint_in, profile_in, region_in},
+    storage::{Assignments, Profiles, StorageError, endpoint_in, profile_in, region_in},
 };
 
 /// Connection to a place that keeps copies.

@@ -19,7 +19,7 @@ use snapshot::progress::Progress;
 
 use self::{bucket::BucketClient, directory::Directory, meter::Meter};
 pub use self::{
-    credentials::{Profiles, endpoint_in, profile_in, region_in},
+    credentials::{Assignments, Profiles, endpoint_in, profile_in, region_in},
     error::StorageError,
 };
 use super::{Address, Environment, Options};

@@ -5,16 +5,17 @@
 
 mod aws;
 mod profiles;
+mod shell;
 #[cfg(test)]
 mod tests;
 
-use std::{fs::File, io::Read, os::unix::fs::PermissionsExt, path::Path};
+use std::{fs::File, os::unix::fs::PermissionsExt, path::Path};
 
 use object_store::{azure::AzureConfigKey, gcp::GoogleConfigKey};
-use secrecy::{ExposeSecret, SecretString};
+use secrecy::ExposeSecret;
 use zeroize::Zeroizing;
 
-pub use self::{aws::profile_in, profiles::Profiles};
+pub use self::{aws::profile_in, profiles::Profiles, shell::Assignments};
 use super::StorageError;
 use crate::copies::{Cloud, Environment, Options};
 
@@ -184,27 +185,14 @@ fn read_private(path: &Path) -> Result<Zeroizing<String>, String> {
 }
 
 fn read(file: File) -> Result<Zeroizing<String>, String> {
-    let mut text = Zeroizing::new(String::with_capacity(FILE_SIZE_MAX + 2));
-    file.take(FILE_SIZE_MAX as u64 + 1)
-        .read_to_string(&mut text)
-        .map_err(|error| error.to_string())?;
-    match text.len() > FILE_SIZE_MAX {
-        true => Err(format!("it has more than {FILE_SIZE_MAX} bytes")),
-        false => Ok(text),
-    }
+    protocol::text::read(file, FILE_SIZE_MAX).map_err(|error| error.to_string())
 }
 
-/// Parses lines of the form `NAME=VALUE`.
+/// Parses lines of the form `NAME=VALUE`, and warns of values that a shell would read in another way.
 fn parse(text: &str) -> Result<Environment, String> {
-    let mut variables = Vec::new();
-    for (line, number) in text.lines().map(str::trim).zip(1..) {
-        if line.is_empty() || line.starts_with('#') {
-            continue;
-        }
-        let pair = line.strip_prefix("export ").unwrap_or(line).split_once('=');
-        let (name, value) = pair.ok_or(format!("line {number} is not NAME=VALUE"))?;
-        let value = value.trim().trim_matches(['"', '\'']);
-        variables.push((name.trim().to_ascii_uppercase(), SecretString::from(value)));
+    let assignments = Assignments::parse(text)?;
+    for doubt in &assignments.doubts {
+        tracing::warn!("the file of `--credentials`, {doubt}");
     }
-    Ok(Environment::new(variables))
+    Ok(assignments.environment())
 }

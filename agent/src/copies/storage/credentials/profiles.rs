@@ -18,7 +18,7 @@ impl Profiles {
         let mut heading = None;
         // Name and indentation of the last setting that was not below another one.
         let mut outer: Option<(String, usize)> = None;
-        for (whole, number) in text.trim_start_matches('\u{feff}').lines().zip(1..) {
+        for (whole, number) in text.lines().zip(1..) {
             let line = without_comment(whole).trim();
             if line.is_empty() {
                 continue;
@@ -48,7 +48,7 @@ impl Profiles {
             let heading = heading.clone();
             let heading = heading.ok_or_else(|| format!("line {number} is in no [section]"))?;
             let section = sections.entry(heading).or_default();
-            section.insert(name, value.into());
+            section.insert(name, unquoted(value).into());
         }
         Ok(Self(sections))
     }
@@ -66,6 +66,11 @@ impl Profiles {
     }
 }
 
+fn unquoted(value: &str) -> &str {
+    let inside = |quote| value.strip_prefix(quote)?.strip_suffix(quote);
+    inside('"').or_else(|| inside('\'')).unwrap_or(value)
+}
+
 /// A comment begins with `#` or `;`, at the start of a line or after a space.
 fn without_comment(line: &str) -> &str {
     let begins_word = |at: &usize| {
@@ -74,6 +79,16 @@ fn without_comment(line: &str) -> &str {
             .next_back()
             .is_none_or(char::is_whitespace)
     };
-    let mut marks = line.match_indices(['#', ';']).map(|(at, _)| at);
-    &line[..marks.find(begins_word).unwrap_or(line.len())]
+    let value = line
+        .split_once('=')
+        .map_or("", |(_, value)| value.trim_start());
+    let quote = value.chars().next().filter(|c| matches!(c, '"' | '\''));
+    let quoted_len = quote.and_then(|quote| value[1..].find(quote));
+    let start = line.len() - value.len();
+    let is_quoted = |at: &usize| quoted_len.is_some_and(|len| (start..=start + len).contains(at));
+    let marks = line.match_indices(['#', ';']).map(|(at, _)| at);
+    &line[..marks
+        .filter(|at| !is_quoted(at))
+        .find(begins_word)
+        .unwrap_or(line.len())]
 }

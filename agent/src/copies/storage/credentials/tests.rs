@@ -2,6 +2,8 @@
 
 use std::fs;
 
+use secrecy::SecretString;
+
 use super::*;
 
 const CREDENTIALS: &str = "\u{feff}# keys\r
@@ -229,6 +231,36 @@ fn reads_variables_as_a_shell_writes_them() {
     assert_eq!(region_in(&variables).as_deref(), Some("fr-par"));
     assert_eq!(endpoint_in(&variables).as_deref(), Some("http://a/?b=c"));
     assert!(variables.get("PATH").is_none());
+}
+
+#[test]
+fn reads_files_as_editors_save_them() {
+    let variables = "\u{feff}AWS_ENDPOINT_URL=http://127.0.0.1:1\r\nAWS_ACCESS_KEY_ID=id\r\n\
+                     AWS_SECRET_ACCESS_KEY=invented # note\r\n";
+    let parsed = parse(variables).expect("valid lines");
+    assert_eq!(endpoint_in(&parsed).as_deref(), Some("http://127.0.0.1:1"));
+    let profile = "\u{feff}[default]\rendpoint_url = 'http://127.0.0.1:1' ; local\r\
+                   aws_access_key_id = id\raws_secret_access_key = \"invented\"\r";
+    let user = user();
+    let path = user.path().join(".aws/credentials");
+    for text in [variables, profile] {
+        let utf16 = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
+        for bytes in [text.as_bytes().to_vec(), utf16] {
+            fs::write(&path, bytes).expect("writes");
+            let options = Options {
+                credentials: Some(path.clone()),
+                ..Options::default()
+            };
+            let found = chosen(Cloud::S3, &options, user.path(), "") + " ";
+            assert!(found.contains("=http://127.0.0.1:1 "), "{found}");
+            assert!(
+                found.contains("KEY=invented ") && !found.contains('#'),
+                "{found}"
+            );
+        }
+    }
+    let quoted = Profiles::parse("[a]\nb = 'c #d' # e").expect("valid lines");
+    assert_eq!(quoted.get("a", "b"), Some("c #d"));
 }
 
 #[test]
