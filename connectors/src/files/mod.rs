@@ -9,6 +9,7 @@ use crate::{Connector, SourceOptions};
 
 pub mod archive;
 pub mod compare;
+mod path_list;
 pub mod restore;
 pub mod selection;
 pub mod source;

@@ -3,7 +3,7 @@
 use std::{
     collections::BTreeSet,
     ffi::OsStr,
-    fs, io,
+    fs,
     os::{
         fd::OwnedFd,
         unix::{
@@ -20,6 +20,7 @@ use protocol::selection::Selection;
 use rustix::fs::{Mode, OFlags, openat};
 use snapshot::source::SourceError;
 
+pub use super::path_list::PathList;
 use crate::sqlite::locks::GuardedFile;
 
 /// Name of the file that marks a cache, and its first bytes: <https://bford.info/cachedir/>.
@@ -175,91 +176,13 @@ fn relative(line: &str, given: &Path, root: &Path) -> Option<String> {
     Some(format!("{negation}/{inside}{slash}"))
 }
 
-/// List of paths relative to a source.
-#[derive(Clone, Debug, Default)]
-pub struct PathList {
-    paths: BTreeSet<Vec<u8>>,
-    digest: String,
-}
-
-impl PathList {
-    /// Reads a list of paths that are separated by newlines or, as from `find -print0`, by zero bytes.
-    pub fn parse(list: &[u8]) -> Self {
-        let separator = match list.contains(&0) {
-            true => 0,
-            false => b'\n',
-        };
-        let paths = list.split(|&byte| byte == separator);
-        let paths = paths.map(normal).filter(|path| !path.is_empty());
-        Self {
-            paths: paths.collect(),
-            digest: blake3::hash(list).to_hex()[..16].to_owned(),
-        }
-    }
-
-    /// Returns true if the path or a directory above it is in the list.
-    fn contains(&self, path: &[u8]) -> bool {
-        let ends = (path.iter().enumerate()).filter(|(_, byte)| **byte == b'/');
-        let mut above = ends.map(|(end, _)| &path[..end]);
-        self.paths.contains(path) || above.any(|directory| self.paths.contains(directory))
-    }
-
-    /// Returns true if a path below the directory is in the list.
-    fn has_below(&self, directory: &[u8]) -> bool {
-        let start = [directory, b"/"].concat();
-        let next = self.paths.range(start.clone()..).next();
-        next.is_some_and(|path| path.starts_with(&start))
-    }
-
-    /// Checks that at least one path exists below `root`.
-    fn check(&self, root: &Path) -> Result<(), SourceError> {
-        let Some(first) = self.paths.first() else {
-            let what = "the list of files is empty".to_owned();
-            return Err(SourceError::NoListedPath { what });
-        };
-        if self.missing(root).count() < self.paths.len() {
-            return Ok(());
-        }
-        let (first, root) = (String::from_utf8_lossy(first), root.display());
-        let what = format!("no path in the list of files exists: {first:?} is not in {root}");
-        Err(SourceError::NoListedPath { what })
-    }
-
-    /// Returns the paths that a walk of `root` does not find, each with a warning.
-    pub(super) fn missing(&self, root: &Path) -> impl Iterator<Item = (&[u8], &'static str)> {
-        let paths = self.paths.iter().map(Vec::as_slice);
-        paths.filter_map(move |path| Some((path, obstacle(root, path)?)))
-    }
-}
-
-/// Returns the reason why a walk of `root`, which follows no links, does not find a path.
-fn obstacle(root: &Path, path: &[u8]) -> Option<&'static str> {
-    let (mut current, mut is_link) = (root.to_owned(), false);
-    for name in path.split(|&byte| byte == b'/') {
-        if name == b".." {
-            return Some("is in the list of files, but is left out because it contains `..`");
-        }
-        if is_link {
-            return Some(
-                "is in the list of files, but is left out because it is below a symbolic link",
-            );
-        }
-        current.push(OsStr::from_bytes(name));
-        is_link = match fs::symlink_metadata(&current) {
-            Ok(found) => found.is_symlink(),
-            // The walk reports this.
-            Err(cause) if cause.kind() == io::ErrorKind::PermissionDenied => return None,
-            Err(_) => return Some("is in the list of files, but does not exist"),
-        };
-    }
-    None
-}
-
-/// Removes `.` and superfluous slashes from a path.
-fn normal(path: &[u8]) -> Vec<u8> {
-    let parts = path.split(|&byte| byte == b'/');
-    let parts: Vec<&[u8]> = parts.filter(|part| !matches!(part, [] | [b'.'])).collect();
-    parts.join(&b'/')
+/// Returns true if a path or pattern begins with a drive letter, or has a backslash that escapes no space, `#` or `!`.
+#[must_use]
+pub fn is_windows_path(path: &str) -> bool {
+    let start = path.trim_start_matches(['!', '"']).as_bytes();
+    let mut after_backslashes = path.split('\\').skip(1);
+    matches!(start, [drive, b':', b'/', ..] if drive.is_ascii_alphabetic())
+        || after_backslashes.any(|rest| !rest.starts_with([' ', '#', '!']))
 }
 
 impl FileRules {
@@ -272,7 +195,11 @@ impl FileRules {
         self.exclude = exclude.map_err(|error| SourceError::Unsupported {
             what: error.to_string(),
         })?;
-        self.only.as_ref().map_or(Ok(()), |list| list.check(root))
+        let Some(list) = &mut self.only else {
+            return Ok(());
+        };
+        list.resolve(root);
+        list.check(root)
     }
 
     /// Describes the rules for the manifest.
@@ -340,20 +267,6 @@ fn is_cache(directory: &OwnedFd) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn lists_contain_what_is_below_their_paths() {
-        let list = PathList::parse(b"./a/b\n\nc//d/\n./e\n");
-        for inside in [&b"a/b"[..], b"a/b/c", b"c/d", b"e", b"e/f/g"] {
-            assert!(list.contains(inside));
-        }
-        for outside in [&b"a"[..], b"a/bc", b"c", b"c/e", b"ee"] {
-            assert!(!list.contains(outside));
-        }
-        assert!(list.has_below(b"a") && list.has_below(b"c") && !list.has_below(b"e"));
-        let named = PathList::parse(b"a\nb\0c\0");
-        assert!(named.contains(b"a\nb") && named.contains(b"c"));
-    }
 
     #[test]
     fn patterns_below_the_path_of_the_source_become_relative() {
