@@ -1,6 +1,6 @@
 //! The rules file of `souverain anonymize`. `docs/anonymize.md` describes it.
 
-use std::{collections::BTreeMap, fmt, fs::File, io::Read, path::Path};
+use std::{collections::BTreeMap, fmt, fs::File, path::Path};
 
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
@@ -104,12 +104,9 @@ impl Rules {
 }
 
 pub(crate) fn read_file(path: &Path) -> Result<String, Problem> {
-    let mut text = String::new();
-    let reason = match File::open(path)
-        .and_then(|file| file.take(FILE_SIZE_MAX + 1).read_to_string(&mut text))
-    {
-        Ok(len) if len as u64 <= FILE_SIZE_MAX => return Ok(text),
-        Ok(_) => format!("it is larger than {} MiB", FILE_SIZE_MAX >> 20),
+    let read = File::open(path).and_then(|file| protocol::text::read(file, FILE_SIZE_MAX as usize));
+    let reason = match read {
+        Ok(text) => return Ok(text.to_string()),
         Err(cause) => cause.to_string(),
     };
     Err(Problem::new(

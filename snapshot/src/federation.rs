@@ -6,8 +6,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    fmt,
-    io::{self, Read},
+    fmt, io,
     path::{Path, PathBuf},
     str::FromStr,
 };
@@ -208,7 +207,7 @@ impl FromStr for Invite {
         let (mut addresses, mut log, mut witness) = (Vec::new(), None, None);
         let mut recipients: Vec<String> = Vec::new();
         let invalid = |prefix| move |cause| InviteError::Key(prefix, cause);
-        for word in text.split_whitespace() {
+        for word in protocol::text::trim(text).split_whitespace() {
             if word.starts_with('/') {
                 let address = word.parse::<Multiaddr>();
                 addresses.push(address.map_err(|_| InviteError::Unknown(word.to_owned()))?);
@@ -325,10 +324,7 @@ impl Federation {
             Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(Self::default()),
             opened => opened.map_err(failed)?,
         };
-        let mut text = String::new();
-        file.take(FILE_SIZE_MAX)
-            .read_to_string(&mut text)
-            .map_err(failed)?;
+        let text = protocol::text::read(file, FILE_SIZE_MAX as usize).map_err(failed)?;
         Self::parse(&text).map_err(|line| FederationError::Malformed { path, line })
     }
 

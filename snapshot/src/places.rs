@@ -301,7 +301,7 @@ fn federation(home: &Path) -> Federation {
 /// Reads a text file. Refuses other kinds of files: a pipe would block for ever.
 pub fn read_settings(path: &Path) -> io::Result<String> {
     match fs::metadata(path)?.is_file() {
-        true => fs::read_to_string(path),
+        true => Ok(protocol::text::decode(&fs::read(path)?)?.to_string()),
         false => Err(io::Error::other("not a regular file")),
     }
 }

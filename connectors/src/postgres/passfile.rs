@@ -1,13 +1,13 @@
 //! Password files in the format of libpq: `host:port:database:user:password`, with `*` for any value, and `\`
 //! before `:` and `\`.
 
-use std::{fs::File, io::Read, os::unix::fs::PermissionsExt, path::Path};
+use std::{fs::File, os::unix::fs::PermissionsExt, path::Path};
 
 use secrecy::SecretString;
 use zeroize::Zeroizing;
 
-/// Maximum number of bytes to read from a password file.
-const PASSFILE_SIZE_MAX: u64 = 1 << 20;
+/// Maximum size of a password file in bytes.
+const PASSFILE_SIZE_MAX: usize = 1 << 20;
 
 /// Login that needs a password.
 #[derive(Clone, Copy, Debug)]
@@ -32,9 +32,10 @@ pub(crate) fn find(path: &Path, login: Login<'_>) -> Option<SecretString> {
         );
         return None;
     }
-    let mut text = Zeroizing::new(String::new());
-    file.take(PASSFILE_SIZE_MAX)
-        .read_to_string(&mut text)
+    let text = protocol::text::read(file, PASSFILE_SIZE_MAX)
+        .inspect_err(
+            |error| tracing::warn!(path = %path.display(), %error, "ignoring the password file"),
+        )
         .ok()?;
     text.lines().find_map(|line| matching(line, login))
 }

@@ -1,12 +1,12 @@
 //! Key of a private network, in the format of Kubo's `swarm.key`.
 
-use std::{fmt, fs::File, io::Read, path::Path};
+use std::{fmt, fs::File, path::Path};
 
 use libp2p::pnet::PreSharedKey;
 use zeroize::Zeroizing;
 
-/// Maximum number of bytes to read from the file.
-const FILE_SIZE_MAX: u64 = 4096;
+/// Maximum size of the file in bytes.
+const FILE_SIZE_MAX: usize = 1 << 20;
 const KIND: &str = "/key/swarm/psk/1.0.0/";
 const ENCODING: &str = "/base16/";
 const KEY_SIZE: usize = 32;
@@ -31,11 +31,7 @@ pub enum SwarmKeyError {
 impl SwarmKey {
     /// Reads a key file.
     pub fn read(path: &Path) -> Result<Self, SwarmKeyError> {
-        let mut text = Zeroizing::new(String::with_capacity(FILE_SIZE_MAX as usize));
-        File::open(path)?
-            .take(FILE_SIZE_MAX)
-            .read_to_string(&mut text)?;
-        Self::parse(&text)
+        Self::parse(&protocol::text::read(File::open(path)?, FILE_SIZE_MAX)?)
     }
 
     /// Parses the content of a key file.

@@ -43,10 +43,15 @@ pub(crate) fn tls(config: &Config) -> Result<Option<TlsAcceptor>> {
         }
     };
     let invalid = |path: &Path, error: &dyn ToString| at(path)(io::Error::other(error.to_string()));
-    let chain = CertificateDer::pem_file_iter(certificate)
-        .and_then(Iterator::collect)
+    let read = |path: &Path| -> Result<_> {
+        let bytes = zeroize::Zeroizing::new(std::fs::read(path).map_err(at(path))?);
+        Ok(protocol::text::decode_unless_binary(&bytes))
+    };
+    let chain = CertificateDer::pem_slice_iter(&read(certificate)?)
+        .collect::<std::result::Result<_, _>>()
         .map_err(|error| invalid(certificate, &error))?;
-    let secret = PrivateKeyDer::from_pem_file(key).map_err(|error| invalid(key, &error))?;
+    let secret =
+        PrivateKeyDer::from_pem_slice(&read(key)?).map_err(|error| invalid(key, &error))?;
     let builder = ServerConfig::builder_with_details(
         Arc::new(rustls::crypto::ring::default_provider()),
         Arc::new(snapshot::clock::TlsClock),

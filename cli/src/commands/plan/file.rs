@@ -2,7 +2,7 @@
 
 use std::{
     fs::File,
-    io::{self, Read},
+    io,
     ops::Range,
     path::{Path, PathBuf},
 };
@@ -21,7 +21,7 @@ use super::{
 use crate::{errors::CliError, input::nearest, output::Printable};
 
 /// Maximum size of the file in bytes.
-const SIZE_MAX: u64 = 1 << 20;
+const SIZE_MAX: usize = 1 << 20;
 /// Keys of a plan, beside the tables of its stages.
 const KEYS: [&str; 13] = [
     "sources",
@@ -46,17 +46,11 @@ pub(super) fn path(home: &Path) -> PathBuf {
 
 /// Returns the text of the file, or an empty one if there is no file.
 pub(super) fn text(path: &Path) -> Result<String, CliError> {
-    let mut text = String::new();
-    let read = match File::open(path) {
-        Err(cause) if cause.kind() == io::ErrorKind::NotFound => return Ok(text),
-        opened => opened.and_then(|file| file.take(SIZE_MAX + 1).read_to_string(&mut text)),
-    };
-    read.map_err(|cause| CliError::cannot_read(path, &cause))?;
-    if text.len() as u64 > SIZE_MAX {
-        let message = format!("{} is larger than 1 MiB", path.display());
-        return Err(CliError::failed(message));
+    match File::open(path).and_then(|file| protocol::text::read(file, SIZE_MAX)) {
+        Ok(text) => Ok(text.to_string()),
+        Err(cause) if cause.kind() == io::ErrorKind::NotFound => Ok(String::new()),
+        Err(cause) => Err(CliError::cannot_read(path, &cause)),
     }
-    Ok(text)
 }
 
 /// Returns the plans in the text of a file, in their order.

@@ -41,6 +41,8 @@ pub(super) fn find(name: &str, variable: Environment<'_>) -> Result<Parameters, 
                 return Err(Failure::new(format!("{what}: {cause}"), hint));
             }
         }
+        // As in libpq, a comment can be in any encoding.
+        let bytes = protocol::text::decode_unless_binary(&bytes);
         let text = Zeroizing::new(String::from_utf8_lossy(&bytes).into_owned());
         if let Some(found) = section(&text, name).map_err(|failure| failure.within(&what))? {
             return Ok(found);
@@ -54,7 +56,7 @@ pub(super) fn find(name: &str, variable: Environment<'_>) -> Result<Parameters, 
 
 /// Returns the parameters in the section of a service. The first value of a parameter counts.
 pub(super) fn section(text: &str, name: &str) -> Result<Option<Parameters>, Failure> {
-    let lines = text.trim_start_matches('\u{feff}').lines().map(str::trim);
+    let lines = text.lines().map(protocol::text::trim);
     let mut lines = (1..).zip(lines);
     let title = format!("[{name}]");
     if !lines.any(|(_, line)| line.starts_with(&title)) {

@@ -10,6 +10,7 @@ use std::{
     },
 };
 
+use protocol::text;
 use rustls::{
     ClientConfig, ClientConnection, SignatureScheme, SupportedProtocolVersion,
     client::ResolvesClientCert,
@@ -233,7 +234,7 @@ impl TlsSettings {
             return Err(unusable(&"other users can access it").with_hint("set its mode to 0600"));
         }
         let bytes = Zeroizing::new(fs::read(path).map_err(|error| unusable(&error))?);
-        let key = decode_key(&bytes, self.key_password.as_ref()).ok_or_else(|| {
+        let key = decode_key(&text::decode_unless_binary(&bytes), self.key_password.as_ref()).ok_or_else(|| {
             unusable(&"it is malformed, encrypted in another format than PKCS #8, or sslpassword does not decrypt it").with_hint(
                 "check sslpassword, or convert the key with `openssl pkcs8 -topk8`",
             )
@@ -330,8 +331,8 @@ fn read_all<T: PemObject + From<Vec<u8>>>(path: &Path, what: &str) -> Result<Vec
     if bytes.starts_with(b"\x30\x82") {
         return Ok(vec![bytes.into()]);
     }
-    let text = bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(&bytes);
-    let found: Result<Vec<T>, pem::Error> = T::pem_slice_iter(text).collect();
+    let text = text::decode_unless_binary(&bytes);
+    let found: Result<Vec<T>, pem::Error> = T::pem_slice_iter(&text).collect();
     let found = found.ok().filter(|found| !found.is_empty());
     found.ok_or_else(|| unreadable(path, what, &"it contains none in the PEM format"))
 }
