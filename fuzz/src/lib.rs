@@ -56,10 +56,12 @@ targets! {
     profiles
     rules
     sealed
+    size
     snapshot_walk
     text
     unixfs_node
     value
+    variables
 }
 
 /// Returns the target with this name.

@@ -66,9 +66,11 @@ tests! {
     profiles
     rules
     sealed
+    size
     snapshot_walk
     unixfs_node
     value
+    variables
 }
 
 fn pass_inputs(name: &str) {

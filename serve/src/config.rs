@@ -3,7 +3,7 @@
 use std::{
     collections::BTreeMap,
     fs::File,
-    io::{self, Read},
+    io,
     num::NonZeroUsize,
     path::{Path, PathBuf},
 };
@@ -134,14 +134,9 @@ impl Config {
 
 /// Returns the content of a file with settings, or an empty text if there is no file.
 pub(crate) fn read_text(path: &Path) -> Result<String> {
-    let mut text = String::new();
-    match File::open(path).and_then(|file| {
-        file.take(FILE_SIZE_MAX as u64 + 1)
-            .read_to_string(&mut text)
-    }) {
-        Err(cause) if cause.kind() != io::ErrorKind::NotFound => Err(at(path)(cause)),
-        Ok(len) if len > FILE_SIZE_MAX => Err(at(path)(io::ErrorKind::FileTooLarge.into())),
-        _ => Ok(text),
+    match File::open(path).and_then(|file| protocol::text::read(file, FILE_SIZE_MAX)) {
+        Err(cause) if cause.kind() == io::ErrorKind::NotFound => Ok(String::new()),
+        read => Ok(read.map_err(at(path))?.to_string()),
     }
 }
 
@@ -162,6 +157,5 @@ pub(crate) fn parse_toml<T: DeserializeOwned>(path: &Path, text: &str) -> Result
 }
 
 fn size<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<u64, D::Error> {
-    protocol::size::parse(&String::deserialize(deserializer)?)
-        .ok_or_else(|| serde::de::Error::custom("not a size such as 10GiB"))
+    protocol::size::parse(&String::deserialize(deserializer)?).map_err(serde::de::Error::custom)
 }

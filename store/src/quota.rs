@@ -2,6 +2,8 @@
 
 use std::{fs, io, path::Path};
 
+use protocol::{size, text};
+
 use crate::{
     disk::Disk,
     error::{StoreError, io_error},
@@ -10,14 +12,12 @@ use crate::{
 /// Returns the limit in bytes, if there is one.
 pub fn read(home: &Path) -> Result<Option<u64>, StoreError> {
     let path = home.join("quota");
-    let text = match fs::read_to_string(&path) {
+    let text = match fs::read(&path).and_then(|bytes| Ok(text::decode(&bytes)?)) {
         Err(cause) if cause.kind() == io::ErrorKind::NotFound => return Ok(None),
         read => read.map_err(|cause| io_error("read", &path, cause))?,
     };
-    let invalid = || io_error("read", &path, io::Error::other("not a size such as 500GiB"));
-    protocol::size::parse(text.trim())
-        .map(Some)
-        .ok_or_else(invalid)
+    let invalid = |cause| io_error("read", &path, io::Error::other(cause));
+    size::parse(&text).map(Some).map_err(invalid)
 }
 
 /// Sets or removes the limit. Processes that have the store open keep the old one.

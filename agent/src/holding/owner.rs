@@ -76,7 +76,8 @@ impl<'a> PeerHolder<'a> {
 
     fn link(&self) -> Result<Link, CopyError> {
         let limit = self.settings.options.limit.as_deref();
-        let limit = limit.and_then(|limit| limit.parse::<Schedule>().ok());
+        let limit = limit.map(str::parse::<Schedule>).transpose();
+        let limit = limit.map_err(crate::copies::StorageError::Limit)?;
         Link::open(self.caller.home, limit.unwrap_or_default())
     }
 

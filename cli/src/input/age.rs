@@ -15,6 +15,8 @@ pub(crate) enum AgeError {
     /// In other backup programs, `m` means months.
     #[error("{0}m is {0} minutes: write `{0}mo` for months")]
     Minutes(i64),
+    #[error("an age has no fraction: write a smaller unit, as in 36h or 1y6mo")]
+    Fraction,
     #[error("less than one hour")]
     TooShort,
     #[error("not an age, such as 12h, 30d, 6mo or 1y")]
@@ -28,7 +30,20 @@ impl FromStr for Age {
         if !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit()) {
             return Err(AgeError::NoUnit(text.to_owned()));
         }
-        let span: Span = text.parse().map_err(|_| AgeError::NotAge)?;
+        if text
+            .trim_start_matches(|c: char| c.is_ascii_digit())
+            .starts_with(['.', ','])
+            && text
+                .parse::<Span>()
+                .map_or(true, |span| span.get_minutes() != 0)
+        {
+            return Err(AgeError::Fraction);
+        }
+        let span: Span = text
+            .trim()
+            .replace(char::is_whitespace, " ")
+            .parse()
+            .map_err(|_| AgeError::NotAge)?;
         if span.is_negative() {
             return Err(AgeError::NotAge);
         }
@@ -58,10 +73,13 @@ mod tests {
         for short in ["0d", "30s", "3600s"] {
             assert_eq!(error(short), AgeError::TooShort, "{short}");
         }
+        for fraction in ["1.5h", "1,5d"] {
+            assert_eq!(error(fraction), AgeError::Fraction, "{fraction}");
+        }
         for bad in ["", "-30d", "d", "later"] {
             assert_eq!(error(bad), AgeError::NotAge, "{bad:?}");
         }
-        for good in ["1h", "30d", "2w", "6mo", "1y6mo", "P6M"] {
+        for good in ["1h", "30d", "30\u{a0}d", "2w", "6mo", "1y6mo", "P6M"] {
             assert!(good.parse::<Age>().is_ok(), "{good}");
         }
     }

@@ -14,7 +14,7 @@ impl Percentage {
     pub(crate) fn parse_or_zero(text: &str) -> Result<Self, &'static str> {
         match text.parse() {
             Ok(percentage) => Ok(percentage),
-            Err(_) if text == "0%" => Ok(Self { fraction: 0.0 }),
+            Err(_) if percent_in(text) == Some(0.0) => Ok(Self { fraction: 0.0 }),
             Err(_) => Err("not a percentage from 0% to 100%, such as 5%"),
         }
     }
@@ -35,8 +35,7 @@ impl FromStr for Percentage {
     type Err = PercentageError;
 
     fn from_str(text: &str) -> Result<Self, PercentageError> {
-        let digits = text.strip_suffix('%').ok_or(PercentageError)?;
-        let percent: f64 = digits.parse().map_err(|_| PercentageError)?;
+        let percent = percent_in(text).ok_or(PercentageError)?;
         if percent > 0.0 && percent <= 100.0 {
             return Ok(Self {
                 fraction: percent / 100.0,
@@ -44,6 +43,12 @@ impl FromStr for Percentage {
         }
         Err(PercentageError)
     }
+}
+
+/// Reads `0.5%` or `0,5 %`. No percentage has thousands, so a comma is decimal.
+fn percent_in(text: &str) -> Option<f64> {
+    let number = text.trim().strip_suffix('%')?.trim_end();
+    number.replace(',', ".").parse().ok()
 }
 
 #[cfg(test)]
@@ -56,6 +61,7 @@ mod tests {
         assert_eq!(fraction("5%").expect("a percentage"), 0.05);
         assert_eq!(fraction("100%").expect("a percentage"), 1.0);
         assert_eq!(fraction("0.5%").expect("a percentage"), 0.005);
+        assert_eq!(fraction("0,5\u{a0}%").expect("a percentage"), 0.005);
         for bad in ["", "5", "%", "0%", "-1%", "100.1%", "nan%", "inf%", "five%"] {
             assert!(fraction(bad).is_err(), "{bad}");
         }

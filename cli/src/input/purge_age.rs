@@ -27,7 +27,9 @@ impl FromStr for PurgeAge {
             return Ok(Self(PurgeDeleted::Now));
         }
         let Age(span) = text.parse().map_err(|error| match error {
-            AgeError::NoUnit(_) | AgeError::Minutes(_) => PurgeAgeError::Unit(error),
+            AgeError::NoUnit(_) | AgeError::Minutes(_) | AgeError::Fraction => {
+                PurgeAgeError::Unit(error)
+            }
             AgeError::TooShort | AgeError::NotAge => PurgeAgeError::NotDays,
         })?;
         // Months and years have different lengths. A few days do not matter here.

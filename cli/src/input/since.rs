@@ -24,13 +24,22 @@ impl Since {
     }
 }
 
-impl FromStr for Since {
-    type Err = AgeError;
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum SinceError {
+    #[error("not a date in the order year, month, day, such as 2026-05-16")]
+    Date,
+    #[error(transparent)]
+    Age(#[from] AgeError),
+}
 
-    fn from_str(text: &str) -> Result<Self, AgeError> {
+impl FromStr for Since {
+    type Err = SinceError;
+
+    fn from_str(text: &str) -> Result<Self, SinceError> {
         match text.parse() {
             Ok(date) => Ok(Self::Date(date)),
-            Err(_) => text.parse().map(Self::Age),
+            Err(_) if text.matches(['/', '.', '-']).count() > 1 => Err(SinceError::Date),
+            Err(_) => Ok(Self::Age(text.parse()?)),
         }
     }
 }
@@ -52,6 +61,10 @@ mod tests {
             let since: Since = text.parse().expect(text);
             assert_eq!(since.time(now, &zone).to_string(), expected);
         }
+        assert!(matches!(
+            "05/06/2026".parse::<Since>(),
+            Err(SinceError::Date)
+        ));
         for bad in ["", "7", "yesterday", "2026-13-01"] {
             assert!(bad.parse::<Since>().is_err(), "{bad}");
         }

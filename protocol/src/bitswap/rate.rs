@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, str::FromStr};
 use libp2p_identity::PeerId;
 
 use super::limits::SCHEDULE_WINDOWS_MAX;
-use crate::size;
+use crate::size::{self, SizeError};
 
 const DAY_MINUTES: u16 = 24 * 60;
 
@@ -59,6 +59,12 @@ pub enum ScheduleError {
         "{part:?} is neither a rate (`2MiB`, `500K`, `0`, `unlimited`) nor a rate with a time window (`08:00-18:00=2MiB`)"
     )]
     Malformed { part: String },
+    #[error("{rate:?} is not a rate: {problem}")]
+    Rate { rate: String, problem: SizeError },
+    #[error(
+        "the comma in `{whole},{rest}` can be a decimal comma or separate two rates: write `{whole}.{rest}` or `{whole}B,{rest}`"
+    )]
+    DecimalComma { whole: String, rest: String },
 }
 
 impl Schedule {
@@ -91,6 +97,14 @@ impl Schedule {
         Ok(Self { otherwise, windows })
     }
 
+    /// Returns the lowest rate above 0, in bytes per second.
+    #[must_use]
+    pub fn slowest(&self) -> Option<u64> {
+        let rates = self.windows.iter().map(|window| window.bytes_per_second);
+        let rates = rates.chain([self.otherwise]).flatten();
+        rates.filter(|rate| *rate > 0).min()
+    }
+
     /// Returns the rate at a minute of the day in bytes per second. `None` is unlimited.
     #[must_use]
     pub fn at(&self, minute_of_day: u16) -> Option<u64> {
@@ -107,11 +121,22 @@ impl FromStr for Schedule {
     /// Parses a list such as `08:00-18:00=2MiB,22:00-06:00=unlimited,10MiB`, with rates per second. The first
     /// matching window applies, and the last item can be a default rate.
     fn from_str(text: &str) -> Result<Self, ScheduleError> {
+        refuse_decimal_comma(text)?;
         let (mut windows, mut otherwise) = (Vec::new(), None);
         let parts = text.split(',').count();
         for (part, number) in text.split(',').zip(1..) {
             let malformed = || ScheduleError::Malformed {
                 part: part.to_owned(),
+            };
+            let rate_of = |rate: &str| match size::parse_rate(rate) {
+                _ if rate.trim().eq_ignore_ascii_case("unlimited") => Ok(None),
+                Ok(bytes) => Ok(Some(bytes)),
+                Err(_) if rate.contains(':') => Err(malformed()),
+                Err(SizeError::NoNumber) => Err(malformed()),
+                Err(problem) => Err(ScheduleError::Rate {
+                    rate: rate.to_owned(),
+                    problem,
+                }),
             };
             match part.split_once('=') {
                 Some((times, rate)) => {
@@ -119,10 +144,10 @@ impl FromStr for Schedule {
                     windows.push(Window {
                         from_minute: minute(times.0).ok_or_else(malformed)?,
                         to_minute: minute(times.1).ok_or_else(malformed)?,
-                        bytes_per_second: rate_of(rate).ok_or_else(malformed)?,
+                        bytes_per_second: rate_of(rate)?,
                     });
                 }
-                None if number == parts => otherwise = rate_of(part).ok_or_else(malformed)?,
+                None if number == parts => otherwise = rate_of(part)?,
                 None => return Err(malformed()),
             }
         }
@@ -132,7 +157,7 @@ impl FromStr for Schedule {
 
 /// Parses `HH:MM` or `H:MM`.
 fn minute(text: &str) -> Option<u16> {
-    let (hour, minute) = text.split_once(':')?;
+    let (hour, minute) = text.trim().split_once(':')?;
     let digits = |text: &str| text.len() == 2 && text.bytes().all(|b| b.is_ascii_digit());
     if !digits(minute) || !(digits(hour) || digits(&format!("0{hour}"))) {
         return None;
@@ -141,12 +166,30 @@ fn minute(text: &str) -> Option<u16> {
     (minute < 60).then_some(hour * 60 + minute)
 }
 
-/// Parses a rate in bytes, KiB, MiB or GiB per second. Returns `Some(None)` for `unlimited`.
-fn rate_of(text: &str) -> Option<Option<u64>> {
-    if text == "unlimited" {
-        return Some(None);
+/// Refuses `08:00-18:00=1,5MiB`, which as a list means 1 byte per second in the window, and 5 MiB outside of it.
+fn refuse_decimal_comma(text: &str) -> Result<(), ScheduleError> {
+    let leading_digits = |text: &str| text.bytes().take_while(u8::is_ascii_digit).count();
+    for (before, rest) in text.split(',').zip(text.split(',').skip(1)) {
+        let whole = before.rsplit('=').next().unwrap_or_default().trim_start();
+        let last_group = whole.rsplit(char::is_whitespace).next().unwrap_or_default();
+        let fraction = &rest[..leading_digits(rest)];
+        // Nobody writes half a MiB as `0,50MiB`: this is a pause, and 50 MiB outside of it.
+        let is_pause = whole == "0" && fraction.ends_with('0');
+        if (1..=3).contains(&last_group.len())
+            && leading_digits(last_group) == last_group.len()
+            && !fraction.is_empty()
+            && !rest.contains('=')
+            && !is_pause
+        {
+            let (whole, rest) = (whole.to_owned(), rest.to_owned());
+            let rate = format!("{whole},{rest}");
+            return Err(match size::parse_rate(&rate) {
+                Err(problem) if !before.contains('=') => ScheduleError::Rate { rate, problem },
+                _ => ScheduleError::DecimalComma { whole, rest },
+            });
+        }
     }
-    size::parse(text).map(Some)
+    Ok(())
 }
 
 impl Window {
@@ -217,8 +260,8 @@ mod tests {
             "",
             "fast",
             "-1",
-            "1.5M",
-            "2MB",
+            "1.5",
+            "2Mb",
             "1M,2M",
             "8-18=1M",
             "8:0-9:00=1M",
@@ -231,6 +274,36 @@ mod tests {
             "1M,",
         ] {
             assert!(bad.parse::<Schedule>().is_err(), "{bad}");
+        }
+    }
+
+    #[test]
+    fn refuses_a_comma_that_can_be_decimal() {
+        for text in [
+            "00:00-23:59=1,5MiB",
+            "00:00-23:59=0,25 Mo/s,unlimited",
+            "00:00-23:59=1 250,5K",
+            "00:00-23:59=1,500",
+        ] {
+            let error = text.parse::<Schedule>().expect_err(text);
+            assert!(
+                matches!(error, ScheduleError::DecimalComma { .. }),
+                "{text}"
+            );
+        }
+        let alone = "1,5MiB".parse::<Schedule>().expect_err("a comma");
+        assert!(alone.to_string().ends_with("write 1.5MiB"), "{alone}");
+        for (text, inside, outside) in [
+            ("08:00-18:00=1.5MiB,2MB/s", 3 << 19, 2_000_000),
+            ("08:00 - 18:00 = 1 Mo, 5k", 1_000_000, 5 << 10),
+            ("08:00-18:00=0,10MiB", 0, 10 << 20),
+            ("08:00-18:00=0B,5MiB", 0, 5 << 20),
+            ("08:00-18:00=65536,5MiB", 65536, 5 << 20),
+            ("08:00-18:00=0,18:00-08:00=5", 0, 5),
+        ] {
+            let schedule: Schedule = text.parse().expect(text);
+            let rates = [schedule.at(600), schedule.at(0)];
+            assert_eq!(rates, [Some(inside), Some(outside)], "{text}");
         }
     }
 

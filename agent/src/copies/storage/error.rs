@@ -21,7 +21,7 @@ pub enum StorageError {
     #[error("{0:?} is not the URL of a server for object storage")]
     Endpoint(String),
     #[error("the limit of the holder is not a rate")]
-    Limit,
+    Limit(#[source] protocol::bitswap::ScheduleError),
     #[error("the directory {} does not exist", .0.display())]
     Unmounted(PathBuf),
     #[error("cannot {verb} {}", path.display())]

@@ -30,7 +30,7 @@ impl Meter {
         let upload = limit
             .map(str::parse)
             .transpose()
-            .map_err(|_| StorageError::Limit)?;
+            .map_err(StorageError::Limit)?;
         let rates = Rates {
             upload: upload.unwrap_or_default(),
             ..Rates::default()

@@ -90,6 +90,13 @@ impl Args {
         for warning in warnings {
             context.ui.warn(warning)?;
         }
+        let limit = settings.options.limit.as_deref();
+        let slowest = limit.and_then(|limit| limit.parse::<Schedule>().ok()?.slowest());
+        if let Some(rate @ ..1000) = slowest {
+            context.ui.caution(format!(
+                "a limit of {rate} B/s stalls a copy: add a unit, as in `--limit {rate}MiB`"
+            ))?;
+        }
         explain(context, &settings)
     }
 

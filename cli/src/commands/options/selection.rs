@@ -10,14 +10,17 @@ use std::{
 
 use agent::copies::{Address, Settings};
 use connectors::{
-    files::selection::{FileRules, PathList, Patterns},
+    files::selection::{FileRules, PathList, Patterns, is_windows_path},
     has_prefix,
     tables::{TablePattern, TableRules},
 };
-use protocol::size;
+use protocol::{size, text};
 use snapshot::{export::Coverage, home::Home, import::PlannedSource};
 
 use crate::{context::Context, errors::CliError, output::Printable};
+
+const WINDOWS_PATH: &str =
+    "it looks like a Windows path; write it with `/`, relative to the source";
 
 /// Options that choose a part of the sources to export.
 #[derive(Clone, Debug, clap::Args)]
@@ -33,7 +36,7 @@ pub(crate) struct Selection {
     #[arg(long)]
     exclude_caches: bool,
     /// Leave out files above this size, such as 100M or 2G
-    #[arg(long, value_name = "SIZE", value_parser = parse_size)]
+    #[arg(long, value_name = "SIZE", value_parser = size::parse)]
     exclude_larger_than: Option<u64>,
     /// Leave out other file systems that are mounted below the source
     #[arg(long)]
@@ -47,10 +50,6 @@ pub(crate) struct Selection {
     /// Leave out the rows of tables that match this pattern; can be repeated
     #[arg(long = "exclude-table", value_name = "PATTERN")]
     exclude_tables: Vec<TablePattern>,
-}
-
-fn parse_size(text: &str) -> Result<u64, &'static str> {
-    size::parse(text).ok_or("not a size such as 500K, 100M or 2G")
 }
 
 impl Selection {
@@ -91,14 +90,16 @@ impl Selection {
     pub(crate) fn files(&self, home: Option<&Home>) -> Result<FileRules, CliError> {
         let mut patterns = Vec::new();
         for path in &self.exclude_from {
-            let text = String::from_utf8(read(path)?).map_err(|cause| {
-                CliError::failed(format!("cannot read {}", path.display())).with_cause(&cause)
-            })?;
-            patterns.extend(text.lines().map(str::to_owned));
+            patterns.extend(read_patterns(path)?);
         }
         patterns.extend(self.exclude.iter().cloned());
-        let exclude =
-            Patterns::new(patterns).map_err(|cause| CliError::usage(&cause).with_cause(&cause))?;
+        let exclude = Patterns::new(patterns).map_err(|cause| {
+            let error = CliError::usage(&cause).with_cause(&cause);
+            match is_windows_path(&cause.pattern) {
+                true => error.with_hint(WINDOWS_PATH),
+                false => error,
+            }
+        })?;
         let list = self.files_from.as_deref().map(read_list).transpose()?;
         Ok(FileRules {
             exclude,
@@ -110,18 +111,25 @@ impl Selection {
         })
     }
 
-    /// Warns about each `--exclude` that had no effect on the export.
+    /// Warns about each `--exclude` that had no effect on the export, and about such lines of `--exclude-from` with a Windows path.
     pub(crate) fn warn_of_unused(
         &self,
         context: &Context,
         patterns: &Patterns,
     ) -> Result<(), CliError> {
-        let unused = patterns.unused();
-        for pattern in self.exclude.iter().filter(|given| unused.contains(*given)) {
-            let pattern = Printable(pattern);
-            context
-                .ui
-                .warn(format!("`--exclude {pattern}` matched nothing"))?;
+        for pattern in patterns.unused() {
+            let is_windows = is_windows_path(&pattern);
+            let cause = match is_windows {
+                true => format!(": {WINDOWS_PATH}"),
+                false => String::new(),
+            };
+            let shown = Printable(&pattern);
+            if self.exclude.contains(&pattern) {
+                (context.ui).warn(format!("`--exclude {shown}` matched nothing{cause}"))?;
+            } else if is_windows {
+                let line = format!("the line `{shown}` of `--exclude-from`");
+                (context.ui).caution(format!("{line} matched nothing{cause}"))?;
+            }
         }
         Ok(())
     }
@@ -146,6 +154,18 @@ fn holder_folders(home: &Home) -> Vec<PathBuf> {
     };
     let names = Settings::names(home.path()).unwrap_or_default();
     names.into_iter().filter_map(folder).collect()
+}
+
+fn read_patterns(path: &Path) -> Result<Vec<String>, CliError> {
+    // The class in `Icon[CR]`, a pattern for macOS, is no line end. No path contains a zero.
+    const CLASS: [&str; 2] = ["[\r]", "[\0]"];
+    let mut bytes = read(path)?;
+    if let Ok(text) = std::str::from_utf8(&bytes) {
+        bytes = text.replace(CLASS[0], CLASS[1]).into();
+    }
+    let text = text::decode(&bytes).map_err(|cause| CliError::cannot_read(path, &cause.into()))?;
+    let lines = text.lines().map(|line| line.replace(CLASS[1], CLASS[0]));
+    Ok(lines.collect())
 }
 
 /// Reads a file, or standard input for `-`.

@@ -170,17 +170,11 @@ pub(super) fn find_account(home: &Home, word: &str) -> Result<Account, CliError>
     }
 }
 
-fn parse_quota(text: &str) -> Result<u64, &'static str> {
-    let size = match text.strip_suffix("TiB").or(text.strip_suffix('T')) {
-        Some(number) => number
-            .parse::<u64>()
-            .ok()
-            .and_then(|n| n.checked_mul(1 << 40)),
-        None => protocol::size::parse(text),
-    };
-    // A number without a unit is a mistake.
-    size.filter(|size| {
-        *size == 0 || !text.ends_with(|c: char| c.is_ascii_digit()) || *size >= 1 << 10
-    })
-    .ok_or("not a size such as 500MiB, 200GiB or 2TiB")
+fn parse_quota(text: &str) -> Result<u64, String> {
+    match protocol::size::parse(text).map_err(|error| error.to_string())? {
+        1..1024 if text.ends_with(|c: char| c.is_ascii_digit()) => {
+            Err("the unit is missing: write a size such as 500MiB, 200GiB or 2TiB".to_owned())
+        }
+        size => Ok(size),
+    }
 }

@@ -6,6 +6,7 @@ use std::{
 };
 
 use agent::log::{OwnLog, now_ms};
+use protocol::size::{self, SizeError};
 use serde_json::json;
 use serve::{
     Program, Service, hosting,
@@ -99,7 +100,7 @@ struct Changes {
     #[arg(long, value_name = "URL")]
     url: Vec<String>,
     /// Limit the encrypted data in the home, such as 500GiB or `unlimited`
-    #[arg(long, value_name = "SIZE", value_parser = parse_limit)]
+    #[arg(long, value_name = "SIZE", value_parser = |text: &str| parse_limit(text, size::parse))]
     max_bytes: Option<Limit>,
     /// Limit the number of waiting and running jobs [default: 16]
     #[arg(long, value_name = "N")]
@@ -108,16 +109,15 @@ struct Changes {
     #[arg(long, value_name = "TIME")]
     max_time: Option<crate::input::TimeLimit>,
     /// Limit downloads, pulls and the agent, in bytes per second, such as 10MiB or `unlimited`
-    #[arg(long, value_name = "RATE", value_parser = parse_limit)]
+    #[arg(long, value_name = "RATE", value_parser = |text: &str| parse_limit(text, size::parse_rate))]
     max_bandwidth: Option<Limit>,
 }
 
 type Limit = Option<u64>;
 
-fn parse_limit(text: &str) -> Result<Limit, &'static str> {
-    (text != "unlimited")
-        .then(|| protocol::size::parse(text).ok_or("neither a size such as 10GiB nor `unlimited`"))
-        .transpose()
+fn parse_limit(text: &str, parse: fn(&str) -> Result<u64, SizeError>) -> Result<Limit, SizeError> {
+    let is_limited = !text.eq_ignore_ascii_case("unlimited");
+    is_limited.then(|| parse(text)).transpose()
 }
 
 impl Changes {

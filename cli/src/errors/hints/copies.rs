@@ -68,7 +68,7 @@ impl Explain for StorageError {
             Self::Endpoint(_) => usage(
                 "pass a URL without a user or password, such as `--endpoint https://s3.fr-par.scw.cloud`",
             ),
-            Self::Limit => failed("run `souverain copy add` again with `--limit RATE`"),
+            Self::Limit(_) => failed("run `souverain copy add` again with `--limit RATE`"),
             Self::Unmounted(_) => failed(
                 "mount the disk, or correct the path; `souverain copy add` with the same name and path prepares a new disk",
             ),
