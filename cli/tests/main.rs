@@ -30,5 +30,6 @@ mod signals;
 mod souverain;
 mod sqlite;
 mod targets;
+mod text_files;
 mod transcripts;
 mod usage;

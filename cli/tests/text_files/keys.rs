@@ -1,0 +1,82 @@
+//! Identities, recipients and passphrases.
+
+use super::{read, sandbox, saved, utf16, write};
+use crate::souverain::{CommandOutput, Sandbox};
+
+const PASSPHRASE: &str = "un mot de passe d’été";
+
+fn list_with_variable(sandbox: &Sandbox, car: &str, passphrase: &str) -> String {
+    let mut ls = sandbox.command(&["ls", car]);
+    let output = ls.env("SOUVERAIN_PASSPHRASE", passphrase).output();
+    let output = CommandOutput::of(&["ls", car], output.expect("runs"));
+    output.succeeded().stdout
+}
+
+#[test]
+fn passphrase_file_encrypts_with_the_passphrase_as_typed() {
+    let sandbox = sandbox();
+    write(&sandbox, "words", utf16(&format!("{PASSPHRASE}\n")));
+    sandbox.ok(&[
+        "export",
+        "tree",
+        "--passphrase-file",
+        "words",
+        "--car",
+        "p.car",
+    ]);
+    assert!(list_with_variable(&sandbox, "p.car", PASSPHRASE).contains("paie"));
+}
+
+/// The release before this rule wrote the CAR, from a file with a byte order mark and CRLF.
+#[test]
+fn snapshot_with_a_mark_in_its_passphrase_opens_with_the_file_and_as_typed() {
+    let sandbox = sandbox();
+    write(&sandbox, "old.car", include_bytes!("marked-passphrase.car"));
+    write(&sandbox, "words", format!("\u{feff}{PASSPHRASE}\r\n"));
+    let dump = ["dump", "old.car", "a.txt", "--passphrase-file", "words"];
+    assert_eq!(sandbox.ok(&dump), "hello");
+    assert!(list_with_variable(&sandbox, "old.car", PASSPHRASE).contains("a.txt"));
+}
+
+#[test]
+fn recipients_and_identities_are_read_in_every_form() {
+    let (owner, reader) = (sandbox(), sandbox());
+    std::fs::remove_file(owner.path("home/identity.txt")).expect("removes");
+    let identity = format!("# clé privée\n{}", read(&reader, "home/identity.txt"));
+    let recipients = format!("# clé publique\n{}", read(&reader, "home/recipients.txt"));
+    for (identity, recipients) in saved(&identity).into_iter().zip(saved(&recipients)) {
+        write(&owner, "identity", identity);
+        write(&owner, "recipients", recipients);
+        let cid = owner.ok(&["export", "tree", "--to", "recipients"]);
+        owner.run(&["ls", &cid]).failed(1, "identity");
+        assert!(owner.ok(&["ls", &cid, "-i", "identity"]).contains("paie"));
+        owner
+            .run(&["verify", "identity"])
+            .failed(1, "a file of secret keys");
+    }
+}
+
+#[test]
+fn audit_finds_an_identity_in_utf16() {
+    let sandbox = sandbox();
+    sandbox.ok(&["export", "tree"]);
+    let note = [
+        b"my key:\n".to_vec(),
+        utf16(&read(&sandbox, "home/identity.txt")),
+    ];
+    write(&sandbox, "home/note.txt", note.concat());
+    let audit = sandbox.run(&["audit"]);
+    assert!(audit.stdout.contains("note.txt"), "{audit:#?}");
+}
+
+#[test]
+fn drill_passes_with_an_identity_that_age_cannot_read() {
+    let sandbox = sandbox();
+    let cid = sandbox.ok(&["export", "tree"]);
+    write(
+        &sandbox,
+        "identity",
+        utf16(&read(&sandbox, "home/identity.txt")),
+    );
+    sandbox.ok(&["drill", &cid, "-i", "identity"]);
+}
