@@ -29,6 +29,9 @@ pub struct Dialect {
     /// Number of columns without name and values that were left out.
     #[serde(skip_serializing_if = "is_zero", default)]
     pub empty_columns: u64,
+    /// Number of rows with too few values that the user chose to fill with NULL.
+    #[serde(skip_serializing_if = "is_zero", default)]
+    pub short_rows: u64,
 }
 
 impl Default for Dialect {
@@ -43,6 +46,7 @@ impl Default for Dialect {
             empty_lines: 0,
             empty_rows: 0,
             empty_columns: 0,
+            short_rows: 0,
         }
     }
 }
