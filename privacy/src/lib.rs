@@ -24,6 +24,7 @@ pub mod report;
 pub mod rules;
 pub mod schema;
 mod sort;
+pub mod spelling;
 pub mod subject;
 pub mod subset;
 pub mod tenant;
