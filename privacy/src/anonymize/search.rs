@@ -298,7 +298,7 @@ impl Search {
     /// Searches a part of a file, and removes all but its end.
     fn in_window(&mut self, window: &mut Vec<u8>, place: Place) -> Result<(), PrivacyError> {
         let mut searcher = Searcher::new(&self.filter);
-        searcher.search(&String::from_utf8_lossy(window), place, 0);
+        searcher.search_bytes(window, place);
         window.drain(..window.len().saturating_sub(OVERLAP_LEN));
         self.check.add_suspects(&mut searcher.suspects)
     }

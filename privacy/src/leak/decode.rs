@@ -1,11 +1,12 @@
-//! Undoes encodings that hide text: escapes of JSON, URLs and HTML, UTF-16, hexadecimal digits and Base64.
+//! Undoes encodings that hide text: escapes of JSON, URLs and HTML, UTF-16, Windows-1252, hexadecimal digits and Base64.
 
 use std::borrow::Cow;
 
 use data_encoding::HEXLOWER_PERMISSIVE;
-use unicode_normalization::{UnicodeNormalization, is_nfc};
+use unicode_normalization::char::compose;
 
 use super::ascii::{ALPHANUMERIC, ESCAPE, HEX, SIGN, UPPER, is};
+use crate::spelling::letters::composed;
 
 /// Minimum number of hexadecimal or Base64 digits to decode. Fewer cannot hold an identifier.
 const DIGITS_MIN: usize = 8;
@@ -29,7 +30,7 @@ pub(super) fn variants(text: &str, visit: &mut dyn FnMut(&str)) {
     if has_escape {
         let plain = unescape(text);
         if plain != bytes {
-            visit(&String::from_utf8_lossy(&plain));
+            texts(&plain, visit);
         }
     }
     if !has_digits {
@@ -50,9 +51,10 @@ pub(super) fn variants(text: &str, visit: &mut dyn FnMut(&str)) {
                 .or_else(|| part.strip_prefix(b"0x"))
                 .unwrap_or(part);
             if digits.iter().all(u8::is_ascii_hexdigit) {
-                visit(&String::from_utf8_lossy(
+                texts(
                     &HEXLOWER_PERMISSIVE.decode(digits).unwrap_or_default(),
-                ));
+                    visit,
+                );
             } else if part.len() < run.len() {
                 base64(part, visit);
             }
@@ -60,13 +62,38 @@ pub(super) fn variants(text: &str, visit: &mut dyn FnMut(&str)) {
     }
 }
 
-/// Joins letters with accents that are characters of their own.
-pub(super) fn composed(text: &str) -> Cow<'_, str> {
-    if text.is_ascii() || is_nfc(text) {
-        text.into()
-    } else {
-        text.nfc().collect()
+/// Passes bytes to `visit` as UTF-8. If they seem to be text in Windows-1252 or UTF-16, also passes them with its letters.
+pub(super) fn texts(bytes: &[u8], visit: &mut dyn FnMut(&str)) {
+    let text = String::from_utf8_lossy(bytes);
+    visit(&text);
+    // A third of all bytes pass this test, so random data hardly ever does.
+    let is_usual = |byte: &&u8| {
+        is(**byte, ALPHANUMERIC)
+            || matches!(
+                byte,
+                0 | 1 | b'\t' | b'\n' | b'\r' | b' ' | b'"' | b','..=b'/' | b':' | b';'
+            )
+    };
+    if matches!(text, Cow::Borrowed(_))
+        || bytes.iter().filter(is_usual).count() * 5 < bytes.len() * 3
+    {
+        return;
     }
+    let mut latin = String::with_capacity(text.len());
+    for chunk in bytes.utf8_chunks() {
+        latin.push_str(chunk.valid());
+        latin.extend(chunk.invalid().iter().map(|&byte| match byte {
+            0x8a => 'Š',
+            0x8c => 'Œ',
+            0x8e => 'Ž',
+            0x9a => 'š',
+            0x9c => 'œ',
+            0x9e => 'ž',
+            0x80..=0x9f => ' ',
+            _ => char::from(byte),
+        }));
+    }
+    visit(&latin);
 }
 
 /// Accepts both alphabets of RFC 4648.
@@ -94,7 +121,7 @@ fn base64(digits: &[u8], visit: &mut dyn FnMut(&str)) {
             bytes.push((pending >> bits) as u8);
         }
     }
-    visit(&String::from_utf8_lossy(&bytes));
+    texts(&bytes, visit);
 }
 
 fn unescape(text: &str) -> Vec<u8> {
@@ -138,10 +165,40 @@ fn escaped_character(text: &str) -> Option<(char, usize)> {
                 Some(number) => number
                     .strip_prefix(['x', 'X'])
                     .map_or_else(|| code(number, 10), |digits| code(digits, 16))?,
-                None => ' ',
+                None => named_letter(&text[1..end]).unwrap_or(' '),
             };
             Some((c, end + 1))
         }
         _ => None,
     }
+}
+
+/// Returns the letter of an entity of HTML, such as `eacute`.
+fn named_letter(name: &str) -> Option<char> {
+    let (base, rest) = name.split_at_checked(1)?;
+    let accent = match rest {
+        "grave" => '\u{300}',
+        "acute" => '\u{301}',
+        "circ" => '\u{302}',
+        "tilde" => '\u{303}',
+        "uml" => '\u{308}',
+        "ring" => '\u{30a}',
+        "cedil" => '\u{327}',
+        _ => {
+            let others = [
+                ("szlig", 'ß'),
+                ("oelig", 'œ'),
+                ("OElig", 'Œ'),
+                ("aelig", 'æ'),
+                ("AElig", 'Æ'),
+                ("oslash", 'ø'),
+                ("Oslash", 'Ø'),
+            ];
+            return others
+                .iter()
+                .find(|(known, _)| *known == name)
+                .map(|(_, letter)| *letter);
+        }
+    };
+    compose(base.chars().next()?, accent)
 }

@@ -1,10 +1,11 @@
 //! Finds the words of a text that may be identifiers, in a fixed amount of memory.
 
-use std::ops::Range;
+use std::{collections::BTreeSet, ops::Range};
 
 use xxhash_rust::xxh3::xxh3_128;
 
-use super::{LEN_MAX, LEN_MIN, words::Words};
+use super::{LEN_MAX, LEN_MIN, SHORT_LEN, words::Words};
+use crate::spelling::letters::Accents;
 
 /// Length from which a single word also matches several words: `Martin` is not in `mart in`.
 pub(super) const SPLIT_LEN_MIN: usize = 9;
@@ -18,6 +19,10 @@ pub(crate) struct Filter {
     lengths: Vec<u16>,
     bloom: Vec<u64>,
     pub(super) is_empty: bool,
+    /// An identifier has an entry with its accents.
+    pub(super) has_accents: bool,
+    /// An entry has only [`SHORT_LEN`] bytes.
+    pub(super) has_short: bool,
 }
 
 /// Identifier in the form that the filter needs.
@@ -27,11 +32,23 @@ pub(super) struct Entry {
     len: usize,
 }
 
+/// Part of a text that the filter contains.
+pub(super) struct Match {
+    pub(super) span: Range<usize>,
+    pub(super) hash: u128,
+    /// Another reading of the same part has matched before, as `muller` before `mueller`.
+    pub(super) is_repeat: bool,
+}
+
 impl Entry {
     pub(super) fn new(bytes: &[u8], is_split: bool) -> Self {
         Self {
             hash: hash(bytes, is_split),
-            prefix: prefix_slot(bytes),
+            prefix: if bytes.len() < LEN_MIN {
+                0
+            } else {
+                prefix_slot(bytes)
+            },
             len: bytes.len(),
         }
     }
@@ -43,27 +60,84 @@ impl Filter {
             lengths: vec![0; 1 << PREFIX_BITS],
             bloom: vec![0; 1 << BLOOM_BITS],
             is_empty: true,
+            has_accents: false,
+            has_short: false,
         }
     }
 
     /// Returns the parts of a text that may be identifiers.
     pub(crate) fn spans(&self, text: &str) -> Vec<Range<usize>> {
-        let (mut words, mut spans) = (Words::default(), Vec::new());
-        words.read(text);
-        self.matches(&words, |span, _| spans.push(span));
+        let mut spans = Vec::new();
+        self.search(text, &mut Words::default(), |found| spans.push(found.span));
         spans
     }
 
     pub(super) fn insert(&mut self, &Entry { hash, prefix, len }: &Entry) {
         self.is_empty = false;
-        self.lengths[prefix] |= 1 << (len % 16);
+        match len {
+            SHORT_LEN => self.has_short = true,
+            _ => self.lengths[prefix] |= 1 << (len % 16),
+        }
         let (slot, bits) = bloom_bits(hash);
         self.bloom[slot] |= bits;
     }
 
-    pub(super) fn matches(
+    /// Passes the matches in each reading of a text to `visit`. `words` is only a buffer.
+    pub(super) fn search(&self, text: &str, words: &mut Words, mut visit: impl FnMut(Match)) {
+        words.read(text, Accents::Dropped);
+        let mut others = words
+            .other_readings()
+            .filter(|accents| *accents != Accents::Kept || self.has_accents)
+            .peekable();
+        let (has_others, mut seen) = (others.peek().is_some(), BTreeSet::new());
+        let mut report = |span: Range<usize>, hash| {
+            let is_repeat = has_others && !seen.insert((span.start, span.end));
+            visit(Match {
+                span,
+                hash,
+                is_repeat,
+            });
+        };
+        self.matches(words, &mut report);
+        if self.has_short {
+            self.short_matches(text, words, &mut report);
+        }
+        for accents in others {
+            words.read(text, accents);
+            self.matches(words, &mut report);
+        }
+    }
+
+    fn contains(&self, hash: u128) -> bool {
+        let (slot, bits) = bloom_bits(hash);
+        self.bloom[slot] & bits == bits
+    }
+
+    /// Finds `CHLOE` for `Chloé`. So few letters appear in tokens and binary data by chance, so they must stand alone.
+    fn short_matches(
         &self,
-        Words { bytes, words }: &Words,
+        text: &str,
+        Words { bytes, words, .. }: &Words,
+        mut visit: impl FnMut(Range<usize>, u128),
+    ) {
+        let is_gap = |c: char| c.is_whitespace() || ",.;:!?\"'’()«»".contains(c);
+        for word in words.iter().filter(|word| word.reduced.len() == SHORT_LEN) {
+            let (span, hash) = (
+                word.original.clone(),
+                hash(&bytes[word.reduced.clone()], false),
+            );
+            if text[..span.start].chars().next_back().is_none_or(is_gap)
+                && text[span.end..].chars().next().is_none_or(is_gap)
+                && self.contains(hash)
+            {
+                visit(span, hash);
+            }
+        }
+    }
+
+    fn matches(
+        &self,
+        Words { bytes, words, .. }: &Words,
         mut visit: impl FnMut(Range<usize>, u128),
     ) {
         for (position, first) in words.iter().enumerate() {
@@ -81,8 +155,7 @@ impl Filter {
                 let len = (last.reduced.end - first.reduced.start).min(LEN_MAX);
                 if len >= LEN_MIN && lengths >> (len % 16) & 1 == 1 {
                     let hash = hash(&rest[..len], further > 0);
-                    let (slot, bits) = bloom_bits(hash);
-                    if self.bloom[slot] & bits == bits {
+                    if self.contains(hash) {
                         visit(first.original.start..last.original.end, hash);
                     }
                 }

@@ -26,18 +26,23 @@ use crate::{
     PrivacyError,
     schema::starts_with_date,
     sort::{RecordFile, Sorter, random_key},
+    spelling::letters::is_accent,
     subset::RowSet,
 };
 
 /// Minimum length in bytes of an identifier, and of one that has only digits. Shorter ones appear everywhere by chance.
 const LEN_MIN: usize = 6;
 const DIGITS_MIN: usize = 9;
+/// Length of a word such as `Chloé` without its accent. With it, the word is long enough.
+const SHORT_LEN: usize = 5;
 /// Number of bytes of a longer identifier that the search compares.
 const LEN_MAX: usize = 64;
 /// Maximum number of encodings inside each other.
 const DECODINGS_MAX: u32 = 3;
 /// Flag in the records of occurrences, which sorts them after their identifier.
 const OCCURRENCE: u64 = 1 << 63;
+/// Flag in the records of occurrences that another record counts already.
+const REPEAT: u64 = 1 << 62;
 /// Number of bits for the row in a record. The place has the bits above.
 const ROW_BITS: u32 = 40;
 /// Size of [`LeakCheck::suspected`].
@@ -75,6 +80,7 @@ pub(crate) struct Place(usize);
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Suspect {
     hash: u128,
+    is_repeat: bool,
     place: Place,
     /// Position in the table from 1, or 0 outside of tables.
     row: u64,
@@ -104,38 +110,64 @@ impl<'a> Searcher<'a> {
         }
         let mut hashes = Vec::new();
         self.collect(text, DECODINGS_MAX, &mut hashes);
-        hashes.sort_unstable();
-        hashes.dedup();
-        self.suspects
-            .extend(hashes.into_iter().map(|hash| Suspect { hash, place, row }));
+        self.add(hashes, place, row);
+    }
+
+    /// Searches a part of a file, whose encoding is unknown.
+    pub(crate) fn search_bytes(&mut self, bytes: &[u8], place: Place) {
+        let mut hashes = Vec::new();
+        if !self.filter.is_empty {
+            decode::texts(bytes, &mut |text| {
+                self.collect(text, DECODINGS_MAX, &mut hashes)
+            });
+        }
+        self.add(hashes, place, 0);
     }
 
     /// Searches a name in SQL. A single word is no sign of a leak: somebody is called Street, and so is a column.
     pub(crate) fn search_name(&mut self, name: &str, place: Place) {
-        self.words.read(name);
-        self.filter.matches(&self.words, |span, hash| {
-            if !name[span].chars().all(char::is_alphabetic) {
-                self.suspects.push(Suspect {
-                    hash,
-                    place,
-                    row: 0,
-                });
+        let mut hashes = Vec::new();
+        self.filter.search(name, &mut self.words, |found| {
+            if !name[found.span]
+                .chars()
+                .all(|c| c.is_alphabetic() || is_accent(c))
+            {
+                hashes.push((found.hash, found.is_repeat));
             }
         });
+        self.add(hashes, place, 0);
     }
 
-    fn collect(&mut self, text: &str, decodings: u32, hashes: &mut Vec<u128>) {
-        if text.len() < LEN_MIN {
+    fn collect(&mut self, text: &str, decodings: u32, hashes: &mut Vec<(u128, bool)>) {
+        if text.len()
+            < if self.filter.has_short {
+                SHORT_LEN
+            } else {
+                LEN_MIN
+            }
+        {
             return;
         }
-        self.words.read(text);
-        self.filter
-            .matches(&self.words, |_, hash| hashes.push(hash));
+        self.filter.search(text, &mut self.words, |found| {
+            hashes.push((found.hash, found.is_repeat))
+        });
         if decodings > 0 {
             decode::variants(text, &mut |variant| {
                 self.collect(variant, decodings - 1, hashes)
             });
         }
+    }
+
+    fn add(&mut self, mut hashes: Vec<(u128, bool)>, place: Place, row: u64) {
+        hashes.sort_unstable();
+        hashes.dedup_by_key(|(hash, _)| *hash);
+        let suspect = |(hash, is_repeat)| Suspect {
+            hash,
+            is_repeat,
+            place,
+            row,
+        };
+        self.suspects.extend(hashes.into_iter().map(suspect));
     }
 }
 
@@ -175,6 +207,7 @@ impl LeakCheck {
         filter: &mut Filter,
     ) -> Result<(), PrivacyError> {
         self.count += found.count;
+        filter.has_accents |= found.has_accents;
         found
             .too_short
             .iter()
@@ -202,7 +235,8 @@ impl LeakCheck {
         for suspect in suspects.drain(..) {
             let mut hash = suspect.hash.to_le_bytes().into();
             self.cipher.encrypt_block(&mut hash);
-            let record = record(hash, suspect.place, OCCURRENCE | suspect.row);
+            let flags = OCCURRENCE | if suspect.is_repeat { REPEAT } else { 0 };
+            let record = record(hash, suspect.place, flags | suspect.row);
             self.suspected.insert(record[0] % SUSPECTED_BITS);
             self.suspects.push(record)?;
         }
@@ -224,14 +258,15 @@ impl LeakCheck {
 
             records.drain(|[high, low, word]| {
                 let (name, row) = (
-                    &*self.places[((word & !OCCURRENCE) >> ROW_BITS) as usize].0,
+                    &*self.places[((word & !(OCCURRENCE | REPEAT)) >> ROW_BITS) as usize].0,
                     word % (1 << ROW_BITS),
                 );
                 match identifier {
                     _ if word & OCCURRENCE == 0 => identifier = Some(([high, low], name)),
                     Some((hash, origin)) if hash == [high, low] => {
                         let (count, first) = leaks.entry((name, origin)).or_insert((0, row));
-                        (*count, *first) = (*count + 1, row.min(*first));
+                        (*count, *first) =
+                            (*count + u64::from(word & REPEAT == 0), row.min(*first));
                     }
                     _ => {}
                 }
@@ -239,6 +274,10 @@ impl LeakCheck {
             })?;
         }
         if !leaks.is_empty() {
+            // A repeat can follow a match that was none.
+            leaks
+                .values_mut()
+                .for_each(|(count, _)| *count = 1.max(*count));
             let describe = |((place, origin), (count, row)): (&(&str, &str), &(u64, u64))| match row
             {
                 0 => format!("{place}: {count} of {origin}"),
@@ -300,6 +339,13 @@ mod tests {
             ("Müller", "MÜLLER"),
             ("Müller", "Mu\u{308}ller"),
             ("Mu\u{308}ller", "Müller"),
+            ("Bérénice Lefèvre", "appeler BERENICE LEFEVRE"),
+            ("Chloé", "vu CHLOE, hier"),
+            ("Chloé", "cv_Chloé.pdf"),
+            ("Bérénice", "B&eacute;r&eacute;nice"),
+            ("Bérénice", "?q=B%E9r%E9nice"),
+            ("Berenice", r#"{"a":"B\u00e9re\u0301nice"}"#),
+            ("Lefèvre", "Le\u{ad}fèvre"),
             ("山田太郎", "こちらは山田太郎です"),
             ("06 12 34 56 78", "7,06.12.34.56.78"),
             ("10.1.2.3", "from 10.1.2.3:80"),
@@ -309,9 +355,43 @@ mod tests {
     }
 
     #[test]
+    fn finds_each_spelling_of_a_name_by_each_other() {
+        for spellings in [
+            &[
+                "Hélène",
+                "He\u{301}le\u{300}ne",
+                "HÉLÈNE",
+                "HELENE",
+                "helene",
+            ][..],
+            &["Lebœuf", "LEBŒUF", "Leboeuf"],
+            &["Lætitia", "Laetitia"],
+            &["Meißner", "MEIßNER", "MEIẞNER", "Meissner"],
+            &["Müller", "Mu\u{308}ller", "MUELLER"],
+            &["Müller", "Muller"],
+            &["Jürgen Müller", "Jürgen Mueller", "JUERGEN MUELLER"],
+            &["Łukasz", "Lukasz"],
+            &["Griﬃth", "Griffith"],
+            &["N'Diaye", "N’Diaye", "NʼDiaye"],
+            &["Jean-Luc", "Jean\u{2011}Luc", "Jean\u{a0}Luc"],
+            &["06 39 98 00 01", "06\u{202f}39\u{202f}98\u{a0}00\u{a0}01"],
+        ] {
+            for identifier in spellings {
+                for spelling in spellings {
+                    let text = format!("voir {spelling}.");
+                    assert!(finds(identifier, &text).unwrap(), "{identifier}: {text}");
+                }
+            }
+        }
+    }
+
+    #[test]
     fn ignores_the_same_characters_inside_other_values() {
         for (identifier, text) in [
             ("Martin", "Martinique"),
+            ("Bernard", "Bernardé"),
+            ("Chloé", "9xChloe4Q"),
+            ("Manuel", "Manul"),
             ("Martin", "a mart in town"),
             ("0612101530", "at 2026-06-12 10:15:30"),
             ("123456789", "1234567.89"),

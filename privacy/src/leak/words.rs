@@ -1,17 +1,26 @@
-//! Reduces text to its words, so that a search ignores case and punctuation: `+33 6 12-34` equals `3361234`.
+//! Reduces text to its words, so that a search ignores case, accents and punctuation: `+33 6 12-34` equals `3361234`.
 
 use std::ops::Range;
 
+use unicode_normalization::char::compose;
+
 use super::ascii::{self, ALPHANUMERIC, DIGIT, HEX, LOWER, UPPER};
+use crate::spelling::letters::{
+    Accents, ascii_punctuation, expansion, fold_letter, is_accent, is_foldable,
+};
 
 /// Byte between words that no identifier spans, unless it has the same break itself.
 const BREAK: u8 = b'|';
+/// Invisible place at which a line may break inside a word.
+const SOFT_HYPHEN: char = '\u{ad}';
 
 /// Letters and digits of a text in lower case, and the places where an identifier can begin and end.
 #[derive(Debug, Default)]
 pub(super) struct Words {
     pub(super) bytes: Vec<u8>,
     pub(super) words: Vec<Word>,
+    has_accents: bool,
+    has_umlauts: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -38,6 +47,8 @@ fn class(c: char) -> Class {
         '0'..='9' => Class::Digit,
         'A'..='Z' => Class::Upper,
         _ if c.is_ascii() || !c.is_alphanumeric() => Class::Other,
+        // Unicode counts some apostrophes and accents as letters.
+        _ if is_accent(c) || ascii_punctuation(c).is_some() => Class::Other,
         _ if c.is_lowercase() => Class::Lower,
         _ if c.is_uppercase() => Class::Upper,
         _ => Class::Caseless,
@@ -46,16 +57,17 @@ fn class(c: char) -> Class {
 
 impl Words {
     /// Splits a text at punctuation, between letters and digits, and before a capital in `camelCase`.
-    pub(super) fn read(&mut self, text: &str) {
+    pub(super) fn read(&mut self, text: &str, accents: Accents) {
+        (self.has_accents, self.has_umlauts) = (false, false);
         self.bytes.clear();
         self.words.clear();
         let (bytes, mut at) = (text.as_bytes(), 0);
         // End of the present group of numbers with dots between them, and the decision on its dots.
         let mut dotted = (0, false);
         while let Some(c) = text[at..].chars().next() {
-            if ascii::is(bytes[at], ALPHANUMERIC) || (!c.is_ascii() && c.is_alphanumeric()) {
+            if ascii::is(bytes[at], ALPHANUMERIC) || (!c.is_ascii() && class(c) != Class::Other) {
                 let start = self.bytes.len();
-                let end = self.word(text, at, c);
+                let end = self.word(text, at, c, accents);
                 self.words.push(Word {
                     reduced: start..self.bytes.len(),
                     original: at..end,
@@ -85,8 +97,15 @@ impl Words {
         }
     }
 
+    /// Returns the ways to read the last text that can give other words than [`Accents::Dropped`]. ASCII has none.
+    pub(super) fn other_readings(&self) -> impl Iterator<Item = Accents> + use<> {
+        let kept = self.has_accents.then_some(Accents::Kept);
+        kept.into_iter()
+            .chain(self.has_umlauts.then_some(Accents::Expanded))
+    }
+
     /// Appends the word that begins at `start`, and returns its end.
-    fn word(&mut self, text: &str, start: usize, first: char) -> usize {
+    fn word(&mut self, text: &str, start: usize, first: char, accents: Accents) -> usize {
         let rest = &text.as_bytes()[start..];
         let capitals = ascii::run(rest, UPPER);
         let mut len = match first.is_ascii_digit() {
@@ -114,22 +133,41 @@ impl Words {
                 .extend(rest[..len].iter().map(|byte| byte | 0x20));
             return start + len;
         }
-        let mut previous = class(first);
-        for (offset, c) in text[start..].char_indices() {
-            let current = class(c);
+        start + self.word_beyond_ascii(&text[start..], class(first), accents)
+    }
+
+    /// Appends the first word of a text, and returns its length.
+    fn word_beyond_ascii(&mut self, text: &str, mut previous: Class, accents: Accents) -> usize {
+        let mut chars = text.char_indices().peekable();
+        while let Some((offset, mut c)) = chars.next() {
+            let current = match c {
+                SOFT_HYPHEN if accents != Accents::Kept => {
+                    self.has_accents = true;
+                    continue;
+                }
+                // Words in capitals often keep this letter.
+                'ß' if accents != Accents::Kept && previous == Class::Upper => previous,
+                _ => class(c),
+            };
             let continues = (current == previous && current != Class::Caseless)
                 || (previous, current) == (Class::Upper, Class::Lower);
             if offset > 0 && !continues {
-                return start + offset;
+                return offset;
             }
             previous = current;
-            match c.is_ascii() {
-                true => self.bytes.push(c.to_ascii_lowercase() as u8),
-                false => c.to_lowercase().for_each(|c| {
-                    self.bytes
-                        .extend_from_slice(c.encode_utf8(&mut [0; 4]).as_bytes())
-                }),
+            while let Some((_, accent)) = chars.next_if(|(_, next)| is_accent(*next)) {
+                c = compose(c, accent).unwrap_or(c);
             }
+            if c.is_ascii() {
+                self.bytes.push(c.to_ascii_lowercase() as u8);
+                continue;
+            }
+            self.has_accents |= is_foldable(c);
+            self.has_umlauts |= expansion(c).is_some();
+            fold_letter(c, accents, |c| {
+                self.bytes
+                    .extend_from_slice(c.encode_utf8(&mut [0; 4]).as_bytes())
+            });
         }
         text.len()
     }
