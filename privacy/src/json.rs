@@ -5,7 +5,7 @@ use std::{borrow::Cow, fmt, str::FromStr};
 use connectors::{database::Value, json::object::Members};
 use serde_json::value::RawValue;
 
-use crate::Problem;
+use crate::{Problem, spelling::letters::is_accent};
 
 /// Maximum number of arrays and objects around a value.
 const DEPTH_MAX: usize = 64;
@@ -125,12 +125,13 @@ pub(crate) enum Step<'a> {
 impl Step<'_> {
     /// Returns true for a name that no programmer would choose, such as an e-mail address. Messages and drafts omit it.
     pub(crate) fn may_hold_data(&self) -> bool {
+        let is_letter = |c: char| c.is_alphabetic() && c < 'ƀ';
         let is_plain = |name: &str| {
             name.len() <= 40
-                && name.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_')
+                && name.starts_with(|c: char| is_letter(c) || c == '_')
                 && name
-                    .bytes()
-                    .all(|byte| byte.is_ascii_alphanumeric() || b"_-".contains(&byte))
+                    .chars()
+                    .all(|c| is_letter(c) || c.is_ascii_digit() || is_accent(c) || "_-".contains(c))
                 && name.bytes().filter(u8::is_ascii_digit).count() <= 3
         };
         matches!(self, Self::Member(name) if !is_plain(name))

@@ -16,6 +16,7 @@ use super::{
 use crate::{
     PrivacyError, Problem,
     anonymity::Study,
+    detect::header,
     draft::Sample,
     input::Input,
     map::{ResolvedMap, Role},
@@ -59,6 +60,9 @@ impl<'a> Plan<'a> {
         progress: &Progress,
     ) -> Result<Self, PrivacyError> {
         let schema = Schema::read(database.description())?;
+        // Other errors would print these names.
+        let engine = &database.description().source.engine;
+        header::check_names(schema.user_tables(), engine, &rules.not_identifiers)?;
         request.map.extend(rules.map());
         let (mut map, mut problems) = (request.map.resolve(&schema)?, Vec::new());
         let columns = columns::assign(&schema, &mut map, &rules, &mut problems);

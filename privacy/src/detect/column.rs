@@ -3,35 +3,31 @@
 use std::{
     collections::{BTreeMap, HashSet},
     fmt,
-    sync::LazyLock,
 };
 
 use super::{
     Kind,
-    column_name::{HARMLESS_WORDS, by_name, has_word, words_of},
-    find, has_phone_form, is_uuid, year_of,
+    column_name::{ColumnName, has_word},
+    find, has_phone_form, is_uuid,
+    personal_names::{is_first_name, is_full_name, is_last_name},
+    written_year,
 };
 use crate::{
     schema::{ColumnType, Domain},
-    transform::name_lists,
+    spelling::{
+        Number, WrittenDate,
+        letters::{fold, typed},
+    },
 };
 
 /// Number of values that are compared with the numbering plans of countries, which is slow.
 const PHONE_TRIALS: usize = 8;
 /// Words in addresses, and endings of such words.
-const STREET_WORDS: &str = "street st road rd avenue ave lane drive way box rue place chemin boulevard via piazza calle rua avenida ul";
-const STREET_ENDINGS: [&str; 8] = [
-    "strasse", "straße", "str", "weg", "straat", "laan", "gatan", "vej",
+const STREET_WORDS: &str = "street st road rd avenue ave lane drive way box rue place chemin boulevard via piazza calle rua avenida ul \
+    allee impasse quai bd av faubourg";
+const STREET_ENDINGS: [&str; 10] = [
+    "strasse", "str", "weg", "platz", "gasse", "allee", "straat", "laan", "gatan", "vej",
 ];
-/// First names and last names of all languages, in lower case.
-static KNOWN_NAMES: LazyLock<[HashSet<String>; 2]> = LazyLock::new(|| {
-    [0, 1].map(|list| {
-        name_lists()
-            .flat_map(|lists| lists[list])
-            .map(|name| name.to_lowercase())
-            .collect()
-    })
-});
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Category {
@@ -109,23 +105,21 @@ pub(crate) type Finding = (Category, String);
 struct Sample<'a>(Vec<&'a str>);
 
 pub(crate) fn classify(name: &str, domain: &Domain, values: &[String]) -> Finding {
+    let values: Vec<String> = values
+        .iter()
+        .map(|value| value.trim().chars().map(typed).collect())
+        .collect();
     let sample = Sample(
         values
             .iter()
-            .map(|value| value.trim())
+            .map(String::as_str)
             .filter(|value| !value.is_empty())
             .collect(),
     );
     let by_type = |category| (category, format!("type {}", domain.sql));
-    let words = words_of(name);
-    let is_harmless = words
-        .last()
-        .is_some_and(|last| has_word(HARMLESS_WORDS, last));
-    let is_key = words.last().is_some_and(|last| last == "id");
-    let is_numeric = domain.is_number()
-        || sample.share(|value| value.parse::<f64>().is_ok() || ["true", "false"].contains(&value))
-            == 1.0;
-    let by_name = by_name(&words, is_harmless || is_key).filter(|(category, _)| match category {
+    let name = ColumnName::new(name);
+    let is_numeric = domain.is_number() || sample.share(is_number_or_truth) == 1.0;
+    let by_name = name.category().filter(|(category, _)| match category {
         Category::BirthDate => true,
         // Programs have names too, such as `avatar`.
         Category::Name
@@ -158,10 +152,14 @@ pub(crate) fn classify(name: &str, domain: &Domain, values: &[String]) -> Findin
             .or(by_name)
             .or_else(|| sample.by_form(domain))
             .unwrap_or_else(|| match domain.is_text() {
-                true => sample.by_words(is_harmless),
+                true => sample.by_words(&name),
                 false => by_type(Category::Harmless),
             }),
     }
+}
+
+fn is_number_or_truth(value: &str) -> bool {
+    value.parse::<f64>().is_ok() || Number::is_amount(value) || ["true", "false"].contains(&value)
 }
 
 /// Returns true for a UUID with or without hyphens. The version tells it from the hash of an identifier.
@@ -222,8 +220,10 @@ impl Sample<'_> {
 
     fn by_form(&self, domain: &Domain) -> Option<Finding> {
         let digits = |value: &str| value.bytes().filter(u8::is_ascii_digit).count();
+        let this_year = 1970 + snapshot::clock::today() / 365;
+        let year_of = |value: &str| written_year(value, this_year);
         if self.share(|value| year_of(value).is_some()) >= 0.9 {
-            let adult = 1970 + snapshot::clock::today() / 365 - 18;
+            let adult = this_year - 18;
             let births = self.finding(
                 Category::BirthDate,
                 0.6,
@@ -232,7 +232,8 @@ impl Sample<'_> {
             );
             return births.or_else(|| {
                 self.finding(Category::Harmless, 1.0, "are dates", |value| {
-                    value.len() <= 35 && year_of(value).is_some()
+                    (value.len() <= 35 && year_of(value).is_some())
+                        || WrittenDate::parse(value).is_some()
                 })
             });
         }
@@ -247,7 +248,11 @@ impl Sample<'_> {
             "are rounded numbers of 16 digits",
             is_rounded_card,
         );
-        if cards.is_some() || !domain.is_text() || self.share(is_random_id) >= 0.9 {
+        if cards.is_some()
+            || !domain.is_text()
+            || self.share(is_random_id) >= 0.9
+            || self.has_amounts()
+        {
             return cards;
         }
         let phones = self
@@ -267,6 +272,15 @@ impl Sample<'_> {
             self.finding(Category::Code, 0.7, "are long codes", is_code)
                 .filter(|_| self.different() * 2 > self.0.len())
         })
+    }
+
+    /// Returns true for values such as `1 250,50`, whose groups look like those of phone numbers.
+    fn has_amounts(&self) -> bool {
+        let amounts = self.share(Number::is_amount);
+        amounts > 0.0
+            && amounts
+                + self.share(|value| value.parse::<f64>().is_ok_and(|number| number.abs() < 1e7))
+                >= 0.9
     }
 
     /// Returns true if values that have the form of phone numbers are written in groups, or exist in a numbering plan.
@@ -291,33 +305,36 @@ impl Sample<'_> {
     }
 
     fn by_known_names(&self) -> Option<Finding> {
-        let [first, last] = &*KNOWN_NAMES;
-        let is_in = |list: &HashSet<String>, value: &str| {
-            value.starts_with(char::is_uppercase) && list.contains(&value.to_lowercase())
+        let listed = "are in the word lists";
+        let with_capital = |test: fn(&str) -> bool| {
+            move |value: &str| value.starts_with(char::is_uppercase) && test(value)
         };
-        let is_name = |value: &str| {
-            value.split_once(' ').is_some_and(|(start, rest)| {
-                is_in(first, start) && rest.starts_with(char::is_uppercase)
-            })
-        };
-
-        (self.finding(Category::FirstName, 0.3, "are in the word lists", |value| {
-            is_in(first, value)
-        }))
+        (self.finding(
+            Category::FirstName,
+            0.3,
+            listed,
+            with_capital(is_first_name),
+        ))
+        .or_else(|| self.finding(Category::LastName, 0.07, listed, with_capital(is_last_name)))
         .or_else(|| {
-            self.finding(Category::LastName, 0.07, "are in the word lists", |value| {
-                is_in(last, value)
-            })
+            self.finding(
+                Category::Name,
+                0.2,
+                "have a first name or a title",
+                is_full_name,
+            )
         })
-        .or_else(|| self.finding(Category::Name, 0.2, "begin with a first name", is_name))
+        // Ordinary words, such as `rose`, are names too.
+        .or_else(|| self.finding(Category::FirstName, 0.6, listed, is_first_name))
     }
 
-    fn by_words(&self, has_harmless_name: bool) -> Finding {
+    fn by_words(&self, name: &ColumnName) -> Finding {
+        let has_harmless_name = name.is_harmless();
         let words = |value: &str| {
             value
                 .split([' ', ',', '.'])
                 .filter(|word| !word.is_empty())
-                .map(str::to_lowercase)
+                .map(fold)
                 .collect::<Vec<_>>()
         };
         let is_street = |word: &String| {
@@ -329,11 +346,7 @@ impl Sample<'_> {
                 && value.contains(|c: char| c.is_ascii_digit())
                 && words(value).iter().any(is_street)
         };
-        let is_technical = |value: &str| {
-            is_random_id(value)
-                || value.parse::<f64>().is_ok()
-                || ["true", "false"].contains(&value)
-        };
+        let is_technical = |value: &str| is_random_id(value) || is_number_or_truth(value);
         let (count, different) = (self.0.len(), self.different());
         (self.finding(
             Category::Harmless,
@@ -341,6 +354,11 @@ impl Sample<'_> {
             "are numbers, truth values or UUIDs",
             is_technical,
         ))
+        .or_else(|| {
+            self.finding(Category::Harmless, 1.0, "name a thing", |value| {
+                name.names_thing() && find(value).is_empty()
+            })
+        })
         .or_else(|| self.finding(Category::Address, 0.2, "name a street", is_address))
         .or_else(|| {
             self.finding(Category::FreeText, 0.0, "contain identifiers", |value| {

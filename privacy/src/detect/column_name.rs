@@ -1,81 +1,112 @@
-//! Classifies a column by the words in its name.
+//! Classifies a column by the words in its name, whatever their case and their accents.
 
 use super::{
-    Kind,
     column::{Category, Finding},
+    vocabulary::{
+        HARMLESS_ENDINGS, HARMLESS_ENDS, HARMLESS_STARTS, NAMESAKES, PARTICLES, PHRASES, THINGS,
+        WORDS,
+    },
 };
+use crate::spelling::letters::{composed, fold};
 
-/// Last words in the names of columns that hold categories or technical values.
-pub(super) const HARMLESS_WORDS: &str = "status state type kind role plan currency locale language country code category unit version level mode theme color zone timezone at on count";
+pub(crate) struct ColumnName {
+    words: Vec<String>,
+    /// The words without those such as `de`.
+    nouns: Vec<String>,
+}
 
-/// Words in the names of columns, in English, French, German and Spanish. The first match decides.
-const NAMES: [(Category, &str); 19] = [
-    (
-        Category::Secret,
-        "password passwd pwd token secret apikey salt otp cvv cvv2 cvc pin",
-    ),
-    (
-        Category::Structured(Kind::Email),
-        "email mail courriel correo",
-    ),
-    (
-        Category::Structured(Kind::Phone),
-        "phone telephone tel mobile fax telefon telefono portable",
-    ),
-    (Category::Structured(Kind::Iban), "iban"),
-    (
-        Category::Structured(Kind::Card),
-        "cardnumber creditcard ccnumber pan",
-    ),
-    (Category::Structured(Kind::IpAddress), "ip ipaddress"),
-    (
-        Category::Code,
-        "ssn nir siren siret dni nie nif taxid steuerid passport nationalid vatnumber vatid",
-    ),
-    (
-        Category::BirthDate,
-        "birth birthday birthdate dob born naissance geburtsdatum nacimiento",
-    ),
-    (
-        Category::Account,
-        "username login nickname handle assignee author",
-    ),
-    (
-        Category::FirstName,
-        "firstname givenname forename middlename prenom vorname",
-    ),
-    (
-        Category::LastName,
-        "lastname surname familyname maiden nom nachname apellido apellidos",
-    ),
-    (Category::Postcode, "zip zipcode postcode postal plz"),
-    (Category::City, "city town ville stadt ort ciudad"),
-    (
-        Category::Address,
-        "address street adresse rue strasse direccion",
-    ),
-    (Category::Location, "latitude longitude lat lon lng"),
-    (
-        Category::Attribute,
-        "gender sex sexe geschlecht age nationality",
-    ),
-    (
-        Category::FreeText,
-        "body note notes comment message bio description subject content",
-    ),
-    (
-        Category::Sensitive,
-        "religion diagnosis disease health ethnicity race salary income orientation disability",
-    ),
-    (Category::Name, "name fullname nombre"),
-];
+impl ColumnName {
+    pub(crate) fn new(name: &str) -> Self {
+        let mut words = words_of(name);
+        words.retain(|word| !word.is_empty());
+        let nouns = words.iter().filter(|word| !has_word(PARTICLES, word));
+        Self {
+            nouns: nouns.cloned().collect(),
+            words,
+        }
+    }
+
+    /// Returns true for a name such as `email_status`, which does not hold what its other words say.
+    pub(super) fn is_harmless(&self) -> bool {
+        let is_french = |first: &String| {
+            has_word(HARMLESS_STARTS, first)
+                && (first != "type" || self.nouns.len() < self.words.len())
+        };
+        self.words.first().is_some_and(is_french)
+            || self.words.last().is_some_and(|last| {
+                has_word(HARMLESS_ENDS, last)
+                    || HARMLESS_ENDINGS.iter().any(|ending| last.ends_with(ending))
+            })
+    }
+
+    /// Returns true for a name such as `Nom du produit`.
+    pub(super) fn names_thing(&self) -> bool {
+        self.named().is_some_and(|named| has_word(THINGS, named))
+    }
+
+    pub(crate) fn category(&self) -> Option<Finding> {
+        if self.names_thing() || self.named().is_some_and(|named| has_word(NAMESAKES, named)) {
+            return None;
+        }
+        let joined = |words: &[String], len| words.windows(len).map(<[String]>::concat).collect();
+        let groups: [Vec<String>; 3] = [
+            joined(&self.words, 2),
+            joined(&self.nouns, 2),
+            joined(&self.words, 3),
+        ];
+        let groups = groups.concat();
+        let is_qualified = self.is_harmless() || self.words.last().is_some_and(|last| last == "id");
+        let phrases = PHRASES.iter().map(|(category, list)| (category, list, &""));
+        let words = WORDS
+            .iter()
+            .map(|(category, list, stems)| (category, list, stems));
+        phrases.chain(words).find_map(|(category, list, stems)| {
+            let takes_singles =
+                !is_qualified || matches!(category, Category::Postcode | Category::BirthDate);
+            let singles = self.words.iter().filter(|_| takes_singles);
+            // `adresse2`, but also `cvv2`.
+            let is_listed = |word: &&String| {
+                has_word(list, word)
+                    || has_word(list, word.trim_end_matches(|c: char| c.is_ascii_digit()))
+            };
+            let word = groups
+                .iter()
+                .chain(singles.clone())
+                .find(is_listed)
+                .map(String::as_str)
+                .or_else(|| {
+                    stems
+                        .split_whitespace()
+                        .find(|stem| singles.clone().any(|word| word.contains(stem)))
+                })?;
+            Some((*category, format!("the name contains {word:?}")))
+        })
+    }
+
+    /// Returns the word that says whose name the column holds, in French or German.
+    fn named(&self) -> Option<&str> {
+        let has_particle = self.nouns.len() < self.words.len();
+        match &self.nouns[..] {
+            [name, named, ..] if name == "nom" || (name == "name" && has_particle) => Some(named),
+            [named, name] if name == "nom" => Some(named),
+            [compound] => compound.strip_suffix("name"),
+            _ => None,
+        }
+    }
+}
 
 pub(crate) fn has_word(list: &str, word: &str) -> bool {
     list.split(' ').any(|known| known == word)
 }
 
-/// Splits `billingAddress_2` into `billing`, `address` and `2`.
+/// Splits a name like [`split_name`], and removes the accents.
 pub(crate) fn words_of(name: &str) -> Vec<String> {
+    let words = split_name(&composed(name)).into_iter();
+    words.map(|word| fold(&word)).collect()
+}
+
+/// Splits `billingAddress_2` into `billing`, `address` and `2`. Lists of erasures depend on its results.
+pub(crate) fn split_name(name: &str) -> Vec<String> {
     let mut spaced = String::new();
     for c in name.chars() {
         if c.is_uppercase() && spaced.ends_with(char::is_lowercase) {
@@ -89,20 +120,83 @@ pub(crate) fn words_of(name: &str) -> Vec<String> {
         .collect()
 }
 
-/// `is_qualified` is true for a name such as `email_status`, which does not hold what its first word says.
-pub(super) fn by_name(words: &[String], is_qualified: bool) -> Option<Finding> {
-    let pairs: Vec<String> = words.windows(2).map(<[String]>::concat).collect();
-    NAMES.iter().find_map(|(category, list)| {
-        let singles =
-            if is_qualified && !matches!(category, Category::Postcode | Category::BirthDate) {
-                &[]
-            } else {
-                words
-            };
-        let word = pairs
-            .iter()
-            .chain(singles)
-            .find(|word| has_word(list, word))?;
-        Some((*category, format!("the name contains {word:?}")))
-    })
+#[cfg(test)]
+mod tests {
+    use unicode_normalization::UnicodeNormalization;
+
+    use super::*;
+
+    #[test]
+    fn knows_french_and_german_names_in_any_case_and_with_any_accents() {
+        for (category, names) in [
+            (
+                "first name",
+                "Prénom|Prénom(s)|Prénom du client|Vorname|Kundenvorname",
+            ),
+            (
+                "last name",
+                "Nom|Nom de naissance|Nom d’usage|Nom de jeune fille|Nachname|Geburtsname",
+            ),
+            (
+                "name",
+                "Nom et prénom|Kundenname|Name des Kunden|Ansprechpartner",
+            ),
+            (
+                "date of birth",
+                "Né(e) le|Née le|Date de naissance|date_naiss|Geburtsdatum|Geb.-Datum",
+            ),
+            (
+                "postcode",
+                "CP|Code postal|Code postal de la commune|PLZ|Postleitzahl",
+            ),
+            (
+                "city",
+                "Ville|Nom de la commune|Lieu de naissance|Né(e) à|Wohnort|Geburtsort",
+            ),
+            (
+                "address",
+                "Adresse 2|adresse2|Nom de la rue|Straße|Strasse|Rechnungsanschrift",
+            ),
+            (
+                "phone number",
+                "Tél.|Téléphone fixe|N° de portable|Telefonnummer|Mobiltelefon|Tel.-Nr.",
+            ),
+            (
+                "e-mail address",
+                "Courriel|Adresse e-mail|Mél|E-Mail-Adresse|Emailadresse",
+            ),
+            (
+                "identity number",
+                "N° de sécurité sociale|N° SS|Sozialversicherungsnummer|Steuer-ID",
+            ),
+            ("account name", "Nom d'utilisateur|Benutzername"),
+            ("secret", "Mot de passe|Passwort"),
+            (
+                "quasi-identifier",
+                "Âge|Civilité|Pays de naissance|Code commune|Staatsangehörigkeit",
+            ),
+            (
+                "",
+                "Nom du produit|Nom de la région|Nom du fichier|Produktname|Name der Firma|Type de téléphone|Adresstyp|Montant|Quantité|Dateiname",
+            ),
+        ] {
+            for name in names.split('|') {
+                for name in [
+                    name.to_owned(),
+                    name.to_uppercase(),
+                    name.nfd().collect(),
+                    fold(name).replace(' ', "_"),
+                ] {
+                    let found = ColumnName::new(&name).category();
+                    assert_eq!(
+                        found
+                            .map(|(found, _)| found.to_string())
+                            .unwrap_or_default(),
+                        category,
+                        "{name}"
+                    );
+                }
+            }
+        }
+    }
 }

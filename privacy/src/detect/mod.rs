@@ -3,10 +3,19 @@
 mod checksum;
 pub(crate) mod column;
 pub(crate) mod column_name;
+pub(crate) mod header;
+mod personal_names;
+mod vocabulary;
 
 use std::{fmt, net::IpAddr, ops::Range};
 
-use crate::schema::starts_with_date;
+use crate::{
+    schema::starts_with_date,
+    spelling::{
+        Order, WrittenDate,
+        letters::{ascii_punctuation, is_accent},
+    },
+};
 
 /// Maximum number of letters and digits in a code. IBANs are the longest.
 const CODE_LEN_MAX: usize = 34;
@@ -51,6 +60,29 @@ impl fmt::Display for Kind {
 /// Returns the structured identifiers in a text, each with its position in bytes. They can overlap.
 #[must_use]
 pub fn find(text: &str) -> Vec<(Range<usize>, Kind)> {
+    let mut found = find_as_written(text);
+    if text.is_ascii() || !text.contains(|c| ascii_punctuation(c).is_some()) {
+        return found;
+    }
+    // Word processors put no-break spaces into phone numbers. After each one, this has the position in both texts.
+    let (mut typed, mut positions) = (String::with_capacity(text.len()), vec![(0, 0)]);
+    for (at, c) in text.char_indices() {
+        let plain = ascii_punctuation(c);
+        typed.push(plain.unwrap_or(c));
+        positions.extend(plain.map(|_| (typed.len(), at + c.len_utf8())));
+    }
+    let original = |at: usize| {
+        let (typed, original) = positions[positions.partition_point(|(typed, _)| *typed <= at) - 1];
+        original + (at - typed)
+    };
+    let more = find_as_written(&typed).into_iter();
+    found.extend(more.map(|(span, kind)| (original(span.start)..original(span.end), kind)));
+    found.sort_by_key(|(span, kind)| (span.start, span.end, *kind));
+    found.dedup();
+    found
+}
+
+fn find_as_written(text: &str) -> Vec<(Range<usize>, Kind)> {
     let bytes = text.as_bytes();
     let mut found: Vec<_> = emails(text).map(|span| (span, Kind::Email)).collect();
     let mut at = 0;
@@ -94,11 +126,11 @@ pub(crate) fn is_uuid(text: &str) -> bool {
 
 fn email_around(text: &str, at: usize) -> Option<Range<usize>> {
     let start = text[..at]
-        .trim_end_matches(|c: char| c.is_alphanumeric() || "._%+-'".contains(c))
+        .trim_end_matches(|c: char| c.is_alphanumeric() || is_accent(c) || "._%+-'".contains(c))
         .len();
     let start = at - text[start..at].trim_start_matches(['\'', '.']).len();
     let domain = text[at + 1..]
-        .split(|c: char| !c.is_alphanumeric() && c != '.' && c != '-')
+        .split(|c: char| !c.is_alphanumeric() && !is_accent(c) && c != '.' && c != '-')
         .next()?
         .trim_end_matches(['.', '-']);
     let (name, ending) = domain.rsplit_once('.')?;
@@ -181,6 +213,23 @@ fn year_of(text: &str) -> Option<u32> {
     }
 }
 
+/// Returns the year of a date in any spelling. One with two digits is at most five years after `this_year`.
+fn written_year(text: &str, this_year: u32) -> Option<u32> {
+    year_of(text).or_else(|| {
+        let written = WrittenDate::parse(text)?;
+        let date = [Order::Dmy, Order::Mdy, Order::Ymd]
+            .into_iter()
+            .find_map(|order| written.date(order))?;
+        let (year, latest) = (u32::from(date.year().unsigned_abs()), this_year + 5);
+        match written.has_century() {
+            true => Some(year).filter(|year| (1800..=2200).contains(year)),
+            // `1.2.10` is a version.
+            false if text.contains('.') && text.len() < 8 => None,
+            false => Some(latest - (latest - year % 100) % 100),
+        }
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -190,6 +239,8 @@ mod tests {
         for (value, kind) in [
             ("o'neil+x@mail.example.fr", Kind::Email),
             ("+33 6 12 34 56 78", Kind::Phone),
+            ("he\u{301}le\u{300}ne@mail.example.fr", Kind::Email),
+            ("06\u{a0}39\u{202f}98\u{2011}00\u{a0}01", Kind::Phone),
             ("(030) 1234-5678", Kind::Phone),
             ("FR14 2004 1010 0505 0001 3M02 606", Kind::Iban),
             ("4111-1111-1111-1111", Kind::Card),

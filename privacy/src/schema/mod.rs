@@ -21,7 +21,7 @@ pub(crate) use script::{Cursor, Edit, Script, Statement};
 pub(crate) use types::{ColumnType, Domain, starts_with_date};
 
 use self::lookup::{Lookup, table_key};
-use crate::{PrivacyError, Problem};
+use crate::{PrivacyError, Problem, spelling::letters::composed};
 
 /// Endings of the tables in which virtual tables of SQLite keep their data.
 const SHADOW_ENDINGS: [&str; 11] = [
@@ -322,9 +322,11 @@ impl Table {
 
     pub(crate) fn column(&self, name: &str) -> Result<usize, Problem> {
         let names = || self.columns.iter().map(|column| column.name.as_str());
+        let lower = |name: &str| composed(name).to_lowercase();
         let found = names()
             .position(|known| known == name)
-            .or_else(|| names().position(|known| known.eq_ignore_ascii_case(name)));
+            .or_else(|| names().position(|known| known.eq_ignore_ascii_case(name)))
+            .or_else(|| names().position(|known| lower(known) == lower(name)));
         found.ok_or_else(|| Problem::unknown("column", name, names()).at(self.name()))
     }
 

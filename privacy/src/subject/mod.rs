@@ -9,6 +9,7 @@
 
 mod access;
 mod erase;
+mod evidence;
 mod folder;
 mod found;
 mod map;

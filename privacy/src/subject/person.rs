@@ -8,12 +8,7 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 
-use crate::{
-    PrivacyError,
-    detect::column::classify,
-    input::Row,
-    schema::{ColumnType, Table},
-};
+use crate::{PrivacyError, input::Row, spelling::letters::equivalents};
 
 /// A person, as the value of an identity column (`alice@example.org`) or as a row (`users.id=7`).
 #[derive(Clone)]
@@ -79,7 +74,7 @@ pub(super) struct Person {
 #[serde(deny_unknown_fields)]
 pub(super) struct KnownRow {
     pub(super) identifiers: BTreeSet<Digest>,
-    /// Values of the [`evidence_columns`].
+    /// Values of the columns that [`super::evidence`] chooses.
     pub(super) values: BTreeSet<Digest>,
     /// The values that no other row had, or all if there were none.
     pub(super) evidence: BTreeSet<Digest>,
@@ -155,6 +150,28 @@ pub(super) fn identifier(text: &str) -> Option<Digest> {
     (!text.is_empty()).then(|| digest(["identifier", &text]))
 }
 
+/// Hashes an identifier as it is, and with its accents composed and decomposed. Lists hold only the first, and any of them matches.
+/// A text without the accents is another identifier: `rene@example.org` and `rené@example.org` can be two persons.
+pub(super) fn equivalent_identifiers(text: &str) -> impl Iterator<Item = Digest> {
+    equivalents(text)
+        .into_iter()
+        .filter_map(|form| identifier(&form))
+}
+
+/// Hashes all equivalent forms of the values that a row has in some identity columns.
+pub(super) fn matching_identifiers(
+    row: Row<'_>,
+    columns: &[usize],
+) -> Result<BTreeSet<Digest>, PrivacyError> {
+    let mut digests = BTreeSet::new();
+    for &column in columns {
+        if let Some(value) = row.value(column)? {
+            digests.extend(equivalent_identifiers(&value.text));
+        }
+    }
+    Ok(digests)
+}
+
 /// Hashes the values that a row has in some identity columns.
 pub(super) fn identifiers(
     row: Row<'_>,
@@ -182,25 +199,7 @@ pub(super) fn key(row: Row<'_>) -> Result<Digest, PrivacyError> {
     Ok(digest(parts))
 }
 
-/// Returns the columns that can tell a row from another one with the same key: names, addresses, secrets, and times of
-/// creation. A city or a role proves nothing, even if only one row has it.
-pub(super) fn evidence_columns(table: &Table, identifiers: &[usize]) -> Vec<usize> {
-    let is_telling = |position: &usize| {
-        let column = &table.columns[*position];
-        let is_creation = column.name.to_lowercase().starts_with("created")
-            && column.domain.sql.starts_with("timestamp");
-        let is_personal = classify(&column.name, &column.domain, &[])
-            .0
-            .is_identifier();
-        is_creation
-            || is_personal
-            || column.domain.kind == ColumnType::Uuid
-            || identifiers.contains(position)
-    };
-    (0..table.columns.len()).filter(is_telling).collect()
-}
-
-/// Hashes the values that a row has in its [`evidence_columns`].
+/// Hashes the values that a row has in the columns that [`super::evidence`] chooses.
 pub(super) fn evidence(row: Row<'_>, columns: &[usize]) -> Result<Vec<Digest>, PrivacyError> {
     let mut digests = Vec::new();
     for &column in columns {

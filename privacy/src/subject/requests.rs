@@ -11,7 +11,7 @@ use super::{
     CompletedErasure, ErasureList, Who, failure,
     folder::{self, Lock},
 };
-use crate::{PrivacyError, Problem};
+use crate::{PrivacyError, Problem, spelling::letters::equivalents};
 
 const FILE: &str = "requests.json";
 /// Months to answer a request, and the months after an extension: GDPR, article 12(3).
@@ -154,7 +154,7 @@ impl<'a> Register<'a> {
         received: Timestamp,
     ) -> Result<Request, PrivacyError> {
         let person = Requester {
-            tag: self.tag(who),
+            tag: self.tag(who.text()),
             encrypted: self.encrypt(who.text())?,
         };
         let request = Request {
@@ -268,13 +268,14 @@ impl<'a> Register<'a> {
     }
 
     fn open_ids(&self, kind: RequestKind, who: &Who) -> Vec<u64> {
-        let tag = self.tag(who);
+        let forms = equivalents(who.text());
+        let tags: Vec<String> = forms.iter().map(|form| self.tag(form)).collect();
         let is_open = |request: &&Request| {
             request.kind == kind
                 && request
                     .person
                     .as_ref()
-                    .is_some_and(|person| person.tag == tag)
+                    .is_some_and(|person| tags.contains(&person.tag))
         };
         self.requests
             .iter()
@@ -289,13 +290,13 @@ impl<'a> Register<'a> {
             .map_or(1, |last| last.id.saturating_add(1))
     }
 
-    fn tag(&self, who: &Who) -> String {
+    fn tag(&self, who: &str) -> String {
         let key = self
             .home
             .node_key()
             .derive_secret(b"souverain 1 data subjects");
         let key = zeroize::Zeroizing::new(key.expect("the key of a node is an Ed25519 key"));
-        blake3::keyed_hash(&key, who.text().to_lowercase().as_bytes()).to_string()
+        blake3::keyed_hash(&key, who.to_lowercase().as_bytes()).to_string()
     }
 
     fn save(&self) -> Result<(), PrivacyError> {

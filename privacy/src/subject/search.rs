@@ -10,7 +10,7 @@ use connectors::database::Database;
 use snapshot::progress::Progress;
 
 use super::{
-    StoredMap, Who, failure,
+    StoredMap, Who, evidence, failure,
     found::{Found, neighbours},
     map::{SubjectMap, unclassified},
     person::{self, KnownRow, Person},
@@ -19,6 +19,7 @@ use crate::{
     PrivacyError,
     input::{Input, Row},
     schema::{Schema, Table},
+    spelling::letters::{composed, fold},
     subset::{RowSet, graph::Graph},
 };
 
@@ -206,6 +207,7 @@ impl<'a> Search<'a> {
             Some(_) => Positions::new(),
             None => {
                 person.identifiers.extend(person::identifier(who.value()));
+                self.warn_of_other_accents(who.value())?;
                 self.matches(&person)?.roots
             }
         };
@@ -220,21 +222,59 @@ impl<'a> Search<'a> {
         Ok(person)
     }
 
+    /// Warns of identifiers that differ only in their accents. They can be those of others, so the search leaves them out.
+    fn warn_of_other_accents(&mut self, wanted: &str) -> Result<(), PrivacyError> {
+        let (folded, own) = (fold(wanted), person::identifier(&composed(wanted)));
+        for (table, rule) in self.schema.tables.iter().zip(&self.map.rules) {
+            let Some(rule) = rule.as_ref().filter(|rule| !rule.identifiers.is_empty()) else {
+                continue;
+            };
+            let is_similar = |text: &str| {
+                !(text.is_ascii() && wanted.is_ascii())
+                    && fold(text.trim()) == folded
+                    && person::identifier(&composed(text)) != own
+            };
+            let mut count = 0;
+            self.input.rows(table, &rule.identifiers, |row| {
+                for &column in &rule.identifiers {
+                    count += u64::from(
+                        row.value(column)?
+                            .is_some_and(|value| is_similar(&value.text)),
+                    );
+                }
+                Ok(())
+            })?;
+            self.warnings.extend((count > 0).then(|| format!(
+                "identifiers in {} that differ from this one only in accents or punctuation: {count}; if they are the same person, repeat the command with their spelling",
+                table.name()
+            )));
+        }
+        Ok(())
+    }
+
     /// Returns the only row that has a value in the column `TABLE.COLUMN`, if there is one.
     fn row_with(&mut self, name: &str, wanted: &str) -> Result<Positions, PrivacyError> {
-        let mut found = Positions::new();
+        let (mut found, mut equivalent) = (Positions::new(), Positions::new());
         for (table, column) in self.schema.find_column(name)? {
             let domain = &table.columns[column].domain;
             self.input.rows(table, &[column], |row| {
-                if row
-                    .value(column)?
-                    .is_some_and(|value| domain.canonical(&value.text) == domain.canonical(wanted))
-                {
+                let Some(value) = row.value(column)? else {
+                    return Ok(());
+                };
+                let (text, wanted) = (domain.canonical(&value.text), domain.canonical(wanted));
+                if text == wanted {
                     found.entry(table.index).or_default().insert(row.number);
+                } else if composed(&text) == composed(&wanted) {
+                    equivalent
+                        .entry(table.index)
+                        .or_default()
+                        .insert(row.number);
                 }
                 Ok(())
             })?;
         }
+        // Two keys can differ only in the composition of their accents.
+        let found = if found.is_empty() { equivalent } else { found };
         match found.values().map(BTreeSet::len).sum() {
             0 | 1 => Ok(found),
             count @ 2_usize.. => Err(failure(
@@ -259,18 +299,15 @@ impl<'a> Search<'a> {
             } else {
                 rule.identifiers.clone()
             };
-            let telling = person::evidence_columns(table, &rule.identifiers);
+            let telling = evidence::columns(table, &rule.identifiers);
             self.input.rows(table, &columns, |row| {
                 let mut naming = Vec::new();
                 for &column in &rule.identifiers {
-                    let digest = row
-                        .value(column)?
-                        .and_then(|value| person::identifier(&value.text));
-                    naming.extend(
-                        digest
-                            .filter(|digest| person.identifiers.contains(digest))
-                            .map(|_| column),
-                    );
+                    let is_named = row.value(column)?.is_some_and(|value| {
+                        person::equivalent_identifiers(&value.text)
+                            .any(|digest| person.identifiers.contains(&digest))
+                    });
+                    naming.extend(is_named.then_some(column));
                 }
                 if person.has_row(row, &telling)? || (!naming.is_empty() && rule.via.is_empty()) {
                     matches
@@ -295,7 +332,7 @@ impl<'a> Search<'a> {
                 &self.schema.tables[index],
                 self.map.rules[index].as_ref().expect("roots have rules"),
             );
-            let telling = person::evidence_columns(table, &rule.identifiers);
+            let telling = evidence::columns(table, &rule.identifiers);
             // An order can have the address of somebody else.
             let identity_columns = if rule.via.is_empty() {
                 &rule.identifiers[..]
@@ -327,7 +364,7 @@ impl<'a> Search<'a> {
                 if !positions.contains(&row.number) {
                     for digest in person::evidence(row, &telling)?
                         .into_iter()
-                        .chain(identifiers(row)?)
+                        .chain(person::matching_identifiers(row, identity_columns)?)
                     {
                         unique.remove(&digest);
                     }

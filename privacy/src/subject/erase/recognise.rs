@@ -7,6 +7,7 @@ use crate::{
     input::Row,
     schema::ColumnType,
     subject::{
+        evidence,
         person::{self, Digest, KnownRow, Person},
         search::{Search, all_columns},
     },
@@ -31,7 +32,7 @@ pub(super) fn recognise(
         else {
             continue;
         };
-        let telling = person::evidence_columns(table, &[]);
+        let telling = evidence::columns(table, &[]);
         let telling: Vec<usize> = telling
             .into_iter()
             .filter(|column| !rule.identifiers.contains(column))
@@ -45,7 +46,7 @@ pub(super) fn recognise(
         search.input.rows(table, &all_columns(table), |row| {
             let (key, identifiers) = (
                 person::key(row)?,
-                person::identifiers(row, &rule.identifiers)?,
+                person::matching_identifiers(row, &rule.identifiers)?,
             );
             let named: BTreeSet<Digest> = identifiers
                 .intersection(&erased.identifiers)

@@ -21,7 +21,7 @@ pub(super) const RECIPIENTS: &str = "recipient receiver to destinataire";
 pub(super) const HELPERS: &str = "by assigned assignee reviewer approver manager last";
 /// Words for an e-mail address, and for the kinds of address that one person has.
 const OWN_ADDRESS: &str = "e address adresse primary secondary main login personal private work home backup alternate \
-                           alternative normalized canonical user";
+                           alternative normalized canonical user principal principale personnel personnelle privat";
 /// Words for the person of a row in a table such as `orders`. In a table of persons, they would name somebody else.
 const ROW_HOLDERS: &str = "contact guest billing";
 pub(super) const MIGRATIONS: &str = "migrations schema_migrations ar_internal_metadata django_migrations alembic_version \
@@ -75,6 +75,7 @@ pub(super) fn column_names(table: &Table, is_wanted: impl Fn(usize) -> bool) -> 
 pub(super) fn emails(table: &Table) -> Vec<String> {
     let is_own = |word: &str| {
         word.is_empty()
+            || has_word("de du", word)
             || has_word(OWN_ADDRESS, word)
             || is_named(table, word)
             || (!is_named(table, PERSONS)
@@ -87,6 +88,8 @@ pub(super) fn emails(table: &Table) -> Vec<String> {
         let endings = [
             "emailaddress",
             "mailaddress",
+            "emailadresse",
+            "mailadresse",
             "email",
             "mail",
             "courriel",

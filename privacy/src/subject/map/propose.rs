@@ -20,6 +20,7 @@ use crate::{
     },
     map::{Map, Reference},
     schema::{ColumnType, Schema, Table},
+    spelling::letters::fold,
 };
 
 #[derive(Debug, Default)]
@@ -245,7 +246,7 @@ impl<'a> Proposer<'a> {
             .iter()
             .map(|link| table.columns[link.column].name.clone());
         let is_language =
-            |name: &&String| has_word("language locale lang langue", &name.to_lowercase());
+            |name: &&String| has_word("language locale lang langue sprache", &fold(name));
         let rule = PersonalTable {
             identifiers: emails(table),
             via: names.next().into_iter().collect(),
@@ -305,7 +306,7 @@ impl Link<'_> {
     fn names_owner(&self) -> bool {
         let is_owner = self.has_word(OWNERS)
             || self.has_word(PERSONS)
-            || self.has_word(singular(&short_name(self.parent).to_lowercase()));
+            || self.has_word(singular(&fold(short_name(self.parent))));
         (is_owner || self.child.primary == [self.column])
             && !self.has_word(HELPERS)
             && !self.has_word(RECIPIENTS)
@@ -375,8 +376,7 @@ fn links<'a>(schema: &'a Schema, references: &[Reference]) -> Vec<Link<'a>> {
                 continue;
             };
             let is_parent = |table: &&Table| {
-                table.primary.len() == 1
-                    && singular(&table.name().to_lowercase()) == start.join("_")
+                table.primary.len() == 1 && singular(&fold(table.name())) == start.join("_")
             };
             let is_single = !matches!(
                 child.columns[column].domain.kind,

@@ -4,6 +4,7 @@ mod access;
 mod doubts;
 mod erase;
 mod restore;
+mod spellings;
 
 use std::{fs, path::PathBuf};
 

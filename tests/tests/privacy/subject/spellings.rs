@@ -1,0 +1,30 @@
+//! Identifiers with accents, and dates as people write them.
+
+use souverain_tests::program::Sandbox;
+
+use super::{run, sqlite};
+
+fn sandbox(sql: &str) -> Sandbox {
+    let sandbox = Sandbox::new();
+    sqlite(&sandbox, "crm.db", sql);
+    sandbox.ok(&["subject", "map", "sqlite:crm.db"]);
+    sandbox
+}
+
+#[test]
+fn erasure_finds_decomposed_accents_and_only_warns_of_missing_ones() {
+    let sandbox = sandbox(
+        "CREATE TABLE salariés (id integer PRIMARY KEY, \"Adresse e-mail\" text); CREATE TABLE newsletter (email text PRIMARY KEY); \
+         INSERT INTO salariés VALUES (1, 'rene\u{301}@x.org'), (2, 'rene@x.org'); INSERT INTO newsletter VALUES ('RENÉ@x.org')",
+    );
+    let old = sandbox.ok(&["export", "sqlite:crm.db"]);
+    let erased = run(&sandbox, "subject erase rené@x.org --yes").succeeded();
+    assert!(
+        erased.stderr.contains("only in accents or punctuation: 1;"),
+        "{erased:?}"
+    );
+    let left = "SELECT id FROM salariés; SELECT count(*) FROM newsletter";
+    assert_eq!(sqlite(&sandbox, "crm.db", left), "2\n0\n");
+    sandbox.ok(&["import", &old, "--into", "sqlite:old.db"]);
+    assert_eq!(sqlite(&sandbox, "old.db", left), "2\n0\n");
+}
