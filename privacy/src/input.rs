@@ -108,6 +108,8 @@ pub(crate) struct Row<'a> {
     /// Position in the table, from 0.
     pub(crate) number: u64,
     pub(crate) line: &'a [u8],
+    /// The line with plain dates and numbers, if a rule needs it. Otherwise the same as `line`.
+    pub(crate) plain_line: &'a [u8],
     fields: &'a [Range<usize>],
     verbatim: Option<&'a str>,
 }
@@ -124,6 +126,7 @@ impl<'a> Row<'a> {
             table,
             number,
             line,
+            plain_line: line,
             fields,
             verbatim: table.codec.verbatim(line),
         };

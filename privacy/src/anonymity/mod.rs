@@ -22,6 +22,7 @@ use crate::{
     anonymize::columns::ColumnRules,
     input::{Input, Row},
     schema::{Schema, Table},
+    spelling::Style,
     subset::{RowSet, Subset},
     transform::{Level, Transformer},
 };
@@ -366,14 +367,18 @@ impl Study {
     }
 }
 
-/// Returns the levels among which the search can choose.
-fn open_levels(rules: &ColumnRules) -> Vec<Level> {
-    match rules.only() {
+/// Returns the levels among which the search can choose, and the spelling of their values.
+fn open_levels(rules: &ColumnRules) -> (Vec<Level>, Style) {
+    let levels = match rules.only() {
         Some(Transformer::Generalize(generalize)) => generalize.level.map_or_else(
             || generalize.levels.clone(),
             |level| vec![generalize.levels[level].clone()],
         ),
         Some(transformer) if transformer.removes_values() => vec![Level::Top(String::new())],
         _ => vec![Level::Original],
-    }
+    };
+    (
+        levels,
+        rules.only().map(Transformer::style).unwrap_or_default(),
+    )
 }

@@ -12,6 +12,7 @@ use super::{Goal, tuples::Dictionary};
 use crate::{
     PrivacyError,
     sort::{Sorter, keyed_hash, random_key},
+    spelling::NumberStyle,
 };
 
 /// Maximum memory in bytes for the different values of all sensitive columns. Beyond it, inference is not measured.
@@ -234,11 +235,12 @@ impl Distribution {
             .iter()
             .map(|count| *count as f64 / rows)
             .collect();
-        let mut numbers: Vec<(f64, usize)> = column
-            .dictionary
-            .texts
+        let (texts, mut style) = (&column.dictionary.texts, NumberStyle::default());
+        texts.keys().for_each(|text| style.observe(text));
+        let number = |text| style.read(text).ok()??.plain.parse().ok();
+        let mut numbers: Vec<(f64, usize)> = texts
             .iter()
-            .filter_map(|(text, code)| Some((text.parse().ok()?, *code as usize)))
+            .filter_map(|(text, code)| Some((number(text)?, *code as usize)))
             .collect();
         if numbers.len() < shares.len().max(2) {
             numbers.clear();

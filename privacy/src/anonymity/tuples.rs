@@ -8,7 +8,7 @@ use super::{
     Goal,
     lattice::{Data, Labels},
 };
-use crate::{PrivacyError, Problem, input::Row, transform::Level};
+use crate::{PrivacyError, Problem, input::Row, spelling::Style, transform::Level};
 
 /// Maximum memory in bytes for the combinations, and for the search among them.
 const MEMORY_MAX: usize = 80 << 20;
@@ -43,6 +43,7 @@ impl Dictionary {
 /// Column with its levels. Its *leaves* are its values on the lowest level.
 struct Attribute {
     levels: Vec<Level>,
+    style: Style,
     dictionaries: Vec<Dictionary>,
     /// For each level, the label of each leaf.
     labels: Vec<Vec<u32>>,
@@ -56,7 +57,8 @@ impl Attribute {
         {
             return Ok(*leaf);
         }
-        let leaf = self.dictionaries[0].code(self.levels[0].apply(value.cloned())?.as_ref());
+        let leaf =
+            self.dictionaries[0].code(self.levels[0].apply(value.cloned(), &self.style)?.as_ref());
         if leaf as usize == self.labels[0].len() {
             for ((level, dictionary), labels) in self
                 .levels
@@ -64,7 +66,7 @@ impl Attribute {
                 .zip(&mut self.dictionaries)
                 .zip(&mut self.labels)
             {
-                labels.push(dictionary.code(level.apply(value.cloned())?.as_ref()));
+                labels.push(dictionary.code(level.apply(value.cloned(), &self.style)?.as_ref()));
             }
             *memory += 2 * (ENTRY_SIZE + value.map_or(0, |value| value.text.len()));
         }
@@ -110,11 +112,12 @@ pub(super) struct Tuples {
 }
 
 impl Tuples {
-    pub(super) fn new(levels: Vec<Vec<Level>>) -> Self {
-        let attribute = |levels: Vec<Level>| Attribute {
+    pub(super) fn new(levels: Vec<(Vec<Level>, Style)>) -> Self {
+        let attribute = |(levels, style): (Vec<Level>, Style)| Attribute {
             dictionaries: levels.iter().map(|_| Dictionary::default()).collect(),
             labels: vec![Vec::new(); levels.len()],
             levels,
+            style,
         };
         Self {
             attributes: levels.into_iter().map(attribute).collect(),

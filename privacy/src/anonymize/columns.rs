@@ -45,6 +45,15 @@ impl ColumnRules {
         Ok(self.rule.as_ref())
     }
 
+    pub(super) fn for_row_mut(&mut self, row: Row<'_>) -> Result<Option<&mut Rule>, PrivacyError> {
+        for (when, rule) in &mut self.cases {
+            if has_values(row, when)? {
+                return Ok(Some(rule));
+            }
+        }
+        Ok(self.rule.as_mut())
+    }
+
     pub(super) fn transformers(&self) -> impl Iterator<Item = &Transformer> {
         self.rule
             .iter()

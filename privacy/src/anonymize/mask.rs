@@ -5,7 +5,8 @@ use snapshot::progress::Progress;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::{
-    batch::Batch, columns::ColumnRules, constraints::Check, layout::numbered_label, search,
+    batch::Batch, columns::ColumnRules, constraints::Check, layout::numbered_label,
+    plain_line::PlainLines, search,
 };
 use crate::{
     PrivacyError, Problem, detect,
@@ -79,8 +80,11 @@ impl Masker<'_> {
         let evaluator = (!self.plan.checks.is_empty()).then(|| Evaluator::new(self.syntax));
         let mut searcher = self.identifiers.map(|(filter, _)| Searcher::new(filter));
         let (mut fields, mut values) = (Vec::new(), vec![None; tasks.len()]);
+        let plain_lines = PlainLines::new(self.syntax, self.table, self.plan.columns);
         for (number, line) in batch.lines() {
-            let row = Row::split(self.table, number, line, &mut fields)?;
+            let mut row = Row::split(self.table, number, line, &mut fields)?;
+            let plain_line = plain_lines.of(row)?;
+            row.plain_line = plain_line.as_deref().unwrap_or(line);
             self.plan.copy.codec.begin_row(&mut masked.lines);
             for (column, task) in tasks.iter_mut().enumerate() {
                 let field = &line[row.span(column)];
@@ -264,10 +268,14 @@ impl Masker<'_> {
                 .apply(self.input(row, column)?, context)
                 .map_err(|problem| row.error_in(column, problem))?,
         };
-        // SQLite accepts NULL in some primary keys.
+        // SQLite accepts NULL in some primary keys, and a text such as `16/05/1984` in any column.
         if !transformer.keeps_type()
             && let Some(reason) = domain.refusal(value.as_ref())
-            && (value.is_some() || row.value(column)?.is_some())
+            && let old = row.value(column)?
+            && (value.is_some() || old.is_some())
+            && !(transformer.reads_spellings()
+                && !domain.is_strict
+                && domain.refusal(old.as_ref()).is_some())
         {
             return Err(row.error_in(
                 column,
@@ -277,6 +285,7 @@ impl Masker<'_> {
         if let Some(value) = value
             .as_mut()
             .filter(|_| domain.is_number() && matches!(transformer, Transformer::Generalize(_)))
+            .filter(|value| value.kind != ValueKind::Text || transformer.style().numbers.is_plain())
         {
             value.kind = ValueKind::Number;
         }

@@ -1,7 +1,8 @@
 //! Makes a copy of a database in which rules have replaced the personal data.
 //!
 //! 1. [`Plan::new`] checks the rules against the schema.
-//! 2. [`Plan::prepare`] selects the rows, searches for k-anonymity, and collects the identifiers of the original.
+//! 2. [`Plan::prepare`] selects the rows, learns the spelling of dates and numbers, searches for k-anonymity, and collects the
+//!    identifiers of the original.
 //! 3. An export reads the [`MaskedSource`], which masks and searches each row. It fails if the leak check finds anything.
 
 pub(crate) mod batch;
@@ -10,8 +11,10 @@ pub(crate) mod constraints;
 mod expression;
 pub(crate) mod layout;
 pub(crate) mod mask;
+mod plain_line;
 mod plan;
 mod search;
+mod survey;
 
 use connectors::files::{selection::FileRules, source::StoredTree};
 use protocol::{
@@ -59,6 +62,7 @@ impl<'a> Plan<'a> {
     pub fn prepare(mut self, key: &DomainKey) -> Result<MaskedSource<'a>, PrivacyError> {
         let (input, schema) = (&mut self.input, &self.schema);
         let mut subset = Subset::select(input, schema, self.map.clone(), &self.request)?;
+        survey::learn_spellings(input, schema, &self.map, &mut self.columns)?;
         for study in &mut self.studies {
             study.prepare(input, schema, &mut subset, &mut self.columns)?;
         }

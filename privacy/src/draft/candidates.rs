@@ -4,10 +4,11 @@ use super::{KEEP, quoted};
 use crate::{
     detect::{Kind, column::Category},
     schema::Domain,
+    spelling::Style,
 };
 
-/// Returns rules for a column, with the most useful one first.
-pub(super) fn candidates(category: Category, domain: &Domain) -> Vec<String> {
+/// Returns rules for a column, with the most useful one first. They name the spelling that `style` has settled.
+pub(super) fn candidates(category: Category, domain: &Domain, style: &Style) -> Vec<String> {
     // Unknown content often repeats harmless values of other columns.
     let option = if category == Category::Unknown {
         ", identifier = false"
@@ -25,6 +26,21 @@ pub(super) fn candidates(category: Category, domain: &Domain) -> Vec<String> {
         ]
     };
     let replace = |value: &str| rule("replace", &format!(", value = {}", quoted(value)));
+    let format = style
+        .dates
+        .order()
+        .map(|order| format!(", format = \"{order}\""));
+    let decimal = style
+        .numbers
+        .mark()
+        .filter(|_| !style.numbers.is_plain())
+        .map(|mark| format!(", decimal = \"{mark}\""));
+    let interval = |size: &str, spelling: Option<String>| {
+        rule(
+            "generalize",
+            &format!(", interval = {size}{}", spelling.unwrap_or_default()),
+        )
+    };
     let mut rules = match category {
         Category::Harmless | Category::Attribute | Category::Sensitive => {
             return vec![KEEP.to_owned()];
@@ -41,11 +57,8 @@ pub(super) fn candidates(category: Category, domain: &Domain) -> Vec<String> {
         Category::City => fake("city"),
         Category::Postcode if domain.is_text() => vec![rule("generalize", ", prefix = 2")],
         Category::Postcode => vec![rule("generalize", ", interval = 1000")],
-        Category::Location => vec![rule("generalize", ", interval = 1")],
-        Category::BirthDate => vec![
-            rule("generalize", ", interval = \"year\""),
-            rule("null", ""),
-        ],
+        Category::Location => vec![interval("1", decimal)],
+        Category::BirthDate => vec![interval("\"year\"", format), rule("null", "")],
         Category::FreeText => vec![replace("(removed)")],
         Category::Secret | Category::Account | Category::Unknown => Vec::new(),
     };

@@ -8,7 +8,7 @@ mod sample;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use connectors::database::Database;
+use connectors::database::{Database, Value};
 use snapshot::progress::Progress;
 
 pub(crate) use sample::Sample;
@@ -31,6 +31,7 @@ use crate::{
     map::{Map, Role},
     rules::from_toml,
     schema::{Domain, Schema, Table},
+    spelling::Style,
     transform::{Keys, Rule, Transformer},
 };
 
@@ -53,6 +54,11 @@ pub fn draft(
         .collect();
     map.exclude.extend(shadows.into_iter().map(str::to_owned));
     let resolved = map.resolve(&schema)?;
+    let copied = schema
+        .tables
+        .iter()
+        .filter(|table| resolved.roles[table.index] != Role::Excluded);
+    detect::header::check_names(copied, &database.description().source.engine, &[])?;
     let mut drafter = Drafter {
         schema: &schema,
         keys: KeyColumns::new(&resolved),
@@ -192,7 +198,7 @@ impl Drafter<'_> {
             // Values in JSON have no fixed format, so the rule must accept anything.
             let rule = match category {
                 Category::BirthDate | Category::Location => "\"null\"".to_owned(),
-                _ => candidates(category, &Domain::default()).swap_remove(0),
+                _ => candidates(category, &Domain::default(), &Style::default()).swap_remove(0),
             };
             self.out += "paths.";
             self.line(&path, &rule, &format!("{category}: {reason}"));
@@ -211,7 +217,11 @@ impl Drafter<'_> {
         if let Some(rule) = group.first().and_then(|first| self.key_rules.get(first)) {
             return (rule.clone(), "; the same key as another column".to_owned());
         }
-        let mut candidates = candidates(category, &sample.table.columns[column].domain);
+        let mut candidates = candidates(
+            category,
+            &sample.table.columns[column].domain,
+            &sample.style(column),
+        );
         if self.keys.dangling.contains(&id) {
             candidates.insert(0, "\"null\"".to_owned());
         }
@@ -250,6 +260,9 @@ impl Drafter<'_> {
             .expect("the text has one rule");
         rule.transformer
             .complete(&mut |_| Ok::<_, Problem>(String::new()))?;
+        for (row, text) in (1..).zip(sample.values(column)) {
+            rule.transformer.observe(&Value::text(text), row);
+        }
         let check = |(table, column): ColumnId| {
             let (table, mut problems) = (&self.schema.tables[table], Vec::new());
             let mut columns =

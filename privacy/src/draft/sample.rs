@@ -7,10 +7,14 @@ use connectors::database::Scan;
 use crate::{
     PrivacyError,
     anonymize::batch::Batch,
-    detect::column::{Category, Finding, classify},
+    detect::{
+        column::{Category, Finding, classify},
+        column_name::ColumnName,
+    },
     input::{Input, Row},
     json::{Json, JsonPath, Step},
     schema::{ColumnType, Domain, Table},
+    spelling::Style,
 };
 
 const ROWS_MAX: u64 = 1000;
@@ -73,6 +77,20 @@ impl<'a> Sample<'a> {
         classify(&described.name, &described.domain, &self.values[column])
     }
 
+    /// Returns the evidence about the dates and the numbers of a column.
+    pub(super) fn style(&self, column: usize) -> Style {
+        let mut style = Style::default();
+        for (row, text) in (1..).zip(&self.values[column]) {
+            style.dates.observe(text, row);
+            style.numbers.observe(text);
+        }
+        style
+    }
+
+    pub(super) fn values(&self, column: usize) -> &[String] {
+        &self.values[column]
+    }
+
     /// Classifies each accepted path in a column. Returns `None` if the column does not hold JSON.
     pub(crate) fn in_json(
         &self,
@@ -90,7 +108,9 @@ impl<'a> Sample<'a> {
             json.scalars(&mut Vec::new(), &mut |place, value| {
                 let path = JsonPath::of(place).to_string();
                 if accepts(place)
-                    && !place.iter().any(Step::may_hold_data)
+                    && place
+                        .iter()
+                        .all(|step| !step.may_hold_data() || is_label(step))
                     && (paths.len() < PATHS_MAX || paths.contains_key(&path))
                 {
                     let name = place.iter().rev().find_map(|step| {
@@ -120,4 +140,11 @@ impl<'a> Sample<'a> {
                 .collect()
         })
     }
+}
+
+/// Returns true for the name of a member such as `Date de naissance`. That of a person has a second capital.
+fn is_label(step: &Step<'_>) -> bool {
+    let is_usual = |c: char| c.is_lowercase() || " .'’()°-".contains(c);
+    matches!(step, Step::Member(name)
+        if name.len() <= 40 && name.chars().skip(1).all(is_usual) && ColumnName::new(name).category().is_some())
 }

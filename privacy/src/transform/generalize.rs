@@ -3,17 +3,20 @@
 use std::{collections::HashMap, num::NonZeroU32, sync::Arc};
 
 use connectors::database::{Value, ValueKind};
+use jiff::civil::Date;
 use serde::Deserialize;
 
 use super::{
     hierarchy::parse_hierarchy,
     invalid,
-    shift::{is_placeholder, not_a_date},
+    shift::{is_placeholder, not_a_number},
+    spellings::read_number,
 };
 use crate::{
     Problem,
     rules::OneOrMany,
     schema::{ColumnType, Domain, starts_with_date},
+    spelling::{DateChange, DateStyle, DecimalMark, NumberStyle, Order, Style},
 };
 
 const LEVELS_MAX: usize = 32;
@@ -24,6 +27,10 @@ pub(crate) struct Generalize {
     hierarchy: Option<String>,
     interval: Option<OneOrMany<Interval>>,
     prefix: Option<OneOrMany<usize>>,
+    format: Option<Order>,
+    decimal: Option<DecimalMark>,
+    #[serde(skip)]
+    pub(crate) style: Style,
     /// Position in `levels`. If it is missing, the search for k-anonymity chooses it.
     pub(crate) level: Option<usize>,
     /// Levels from the original values to the coarsest ones.
@@ -93,6 +100,17 @@ impl Generalize {
                 ));
             }
         };
+        if (self.format.is_some() && !self.reads_dates())
+            || (self.decimal.is_some() && !self.reads_numbers())
+        {
+            return Err(invalid(
+                "`format` needs an `interval` of time, and `decimal` one that is a number",
+            ));
+        }
+        self.style = Style {
+            dates: DateStyle::new(self.format),
+            numbers: NumberStyle::new(self.decimal),
+        };
         if matches!(self.interval, Some(OneOrMany::One(_)))
             || matches!(self.prefix, Some(OneOrMany::One(_)))
         {
@@ -109,13 +127,27 @@ impl Generalize {
         }
     }
 
+    fn intervals(&self) -> impl Iterator<Item = &Interval> {
+        self.interval.iter().flat_map(OneOrMany::as_slice)
+    }
+
+    pub(super) fn reads_dates(&self) -> bool {
+        self.intervals()
+            .any(|interval| !matches!(interval, Interval::Width(_)))
+    }
+
+    pub(super) fn reads_numbers(&self) -> bool {
+        self.intervals()
+            .any(|interval| matches!(interval, Interval::Width(_)))
+    }
+
     /// Returns the chosen level or, before the search, the highest one.
     fn chosen(&self) -> &Level {
         &self.levels[self.level.unwrap_or(self.levels.len() - 1)]
     }
 
     pub(super) fn apply<'v>(&self, value: Option<Value<'v>>) -> Result<Option<Value<'v>>, Problem> {
-        self.chosen().apply(value)
+        self.chosen().apply(value, &self.style)
     }
 
     pub(super) fn takes(&self, domain: &Domain) -> bool {
@@ -140,13 +172,17 @@ impl Generalize {
 }
 
 impl Level {
-    pub(crate) fn apply<'v>(&self, value: Option<Value<'v>>) -> Result<Option<Value<'v>>, Problem> {
+    pub(crate) fn apply<'v>(
+        &self,
+        value: Option<Value<'v>>,
+        style: &Style,
+    ) -> Result<Option<Value<'v>>, Problem> {
         Ok(Some(match (self, value) {
             (Self::Top(label), _) => Value::text(label.clone()),
             (_, None) => return Ok(None),
             (Self::Original, Some(value)) => value,
             (Self::Interval(interval), Some(value)) => {
-                Value::new(value.kind, interval.start(&value.text)?)
+                Value::new(value.kind, interval.start(&value, style)?)
             }
             (Self::Prefix(len), Some(value)) => {
                 Value::text(value.text.chars().take(*len).collect::<String>())
@@ -172,27 +208,12 @@ impl Level {
 }
 
 impl Interval {
-    fn start(self, text: &str) -> Result<String, Problem> {
+    fn start(self, value: &Value<'_>, style: &Style) -> Result<String, Problem> {
+        let text = &*value.text;
         let kept = match self {
-            Self::Width(width) => {
-                let real = || {
-                    text.parse()
-                        .ok()
-                        .filter(|real: &f64| real.is_finite())
-                        .map(|real| real.floor() as i64)
-                };
-                let number = text.parse().ok().or_else(real).ok_or_else(|| {
-                    Problem::new(
-                        "the value is not a number",
-                        "generalize it with a `hierarchy` or a `prefix`",
-                    )
-                })?;
-                return Ok(number
-                    .saturating_sub(number.rem_euclid(width.get().into()))
-                    .to_string());
-            }
+            Self::Width(width) => return start_of_range(value, width, &style.numbers),
             _ if is_placeholder(text) => return Ok(text.to_owned()),
-            _ if !starts_with_date(text) => return Err(not_a_date()),
+            _ if !starts_with_date(text) => return self.start_of_period(text, &style.dates),
             Self::Day => 10,
             Self::Month => 7,
             Self::Year => 4,
@@ -200,4 +221,44 @@ impl Interval {
         };
         Ok([&text[..kept], &"0000-01-01"[kept..]].concat())
     }
+
+    fn start_of_period(self, text: &str, style: &DateStyle) -> Result<String, Problem> {
+        let change = DateChange {
+            day: &|date| match self {
+                Self::Day | Self::Width(_) => Some(date),
+                Self::Month => Some(date.first_of_month()),
+                Self::Year => Some(date.first_of_year()),
+                Self::Decade => Date::new(date.year() / 10 * 10, 1, 1).ok(),
+            },
+            keeps_time: false,
+            needs_order: self == Self::Month,
+        };
+        let written = style.parse(text).ok_or_else(DateStyle::not_a_date)?;
+        style.rewrite(&written, change)
+    }
+}
+
+fn start_of_range(
+    value: &Value<'_>,
+    width: NonZeroU32,
+    style: &NumberStyle,
+) -> Result<String, Problem> {
+    if value.text.trim().is_empty() {
+        return Ok(value.text.to_string());
+    }
+    let malformed =
+        || not_a_number("correct the row, or generalize it with a `hierarchy` or a `prefix`");
+    let number = read_number(style, value.kind, &value.text)?.ok_or_else(malformed)?;
+    let real = || {
+        let real: f64 = number.plain.parse().ok()?;
+        real.is_finite().then(|| real.floor() as i64)
+    };
+    let whole = number
+        .plain
+        .parse()
+        .ok()
+        .or_else(real)
+        .ok_or_else(malformed)?;
+    let start = whole.saturating_sub(whole.rem_euclid(width.get().into()));
+    Ok(number.write(start.to_string()))
 }

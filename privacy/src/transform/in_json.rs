@@ -87,6 +87,18 @@ impl JsonRules {
             .or(self.other.as_deref())
     }
 
+    /// Returns the same rule as [`JsonRules::rule_for`].
+    pub(super) fn rule_for_mut(&mut self, place: &[Step<'_>]) -> Option<&mut Rule> {
+        let position = (0..=place.len()).rev().find_map(|len| {
+            let mut paths = self.paths.iter();
+            paths.position(|(path, _)| path.matches(&place[..len]))
+        });
+        match position {
+            Some(position) => Some(&mut self.paths[position].1),
+            None => self.other.as_deref_mut(),
+        }
+    }
+
     pub(super) fn apply<'v>(
         &self,
         value: Value<'v>,

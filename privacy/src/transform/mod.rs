@@ -11,6 +11,7 @@ mod in_json;
 mod permute;
 mod properties;
 mod shift;
+mod spellings;
 #[cfg(test)]
 mod tests;
 
@@ -184,7 +185,11 @@ impl Transformer {
             Self::Command(command) if command.run.is_empty() => {
                 Err(invalid("`run` must name a program"))
             }
-            Self::Noise(noise) => noise.check(),
+            Self::Noise(noise) => noise.complete(),
+            Self::ShiftDate(shift) => {
+                shift.complete();
+                Ok(())
+            }
             Self::Generalize(generalize) => generalize.complete(read),
             Self::Json(rules) => rules.complete(read),
             _ => Ok(()),
@@ -241,7 +246,7 @@ impl Transformer {
                     kept.to_owned() + &permute::apply(rest, &keys.permute)?,
                 )
             }
-            Self::Noise(noise) => Value::new(value.kind, noise.apply(text, context)?),
+            Self::Noise(noise) => Value::new(value.kind, noise.apply(value.kind, text, context)?),
             Self::ShiftDate(shift) => Value::new(value.kind, shift.apply(text, context)?),
             Self::Generalize(generalize) => {
                 return generalize.apply(Some(Value::new(value.kind, text.to_owned())));

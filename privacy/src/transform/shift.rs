@@ -2,14 +2,16 @@
 
 use std::num::NonZeroU16;
 
+use connectors::database::ValueKind;
 use jiff::{SignedDuration, civil::Date};
 use serde::Deserialize;
 
-use super::{Context, invalid};
+use super::{Context, invalid, spellings::read_number};
 use crate::{
     Problem,
     schema::{ColumnType, starts_with_date},
     sort::keyed_hash,
+    spelling::{DateChange, DateStyle, DecimalMark, NumberStyle, Order},
 };
 
 const SECONDS_PER_DAY: i64 = 86_400;
@@ -23,10 +25,14 @@ pub(crate) struct Noise {
     amount: Option<f64>,
     min: Option<f64>,
     max: Option<f64>,
+    decimal: Option<DecimalMark>,
+    #[serde(skip)]
+    pub(super) style: NumberStyle,
 }
 
 impl Noise {
-    pub(super) fn check(&self) -> Result<(), Problem> {
+    pub(super) fn complete(&mut self) -> Result<(), Problem> {
+        self.style = NumberStyle::new(self.decimal);
         match self.percent.xor(self.amount) {
             _ if self.min.zip(self.max).is_some_and(|(min, max)| min > max) => {
                 Err(invalid("`min` is above `max`"))
@@ -38,17 +44,29 @@ impl Noise {
         }
     }
 
-    /// Adds the same noise to a row in every run, so that the average of several copies reveals no more than one.
-    pub(super) fn apply(&self, text: &str, context: Context<'_>) -> Result<String, Problem> {
-        let number: f64 = text.parse().map_err(|_| {
-            Problem::new("the value is not a number", "use another rule than `noise`")
-        })?;
-        if !number.is_finite() {
-            return Ok(text.to_owned());
+    pub(super) fn apply(
+        &self,
+        kind: ValueKind,
+        text: &str,
+        context: Context<'_>,
+    ) -> Result<String, Problem> {
+        match read_number(&self.style, kind, text)? {
+            Some(number) => Ok(number.write(self.change(&number.plain, context))),
+            None if text.trim().is_empty() => Ok(text.to_owned()),
+            None => Err(not_a_number(
+                "correct the row, or use another rule than `noise`",
+            )),
         }
+    }
+
+    /// Adds the same noise to a row in every run, so that the average of several copies reveals no more than one.
+    fn change(&self, text: &str, context: Context<'_>) -> String {
+        let Some(number) = text.parse().ok().filter(|number: &f64| number.is_finite()) else {
+            return text.to_owned();
+        };
         let mut seed = text.as_bytes().to_vec();
         match context.row {
-            Some(row) if row.table.primary.is_empty() => seed.extend_from_slice(row.line),
+            Some(row) if row.table.primary.is_empty() => seed.extend_from_slice(row.plain_line),
             Some(row) => row
                 .table
                 .primary
@@ -75,11 +93,11 @@ impl Noise {
         let changed = (number + share * size)
             .max(self.min.unwrap_or(-limit))
             .min(self.max.unwrap_or(limit));
-        Ok(if text.contains(['e', 'E']) {
+        if text.contains(['e', 'E']) {
             format!("{changed:e}")
         } else {
             format!("{changed:.decimals$}")
-        })
+        }
     }
 }
 
@@ -91,6 +109,9 @@ pub(crate) struct ShiftDate {
     pub(crate) days: NonZeroU16,
     /// Column that identifies the person. Without it, all rows have the same shift.
     pub(crate) person: Option<String>,
+    format: Option<Order>,
+    #[serde(skip)]
+    pub(super) style: DateStyle,
 }
 
 fn one_year() -> NonZeroU16 {
@@ -98,6 +119,10 @@ fn one_year() -> NonZeroU16 {
 }
 
 impl ShiftDate {
+    pub(super) fn complete(&mut self) {
+        self.style = DateStyle::new(self.format);
+    }
+
     pub(super) fn apply(&self, text: &str, context: Context<'_>) -> Result<String, Problem> {
         let person = self
             .person
@@ -108,20 +133,34 @@ impl ShiftDate {
         let [size, sign] = keyed_hash(&context.keys.shift_date, person.as_bytes());
         let days =
             (1 + size % u64::from(self.days.get())) as i64 * if sign % 2 == 0 { 1 } else { -1 };
-        shifted(text, days).ok_or_else(not_a_date)
+        // Most dates are in ISO 8601, which needs no search for its parts.
+        if starts_with_date(text)
+            && let Some(shifted) = shifted(text, days)
+        {
+            return Ok(shifted);
+        }
+        let Some(written) = self.style.parse(text) else {
+            return shifted(text, days).ok_or_else(DateStyle::not_a_date);
+        };
+        let change = DateChange {
+            day: &|date| add_days(date, days),
+            keeps_time: true,
+            needs_order: true,
+        };
+        self.style.rewrite(&written, change)
     }
 }
 
-pub(super) fn not_a_date() -> Problem {
+pub(super) fn not_a_number(hint: &str) -> Problem {
     Problem::new(
-        "the value is not a date such as 2026-01-31",
-        "correct the row, or use the rule `replace` or `null`",
+        "the value is not a number such as 1250.50 or 1 250,50",
+        hint,
     )
 }
 
 /// Returns true for values in columns of dates that stand for no day.
 pub(super) fn is_placeholder(text: &str) -> bool {
-    ["", "infinity", "-infinity"].contains(&text)
+    ["", "infinity", "-infinity"].contains(&text.trim())
         || (text.len() <= 32
             && (text.starts_with("9999-12-31") || text.starts_with("0001-01-01"))
             && is_time(&text[10..]))
@@ -134,6 +173,13 @@ fn is_time(text: &str) -> bool {
             .all(|byte| byte.is_ascii_digit() || b" :.+-TZUC".contains(&byte))
 }
 
+fn add_days(date: Date, days: i64) -> Option<Date> {
+    date.checked_add(SignedDuration::from_hours(24 * days))
+        .ok()
+        .filter(|date| date.year() > 0)
+}
+
+/// Shifts a date in ISO 8601, or a Unix time.
 fn shifted(text: &str, days: i64) -> Option<String> {
     if is_placeholder(text) {
         return Some(text.to_owned());
@@ -154,10 +200,7 @@ fn shifted(text: &str, days: i64) -> Option<String> {
         date[8..].parse().ok()?,
     )
     .ok()?;
-    let date = date
-        .checked_add(SignedDuration::from_hours(24 * days))
-        .ok()
-        .filter(|date| date.year() > 0)?;
+    let date = add_days(date, days)?;
     let mut out = String::with_capacity(text.len());
     let (year, month, day) = (date.year(), i16::from(date.month()), i16::from(date.day()));
     for (pair, after) in [
