@@ -439,7 +439,11 @@ impl<'a> Opener<'a> {
     ) -> Result<Option<Capsule>, KeyringError> {
         match Capsule::open(identities, sealed) {
             Ok(capsule) => Ok(Some(capsule)),
-            Err(CapsuleError::Open(OpenError::NoMatchingIdentity)) => Ok(None),
+            // Only the typed form of a passphrase fails with the second error, and other forms follow it.
+            Err(CapsuleError::Open(
+                OpenError::NoMatchingIdentity
+                | OpenError::Decrypt(age::DecryptError::DecryptionFailed),
+            )) => Ok(None),
             Err(CapsuleError::Open(OpenError::Decrypt(cause))) if is_key_problem(&cause) => {
                 tracing::warn!(%cause, "cannot use an identity");
                 Ok(None)

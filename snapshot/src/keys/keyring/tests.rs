@@ -297,7 +297,7 @@ fn a_series_with_a_mark_in_its_passphrase_continues_without_the_mark() {
     export(Passphrase::exactly("\u{feff}horse")).expect("keys");
     let file = Passphrase::of_file("\u{feff}horse\r\n".as_bytes()).expect("text");
     let next = export(file).expect("keys");
-    assert_eq!(numbers(&next), [1, 2]);
+    assert_eq!(numbers(&next), [2, 1]);
     let stock = age::scrypt::Identity::new("horse".into());
     assert!(Capsule::open(std::iter::once(&stock as _), bytes(&next)).is_ok());
 }
