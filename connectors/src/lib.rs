@@ -8,7 +8,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use protocol::manifest::Engine;
+use protocol::{dialect::Dialect, manifest::Engine};
 use snapshot::{
     disk::parents,
     import::{PlannedSource, Targets},
@@ -49,6 +49,20 @@ pub struct SourceOptions {
     pub files: FileRules,
     /// Chooses the tables of databases.
     pub tables: TableRules,
+    pub csv: csv::CsvOptions,
+    /// Receives the dialect of each CSV file that was read.
+    pub csv_findings: csv::Findings,
+}
+
+impl SourceOptions {
+    /// Returns the options that read a source as the export of a snapshot has read it.
+    #[must_use]
+    pub fn as_recorded(dialect: Option<&Dialect>) -> Self {
+        Self {
+            csv: csv::CsvOptions::as_recorded(dialect),
+            ..Self::default()
+        }
+    }
 }
 
 type OpenSource = fn(&OsStr, u32, &SourceOptions) -> Result<Box<dyn Source>, SourceError>;
@@ -106,6 +120,17 @@ pub fn open_source(
 /// # Errors
 /// The source has no tables, does not exist, or cannot be read.
 pub fn open_database(given: &OsStr) -> Result<Box<dyn Database>, SourceError> {
+    open_database_with(given, &SourceOptions::default())
+}
+
+/// Opens a source with tables. Of `options`, only those of CSV files apply.
+///
+/// # Errors
+/// See [`open_database`].
+pub fn open_database_with(
+    given: &OsStr,
+    options: &SourceOptions,
+) -> Result<Box<dyn Database>, SourceError> {
     let given = &*environment::resolve(given)?;
     let text = given.to_string_lossy();
     let connector = by_prefix(given).ok_or_else(|| SourceError::Unknown(redact(&text)))?;
@@ -114,7 +139,7 @@ pub fn open_database(given: &OsStr) -> Result<Box<dyn Database>, SourceError> {
     } else if connector.engine == Engine::SQLITE {
         sqlite::source::SqliteSource::open(sqlite::path(given), 0)?.into_database()
     } else {
-        FileDatabase::open(open_source(given, 0, &SourceOptions::default())?)
+        FileDatabase::open(open_source(given, 0, options)?)
     }
 }
 
@@ -165,7 +190,7 @@ pub fn source_path(given: &str) -> Option<PathBuf> {
 pub fn open_restored(target: &OsStr, engine: &Engine) -> Result<Box<dyn Source>, SourceError> {
     let target = &*environment::resolve(target)?;
     match by_engine(engine) {
-        Some(connector) => (connector.open_source)(target, 0, &SourceOptions::default()),
+        Some(connector) => (connector.open_source)(target, 0, &SourceOptions::as_recorded(None)),
         None => Err(SourceError::Unknown(redact(&target.to_string_lossy()))),
     }
 }

@@ -1,13 +1,27 @@
 //! CSV connector: exports a file as a table.
 //!
-//! The first line has the names of the columns, and commas separate values. All columns are text. As in PostgreSQL,
-//! nothing stands for NULL, and `""` for empty text. The snapshot contains each row as a JSON object, because a row in a
-//! snapshot is one line.
+//! All columns are text. As in PostgreSQL, nothing stands for NULL, and `""` for empty text. The snapshot contains each row as a
+//! JSON object, because a row in a snapshot is one line.
+//!
+//! [`Reader`] takes a sample of the text. `survey` splits it by each separator, `title` finds the header in the result, and
+//! `detect` chooses among the results. `parser` then splits the whole file.
 
+mod detect;
+mod error;
+mod finding;
+mod foreign;
+mod header;
+mod options;
+mod parser;
 mod reader;
 mod source;
+mod survey;
+mod title;
 
-pub use reader::{CsvError, Reader};
+pub use error::CsvError;
+pub use finding::{Doubt, Finding, Findings};
+pub use options::{CsvOptions, Separator};
+pub use reader::Reader;
 
 use std::{ffi::OsStr, os::unix::ffi::OsStrExt, path::Path};
 
@@ -22,10 +36,10 @@ pub(crate) const CONNECTOR: Connector = Connector {
     prefixes: &[PREFIX],
     noun: "a CSV file",
     takes_paths: true,
-    open_source: |given, index, _| {
+    open_source: |given, index, options| {
         let path = given.as_bytes().strip_prefix(PREFIX.as_bytes());
         let path = Path::new(OsStr::from_bytes(path.unwrap_or_default()));
-        Ok(Box::new(source::CsvSource::open(path, index)?))
+        Ok(Box::new(source::CsvSource::open(path, index, options)?))
     },
     open_target: plain::refuse_url,
 };

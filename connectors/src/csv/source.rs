@@ -1,86 +1,131 @@
 //! Exports a CSV file.
 
-use std::{collections::HashSet, path::Path};
+use std::{
+    io::{self, BufWriter, Write},
+    path::Path,
+};
 
-use protocol::manifest::{Column, Engine, SourceMeta};
+use protocol::{
+    dialect::Dialect,
+    manifest::{Column, Engine, SourceMeta},
+};
 use snapshot::{
     source::{Source, SourceError},
-    target::TableFormat,
-    writing::SnapshotWriter,
+    writing::{SnapshotWriter, Stopped, StreamWriter},
 };
 
-use super::{CsvError, Reader};
-use crate::plain::{
-    encode::{RowEncoder, Value},
-    file::TableFile,
-};
+use super::{CsvError, CsvOptions, Findings, Reader};
+use crate::{SourceOptions, plain::file::TableFile};
 
 /// Number of bytes to collect before writing.
 const FLUSH_LEN: usize = 64 << 10;
 
 /// CSV file to export.
 #[derive(Debug)]
-pub(super) struct CsvSource(TableFile);
+pub(super) struct CsvSource {
+    file: TableFile,
+    options: CsvOptions,
+    findings: Findings,
+}
 
 impl CsvSource {
-    pub(super) fn open(path: &Path, index: u32) -> Result<Self, SourceError> {
-        Ok(Self(TableFile::open(path, index, Engine::CSV)?))
+    pub(super) fn open(
+        path: &Path,
+        index: u32,
+        options: &SourceOptions,
+    ) -> Result<Self, SourceError> {
+        Ok(Self {
+            file: TableFile::open(path, index, Engine::CSV)?,
+            options: options.csv,
+            findings: options.csv_findings.clone(),
+        })
     }
 
     fn failed(&self, error: CsvError) -> SourceError {
+        let problem = error.to_string();
         match error {
-            CsvError::Io(cause) => self.0.unreadable(cause),
-            CsvError::Malformed { .. } => self.0.malformed(&error),
+            CsvError::Io(cause) => self.file.unreadable(cause),
+            CsvError::Malformed { hint: None, .. } => self.file.malformed(&problem),
+            CsvError::Malformed {
+                hint: Some(hint), ..
+            }
+            | CsvError::Unreadable { hint, .. } => {
+                let path = self.file.path().to_owned();
+                SourceError::Dialect {
+                    path,
+                    problem,
+                    hint,
+                }
+            }
         }
     }
 }
 
 impl Source for CsvSource {
     fn size_hint(&self) -> Option<u64> {
-        self.0.size_hint()
+        self.file.size_hint()
     }
 
     fn identity(&self) -> Vec<u8> {
-        self.0.identity()
+        self.file.identity()
     }
 
     fn read(&mut self, output: &SnapshotWriter) -> Result<SourceMeta, SourceError> {
-        let mut reader = Reader::new(self.0.reader()?);
         let failed = |error| self.failed(error);
-        if !reader.next_row().map_err(failed)? {
-            return Err(failed(
-                reader.malformed_line("the file has no first line with names"),
-            ));
-        }
-        let names: Vec<String> = (reader.values())
-            .map(|name| name.unwrap_or_default().to_owned())
-            .collect();
-        let mut known = HashSet::new();
-        if let Some(name) = names.iter().find(|name| !known.insert(name.as_str())) {
-            let problem = format!("two columns have the name {name:?}");
-            return Err(failed(reader.malformed_line(&problem)));
-        }
-        let columns = names.iter().map(|name| Column {
+        let mut reader = Reader::open(self.file.reader()?, self.options).map_err(failed)?;
+        let columns = reader.names().iter().map(|name| Column {
             name: name.clone(),
             native_type: "text".to_owned(),
             ..Column::default()
         });
-        let mut stream = output.stream(self.0.stream(columns.collect()));
-        let mut encoder = RowEncoder::new(TableFormat::Jsonl, names.iter().map(String::as_str));
+        let mut stream = output.stream(self.file.stream(columns.collect()));
+        let prefixes: Vec<String> = (reader.names().iter().enumerate())
+            .map(|(index, name)| {
+                let name = serde_json::Value::from(name.as_str());
+                format!("{}{name}:", if index == 0 { '{' } else { ',' })
+            })
+            .collect();
+        // A long row goes to the stream in parts, so that it is in memory only once.
+        let mut out = BufWriter::with_capacity(FLUSH_LEN, Parts(&mut stream));
         while reader.next_row().map_err(failed)? {
-            encoder.begin_row();
-            for value in reader.values() {
-                encoder.value(value.map_or(Value::Null, Value::Text));
-            }
-            encoder.end_row();
-            let encoded = encoder.output();
-            if encoded.len() >= FLUSH_LEN {
-                stream.write(encoded)?;
-                encoded.clear();
-            }
+            write_row(&mut out, &prefixes, reader.values()).map_err(|_| Stopped)?;
         }
-        stream.write(encoder.output())?;
+        out.flush().map_err(|_| Stopped)?;
+        drop(out);
         stream.finish(b"")?;
-        Ok(self.0.meta())
+        let finding = reader.finding();
+        let dialect = Some(finding.dialect.clone()).filter(|found| *found != Dialect::default());
+        self.findings.set(self.file.path(), finding);
+        Ok(SourceMeta {
+            dialect,
+            ..self.file.meta()
+        })
+    }
+}
+
+fn write_row<'a>(
+    out: &mut impl Write,
+    prefixes: &[String],
+    values: impl Iterator<Item = Option<&'a str>>,
+) -> io::Result<()> {
+    for (prefix, value) in prefixes.iter().zip(values) {
+        out.write_all(prefix.as_bytes())?;
+        serde_json::to_writer(&mut *out, &value)?;
+    }
+    out.write_all(b"}\n")
+}
+
+/// Stream that takes at most [`FLUSH_LEN`] bytes at once. It fails only if the export has stopped.
+struct Parts<'a, 'b>(&'a mut StreamWriter<'b>);
+
+impl Write for Parts<'_, '_> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let part = &bytes[..bytes.len().min(FLUSH_LEN)];
+        self.0.write(part).map_err(io::Error::other)?;
+        Ok(part.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
     }
 }

@@ -48,6 +48,10 @@ impl TableFile {
         Ok(BufReader::with_capacity(64 << 10, file))
     }
 
+    pub(crate) fn path(&self) -> &Path {
+        &self.path
+    }
+
     pub(crate) fn size_hint(&self) -> Option<u64> {
         fs::metadata(&self.path).ok().map(|file| file.len())
     }

@@ -31,8 +31,8 @@ pub(crate) fn run(bytes: &[u8]) {
             assert_eq!(text.iter().filter(|byte| **byte == b'\n').count(), rows);
         }
         if let Some(text) = written(&engine, rows, &stream, TableFormat::Csv) {
-            let mut reader = csv::Reader::new(&*text);
-            for _ in 0..=rows {
+            let mut reader = csv::Reader::open(&*text, csv::CsvOptions::as_recorded(None)).expect("a header");
+            for _ in 0..rows {
                 assert!(reader.next_row().expect("valid CSV"));
             }
             assert!(!reader.next_row().expect("valid CSV"));
