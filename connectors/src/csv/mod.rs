@@ -16,6 +16,8 @@ mod parser;
 mod reader;
 mod source;
 mod survey;
+#[cfg(test)]
+mod tests;
 mod title;
 
 pub use error::CsvError;
