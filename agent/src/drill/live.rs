@@ -99,14 +99,13 @@ impl Live {
             Some(Targets::Common(text)) if text == NONE => locations.fill(None),
             Some(Targets::Common(text)) => {
                 let index = choose(sources, text)?;
-                locations[index] = Some(Location::open(&sources[index].engine, text)?);
+                locations[index] = Some(Location::open(&sources[index], text)?);
             }
             Some(Targets::BySource(named)) => {
                 for (name, text) in named {
                     let index = sources.iter().position(|source| source.name == *name);
                     let index = index.ok_or(DrillError::UnknownSource { name: name.clone() })?;
-                    let location =
-                        (text != NONE).then(|| Location::open(&sources[index].engine, text));
+                    let location = (text != NONE).then(|| Location::open(&sources[index], text));
                     locations[index] = location.transpose()?;
                 }
             }
@@ -117,7 +116,9 @@ impl Live {
 
 impl Location {
     /// Tries a named location, so that a typing error stops the drill before the restores.
-    fn open(engine: &Engine, text: &OsStr) -> Result<Self, DrillError> {
+    fn open(source: &SourceMeta, text: &OsStr) -> Result<Self, DrillError> {
+        let engine = &source.engine;
+        let options = connectors::SourceOptions::as_recorded(source.dialect.as_ref());
         let text = with_prefix(engine, text);
         let location = Self {
             text,
@@ -128,7 +129,7 @@ impl Location {
             true => fs::metadata(text)
                 .map(drop)
                 .map_err(|cause| location.unreadable(&cause))?,
-            false => connectors::open_database(text)
+            false => connectors::open_database_with(text, &options)
                 .map(drop)
                 .map_err(|cause| location.unreadable(&cause))?,
         }

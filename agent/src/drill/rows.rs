@@ -8,7 +8,10 @@ use std::{
     sync::atomic,
 };
 
-use connectors::database::{Database, RowCodec, RowSyntax, Scan, StoredDatabase};
+use connectors::{
+    SourceOptions,
+    database::{Database, RowCodec, RowSyntax, Scan, StoredDatabase},
+};
 
 use super::{
     DrillError,
@@ -33,8 +36,9 @@ pub(super) fn compare(
     limits: Limits<'_>,
 ) -> Result<Vec<StreamDrift>, DrillError> {
     let stored = StoredDatabase::open(expected.blocks, expected.snapshot, source, limits.progress)?;
-    let mut databases: [Box<dyn Database>; 2] =
-        [Box::new(stored), connectors::open_database(live)?];
+    let options = SourceOptions::as_recorded(stored.description().source.dialect.as_ref());
+    let live = connectors::open_database_with(live, &options)?;
+    let mut databases: [Box<dyn Database>; 2] = [Box::new(stored), live];
     let tables = databases
         .iter()
         .flat_map(|database| &database.description().tables);
