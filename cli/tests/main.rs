@@ -3,6 +3,7 @@
 mod agent;
 mod car;
 mod completions;
+mod dialects;
 mod drill;
 mod drill_verdicts;
 mod erase;

@@ -7,7 +7,7 @@ use std::{
 };
 
 use cid::Cid;
-use connectors::{database::Database, files::source::StoredTree};
+use connectors::{SourceOptions, database::Database, files::source::StoredTree};
 use privacy::{
     anonymize::{MaskedSource, Plan},
     domain::DomainKey,
@@ -29,7 +29,7 @@ use snapshot::{
 };
 use store::Store;
 
-use super::options::{EncryptionOptions, ErasureOptions, RowOptions};
+use super::options::{CsvArgs, EncryptionOptions, ErasureOptions, RowOptions};
 use crate::{
     context::Context,
     errors::CliError,
@@ -86,6 +86,8 @@ pub(crate) struct Args {
     /// Read only this source of the snapshot (see `souverain show`); can be repeated
     #[arg(long = "source", value_name = "NAME")]
     source_names: Vec<String>,
+    #[command(flatten)]
+    csv: CsvArgs,
 }
 
 #[derive(Serialize)]
@@ -95,6 +97,7 @@ struct Draft<'a> {
 
 impl Args {
     pub(crate) fn run(self, context: &Context) -> Result<(), CliError> {
+        self.csv.check(std::slice::from_ref(&self.input))?;
         let request = self.rows.request(Map {
             exclude: self.exclude_tables.clone(),
             ..Map::default()
@@ -173,7 +176,15 @@ impl Args {
             context
                 .log_entry
                 .add_detail("source", &location::redact(&text));
-            return f(connectors::open_database(&self.input)?, Vec::new());
+            let options = SourceOptions {
+                csv: self.csv.options(),
+                csv_findings: self.csv.findings.clone(),
+                ..SourceOptions::default()
+            };
+            let database = connectors::open_database_with(&self.input, &options)?;
+            self.csv.require_real_header()?;
+            self.csv.report(context)?;
+            return f(database, Vec::new());
         }
         let (mut is_open, keys) = (false, KeyOptions::with_identities(&self.identities));
         let erasures = self.erasures.load(context, &keys)?;

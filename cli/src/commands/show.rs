@@ -4,7 +4,7 @@ use protocol::manifest::{Column, SourceMeta, Stream, StreamKind};
 use serde::Serialize;
 use snapshot::{blocks::Blocks, catalog, open::OpenSnapshot};
 
-use super::options::describe;
+use super::options::{describe, describe_dialect};
 use crate::{
     context::Context,
     errors::CliError,
@@ -130,6 +130,12 @@ fn format_source(source: &SourceMeta, name: &str) -> String {
     let mut out = format!("{}\n", line.trim_end());
     if let Some(rules) = describe(&source.selection) {
         out.push_str(&format!("  part: {}\n", Printable(&rules)));
+    }
+    if let Some(dialect) = &source.dialect {
+        out.push_str(&format!("  dialect: {}\n", describe_dialect(dialect)));
+        for line in &dialect.skipped {
+            out.push_str(&format!("  skipped: {}\n", Printable(line)));
+        }
     }
     for warning in &source.warnings {
         out.push_str(&format!("  warning: {}\n", Printable(warning)));

@@ -37,7 +37,7 @@ use self::{
 };
 use super::pin;
 use crate::{
-    commands::options::{EncryptionOptions, KuboOptions, Selection, last_erasures},
+    commands::options::{CsvArgs, EncryptionOptions, KuboOptions, Selection, last_erasures},
     context::Context,
     errors::CliError,
     input::KeyOptions,
@@ -98,6 +98,8 @@ pub(crate) struct Args {
     #[command(flatten)]
     selection: Selection,
     #[command(flatten)]
+    pub(super) csv: CsvArgs,
+    #[command(flatten)]
     pub(super) tenant: TenantOptions,
 }
 
@@ -134,6 +136,7 @@ impl Args {
     }
 
     fn check_selection(&self) -> Result<(), CliError> {
+        self.csv.check(&self.sources)?;
         // The sources of a tenant can come from `--from` and `--files`.
         match self.tenant.rows.tenant {
             Some(_) => Ok(()),
@@ -351,6 +354,7 @@ impl Args {
             full_read.record(store)?;
         }
         report::add_facts_to_log(context, &report, ids, tags);
+        self.csv.report(context)?;
         for warning in &report.warnings {
             context.ui.warn(Printable(warning))?;
         }
@@ -376,6 +380,8 @@ impl Args {
             stdin_name: self.stdin_name.clone(),
             files: self.selection.files(home)?,
             tables: self.selection.tables(),
+            csv: self.csv.options(),
+            csv_findings: self.csv.findings.clone(),
         };
         self.tenant
             .with_sources(context, &self.sources, &options, |sources| {

@@ -122,7 +122,7 @@ impl TenantOptions {
         f(self.select(
             context,
             tenant,
-            connectors::open_database(database)?,
+            connectors::open_database_with(database, options)?,
             &trees,
             options,
         )?)

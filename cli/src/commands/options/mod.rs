@@ -1,5 +1,6 @@
 //! Options that several commands have.
 
+mod csv;
 mod encryption;
 mod erasures;
 mod format;
@@ -12,6 +13,7 @@ mod storage;
 mod targets;
 mod trust;
 
+pub(super) use csv::{CsvArgs, describe_dialect};
 pub(crate) use encryption::EncryptionOptions;
 pub(super) use erasures::{
     ErasureOptions, Erasures, last_erasures, read_list, warn_of_lost_erasures,

@@ -3,6 +3,7 @@
 //! Each stage calls the code of its command in this process. So a run has one session in the log, and one set of signal
 //! handlers.
 
+mod dialects;
 mod hook;
 mod state;
 
@@ -158,7 +159,9 @@ impl Run<'_> {
             let mut export = plan.export(&[])?;
             export.one_time = one_time.or(export.one_time);
             let report = exported.insert(export.run_to_store(context, SizeUpdate::Later)?);
-            assess(context, plan, report)
+            assess(context, plan, report)?;
+            let record = state::path(home.path(), &plan.name, "dialects");
+            dialects::compare(context, &record, &export.csv.findings)
         });
         self.exported = exported;
         let Some(root) = self.root() else {

@@ -1,7 +1,7 @@
 //! Locks plans while they run, and remembers the result of their last run.
 //!
-//! `HOME/plans/` has two files for each plan. `NAME.lock` is locked during a run, and contains its start until it ends.
-//! `NAME.json` contains the result of the last run.
+//! `HOME/plans/` has these files for each plan. `NAME.lock` is locked during a run, and contains its start until it ends.
+//! `NAME.json` contains the result of the last run, and `NAME.dialects` the dialects of its CSV files.
 
 use std::{
     fs::{self, DirBuilder, File},
@@ -106,6 +106,6 @@ impl PlanLock {
 }
 
 /// Returns the path of a file of a plan, whose name is a valid tag.
-fn path(home: &Path, plan: &str, extension: &str) -> PathBuf {
+pub(super) fn path(home: &Path, plan: &str, extension: &str) -> PathBuf {
     home.join("plans").join(format!("{plan}.{extension}"))
 }

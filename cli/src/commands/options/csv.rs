@@ -1,0 +1,164 @@
+//! Options that settle the dialect of CSV files, and the report of what was detected.
+
+use std::ffi::OsString;
+
+use connectors::csv::{CsvOptions, Doubt, Finding, Findings, Separator};
+use protocol::{dialect::Dialect, manifest::Engine, text::Encoding};
+use serde::Serialize;
+
+use crate::{context::Context, errors::CliError, output::Printable};
+
+#[derive(Debug, clap::Args)]
+#[command(next_help_heading = "CSV files")]
+pub(crate) struct CsvArgs {
+    /// Split values at this sign, such as ';' or tab [default: detected]
+    #[arg(long, value_name = "SIGN")]
+    separator: Option<Separator>,
+    /// Read the text in this encoding, such as windows-1252 or macintosh [default: detected]
+    #[arg(long, value_name = "NAME")]
+    encoding: Option<Encoding>,
+    /// Skip this many lines above the table; the snapshot keeps their text [default: detected]
+    #[arg(long, value_name = "N")]
+    skip_lines: Option<u64>,
+    /// Take the first line as a row, and name the columns column_1, column_2, …
+    #[arg(long)]
+    no_header: bool,
+    /// Take the first line as the names of the columns, even if it looks like data
+    #[arg(long, conflicts_with = "no_header")]
+    header: bool,
+    /// Remove the spaces around values
+    #[arg(long)]
+    trim: bool,
+    /// Leave out the rows that have no value
+    #[arg(long)]
+    skip_empty_rows: bool,
+    /// Fill the end of rows that have too few values with NULL
+    #[arg(long)]
+    fill_short_rows: bool,
+    #[arg(skip)]
+    pub(crate) findings: Findings,
+}
+
+#[derive(Serialize)]
+struct JsonDialect<'a> {
+    path: String,
+    separator: char,
+    encoding: &'a str,
+    header: bool,
+    skipped_lines: usize,
+}
+
+impl CsvArgs {
+    pub(crate) fn options(&self) -> CsvOptions {
+        CsvOptions {
+            separator: self.separator,
+            encoding: self.encoding,
+            skip_lines: self.skip_lines,
+            header: (self.header || self.no_header).then_some(self.header),
+            trim: self.trim,
+            skip_empty_rows: self.skip_empty_rows,
+            fill_short_rows: self.fill_short_rows,
+        }
+    }
+
+    /// Refuses options that would have no effect on these sources.
+    pub(crate) fn check(&self, sources: &[OsString]) -> Result<(), CliError> {
+        let is_csv = |source: &OsString| connectors::engine_of(source) == Some(Engine::CSV);
+        if self.options() == CsvOptions::default() || sources.iter().any(is_csv) {
+            return Ok(());
+        }
+        Err(CliError::usage("cannot use options for CSV files: no source is one")
+            .with_hint("write the file as `csv:FILE`; other files are exported unchanged, or read without options"))
+    }
+
+    /// Says how each file was read, and warns of doubts. They lose no data, so they do not fail a plan.
+    pub(crate) fn report(&self, context: &Context) -> Result<(), CliError> {
+        for (
+            path,
+            Finding {
+                dialect, doubts, ..
+            },
+        ) in self.findings.all()
+        {
+            let path = path.display().to_string();
+            let shown = Printable(&path).to_string();
+            if dialect != Dialect::default() && context.ui.is_json() {
+                let object = JsonDialect {
+                    path,
+                    separator: dialect.separator,
+                    encoding: &dialect.encoding,
+                    header: dialect.header,
+                    skipped_lines: dialect.skipped.len(),
+                };
+                context.ui.print_result("dialect", &object, "")?;
+            } else if dialect != Dialect::default() {
+                context
+                    .ui
+                    .note(format!("{shown}: {}", describe_dialect(&dialect)));
+            }
+            for doubt in doubts {
+                context.ui.caution(format!("{shown}: {doubt}"))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Refuses a file whose first row may have become the names of its columns, because no rule masks names.
+    pub(crate) fn require_real_header(&self) -> Result<(), CliError> {
+        for (path, finding) in self.findings.all() {
+            for doubt in finding.doubts {
+                if let Doubt::HeaderIsData {
+                    line,
+                    may_be_personal: true,
+                } = doubt
+                {
+                    let path = path.display();
+                    return Err(CliError::failed(format!(
+                        "cannot mask {path}: line {line} looks like data, and would stay in clear as the names of the columns"
+                    ))
+                    .with_hint("pass `--no-header` if the line is a row, and otherwise `--header`"));
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Describes a dialect in one line, without the text of skipped lines.
+pub(crate) fn describe_dialect(dialect: &Dialect) -> String {
+    let separator =
+        Separator::new(dialect.separator).map_or("?".to_owned(), |sign| sign.to_string());
+    let mut parts = vec![
+        format!("separator {separator}"),
+        format!("encoding {}", Printable(&dialect.encoding)),
+    ];
+    let flags = [
+        (dialect.cr, "lines end with CR"),
+        (!dialect.header, "no header"),
+        (dialect.trimmed, "spaces removed"),
+    ];
+    parts.extend(
+        flags
+            .iter()
+            .filter(|(is_set, _)| *is_set)
+            .map(|(_, text)| (*text).to_owned()),
+    );
+    for (count, noun, end) in [
+        (
+            dialect.skipped.len() as u64,
+            "line",
+            "skipped above the table",
+        ),
+        (dialect.empty_lines, "empty line", "left out"),
+        (dialect.empty_rows, "empty row", "left out"),
+        (dialect.empty_columns, "empty column", "left out"),
+        (dialect.short_rows, "short row", "filled with NULL"),
+    ] {
+        match count {
+            0 => {}
+            1 => parts.push(format!("1 {noun} {end}")),
+            _ => parts.push(format!("{count} {noun}s {end}")),
+        }
+    }
+    parts.join(", ")
+}
