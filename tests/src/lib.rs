@@ -13,6 +13,7 @@ mod go;
 pub mod helia;
 pub mod http;
 pub mod kubo;
+pub mod libreoffice;
 pub mod litewitness;
 pub mod log;
 pub mod loopback;

@@ -49,6 +49,29 @@ fn export_to_a_full_disk_continues_once_there_is_room() {
 }
 
 #[test]
+fn workbook_on_a_full_disk_leaves_no_file() {
+    let sandbox = Sandbox::new();
+    let bytes = noise(1, 2 << 20);
+    let rows = bytes.chunks(1000).map(|row| format!("\"{row:?}\"\n"));
+    fs::write(
+        sandbox.path("t.csv"),
+        "a\n".to_owned() + &rows.collect::<String>(),
+    )
+    .expect("writes");
+    let cid = sandbox.ok(&["export", "csv:t.csv"]);
+    fs::create_dir(sandbox.path("small")).expect("creates");
+    let Some(disk) = SmallDisk::mount(&sandbox.path("small"), 1) else {
+        return;
+    };
+    let before = tree(&disk.outside());
+    let import = sandbox.command(&["import", &cid, "--into", "small/t", "--format", "xlsx"]);
+    let ran =
+        CommandOutput::of(disk.on(&import).output().expect("runs")).failed(1, "No space left");
+    assert!(ran.stderr.contains(ROOM), "{ran:#?}");
+    assert_eq!(tree(&disk.outside()), before);
+}
+
+#[test]
 fn failed_writes_to_a_full_disk_leave_no_files() {
     let sandbox = Sandbox::new();
     data(&sandbox);

@@ -1,8 +1,8 @@
-//! Plain formats: DuckDB and PostgreSQL read the same values back.
+//! Plain formats: DuckDB, LibreOffice and PostgreSQL read the same values back.
 
 use std::{fs, path::Path};
 
-use souverain_tests::{duckdb, program::Sandbox};
+use souverain_tests::{duckdb, libreoffice, program::Sandbox};
 
 use crate::postgres::{SERVER, same::assert_same};
 
@@ -52,6 +52,28 @@ fn psql_restores_the_database_from_csv() {
     let target = SERVER.create_database("plain csv target");
     psql(&target, &sandbox.path("out"), &["-f", "schema.sql"]);
     assert_same(&source, &target);
+}
+
+#[test]
+fn libreoffice_shows_equal_values_from_a_workbook() {
+    let (_, sandbox) = plain("workbook", "xlsx");
+    let sheets = libreoffice::sheets(&[sandbox.path("out/workbook.xlsx")]);
+    assert_eq!(sheets.len(), 4, "{:?}", sheets.keys());
+    assert_eq!(
+        sheets["workbook-public.child"],
+        "\"parent\",\"at\"\n3,2024-01-02 03:04:05 UTC\n"
+    );
+    let hard = &sheets["workbook-public.\"Hard, values\""];
+    for cells in [
+        r#"1,,"12345678901234567890123456789012345678","NaN","\x00ff5c","0044-03-15 BC","#,
+        r#" BC",2024-02-29 23:59:59.999,"#,
+        r#",TRUE,"1234567890123456789012345678.9012345678""#,
+        r#"2,,-0.00000000000000000001,"-Infinity","\x","infinity","#,
+        r#",FALSE,0.1000000000"#,
+        r#""NaN",1E-300,,9999-12-31,"294276-12-31T23:59:59.999999+00:00","0001-01-01T00:00:00","#,
+    ] {
+        assert!(hard.contains(cells), "no {cells} in {hard}");
+    }
 }
 
 #[test]

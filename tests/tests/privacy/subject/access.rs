@@ -3,7 +3,7 @@
 use std::{fs, os::unix::fs::PermissionsExt};
 
 use serde_json::{Value, json};
-use souverain_tests::{child, program::tree};
+use souverain_tests::{child, libreoffice, program::tree};
 
 use super::{Engine, Shop};
 
@@ -100,6 +100,57 @@ fn files_are_private_and_have_no_formulas() {
     );
     let metadata = fs::metadata(shop.sandbox.path("out/data.json")).expect("exists");
     assert_eq!(metadata.permissions().mode() & 0o777, 0o600);
+}
+
+#[test]
+fn csv_quotes_semicolons_and_tabs() {
+    let shop = Shop::new(Engine::Sqlite);
+    shop.sql("INSERT INTO visits VALUES (9, 'a;=1+1;b'), (9, 'a\t=1'), (9, '=1;2')");
+    shop.ok("subject export users.id=9 -o out");
+    assert_eq!(
+        read(&shop, "out/shop/visits.csv"),
+        "user_id,page\n9,\"a;=1+1;b\"\n9,\"a\t=1\"\n9,\"'=1;2\"\n"
+    );
+}
+
+#[test]
+fn workbook_has_exact_values_and_no_secrets() {
+    let shop = Shop::new(Engine::Postgres);
+    shop.sql("INSERT INTO visits VALUES (7, '=1+1'), (7, '007')");
+    shop.ok("subject export users.id=7 --format xlsx -o out");
+    let fields: Value = serde_json::from_str(&read(&shop, "out/fields.json")).expect("JSON");
+    let workbook = shop
+        .sandbox
+        .path("out")
+        .join(fields[0]["file"].as_str().expect("a file"));
+    assert_eq!(
+        fs::metadata(&workbook)
+            .expect("exists")
+            .permissions()
+            .mode()
+            & 0o777,
+        0o600
+    );
+    assert_eq!(
+        fs::read_dir(shop.sandbox.path("out"))
+            .expect("reads")
+            .count(),
+        4
+    );
+    assert!(read(&shop, "out/index.html").contains("xlsx"));
+    let sheets = libreoffice::sheets(&[workbook]);
+    assert_eq!(sheets.len(), 10);
+    let first = fields[0]["sheet"].as_str().expect("a sheet");
+    assert!(sheets.keys().any(|name| name.ends_with(first)), "{first}");
+    let all: String = sheets.into_values().collect();
+    assert!(
+        all.contains("7,\"=1+1\"\n7,\"007\"\n") && all.contains(",4711"),
+        "{all}"
+    );
+    assert!(
+        !all.contains("other") && !all.contains("canary secret"),
+        "{all}"
+    );
 }
 
 #[test]

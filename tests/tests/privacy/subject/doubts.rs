@@ -2,7 +2,10 @@
 
 use std::fs;
 
-use souverain_tests::program::{CommandOutput, Sandbox};
+use souverain_tests::{
+    program::{CommandOutput, Sandbox},
+    python,
+};
 
 use super::{Engine, Shop, has_canary, run, sqlite};
 
@@ -40,6 +43,24 @@ fn assert_dump(
         warning.is_some(),
         "{dump:#?}"
     );
+}
+
+#[test]
+fn workbook_leaves_out_erased_persons() {
+    let sandbox = Sandbox::new();
+    sqlite(&sandbox, "app.db", USERS);
+    let old = ok(&sandbox, "export sqlite:app.db");
+    erase(&sandbox, "app.db", "bob@x.org");
+    let read = "import zipfile; z = zipfile.ZipFile('app.xlsx'); print(*map(z.read, z.namelist()))";
+    for (arguments, has_bob) in [("", false), ("users", false), ("--ignore-erasures", true)] {
+        let line = format!("dump {old} --format xlsx {arguments}");
+        let file = fs::File::create(sandbox.path("app.xlsx")).expect("creates");
+        let mut dump = sandbox.command(&line.split_whitespace().collect::<Vec<_>>());
+        let _ = CommandOutput::of(dump.stdout(file).output().expect("runs")).succeeded();
+        let xml = python::run(&sandbox.path(""), &sandbox.path(""), read, &[]);
+        assert!(xml.contains("alice@x.org"), "{line}");
+        assert_eq!(xml.contains("bob@x.org"), has_bob, "{line}");
+    }
 }
 
 #[test]
