@@ -8,7 +8,7 @@ use super::{
     cell::Cell,
     column::Column,
     style::Style,
-    xml::{DECLARATION, MAIN, put, put_text, split_at_units},
+    xml::{DECLARATION, MAIN, put, put_cell_text, split_at_units},
 };
 use crate::plain::{
     encode::Value,
@@ -189,10 +189,9 @@ impl<'a> Sheets<'a> {
         match cell {
             Cell::Empty => {}
             Cell::Text(text) => {
-                self.xml
-                    .push_str(r#" t="inlineStr"><is><t xml:space="preserve">"#);
-                put_text(&mut self.xml, text);
-                self.xml.push_str("</t></is></c>");
+                self.xml.push_str(r#" t="inlineStr"><is>"#);
+                put_cell_text(&mut self.xml, text);
+                self.xml.push_str("</is></c>");
             }
             Cell::Boolean(value) => put!(self.xml, r#" t="b"><v>{}</v></c>"#, u8::from(value)),
             Cell::Number(number, _) => put!(self.xml, "><v>{number}</v></c>"),

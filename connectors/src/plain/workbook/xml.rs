@@ -13,6 +13,28 @@ macro_rules! put {
 }
 pub(super) use put;
 
+/// Appends the elements with the text of a cell.
+///
+/// LibreOffice also takes the `_x2_` of `icon_x2_dark` for an escape, and openpyxl would show an escaped underscore. Both
+/// read it right from two runs of text.
+pub(super) fn put_cell_text(xml: &mut String, text: &str) {
+    let cuts = memchr::memchr_iter(b'_', text.as_bytes());
+    let mut cuts = cuts
+        .filter(|at| (1..4).contains(&escape_digits(&text[*at..])))
+        .peekable();
+    let (open, close) = match cuts.peek() {
+        Some(_) => (r#"<r><t xml:space="preserve">"#, "</t></r>"),
+        None => (r#"<t xml:space="preserve">"#, "</t>"),
+    };
+    let mut start = 0;
+    for end in cuts.map(|at| at + 1).chain([text.len()]) {
+        xml.push_str(open);
+        put_text(xml, &text[start..end]);
+        xml.push_str(close);
+        start = end;
+    }
+}
+
 /// Appends text to an element or an attribute. Characters that XML cannot have become `_xHHHH_`.
 pub(super) fn put_text(xml: &mut String, text: &str) {
     let mut done = 0;
@@ -24,7 +46,7 @@ pub(super) fn put_text(xml: &mut String, text: &str) {
             '"' => Some("&quot;"),
             // A parser would make it a line feed.
             '\r' => Some("&#13;"),
-            '_' if looks_escaped(&text[at..]) => None,
+            '_' if escape_digits(&text[at..]) > 0 => None,
             _ if is_forbidden(c) => None,
             _ => continue,
         };
@@ -43,10 +65,10 @@ pub(super) fn is_forbidden(c: char) -> bool {
     matches!(c, '\0'..='\u{8}' | '\u{b}' | '\u{c}' | '\u{e}'..='\u{1f}' | '\u{fffe}' | '\u{ffff}')
 }
 
-/// Returns true if a reader would take the start of a text for an escape. LibreOffice accepts fewer than four digits.
-fn looks_escaped(text: &str) -> bool {
+/// Returns the number of digits of the escape that a reader could see at the start of a text, or else 0.
+fn escape_digits(text: &str) -> usize {
     let Some(rest) = text.strip_prefix("_x") else {
-        return false;
+        return 0;
     };
     let digits = rest
         .bytes()
@@ -54,7 +76,10 @@ fn looks_escaped(text: &str) -> bool {
         .take_while(u8::is_ascii_hexdigit)
         .count();
     // The escape of a forbidden character begins with an underscore too.
-    digits > 0 && rest[digits..].starts_with(|c| c == '_' || is_forbidden(c))
+    match rest[digits..].starts_with(|c| c == '_' || is_forbidden(c)) {
+        true => digits,
+        false => 0,
+    }
 }
 
 /// Splits a text after at most `len` units of UTF-16, in which spreadsheets count characters.
