@@ -531,7 +531,7 @@ fn rejects_policies_with_invalid_witnesses() {
     let _refused = sandbox
         .run(&["log", "policy", "policy.txt"])
         .failed(2, "is not a valid witness policy");
-    fs::write(&path, b"# \xff\nquorum none\n").expect("writes");
+    fs::write(&path, b"# \x81\nquorum none\n").expect("writes");
     let _refused = sandbox
         .run(&["log", "policy", "policy.txt"])
         .failed(2, "is not UTF-8 text");
