@@ -9,6 +9,8 @@ pub(super) const HEX: u8 = 8;
 pub(super) const SIGN: u8 = 16;
 /// Bytes that can begin an escape.
 pub(super) const ESCAPE: u8 = 32;
+/// Spaces and the usual punctuation of text files, and the padding of UTF-16 and of the headers of files.
+pub(super) const GAP: u8 = 64;
 
 static CLASSES: [u8; 256] = {
     let (mut classes, mut byte) = ([0; 256], 0);
@@ -20,7 +22,9 @@ static CLASSES: [u8; 256] = {
             b'g'..=b'z' => LOWER,
             b'G'..=b'Z' => UPPER,
             b'+' | b'-' | b'/' | b'_' => SIGN,
-            b'\\' | b'%' | b'&' | 0 => ESCAPE,
+            b'\\' | b'%' | b'&' => ESCAPE,
+            0 => ESCAPE | GAP,
+            1 | b'\t' | b'\n' | b'\r' | b' ' | b'"' | b',' | b'.' | b':' | b';' => GAP,
             _ => 0,
         };
         byte += 1;

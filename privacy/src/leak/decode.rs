@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use data_encoding::HEXLOWER_PERMISSIVE;
 use unicode_normalization::char::compose;
 
-use super::ascii::{ALPHANUMERIC, ESCAPE, HEX, SIGN, UPPER, is};
+use super::ascii::{ALPHANUMERIC, ESCAPE, GAP, HEX, SIGN, UPPER, is};
 use crate::spelling::letters::composed;
 
 /// Minimum number of hexadecimal or Base64 digits to decode. Fewer cannot hold an identifier.
@@ -67,13 +67,7 @@ pub(super) fn texts(bytes: &[u8], visit: &mut dyn FnMut(&str)) {
     let text = String::from_utf8_lossy(bytes);
     visit(&text);
     // A third of all bytes pass this test, so random data hardly ever does.
-    let is_usual = |byte: &&u8| {
-        is(**byte, ALPHANUMERIC)
-            || matches!(
-                byte,
-                0 | 1 | b'\t' | b'\n' | b'\r' | b' ' | b'"' | b','..=b'/' | b':' | b';'
-            )
-    };
+    let is_usual = |byte: &&u8| is(**byte, ALPHANUMERIC | SIGN | GAP);
     if matches!(text, Cow::Borrowed(_))
         || bytes.iter().filter(is_usual).count() * 5 < bytes.len() * 3
     {

@@ -46,6 +46,8 @@ fn class(c: char) -> Class {
         'a'..='z' => Class::Lower,
         '0'..='9' => Class::Digit,
         'A'..='Z' => Class::Upper,
+        // Decoded binary data is full of these, and the tables of Unicode are slow.
+        char::REPLACEMENT_CHARACTER => Class::Other,
         _ if c.is_ascii() || !c.is_alphanumeric() => Class::Other,
         // Unicode counts some apostrophes and accents as letters.
         _ if is_accent(c) || ascii_punctuation(c).is_some() => Class::Other,
