@@ -12,6 +12,10 @@ use crate::Problem;
 /// Bits for the ways to write a day or a month below 10.
 const PADDED: u8 = 1;
 const BARE: u8 = 2;
+/// Bits for integers such as `19840516`, for the numbers that spreadsheets give to the days from 1908 to 2119, and for all others.
+const COMPACT: u8 = 1;
+const SERIAL: u8 = 2;
+const OTHER: u8 = 4;
 /// Days that stand for "never" and "unknown".
 const PLACEHOLDERS: [Date; 2] = [date(9999, 12, 31), date(1, 1, 1)];
 const FORMAT_HINT: &str = "add `format = \"dmy\"` to the rule for 31/01/2026, `\"mdy\"` for 01/31/2026, or `\"ymd\"` for 26/01/31";
@@ -29,9 +33,8 @@ pub struct DateStyle {
     excluded_lists: Lists,
     /// A value has `1er`.
     has_premier: bool,
-    /// An integer is a date such as `19840516`, and another one is not.
-    has_compact_date: bool,
-    has_other_integer: bool,
+    /// Bits for the kinds of integers.
+    integers: u8,
 }
 
 /// Change of a date.
@@ -55,11 +58,12 @@ impl DateStyle {
 
     /// Adds the evidence in a value. `row` is its position from 1.
     pub fn observe(&mut self, text: &str, row: u64) {
-        if text.parse::<i64>().is_ok() {
-            match WrittenDate::parse_compact(text, Order::Ymd) {
-                Some(_) => self.has_compact_date = true,
-                None => self.has_other_integer = true,
-            }
+        if let Ok(integer) = text.parse::<i64>() {
+            self.integers |= match WrittenDate::parse_compact(text, Order::Ymd) {
+                Some(_) => COMPACT,
+                None if (3000..=80_000).contains(&integer) => SERIAL,
+                None => OTHER,
+            };
             return;
         }
         let Some(written) = WrittenDate::parse(text) else {
@@ -88,10 +92,15 @@ impl DateStyle {
         orders.next().filter(|_| orders.next().is_none())
     }
 
+    /// Returns true if the integers count days, as in a spreadsheet. As Unix times, all would be on 1 January 1970.
+    pub(crate) fn counts_days(&self) -> bool {
+        self.integers == SERIAL
+    }
+
     /// Finds the parts of a date. Eight digits count as one unless the column has other integers, which are Unix times.
     #[must_use]
     pub fn parse<'a>(&self, text: &'a str) -> Option<WrittenDate<'a>> {
-        let is_compact = self.has_compact_date && !self.has_other_integer;
+        let is_compact = self.integers == COMPACT;
         self.given
             .or(is_compact.then_some(Order::Ymd))
             .and_then(|order| WrittenDate::parse_compact(text, order))

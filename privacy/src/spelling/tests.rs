@@ -144,6 +144,21 @@ fn asks_for_the_order_only_if_the_result_depends_on_it() {
 }
 
 #[test]
+fn integers_are_dates_only_if_all_of_their_column_are() {
+    for (column, expected) in [
+        (["30818", "46023"], (true, false)),
+        (["30818", "1700000000"], (false, false)),
+        (["19840516", "20260101"], (false, true)),
+        (["19840516", "1700000000"], (false, false)),
+    ] {
+        let mut style = DateStyle::default();
+        column.iter().for_each(|text| style.observe(text, 1));
+        let is_compact = style.parse(column[0]).is_some();
+        assert_eq!((style.counts_days(), is_compact), expected, "{column:?}");
+    }
+}
+
+#[test]
 fn numbers_keep_their_spelling() {
     for (old, plain, new) in [
         ("1 250,50", "1250.50", "-12 345,67"),

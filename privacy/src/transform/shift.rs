@@ -139,6 +139,11 @@ impl ShiftDate {
         {
             return Ok(shifted);
         }
+        if self.style.counts_days()
+            && let Ok(serial) = text.parse::<i64>()
+        {
+            return Ok(serial.saturating_add(days).to_string());
+        }
         let Some(written) = self.style.parse(text) else {
             return shifted(text, days).ok_or_else(DateStyle::not_a_date);
         };
