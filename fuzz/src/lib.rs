@@ -58,6 +58,7 @@ targets! {
     sealed
     size
     snapshot_walk
+    spelling
     text
     unixfs_node
     value

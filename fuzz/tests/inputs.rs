@@ -68,6 +68,7 @@ tests! {
     sealed
     size
     snapshot_walk
+    spelling
     unixfs_node
     value
     variables
