@@ -222,14 +222,8 @@ fn judge_header(
     let Some(first) = rows.first() else {
         return Ok(None);
     };
-    let is_spaced = |row: &super::parser::Row| {
-        row.len() > 1
-            && row
-                .values()
-                .skip(1)
-                .all(|value| value.is_some_and(|v| v.starts_with(' ')))
-    };
-    if rows.iter().all(is_spaced) {
+    let is_spaced = |value: Option<&str>| value.is_some_and(|value| value.starts_with(' '));
+    if first.len() > 1 && first.values().skip(1).all(is_spaced) {
         doubts.push(Doubt::Spaces);
     }
     if options.header.is_none() && Signs::of(rows).is_data() {

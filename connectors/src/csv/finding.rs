@@ -31,7 +31,7 @@ pub enum Doubt {
     HeaderIsData { line: u64, may_be_personal: bool },
     /// This separator also gives a table.
     OtherSeparator(Separator),
-    /// Each separator is followed by a space.
+    /// Each separator of the first line is followed by a space.
     Spaces,
     /// The last rows have no values.
     EmptyRows(u64),

@@ -230,7 +230,7 @@ fn warns_where_another_reading_is_possible() {
                 separator: comma,
             },
         ),
-        ("a, b\n1, 2\n", "a| b", Doubt::Spaces),
+        ("a, b\n1, 2\n3,\"x\"\n", "a| b", Doubt::Spaces),
         ("a,b\n1,2\n,\n,\n", "a|b", Doubt::EmptyRows(2)),
         (
             "a,,,d\n1,2,3,4\n",
