@@ -2,7 +2,7 @@
 
 use std::{collections::HashMap, num::NonZeroU32, sync::Arc};
 
-use connectors::database::{Value, ValueKind};
+use connectors::database::Value;
 use jiff::civil::Date;
 use serde::Deserialize;
 
@@ -188,20 +188,18 @@ impl Level {
                 Value::text(value.text.chars().take(*len).collect::<String>())
             }
             (Self::Hierarchy(lines, level), Some(value)) => {
-                let line = lines.get(&*value.text).ok_or_else(|| {
+                // The values of a hierarchy have lost the spaces around them.
+                let trimmed = || lines.get(value.text.trim_matches([' ', '\t']));
+                let line = lines.get(&*value.text).or_else(trimmed).ok_or_else(|| {
                     Problem::new(
                         "the hierarchy has no line for the value",
                         "add a line for each value of the column to the hierarchy",
                     )
                 })?;
-                Value::new(
-                    if *level == 0 {
-                        value.kind
-                    } else {
-                        ValueKind::Text
-                    },
-                    line[*level].clone(),
-                )
+                match level {
+                    0 => value,
+                    _ => Value::text(line[*level].clone()),
+                }
             }
         }))
     }

@@ -82,6 +82,8 @@ fn read_lines(text: &str, separator: Option<Separator>, trim: bool) -> Result<Li
 
 #[cfg(test)]
 mod tests {
+    use connectors::database::Value;
+
     use super::*;
 
     #[test]
@@ -101,6 +103,16 @@ mod tests {
             assert_eq!(lines["Lyon"], ["Lyon", "Rhône, 69", "*"], "{text}");
             assert_eq!((&*lines["Paris"][1], &**top), ("Seine", "*"), "{text}");
         }
+    }
+
+    #[test]
+    fn finds_a_value_with_spaces() {
+        let levels = parse_hierarchy(" Lyon;Rhône;*\nParis;Seine;*\n").expect("parses");
+        let apply = |level: usize| {
+            let result = levels[level].apply(Some(Value::text(" Lyon")), &Default::default());
+            result.expect("has a line").expect("a value").text
+        };
+        assert_eq!([apply(0), apply(1)], [" Lyon", "Rhône"]);
     }
 
     #[test]
