@@ -544,7 +544,7 @@ fn verifies_the_pulled_part_of_a_snapshot() {
 }
 
 /// Runs the program on a pseudo-terminal. `typed` is the user's input.
-fn on_a_terminal(sandbox: &Sandbox, args: &[&str], typed: &str) -> String {
+pub(crate) fn on_a_terminal(sandbox: &Sandbox, args: &[&str], typed: &str) -> String {
     let command = sandbox.command(args);
     let words = std::iter::once(command.get_program()).chain(command.get_args());
     let line: Vec<_> = words.map(|word| word.to_string_lossy()).collect();
@@ -712,3 +712,6 @@ fn replace_never_deletes_its_input_or_the_home_directory() {
     }
     assert!(sandbox.path("user/box/x.car").exists());
 }
+
+#[path = "spreadsheets.rs"]
+mod spreadsheets;
