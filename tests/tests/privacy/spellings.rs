@@ -4,7 +4,7 @@ use std::fs;
 
 use souverain_tests::program::{CommandOutput, Sandbox};
 
-use super::{sqlite, write};
+use super::{run, sqlite, write};
 
 fn anonymize(sandbox: &Sandbox, source: &str, rules: &str) -> CommandOutput {
     write(sandbox, "rules.toml", rules);
@@ -232,11 +232,12 @@ fn refuses_column_names_that_are_identifiers_without_showing_them() {
         "{\"n\":1}\n{\"n\":2,\"c.durand@exemple.test\":3}\n",
     );
     for (source, remedy) in [
-        ("csv:t.csv", "--no-header"),
+        ("csv:t.csv --header", "--no-header"),
         ("jsonl:t.jsonl", "keys of the objects"),
     ] {
-        let draft = sandbox.run(&["anonymize", source, "--draft"]);
-        for failed in [draft, anonymize(&sandbox, source, "")] {
+        write(&sandbox, "rules.toml", "");
+        for option in ["--draft", "--rules rules.toml"] {
+            let failed = run(&sandbox, &format!("anonymize {source} {option}"));
             assert!(
                 failed.code != Some(0) && failed.stdout.is_empty(),
                 "{failed:?}"
@@ -252,4 +253,14 @@ fn refuses_column_names_that_are_identifiers_without_showing_them() {
         }
     }
     assert!(!sandbox.ok(&["log", "show", "--details"]).contains("durand"));
+
+    let draft = run(&sandbox, "anonymize csv:t.csv --no-header --draft").succeeded();
+    write(&sandbox, "rules.toml", &draft.stdout);
+    let made = run(
+        &sandbox,
+        "anonymize csv:t.csv --no-header --rules rules.toml",
+    );
+    assert_ne!(column(&sandbox, &made, "column_1"), ["Durand", "Moreau"]);
+    let emails = column(&sandbox, &made, "column_2");
+    assert!(emails.len() == 2 && emails.iter().all(|email| email.ends_with("@example.org")));
 }
