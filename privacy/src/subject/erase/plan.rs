@@ -248,14 +248,14 @@ fn by_rules(
     }
     for (table, rule) in search.schema.tables.iter().zip(&search.map.rules) {
         if let Some(retention) = rule.as_ref().and_then(|rule| rule.retention) {
-            let mut undated = 0;
+            let (mut undated, style) = (0, retention.style(&mut search.input, table)?);
             Search::read(
                 &mut search.input,
                 &found.graph,
                 table,
                 &kept,
                 |number, row| {
-                    let last = retention.last_day(row, today)?;
+                    let last = retention.last_day(row, &style, today)?;
                     undated += u64::from(last.is_none());
                     let until = last.or(Some(Date::MAX)).filter(|until| *until >= today);
                     let action = Some(if until.is_some() {
@@ -275,7 +275,7 @@ fn by_rules(
                 },
             )?;
             warnings.extend((undated > 0).then(|| format!(
-                "rows of {} that are kept because `since` is not a date such as 2026-01-31: {undated}; correct the dates, and erase the person again",
+                "rows of {} that are kept because `since` is not a date such as 2026-01-31, or does not show which number is the month: {undated}; correct the dates, and erase the person again",
                 table.name()
             )));
         }

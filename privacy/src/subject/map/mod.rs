@@ -16,9 +16,10 @@ pub use stored::{Classification, Decisions, MapUpdate, StoredMap, classification
 
 use crate::{
     PrivacyError, Problem,
-    input::Row,
+    input::{Input, Row},
     map::{Map, Reference, ResolvedMap, Role},
     schema::{Schema, Table},
+    spelling::{DateStyle, WrittenDate},
 };
 
 /// A `[personal.TABLE]` table. `docs/subjects.md` describes the keys.
@@ -64,18 +65,48 @@ pub(super) enum Retention {
 }
 
 impl Retention {
+    /// Reads the order of days and months from all rows of a table.
+    pub(super) fn style(
+        self,
+        input: &mut Input<'_>,
+        table: &Table,
+    ) -> Result<DateStyle, PrivacyError> {
+        let mut style = DateStyle::default();
+        if let Self::Years { since, .. } = self
+            && let domain = &table.columns[since].domain
+            && (domain.is_text() || !domain.is_strict)
+        {
+            input.rows(table, &[since], |row| {
+                if let Some(value) = row.value(since)? {
+                    style.observe(&value.text, row.number + 1);
+                }
+                Ok(())
+            })?;
+        }
+        Ok(style)
+    }
+
     /// Returns the last day on which a row must be kept, or `None` if its date is malformed. With NULL, the time begins today.
-    pub(super) fn last_day(self, row: Row<'_>, today: Date) -> Result<Option<Date>, PrivacyError> {
+    pub(super) fn last_day(
+        self,
+        row: Row<'_>,
+        style: &DateStyle,
+        today: Date,
+    ) -> Result<Option<Date>, PrivacyError> {
         let (years, since) = match self {
             Self::Until(date) => return Ok(Some(date)),
             Self::Years { years, since } => (years, since),
         };
         // A number could count seconds, milliseconds or days, and a wrong guess would delete the row too early.
-        let parse = |text: &str| {
+        let iso = |text: &str| {
             text.get(..10)
                 .filter(|date| date.contains('-'))?
                 .parse()
                 .ok()
+        };
+        let parse = |text: &str| {
+            iso(text)
+                .or_else(|| style.read(&WrittenDate::parse(text).filter(WrittenDate::has_century)?))
         };
         let start: Option<Date> = row
             .value(since)?

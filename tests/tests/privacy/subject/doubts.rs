@@ -206,7 +206,7 @@ fn restore_satisfies_checks_and_keeps_rows_with_malformed_dates() {
         shop.sql(&format!(
             "ALTER TABLE users ADD phone text NOT NULL DEFAULT '0612345678' CHECK ({digits});
              ALTER TABLE users ADD nickname text NOT NULL DEFAULT 'none' CHECK (nickname IN ('none', 'some'));
-             CREATE TABLE bills (user_id integer NOT NULL REFERENCES users, day text); INSERT INTO bills VALUES (9, '25/12/2026')"
+             CREATE TABLE bills (user_id integer NOT NULL REFERENCES users, day text); INSERT INTO bills VALUES (9, '05/12/2026')"
         ));
         shop.ok("subject map DB");
         shop.add_rule(
@@ -228,7 +228,7 @@ fn restore_satisfies_checks_and_keeps_rows_with_malformed_dates() {
         let query = format!(
             "SELECT name, day FROM users JOIN bills ON user_id = id WHERE {digits} AND phone <> '0612345678'"
         );
-        assert_eq!(shop.sql_in(&target, &query), "erased|25/12/2026\n");
+        assert_eq!(shop.sql_in(&target, &query), "erased|05/12/2026\n");
     }
 }
 

@@ -2,7 +2,7 @@
 
 use souverain_tests::program::Sandbox;
 
-use super::{run, sqlite};
+use super::{Engine, Shop, run, sqlite};
 
 fn sandbox(sql: &str) -> Sandbox {
     let sandbox = Sandbox::new();
@@ -27,4 +27,20 @@ fn erasure_finds_decomposed_accents_and_only_warns_of_missing_ones() {
     assert_eq!(sqlite(&sandbox, "crm.db", left), "2\n0\n");
     sandbox.ok(&["import", &old, "--into", "sqlite:old.db"]);
     assert_eq!(sqlite(&sandbox, "old.db", left), "2\n0\n");
+}
+
+#[test]
+fn retention_reads_dates_in_the_order_of_their_column() {
+    let shop = Shop::new(Engine::Sqlite);
+    shop.sql(
+        "CREATE TABLE bills (user_id integer NOT NULL REFERENCES users, day text); \
+         INSERT INTO bills VALUES (9, '03/04/2001'), (9, '16/05/2199'), (9, '16/05/01')",
+    );
+    shop.ok("subject map DB");
+    shop.add_rule(
+        "bills",
+        "erase = \"keep\"\nground = \"law\"\nyears = 1\nsince = \"day\"",
+    );
+    shop.ok("subject erase users.id=9 --yes");
+    assert_eq!(shop.sql("SELECT day FROM bills"), "16/05/2199\n16/05/01\n");
 }
