@@ -13,8 +13,6 @@ use crate::postgres::name::COPY_TAIL;
 /// Decoder for the rows of one table.
 pub(super) struct CopyRows {
     columns: Vec<ColumnKind>,
-    /// Text of a value that differs from its text in the row.
-    text: String,
 }
 
 /// Kind of a column, as far as formats distinguish its values.
@@ -52,7 +50,6 @@ impl CopyRows {
             columns: columns
                 .map(|column| ColumnKind::of(&column.native_type))
                 .collect(),
-            text: String::new(),
         }
     }
 }
@@ -63,16 +60,18 @@ impl RowDecoder for CopyRows {
     }
 
     fn decode(&mut self, line: &mut [u8], out: &mut dyn Values) -> Result<(), RowError> {
-        let row = line.strip_suffix(b"\n").ok_or(RowError::Malformed)?;
-        let row = std::str::from_utf8(row).map_err(|_| RowError::NotUtf8)?;
+        let [row @ .., b'\n'] = line else {
+            return Err(RowError::Malformed);
+        };
         let mut rest = Some(row).filter(|row| !row.is_empty() || !self.columns.is_empty());
         for kind in &self.columns {
-            let field = rest.ok_or(RowError::Malformed)?;
-            let (value, after) = take_field(field, &mut self.text)?;
-            rest = after;
-            match value {
-                None => out.value(Value::Null),
-                Some(text) => put_value(*kind, text, out),
+            let row = rest.ok_or(RowError::Malformed)?;
+            let len = memchr::memchr(b'\t', row).unwrap_or(row.len());
+            let (field, after) = row.split_at_mut(len);
+            rest = after.get_mut(1..);
+            match &*field {
+                b"\\N" => out.value(Value::Null),
+                _ => put_value(*kind, unescape(field)?, out),
             }
         }
         match rest {
@@ -82,59 +81,28 @@ impl RowDecoder for CopyRows {
     }
 }
 
-/// Splits the first field from a row. Returns its text, or `None` for NULL, and the rest of the row if there are more
-/// fields. Uses `buffer` if the text has escapes.
-fn take_field<'row: 'text, 'text>(
-    row: &'row str,
-    buffer: &'text mut String,
-) -> Result<(Option<&'text str>, Option<&'row str>), RowError> {
-    let special = |text: &str| memchr::memchr2(b'\t', b'\\', text.as_bytes());
-    let mut at = match special(row) {
-        None => return Ok((Some(row), None)),
-        Some(at) if row.as_bytes()[at] == b'\t' => {
-            return Ok((Some(&row[..at]), Some(&row[at + 1..])));
-        }
-        Some(at) => at,
-    };
-    if let Some(after) = row.strip_prefix("\\N") {
-        return match after.strip_prefix('\t') {
-            None if !after.is_empty() => Err(RowError::Malformed),
-            rest => Ok((None, rest)),
-        };
-    }
-    buffer.clear();
-    let mut rest = row;
+/// Returns the text of a field. Decodes it in place, because it can have a gigabyte.
+fn unescape(field: &mut [u8]) -> Result<&str, RowError> {
+    let (mut read, mut len) = (0, 0);
     loop {
-        buffer.push_str(&rest[..at]);
-        if rest.as_bytes()[at] == b'\t' {
-            return Ok((Some(buffer), Some(&rest[at + 1..])));
+        let plain = memchr::memchr(b'\\', &field[read..]).unwrap_or(field.len() - read);
+        if len < read {
+            field.copy_within(read..read + plain, len);
         }
-        let escaped = rest.as_bytes().get(at + 1).ok_or(RowError::Malformed)?;
-        buffer.push(match escaped {
-            b'\\' => '\\',
-            b'b' => '\u{8}',
-            b'f' => '\u{c}',
-            b'n' => '\n',
-            b'r' => '\r',
-            b't' => '\t',
-            b'v' => '\u{b}',
-            b'x' if rest
-                .as_bytes()
-                .get(at + 2)
-                .is_some_and(u8::is_ascii_hexdigit) =>
-            {
-                return Err(RowError::NotUtf8);
-            }
+        (read, len) = (read + plain, len + plain);
+        field[len] = match field[read..] {
+            [] => return std::str::from_utf8(&field[..len]).map_err(|_| RowError::NotUtf8),
+            [_, b'\\', ..] => b'\\',
+            [_, b'b', ..] => 8,
+            [_, b'f', ..] => 12,
+            [_, b'n', ..] => b'\n',
+            [_, b'r', ..] => b'\r',
+            [_, b't', ..] => b'\t',
+            [_, b'v', ..] => 11,
+            [_, b'x', digit, ..] if digit.is_ascii_hexdigit() => return Err(RowError::NotUtf8),
             _ => return Err(RowError::Malformed),
-        });
-        rest = &rest[at + 2..];
-        match special(rest) {
-            Some(next) => at = next,
-            None => {
-                buffer.push_str(rest);
-                return Ok((Some(buffer), None));
-            }
-        }
+        };
+        (read, len) = (read + 2, len + 1);
     }
 }
 

@@ -75,12 +75,17 @@ impl RowEncoder {
 
     /// Adds the value of the next column.
     pub(crate) fn value(&mut self, value: Value<'_>) {
-        self.out.extend_from_slice(&self.prefixes[self.column]);
-        self.column += 1;
+        self.begin_value();
         match self.format {
             TableFormat::Csv => put_csv_value(&mut self.out, value),
             _ => put_json_value(&mut self.out, value),
         }
+    }
+
+    /// Adds the part before the value of the next column.
+    pub(super) fn begin_value(&mut self) {
+        self.out.extend_from_slice(&self.prefixes[self.column]);
+        self.column += 1;
     }
 
     /// Adds all values of the row as an object in JSON, with names that can differ from the columns.

@@ -10,6 +10,7 @@ pub(crate) mod encode;
 pub(crate) mod file;
 mod folder;
 mod formula;
+mod long_value;
 mod object;
 mod rows;
 mod sqlite;

@@ -9,7 +9,10 @@ use super::{
     encode::Value,
     rows::Values,
 };
-use crate::json::object::{Text, offset_in, parse};
+use crate::json::{
+    object::{offset_in, parse},
+    string,
+};
 
 /// Decoder for the rows of one table.
 pub(super) struct ObjectRows {
@@ -45,21 +48,24 @@ impl RowDecoder for ObjectRows {
             self.values[*column] = start..start + value.get().len();
         }
         for range in &self.values {
-            let value = &row[range.clone()];
-            out.value(match value.as_bytes().first() {
-                None | Some(b'n') => Value::Null,
-                Some(b't') => Value::Boolean(true),
-                Some(b'f') => Value::Boolean(false),
-                Some(b'[' | b'{') => Value::Json(value),
-                Some(b'"') => {
-                    let text: Text<'_> =
-                        serde_json::from_str(value).map_err(|_| RowError::Malformed)?;
-                    out.value(Value::Text(&text.0));
-                    continue;
-                }
-                Some(_) => Value::Number(value),
-            });
+            out.value(value(&mut line[range.clone()]).ok_or(RowError::Malformed)?);
         }
         Ok(())
     }
+}
+
+/// Returns the value of valid JSON, or NULL for nothing. Decodes a string in place.
+fn value(json: &mut [u8]) -> Option<Value<'_>> {
+    let text = |bytes| std::str::from_utf8(bytes).ok();
+    Some(match json {
+        [] | [b'n', ..] => Value::Null,
+        [b't', ..] => Value::Boolean(true),
+        [b'f', ..] => Value::Boolean(false),
+        [b'"', inner @ .., b'"'] => {
+            let len = string::unescape(inner)?;
+            Value::Text(text(&inner[..len])?)
+        }
+        [b'[' | b'{', ..] => Value::Json(text(json)?),
+        _ => Value::Number(text(json)?),
+    })
 }

@@ -7,12 +7,14 @@ use snapshot::target::TableFormat;
 
 use super::{
     encode::{RowEncoder, Value},
-    formula,
+    formula, long_value,
     tally::Tally,
 };
 
 /// Number of encoded bytes to collect before writing.
 const FLUSH_LEN: usize = 64 << 10;
+/// Number of encoded bytes from which a row is written before its end.
+const ROW_PART_LEN: usize = 1 << 20;
 
 /// Receiver of the values of a row.
 pub(super) trait Values {
@@ -30,6 +32,9 @@ pub(super) trait RowWriter: Values {
     /// Begins a row, in which each column must then get a value.
     fn begin_row(&mut self);
 
+    /// Promises that the row will not be removed, so that a long one can be written before its end.
+    fn keep_row(&mut self) {}
+
     /// Removes a row that has begun and not ended.
     fn undo_row(&mut self);
 
@@ -45,6 +50,9 @@ pub(super) struct TextRows<'a> {
     out: &'a mut dyn Write,
     is_csv: bool,
     column: usize,
+    is_row_kept: bool,
+    /// Result of writing the parts of a long row.
+    written: io::Result<()>,
     /// Columns in which the current row has a formula.
     row_formulas: Vec<usize>,
     /// Number of formulas in each column.
@@ -69,10 +77,21 @@ impl<'a> TextRows<'a> {
             out,
             is_csv,
             column: 0,
+            is_row_kept: false,
+            written: Ok(()),
             row_formulas: Vec::new(),
             counts: names().map(count).collect(),
             formulas,
         }
+    }
+
+    /// Writes the encoded part of the row, and then calls `more`. The end of the row reports an error.
+    fn write_early(&mut self, more: impl FnOnce(&mut dyn Write) -> io::Result<()>) {
+        let encoded = self.encoder.output();
+        if self.written.is_ok() {
+            self.written = self.out.write_all(encoded).and_then(|()| more(self.out));
+        }
+        encoded.clear();
     }
 }
 
@@ -85,22 +104,42 @@ impl Values for TextRows<'_> {
             self.row_formulas.push(self.column);
         }
         self.column += 1;
+        if self.is_row_kept && long_value::is_long(value) {
+            let is_csv = self.is_csv;
+            self.encoder.begin_value();
+            return self.write_early(|out| long_value::write(value, is_csv, out));
+        }
         self.encoder.value(value);
+        if self.is_row_kept && self.encoder.output().len() >= ROW_PART_LEN {
+            self.write_early(|_| Ok(()));
+        }
     }
 
     fn object(&mut self, object: &str) -> bool {
-        if !self.is_csv {
-            self.encoder.object(object);
+        if self.is_csv {
+            return false;
         }
-        !self.is_csv
+        let mut rest = object;
+        if self.is_row_kept && object.len() >= ROW_PART_LEN {
+            rest = "}";
+            let members = object.strip_suffix(rest).unwrap_or(object);
+            self.write_early(|out| out.write_all(members.as_bytes()));
+        }
+        self.encoder.object(rest);
+        true
     }
 }
 
 impl RowWriter for TextRows<'_> {
     fn begin_row(&mut self) {
         self.column = 0;
+        self.is_row_kept = false;
         self.row_formulas.clear();
         self.encoder.begin_row();
+    }
+
+    fn keep_row(&mut self) {
+        self.is_row_kept = true;
     }
 
     fn undo_row(&mut self) {
@@ -108,6 +147,7 @@ impl RowWriter for TextRows<'_> {
     }
 
     fn end_row(&mut self) -> io::Result<()> {
+        std::mem::replace(&mut self.written, Ok(()))?;
         for column in &self.row_formulas {
             self.counts[*column] += 1;
         }

@@ -17,10 +17,8 @@ use super::{
     tally::Tally,
     workbook::{Column, Sheets, Workbook},
 };
-use crate::lines::Lines;
+use crate::lines::{Lines, ROW_LEN_MAX};
 
-/// Maximum length of a row in a snapshot. PostgreSQL and SQLite have lower limits.
-const ROW_LEN_MAX: usize = 1 << 30;
 /// Maximum length of the part before the rows.
 const HEAD_LEN_MAX: u32 = 1 << 20;
 
@@ -169,6 +167,9 @@ fn copy_rows(
             continue;
         }
         writer.begin_row();
+        if !lines.has_gaps() {
+            writer.keep_row();
+        }
         let decoded = decoder.decode(&mut lines.line, writer);
         if decoded.is_ok() && lines.is_whole() {
             writer.end_row().map_err(unwritable(path))?;
