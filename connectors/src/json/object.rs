@@ -24,7 +24,7 @@ pub struct Members<'a>(pub Vec<(Text<'a>, &'a RawValue)>);
 
 /// Error in an object.
 #[derive(Debug)]
-pub struct ObjectError {
+pub(crate) struct ObjectError {
     /// Offset in the text of the object.
     pub(crate) offset: usize,
     pub(crate) what: String,
@@ -38,7 +38,7 @@ pub(crate) fn parse(text: &str) -> Result<Members<'_>, ObjectError> {
 }
 
 /// Checks an object as [`parse`] does, with at most 16 bytes of memory for each member, and none for elements of arrays.
-pub fn check(text: &str) -> Result<(), ObjectError> {
+pub(crate) fn check(text: &str) -> Result<(), ObjectError> {
     visit_members(text, |_, _| {})?;
     check_valid(text)
 }

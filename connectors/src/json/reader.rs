@@ -5,6 +5,7 @@ use std::io::{self, BufRead, Read};
 use protocol::text::{self, TextError};
 
 use super::object;
+use crate::database::memory;
 
 /// Maximum length of an object in bytes.
 const OBJECT_LEN_MAX: usize = 256 << 20;
@@ -119,12 +120,12 @@ impl<R: Read> Reader<R> {
             return Err(start.error("expected an object, which begins with `{`"));
         }
         self.read_object()?;
-        if let Err(error) = object::parse(&self.object) {
+        if let Err(error) = object::check(&self.object) {
             let before = &self.object.as_bytes()[..error.offset];
             return Err(start.after(before).error(error.what));
         }
         if self.object.contains(['\n', '\r']) {
-            self.object = compact(&self.object);
+            compact(&mut self.object);
         }
         Ok(Some(&self.object))
     }
@@ -195,7 +196,7 @@ impl<R: Read> Reader<R> {
                 return Err(start.error("this object never ends"));
             }
             let len = scan.len_in(buffer);
-            bytes.extend_from_slice(&buffer[..len]);
+            memory::append(&mut bytes, &buffer[..len])?;
             self.place = self.place.after(&buffer[..len]);
             self.input.consume(len);
             if bytes.len() > OBJECT_LEN_MAX {
@@ -239,10 +240,10 @@ impl ObjectScan {
 }
 
 /// Removes white space between the tokens of a valid object.
-fn compact(object: &str) -> String {
+fn compact(object: &mut String) {
     let mut is_in_string = false;
     let mut is_escaped = false;
-    let is_kept = |c: &char| {
+    let is_kept = |c: char| {
         let was_escaped = std::mem::take(&mut is_escaped);
         match c {
             '"' if !was_escaped => is_in_string = !is_in_string,
@@ -251,7 +252,7 @@ fn compact(object: &str) -> String {
         }
         is_in_string || !c.is_ascii_whitespace()
     };
-    object.chars().filter(is_kept).collect()
+    object.retain(is_kept);
 }
 
 #[cfg(test)]
