@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, fmt, fs::File, path::Path};
 
+use connectors::database::memory;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use crate::{
@@ -13,6 +14,8 @@ use crate::{
 
 /// Maximum size in bytes of a file with rules, a map or a hierarchy. A draft has about 70 bytes for each column.
 const FILE_SIZE_MAX: u64 = 32 << 20;
+/// Memory in bytes for each value of such a file while it is parsed.
+const VALUE_SIZE: u64 = 400;
 
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case", default)]
@@ -106,13 +109,27 @@ impl Rules {
 pub(crate) fn read_file(path: &Path) -> Result<String, Problem> {
     let read = File::open(path).and_then(|file| protocol::text::read(file, FILE_SIZE_MAX as usize));
     let reason = match read {
-        Ok(text) => return Ok(text.to_string()),
+        Ok(text) => return check_memory(path, &text).map(|()| text.to_string()),
         Err(cause) => cause.to_string(),
     };
     Err(Problem::new(
         format!("cannot read {}: {reason}", path.display()),
         "name a text file in UTF-8",
     ))
+}
+
+/// Refuses a file whose values do not fit the memory of the process.
+fn check_memory(path: &Path, text: &str) -> Result<(), Problem> {
+    let values = text
+        .bytes()
+        .filter(|byte| b",;|\t\n=[".contains(byte))
+        .count();
+    memory::check(VALUE_SIZE * values as u64).map_err(|cause| {
+        Problem::new(
+            format!("cannot read {}: {cause}", path.display()),
+            memory::HINT,
+        )
+    })
 }
 
 pub(crate) fn from_toml<T: DeserializeOwned>(text: &str) -> Result<T, Problem> {

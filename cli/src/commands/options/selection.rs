@@ -93,6 +93,7 @@ impl Selection {
             patterns.extend(read_patterns(path)?);
         }
         patterns.extend(self.exclude.iter().cloned());
+        check_memory(&patterns)?;
         let exclude = Patterns::new(patterns).map_err(|cause| {
             let error = CliError::usage(&cause).with_cause(&cause);
             match is_windows_path(&cause.pattern) {
@@ -176,6 +177,22 @@ fn read_list(path: &Path) -> Result<Vec<u8>, CliError> {
     let mut list = Vec::new();
     io::stdin().read_to_end(&mut list)?;
     Ok(list)
+}
+
+/// Refuses more patterns than the memory of the process can hold.
+fn check_memory(patterns: &[String]) -> Result<(), CliError> {
+    use connectors::database::memory;
+    /// Memory in bytes for a pattern with a wildcard, which becomes a regular expression, and for another one.
+    const SIZES: (u64, u64) = (32 << 10, 4 << 10);
+    let size = |pattern: &String| match pattern.contains(['*', '?', '[']) {
+        true => SIZES.0,
+        false => SIZES.1,
+    };
+    memory::check(patterns.iter().map(size).sum()).map_err(|cause| {
+        let count = patterns.len();
+        CliError::failed(format!("cannot use a list of {count} patterns: {cause}"))
+            .with_hint(memory::HINT)
+    })
 }
 
 fn read(path: &Path) -> Result<Vec<u8>, CliError> {

@@ -11,7 +11,7 @@ use std::{
 };
 
 use connectors::{
-    database::{Value, ValueKind},
+    database::{Value, ValueKind, memory},
     plain::file_name,
 };
 use serde::Serialize;
@@ -30,7 +30,7 @@ use super::{
     search::{Search, identify},
 };
 use crate::{
-    PrivacyError,
+    PrivacyError, Problem,
     json::Json,
     schema::{ColumnType, Domain, Table},
     subset::RowSet,
@@ -55,6 +55,8 @@ pub struct PersonalData {
     pub is_known: bool,
     scope: Scope,
     tables: Vec<TableData>,
+    /// Memory in bytes that the rows so far can need in all files together.
+    size: u64,
     /// Name and content of the workbook of each database. Without any, each table has a CSV file.
     workbooks: Vec<(String, Vec<u8>)>,
 }
@@ -101,6 +103,7 @@ impl PersonalData {
             is_known: false,
             scope,
             tables: Vec::new(),
+            size: 0,
             workbooks: Vec::new(),
         };
         for ((mut search, person), stored) in identify(maps, who, progress)?.into_iter().zip(maps) {
@@ -216,6 +219,11 @@ impl PersonalData {
                 Vec::new(),
             );
             Search::read(&mut search.input, &found.graph, table, &wanted, |_, row| {
+                self.size += size_in_files(row.line);
+                memory::check(self.size).map_err(|cause| {
+                    let what = format!("the data of the person is too large: {cause}");
+                    row.error(Problem::new(what, memory::HINT))
+                })?;
                 if let (None, Some(column)) = (self.language, rule.language) {
                     self.language = row
                         .value(column)?
@@ -281,6 +289,14 @@ impl PersonalData {
             });
         Json::Object(databases.collect()).to_text() + "\n"
     }
+}
+
+/// Returns the memory in bytes that a row can need as values, in each file, and in the encrypted archive.
+fn size_in_files(line: &[u8]) -> u64 {
+    let escaped = line
+        .iter()
+        .filter(|byte| **byte < b' ' || b"\"'&<>".contains(byte));
+    (12 * line.len() + 24 * escaped.count()) as u64
 }
 
 impl TableData {
