@@ -8,6 +8,8 @@ use crate::database::memory;
 
 /// Maximum length of a row in a snapshot. The longest is a CSV row of control characters, which take six bytes each in JSON.
 pub(crate) const ROW_LEN_MAX: usize = 2 << 30;
+/// Maximum length of a line whose buffer [`Lines::release`] keeps for the next one.
+const KEPT_LEN_MAX: usize = 16 << 20;
 
 /// Reader for the lines of a stream.
 pub(crate) struct Lines<'a> {
@@ -44,6 +46,13 @@ impl<'a> Lines<'a> {
             self.content.consume(len);
         }
         Ok(!self.line.is_empty())
+    }
+
+    /// Frees the memory of a long line that is no longer needed.
+    pub(crate) fn release(&mut self) {
+        if self.line.len() > KEPT_LEN_MAX {
+            self.start += std::mem::take(&mut self.line).len() as u64;
+        }
     }
 
     /// Reads the part before the rows. Returns `None` if it is damaged.

@@ -142,9 +142,10 @@ impl DatabaseImport {
                 at_end = true;
             } else if lines.is_whole() && reader.read(&mut lines.line).is_ok() {
                 let values = &reader.values[unused..];
-                let done = bind(&mut insert, &lines.line, values, encoding)
-                    .and_then(|()| insert.raw_execute());
-                match done {
+                let bound = bind(&mut insert, &lines.line, values, encoding);
+                // SQLite has copied the values, and will copy them again into a record.
+                lines.release();
+                match bound.and_then(|()| insert.raw_execute()) {
                     Ok(_) => report.rows += 1,
                     Err(cause) if self.options.skip_damaged && is_constraint(&cause) => {
                         refused += 1;
