@@ -2,12 +2,19 @@
 
 use std::{collections::VecDeque, mem, sync::LazyLock, thread};
 
-use crossbeam_channel::{Sender, bounded};
+use connectors::database::memory;
+use crossbeam_channel::{Receiver, Sender, bounded};
 
-use crate::PrivacyError;
+use crate::{PrivacyError, Problem, input::Row, schema::Table};
 
 /// Size of a batch in bytes. `shuffle` exchanges values within a batch.
 const BATCH_SIZE: usize = 256 << 10;
+/// Size in bytes from which a batch is processed alone, so that the memory does not grow with the number of threads.
+const LARGE_SIZE: usize = 2 << 20;
+/// Number of copies of a long row: in the source, as a line, in a batch, as values, decoded for the leak check, and masked.
+const ROW_COPIES: u64 = 6;
+/// Memory in bytes for each element of JSON in a value.
+const ELEMENT_SIZE: u64 = 200;
 /// Maximum number of threads. More would wait for the database.
 const THREADS_MAX: usize = 4;
 
@@ -30,6 +37,9 @@ pub(crate) struct Batch {
 
 impl Batch {
     pub(crate) fn push(&mut self, number: u64, line: &[u8]) {
+        if self.size().max(line.len()) >= LARGE_SIZE {
+            self.bytes.reserve_exact(line.len());
+        }
         self.bytes.extend_from_slice(line);
         self.rows.push((number, self.bytes.len()));
     }
@@ -45,8 +55,36 @@ impl Batch {
     }
 }
 
+/// Refuses a long row if the process has too little memory to mask it. `number` counts from 0.
+pub(crate) fn check_memory(table: &Table, number: u64, line: &[u8]) -> Result<(), PrivacyError> {
+    if line.len() < LARGE_SIZE || !memory::is_limited() {
+        return Ok(());
+    }
+    let mut fields = Vec::new();
+    let row = Row::split(table, number, line, &mut fields)?;
+    let check = |size| {
+        memory::check(size).map_err(|cause| {
+            let what = format!("the row has {} MiB: {cause}", line.len() >> 20);
+            row.error(Problem::new(what, memory::HINT))
+        })
+    };
+    let mut size = ROW_COPIES * line.len() as u64;
+    check(size)?;
+    for column in 0..table.columns.len() {
+        if let Some(json) = row
+            .value(column)?
+            .filter(|value| value.text.starts_with(['{', '[']))
+        {
+            let elements = memchr::memchr3_iter(b',', b'[', b'{', json.text.as_bytes()).count();
+            size += ELEMENT_SIZE * elements as u64;
+        }
+    }
+    check(size)
+}
+
 /// Passes the lines of `read` in batches to `work`, and its results in their order to `finish`. Returns the result of `read`.
 pub(super) fn process<T: Send, R>(
+    table: &Table,
     read: impl FnOnce(&mut LineSink<'_>) -> Result<R, PrivacyError>,
     work: impl Fn(&Batch) -> Result<T, PrivacyError> + Sync,
     mut finish: impl FnMut(T) -> Result<(), PrivacyError>,
@@ -58,7 +96,10 @@ pub(super) fn process<T: Send, R>(
         let (mut running, mut unstarted, work) = (VecDeque::new(), 0..threads, &work);
         let mut start = |batch: Batch, running_max: usize| {
             let is_only_batch = running_max == 0 && unstarted.start == 0;
-            if batch.size() > 0 && is_only_batch {
+            if batch.size() > 0 && (is_only_batch || batch.size() >= LARGE_SIZE) {
+                for result in running.drain(..) {
+                    finish(wait(&result)?)?;
+                }
                 finish(work(&batch)?)?;
             } else if batch.size() > 0 {
                 if unstarted.next().is_some() {
@@ -78,23 +119,25 @@ pub(super) fn process<T: Send, R>(
             while running.len() > running_max
                 && let Some(oldest) = running.pop_front()
             {
-                finish(oldest.recv().expect("a worker replies unless it panics")?)?;
+                finish(wait(&oldest)?)?;
             }
             Ok::<(), PrivacyError>(())
         };
         // The last rows join the batch before them, so that no batch is too small to shuffle.
         let (mut full, mut next) = (Batch::default(), Batch::default());
         let result = read(&mut |number, line| {
+            check_memory(table, number, line)?;
+            let fills_batch = next.size() + line.len() >= BATCH_SIZE;
+            if fills_batch {
+                start(mem::take(&mut full), threads)?;
+            }
             next.push(number, line);
-            if next.size() >= BATCH_SIZE {
+            if fills_batch {
                 let empty = Batch {
                     bytes: Vec::with_capacity(BATCH_SIZE + BATCH_SIZE / 8),
                     rows: Vec::with_capacity(next.rows.capacity()),
                 };
-                start(
-                    mem::replace(&mut full, mem::replace(&mut next, empty)),
-                    threads,
-                )?;
+                full = mem::replace(&mut next, empty);
             }
             Ok(())
         })?;
@@ -103,4 +146,8 @@ pub(super) fn process<T: Send, R>(
         start(full, 0)?;
         Ok(result)
     })
+}
+
+fn wait<T>(result: &Receiver<T>) -> T {
+    result.recv().expect("a worker replies unless it panics")
 }

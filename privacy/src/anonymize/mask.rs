@@ -19,6 +19,8 @@ use crate::{
 
 /// Number of harmless fields that are remembered for each column.
 const HARMLESS_FIELDS: usize = 256;
+/// Maximum number of bytes that are reserved for values that masking makes longer.
+const GROWTH_MAX: usize = 1 << 20;
 
 /// Everything that the rules mean for one table.
 #[derive(Debug)]
@@ -71,11 +73,14 @@ struct Task<'b> {
 impl Masker<'_> {
     pub(crate) fn mask(&self, batch: &Batch) -> Result<Masked, PrivacyError> {
         let mut masked = Masked {
-            lines: Vec::with_capacity(batch.size() * 3 / 2),
+            lines: Vec::with_capacity(batch.size() + (batch.size() / 2).min(GROWTH_MAX)),
             ..Masked::default()
         };
-        let tasks = (0..self.table.columns.len())
-            .map(|column| self.task(batch, column, &mut masked.promises));
+        let mut positions = 0..;
+        let tasks = self.plan.columns.iter().enumerate().map(|(column, rules)| {
+            let position = (!rules.is_dropped()).then(|| positions.next()).flatten();
+            self.task(batch, column, position, &mut masked.promises)
+        });
         let mut tasks = tasks.collect::<Result<Vec<_>, _>>()?;
         let evaluator = (!self.plan.checks.is_empty()).then(|| Evaluator::new(self.syntax));
         let mut searcher = self.identifiers.map(|(filter, _)| Searcher::new(filter));
@@ -145,16 +150,12 @@ impl Masker<'_> {
         &self,
         batch: &Batch,
         column: usize,
+        position: Option<usize>,
         promises: &mut Vec<[u64; 3]>,
     ) -> Result<Task<'b>, PrivacyError> {
         let rules = &self.plan.columns[column];
-        let position = (!rules.is_dropped()).then(|| {
-            self.plan.columns[..column]
-                .iter()
-                .filter(|rules| !rules.is_dropped())
-                .count()
-        });
-        let is_searched = rules.transformers().any(Transformer::can_leak)
+        let is_searched = self.identifiers.is_some()
+            && rules.transformers().any(Transformer::can_leak)
             && position.is_some_and(|position| {
                 search::can_hold_identifiers(&self.plan.copy.columns[position].domain)
             });

@@ -207,6 +207,7 @@ impl MaskedSource<'_> {
                     Ok(stream.write(&masked.lines)?)
                 };
                 sizes[table.index] = batch::process(
+                    table,
                     |sink| self.subset.read(input, table, None, sink),
                     |batch| masker.mask(batch),
                     finish,

@@ -195,6 +195,7 @@ impl Search {
             ..Scan::all(table.index)
         };
         batch::process(
+            table,
             |sink| input.lines(scan, sink),
             collect,
             |found| self.check.add_identifiers(&found, &mut self.filter),

@@ -99,7 +99,7 @@ pub fn draft(
                 sample.batch.size()
             });
         }
-        drafter.table(&largest);
+        drafter.table(&largest, progress)?;
     }
     drafter.schema_rules();
     Ok(drafter.out)
@@ -120,7 +120,7 @@ impl Drafter<'_> {
         self.out += &format!("{} = {value}  # {}\n", key(name), printable(reason));
     }
 
-    fn table(&mut self, sample: &Sample<'_>) {
+    fn table(&mut self, sample: &Sample<'_>, progress: &Progress) -> Result<(), PrivacyError> {
         let (table, name) = (sample.table, key(sample.table.name()));
         let (mut in_json, mut quasi_identifiers, mut sensitive) =
             (Vec::new(), Vec::new(), Vec::new());
@@ -131,6 +131,7 @@ impl Drafter<'_> {
             .enumerate()
             .filter(|(_, column)| !column.is_rowid)
         {
+            crate::input::stop_if_asked(progress)?;
             if let Some(parent) = self.keys.parent_of(self.schema, (table.index, position)) {
                 self.out += &format!(
                     "# {} inherits the rule of {}\n",
@@ -182,6 +183,7 @@ impl Drafter<'_> {
                 );
             }
         }
+        Ok(())
     }
 
     fn json_column(&mut self, name: &str, domain: &Domain, paths: Vec<(String, Finding)>) {

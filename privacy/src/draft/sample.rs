@@ -6,7 +6,7 @@ use connectors::database::Scan;
 
 use crate::{
     PrivacyError,
-    anonymize::batch::Batch,
+    anonymize::batch::{Batch, check_memory},
     detect::{
         column::{Category, Finding, classify},
         column_name::ColumnName,
@@ -47,6 +47,7 @@ impl<'a> Sample<'a> {
             },
             |number, line| {
                 if batch.size() < SIZE_MAX {
+                    check_memory(table, number, line)?;
                     batch.push(number, line);
                     let row = Row::split(table, number, line, &mut fields)?;
                     for (column, values) in values.iter_mut().enumerate() {

@@ -5,7 +5,7 @@ use std::collections::HashSet;
 use super::{
     DIGITS_MIN, LEN_MAX, LEN_MIN, Place, SHORT_LEN,
     filter::{Entry, SPLIT_LEN_MIN},
-    is_timestamp,
+    is_timestamp, windows,
     words::Words,
 };
 use crate::spelling::letters::{Accents, composed};
@@ -40,6 +40,14 @@ pub(crate) struct Collector {
 
 impl Collector {
     pub(crate) fn add(&mut self, text: &str, place: Place, ignored: &Ignored) {
+        // Only the first words count.
+        let text = match text.len() > windows::CORE_LEN {
+            true => {
+                let words = text.trim_start_matches(|c: char| !c.is_alphanumeric());
+                windows::of(words).next().map_or("", |(window, _)| window)
+            }
+            false => text,
+        };
         let text = &composed(text);
         self.words.read(text, Accents::Dropped);
         let Words { bytes, words, .. } = &self.words;

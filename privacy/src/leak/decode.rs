@@ -64,6 +64,10 @@ pub(super) fn variants(text: &str, visit: &mut dyn FnMut(&str)) {
 
 /// Passes bytes to `visit` as UTF-8. If they seem to be text in Windows-1252 or UTF-16, also passes them with its letters.
 pub(super) fn texts(bytes: &[u8], visit: &mut dyn FnMut(&str)) {
+    super::windows::pieces(bytes, |piece| texts_of_piece(piece, visit));
+}
+
+fn texts_of_piece(bytes: &[u8], visit: &mut dyn FnMut(&str)) {
     let text = String::from_utf8_lossy(bytes);
     visit(&text);
     // A third of all bytes pass this test, so random data hardly ever does.

@@ -7,6 +7,7 @@ mod ascii;
 mod collect;
 mod decode;
 mod filter;
+mod windows;
 mod words;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -148,9 +149,17 @@ impl<'a> Searcher<'a> {
         {
             return;
         }
-        self.filter.search(text, &mut self.words, |found| {
-            hashes.push((found.hash, found.is_repeat))
-        });
+        for (window, core) in windows::of(text) {
+            let mut found = Vec::new();
+            self.filter.search(window, &mut self.words, |one| {
+                if core.contains(&one.span.start) {
+                    found.push((one.hash, one.is_repeat));
+                }
+            });
+            found.sort_unstable();
+            found.dedup();
+            hashes.append(&mut found);
+        }
         if decodings > 0 {
             decode::variants(text, &mut |variant| {
                 self.collect(variant, decodings - 1, hashes)
