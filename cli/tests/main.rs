@@ -16,6 +16,7 @@ mod import;
 mod import_refusals;
 mod init;
 mod inside;
+mod limits;
 mod list;
 mod log;
 mod man;

@@ -1,0 +1,77 @@
+//! Long rows and large files in a limited address space: the work succeeds, or the error names the limit.
+
+use std::fs;
+
+use souverain_tests::child;
+
+use crate::souverain::{CommandOutput, Sandbox};
+
+/// Runs the program with 420 MiB of address space, of which it needs about half for itself.
+fn limited(sandbox: &Sandbox, args: &[&str]) -> CommandOutput {
+    let mut command = child::command("/bin/sh");
+    command
+        .args(["-c", "ulimit -v 430080; exec \"$0\" \"$@\""])
+        .arg(env!("CARGO_BIN_EXE_souverain"))
+        .args(args)
+        .env_clear()
+        .env("SOUVERAIN_HOME", sandbox.home())
+        .env("HOME", sandbox.path(""))
+        .current_dir(sandbox.path(""));
+    CommandOutput::of(args, command.output().expect("runs"))
+}
+
+fn sandbox_with(name: &str, content: &str) -> Sandbox {
+    let sandbox = Sandbox::new();
+    sandbox.ok(&["init"]);
+    fs::write(sandbox.path(name), content).expect("writes");
+    sandbox
+}
+
+#[test]
+fn a_long_row_comes_out_again_and_masking_names_its_limit() {
+    let text = |escaped: &str| format!("{escaped}{}", "x".repeat(56)).repeat(1 << 20);
+    let json = format!("{{\"a\":\"{}\"}}\n{{\"a\":\"b\"}}\n", text("\\\"\\u0001"));
+    let csv = format!("a\n\"{}\"\nb\n", text("\"\"\u{1}"));
+    let sandbox = sandbox_with("t.jsonl", &json);
+    limited(&sandbox, &["export", "jsonl:t.jsonl"]).succeeded();
+    let dumped = limited(&sandbox, &["dump", "latest", "t", "--format", "csv"]);
+    assert!(dumped.stdout == csv, "{}", dumped.stderr);
+    let refused = limited(&sandbox, &["anonymize", "jsonl:t.jsonl", "--draft"]);
+    refused.failed(1, "but the limit of the process is 420 MiB");
+}
+
+#[test]
+fn elements_of_a_json_array_take_no_memory_of_their_own() {
+    let object = format!("{{\"a\":[{}1]}}\n", "1,".repeat(9 << 20));
+    let sandbox = sandbox_with("t.jsonl", &object);
+    limited(&sandbox, &["export", "jsonl:t.jsonl"]).succeeded();
+    let dumped = limited(&sandbox, &["dump", "latest", "t", "--format", "jsonl"]);
+    assert!(dumped.stdout == object, "{}", dumped.stderr);
+}
+
+#[test]
+fn lack_of_memory_is_not_reported_as_damage() {
+    let sandbox = sandbox_with("t.sqlite", "");
+    let database = rusqlite::Connection::open(sandbox.path("t.sqlite")).expect("opens");
+    let create = "CREATE TABLE t AS SELECT zeroblob(120000000) AS b";
+    database.execute_batch(create).expect("creates");
+    sandbox.ok(&["export", "sqlite:t.sqlite"]);
+    let refused = limited(
+        &sandbox,
+        &["import", "latest", "--into", "sqlite:new.sqlite"],
+    );
+    refused.failed(1, "allow the program more memory");
+    assert!(!sandbox.path("new.sqlite").exists());
+}
+
+#[test]
+fn two_thousand_tables_fit() {
+    let sandbox = sandbox_with("t.sqlite", "");
+    let database = rusqlite::Connection::open(sandbox.path("t.sqlite")).expect("opens");
+    let tables: String = (0..2000)
+        .map(|t| format!("CREATE TABLE t{t} AS SELECT {t} AS a;"))
+        .collect();
+    let create = format!("BEGIN; {tables} COMMIT");
+    database.execute_batch(&create).expect("creates");
+    limited(&sandbox, &["export", "sqlite:t.sqlite"]).succeeded();
+}
