@@ -9,7 +9,8 @@ fn proofs_and_checkpoints_pass_in_every_form_unless_they_are_changed() {
     let key = format!("\u{feff}{}\r", sandbox.ok(&["log", "vkey"]));
     for command in [&["log", "prove", &cid][..], &["log", "checkpoint"]] {
         let text = sandbox.ok(command) + "\n";
-        for content in saved(&text) {
+        let mailed = format!("\n{}", text.replace('\n', " \n").replace('—', "?"));
+        for content in saved(&text).into_iter().chain([mailed.into_bytes()]) {
             write(&sandbox, "signed", content);
             sandbox.ok(&["verify", "signed"]);
             sandbox.ok(&["log", "verify", "signed", "--vkey", &key]);

@@ -116,10 +116,16 @@ impl Patterns {
         Self::compile(&self.lines, lines.collect(), self.unused.clone())
     }
 
-    /// Returns the patterns that have had no effect on any source.
+    /// Returns the patterns that have had no effect on any source, and warns of those with a slip that is hard to see.
     #[must_use]
     pub fn unused(&self) -> BTreeSet<String> {
-        self.lock_unused().clone()
+        let unused = self.lock_unused().clone();
+        for pattern in &unused {
+            if let Some(slip) = slip(pattern) {
+                tracing::warn!("the pattern {pattern:?} matched nothing: {slip}");
+            }
+        }
+        unused
     }
 
     fn lock_unused(&self) -> MutexGuard<'_, BTreeSet<String>> {
@@ -183,6 +189,24 @@ pub fn is_windows_path(path: &str) -> bool {
     let mut after_backslashes = path.split('\\').skip(1);
     matches!(start, [drive, b':', b'/', ..] if drive.is_ascii_alphabetic())
         || after_backslashes.any(|rest| !rest.starts_with([' ', '#', '!']))
+}
+
+/// Returns the likely reason why a pattern matches nothing, apart from a Windows path.
+fn slip(pattern: &str) -> Option<&'static str> {
+    let bare = pattern.trim_start_matches('!').trim_end_matches(' ');
+    if bare.starts_with(['"', '“']) && bare.ends_with(['"', '”']) {
+        Some("its quotes count as a part of the name; remove them")
+    } else if bare.ends_with(char::is_whitespace) {
+        Some("it ends with a tab or a no-break space; remove that")
+    } else if bare.ends_with('\\') && pattern.ends_with(' ') {
+        Some(
+            "a backslash and a space at its end mean a space in the name; end a directory with `/`",
+        )
+    } else if bare.contains(|c: char| ('\u{300}'..='\u{36f}').contains(&c)) {
+        Some("its accents are separate characters, as macOS writes them; type them again")
+    } else {
+        None
+    }
 }
 
 impl FileRules {
@@ -291,6 +315,20 @@ mod tests {
             let found = relative(line, Path::new(given), &root);
             assert_eq!(found.as_deref(), expected, "{line} {given}");
         }
+    }
+
+    #[test]
+    fn names_slips_that_are_hard_to_see() {
+        for (pattern, cause) in [
+            ("\"my file.txt\"", "quotes"),
+            ("a.txt\t", "tab"),
+            ("a.txt\u{a0}", "no-break space"),
+            ("sub\\ ", "backslash"),
+            ("e\u{301}te\u{301}", "accents"),
+        ] {
+            assert!(slip(pattern).expect(pattern).contains(cause), "{pattern}");
+        }
+        assert_eq!(["*.log ", "été", "a\\ b"].map(slip), [None; 3]);
     }
 
     #[test]

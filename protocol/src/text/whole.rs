@@ -1,15 +1,23 @@
 //! Small files that are read at once, and texts that a shell has copied from them.
 
-use std::io::{self, Read};
+use std::{
+    collections::BTreeSet,
+    io::{self, Read},
+};
 
 use zeroize::Zeroizing;
 
-use super::decode;
+use super::{decode, evident_encoding};
 
 /// Number of bytes that are reserved for a file. A smaller one is never moved, which would leave a copy of a secret in memory.
 const RESERVED_LEN: usize = 64 << 10;
 /// Larger files are not converted if they may be binary, because that takes several times their size.
 const CONVERTED_LEN_MAX: usize = 64 << 20;
+/// The dash of a signature line, and its forms after a program has lost it or read it in another encoding.
+const DASHES: [&str; 9] = ["—", "?", "???", "\u{fffd}", "ΓÇö", "ÔÇö", "â€”", "‚Äî", "Ñ"];
+/// Length of a key id with an Ed25519 signature, in base64.
+const SIGNATURE_LEN_MIN: usize = 92;
+const BLANKS: [char; 3] = [' ', '\t', '\u{a0}'];
 
 /// Reads a whole file, and [decodes](decode) it.
 ///
@@ -36,15 +44,84 @@ pub fn decode_unless_binary(bytes: &[u8]) -> Zeroizing<Vec<u8>> {
 }
 
 /// Undoes what an editor or a mail program does to a text that this program wrote: another encoding, other line ends, and
-/// more or fewer newlines at its end. Returns other bytes as they are.
+/// more or fewer newlines at its end. In a signed note, it also undoes empty lines at the start, blanks at the ends of lines
+/// and a damaged dash. Returns other bytes as they are.
 ///
 /// A text as this program writes it stays the same, byte for byte. So a signature is valid afterwards if it was before.
 #[must_use]
 pub fn as_written(bytes: &[u8]) -> Vec<u8> {
-    match plain_text(bytes) {
-        Some(text) if !text.is_empty() => [text.trim_end_matches('\n'), "\n"].concat().into_bytes(),
-        _ => bytes.to_vec(),
+    let text = plain_text(bytes).filter(|text| !text.is_empty());
+    let note = text.as_ref().and_then(|text| restore_note(text));
+    let note = note.or_else(|| restore_note(&plain_text(&without_mac_dashes(bytes)?)?));
+    match (note, text) {
+        (Some(note), _) => note.into_bytes(),
+        (None, Some(text)) => [text.trim_end_matches('\n'), "\n"].concat().into_bytes(),
+        (None, None) => bytes.to_vec(),
     }
+}
+
+/// Replaces the dash of Mac Roman at the start of each line by `?`. Returns `None` for Unicode.
+fn without_mac_dashes(bytes: &[u8]) -> Option<Vec<u8>> {
+    if std::str::from_utf8(bytes).is_ok() || evident_encoding(bytes).is_some() {
+        return None;
+    }
+    let mut replaced = bytes.to_vec();
+    for (at, window) in bytes.windows(3).enumerate() {
+        if matches!(window, [b'\n' | b'\r', 0xd1, b' ']) {
+            replaced[at + 1] = b'?';
+        }
+    }
+    Some(replaced)
+}
+
+/// Returns a text that ends with signature lines as it was written, and `None` for other texts.
+fn restore_note(text: &str) -> Option<String> {
+    let text = text.trim_end_matches(|c: char| c == '\n' || BLANKS.contains(&c));
+    signature(text.rsplit('\n').next()?)?;
+    let lines = text.lines().skip_while(|line| unpadded(line).is_empty());
+    let lines = Vec::from_iter(lines);
+    let separator = lines.iter().rposition(|line| signature(line).is_none())?;
+    // A name in a statement, or an extension line of another log, can end with a blank that is signed.
+    let is_padded = lines[separator..].iter().any(|line| line.ends_with(BLANKS));
+    let start = match is_padded || has_plain_checkpoints(&lines) {
+        true => 0,
+        false => separator,
+    };
+    let mut note = String::with_capacity(text.len() + 1);
+    for (index, &line) in lines.iter().enumerate() {
+        match signature(line) {
+            _ if index < start => note.push_str(line),
+            Some((name, value)) => note.extend(["— ", name, " ", value]),
+            // A proof with empty extra data has this blank.
+            None if line == "extra " => note.push_str(line),
+            None => note.push_str(unpadded(line)),
+        }
+        note.push('\n');
+    }
+    Some(note)
+}
+
+/// Returns true if each signed text in the lines is only the name of a signer, a size and a root.
+fn has_plain_checkpoints(lines: &[&str]) -> bool {
+    let signers = lines.iter().filter_map(|line| Some(signature(line)?.0));
+    let signers = BTreeSet::from_iter(signers);
+    let is_origin = |line: &str| signers.contains(unpadded(line));
+    let is_first =
+        |at: &usize| signature(lines[*at]).is_some() && signature(lines[*at - 1]).is_none();
+    let firsts = Vec::from_iter((1..lines.len()).filter(is_first));
+    lines.iter().filter(|line| is_origin(line)).count() == firsts.len()
+        && firsts.iter().all(|&at| at >= 4 && is_origin(lines[at - 4]))
+}
+
+/// Returns the name and the signature in a signature line.
+fn signature(line: &str) -> Option<(&str, &str)> {
+    let (dash, rest) = unpadded(line).split_once(' ')?;
+    let (name, value) = rest.split_once(' ')?;
+    (DASHES.contains(&dash) && value.len() >= SIGNATURE_LEN_MIN).then_some((name, value))
+}
+
+fn unpadded(line: &str) -> &str {
+    line.trim_end_matches(BLANKS)
 }
 
 /// Removes white space and byte order marks at both ends. `"$(cat FILE)"` keeps the mark and the CR of a file.
@@ -78,6 +155,31 @@ mod tests {
             crlf.into(),
         ] {
             assert_eq!(as_written(&saved), text.as_bytes(), "{saved:?}");
+        }
+    }
+
+    #[test]
+    fn restores_blanks_and_dashes_of_a_note() {
+        let signature = "A".repeat(SIGNATURE_LEN_MIN);
+        let text = format!("log\n7\nroot\n\n— log {signature}\n");
+        let mac = [&b"log\r7\rroot\r\r\xd1 log "[..], signature.as_bytes()].concat();
+        let mut forms = vec![
+            mac,
+            format!("\n{text}").into_bytes(),
+            text.replace('\n', " \r\n").into_bytes(),
+            text.replacen('\n', "\t\n", 1).into_bytes(),
+        ];
+        forms.extend(DASHES.map(|dash| text.replace('—', dash).into_bytes()));
+        for saved in forms {
+            assert_eq!(as_written(&saved), text.as_bytes(), "{saved:?}");
+        }
+        for kept in [
+            text.replace("root\n", "root\nextension \n"),
+            text.replace("log\n7", "statement\nomitted name "),
+            text.replace('7', " 7"),
+            format!("proof\nextra \n\n{text}"),
+        ] {
+            assert_eq!(as_written(kept.as_bytes()), kept.as_bytes(), "{kept}");
         }
     }
 

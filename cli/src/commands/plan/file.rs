@@ -58,7 +58,12 @@ pub(super) fn parse(path: &Path, text: &str) -> Result<Vec<Plan>, CliError> {
     let lines = Lines { path, text };
     let document = Document::parse(text).map_err(|error| {
         let message = error.message().lines().collect::<Vec<_>>().join(", ");
-        lines.error(error.span(), message)
+        let line = text.lines().nth(lines.number(error.span()) - 1);
+        let error = lines.error(error.span(), message);
+        match line.and_then(syntax_hint) {
+            Some(hint) => error.with_hint(hint),
+            None => error,
+        }
     })?;
     let plans = document.iter().map(|(name, item)| {
         let span = document.key(name).and_then(Key::span);
@@ -77,6 +82,22 @@ pub(super) fn parse(path: &Path, text: &str) -> Result<Vec<Plan>, CliError> {
         lines.plan(name, span, table)
     });
     plans.collect()
+}
+
+/// Returns the likely cause of a syntax error in a line from Windows or a word processor.
+fn syntax_hint(line: &str) -> Option<&'static str> {
+    let has_backslash = |quoted: &str| quoted.contains('\\');
+    if line.contains(['“', '”', '„', '‘', '’', '«', '»']) {
+        Some("the line has curly quotes: write straight ones around a text")
+    } else if line.contains(['\u{a0}', '\u{202f}']) {
+        Some("the line has a no-break space: replace it by a normal one")
+    } else if line.split('"').skip(1).step_by(2).any(has_backslash) {
+        Some(
+            "in double quotes, a backslash begins an escape: write a path with `/`, or use single quotes",
+        )
+    } else {
+        None
+    }
 }
 
 /// Text of the file, for errors with line numbers.
@@ -406,6 +427,9 @@ mod tests {
                 "[latest]\nsources = ['/x']",
                 "line 1: invalid value 'latest' for '--tag <TAG>'",
             ),
+            ("[a]\nsources = [\"C:\\Users\\me\"]", "a backslash begins"),
+            ("[a]\nsources = [“/x”]", "curly quotes"),
+            ("[a]\nsources =\u{a0}['/x']", "no-break space"),
             ("a = 1", "line 1: `a` is not a plan"),
             ("['a b']", "line 1: `a b` cannot be the name of a plan"),
             ("[a]\n[b]\n[a]", "line 3: duplicate"),

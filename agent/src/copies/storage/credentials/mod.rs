@@ -11,7 +11,7 @@ mod tests;
 
 use std::{fs::File, os::unix::fs::PermissionsExt, path::Path};
 
-use object_store::{azure::AzureConfigKey, gcp::GoogleConfigKey};
+use object_store::{aws::AmazonS3ConfigKey, azure::AzureConfigKey, gcp::GoogleConfigKey};
 use secrecy::ExposeSecret;
 use zeroize::Zeroizing;
 
@@ -25,6 +25,44 @@ const GOOGLE_DEFAULT_FILE: &str = ".config/gcloud/application_default_credential
 
 /// Returns the variables for the client of a holder. They have complete credentials. This makes no request.
 pub(super) fn choose(
+    cloud: Cloud,
+    options: &Options,
+    environment: &Environment,
+) -> Result<Environment, StorageError> {
+    let variables = gather(cloud, options, environment)?;
+    let fault = variables.variables().find_map(|(name, value)| {
+        let fault = fault(value.expose_secret()).filter(|_| is_one_line(cloud, name))?;
+        Some(format!("the value of {name} {fault}"))
+    });
+    match (fault, options.credentials.clone()) {
+        (None, _) => Ok(variables),
+        (Some(reason), Some(path)) => Err(StorageError::Credentials { path, reason }),
+        (Some(reason), None) => Err(StorageError::Incomplete(reason)),
+    }
+}
+
+/// Returns the reason why a value cannot be meant. `object_store` panics if a header gets a control character.
+fn fault(value: &str) -> Option<&'static str> {
+    const CURLY: [char; 7] = ['“', '”', '„', '‘', '’', '«', '»'];
+    if value.contains(char::is_control) {
+        return Some("has a line break or another control character: remove it");
+    }
+    (value.starts_with(CURLY) && value.ends_with(CURLY))
+        .then_some("is in curly quotes: write straight ones, or none")
+}
+
+/// Returns true for the settings of `object_store`, except those that hold JSON or PEM.
+fn is_one_line(cloud: Cloud, name: &str) -> bool {
+    let name = name.to_ascii_lowercase();
+    let is_setting = match cloud {
+        Cloud::S3 => name.parse::<AmazonS3ConfigKey>().is_ok(),
+        Cloud::Google => name.parse::<GoogleConfigKey>().is_ok(),
+        Cloud::Azure => name.parse::<AzureConfigKey>().is_ok(),
+    };
+    is_setting && !name.ends_with("service_account_key") && !name.ends_with("certificate")
+}
+
+fn gather(
     cloud: Cloud,
     options: &Options,
     environment: &Environment,
@@ -185,7 +223,12 @@ fn read_private(path: &Path) -> Result<Zeroizing<String>, String> {
 }
 
 fn read(file: File) -> Result<Zeroizing<String>, String> {
-    protocol::text::read(file, FILE_SIZE_MAX).map_err(|error| error.to_string())
+    let mut text = protocol::text::read(file, FILE_SIZE_MAX).map_err(|error| error.to_string())?;
+    // Programs of DOS end a file with Ctrl-Z.
+    if let Some(len) = text.trim_end().strip_suffix('\u{1a}').map(str::len) {
+        text.truncate(len);
+    }
+    Ok(text)
 }
 
 /// Parses lines of the form `NAME=VALUE`, and warns of values that a shell would read in another way.

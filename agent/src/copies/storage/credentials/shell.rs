@@ -32,6 +32,8 @@ struct Word<'a> {
     rest: &'a str,
     /// Character that was kept, although a shell would not keep it.
     kept: Option<&'static str>,
+    /// Characters that were dropped as in a shell, although they can be a part of a pasted secret.
+    lost: Option<&'static str>,
     /// True if only a running shell knows the value.
     is_expanded: bool,
 }
@@ -73,6 +75,10 @@ impl Assignments {
                 .next()
                 .is_some_and(Environment::uses)
             {
+                true if name.starts_with("SET ") || name.starts_with("$ENV:") => Err(format!(
+                    "{}: remove `set` or `$env:`, which are for the shells of Windows",
+                    malformed()
+                )),
                 true => Err(malformed()),
                 false => Ok(next_line),
             };
@@ -87,9 +93,18 @@ impl Assignments {
                 "line {number} has `$` or a backtick, which only a shell can expand: write the value itself, in single quotes"
             ));
         }
+        let quotes = match word.value.contains('\'') || word.lost == Some("quotes") {
+            true => "double quotes, with a backslash before each `$`, `\"`, backslash and backtick",
+            false => "single quotes",
+        };
         if let Some(kept) = word.kept.filter(|_| Environment::uses(&name)) {
             self.doubts.push(format!(
-                "line {number}: the value keeps its {kept}, unlike in a shell; if that is right, put it in single quotes"
+                "line {number}: the value keeps its {kept}, unlike in a shell; if that is right, put it in {quotes}"
+            ));
+        }
+        if let Some(lost) = word.lost.filter(|_| Environment::uses(&name)) {
+            self.doubts.push(format!(
+                "line {number}: the value loses its {lost}, as in a shell; write the exact value in {quotes}"
             ));
         }
         match word.is_expanded {
@@ -107,6 +122,7 @@ impl Assignments {
             value: Zeroizing::new(value.trim().trim_matches(['"', '\'']).to_owned()),
             rest: next_line,
             kept,
+            lost: None,
             is_expanded: false,
         };
         if text.starts_with('#') && text.len() < after.len() {
@@ -126,7 +142,11 @@ impl Assignments {
                 ..word
             },
             Some(word) => match next_statement(word.rest) {
-                Some(rest) => Word { rest, ..word },
+                Some(rest) => Word {
+                    rest,
+                    lost: word.loss(text),
+                    ..word
+                },
                 None => verbatim(without_comment(line), Some("spaces")),
             },
             None => verbatim(without_comment(line), Some("unpaired quote")),
@@ -140,6 +160,7 @@ impl Assignments {
             value: Zeroizing::new(String::with_capacity(line_len)),
             rest: text,
             kept: text.starts_with("~/").then_some("`~`"),
+            lost: None,
             is_expanded: false,
         };
         let mut quote = None;
@@ -171,6 +192,23 @@ impl Assignments {
 }
 
 impl Word<'_> {
+    /// Names what a value without quotes around it has lost. `text` begins with the value as it was written.
+    fn loss(&self, text: &str) -> Option<&'static str> {
+        let written = &text[..text.len() - self.rest.len()];
+        if written.starts_with(['"', '\'']) || written.contains('\n') {
+            return None;
+        }
+        let has_lost = |c: char| written.matches(c).count() > self.value.matches(c).count();
+        let after = self.rest.lines().next().unwrap_or_default();
+        if has_lost('\'') || has_lost('"') {
+            Some("quotes")
+        } else if has_lost('\\') {
+            Some("backslash")
+        } else {
+            (without_comment(after).trim_end() == ";").then_some("last `;`")
+        }
+    }
+
     fn keep(&mut self, c: char, name: &'static str) {
         self.value.push(c);
         self.kept = Some(name);
@@ -276,13 +314,13 @@ mod tests {
             "AWS_X= # none",
             "export\tAWS_X='a # \"b\" $C `d` \\'  # it's",
             r#"AWS_X="a \"b\" \$c \\ \n 'd'" # "note""#,
-            r#"AWS_X=a\ b\#\$'c'"d"'e'\''f'"#,
+            r#"AWS_X='a'\ b\#\$'c'"d"'e'\''f'"#,
             "AWS_X=\"'a'\"",
             "AWS_X='{\n \"a\": 1\n}'\nAWS_Y=2",
             "AWS_X=a\\\nb",
             "AWS_X=a$",
             "set -a\nAWS_X=a; export AWS_X\nset +a",
-            "export AWS_Y=1 AWS_X=2;",
+            "export AWS_Y=1 AWS_X='2';",
             "REGION=fr-par\nAWS_Y=$REGION\nAWS_X=\"s3.${AWS_Y}.$REGION\"",
             "OTHER=$(echo a b)\nOTHER=$PATH:/x\nAWS_X=a",
         ] {
@@ -291,6 +329,21 @@ mod tests {
             let sh = sh.env_clear().args(["-c", &script]).output().expect("runs");
             let expected = String::from_utf8(sh.stdout).expect("text");
             assert_eq!(read(text), (expected, String::new()), "{text}");
+        }
+    }
+
+    #[test]
+    fn warns_if_a_value_without_quotes_loses_characters() {
+        for (value, expected, doubt) in [
+            (r"a\\b", r"a\b", "loses its backslash"),
+            ("a'b'c", "abc", "loses its quotes"),
+            (r#"a\ b\#\$'c'"d"'e'\''f'"#, "a b#$cde'f", "double quotes"),
+            ("tok; # note", "tok", "loses its last `;`"),
+            ("it's", "it's", "double quotes"),
+        ] {
+            let (found, doubts) = read(&format!("AWS_X={value}\n"));
+            assert_eq!(found, expected);
+            assert!(doubts.contains(doubt), "{value}: {doubts}");
         }
     }
 
@@ -324,8 +377,8 @@ mod tests {
             ("AWS_X=\"$(pass show hunter)\"", "expand"),
             ("AWS_X=`cat hunter`", "expand"),
             ("B=$(hunter); \nAWS_X=$B", "expand"),
-            ("set AWS_X=hunter", "not NAME=VALUE"),
-            ("$env:AWS_X = \"hunter\"", "not NAME=VALUE"),
+            ("set AWS_X=hunter", "shells of Windows"),
+            ("$env:AWS_X = \"hunter\"", "shells of Windows"),
         ] {
             let error = Assignments::parse(&format!("A='\n'\n{line}")).expect_err(line);
             let number = 2 + line.lines().count();

@@ -264,6 +264,29 @@ fn reads_files_as_editors_save_them() {
 }
 
 #[test]
+fn refuses_control_characters_and_curly_quotes_by_the_name_of_the_variable() {
+    let user = user();
+    let path = user.path().join(".aws/credentials");
+    let options = Options {
+        credentials: Some(path.clone()),
+        ..Options::default()
+    };
+    for (value, expected) in [
+        ("\"hunter\n2\"", "AWS_ACCESS_KEY_ID has a line break"),
+        ("hunter\u{1a}2", "AWS_ACCESS_KEY_ID has a line break"),
+        ("“hunter2”", "AWS_ACCESS_KEY_ID is in curly quotes"),
+        ("id\u{1a}", "AWS_ACCESS_KEY_ID=id "),
+        ("id\r\n\u{1a}", "AWS_ACCESS_KEY_ID=id "),
+    ] {
+        let text = format!("AWS_SECRET_ACCESS_KEY=s\nAWS_ACCESS_KEY_ID={value}");
+        fs::write(&path, text).expect("writes");
+        let found = chosen(Cloud::S3, &options, user.path(), "");
+        assert!(found.contains(expected), "{found}");
+        assert!(!found.contains("hunter"), "{found}");
+    }
+}
+
+#[test]
 fn error_does_not_repeat_the_line() {
     assert_eq!(
         parse("\nsecret").expect_err("no variable"),
