@@ -1,6 +1,6 @@
 //! Reads the columns whose rules change dates or numbers, so that each rule knows the spelling of its column before the first row.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::columns::{ColumnId, ColumnRules};
 use crate::{
@@ -11,13 +11,13 @@ use crate::{
     transform::Transformer,
 };
 
-/// Shows each rule all values of its column, also those of rows that are not selected.
+/// Shows each rule all values of its column, also those of rows that are not selected. Returns warnings.
 pub(super) fn learn_spellings(
     input: &mut Input<'_>,
     schema: &Schema,
     map: &ResolvedMap,
     rules: &mut [Vec<ColumnRules>],
-) -> Result<(), PrivacyError> {
+) -> Result<BTreeSet<String>, PrivacyError> {
     let learners = learners(schema, map, rules);
     for table in &schema.tables {
         let own = learners.range((table.index, 0)..(table.index + 1, 0));
@@ -42,13 +42,24 @@ pub(super) fn learn_spellings(
             Ok(())
         })?;
     }
+    let mut warnings = BTreeSet::new();
     for ((table, column), learner) in learners {
+        let own = rules[table][column].transformers();
+        if own
+            .flat_map(Transformer::with_inner)
+            .any(|transformer| transformer.style().numbers.guesses_point())
+        {
+            warnings.insert(format!(
+                "each point in {} could separate thousands, but is read as a decimal point; add `decimal = \",\"` to the rule if 1.250 is above a thousand, or else `decimal = \".\"`",
+                schema.tables[table].label(column)
+            ));
+        }
         let learned = rules[learner.0][learner.1].only().cloned();
         if let Some((rule, learned)) = rules[table][column].rule.as_mut().zip(learned) {
             rule.transformer = learned;
         }
     }
-    Ok(())
+    Ok(warnings)
 }
 
 /// Returns the columns to read, each with the column whose rule learns from it. The partitions of a table share their

@@ -40,6 +40,7 @@ pub(crate) enum Category {
     LastName,
     Name,
     Address,
+    HouseNumber,
     Location,
     BirthDate,
     FreeText,
@@ -85,6 +86,7 @@ impl fmt::Display for Category {
             Self::LastName => "last name",
             Self::Name => "name",
             Self::Address => "address",
+            Self::HouseNumber => "house number",
             Self::Location => "location",
             Self::BirthDate => "date of birth",
             Self::FreeText => "free text",
@@ -136,6 +138,7 @@ pub(crate) fn classify(name: &str, domain: &Domain, values: &[String]) -> Findin
         | Category::Account => !is_numeric,
         _ => true,
     });
+    let by_name = sample.by_name_and_form(&name, by_name);
     match &domain.kind {
         ColumnType::IpAddress => by_type(Category::Structured(Kind::IpAddress)),
         ColumnType::Boolean | ColumnType::Enum { .. } => by_name
@@ -198,6 +201,25 @@ impl Sample<'_> {
 
     fn different(&self) -> usize {
         self.0.iter().collect::<HashSet<_>>().len()
+    }
+
+    /// Corrects the finding for a name whose meaning depends on the values.
+    fn by_name_and_form(&self, name: &ColumnName, by_name: Option<Finding>) -> Option<Finding> {
+        let is_date = |value: &str| {
+            written_year(value, 2000).is_some()
+                || (matches!(value.len(), 4..=8) && value.bytes().all(|byte| byte.is_ascii_digit()))
+        };
+        let is_short =
+            |value: &str| value.len() <= 7 && value.starts_with(|c: char| c.is_ascii_digit());
+        match by_name {
+            None if name.may_mean_born() => {
+                self.finding(Category::BirthDate, 0.5, "are dates", is_date)
+            }
+            Some((Category::Address, _)) if name.names_number() => self
+                .finding(Category::HouseNumber, 0.8, "are short numbers", is_short)
+                .or(by_name),
+            _ => by_name,
+        }
     }
 
     fn by_checksum(&self) -> Option<Finding> {

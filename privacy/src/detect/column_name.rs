@@ -44,6 +44,17 @@ impl ColumnName {
         self.named().is_some_and(|named| has_word(THINGS, named))
     }
 
+    /// Returns true for `Geb.` and `Né(e)`, which can also head a fee or a maiden name.
+    pub(super) fn may_mean_born(&self) -> bool {
+        has_word("geb ne nee", &self.words.concat())
+    }
+
+    /// Returns true for a name such as `Hausnr.` or `N° de rue`.
+    pub(super) fn names_number(&self) -> bool {
+        let numbers = "hausnr hausnummer nr n no num numero number";
+        self.words.iter().any(|word| has_word(numbers, word))
+    }
+
     pub(crate) fn category(&self) -> Option<Finding> {
         if self.names_thing() || self.named().is_some_and(|named| has_word(NAMESAKES, named)) {
             return None;
@@ -147,7 +158,7 @@ mod tests {
             ),
             (
                 "postcode",
-                "CP|Code postal|Code postal de la commune|PLZ|Postleitzahl",
+                "CP|Code postal|Code postal de la commune|codes_postaux|PLZ|Postleitzahl",
             ),
             (
                 "city",
@@ -168,6 +179,10 @@ mod tests {
             (
                 "identity number",
                 "N° de sécurité sociale|N° SS|Sozialversicherungsnummer|Steuer-ID",
+            ),
+            (
+                "identity number",
+                "Patientennummer|Pat.-Nr.|IPP|Numéro de patient|N° dossier|Kundennummer|Kundennr.|Kd.-Nr.|N° client|Pers.-Nr.",
             ),
             ("account name", "Nom d'utilisateur|Benutzername"),
             ("secret", "Mot de passe|Passwort"),

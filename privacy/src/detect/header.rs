@@ -2,7 +2,7 @@
 
 use protocol::manifest::Engine;
 
-use super::{Kind, find};
+use super::{Kind, column_name::ColumnName, find, personal_names::is_only_a_name};
 use crate::{
     PrivacyError, Problem,
     schema::Table,
@@ -26,8 +26,15 @@ pub(crate) fn check_names<'a>(
     };
     let problems = tables.filter_map(|table| {
         let columns = table.columns.iter().filter(|column| !column.is_rowid);
+        let names = table.columns.iter().map(|column| column.name.as_str());
+        let may_be_row = *engine == Engine::CSV && !has_heading(names);
         let (position, kind) = (1..).zip(columns).find_map(|(position, column)| {
-            let kind = kind_of(column.name.trim())?;
+            let name = column.name.trim();
+            let kind = match kind_of(name) {
+                Some(kind) => kind.to_string(),
+                None if may_be_row && is_only_a_name(name) => "name of a person".to_owned(),
+                None => return None,
+            };
             let is_accepted = |text: &String| fold(text) == fold(&column.name);
             (!not_identifiers.iter().any(is_accepted)).then_some((position, kind))
         })?;
@@ -40,6 +47,14 @@ pub(crate) fn check_names<'a>(
         ))
     });
     PrivacyError::check(problems.collect())
+}
+
+/// Returns true if detection knows one of the names as that of a column. `12 rue Haute` is a value.
+fn has_heading<'a>(mut names: impl Iterator<Item = &'a str>) -> bool {
+    names.any(|name| {
+        !name.starts_with(|c: char| c.is_ascii_digit())
+            && ColumnName::new(name).category().is_some()
+    })
 }
 
 fn kind_of(name: &str) -> Option<Kind> {
@@ -72,6 +87,16 @@ fn is_period(text: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn tells_persons_from_headings() {
+        for name in ["Marie", "LÉA", "Hélène Xyz", "Max Müller"] {
+            assert!(is_only_a_name(name), "{name}");
+        }
+        for name in ["Max", "Min", "April", "Mai", "August", "Max Speed", ""] {
+            assert!(!is_only_a_name(name), "{name}");
+        }
+    }
 
     #[test]
     fn tells_identifiers_from_technical_names() {

@@ -99,7 +99,9 @@ fn find_as_written(text: &str) -> Vec<(Range<usize>, Kind)> {
             && !bytes.get(at + 10).is_some_and(u8::is_ascii_digit)
         {
             10
-        } else if let Some((len, kind)) = address_at(&text[at..]).or_else(|| code_at(&text[at..])) {
+        } else if let Some((len, kind)) =
+            address_at(&text[at..]).or_else(|| code_at(&text[at..], &bytes[..at]))
+        {
             found.push((at..at + len, kind));
             len
         } else {
@@ -153,14 +155,23 @@ fn address_at(text: &str) -> Option<(usize, Kind)> {
 }
 
 /// Returns the length of the longest code at the start of a text, or else that of the longest phone number.
-fn code_at(text: &str) -> Option<(usize, Kind)> {
+fn code_at(text: &str, before: &[u8]) -> Option<(usize, Kind)> {
     let bytes = text.as_bytes();
     let (mut compact, mut len, mut gap) = ([0; CODE_LEN_MAX], 0, 0);
-    let (mut code, mut phone) = (None, None);
+    let (mut code, mut phone, mut is_spaced) = (None, None, false);
     for (at, &byte) in bytes.iter().enumerate().skip(usize::from(bytes[0] == b'+')) {
         if SEPARATORS.contains(&byte) && gap < 2 {
             gap += 1;
             continue;
+        }
+        if gap == 2 && matches!(&bytes[at - 2..=at], b" / " | b" - ") {
+            let next = &bytes[at + 1..];
+            let next = &next[..next.iter().take_while(|byte| byte.is_ascii_digit()).count()];
+            let is_extension = is_spaced && next.len() <= 4 && !next.starts_with(b"0");
+            if is_extension || is_area_code(before, &bytes[..at - 2], next) {
+                (gap, is_spaced) = (3, true);
+                continue;
+            }
         }
         if !byte.is_ascii_alphanumeric() || len == CODE_LEN_MAX {
             break;
@@ -168,7 +179,7 @@ fn code_at(text: &str) -> Option<(usize, Kind)> {
         compact[len] = byte.to_ascii_uppercase();
         (len, gap) = (len + 1, 0);
         if len >= 8 && !bytes.get(at + 1).is_some_and(u8::is_ascii_alphanumeric) {
-            if bytes[0].is_ascii_alphanumeric() {
+            if bytes[0].is_ascii_alphanumeric() && !is_spaced {
                 code = checksum::kind_of(&compact[..len])
                     .map(|kind| (at + 1, kind))
                     .or(code);
@@ -184,6 +195,20 @@ fn code_at(text: &str) -> Option<(usize, Kind)> {
         .into_iter()
         .flatten()
         .max_by_key(|(len, _)| *len)
+}
+
+/// Returns true for the `030` of `030 / 123 456 78`, but not for the start of a range. `next` has the digits after the gap.
+fn is_area_code(before: &[u8], code: &[u8], next: &[u8]) -> bool {
+    let digits = code.iter().filter(|byte| byte.is_ascii_digit()).count();
+    let has_prefix = match code {
+        [b'+', b'1'..=b'9', ..] | [b'0', b'0', b'1'..=b'9', ..] => (2..=9).contains(&digits),
+        [b'0', b'1'..=b'9', ..] => (3..=6).contains(&code.len()) && digits == code.len(),
+        _ => false,
+    };
+    // `1 050 - 100 000`, and `01067 - 01328`.
+    let ends_amount = code.len() == 3 && matches!(before, [.., b'0'..=b'9', b' ' | b'.' | b',']);
+    let is_range = next.len() == code.len() && next.starts_with(b"0");
+    has_prefix && !ends_amount && !is_range && !code.iter().any(|byte| b"./-".contains(byte))
 }
 
 /// Returns true for 6 to 15 digits with the usual separators, unless they are a date or a fraction.
@@ -242,6 +267,10 @@ mod tests {
             ("he\u{301}le\u{300}ne@mail.example.fr", Kind::Email),
             ("06\u{a0}39\u{202f}98\u{2011}00\u{a0}01", Kind::Phone),
             ("(030) 1234-5678", Kind::Phone),
+            ("030 / 123 456 78", Kind::Phone),
+            ("0171 / 8327841", Kind::Phone),
+            ("0221 - 490841", Kind::Phone),
+            ("+49 (0)221 / 490841 - 12", Kind::Phone),
             ("FR14 2004 1010 0505 0001 3M02 606", Kind::Iban),
             ("4111-1111-1111-1111", Kind::Card),
             ("203.0.113.9", Kind::IpAddress),
@@ -273,6 +302,11 @@ mod tests {
             "on 31.01.2026 10 parts",
             "a@b",
             "12.50",
+            "10000 - 250000",
+            "1 050 - 100 000",
+            "01.01.26 - 31.12.26",
+            "01/2024 - 12/2024",
+            "01067 - 01328",
         ] {
             assert_eq!(find(text), [], "{text}");
         }

@@ -2,6 +2,7 @@
 
 use std::{collections::HashSet, sync::LazyLock};
 
+use super::column_name::has_word;
 use crate::{spelling::letters::fold, transform::name_lists};
 
 /// Common names with accents, which the frozen lists of `fake` lack.
@@ -21,6 +22,10 @@ const TITLES: [&str; 12] = [
     "m.", "mme", "mlle", "monsieur", "madame", "herr", "frau", "mr", "mr.", "mrs", "mrs.", "dr.",
 ];
 
+/// First names that are also words in the names of columns.
+const ORDINARY: &str = "max min jan mar april avril abril mai may june juni juli julio august mark bill will grant rose rosa marine \
+    florence virginia georgia victoria carolina nancy lorraine mercedes amber ruby olive iris christian roman noel ada";
+
 /// First names and last names of all languages.
 static KNOWN: LazyLock<[HashSet<String>; 2]> = LazyLock::new(|| {
     [0, 1].map(|list| {
@@ -36,6 +41,15 @@ pub(super) fn is_first_name(text: &str) -> bool {
 
 pub(super) fn is_last_name(text: &str) -> bool {
     KNOWN[1].contains(&fold(text))
+}
+
+/// Returns true for a first name or a full name, unless it can be a heading such as `Max` or `April Sales`.
+pub(super) fn is_only_a_name(text: &str) -> bool {
+    let (start, rest) = text.split_once(char::is_whitespace).unwrap_or((text, ""));
+    match has_word(ORDINARY, &fold(start)) {
+        true => is_last_name(rest),
+        false => is_first_name(text) || is_full_name(text),
+    }
 }
 
 /// Returns true for `Hélène Xyz`, `Mme Xyz`, `DURAND Hélène` and `hélène durand`.

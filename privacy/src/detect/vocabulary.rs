@@ -28,7 +28,7 @@ pub(super) const PHRASES: [(Category, &str); 7] = [
         Category::Name,
         "nomprenom nomprenoms prenomnom nomcomplet vornachname vornamenachname nachnamevorname namevorname vornamename",
     ),
-    (Category::LastName, "nomnaissance"),
+    (Category::LastName, "nomnaissance gebname"),
     (Category::Postcode, "codepostal"),
     (
         Category::Attribute,
@@ -36,7 +36,7 @@ pub(super) const PHRASES: [(Category, &str); 7] = [
     ),
     (
         Category::City,
-        "lieunaissance villenaissance communenaissance nea neea nomcommune nomville namestadt namegemeinde",
+        "lieunaissance villenaissance communenaissance nea neea nomcommune nomville namestadt namegemeinde gebort",
     ),
     (Category::Address, "nomrue nomvoie"),
 ];
@@ -73,9 +73,11 @@ pub(super) const WORDS: [(Category, &str, &str); 19] = [
         Category::Code,
         "ssn nir siren siret dni nie nif taxid steuerid passport nationalid vatnumber vatid securitesociale secu nss numss \
          numeross numerofiscal passeport cni carteidentite pieceidentite cartevitale permisconduire rib immatriculation \
-         matricule avs ahv svnummer svnr idnr ustid",
+         matricule avs ahv svnummer svnr idnr ustid ipp patnr kdnr persnr npatient nopatient numpatient numeropatient \
+         ndossier nodossier numdossier numerodossier nclient noclient numclient numeroclient nadherent numeroadherent \
+         patientennr patientnr kundennr personalnr mitarbeiternr mitgliedsnr patientnumber",
         "versicherungsnummer versichertennummer steuernummer steueridentifikation ausweisnummer personalausweis reisepass \
-         passnummer kontonummer personalnummer",
+         passnummer kontonummer personalnummer patientennummer kundennummer mitarbeiternummer mitgliedsnummer",
     ),
     (
         Category::BirthDate,
@@ -100,7 +102,7 @@ pub(super) const WORDS: [(Category, &str, &str); 19] = [
     ),
     (
         Category::Postcode,
-        "zip zipcode postcode postal plz cp npa",
+        "zip zipcode postcode postal postaux plz cp npa",
         "postleitzahl",
     ),
     (

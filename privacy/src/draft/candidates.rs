@@ -9,8 +9,8 @@ use crate::{
 
 /// Returns rules for a column, with the most useful one first. They name the spelling that `style` has settled.
 pub(super) fn candidates(category: Category, domain: &Domain, style: &Style) -> Vec<String> {
-    // Unknown content often repeats harmless values of other columns.
-    let option = if category == Category::Unknown {
+    // Unknown content often repeats harmless values of other columns, and so do house numbers.
+    let option = if matches!(category, Category::Unknown | Category::HouseNumber) {
         ", identifier = false"
     } else {
         ""
@@ -54,6 +54,7 @@ pub(super) fn candidates(category: Category, domain: &Domain, style: &Style) -> 
         Category::LastName => fake("last_name"),
         Category::Name => fake("name"),
         Category::Address => fake("street"),
+        Category::HouseNumber => vec![replace("1")],
         Category::City => fake("city"),
         Category::Postcode if domain.is_text() => vec![rule("generalize", ", prefix = 2")],
         Category::Postcode => vec![rule("generalize", ", interval = 1000")],

@@ -122,14 +122,17 @@ impl<'a> WrittenDate<'a> {
         })
     }
 
-    /// Parses eight digits without separators, such as `19840516`.
+    /// Parses digits without separators, such as `19840516` and `160584`. `3041990` has lost its leading zero.
     pub(super) fn parse_compact(text: &'a str, order: Order) -> Option<Self> {
-        if text.len() != 8 || !text.bytes().all(|byte| byte.is_ascii_digit()) {
+        if !text.bytes().all(|byte| byte.is_ascii_digit()) {
             return None;
         }
-        let spans = match order {
-            Order::Ymd => [0..4, 4..6, 6..8],
-            Order::Dmy | Order::Mdy => [0..2, 2..4, 4..8],
+        let spans = match (text.len(), order) {
+            (8, Order::Ymd) => [0..4, 4..6, 6..8],
+            (8, _) => [0..2, 2..4, 4..8],
+            (7, Order::Dmy | Order::Mdy) => [0..1, 1..3, 3..7],
+            (6, _) => [0..2, 2..4, 4..6],
+            _ => return None,
         };
         let date = Self {
             text,

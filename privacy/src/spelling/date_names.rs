@@ -5,7 +5,7 @@ use std::{collections::HashMap, sync::LazyLock};
 use super::letters::{composed, fold};
 
 /// Full names come first, so that `mai` counts as one unless other values are abbreviated.
-const MONTHS: [&str; 15] = [
+const MONTHS: [&str; 16] = [
     "january february march april may june july august september october november december",
     "janvier février mars avril mai juin juillet août septembre octobre novembre décembre",
     "januar februar märz april mai juni juli august september oktober november dezember",
@@ -21,10 +21,11 @@ const MONTHS: [&str; 15] = [
     "jan. feb. märz apr. mai juni juli aug. sept. okt. nov. dez.",
     "jan feb mär apr mai jun jul aug sep okt nov dez",
     "jan feb mrz apr mai jun jul aug sep okt nov dez",
+    "jänner februar märz april mai juni juli august september oktober november dezember",
 ];
 /// The lists in [`MONTHS`] of each language, as [`Lists`].
 pub(super) const FRENCH: Lists = lists(&[1, 8, 9, 10, 11]);
-pub(super) const GERMAN: Lists = lists(&[2, 3, 12, 13, 14]);
+pub(super) const GERMAN: Lists = lists(&[2, 3, 12, 13, 14, 15]);
 
 const WEEKDAYS: [&str; 8] = [
     "monday tuesday wednesday thursday friday saturday sunday",

@@ -12,10 +12,11 @@ use crate::Problem;
 /// Bits for the ways to write a day or a month below 10.
 const PADDED: u8 = 1;
 const BARE: u8 = 2;
-/// Bits for integers such as `19840516`, for the numbers that spreadsheets give to the days from 1908 to 2119, and for all others.
+/// Bits for integers such as `19840516`, for the numbers that spreadsheets give to the days from 1908 to 2119, for zero, and for all others.
 const COMPACT: u8 = 1;
 const SERIAL: u8 = 2;
-const OTHER: u8 = 4;
+const ZERO: u8 = 4;
+const OTHER: u8 = 8;
 /// Days that stand for "never" and "unknown".
 const PLACEHOLDERS: [Date; 2] = [date(9999, 12, 31), date(1, 1, 1)];
 const FORMAT_HINT: &str = "add `format = \"dmy\"` to the rule for 31/01/2026, `\"mdy\"` for 01/31/2026, or `\"ymd\"` for 26/01/31";
@@ -35,6 +36,8 @@ pub struct DateStyle {
     has_premier: bool,
     /// Bits for the kinds of integers.
     integers: u8,
+    /// Number of the integers that look like days or years, less the number of those that do not.
+    calendar_lead: i64,
 }
 
 /// Change of a date.
@@ -59,10 +62,20 @@ impl DateStyle {
     /// Adds the evidence in a value. `row` is its position from 1.
     pub fn observe(&mut self, text: &str, row: u64) {
         if let Ok(integer) = text.parse::<i64>() {
-            self.integers |= match WrittenDate::parse_compact(text, Order::Ymd) {
-                Some(_) => COMPACT,
-                None if (3000..=80_000).contains(&integer) => SERIAL,
-                None => OTHER,
+            let is_date = |order| WrittenDate::parse_compact(text, order).is_some();
+            let kind = match integer {
+                0 => ZERO,
+                3000..=80_000 if !text.starts_with('0') => SERIAL,
+                _ if text.len() == 8 && is_date(Order::Ymd) => COMPACT,
+                _ => OTHER,
+            };
+            self.integers |= kind;
+            self.calendar_lead += match integer {
+                -1 | 0 => 0,
+                // Years, and times such as `19840516103000`.
+                1800..=2200 | 18_000_000_000_000..=22_000_000_000_000 => 1,
+                _ if kind == SERIAL || Order::each(Order::ALL).any(is_date) => 1,
+                _ => -1,
             };
             return;
         }
@@ -94,7 +107,23 @@ impl DateStyle {
 
     /// Returns true if the integers count days, as in a spreadsheet. As Unix times, all would be on 1 January 1970.
     pub(crate) fn counts_days(&self) -> bool {
-        self.integers == SERIAL
+        self.integers & !ZERO == SERIAL
+    }
+
+    /// Returns false if most integers look like days or years. Hardly any Unix time does.
+    pub(crate) fn has_unix_times(&self) -> bool {
+        self.calendar_lead <= 0
+    }
+
+    /// Explains why an integer has no meaning in a column without Unix times.
+    pub(crate) fn unread_integer(&self) -> Problem {
+        match self.given {
+            Some(_) => self.misfit(),
+            None => Problem::new(
+                "the integers of the column are no Unix times: they look like years, or like dates without separators",
+                "add `format = \"dmy\"` to the rule for 31012026 or 310126, `\"mdy\"` for 01312026, or `\"ymd\"` for 20260131; for years, use the rule `noise` or `generalize`",
+            ),
+        }
     }
 
     /// Finds the parts of a date. Eight digits count as one unless the column has other integers, which are Unix times.

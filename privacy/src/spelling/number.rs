@@ -73,6 +73,8 @@ struct Spelling<'a> {
     group: Option<char>,
     mark: DecimalMark,
     decimals: &'a str,
+    /// The `,-` that stands for no cents in `1.250,- €`.
+    dash: &'a str,
     after: &'a str,
 }
 
@@ -112,6 +114,11 @@ impl NumberStyle {
             Some(DecimalMark::Comma) => false,
             _ => !self.needed[1] && self.groups[0].is_none(),
         }
+    }
+
+    /// Returns true if `1.250` is read with a decimal point, although each point of the column could separate thousands.
+    pub(crate) fn guesses_point(&self) -> bool {
+        self.given.is_none() && self.needed == [false; 2] && self.groups[1] == Some('.')
     }
 
     /// Reads a value. Returns `None` if it is no number.
@@ -202,7 +209,12 @@ impl<'a> Number<'a> {
             out.push(digit);
         }
         out.extend((!decimals.is_empty()).then_some(spelling.mark.char()));
-        out + decimals + &after
+        let dash = if decimals.is_empty() {
+            spelling.dash
+        } else {
+            ""
+        };
+        out + decimals + dash + &after
     }
 }
 
@@ -233,6 +245,17 @@ fn readings(text: &str) -> [Option<Spelling<'_>>; 2] {
     let is_other = |c: char| !c.is_ascii_digit();
     let (before, rest) = text.split_at(text.len() - text.trim_start_matches(is_other).len());
     let (digits, after) = rest.split_at(rest.trim_end_matches(is_other).len());
+    let dashes = [
+        ",--",
+        ",-",
+        ",\u{2013}",
+        ",\u{2014}",
+        ".--",
+        ".-",
+        ".\u{2013}",
+    ];
+    let dash = dashes.into_iter().find(|dash| after.starts_with(dash));
+    let (dash, after) = after.split_at(dash.map_or(0, str::len));
     if text.len() > LEN_MAX || digits.is_empty() || !are_affixes(before, after) {
         return [None, None];
     }
@@ -241,12 +264,14 @@ fn readings(text: &str) -> [Option<Spelling<'_>>; 2] {
         let group = whole.chars().find(|c| is_other(*c));
         let is_valid =
             !decimals.contains(is_other) && group.is_none_or(|group| has_thousands(whole, group));
-        is_valid.then_some(Spelling {
+        let fits_dash = dash.is_empty() || (dash.starts_with(mark.char()) && decimals.is_empty());
+        (is_valid && fits_dash).then_some(Spelling {
             before,
             whole,
             group,
             mark,
             decimals,
+            dash,
             after,
         })
     })

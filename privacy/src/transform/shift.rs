@@ -139,13 +139,22 @@ impl ShiftDate {
         {
             return Ok(shifted);
         }
+        let integer = text.parse::<i64>().ok();
+        let integer = integer.filter(|_| !self.style.has_unix_times());
+        // Among days, zero stands for "unknown".
+        if integer == Some(0) {
+            return Ok(text.to_owned());
+        }
         if self.style.counts_days()
-            && let Ok(serial) = text.parse::<i64>()
+            && let Some(serial) = integer
         {
             return Ok(serial.saturating_add(days).to_string());
         }
         let Some(written) = self.style.parse(text) else {
-            return shifted(text, days).ok_or_else(DateStyle::not_a_date);
+            return match integer {
+                Some(_) => Err(self.style.unread_integer()),
+                None => shifted(text, days).ok_or_else(DateStyle::not_a_date),
+            };
         };
         let change = DateChange {
             day: &|date| add_days(date, days),

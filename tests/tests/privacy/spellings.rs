@@ -199,6 +199,77 @@ fn ambiguous_value_names_the_option_that_settles_it() {
 }
 
 #[test]
+fn integers_that_look_like_dates_are_no_unix_times() {
+    let sandbox = Sandbox::new();
+    let shift = |values: &str, rule: &str| {
+        let csv = format!("a\n{}\n", values.replace(' ', "\n"));
+        mask(
+            &sandbox,
+            &csv,
+            &format!("a = {{ rule = 'shift_date'{rule} }}"),
+        )
+    };
+    for values in ["16051984 03041990", "160584 030490", "1984", "19840516 0"] {
+        shift(values, "").failed(1, "no Unix times");
+    }
+    let day = column(&sandbox, &shift("16/05/84", ", format = 'dmy'"), "a").remove(0);
+    let compact = column(&sandbox, &shift("160584 0", ", format = 'dmy'"), "a");
+    assert_eq!(compact, [day.replace('/', ""), "0".to_owned()]);
+    let times = column(&sandbox, &shift("1700000000 0", ""), "a");
+    let [time, zero] = [0, 1].map(|row| times[row].parse::<i64>().expect("is a number"));
+    assert!(zero != 0 && time - zero == 1_700_000_000, "{times:?}");
+}
+
+#[test]
+fn warns_if_each_point_could_separate_thousands() {
+    let sandbox = Sandbox::new();
+    for (option, warns, first) in [("", true, "0"), (", decimal = ','", false, "1.200")] {
+        let rule = format!("a = {{ rule = 'generalize', interval = 100{option} }}");
+        let made = mask(&sandbox, "a\n1.250\n2.500\n980\n", &rule);
+        assert_eq!(made.stderr.contains("`decimal = "), warns, "{made:?}");
+        assert_eq!(column(&sandbox, &made, "a")[0], first);
+    }
+}
+
+#[test]
+fn draft_reads_short_names_with_their_values() {
+    let sandbox = Sandbox::new();
+    write(
+        &sandbox,
+        "t.csv",
+        "Geb.,Hausnr.\n16.05.2021,1\n03.04.2022,12a\n",
+    );
+    let draft = sandbox.ok(&["anonymize", "csv:t.csv", "--draft"]);
+    let made = anonymize(&sandbox, "csv:t.csv", &draft);
+    assert_eq!(
+        column(&sandbox, &made, "Geb."),
+        ["01.01.2021", "01.01.2022"]
+    );
+    assert_eq!(column(&sandbox, &made, "Hausnr."), ["1", "1"]);
+}
+
+#[test]
+fn refuses_a_person_as_the_header() {
+    let sandbox = Sandbox::new();
+    let csv = "Dupont;Marie\nMartin;Paul\nDurand;Léa\n";
+    let rules = "[tables.t]\nDupont = 'hash'\nMarie = 'hash'";
+    write(&sandbox, "t.csv", csv);
+    write(&sandbox, "rules.toml", rules);
+    let command = "anonymize csv:t.csv --header --rules rules.toml";
+    let failed = run(&sandbox, command);
+    assert!(
+        failed.code != Some(0) && failed.stderr.contains("name of a person"),
+        "{failed:?}"
+    );
+    write(
+        &sandbox,
+        "rules.toml",
+        &format!("not-identifiers = ['Marie']\n{rules}"),
+    );
+    run(&sandbox, command).succeeded();
+}
+
+#[test]
 fn search_for_k_anonymity_reads_spelled_values_in_typed_columns_of_sqlite() {
     let sandbox = Sandbox::new();
     let sql = "CREATE TABLE t (born date, pay real); \
