@@ -9,8 +9,8 @@ use super::{Encoding, TextError};
 
 /// Number of bytes in which UTF-16 without a byte order mark is recognised.
 const UTF16_SAMPLE_LEN: usize = 4096;
-/// Letters of French, German and Spanish. Text that has no others needs no statistics.
-const WESTERN_LETTERS: &str = "àâçéèêëîïôœùûüÿäößáíóúñ";
+/// Letters of French, German and Spanish, and those of units. Text that has no others needs no statistics.
+const WESTERN_LETTERS: &str = "àâçéèêëîïôœùûüÿäößáíóúñµªº";
 /// A text is not in an encoding if more than one in this many characters beyond ASCII is out of place.
 const ODD_SHARE: usize = 10;
 
@@ -87,7 +87,7 @@ pub(super) fn end_of_windows_1252(bytes: &[u8]) -> Option<usize> {
 }
 
 /// Returns true if valid characters beyond ASCII are at least as many as invalid bytes. Some are valid by chance: `é »`.
-fn is_mostly_utf8(bytes: &[u8]) -> bool {
+pub(super) fn is_mostly_utf8(bytes: &[u8]) -> bool {
     let (mut valid, mut invalid) = (0, 0);
     for chunk in bytes.utf8_chunks() {
         valid += chunk.valid().bytes().filter(|byte| *byte >= 0xc0).count();
@@ -132,6 +132,9 @@ fn is_odd(before: char, c: char, after: char) -> bool {
     match c {
         '‚' | 'ƒ' | '‡' | 'ˆ' | '¤' | '\u{80}'..='\u{9f}' | '─'..='■' => true,
         '’' | '´' | '·' | '°' | '\u{a0}' | '\u{ad}' => false,
+        // These are `straße` in code page 850, and an apostrophe on a Macintosh.
+        'á' => before == 'a',
+        'Õ' => !after.eq_ignore_ascii_case(&'e'),
         _ if c.is_uppercase() => {
             before.is_lowercase() || (before.is_uppercase() && after.is_lowercase())
         }

@@ -49,6 +49,7 @@ fn reads_western_languages_in_windows_1252() {
     for text in [
         "é",
         "Zoé",
+        "12°C;5µg;nº 3",
         "ÉTÉ;L’Haÿ-les-Roses;cœur;n°5;12 m²",
         "«\u{a0}café\u{a0}» à côté",
         "Müller;Straße;Köln",
@@ -68,6 +69,8 @@ fn refuses_other_encodings_and_names_the_likely_one() {
     for (bytes, likely) in [
         (legacy(french, encoding_rs::MACINTOSH), "macintosh"),
         (b"B\x82r\x82nice;Fran\x87ois;H\x82l\x8ane".into(), "cp850"),
+        (b"Meier;Hauptstra\xe1e 5".into(), "cp850"),
+        (b"L\xd5Isle".into(), "macintosh"),
         (legacy("cœur;12 €", encoding_rs::ISO_8859_15), "iso-8859-15"),
         (
             legacy("Dvořák;Němcová;Černý;Přerov", encoding_rs::WINDOWS_1250),
