@@ -54,3 +54,19 @@ impl Default for Dialect {
 fn is_zero(count: &u64) -> bool {
     *count == 0
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn keeps_the_text_that_manifests_contain() {
+        for json in [
+            r#"{"separator":";","encoding":"utf-8","header":true}"#,
+            r#"{"separator":"\t","encoding":"windows-1252","header":false,"cr":true,"trimmed":true,"skipped":["a;"],"empty_lines":1,"empty_rows":2,"empty_columns":3,"short_rows":4}"#,
+        ] {
+            let dialect: Dialect = serde_json::from_str(json).expect("parses");
+            assert_eq!(serde_json::to_string(&dialect).expect("encodes"), json);
+        }
+    }
+}
