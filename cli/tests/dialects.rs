@@ -117,6 +117,27 @@ fn no_row_passes_masking_as_names_of_columns() {
 }
 
 #[test]
+fn masking_refuses_a_doubtful_header_also_in_a_snapshot() {
+    let sandbox = sandbox(b"C001;Xavo\nC002;Quirl\n");
+    sandbox.ok(&["export", "csv:t.csv"]);
+    let _ = (sandbox.run(&["anonymize", "latest", "--draft"]))
+        .failed(1, "export the file again with `--no-header`");
+    assert!(
+        sandbox
+            .ok(&["anonymize", "latest", "--draft", "--header"])
+            .contains("C001")
+    );
+
+    write(
+        &sandbox,
+        "t.csv",
+        b"Dossier de Xavo;Secret\nnom;ville\nRoux;Paris\n",
+    );
+    let _ = (sandbox.run(&["anonymize", "csv:t.csv", "--draft"]))
+        .failed(1, "`--skip-lines 1 --separator ';'`");
+}
+
+#[test]
 fn a_plan_warns_once_of_another_dialect() {
     let sandbox = sandbox(b"nom,prix\nRoux,1\n");
     sandbox.ok(&["plan", "add", "p", "csv:t.csv"]);

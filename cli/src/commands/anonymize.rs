@@ -97,7 +97,7 @@ struct Draft<'a> {
 
 impl Args {
     pub(crate) fn run(self, context: &Context) -> Result<(), CliError> {
-        self.csv.check(std::slice::from_ref(&self.input))?;
+        self.csv.check_input(&self.input)?;
         let request = self.rows.request(Map {
             exclude: self.exclude_tables.clone(),
             ..Map::default()
@@ -182,7 +182,7 @@ impl Args {
                 ..SourceOptions::default()
             };
             let database = connectors::open_database_with(&self.input, &options)?;
-            self.csv.require_real_header()?;
+            self.csv.require_real_header(&*database)?;
             self.csv.report(context)?;
             return f(database, Vec::new());
         }
@@ -193,8 +193,9 @@ impl Args {
             &self.source_names,
             &keys,
             |blocks, snapshot, source| erasures.apply_to_origin(context, blocks, snapshot, source),
-            |database, trees| {
+            |mut database, trees| {
                 is_open = true;
+                self.csv.require_real_stored_header(&mut *database)?;
                 f(database, trees)
             },
         );

@@ -1,10 +1,10 @@
 //! Chooses the dialect of a file from its sample.
 
 use super::{
-    CsvError, CsvOptions, Doubt, Separator,
+    CsvError, CsvOptions, Doubt, Separator, doubts,
     header::Signs,
-    parser::Syntax,
-    survey::{Sample, Survey, split_line},
+    parser::{Row, Syntax},
+    survey::{Sample, Shape, Survey, split_line},
     title::{self, Header},
 };
 
@@ -50,7 +50,7 @@ impl Reading {
         (self.survey.shapes.get(self.header.index())).map_or(0, |shape| shape.len)
     }
 
-    fn rows(&self) -> &[super::survey::Shape] {
+    fn rows(&self) -> &[Shape] {
         &self.survey.shapes[self.header.index() + 1..]
     }
 
@@ -62,6 +62,21 @@ impl Reading {
     fn fit(&self) -> Option<usize> {
         (self.width() >= 2 && self.rows().iter().any(|row| row.len >= 2))
             .then(|| 1000 - self.survey.misfits(self.header.index()) * 1000 / self.rows().len())
+    }
+
+    /// Returns true if each line could be one amount, such as `12,50`.
+    fn is_one_decimal(&self) -> bool {
+        let is_amount = |row: &Row| {
+            let cents = row.value(1).filter(|cents| cents.len() == 2);
+            let parts = [row.value(0), cents];
+            row.len() == 2
+                && parts
+                    .iter()
+                    .all(|part| part.is_some_and(|part| part.parse::<i64>().is_ok()))
+        };
+        self.separator() == Separator::COMMA
+            && self.width() == 2
+            && self.survey.rows.iter().all(is_amount)
     }
 
     /// Returns true if the commas of the first row are those of a sentence or of decimal numbers.
@@ -137,7 +152,21 @@ pub(super) fn layout(text: &str, is_whole: bool, options: &CsvOptions) -> Result
         skipped.push(line.to_owned());
         rest = after;
     }
-    let title_hint = judge_header(&reading, options, &mut doubts)?;
+    if options.skip_lines.is_some() && options.header.is_none() {
+        let whole = Sample {
+            text,
+            line: 1,
+            is_whole,
+        };
+        doubts.extend(doubts::skipped_header(
+            &Survey::of(whole, survey.syntax),
+            count,
+        ));
+    }
+    if options.separator.is_none() && reading.is_one_decimal() {
+        doubts.push(Doubt::OtherSeparator(Separator::SEMICOLON));
+    }
+    let title_hint = doubts::judge_header(survey, *header, options, &mut doubts)?;
     let table = survey.shapes.get(header.index()..).unwrap_or_default();
     Ok(Layout {
         syntax: survey.syntax,
@@ -161,7 +190,12 @@ fn choose(mut readings: Vec<Reading>, doubts: &mut Vec<Doubt>) -> Result<Reading
         .min();
     let is_best =
         |index: &usize| readings[*index].is_table() && Some(rank(&readings[*index])) == best;
-    let tables: Vec<usize> = (0..readings.len()).filter(is_best).collect();
+    let mut tables: Vec<usize> = (0..readings.len()).filter(is_best).collect();
+    if tables == [0] {
+        // A title and decimal numbers can have as many commas as each other.
+        let is_clean = |index: &usize| readings[*index].is_table() && !rank(&readings[*index]).0;
+        tables.extend((1..readings.len()).filter(is_clean));
+    }
     let (chosen, other) = match tables[..] {
         [only] => (only, None),
         [0, other] if readings[0].has_only_inner_commas() => (other, Some(0)),
@@ -201,76 +235,11 @@ fn one_column(mut readings: Vec<Reading>, doubts: &mut Vec<Doubt>) -> Reading {
                 let header = other.survey.shapes[row].line;
                 doubts.push(Doubt::Title { header, separator });
             }
-        } else if other.width() >= 2 && readings[0].width() == 1 {
+        } else if other.width().max(other.survey.width) >= 2 && readings[0].width() == 1 {
             doubts.push(Doubt::OtherSeparator(separator));
         }
     }
     readings.swap_remove(0)
-}
-
-/// Adds the doubts about the header. Returns advice for the case that the rows do not fit it.
-fn judge_header(
-    reading: &Reading,
-    options: &CsvOptions,
-    doubts: &mut Vec<Doubt>,
-) -> Result<Option<String>, CsvError> {
-    let (survey, separator) = (&reading.survey, reading.separator());
-    let rows = survey
-        .rows
-        .get(reading.header.index()..)
-        .unwrap_or_default();
-    let Some(first) = rows.first() else {
-        return Ok(None);
-    };
-    let is_spaced = |value: Option<&str>| value.is_some_and(|value| value.starts_with(' '));
-    if first.len() > 1 && first.values().skip(1).all(is_spaced) {
-        doubts.push(Doubt::Spaces);
-    }
-    if options.header.is_none() && Signs::of(rows).is_data() {
-        let is_small = |value: &str| value.trim().parse::<u16>().is_ok();
-        doubts.push(Doubt::HeaderIsData {
-            line: first.line,
-            may_be_personal: !first.values().flatten().all(is_small),
-        });
-    }
-    let line = |index: usize| survey.shapes[index].line;
-    match reading.header {
-        Header::At(0) => {}
-        Header::At(index) => doubts.push(Doubt::SkippedTitle {
-            header: line(index),
-        }),
-        Header::FirstOr(index) => doubts.push(Doubt::Title {
-            header: line(index),
-            separator,
-        }),
-        Header::Unclear(index) => {
-            let (header, count) = (line(index), line(index) - 1);
-            let mut hint =
-                format!("if the table begins in line {header}, pass `--skip-lines {count}`");
-            if Signs::of(&survey.rows[index..]).is_data() {
-                hint += ", with `--no-header` if that line is a row";
-            }
-            if first.len() == survey.width {
-                return Err(CsvError::Unreadable {
-                    problem: format!(
-                        "line {} names only one column, and may be a title",
-                        first.line
-                    ),
-                    hint: format!("{hint}; otherwise pass `--skip-lines {}`", first.line - 1),
-                });
-            }
-            if first.len() == 1 {
-                let other = if separator == Separator::COMMA {
-                    Separator::SEMICOLON
-                } else {
-                    Separator::COMMA
-                };
-                hint += &format!("; if the file has one column, pass `--separator {other}`");
-            }
-            return Ok(Some(hint));
-        }
-    }
-    Ok(None)
 }
 
 /// Returns true if the first line ends with a CR that no LF follows.

@@ -60,9 +60,11 @@ impl Place {
         let hint = match problem {
             TextError::Unclear {
                 likely: Some(likely),
-            } => format!("pass `--encoding {likely}`, or save the file as \"CSV UTF-8\""),
+            } => format!("pass `--encoding {likely}` and check the accents, or save the file as \"CSV UTF-8\""),
             TextError::Utf32 => "save the file as \"CSV UTF-8\"".to_owned(),
-            _ => "save the whole file as \"CSV UTF-8\", or name its encoding, as in `--encoding windows-1252`".to_owned(),
+            TextError::Unclear { likely: None } => "name the encoding with `--encoding`, or save the file as \"CSV UTF-8\"".to_owned(),
+            TextError::Invalid(_) | TextError::Mixed => "the file is damaged here, or joins parts in different encodings: correct this line. \
+                `--encoding` helps only if the whole file has another encoding".to_owned(),
         };
         self.error(problem.to_string()).with_hint(hint)
     }

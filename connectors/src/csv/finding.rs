@@ -27,6 +27,8 @@ pub enum Doubt {
     SkippedTitle { header: u64 },
     /// The header may be a title, and this later line the header.
     Title { header: u64, separator: Separator },
+    /// The user has skipped this line, which looks more like a header than the one below it.
+    SkippedHeader { line: u64 },
     /// The header looks like a row. It can be personal data, unless it has only small numbers.
     HeaderIsData { line: u64, may_be_personal: bool },
     /// This separator also gives a table.
@@ -48,7 +50,7 @@ impl fmt::Display for Doubt {
         match *self {
             Self::SkippedTitle { header } => write!(
                 f,
-                "the text above line {header} looks like a title, and is not in the table; `--skip-lines {}` confirms that",
+                "the text above line {header} looks like a title, and is not in the table; `--skip-lines {}` confirms that, and `--skip-lines 0` keeps it",
                 header - 1
             ),
             Self::Title { header, separator } => write!(
@@ -56,6 +58,10 @@ impl fmt::Display for Doubt {
                 "the first line was taken as the names of the columns, but may be a title; if the names are in line {header}, \
                  pass `--skip-lines {} --separator {separator}`, and otherwise `--skip-lines 0`",
                 header - 1
+            ),
+            Self::SkippedHeader { line } => write!(
+                f,
+                "line {line} was skipped, but looks like the names of the columns; check `--skip-lines`"
             ),
             Self::HeaderIsData { line, .. } => write!(
                 f,

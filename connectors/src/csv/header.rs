@@ -22,6 +22,8 @@ enum Kind {
     Flag,
     /// Letters and digits, with this length.
     Code(usize),
+    /// Words with a number, as in an address, `3 mars 1980` or `42 ans`.
+    Phrase,
 }
 
 impl Kind {
@@ -59,6 +61,7 @@ impl Kind {
             () if has_only(".") && value.matches('.').count() == 2 => Self::Date,
             () if has_only("+-.,' \u{a0}\u{202f}€$£%") => Self::Number,
             () if digits >= 3 && is_word => Self::Code(value.len()),
+            () if !is_word && !is_common_name(value) => Self::Phrase,
             () => Self::Text,
         }
     }
@@ -75,6 +78,8 @@ pub(super) struct Signs {
     values: usize,
     /// Columns in which a row below has the same text.
     repeats: usize,
+    /// Columns in which the row has a year above other numbers. Several of them name the columns of a time series.
+    years: usize,
     has_identifier: bool,
 }
 
@@ -91,8 +96,9 @@ impl Signs {
             .filter(|row| !row.values().eq(first.values()))
             .collect();
         for column in 0..first.len() {
-            if let Some(value) = cell(first, column) {
-                let values: Vec<&str> = below.iter().filter_map(|row| cell(row, column)).collect();
+            let known = |row| cell(row, column).filter(|value| !is_placeholder(value));
+            if let Some(value) = known(first) {
+                let values: Vec<&str> = below.iter().filter_map(|row| known(row)).collect();
                 signs.add(value, &values);
             }
         }
@@ -102,14 +108,21 @@ impl Signs {
     pub(super) fn is_data(self) -> bool {
         self.has_identifier
             || (self.values > 0 && self.values >= self.names)
-            || (self.repeats > 0 && self.names == 0)
+            || ((self.repeats > 0 || self.years == 1) && self.names == 0)
     }
 
     fn add(&mut self, value: &str, below: &[&str]) {
         let are_most = |test: &dyn Fn(&str) -> bool| {
             below.iter().filter(|v| test(v)).count() * 2 > below.len()
         };
+        let are_half = |kind: Kind| {
+            let count = below.iter().filter(|v| Kind::of(v) == kind).count();
+            count > 0 && count * 2 >= below.len()
+        };
         match Kind::of(value) {
+            Kind::Year if !are_half(Kind::Year) => {
+                self.years += usize::from(are_half(Kind::Number))
+            }
             Kind::Identifier => self.has_identifier = true,
             Kind::Text if is_common_name(value) && !are_most(&is_common_name) => {
                 self.names += 1;
@@ -122,9 +135,17 @@ impl Signs {
                 let is_number = |v: &str| matches!(Kind::of(v), Kind::Number | Kind::Year);
                 self.values += usize::from(are_most(&is_number));
             }
-            kind => self.values += usize::from(are_most(&|v| Kind::of(v) == kind)),
+            kind => self.values += usize::from(are_half(kind)),
         }
     }
+}
+
+/// Returns true for the texts that stand for a missing value.
+fn is_placeholder(value: &str) -> bool {
+    let texts = "- ? n/a na nc nd null none unknown inconnu inconnue unbekannt k.a. #n/a";
+    texts
+        .split(' ')
+        .any(|text| text.eq_ignore_ascii_case(value))
 }
 
 /// Returns a value without the spaces around it, unless it is empty.

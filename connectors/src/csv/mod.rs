@@ -7,6 +7,7 @@
 //! `detect` chooses among the results. `parser` then splits the whole file.
 
 mod detect;
+mod doubts;
 mod error;
 mod finding;
 mod foreign;
@@ -15,6 +16,7 @@ mod options;
 mod parser;
 mod reader;
 mod source;
+mod stored;
 mod survey;
 #[cfg(test)]
 mod tests;
@@ -24,6 +26,7 @@ pub use error::CsvError;
 pub use finding::{Doubt, Finding, Findings};
 pub use options::{CsvOptions, Separator};
 pub use reader::Reader;
+pub use stored::header_doubts;
 
 use std::{ffi::OsStr, os::unix::ffi::OsStrExt, path::Path};
 

@@ -174,8 +174,8 @@ impl<R: Read> Reader<R> {
         let start = self.parser.place();
         if !self.parse_row()? || (has_header && self.parser.row().is_blank()) {
             return Err(start.error(match has_header {
-                true => "the file has no first line with names",
-                false => "the file has no rows",
+                true => "the file has no first line with names: it is empty",
+                false => "the file is empty",
             }));
         }
         let row = self.parser.row();

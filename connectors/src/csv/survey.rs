@@ -85,8 +85,19 @@ impl Survey {
                 }
             }
         }
-        survey.width = most_frequent(survey.shapes.iter().map(|shape| shape.len));
+        let most = most_frequent(survey.shapes.iter().map(|shape| shape.len));
+        survey.width = survey
+            .width_below_gap()
+            .map_or(most, |width| width.max(most));
         survey
+    }
+
+    /// Returns the number of values, if all rows below a blank line near the start have the same. The details above a short
+    /// bank statement can outnumber its rows.
+    fn width_below_gap(&self) -> Option<usize> {
+        let start = (self.shapes.iter().take(TITLE_ROWS_MAX)).rposition(|row| row.follows_gap)?;
+        let (first, rest) = self.shapes[start..].split_first()?;
+        (!rest.is_empty() && rest.iter().all(|row| row.len == first.len)).then_some(first.len)
     }
 
     fn add(&mut self, row: &Row, line: u64, follows_gap: bool) {

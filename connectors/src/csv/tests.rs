@@ -207,6 +207,17 @@ fn warns_where_another_reading_is_possible() {
             "Durand|Lyon",
             data(true),
         ),
+        (
+            "Roux;12 rue Hugo\nDurand;3 avenue Foch\n",
+            "Roux|12 rue Hugo",
+            data(true),
+        ),
+        (
+            "Roux;3 mars 1980\nDurand;inconnue\nBlanc;1 mai 1990\n",
+            "Roux|3 mars 1980",
+            data(true),
+        ),
+        ("Roux;2000\nDurand;1500\n", "Roux|2000", data(true)),
         ("1,2\n3,4\n", "1|2", data(false)),
         ("a,b;c\nd,e;f\n", "a|b;c", Doubt::OtherSeparator(semicolon)),
         (
@@ -241,6 +252,48 @@ fn warns_where_another_reading_is_possible() {
         let (rows, finding) = read(text.as_bytes(), CsvOptions::default()).expect(text);
         assert_eq!((&*rows[0], rows.len()), (names, text.lines().count()));
         assert_eq!(finding.doubts, [doubt], "{text:?}");
+    }
+}
+
+#[test]
+fn finds_the_table_of_a_short_bank_statement() {
+    let text = "Compte;0X\nType;CCP\nDevise;euros\nSolde;1,5\n\nDate;Libellé;Montant\n24/11/2026;ACHAT;-2,5\n";
+    let rows = ["Date|Libellé|Montant", "24/11/2026|ACHAT|-2,5"];
+    assert_reads(text, &rows, &[Doubt::SkippedTitle { header: 6 }]);
+    let text = "Clients, mars 2024\nnom;prix, EUR\nRoux;12,5\n";
+    let doubts = [
+        Doubt::OtherSeparator(Separator::COMMA),
+        Doubt::SkippedTitle { header: 2 },
+    ];
+    assert_reads(text, &["nom|prix, EUR", "Roux|12,5"], &doubts);
+}
+
+#[test]
+fn warns_of_options_that_do_not_fit() {
+    let skip = CsvOptions {
+        skip_lines: Some(1),
+        ..CsvOptions::default()
+    };
+    let no_header = CsvOptions {
+        header: Some(false),
+        ..CsvOptions::default()
+    };
+    let other = Doubt::OtherSeparator(Separator::SEMICOLON);
+    for (text, options, doubts) in [
+        ("Titre;\nnom;ville\nAnne;Paris\n", skip, &[][..]),
+        (
+            "nom;ville\nAnne;Paris\nBob;Lyon\n",
+            skip,
+            &[Doubt::SkippedHeader { line: 1 }],
+        ),
+        ("Clients\nRoux;12\nDurand;13\n", no_header, &[other]),
+        ("12,50\n13,20\n", no_header, &[other]),
+    ] {
+        assert_eq!(
+            read(text.as_bytes(), options).expect(text).1.doubts,
+            doubts,
+            "{text}"
+        );
     }
 }
 
@@ -316,6 +369,18 @@ fn refusals_name_what_settles_them() {
         ),
         (b"a, b\n1, \"x, y\"\n", "pass `--trim`"),
         (b"a,b\n1,2\n3\n4,5\n", "`--fill-short-rows`"),
+        (
+            b"a;b\nRoux;Paul;inconnu\nBlanc;Luc;13\n",
+            "add the names that it lacks",
+        ),
+        (
+            b",Janvier,\nLoyer,n/a,annule\nEau,12,3\n",
+            "`--skip-lines 0`",
+        ),
+        (
+            b"nom\nRen\xc3\xa9\nAndr\xe9\n",
+            "joins parts in different encodings",
+        ),
         (b"a,b\n1,2\r3,4\n", "some lines end with CR alone"),
         (b"nom\nB\x8er\x8enice\n", "pass `--encoding macintosh`"),
         (

@@ -69,7 +69,9 @@ pub(super) fn find(survey: &Survey) -> Header {
         let count = evidence.into_iter().filter(|sign| *sign).count();
         title.iter().all(is_comment) || (count >= 2 && (has_names || has_gap))
     } else {
-        has_names || has_gap || title.iter().all(is_comment) || (is_phrase && is_wide)
+        // One text above numbers can also be a row.
+        let is_clear = signs.names >= 2 || signs.common_names > 0 || is_phrase;
+        (has_names && is_clear) || has_gap || title.iter().all(is_comment) || (is_phrase && is_wide)
     };
     match () {
         () if is_title => Header::At(index),

@@ -2,7 +2,10 @@
 
 use std::ffi::OsString;
 
-use connectors::csv::{CsvOptions, Doubt, Finding, Findings, Separator};
+use connectors::{
+    csv::{CsvOptions, Doubt, Finding, Findings, Separator, header_doubts},
+    database::Database,
+};
 use protocol::{dialect::Dialect, manifest::Engine, text::Encoding};
 use serde::Serialize;
 
@@ -61,6 +64,18 @@ impl CsvArgs {
         }
     }
 
+    /// Refuses options that would have no effect on the input of `anonymize`, for which `--header` also applies to a snapshot.
+    pub(crate) fn check_input(&self, input: &OsString) -> Result<(), CliError> {
+        let only_header = CsvOptions {
+            header: Some(true),
+            ..CsvOptions::default()
+        };
+        match self.options() == only_header && !connectors::has_prefix(input) {
+            true => Ok(()),
+            false => self.check(std::slice::from_ref(input)),
+        }
+    }
+
     /// Refuses options that would have no effect on these sources.
     pub(crate) fn check(&self, sources: &[OsString]) -> Result<(), CliError> {
         let is_csv = |source: &OsString| connectors::engine_of(source) == Some(Engine::CSV);
@@ -103,24 +118,66 @@ impl CsvArgs {
         Ok(())
     }
 
-    /// Refuses a file whose first row may have become the names of its columns, because no rule masks names.
-    pub(crate) fn require_real_header(&self) -> Result<(), CliError> {
-        for (path, finding) in self.findings.all() {
-            for doubt in finding.doubts {
-                if let Doubt::HeaderIsData {
+    /// Refuses a file whose first row or title may have become the names of its columns, because no rule masks names.
+    pub(crate) fn require_real_header(&self, database: &dyn Database) -> Result<(), CliError> {
+        let doubts = self
+            .findings
+            .all()
+            .into_values()
+            .flat_map(|finding| finding.doubts);
+        let tables = &database.description().tables;
+        let has_sentence = (tables.iter().flat_map(|table| &table.columns))
+            .any(|column| column.name.trim().contains(' '));
+        for doubt in doubts {
+            let (line, kind, hint) = match doubt {
+                Doubt::HeaderIsData {
                     line,
                     may_be_personal: true,
-                } = doubt
-                {
-                    let path = path.display();
-                    return Err(CliError::failed(format!(
-                        "cannot mask {path}: line {line} looks like data, and would stay in clear as the names of the columns"
-                    ))
-                    .with_hint("pass `--no-header` if the line is a row, and otherwise `--header`"));
+                } => (
+                    format!("line {line}"),
+                    "data",
+                    "pass `--no-header` if the line is a row, and otherwise `--header`".to_owned(),
+                ),
+                Doubt::Title { header, separator } if has_sentence => {
+                    let skip = header - 1;
+                    let hint = format!(
+                        "pass `--skip-lines {skip} --separator {separator}` if it is one, and otherwise `--skip-lines 0`"
+                    );
+                    ("the first line".to_owned(), "a title", hint)
                 }
-            }
+                _ => continue,
+            };
+            let problem = format!(
+                "{line} looks like {kind}, and would stay in clear as the names of the columns"
+            );
+            return Err(CliError::failed(format!(
+                "cannot mask {}: {problem}",
+                Printable(&database.description().source.name)
+            ))
+            .with_hint(hint));
         }
         Ok(())
+    }
+
+    /// Refuses a snapshot of a CSV file whose first row has become the names of its columns, unless the user passes `--header`.
+    pub(crate) fn require_real_stored_header(
+        &self,
+        database: &mut dyn Database,
+    ) -> Result<(), CliError> {
+        let is_personal = |doubt: &Doubt| {
+            matches!(
+                doubt,
+                Doubt::HeaderIsData {
+                    may_be_personal: true,
+                    ..
+                }
+            )
+        };
+        if self.header || !header_doubts(database)?.iter().any(is_personal) {
+            return Ok(());
+        }
+        Err(CliError::failed("cannot mask the snapshot: the names of its columns look like data, and would stay in clear")
+            .with_hint("if they are a row, export the file again with `--no-header`; otherwise pass `--header`"))
     }
 }
 
