@@ -116,8 +116,10 @@ impl<R: Read> Reader<R> {
             return Ok(None);
         }
         let start = self.place;
-        if self.skip_space()? != Some(b'{') {
-            return Err(start.error("expected an object, which begins with `{`"));
+        let found = self.skip_space()?;
+        if found != Some(b'{') {
+            let cause = self.likely_cause(found);
+            return Err(start.error(format!("expected an object, which begins with `{{`{cause}")));
         }
         self.read_object()?;
         if let Err(error) = object::check(&self.object) {
@@ -148,12 +150,26 @@ impl<R: Read> Reader<R> {
             } else {
                 "expected an array, which begins with `[`"
             };
-            return Err(self.place.error(expected));
+            let cause = self.likely_cause(found);
+            return Err(self.place.error(format!("{expected}{cause}")));
         }
         self.skip_byte();
         match self.skip_space()? {
             None => Ok(false),
             Some(_) => Err(self.place.error("text after the end of the array")),
+        }
+    }
+
+    /// Explains an unexpected byte between objects, as the end of a message.
+    fn likely_cause(&self, found: Option<u8>) -> &'static str {
+        match (found, self.layout) {
+            (Some(b'/' | b'#'), _) => "; JSON has no comments",
+            (Some(b'['), Layout::Lines) => "; read an array as `json:PATH`",
+            (Some(b','), Layout::Lines) => "; JSON Lines has no commas between objects",
+            (Some(b'{'), Layout::Array) if !self.has_begun => {
+                "; read objects without an array as `jsonl:PATH`"
+            }
+            _ => "",
         }
     }
 
@@ -326,6 +342,11 @@ mod tests {
                 Lines,
                 b"\xef\xbb\xbf{}\r{}\r\n\r {\"a\":nil}",
                 "line 4, column 8: expected ident",
+            ),
+            (
+                Lines,
+                b"[{}]",
+                "line 1, column 1: expected an object, which begins with `{`; read an array as `json:PATH`",
             ),
             (Lines, b"{\"a\":nil}", "line 1, column 7: expected ident"),
             (
