@@ -62,7 +62,8 @@ impl<'a> Plan<'a> {
     pub fn prepare(mut self, key: &DomainKey) -> Result<MaskedSource<'a>, PrivacyError> {
         let (input, schema) = (&mut self.input, &self.schema);
         let mut subset = Subset::select(input, schema, self.map.clone(), &self.request)?;
-        survey::learn_spellings(input, schema, &self.map, &mut self.columns)?;
+        let warnings = survey::learn_spellings(input, schema, &self.map, &mut self.columns)?;
+        subset.warnings.extend(warnings);
         for study in &mut self.studies {
             study.prepare(input, schema, &mut subset, &mut self.columns)?;
         }
