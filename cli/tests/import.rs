@@ -712,6 +712,3 @@ fn replace_never_deletes_its_input_or_the_home_directory() {
     }
     assert!(sandbox.path("user/box/x.car").exists());
 }
-
-#[path = "spreadsheets.rs"]
-mod spreadsheets;

@@ -30,6 +30,7 @@ mod run;
 mod selection;
 mod signals;
 mod souverain;
+mod spreadsheets;
 mod sqlite;
 mod targets;
 mod text_files;
