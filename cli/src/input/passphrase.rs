@@ -24,9 +24,12 @@ const DOCUMENTS: [(&[u8], &str); 4] = [
 pub(crate) const VARIABLE: &str = "SOUVERAIN_PASSPHRASE";
 
 /// Returns a new passphrase, from the file, the environment, or the terminal, where the user types it twice.
-pub(crate) fn choose(file: Option<&Path>) -> Result<Passphrase, CliError> {
+pub(crate) fn choose(
+    file: Option<&Path>,
+    warn: impl FnOnce(String) -> Result<(), CliError>,
+) -> Result<Passphrase, CliError> {
     let given = match file {
-        Some(path) => Some(new_from_file(path)?),
+        Some(path) => Some(new_from_file(path, warn)?),
         None => read_without_prompt(None)?,
     };
     let chosen = match given {
@@ -47,16 +50,19 @@ pub(crate) fn choose(file: Option<&Path>) -> Result<Passphrase, CliError> {
 }
 
 /// Reads a passphrase to encrypt with. Decryption has none of these checks, because earlier snapshots must open.
-fn new_from_file(path: &Path) -> Result<Passphrase, CliError> {
+fn new_from_file(
+    path: &Path,
+    warn: impl FnOnce(String) -> Result<(), CliError>,
+) -> Result<Passphrase, CliError> {
     let path = secrets::require_file("--passphrase-file", path)?;
     let bytes = read_start(path)?;
     refuse_document(&bytes)?;
     let passphrase = first_line(path, &bytes)?;
     if let Some(doubt) = doubt(&bytes, passphrase.typed().expose_secret()) {
-        tracing::warn!(
+        warn(format!(
             "the file of `--passphrase-file` {doubt}, so the passphrase may not work if you type it; \
              keep this file for this snapshot, and save a copy as UTF-8 for the next"
-        );
+        ))?;
     }
     Ok(passphrase)
 }
@@ -158,7 +164,8 @@ mod tests {
     fn from_file(content: &[u8]) -> Result<String, CliError> {
         let mut file = tempfile::NamedTempFile::new().expect("a temporary file");
         file.write_all(content).expect("writes");
-        choose(Some(file.path())).map(|secret| secret.typed().expose_secret().to_owned())
+        choose(Some(file.path()), |_| Ok(()))
+            .map(|secret| secret.typed().expose_secret().to_owned())
     }
 
     #[test]

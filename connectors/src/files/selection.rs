@@ -116,16 +116,10 @@ impl Patterns {
         Self::compile(&self.lines, lines.collect(), self.unused.clone())
     }
 
-    /// Returns the patterns that have had no effect on any source, and warns of those with a slip that is hard to see.
+    /// Returns the patterns that have had no effect on any source.
     #[must_use]
     pub fn unused(&self) -> BTreeSet<String> {
-        let unused = self.lock_unused().clone();
-        for pattern in &unused {
-            if let Some(slip) = slip(pattern) {
-                tracing::warn!("the pattern {pattern:?} matched nothing: {slip}");
-            }
-        }
-        unused
+        self.lock_unused().clone()
     }
 
     fn lock_unused(&self) -> MutexGuard<'_, BTreeSet<String>> {
@@ -192,7 +186,8 @@ pub fn is_windows_path(path: &str) -> bool {
 }
 
 /// Returns the likely reason why a pattern matches nothing, apart from a Windows path.
-fn slip(pattern: &str) -> Option<&'static str> {
+#[must_use]
+pub fn slip(pattern: &str) -> Option<&'static str> {
     let bare = pattern.trim_start_matches('!').trim_end_matches(' ');
     if bare.starts_with(['"', '“']) && bare.ends_with(['"', '”']) {
         Some("its quotes count as a part of the name; remove them")

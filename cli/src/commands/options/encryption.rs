@@ -65,7 +65,9 @@ impl EncryptionOptions {
         home: Option<&Home>,
     ) -> Result<RecipientSet, CliError> {
         if self.is_for_passphrase() {
-            let chosen = passphrase::choose(self.passphrase_file.as_deref())?;
+            let chosen = passphrase::choose(self.passphrase_file.as_deref(), |text| {
+                context.ui.caution(text)
+            })?;
             return Ok(RecipientSet::passphrase(chosen));
         }
         let own = home.map(Home::default_recipients).transpose()?;

@@ -10,7 +10,7 @@ use std::{
 
 use agent::copies::{Address, Settings};
 use connectors::{
-    files::selection::{FileRules, PathList, Patterns, is_windows_path},
+    files::selection::{FileRules, PathList, Patterns, is_windows_path, slip},
     has_prefix,
     tables::{TablePattern, TableRules},
 };
@@ -119,15 +119,12 @@ impl Selection {
         patterns: &Patterns,
     ) -> Result<(), CliError> {
         for pattern in patterns.unused() {
-            let is_windows = is_windows_path(&pattern);
-            let cause = match is_windows {
-                true => format!(": {WINDOWS_PATH}"),
-                false => String::new(),
-            };
+            let reason = slip(&pattern).or(is_windows_path(&pattern).then_some(WINDOWS_PATH));
+            let cause = reason.map_or(String::new(), |reason| format!(": {reason}"));
             let shown = Printable(&pattern);
             if self.exclude.contains(&pattern) {
                 (context.ui).warn(format!("`--exclude {shown}` matched nothing{cause}"))?;
-            } else if is_windows {
+            } else if reason.is_some() {
                 let line = format!("the line `{shown}` of `--exclude-from`");
                 (context.ui).caution(format!("{line} matched nothing{cause}"))?;
             }

@@ -134,6 +134,7 @@ impl Args {
         Ok(if self.passphrase || self.passphrase_file.is_some() {
             Some(RecipientSet::passphrase(passphrase::choose(
                 self.passphrase_file.as_deref(),
+                |text| context.ui.caution(text),
             )?))
         } else if self.to.is_empty() {
             None
