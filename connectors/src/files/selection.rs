@@ -189,7 +189,7 @@ pub fn is_windows_path(path: &str) -> bool {
 #[must_use]
 pub fn slip(pattern: &str) -> Option<&'static str> {
     let bare = pattern.trim_start_matches('!').trim_end_matches(' ');
-    if bare.starts_with(['"', '“']) && bare.ends_with(['"', '”']) {
+    if bare.starts_with(['"', '“', '\'']) && bare.ends_with(['"', '”', '\'']) {
         Some("its quotes count as a part of the name; remove them")
     } else if bare.ends_with(char::is_whitespace) {
         Some("it ends with a tab or a no-break space; remove that")
@@ -316,6 +316,7 @@ mod tests {
     fn names_slips_that_are_hard_to_see() {
         for (pattern, cause) in [
             ("\"my file.txt\"", "quotes"),
+            ("'*.log'", "quotes"),
             ("a.txt\t", "tab"),
             ("a.txt\u{a0}", "no-break space"),
             ("sub\\ ", "backslash"),
