@@ -15,16 +15,10 @@ const RELATIONS: &str = "WITH ages AS (SELECT o.id, user_id, (placed AT TIME ZON
     UNION ALL SELECT 0, count(*) FROM paying ORDER BY 1, 2";
 
 fn assert_has_no_person(url: &str) {
-    let dump = String::from_utf8(
-        SERVER
-            .tool("pg_dump")
-            .arg(url)
-            .output()
-            .expect("runs")
-            .stdout,
-    )
-    .expect("UTF-8");
-    assert!(dump.contains("@example.org"));
+    let dumped = SERVER.tool("pg_dump").arg(url).output().expect("runs");
+    assert!(dumped.status.success(), "{dumped:?}");
+    let dump = String::from_utf8(dumped.stdout).expect("UTF-8");
+    assert!(dump.contains("@example.org"), "{dump}");
     for original in ["corp.test", "Realname", "12 34 56", "Acme", "370400"] {
         assert!(!dump.contains(original), "{original}: {dump}");
     }
