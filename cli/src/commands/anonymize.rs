@@ -181,8 +181,9 @@ impl Args {
                 csv_findings: self.csv.findings.clone(),
                 ..SourceOptions::default()
             };
-            let database = connectors::open_database_with(&self.input, &options)?;
+            let mut database = connectors::open_database_with(&self.input, &options)?;
             self.csv.require_real_header(&*database)?;
+            self.csv.require_real_names(&mut *database)?;
             self.csv.report(context)?;
             return f(database, Vec::new());
         }
@@ -195,7 +196,7 @@ impl Args {
             |blocks, snapshot, source| erasures.apply_to_origin(context, blocks, snapshot, source),
             |mut database, trees| {
                 is_open = true;
-                self.csv.require_real_stored_header(&mut *database)?;
+                self.csv.require_real_names(&mut *database)?;
                 f(database, trees)
             },
         );

@@ -166,7 +166,7 @@ pub(super) fn layout(text: &str, is_whole: bool, options: &CsvOptions) -> Result
     if options.separator.is_none() && reading.is_one_decimal() {
         doubts.push(Doubt::OtherSeparator(Separator::SEMICOLON));
     }
-    let title_hint = doubts::judge_header(survey, *header, options, &mut doubts)?;
+    let title_hint = doubts::about_header(survey, *header, options, &mut doubts)?;
     let table = survey.shapes.get(header.index()..).unwrap_or_default();
     Ok(Layout {
         syntax: survey.syntax,

@@ -1,9 +1,14 @@
 //! Finds the reasons to doubt the header that was chosen.
 
-use super::{CsvError, CsvOptions, Doubt, Separator, header::Signs, survey::Survey, title::Header};
+use super::{
+    CsvError, CsvOptions, Doubt, Separator,
+    header::{Signs, may_be_personal},
+    survey::Survey,
+    title::Header,
+};
 
 /// Adds the doubts about the header. Returns advice for the case that the rows do not fit it.
-pub(super) fn judge_header(
+pub(super) fn about_header(
     survey: &Survey,
     header: Header,
     options: &CsvOptions,
@@ -19,10 +24,9 @@ pub(super) fn judge_header(
         doubts.push(Doubt::Spaces);
     }
     if options.header.is_none() && Signs::of(rows).is_data() {
-        let is_small = |value: &str| value.trim().parse::<u16>().is_ok();
         doubts.push(Doubt::HeaderIsData {
             line: first.line,
-            may_be_personal: !first.values().flatten().all(is_small),
+            may_be_personal: may_be_personal(first),
         });
     }
     let line = |index: usize| survey.shapes[index].line;

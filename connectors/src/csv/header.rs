@@ -76,8 +76,8 @@ pub(super) struct Signs {
     pub(super) common_names: usize,
     /// Columns in which the row has a value of the same kind as the rows below.
     values: usize,
-    /// Columns in which a row below has the same text.
-    repeats: usize,
+    /// Columns with a weak sign of data, such as the same text in a row below.
+    hints: usize,
     /// Columns in which the row has a year above other numbers. Several of them name the columns of a time series.
     years: usize,
     has_identifier: bool,
@@ -108,7 +108,7 @@ impl Signs {
     pub(super) fn is_data(self) -> bool {
         self.has_identifier
             || (self.values > 0 && self.values >= self.names)
-            || ((self.repeats > 0 || self.years == 1) && self.names == 0)
+            || ((self.hints > 0 || self.years == 1) && self.names == 0)
     }
 
     fn add(&mut self, value: &str, below: &[&str]) {
@@ -128,8 +128,14 @@ impl Signs {
                 self.names += 1;
                 self.common_names += 1;
             }
-            Kind::Text if value.len() >= 3 && below.contains(&value) => self.repeats += 1,
+            Kind::Text if value.len() >= 3 && below.contains(&value) => self.hints += 1,
             Kind::Text => self.names += usize::from(are_most(&|v| Kind::of(v) != Kind::Text)),
+            // An address or a date is suspect even above other texts. `2024 total` above numbers is not.
+            Kind::Phrase if !are_half(Kind::Phrase) => {
+                let is_suspect =
+                    value.starts_with(|c: char| c.is_ascii_digit()) && !are_half(Kind::Number);
+                self.hints += usize::from(is_suspect);
+            }
             Kind::Number | Kind::Date if below.is_empty() => self.values += 1,
             Kind::Number => {
                 let is_number = |v: &str| matches!(Kind::of(v), Kind::Number | Kind::Year);
@@ -138,6 +144,13 @@ impl Signs {
             kind => self.values += usize::from(are_half(kind)),
         }
     }
+}
+
+/// Returns false for a row of small numbers, such as the names `0,1,2` that pandas writes.
+pub(super) fn may_be_personal(row: &Row) -> bool {
+    !row.values()
+        .flatten()
+        .all(|value| value.trim().parse::<u16>().is_ok())
 }
 
 /// Returns true for the texts that stand for a missing value.
@@ -156,7 +169,8 @@ pub(super) fn cell(row: &Row, column: usize) -> Option<&str> {
 }
 
 fn is_common_name(value: &str) -> bool {
-    if value.len() > 40 {
+    // `221 Baker Street` is a value.
+    if value.len() > 40 || value.starts_with(|c: char| c.is_ascii_digit()) {
         return false;
     }
     let plain = value

@@ -26,7 +26,7 @@ pub use error::CsvError;
 pub use finding::{Doubt, Finding, Findings};
 pub use options::{CsvOptions, Separator};
 pub use reader::Reader;
-pub use stored::header_doubts;
+pub use stored::{HeaderVerdict, judge_header};
 
 use std::{ffi::OsStr, os::unix::ffi::OsStrExt, path::Path};
 

@@ -1,11 +1,16 @@
-//! Judges the header of a CSV file that is already in a snapshot.
+//! Judges the header of a CSV file from its table, which can also be in a snapshot.
 
 use std::ops::ControlFlow;
 
 use protocol::manifest::Engine;
 use snapshot::source::SourceError;
 
-use super::{CsvOptions, Doubt, Reader};
+use super::{
+    Separator,
+    header::{Signs, may_be_personal},
+    parser::Syntax,
+    survey::{Sample, Survey},
+};
 use crate::{
     database::{Database, Scan},
     plain::put_csv,
@@ -16,18 +21,29 @@ const ROWS_MAX: u64 = 200;
 /// Number of bytes of rows after which no further row is taken.
 const SAMPLE_LEN: usize = 1 << 20;
 
-/// Returns the doubts about the names of the columns, if the database comes from a CSV file with a header.
+/// Result of comparing the names of the columns with the rows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum HeaderVerdict {
+    /// The names are not a row, or do not come from a CSV file.
+    Names,
+    /// The names look like a row that can have personal data.
+    Data,
+    /// The names are texts above texts, and none is a common name of a column.
+    Unclear,
+}
+
+/// Compares the names of the columns with the first rows.
 ///
 /// # Errors
 /// The rows cannot be read.
-pub fn header_doubts(database: &mut dyn Database) -> Result<Vec<Doubt>, SourceError> {
+pub fn judge_header(database: &mut dyn Database) -> Result<HeaderVerdict, SourceError> {
     let description = database.description();
     let has_header = (description.source.dialect.as_ref()).is_none_or(|dialect| dialect.header);
     let (true, [table]) = (
         description.source.engine == Engine::CSV && has_header,
         &description.tables[..],
     ) else {
-        return Ok(Vec::new());
+        return Ok(HeaderVerdict::Names);
     };
     let names: Vec<String> = table
         .columns
@@ -50,11 +66,24 @@ pub fn header_doubts(database: &mut dyn Database) -> Result<Vec<Doubt>, SourceEr
         put_line(&mut csv, names.iter().map(|name| row[name].as_str()));
         ControlFlow::Continue(())
     })?;
-    let options = CsvOptions {
-        header: None,
-        ..CsvOptions::as_recorded(None)
+    let text = String::from_utf8_lossy(&csv);
+    let sample = Sample {
+        text: &text,
+        line: 1,
+        is_whole: true,
     };
-    Ok(Reader::open(&*csv, options).map_or(Vec::new(), |reader| reader.finding().doubts))
+    let syntax = Syntax {
+        separator: Separator::COMMA,
+        cr: false,
+        trim: false,
+    };
+    let rows = Survey::of(sample, syntax).rows;
+    let signs = Signs::of(&rows);
+    Ok(match rows.first() {
+        Some(first) if signs.is_data() && may_be_personal(first) => HeaderVerdict::Data,
+        _ if signs.names == 0 => HeaderVerdict::Unclear,
+        _ => HeaderVerdict::Names,
+    })
 }
 
 fn put_line<'a>(csv: &mut Vec<u8>, values: impl Iterator<Item = Option<&'a str>>) {

@@ -217,6 +217,16 @@ fn warns_where_another_reading_is_possible() {
             "Roux|3 mars 1980",
             data(true),
         ),
+        (
+            "Smith,221 Baker Street\nJones,4 High Road\n",
+            "Smith|221 Baker Street",
+            data(true),
+        ),
+        (
+            "Roux;12 rue Hugo\nDurand;Le Bourg\n",
+            "Roux|12 rue Hugo",
+            data(true),
+        ),
         ("Roux;2000\nDurand;1500\n", "Roux|2000", data(true)),
         ("1,2\n3,4\n", "1|2", data(false)),
         ("a,b;c\nd,e;f\n", "a|b;c", Doubt::OtherSeparator(semicolon)),

@@ -26,15 +26,8 @@ pub(crate) fn check_names<'a>(
     };
     let problems = tables.filter_map(|table| {
         let columns = table.columns.iter().filter(|column| !column.is_rowid);
-        let names = table.columns.iter().map(|column| column.name.as_str());
-        let may_be_row = *engine == Engine::CSV && !has_heading(names);
         let (position, kind) = (1..).zip(columns).find_map(|(position, column)| {
-            let name = column.name.trim();
-            let kind = match kind_of(name) {
-                Some(kind) => kind.to_string(),
-                None if may_be_row && is_only_a_name(name) => "name of a person".to_owned(),
-                None => return None,
-            };
+            let kind = kind_of(column.name.trim())?;
             let is_accepted = |text: &String| fold(text) == fold(&column.name);
             (!not_identifiers.iter().any(is_accepted)).then_some((position, kind))
         })?;
@@ -49,12 +42,15 @@ pub(crate) fn check_names<'a>(
     PrivacyError::check(problems.collect())
 }
 
-/// Returns true if detection knows one of the names as that of a column. `12 rue Haute` is a value.
-fn has_heading<'a>(mut names: impl Iterator<Item = &'a str>) -> bool {
-    names.any(|name| {
+/// Returns true if one of these names of columns is that of a person, and detection knows none as that of a column.
+#[must_use]
+pub fn names_a_person(names: &[&str]) -> bool {
+    // `12 rue Haute` is a value.
+    let is_heading = |name: &&str| {
         !name.starts_with(|c: char| c.is_ascii_digit())
             && ColumnName::new(name).category().is_some()
-    })
+    };
+    !names.iter().any(is_heading) && names.iter().any(|name| is_only_a_name(name.trim()))
 }
 
 fn kind_of(name: &str) -> Option<Kind> {

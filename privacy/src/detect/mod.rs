@@ -7,6 +7,8 @@ pub(crate) mod header;
 mod personal_names;
 mod vocabulary;
 
+pub use header::names_a_person;
+
 use std::{fmt, net::IpAddr, ops::Range};
 
 use crate::{

@@ -255,18 +255,11 @@ fn refuses_a_person_as_the_header() {
     let rules = "[tables.t]\nDupont = 'hash'\nMarie = 'hash'";
     write(&sandbox, "t.csv", csv);
     write(&sandbox, "rules.toml", rules);
-    let command = "anonymize csv:t.csv --header --rules rules.toml";
-    let failed = run(&sandbox, command);
-    assert!(
-        failed.code != Some(0) && failed.stderr.contains("name of a person"),
-        "{failed:?}"
-    );
-    write(
-        &sandbox,
-        "rules.toml",
-        &format!("not-identifiers = ['Marie']\n{rules}"),
-    );
-    run(&sandbox, command).succeeded();
+    let command = "anonymize csv:t.csv --rules rules.toml";
+    run(&sandbox, command).failed(1, "name of a person");
+    let _ = run(&sandbox, &format!("{command} --header")).succeeded();
+    write(&sandbox, "t.csv", "Produit,France,Paris\nVis,2,3\n");
+    let _ = run(&sandbox, "anonymize csv:t.csv --draft").succeeded();
 }
 
 #[test]

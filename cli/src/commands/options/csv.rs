@@ -3,9 +3,10 @@
 use std::ffi::OsString;
 
 use connectors::{
-    csv::{CsvOptions, Doubt, Finding, Findings, Separator, header_doubts},
+    csv::{CsvOptions, Doubt, Finding, Findings, HeaderVerdict, Separator, judge_header},
     database::Database,
 };
+use privacy::detect::names_a_person;
 use protocol::{dialect::Dialect, manifest::Engine, text::Encoding};
 use serde::Serialize;
 
@@ -159,25 +160,24 @@ impl CsvArgs {
         Ok(())
     }
 
-    /// Refuses a snapshot of a CSV file whose first row has become the names of its columns, unless the user passes `--header`.
-    pub(crate) fn require_real_stored_header(
-        &self,
-        database: &mut dyn Database,
-    ) -> Result<(), CliError> {
-        let is_personal = |doubt: &Doubt| {
-            matches!(
-                doubt,
-                Doubt::HeaderIsData {
-                    may_be_personal: true,
-                    ..
-                }
-            )
-        };
-        if self.header || !header_doubts(database)?.iter().any(is_personal) {
+    /// Refuses the table of a CSV file whose first row has become the names of its columns, unless the user passes `--header`.
+    pub(crate) fn require_real_names(&self, database: &mut dyn Database) -> Result<(), CliError> {
+        if self.header {
             return Ok(());
         }
-        Err(CliError::failed("cannot mask the snapshot: the names of its columns look like data, and would stay in clear")
-            .with_hint("if they are a row, export the file again with `--no-header`; otherwise pass `--header`"))
+        let verdict = judge_header(database)?;
+        let tables = &database.description().tables;
+        let names: Vec<&str> = (tables.iter().flat_map(|table| &table.columns))
+            .map(|column| column.name.as_str())
+            .collect();
+        let problem = match verdict {
+            HeaderVerdict::Data => "the names of its columns look like data",
+            HeaderVerdict::Unclear if names_a_person(&names) => "a column has the name of a person",
+            HeaderVerdict::Unclear | HeaderVerdict::Names => return Ok(()),
+        };
+        let name = Printable(&database.description().source.name);
+        Err(CliError::failed(format!("cannot mask {name}: {problem}, and the copy would show that"))
+            .with_hint("if the first line is a row, mask or export the file again with `--no-header`; otherwise pass `--header`"))
     }
 }
 
