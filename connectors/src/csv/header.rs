@@ -72,7 +72,7 @@ impl Kind {
 pub(super) struct Signs {
     /// Columns in which the row has a name: a common one, or text above values of another kind.
     pub(super) names: usize,
-    /// Those of `names` with a common name.
+    /// Columns among `names` with a common name.
     pub(super) common_names: usize,
     /// Columns in which the row has a value of the same kind as the rows below.
     values: usize,

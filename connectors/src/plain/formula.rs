@@ -4,7 +4,7 @@ use super::tally::Tally;
 
 /// Returns true if a spreadsheet would take a value, or a part of it, for a formula.
 ///
-/// Where the separator is a semicolon or a tab, a spreadsheet ignores our commas and the quotes after them. A cell then
+/// A spreadsheet whose separator is a semicolon or a tab ignores our commas and the quotes after them. A cell then
 /// begins after each such separator or line break in the value.
 pub(super) fn would_run(text: &str) -> bool {
     let bytes = text.as_bytes();
