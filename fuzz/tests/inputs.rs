@@ -69,6 +69,7 @@ tests! {
     size
     snapshot_walk
     spelling
+    text
     unixfs_node
     value
     variables
