@@ -243,23 +243,33 @@ impl Parser {
         self.syntax.trim && matches!(byte, b' ' | b'\t') && byte != self.syntax.separator.byte()
     }
 
-    /// Takes text in quotes up to the next quote or line end. Returns the offset after it.
+    /// Takes text in quotes up to the next quote. Returns the offset after it.
     fn take_quoted(&mut self, part: &str, at: usize) -> usize {
         let rest = &part.as_bytes()[at..];
-        let Some(len) = memchr::memchr3(b'"', b'\n', self.line_end(), rest) else {
-            self.row.push(&part[at..]);
-            return part.len();
-        };
+        let mut len = memchr::memchr3(b'"', b'\n', self.line_end(), rest).unwrap_or(rest.len());
+        if rest.get(len).is_some_and(|byte| *byte != b'"') {
+            len = memchr::memchr(b'"', rest).unwrap_or(rest.len());
+            self.count_lines(&rest[..len], at);
+        }
         self.row.push(&part[at..at + len]);
-        if rest[len] == b'"' {
+        if len < rest.len() {
             self.state = State::Quote;
-        } else {
-            let is_counted = self.syntax.cr && rest[len] == b'\n' && self.row.text.ends_with('\r');
-            self.place = Place::start_of(self.place.line + u64::from(!is_counted));
-            self.anchor = at + len + 1;
-            self.row.push(&part[at + len..=at + len]);
         }
         at + len + 1
+    }
+
+    /// Moves the place behind the last line end of `text`, which begins at the offset `at`. It counts all lines at once, because an
+    /// unclosed quote can have a hundred million.
+    fn count_lines(&mut self, text: &[u8], at: usize) {
+        let mut count = memchr::memchr_iter(b'\n', text).count();
+        if self.syntax.cr {
+            let is_split_pair = text.starts_with(b"\n") && self.row.text.ends_with('\r');
+            count += memchr::memchr_iter(b'\r', text).count();
+            count -= memchr::memmem::find_iter(text, b"\r\n").count() + usize::from(is_split_pair);
+        }
+        self.place = Place::start_of(self.place.line + count as u64);
+        let last = memchr::memrchr2(b'\n', self.line_end(), text);
+        self.anchor = at + last.map_or(0, |last| last + 1);
     }
 
     /// Ends the value before the separator or line end at `at`. Returns true if the row ends there.
