@@ -15,7 +15,7 @@ use libp2p::{
     identify,
     identity::Keypair,
     noise,
-    swarm::{NetworkBehaviour, SwarmEvent},
+    swarm::{NetworkBehaviour, SwarmEvent, dial_opts::DialOpts},
     tcp, yamux,
 };
 use protocol::bitswap::{PROTOCOLS, message::WireMessage};
@@ -84,7 +84,11 @@ impl RawPeer {
                         }
                         _ => {}
                     },
-                    Some(address) = dialled.recv() => swarm.dial(address).expect("an address"),
+                    Some(address) = dialled.recv() => {
+                        // Binding the listening port a second time can fail with "Address already in use".
+                        let dial = DialOpts::unknown_peer_id().address(address).allocate_new_port();
+                        swarm.dial(dial.build()).expect("an address");
+                    }
                 }
             }
         });
