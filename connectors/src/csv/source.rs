@@ -85,13 +85,15 @@ impl Source for CsvSource {
                 format!("{}{name}:", if index == 0 { '{' } else { ',' })
             })
             .collect();
-        // A long row goes to the stream in parts, so that it is in memory only once.
-        let mut out = BufWriter::with_capacity(FLUSH_LEN, Parts(&mut stream));
+        let mut out = Vec::new();
         while reader.next_row().map_err(failed)? {
-            write_row(&mut out, &prefixes, reader.values()).map_err(|_| Stopped)?;
+            for (prefix, value) in prefixes.iter().zip(reader.values()) {
+                out.extend_from_slice(prefix.as_bytes());
+                put_value(&mut out, &mut stream, value)?;
+            }
+            out.extend_from_slice(b"}\n");
         }
-        out.flush().map_err(|_| Stopped)?;
-        drop(out);
+        stream.write(&out)?;
         stream.finish(b"")?;
         let finding = reader.finding();
         let dialect = Some(finding.dialect.clone()).filter(|found| *found != Dialect::default());
@@ -103,16 +105,28 @@ impl Source for CsvSource {
     }
 }
 
-fn write_row<'a>(
-    out: &mut impl Write,
-    prefixes: &[String],
-    values: impl Iterator<Item = Option<&'a str>>,
-) -> io::Result<()> {
-    for (prefix, value) in prefixes.iter().zip(values) {
-        out.write_all(prefix.as_bytes())?;
-        serde_json::to_writer(&mut *out, &value)?;
+/// Appends a value as JSON to `out`, and empties `out` into the stream when it is full.
+fn put_value(
+    out: &mut Vec<u8>,
+    stream: &mut StreamWriter<'_>,
+    value: Option<&str>,
+) -> Result<(), Stopped> {
+    match value {
+        None => out.extend_from_slice(b"null"),
+        // A long value goes to the stream in parts, so that it is in memory only once.
+        Some(text) if text.len() > FLUSH_LEN => {
+            stream.write(&std::mem::take(out))?;
+            let mut parts = BufWriter::with_capacity(FLUSH_LEN, Parts(&mut *stream));
+            serde_json::to_writer(&mut parts, text).map_err(|_| Stopped)?;
+            parts.flush().map_err(|_| Stopped)?;
+        }
+        Some(text) => serde_json::to_writer(&mut *out, text).expect("a vector takes all text"),
     }
-    out.write_all(b"}\n")
+    if out.len() >= FLUSH_LEN {
+        stream.write(out)?;
+        out.clear();
+    }
+    Ok(())
 }
 
 /// Stream that takes at most [`FLUSH_LEN`] bytes at once. It fails only if the export has stopped.
