@@ -8,7 +8,7 @@ use crate::souverain::Sandbox;
 
 const ROWS: &str =
     "{\"nom\":\"Lefèvre\",\"prix\":\"12,50\"}\n{\"nom\":\"Ecran 24\\\"\",\"prix\":null}";
-/// The same rows from Excel in France.
+/// File with [`ROWS`], as Excel saves it in France.
 const EXCEL: &[u8] =
     b"Liste des clients;;\r\n;;\r\nnom;prix;\r\nLef\xe8vre;12,50;\r\nEcran 24\";;\r\n\r\n";
 const PEOPLE: &str = "Durand,c.durand@example.test\nMoreau,l.moreau@example.test\n";

@@ -1,6 +1,6 @@
 //! Letters, dates and numbers as people write them.
 //!
-//! One value does not always show how to read it: `03/04/1984`, `1,250`. A *style* collects the evidence in all values of a
+//! A single value does not always show how to read it: `03/04/1984`, `1,250`. A *style* collects the evidence in all values of a
 //! column. It then reads each value, and writes a new one in the same spelling.
 
 mod date;

@@ -152,7 +152,7 @@ impl<'a> Sheets<'a> {
 
     /// Writes the rests of long values after the last column, each behind a cell that names its column.
     ///
-    /// They stay in their row, so that sorting keeps them with it, and no value has to wait in memory.
+    /// The parts stay in their row, so that sorting keeps them with it, and no value has to wait in memory.
     fn write_rests(&mut self, rests: &[(usize, &str)]) -> io::Result<()> {
         let mut next = self.columns.len();
         for &(column, mut rest) in rests {

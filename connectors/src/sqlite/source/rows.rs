@@ -105,7 +105,7 @@ impl Lines<'_> {
     }
 }
 
-/// One whole line.
+/// Complete line.
 struct Line(Vec<u8>);
 
 impl Sink for Line {

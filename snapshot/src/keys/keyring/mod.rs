@@ -408,7 +408,7 @@ struct Opener<'a> {
     given: Option<&'a Identities>,
     /// The passphrase of the recipient set, which also opens capsules.
     passphrase: Option<Identities>,
-    /// The same passphrase, but only in the form that it is typed in.
+    /// Identity for the passphrase as typed, without a byte order mark.
     typed: Option<age::scrypt::Identity>,
 }
 
