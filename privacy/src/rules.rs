@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use crate::{
     PrivacyError, Problem,
     anonymity::Goal,
-    map::{DeclaredReference, Map},
+    map::{DeclaredReference, Map, Places},
     transform::Rule,
 };
 
@@ -36,6 +36,8 @@ pub struct Rules {
     shared: Vec<String>,
     exclude: Vec<String>,
     reference: Vec<DeclaredReference>,
+    #[serde(skip)]
+    places: Places,
     /// BLAKE3 hash in hexadecimal of the file, followed by its hierarchies.
     #[serde(skip)]
     pub hash: String,
@@ -61,7 +63,8 @@ impl Rules {
     /// Reads a rules file, and the hierarchies that it names relative to its directory.
     pub fn read(path: &Path) -> Result<Self, PrivacyError> {
         let directory = path.parent().unwrap_or(path);
-        let parsed = Self::parse(&read_file(path)?, |name| match directory.join(name) {
+        let text = read_file(path)?;
+        let parsed = Self::parse(&text, |name| match directory.join(name) {
             // A pipe would block.
             file if file.is_file() => read_file(&file),
             file => Err(Problem::new(
@@ -69,7 +72,11 @@ impl Rules {
                 "write its path relative to the directory of the rules",
             )),
         });
-        Ok(parsed.map_err(|problem| problem.at(path.display()))?)
+        let mut rules = parsed.map_err(|problem| problem.at(path.display()))?;
+        let mut map = rules.map();
+        map.record_lines(&text, &path.display().to_string());
+        (rules.reference, rules.places) = (map.references, map.places);
+        Ok(rules)
     }
 
     /// Parses rules. `read` returns the content of a hierarchy.
@@ -101,6 +108,7 @@ impl Rules {
             shared: self.shared.clone(),
             exclude: self.exclude.clone(),
             references: self.reference.clone(),
+            places: self.places.clone(),
             ..Map::default()
         }
     }

@@ -1,20 +1,26 @@
 //! The map of a database: its references, the tables that are shared or excluded, and those with personal data.
 
+mod check;
+mod declared;
+mod places;
+
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::{BTreeMap, BTreeSet, HashMap},
     path::Path,
 };
 
-use connectors::{database::Value, tables::TablePattern};
+use connectors::database::Value;
 use protocol::manifest::ForeignKey;
 use serde::{Deserialize, Serialize};
 
+pub use self::declared::DeclaredReference;
+pub use self::places::Places;
 use crate::{
     PrivacyError, Problem,
     input::Row,
     json::{Json, JsonPath},
-    rules::{self, OneOrMany, Scalar},
-    schema::{ColumnType, Schema, Table, by_table},
+    rules,
+    schema::{Schema, Table, by_table},
     subject::PersonalTable,
 };
 
@@ -28,6 +34,9 @@ pub struct Map {
     pub exclude: Vec<String>,
     #[serde(rename = "reference")]
     pub references: Vec<DeclaredReference>,
+    /// Patterns for the tables of frameworks, which are shared, have no personal data, and are never masked.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub framework: Vec<String>,
     /// URL of the database, in the maps of a home. This field and the next ones do not change the selection of a tenant.
     #[serde(skip_serializing)]
     pub database: Option<String>,
@@ -40,21 +49,19 @@ pub struct Map {
     /// Patterns for tables without personal data.
     #[serde(skip_serializing, rename = "not-personal")]
     pub not_personal: Vec<String>,
-}
-
-/// A `[[reference]]` table.
-#[derive(Clone, Debug, Deserialize, Serialize)]
-#[serde(deny_unknown_fields)]
-pub struct DeclaredReference {
-    from: OneOrMany<String>,
-    to: OneOrMany<String>,
-    /// Place of the key, if the column contains JSON.
-    path: Option<String>,
-    /// Values of other columns in the rows that have this reference.
-    #[serde(default)]
-    when: BTreeMap<String, Scalar>,
-    /// False if a row does not belong to the row that it refers to.
-    owned: Option<bool>,
+    /// Column that names the tenants, as `--tenant` takes it.
+    #[serde(skip_serializing)]
+    pub tenant: Option<String>,
+    /// Columns with secrets, besides those that their names show.
+    #[serde(skip_serializing)]
+    pub secret: Vec<String>,
+    #[serde(skip_serializing, rename = "not-secret")]
+    pub not_secret: Vec<String>,
+    /// Tables and columns that a draft could not decide.
+    #[serde(skip_serializing)]
+    pub open: Vec<String>,
+    #[serde(skip)]
+    pub places: Places,
 }
 
 /// Reference from the rows of one table to a key of another.
@@ -70,6 +77,10 @@ pub(crate) struct Reference {
     pub(crate) is_constraint: bool,
     /// A rule removes the values, so the copy does not need the parents.
     pub(crate) is_cut: bool,
+    /// A row can belong to several tenants through this reference.
+    pub(crate) is_joint: bool,
+    /// File and line of a declared reference.
+    pub(crate) place: Option<String>,
 }
 
 /// Columns of a table.
@@ -121,37 +132,64 @@ impl ResolvedMap {
 
 impl Map {
     pub fn read(path: &Path) -> Result<Self, PrivacyError> {
-        Ok(rules::from_toml(&rules::read_file(path)?)
-            .map_err(|problem| problem.at(path.display()))?)
+        Self::parse(&rules::read_file(path)?, path)
+    }
+
+    /// Parses the text of the file at `path`.
+    pub(crate) fn parse(text: &str, path: &Path) -> Result<Self, PrivacyError> {
+        let mut map: Self = rules::from_toml(text).map_err(|problem| problem.at(path.display()))?;
+        map.record_lines(text, &path.display().to_string());
+        Ok(map)
     }
 
     pub fn extend(&mut self, other: Self) {
         self.shared.extend(other.shared);
         self.exclude.extend(other.exclude);
         self.references.extend(other.references);
+        self.framework.extend(other.framework);
+        self.personal.extend(other.personal);
+        self.not_personal.extend(other.not_personal);
+        self.tenant = other.tenant.or(self.tenant.take());
+        self.secret.extend(other.secret);
+        self.not_secret.extend(other.not_secret);
+        self.open.extend(other.open);
+        self.places.extend(other.places);
     }
 
+    /// Finds the names of the map in a schema, and fails if the map does not fit it.
     pub(crate) fn resolve(&self, schema: &Schema) -> Result<ResolvedMap, PrivacyError> {
-        let roles = self.roles(schema)?;
+        let resolved = self.with_roles(schema, self.roles(schema)?)?;
+        self.check(schema)?;
+        Ok(resolved)
+    }
+
+    /// Returns the references between all tables, whatever their roles. Leaves out foreign keys that it cannot follow.
+    pub(crate) fn all_references(&self, schema: &Schema) -> Result<ResolvedMap, PrivacyError> {
+        let role = |table: &Table| match table.is_internal || table.is_shadow {
+            true => Role::Excluded,
+            false => Role::Ordinary,
+        };
+        let roles: Vec<Role> = schema.tables.iter().map(role).collect();
+        let constraints = constraints(schema, &roles).filter_map(Result::ok).collect();
+        self.with_constraints(schema, roles, constraints)
+    }
+
+    pub(crate) fn with_roles(
+        &self,
+        schema: &Schema,
+        roles: Vec<Role>,
+    ) -> Result<ResolvedMap, PrivacyError> {
+        let constraints = constraints(schema, &roles).collect::<Result<_, _>>()?;
+        self.with_constraints(schema, roles, constraints)
+    }
+
+    fn with_constraints(
+        &self,
+        schema: &Schema,
+        roles: Vec<Role>,
+        references: Vec<Reference>,
+    ) -> Result<ResolvedMap, PrivacyError> {
         let is_included = |table: usize| roles[table] != Role::Excluded;
-        let mut references = Vec::new();
-        for table in schema
-            .tables
-            .iter()
-            .filter(|table| is_included(table.index))
-        {
-            if table.is_shadow {
-                let name = table.name();
-                return Err(Problem::new(
-                    format!("cannot select or mask the rows of the virtual table {name}"),
-                    format!("pass `--exclude-table {name}`, and create it again after the import"),
-                )
-                .into());
-            }
-            for key in &table.description.keys.foreign {
-                references.extend(Reference::of_constraint(schema, table, key)?);
-            }
-        }
         let children = references.iter().map(|reference| [reference.child.table]);
         let mut by_child = by_table(roles.len(), children);
         // A declared reference replaces an equal one.
@@ -159,7 +197,7 @@ impl Map {
         for declared in &self.references {
             for reference in declared
                 .resolve(schema)
-                .map_err(|problem| problem.at("[[reference]]"))?
+                .map_err(|problem| declared.locate(problem))?
             {
                 let is_same = |known: &mut Reference| {
                     (&known.child, &known.parents, &known.path, &known.when)
@@ -195,31 +233,17 @@ impl Map {
                 }
             })
             .collect();
-        for (patterns, role) in [
-            (&self.shared, Role::Shared),
-            (&self.exclude, Role::Excluded),
+        for (key, patterns, role) in [
+            ("framework", &self.framework, Role::Shared),
+            ("shared", &self.shared, Role::Shared),
+            ("exclude", &self.exclude, Role::Excluded),
         ] {
             for text in patterns {
-                let named = schema.named(text);
-                if !named.is_empty() {
-                    named.iter().for_each(|table| roles[table.index] = role);
-                    continue;
+                let mut tables = schema.matching(text);
+                if tables.is_empty() {
+                    let found = schema.find(text);
+                    tables = found.map_err(|problem| self.places.locate(key, text, problem))?;
                 }
-                let pattern = text
-                    .strip_prefix("public.")
-                    .unwrap_or(text)
-                    .parse::<TablePattern>();
-                let is_match = |table: &&Table| {
-                    pattern
-                        .as_ref()
-                        .is_ok_and(|pattern| pattern.matches(&table.names))
-                };
-                let matching: Vec<&Table> = schema.user_tables().filter(is_match).collect();
-                let tables = if matching.is_empty() {
-                    schema.find(text)?
-                } else {
-                    matching
-                };
                 tables.iter().for_each(|table| roles[table.index] = role);
             }
         }
@@ -227,66 +251,38 @@ impl Map {
     }
 }
 
-impl DeclaredReference {
-    pub(crate) fn resolve(&self, schema: &Schema) -> Result<Vec<Reference>, Problem> {
-        let (from, to) = (self.from.as_slice(), self.to.as_slice());
-        if from.is_empty() || from.len() != to.len() || (self.path.is_some() && from.len() > 1) {
-            return Err(Problem::new(
-                "`from` and `to` do not fit each other",
-                "name the same number of columns in both; with `path`, name one",
-            ));
-        }
-        let parents = keys(schema, to)?;
-        let reference = |child: Key| {
-            let table = &schema.tables[child.table];
-            let is_compound = |column: &usize| {
-                matches!(
-                    table.columns[*column].domain.kind,
-                    ColumnType::Array | ColumnType::Json
-                )
-            };
-            if self.path.is_none() && child.columns.iter().any(is_compound) {
-                return Err(Problem::new(
-                    format!("{} is not a single value", from[0]),
-                    "for JSON, add `path`; references in arrays of PostgreSQL are not supported",
-                ));
+/// Returns the foreign keys of the tables that are not excluded. One that only some partitions have counts for all.
+fn constraints(
+    schema: &Schema,
+    roles: &[Role],
+) -> impl Iterator<Item = Result<Reference, Problem>> {
+    let mut by_table = HashMap::<&str, Vec<&ForeignKey>>::new();
+    for table in &schema.tables {
+        let known = by_table.entry(table.name()).or_default();
+        for key in &table.description.keys.foreign {
+            // A key to a partitioned table can appear again for each partition of the parent.
+            if known.iter().all(|other| other.columns != key.columns) {
+                known.push(key);
             }
-            let when = self
-                .when
-                .iter()
-                .map(|(column, value)| Ok((table.column(column)?, value.to_string())));
-            Ok(Reference {
-                child,
-                parents: parents.clone(),
-                path: self.path.as_deref().map(str::parse).transpose()?,
-                when: when.collect::<Result<_, Problem>>()?,
-                is_owned: self.owned.unwrap_or(true),
-                is_constraint: false,
-                is_cut: false,
-            })
-        };
-        keys(schema, from)?.into_iter().map(reference).collect()
-    }
-}
-
-/// Returns the key with columns such as `orders.id`, in each partition.
-fn keys(schema: &Schema, names: &[String]) -> Result<Vec<Key>, Problem> {
-    let mut columns: BTreeMap<usize, Vec<usize>> = BTreeMap::new();
-    for name in names {
-        for (table, column) in schema.find_column(name)? {
-            columns.entry(table.index).or_default().push(column);
         }
     }
-    match columns.values().all(|found| found.len() == names.len()) {
-        true => Ok(columns
-            .into_iter()
-            .map(|(table, columns)| Key { table, columns })
-            .collect()),
-        false => Err(Problem::new(
-            format!("{} are in different tables", names.join(" and ")),
-            "write one reference for each table",
-        )),
-    }
+    let included = (schema.tables.iter()).filter(|table| roles[table.index] != Role::Excluded);
+    included.flat_map(move |table| {
+        let name = table.name();
+        if table.is_shadow {
+            return vec![Err(Problem::new(
+                format!("cannot select or mask the rows of the virtual table {name}"),
+                format!("pass `--exclude-table {name}`, and create it again after the import"),
+            ))];
+        }
+        let own = &table.description.keys.foreign;
+        let lacks = |key: &&ForeignKey| own.iter().all(|other| other.columns != key.columns);
+        let keys = own
+            .iter()
+            .chain(by_table[name].iter().copied().filter(lacks));
+        keys.filter_map(|key| Reference::of_constraint(schema, table, key).transpose())
+            .collect()
+    })
 }
 
 impl Reference {
@@ -338,6 +334,8 @@ impl Reference {
             is_owned: true,
             is_constraint: true,
             is_cut: false,
+            is_joint: true,
+            place: None,
         }))
     }
 

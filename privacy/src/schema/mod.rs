@@ -12,7 +12,10 @@ mod types;
 
 use std::collections::BTreeSet;
 
-use connectors::database::{Description, RowCodec, RowSyntax, TableDescription, sql::Token};
+use connectors::{
+    database::{Description, RowCodec, RowSyntax, TableDescription, sql::Token},
+    tables::TablePattern,
+};
 
 pub(crate) use condition::{Condition, Evaluator};
 pub(crate) use declarations::{ColumnDefinition, Constraint, ConstraintKind, Declarations};
@@ -192,6 +195,29 @@ impl Schema {
         let positions = self.lookup.tables.get(&table_key(self.syntax, name));
         let positions = positions.into_iter().flatten();
         positions.map(|&position| &self.tables[position]).collect()
+    }
+
+    /// Returns the table with a name or, if there is none, those that match it as a pattern.
+    pub(crate) fn matching(&self, text: &str) -> Vec<&Table> {
+        let named = self.named(text);
+        if !named.is_empty() {
+            return named;
+        }
+        let pattern = text.strip_prefix("public.").unwrap_or(text);
+        let Ok(pattern) = pattern.parse::<TablePattern>() else {
+            return named;
+        };
+        let is_match = |table: &&Table| pattern.matches(&table.names);
+        self.user_tables().filter(is_match).collect()
+    }
+
+    /// Returns the columns with a name such as `orders.id` or `*.orders.id`, or none.
+    pub(crate) fn columns_named(&self, name: &str) -> Vec<(&Table, usize)> {
+        let (table, column) = name.rsplit_once('.').unwrap_or_default();
+        let tables = self.matching(table).into_iter();
+        tables
+            .filter_map(|table| Some((table, table.column(column).ok()?)))
+            .collect()
     }
 
     /// Returns the column with a name such as `orders.id`, in each partition.

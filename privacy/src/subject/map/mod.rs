@@ -320,6 +320,11 @@ impl PersonalTable {
         self.has_links() || !had_links
     }
 
+    /// Returns true if the table has one row for each person.
+    pub(crate) fn has_persons(&self) -> bool {
+        !self.shared && self.via.is_empty()
+    }
+
     fn has_links(&self) -> bool {
         !(self.via.is_empty() && self.identifiers.is_empty())
     }
@@ -396,13 +401,7 @@ pub(super) fn unclassified(map: &Map, schema: &Schema) -> Vec<String> {
 
 /// Returns the references between all tables. The tables that no tenant gets can have personal data too.
 fn all_references(map: &Map, schema: &Schema) -> Result<ResolvedMap, PrivacyError> {
-    let shadows = schema.tables.iter().filter(|table| table.is_shadow);
-    let map = Map {
-        exclude: shadows.map(|table| table.name().to_owned()).collect(),
-        references: map.references.clone(),
-        ..Map::default()
-    };
-    map.resolve(schema)
+    map.with_roles(schema, map.all_references(schema)?.roles)
 }
 
 fn is_reference(references: &[Reference], table: &Table, column: usize) -> bool {

@@ -1,0 +1,149 @@
+//! References that a map declares.
+
+use std::{collections::BTreeMap, fmt::Write};
+
+use serde::{Deserialize, Serialize};
+use toml_edit::ser::ValueSerializer;
+
+use super::{Key, Reference};
+use crate::{
+    Problem,
+    error::printable,
+    rules::{OneOrMany, Scalar},
+    schema::{ColumnType, Schema},
+};
+
+/// A `[[reference]]` table.
+#[derive(Clone, Debug, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub struct DeclaredReference {
+    pub(crate) from: OneOrMany<String>,
+    pub(crate) to: OneOrMany<String>,
+    /// Place of the key, if the column contains JSON.
+    path: Option<String>,
+    /// Values of other columns in the rows that have this reference.
+    #[serde(default)]
+    when: BTreeMap<String, Scalar>,
+    /// False if a row does not belong to the row that it refers to.
+    pub(crate) owned: Option<bool>,
+    /// True if this reference may give a row to a second tenant.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) joint: bool,
+    /// File and line.
+    #[serde(skip)]
+    pub(super) place: Option<String>,
+}
+
+impl DeclaredReference {
+    /// Returns a reference from one `TABLE.COLUMN` to another.
+    pub(crate) fn new(from: String, to: String) -> Self {
+        Self {
+            from: OneOrMany::One(from),
+            to: OneOrMany::One(to),
+            path: None,
+            when: BTreeMap::new(),
+            owned: None,
+            joint: false,
+            place: None,
+        }
+    }
+
+    /// Limits the reference to the rows with a value in a column.
+    pub(crate) fn only_when(mut self, column: &str, value: &str) -> Self {
+        let value = Scalar::Text(value.to_owned());
+        self.when.insert(column.to_owned(), value);
+        self
+    }
+
+    /// Encodes a `[[reference]]` table, which begins with an empty line. An empty reason gives no comment.
+    pub(crate) fn to_toml(&self, reason: &str) -> String {
+        let mut text = match reason {
+            "" => "\n[[reference]]\n".to_owned(),
+            _ => format!("\n[[reference]]  # {}\n", printable(reason)),
+        };
+        for (key, value) in &self.to_inline() {
+            let _ = writeln!(text, "{key} = {}", value.to_string().trim());
+        }
+        text
+    }
+
+    pub(crate) fn to_inline(&self) -> toml_edit::InlineTable {
+        let Ok(toml_edit::Value::InlineTable(mut table)) = self.serialize(ValueSerializer::new())
+        else {
+            unreachable!("a reference is a table of TOML");
+        };
+        table.retain(|key, _| key != "when" || !self.when.is_empty());
+        table
+    }
+
+    /// Puts the line of the reference before a problem.
+    pub(crate) fn locate(&self, problem: Problem) -> Problem {
+        let problem = problem.at("[[reference]]");
+        match &self.place {
+            Some(place) => problem.at(place),
+            None => problem,
+        }
+    }
+
+    pub(crate) fn resolve(&self, schema: &Schema) -> Result<Vec<Reference>, Problem> {
+        let (from, to) = (self.from.as_slice(), self.to.as_slice());
+        if from.is_empty() || from.len() != to.len() || (self.path.is_some() && from.len() > 1) {
+            return Err(Problem::new(
+                "`from` and `to` do not fit each other",
+                "name the same number of columns in both; with `path`, name one",
+            ));
+        }
+        let parents = keys(schema, to)?;
+        let reference = |child: Key| {
+            let table = &schema.tables[child.table];
+            let is_compound = |column: &usize| {
+                matches!(
+                    table.columns[*column].domain.kind,
+                    ColumnType::Array | ColumnType::Json
+                )
+            };
+            if self.path.is_none() && child.columns.iter().any(is_compound) {
+                return Err(Problem::new(
+                    format!("{} is not a single value", from[0]),
+                    "for JSON, add `path`; references in arrays of PostgreSQL are not supported",
+                ));
+            }
+            let when = self
+                .when
+                .iter()
+                .map(|(column, value)| Ok((table.column(column)?, value.to_string())));
+            Ok(Reference {
+                child,
+                parents: parents.clone(),
+                path: self.path.as_deref().map(str::parse).transpose()?,
+                when: when.collect::<Result<_, Problem>>()?,
+                is_owned: self.owned.unwrap_or(true),
+                is_constraint: false,
+                is_cut: false,
+                is_joint: self.joint,
+                place: self.place.clone(),
+            })
+        };
+        keys(schema, from)?.into_iter().map(reference).collect()
+    }
+}
+
+/// Returns the key with columns such as `orders.id`, in each partition.
+fn keys(schema: &Schema, names: &[String]) -> Result<Vec<Key>, Problem> {
+    let mut columns: BTreeMap<usize, Vec<usize>> = BTreeMap::new();
+    for name in names {
+        for (table, column) in schema.find_column(name)? {
+            columns.entry(table.index).or_default().push(column);
+        }
+    }
+    match columns.values().all(|found| found.len() == names.len()) {
+        true => Ok(columns
+            .into_iter()
+            .map(|(table, columns)| Key { table, columns })
+            .collect()),
+        false => Err(Problem::new(
+            format!("{} are in different tables", names.join(" and ")),
+            "write one reference for each table",
+        )),
+    }
+}
