@@ -19,6 +19,7 @@ mod input;
 pub mod json;
 pub mod leak;
 pub mod map;
+mod model;
 mod output;
 pub mod report;
 pub mod rules;

@@ -1,0 +1,207 @@
+//! The meaning of a schema, for exports of tenants, drafts of rules and requests of persons. `docs/map.md` describes it.
+//!
+//! The sources, from the strongest to the weakest: the map, foreign keys, the conventions of frameworks, and names.
+
+mod conventions;
+mod guess;
+mod index;
+mod kinds;
+pub(crate) mod names;
+mod polymorphic;
+pub(crate) mod secrets;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::Deserialize;
+
+use self::{
+    conventions::{TableConvention, is_listed},
+    index::Index,
+};
+use crate::{
+    PrivacyError,
+    input::Input,
+    map::{DeclaredReference, Map},
+    schema::{Schema, Table},
+};
+
+/// Position of a table, and that of a column in it.
+type ColumnId = (usize, usize);
+
+/// Content of a table.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum TableKind {
+    /// State that is the same for everybody and must not change, such as migrations.
+    Framework,
+    /// Sessions, caches or queues, with secrets of many persons.
+    Transient,
+    Persons,
+    /// Organisations. [`Model::tenant`] says which of these tables divides the database.
+    Tenants,
+    /// Neither persons nor tenants, although the name suggests so.
+    Things,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum SecretKind {
+    /// The hash of a password.
+    Password,
+    Other,
+}
+
+/// Conclusion with its reason, which contains no value of a person.
+#[derive(Clone, Debug)]
+pub(crate) struct Reasoned<T> {
+    pub(crate) value: T,
+    pub(crate) reason: String,
+}
+
+/// Clear reference that neither a constraint nor the map declares. Positions are those of first partitions.
+#[derive(Clone, Debug)]
+pub(crate) struct Guess {
+    pub(crate) reference: DeclaredReference,
+    pub(crate) child: ColumnId,
+    pub(crate) parent: usize,
+    pub(crate) reason: String,
+}
+
+/// Column that looks like a reference, but has no clear parent.
+#[derive(Clone, Debug)]
+pub(crate) struct Open {
+    pub(crate) table: usize,
+    pub(crate) column: usize,
+    pub(crate) reason: String,
+    /// Tables that could be the parent.
+    pub(crate) candidates: Vec<usize>,
+    /// The column is the key of a polymorphic pair that no row uses yet.
+    pub(crate) is_unused: bool,
+}
+
+#[derive(Debug)]
+pub(crate) struct Model<'a> {
+    index: Index<'a>,
+    /// Kind of each table, at the position of its first partition.
+    kinds: Vec<Option<Reasoned<TableKind>>>,
+    /// Columns that the map calls secret or not secret.
+    declared_secrets: BTreeMap<ColumnId, bool>,
+    /// Columns with the types of polymorphic pairs.
+    type_columns: BTreeSet<ColumnId>,
+    tenant: Option<Reasoned<String>>,
+    pub(crate) guesses: Vec<Guess>,
+    pub(crate) open: Vec<Open>,
+}
+
+impl<'a> Model<'a> {
+    /// Reads no rows, so polymorphic pairs stay open.
+    pub(crate) fn new(schema: &'a Schema, map: &Map) -> Result<Self, PrivacyError> {
+        Self::build(None, schema, map)
+    }
+
+    /// Also reads the types of polymorphic pairs.
+    pub(crate) fn read(
+        input: &mut Input<'_>,
+        schema: &'a Schema,
+        map: &Map,
+    ) -> Result<Self, PrivacyError> {
+        Self::build(Some(input), schema, map)
+    }
+
+    fn build(
+        input: Option<&mut Input<'_>>,
+        schema: &'a Schema,
+        map: &Map,
+    ) -> Result<Self, PrivacyError> {
+        let index = Index::new(schema, &map.all_references(schema)?.references);
+        let mut model = Self {
+            kinds: kinds::of_tables(&index, map),
+            declared_secrets: BTreeMap::new(),
+            type_columns: BTreeSet::new(),
+            tenant: None,
+            guesses: Vec::new(),
+            open: Vec::new(),
+            index,
+        };
+        // `Map::check` reports names that do not exist. An older snapshot can lack them.
+        for (names, is_secret) in [(&map.secret, true), (&map.not_secret, false)] {
+            for (table, column) in names.iter().flat_map(|name| schema.columns_named(name)) {
+                let id = (table.index, column);
+                model.declared_secrets.insert(id, is_secret);
+            }
+        }
+        let paired = model.guess_pairs(input)?;
+        model.guess_by_names(&paired);
+        model.guesses.sort_by_key(|guess| guess.child);
+        model.open.sort_by_key(|open| (open.table, open.column));
+        model.tenant = model.find_tenant(map);
+        Ok(model)
+    }
+
+    pub(crate) fn kind(&self, table: &Table) -> Option<Reasoned<TableKind>> {
+        self.kinds[self.index.first(table).index].clone()
+    }
+
+    pub(crate) fn is(&self, table: &Table, kind: TableKind) -> bool {
+        let own = self.kinds[self.index.first(table).index].as_ref();
+        own.is_some_and(|own| own.value == kind)
+    }
+
+    /// Returns the column that names the tenants, as `--tenant` takes it.
+    pub(crate) fn tenant(&self) -> Option<Reasoned<String>> {
+        self.tenant.clone()
+    }
+
+    pub(crate) fn secret(&self, table: &Table, column: usize) -> Option<Reasoned<SecretKind>> {
+        let by_name = secrets::of_column(table, column);
+        let listed = |list| self.convention(table, column, list);
+        let (value, reason) = match self.declared_secrets.get(&(table.index, column)) {
+            Some(false) => return None,
+            Some(true) => (
+                by_name.map_or(SecretKind::Other, |(kind, _)| kind),
+                "the map says so".to_owned(),
+            ),
+            None if self.is(table, TableKind::Framework)
+                || listed(|known| &known.not_secret).is_some() =>
+            {
+                return None;
+            }
+            None => (listed(|known| &known.password).map(|why| (SecretKind::Password, why)))
+                .or_else(|| listed(|known| &known.secret).map(|why| (SecretKind::Other, why)))
+                .or(by_name)?,
+        };
+        Some(Reasoned { value, reason })
+    }
+
+    /// Returns the reason why the application breaks if the values of a column change.
+    pub(crate) fn structure(&self, table: &Table, column: usize) -> Option<String> {
+        let (first, position) = self.index.first_column(table, column)?;
+        if self.secret(table, column).is_some() {
+            None
+        } else if self.type_columns.contains(&(first.index, position)) {
+            Some("the type of a polymorphic reference".to_owned())
+        } else if self.index.names_settings(first, position) {
+            Some("the keys of settings".to_owned())
+        } else if table.columns[column].domain.sql.ends_with("ltree") {
+            Some("the path in a tree".to_owned())
+        } else {
+            self.convention(table, column, |known| &known.structure)
+        }
+    }
+
+    /// Returns the reason, if a convention has a column in one of its lists.
+    fn convention(
+        &self,
+        table: &Table,
+        column: usize,
+        list: fn(&TableConvention) -> &Vec<String>,
+    ) -> Option<String> {
+        let name = names::snake(&table.columns[column].name);
+        let mut applied = self.index.conventions(table).iter();
+        let (framework, _) = applied.find(|(_, known)| is_listed(list(known), &name))?;
+        Some(by_convention(framework))
+    }
+}
+
+fn by_convention(framework: &str) -> String {
+    format!("a convention of {framework}")
+}

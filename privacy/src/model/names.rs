@@ -1,0 +1,157 @@
+//! Meanings of the names of tables and columns.
+
+use crate::{
+    detect::{
+        column::{Category, classify},
+        column_name::{has_word, words_of},
+    },
+    schema::Table,
+};
+
+/// Words, in the singular, for tables with one row for each person.
+pub(crate) const PERSONS: &str = "user customer person member employee client contact patient student subscriber candidate \
+                       utilisateur personne membre salarie kunde kunden benutzer usuario cliente";
+/// Words for tables of groups, which have e-mail addresses too.
+pub(crate) const GROUPS: &str = "company organization organisation org tenant team shop store workspace supplier vendor \
+                      clinic school agency business merchant entreprise societe mandant";
+/// Words in the names of references to the person whose row it is.
+pub(crate) const OWNERS: &str = "author owner sender from buyer holder auteur";
+pub(crate) const RECIPIENTS: &str = "recipient receiver to destinataire";
+/// Words in the names of references to a person who only worked on the row.
+pub(crate) const HELPERS: &str = "by assigned assignee reviewer approver manager last";
+/// Last words in the names of columns that refer to a person, with or without `_id`.
+const ROLES: &str = "author owner sender recipient receiver buyer seller creator actor assignee reviewer approver manager \
+                     inviter invitee requester reporter moderator by auteur destinataire";
+/// Words for an e-mail address, and for the kinds of address that one person has.
+const OWN_ADDRESS: &str = "e address adresse primary secondary main login personal private work home backup alternate \
+                           alternative normalized canonical user principal principale personnel personnelle privat";
+/// Words for the person of a row in a table such as `orders`. In a table of persons, they would name somebody else.
+const ROW_HOLDERS: &str = "contact guest billing";
+/// Last words in the names of keys.
+pub(super) const KEY_ENDINGS: &str = "id uuid guid fk";
+
+/// Returns the words of a name, in lower case and without accents.
+pub(crate) fn words(name: &str) -> Vec<String> {
+    let mut words = words_of(name);
+    words.retain(|word| !word.is_empty());
+    words
+}
+
+/// Converts `userId` to `user_id`.
+pub(super) fn snake(name: &str) -> String {
+    words(name).join("_")
+}
+
+/// Returns the same text for `OrderLine`, `order_lines` and `orderline`.
+pub(super) fn entity(words: &[String]) -> String {
+    words.iter().map(|word| singular(word)).collect()
+}
+
+pub(crate) fn short_name(table: &Table) -> &str {
+    table.name().rsplit('.').next().unwrap_or_default()
+}
+
+/// Returns the schema of a table, or an empty text for `public`.
+pub(crate) fn namespace(table: &Table) -> &str {
+    table.name().rsplit_once('.').map_or("", |(start, _)| start)
+}
+
+pub(crate) fn singular(word: &str) -> String {
+    let irregular = [
+        ("people", "person"),
+        ("children", "child"),
+        ("sses", "ss"),
+        ("statuses", "status"),
+        ("ches", "ch"),
+        ("shes", "sh"),
+        ("xes", "x"),
+        ("ss", "ss"),
+        ("status", "status"),
+        ("salaries", "salarie"),
+        ("movies", "movie"),
+        ("cookies", "cookie"),
+        ("ies", "y"),
+        ("s", ""),
+    ];
+    let replaced = irregular
+        .iter()
+        .find_map(|(plural, ending)| Some([word.strip_suffix(plural)?, ending].concat()));
+    replaced.unwrap_or_else(|| word.to_owned())
+}
+
+/// Returns true if the last word of a table's name is in a list.
+pub(crate) fn is_named(table: &Table, list: &str) -> bool {
+    words(short_name(table))
+        .last()
+        .is_some_and(|word| has_word(list, &singular(word)))
+}
+
+/// Returns true for a column such as `user_id`, `author` or `created_by`.
+pub(crate) fn names_person(table: &Table, column: usize) -> bool {
+    let column = &table.columns[column];
+    let words = words(&column.name);
+    let is_key = words.last().is_some_and(|last| has_word(KEY_ENDINGS, last));
+    let Some(noun) = words.iter().rev().nth(usize::from(is_key)) else {
+        return false;
+    };
+    let noun = noun.strip_suffix("id").unwrap_or(noun);
+    (has_word(PERSONS, noun) || has_word(ROLES, noun)) && super::guess::can_be_key(&column.domain)
+}
+
+pub(crate) fn category(table: &Table, column: usize) -> Category {
+    let column = &table.columns[column];
+    classify(&column.name, &column.domain, &[]).0
+}
+
+/// Returns true for a column such as a street. Products have names and descriptions too.
+pub(crate) fn describes_person(table: &Table, column: usize) -> bool {
+    let category = category(table, column);
+    category.is_identifier()
+        && !matches!(
+            category,
+            Category::Name | Category::FreeText | Category::Secret
+        )
+}
+
+pub(crate) fn column_names(table: &Table, is_wanted: impl Fn(usize) -> bool) -> Vec<String> {
+    let wanted = (0..table.columns.len()).filter(|&column| is_wanted(column));
+    wanted
+        .map(|column| table.columns[column].name.clone())
+        .collect()
+}
+
+/// Returns the columns with an e-mail address of the row's own person. That in `manager_email` is somebody else's.
+pub(crate) fn emails(table: &Table) -> Vec<String> {
+    let is_own = |word: &str| {
+        word.is_empty()
+            || has_word("de du", word)
+            || has_word(OWN_ADDRESS, word)
+            || is_named(table, word)
+            || (!is_named(table, PERSONS)
+                && [ROW_HOLDERS, OWNERS, PERSONS]
+                    .iter()
+                    .any(|list| has_word(list, word)))
+    };
+    column_names(table, |column| {
+        let words = words_of(&table.columns[column].name);
+        let endings = [
+            "emailaddress",
+            "mailaddress",
+            "emailadresse",
+            "mailadresse",
+            "email",
+            "mail",
+            "courriel",
+            "correo",
+        ];
+        let joined = words.concat();
+        let is_email = endings.iter().any(|ending| joined.ends_with(ending));
+        let mut qualifiers = words.iter().map(|word| {
+            endings
+                .iter()
+                .find_map(|ending| word.strip_suffix(ending))
+                .unwrap_or(word)
+        });
+        is_email && table.columns[column].domain.is_text() && qualifiers.all(is_own)
+    })
+}

@@ -1,0 +1,176 @@
+//! Recognises secrets by their names. The values do not count: a key can look like any UUID, and a code like any number.
+
+use connectors::database::Value;
+
+use super::{
+    SecretKind,
+    names::{short_name, singular, words},
+};
+use crate::{
+    detect::column_name::has_word,
+    json::Json,
+    schema::{ColumnType, Table},
+};
+
+const PASSWORDS: &str =
+    "password passwd pwd passphrase passwordhash mdp motdepasse passwort kennwort";
+/// Words, and pairs of words, that name a secret.
+const SECRETS: &str = "secret token apikey salt otp totp hotp cvv cvv2 cvc passcode credential jwt bearer authorization \
+    cookie hmac nonce psk dsn encrypted ciphertext mnemonic codechallenge codeverifier securityanswer securitystamp \
+    connectionstring authheader sessiondata sharedkey";
+/// Endings of names without separators, such as `accesstoken`.
+const ENDINGS: [&str; 5] = ["token", "secret", "password", "passwort", "kennwort"];
+/// Words before `key` or `code` that make it a secret.
+const KEY_KINDS: &str = "api access secret private priv signing encryption decryption license licence session auth \
+    authentication master client consumer app application webhook deploy ssh crypt activation reset recovery backup \
+    verification verify confirmation confirm invite invitation login unlock security mfa 2fa factor time sms magic stream write";
+/// Last words of names such as `token_type`, which only describe a secret.
+const QUALIFIERS: &str = "id ids at on count type kind name status state method algorithm algo alg date time timestamp ts ms \
+    expiry expires expiration expire lifetime ttl length len size limit version enabled required used usage attempts \
+    timestep scope scopes policy endpoint changed sent by format consent";
+/// Words in the names of columns that hold the secret of a table such as `api_keys`.
+const CONTENTS: &str = "value val key code hash hashed digest sha256 data content body payload blob jti json pem raw \
+    plaintext material signature string";
+/// Words that can follow `password` in the name of its hash.
+const HASHES: &str = "hash hashed digest crypt crypted encrypted bcrypt md5 sha1";
+/// Words for the secrets that can be numbers.
+const NUMBERS: &str = "pin otp totp cvv cvv2 cvc code passcode password secret";
+
+/// Returns true if the name of a member of JSON, of a header or of a setting suggests a secret.
+pub(crate) fn is_secret_member(name: &str) -> bool {
+    let words = words(name);
+    secret_word(&words).is_some() || matches!(&words[..], [word] if has_word("auth pass", word))
+}
+
+/// Removes the secrets from JSON. Returns `None` if the text is not JSON, or has no secret.
+pub(crate) fn without_secrets(text: &str) -> Option<String> {
+    let text = text.trim_start();
+    let mut json = Json::parse(text).filter(|_| text.starts_with(['{', '[', '"']))?;
+    remove_secrets(&mut json).then(|| json.to_text())
+}
+
+/// Returns the kind of secret that the names of a column and of its table suggest, and the reason.
+pub(super) fn of_column(table: &Table, column: usize) -> Option<(SecretKind, String)> {
+    let column = &table.columns[column];
+    let own = words(&column.name);
+    let is_possible = match column.domain.kind {
+        ColumnType::Date | ColumnType::Boolean | ColumnType::Enum { .. } => false,
+        _ if column.domain.is_number() => own.last().is_some_and(|last| has_word(NUMBERS, last)),
+        _ => true,
+    };
+    if !is_possible {
+        return None;
+    }
+    if let Some(word) = secret_word(&own) {
+        let last = own.iter().rfind(|word| !has_word(HASHES, word));
+        let is_password = last.is_some_and(|last| has_word(PASSWORDS, last) || last == "pass")
+            || has_word(PASSWORDS, &own.concat());
+        let kind = match is_password {
+            true => SecretKind::Password,
+            false => SecretKind::Other,
+        };
+        return Some((kind, format!("the name contains {word:?}")));
+    }
+    let of_table = words(short_name(table));
+    let is_content = own.last().is_some_and(|last| has_word(CONTENTS, last))
+        && !own.iter().any(|word| has_word("public meta user", word));
+    let word = secret_word(&of_table).filter(|_| is_content)?;
+    // In a table such as `secrets (key, value)`, the key is the name of the secret.
+    let has_value = table.columns.iter().any(|other| other.name == "value");
+    (own != ["key"] || !has_value).then(|| {
+        (
+            SecretKind::Other,
+            format!("the name of the table contains {word:?}"),
+        )
+    })
+}
+
+/// Returns the word or the pair of words that makes a name that of a secret.
+fn secret_word(words: &[String]) -> Option<String> {
+    let last = words.last()?;
+    if has_word(QUALIFIERS, last) || has_word("is has public num max", &words[0]) {
+        return None;
+    }
+    let words: Vec<String> = words.iter().map(|word| singular(word)).collect();
+    let is_secret = |word: &str| {
+        let is_key = |ending| {
+            let kind = word.strip_suffix(ending);
+            kind.is_some_and(|kind| has_word(KEY_KINDS, kind))
+        };
+        has_word(PASSWORDS, word) || has_word(SECRETS, word) || is_key("key") || is_key("code")
+    };
+    let single = words.iter().enumerate().find(|(position, word)| {
+        // `pin` and `pass` have other meanings in names such as `pin_position` and `pass_rate`.
+        let is_last = |word: &String| has_word(HASHES, word) || has_word("code number", word);
+        is_secret(word)
+            || ENDINGS.iter().any(|ending| word.ends_with(ending))
+            || (has_word("pin pass", word) && words[position + 1..].iter().all(is_last))
+    });
+    let mut groups = (words.windows(2).chain(words.windows(3))).map(<[String]>::concat);
+    (single.map(|(_, word)| word.clone()))
+        .or_else(|| groups.find(|group| is_secret(group) || group == "motdepasse"))
+}
+
+/// Returns true if it removed something.
+fn remove_secrets(json: &mut Json<'_>) -> bool {
+    let names_secret = |json: &Json<'_>| matches!(json, Json::Scalar(Some(name)) if name.text.len() <= 60 && is_secret_member(&name.text));
+    match json {
+        Json::Object(members) => {
+            // Headers and settings are often lists of `{"name": …, "value": …}`.
+            let is_pair = members.iter().any(|(name, child)| {
+                has_word("name key", &name.to_ascii_lowercase()) && names_secret(child)
+            });
+            let count = members.len();
+            members.retain(|(name, _)| {
+                !(is_secret_member(name) || is_pair && name.eq_ignore_ascii_case("value"))
+            });
+            let children = members.iter_mut().map(|(_, child)| remove_secrets(child));
+            children.filter(|removed| *removed).count() > 0 || members.len() < count
+        }
+        Json::Array(elements) if elements.len() == 2 && names_secret(&elements[0]) => {
+            elements[1] = Json::Scalar(None);
+            true
+        }
+        Json::Array(elements) => {
+            let children = elements.iter_mut().map(remove_secrets);
+            children.filter(|removed| *removed).count() > 0
+        }
+        Json::Scalar(value) => {
+            let inner = value
+                .as_ref()
+                .and_then(|value| without_secrets(&value.text));
+            inner.map(|text| *value = Some(Value::text(text))).is_some()
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn knows_secrets_from_what_only_describes_them() {
+        for name in "Authorization X-Api-Key Set-Cookie hmac_key otp_code recovery_codes clientSecret accesstoken pass_crypt \
+                     AWS_SECRET_ACCESS_KEY email_change_token_new private_key pin_hash mot_de_passe auth"
+            .split_whitespace()
+        {
+            assert!(is_secret_member(name), "{name}");
+        }
+        for name in "key token_type password_changed_at public_key country_code pin_position pass_rate author max_tokens \
+                     has_password token_id keyword secretary"
+            .split_whitespace()
+        {
+            assert!(!is_secret_member(name), "{name}");
+        }
+    }
+
+    #[test]
+    fn removes_secrets_at_any_depth() {
+        let text = r#"{"a":[{"api_key":1,"b":2},["Cookie","x"],{"name":"Authorization","value":"y"}],"c":"{\"token\":3}"}"#;
+        assert_eq!(
+            without_secrets(text).as_deref(),
+            Some(r#"{"a":[{"b":2},["Cookie",null],{"name":"Authorization"}],"c":"{}"}"#)
+        );
+        assert_eq!(without_secrets(r#"{"theme": "dark"}"#), None);
+    }
+}
