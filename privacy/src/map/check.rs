@@ -24,6 +24,7 @@ impl Map {
     pub(super) fn check(&self, schema: &Schema) -> Result<(), PrivacyError> {
         let tenant = self.tenant.iter().filter(|key| key.contains('.'));
         let columns = (tenant.map(|name| ("tenant", name)))
+            .chain(self.not_tenant.iter().map(|name| ("not-tenant", name)))
             .chain(self.secret.iter().map(|name| ("secret", name)))
             .chain(self.not_secret.iter().map(|name| ("not-secret", name)));
         let mut problems: Vec<Problem> = columns

@@ -37,6 +37,9 @@ pub struct Map {
     /// Patterns for the tables of frameworks, which are shared, have no personal data, and are never masked.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub framework: Vec<String>,
+    /// Columns that have the name of a tenant column, but name no tenant.
+    #[serde(skip_serializing_if = "Vec::is_empty", rename = "not-tenant")]
+    pub not_tenant: Vec<String>,
     /// URL of the database, in the maps of a home. This field and the next ones do not change the selection of a tenant.
     #[serde(skip_serializing)]
     pub database: Option<String>,
@@ -147,6 +150,7 @@ impl Map {
         self.exclude.extend(other.exclude);
         self.references.extend(other.references);
         self.framework.extend(other.framework);
+        self.not_tenant.extend(other.not_tenant);
         self.personal.extend(other.personal);
         self.not_personal.extend(other.not_personal);
         self.tenant = other.tenant.or(self.tenant.take());
