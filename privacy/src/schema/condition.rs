@@ -12,7 +12,7 @@ use rusqlite::{
     types::{ToSqlOutput, Value as SqlValue},
 };
 
-use super::{Column, ColumnType, Cursor, Schema, Table};
+use super::{Column, ColumnType, Cursor, Schema, Table, truth};
 
 /// Maximum size in bytes of a value that a condition reads or computes.
 const VALUE_SIZE_MAX: i32 = 64 << 20;
@@ -74,6 +74,7 @@ impl Condition {
         {
             return Err("it contains a query".to_owned());
         }
+        let expression = &with_numeric_truths(table, expression);
         let sql = match schema.syntax {
             RowSyntax::Copy => translate(expression, &types)?,
             _ => verbatim(expression),
@@ -167,6 +168,27 @@ impl Evaluator {
         };
         converted.map_or(text.into(), ToSqlOutput::Owned)
     }
+}
+
+/// Replaces the literal in comparisons such as `is_staff = 't'`. [`Evaluator`] passes truth values as numbers.
+fn with_numeric_truths(table: &Table, expression: &[Token]) -> Vec<Token> {
+    let is_boolean = |token: &Token| {
+        let mut columns = table.columns.iter();
+        columns.any(|column| column.domain.kind == ColumnType::Boolean && token.names(&column.name))
+    };
+    let is_operator = |token: &&Token| ["=", "<", ">", "!"].iter().any(|sign| token.is(sign));
+    let mut tokens = expression.to_vec();
+    for (at, token) in tokens.iter_mut().enumerate() {
+        if token.kind == TokenKind::Literal
+            && let Some(value) = truth(&token.text)
+            && let before = expression[..at].iter().rev().find(|t| !is_operator(t))
+            && let after = expression[at + 1..].iter().find(|t| !is_operator(t))
+            && before.into_iter().chain(after).any(is_boolean)
+        {
+            (token.kind, token.text) = (TokenKind::Word, u8::from(value).to_string());
+        }
+    }
+    tokens
 }
 
 fn quote(name: &str) -> String {

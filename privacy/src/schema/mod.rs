@@ -3,8 +3,10 @@
 //! The manifest of a snapshot has columns and keys. Everything else is read from the SQL of the schema, so that a snapshot
 //! gives the same result as the live database.
 
+mod array;
 mod condition;
 mod declarations;
+pub mod hstore;
 mod lookup;
 mod postgres_functions;
 mod script;
@@ -17,11 +19,12 @@ use connectors::{
     tables::TablePattern,
 };
 
+pub use array::Array;
 pub(crate) use condition::{Condition, Evaluator};
 pub(crate) use declarations::{ColumnDefinition, Constraint, ConstraintKind, Declarations};
 pub(crate) use lookup::by_table;
 pub(crate) use script::{Cursor, Edit, Script, Statement};
-pub(crate) use types::{ColumnType, Domain, starts_with_date};
+pub(crate) use types::{ColumnType, Domain, starts_with_date, truth};
 
 use self::lookup::{Lookup, table_key};
 use crate::{PrivacyError, Problem, spelling::letters::composed};

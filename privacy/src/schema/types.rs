@@ -41,7 +41,7 @@ pub(crate) enum ColumnType {
 }
 
 /// Set of the values that a column accepts.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Domain {
     pub(crate) kind: ColumnType,
     /// Name of the type in SQL, for messages.
@@ -58,13 +58,20 @@ pub(crate) struct Domain {
     pub(crate) scale: Option<i32>,
     /// Names of the domains of PostgreSQL whose checks apply.
     pub(crate) named: Vec<String>,
+    /// Type of the elements of an array, or of the values of an `hstore`.
+    pub(crate) element: Option<Box<Domain>>,
 }
 
 impl Domain {
     pub(super) fn of(column: &Column, schema: &Schema) -> Self {
+        Self::of_type(&column.native_type, column.required, schema, 0)
+    }
+
+    /// `depth` is the number of arrays around the type.
+    fn of_type(sql: &str, is_required: bool, schema: &Schema, depth: usize) -> Self {
         let mut domain = Self {
-            sql: column.native_type.clone(),
-            is_required: column.required,
+            sql: sql.to_owned(),
+            is_required,
             is_strict: schema.syntax == RowSyntax::Copy,
             ..Self::default()
         };
@@ -97,7 +104,33 @@ impl Domain {
         domain.scale = matches!(domain.kind, ColumnType::Decimal { digits: Some(_) })
             .then(|| *numbers.get(1).unwrap_or(&0));
         domain.ignores_case = domain.sql.ends_with("citext") || (domain.kind == ColumnType::Uuid);
+        let element = match domain.kind {
+            ColumnType::Array if depth < NESTING_MAX => domain.sql.strip_suffix("[]"),
+            _ => domain.is_hstore().then_some("text"),
+        };
+        domain.element = element.map(|sql| Box::new(Self::of_type(sql, false, schema, depth + 1)));
         domain
+    }
+
+    /// Returns the type of the elements inside all arrays, or this type.
+    pub(crate) fn innermost(&self) -> &Self {
+        self.element.as_deref().map_or(self, Self::innermost)
+    }
+
+    /// Returns the labels of an enumerated type, or none.
+    pub(crate) fn labels(&self) -> &[String] {
+        match &self.kind {
+            ColumnType::Enum { labels, .. } => labels,
+            _ => &[],
+        }
+    }
+
+    pub(crate) fn is_hstore(&self) -> bool {
+        self.kind == ColumnType::Other && self.sql.rsplit('.').next() == Some("hstore")
+    }
+
+    pub(crate) fn is_tsvector(&self) -> bool {
+        self.kind == ColumnType::Other && self.sql == "tsvector"
     }
 
     pub(crate) fn is_text(&self) -> bool {
@@ -227,6 +260,13 @@ impl Domain {
             },
         })
     }
+}
+
+/// Reads a truth value as the engines and the frameworks write it.
+pub(crate) fn truth(text: &str) -> Option<bool> {
+    let is_one_of = |words: [&str; 3]| words.iter().any(|word| word.eq_ignore_ascii_case(text));
+    let is_true = is_one_of(["t", "true", "1"]);
+    (is_true || is_one_of(["f", "false", "0"])).then_some(is_true)
 }
 
 /// Returns true if a text begins like `2026-01-31`.
