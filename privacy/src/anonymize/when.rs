@@ -1,0 +1,163 @@
+//! Evaluates the options `when` and `unless` on the original rows.
+
+use std::cell::RefCell;
+
+use connectors::database::{RowSyntax, Value};
+
+use crate::{
+    PrivacyError, Problem,
+    input::Row,
+    rules::Scalar,
+    schema::{ColumnType, Condition, Domain, Evaluator, Schema, Table, truth},
+    transform::{Criterion, Rule},
+};
+
+thread_local! {
+    /// Opening an evaluator takes longer than testing a hundred rows, and threads cannot share one.
+    static EVALUATOR: RefCell<Option<(RowSyntax, Evaluator)>> = const { RefCell::new(None) };
+}
+
+/// Rule for some rows of a table.
+#[derive(Clone, Debug)]
+pub(super) struct Branch {
+    /// Tests of a row, each with the result that it must have.
+    tests: Vec<(Test, bool)>,
+    pub(super) rule: Rule,
+}
+
+#[derive(Clone, Debug)]
+enum Test {
+    Sql(RowSyntax, Condition),
+    Values(Vec<(usize, Vec<Wanted>)>),
+}
+
+#[derive(Clone, Debug)]
+enum Wanted {
+    Truth(bool),
+    /// A text in its canonical form.
+    Text(String),
+}
+
+/// Returns the branches of a rule in their order, and the rule for the remaining rows.
+pub(super) fn split(
+    mut rule: Rule,
+    schema: &Schema,
+    table: &Table,
+) -> Result<(Vec<Branch>, Rule), Problem> {
+    let mut branches = Vec::new();
+    while let Some(selection) = rule.selection.take() {
+        let mut tests = Vec::new();
+        for (criterion, result) in [(selection.when, true), (selection.unless, false)] {
+            if let Some(criterion) = criterion {
+                tests.push((Test::new(&criterion, schema, table)?, result));
+            }
+        }
+        let rule = std::mem::replace(&mut rule, selection.otherwise);
+        branches.push(Branch { tests, rule });
+    }
+    Ok((branches, rule))
+}
+
+impl Branch {
+    pub(super) fn selects(&self, row: Row<'_>) -> Result<bool, PrivacyError> {
+        for (test, result) in &self.tests {
+            if test.holds(row)? != *result {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    /// Returns the columns that [`Branch::selects`] reads.
+    pub(super) fn columns(&self) -> impl Iterator<Item = usize> {
+        self.tests.iter().flat_map(|(test, _)| match test {
+            Test::Sql(_, condition) => condition.columns.clone(),
+            Test::Values(columns) => columns.iter().map(|(column, _)| *column).collect(),
+        })
+    }
+}
+
+impl Test {
+    fn new(criterion: &Criterion, schema: &Schema, table: &Table) -> Result<Self, Problem> {
+        let named = match criterion {
+            Criterion::Values(named) => named,
+            Criterion::Sql(sql) => {
+                let condition = Condition::new(schema, table, &schema.tokens(sql), None);
+                return Ok(Self::Sql(schema.syntax, condition.map_err(unusable)?));
+            }
+        };
+        let mut columns = Vec::new();
+        for (name, values) in named {
+            let column = table.column(name)?;
+            let domain = &table.columns[column].domain;
+            let values = values.as_slice().iter();
+            let wanted: Option<_> = values.map(|value| Wanted::new(value, domain)).collect();
+            let misfit = || {
+                Problem::new(
+                    format!("a value for {name} does not fit its type {}", domain.sql),
+                    "correct the value in `when` or `unless`",
+                )
+            };
+            columns.push((column, wanted.ok_or_else(misfit)?));
+        }
+        Ok(Self::Values(columns))
+    }
+
+    fn holds(&self, row: Row<'_>) -> Result<bool, PrivacyError> {
+        let columns = match self {
+            Self::Sql(syntax, condition) => return evaluate(*syntax, condition, row),
+            Self::Values(columns) => columns,
+        };
+        for (column, wanted) in columns {
+            let Some(value) = row.value(*column)? else {
+                return Ok(false);
+            };
+            let text = row.table.columns[*column].domain.canonical(&value.text);
+            if !wanted.iter().any(|wanted| match wanted {
+                Wanted::Truth(wanted) => truth(&text) == Some(*wanted),
+                Wanted::Text(wanted) => *wanted == text,
+            }) {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+}
+
+impl Wanted {
+    /// Returns `None` if no row can have the value. Such a mistake would leave rows unmasked.
+    fn new(value: &Scalar, domain: &Domain) -> Option<Self> {
+        let text = value.to_string();
+        if matches!(value, Scalar::Boolean(_)) || domain.kind == ColumnType::Boolean {
+            return truth(&text).map(Self::Truth);
+        }
+        let is_checked = domain.is_strict
+            && (domain.is_number()
+                || matches!(
+                    domain.kind,
+                    ColumnType::Enum { .. } | ColumnType::Uuid | ColumnType::Date
+                ));
+        (!is_checked || domain.refusal(Some(&Value::text(&text))).is_none())
+            .then(|| Self::Text(domain.canonical(&text).into_owned()))
+    }
+}
+
+fn evaluate(syntax: RowSyntax, condition: &Condition, row: Row<'_>) -> Result<bool, PrivacyError> {
+    let values = condition.columns.iter().map(|&column| row.value(column));
+    let values = values.collect::<Result<Vec<_>, _>>()?;
+    let result = EVALUATOR.with_borrow_mut(|known| {
+        known.take_if(|(other, _)| *other != syntax);
+        let (_, evaluator) = known.get_or_insert_with(|| (syntax, Evaluator::new(syntax)));
+        evaluator.evaluate(condition, values.iter().map(Option::as_ref))
+    });
+    // The message of SQLite can contain a value.
+    let failed = |_| row.error(unusable("it fails for the values of the row".to_owned()));
+    Ok(result.map_err(failed)? == Some(true))
+}
+
+fn unusable(reason: String) -> Problem {
+    Problem::new(
+        format!("cannot evaluate `when` or `unless`: {reason}"),
+        "a condition can only compare the columns of its row",
+    )
+}
