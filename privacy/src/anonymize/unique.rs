@@ -1,0 +1,140 @@
+//! Decides if unique keys stay unique: by the properties of the rules, or else by a test of the new rows.
+
+use connectors::database::sql::Token;
+
+use super::{
+    check::{Check, Test, UniqueKey, conflict},
+    constraints::RuledTable,
+    expression::keeps_differences,
+};
+use crate::{
+    Problem,
+    schema::{Condition, Cursor},
+    transform::{Rule, Transformer},
+};
+
+/// A unique constraint or index.
+#[derive(Clone, Copy)]
+pub(super) struct Unique<'a> {
+    pub(super) name: &'a str,
+    pub(super) expression: &'a [Token],
+    /// Condition of a partial index, or nothing.
+    pub(super) condition: &'a [Token],
+    /// False for the index of a materialised view, whose rows are not those of the table.
+    pub(super) is_own: bool,
+}
+
+impl RuledTable<'_> {
+    /// Returns a check if only the new rows can show that the key is unique.
+    pub(super) fn check_unique(self, unique: Unique<'_>) -> Result<Option<Check>, Problem> {
+        let (table, expression) = (self.table, unique.expression);
+        let key = self.schema.mentioned(table, expression);
+        let has_primary = !table.primary.is_empty()
+            && table.primary.len() < key.len()
+            && table.primary.iter().all(|column| key.contains(column));
+        if has_primary || key.iter().any(|&column| self.is_gone(column, expression)) {
+            return Ok(None);
+        }
+        let generated = self.schema.generated(table);
+        let generated =
+            generated.filter(|column| expression.iter().any(|token| token.names(&column.name)));
+        let mut parts = Cursor(expression).items();
+        parts.extend(generated.filter_map(|column| column.expression()));
+        let blurring = || parts.iter().filter(|part| !keeps_differences(part));
+        let blurred: Vec<usize> = blurring().flat_map(|part| self.changed(part)).collect();
+        let can_test = unique.is_own && blurring().next().is_none();
+        let is_unsafe = |column: &&usize| {
+            blurred.contains(column) || !self.stays_unique(**column, &key, expression, can_test)
+        };
+        if let Some(&column) = key.iter().find(is_unsafe) {
+            let hint = "for a UNIQUE column, use `permute`, `hash` with at least 20 digits, or `fake` with `unique = true`";
+            return Err(Problem::new("the column is in a unique key, but its rule can give different values the same result", hint).at(table.label(column)));
+        }
+        // Other rows can meet the condition now.
+        let words = ["IS NULL", "IS NOT NULL"];
+        let moving = self.unsafe_column(unique.condition, &words, Transformer::keeps_null);
+        // A new value can equal one that stays.
+        let mixed = (key.iter().copied()).find(|&column| self.columns[column].has_branches());
+        let Some(column) = moving.or(mixed.filter(|_| can_test)) else {
+            return Ok(None);
+        };
+        let is_emptied = |column: &usize| {
+            key.contains(column) && self.columns[*column].only() == Some(&Transformer::Null {})
+        };
+        match self.key_test(unique, &key, &parts).filter(|_| can_test) {
+            Some(key) => Ok(Some(Check {
+                name: unique.name.to_owned(),
+                test: Test::Unique(key),
+            })),
+            None if mixed.is_none() && self.changed(unique.condition).iter().all(is_emptied) => {
+                Ok(None)
+            }
+            None => {
+                let what = format!("cannot tell if new values suit {}", unique.name);
+                Err(conflict(what, unique.name).at(table.label(column)))
+            }
+        }
+    }
+
+    /// Returns `None` if only the database can evaluate the condition of the index.
+    fn key_test(self, unique: Unique<'_>, key: &[usize], parts: &[&[Token]]) -> Option<UniqueKey> {
+        let (schema, table) = (self.schema, self.table);
+        let condition = match unique.condition {
+            [] => None,
+            [tokens @ .., end] if end.is(";") => Some(tokens),
+            tokens => Some(tokens),
+        };
+        let condition = condition.map(|tokens| Condition::new(schema, table, tokens, None));
+        let folds = |token: &Token| ["lower", "upper", "nocase"].iter().any(|f| token.names(f));
+        let folding = parts.iter().filter(|part| part.iter().any(folds));
+        let folded: Vec<usize> = folding
+            .flat_map(|part| schema.mentioned(table, part))
+            .collect();
+        Some(UniqueKey {
+            columns: (key.iter().map(|column| (*column, folded.contains(column)))).collect(),
+            condition: condition.transpose().ok()?,
+            has_equal_nulls: (key.iter())
+                .any(|&column| self.has_equal_nulls(column, unique.expression)),
+        })
+    }
+
+    /// Returns true if the rules of a column keep different keys different, except where `when` mixes their results.
+    fn stays_unique(
+        self,
+        column: usize,
+        key: &[usize],
+        expression: &[Token],
+        can_test: bool,
+    ) -> bool {
+        let rules = &self.columns[column];
+        let is_unique = |rule: &Rule| match &rule.transformer {
+            Transformer::Shuffle {} => key.len() == 1,
+            Transformer::Null {} => !self.has_equal_nulls(column, expression),
+            // `when` may select a single row.
+            Transformer::Replace { .. } => can_test && rules.has_branches(),
+            Transformer::ShiftDate(shift) => shift.person.as_ref().is_none_or(|person| {
+                (self.table.column(person))
+                    .is_ok_and(|person| person != column && key.contains(&person))
+            }),
+            transformer => transformer.is_unique(),
+        };
+        rules.is_kept()
+            || (rules.type_columns().all(|other| key.contains(&other))
+                && rules.rules().all(is_unique))
+    }
+
+    /// Returns true if the key counts no row of the copy, because of this column.
+    fn is_gone(self, column: usize, expression: &[Token]) -> bool {
+        let rules = &self.columns[column];
+        let is_null = |rule: &Rule| rule.transformer == Transformer::Null {} && !rule.keeps_empty;
+        rules.is_dropped()
+            || (rules.only().is_some()
+                && rules.rules().all(is_null)
+                && !self.has_equal_nulls(column, expression))
+    }
+
+    fn has_equal_nulls(self, column: usize, expression: &[Token]) -> bool {
+        (expression.iter()).any(|token| token.is("coalesce") || token.is("ifnull"))
+            || (self.schema).may_have_equal_nulls(&self.table.columns[column].name)
+    }
+}
