@@ -1,6 +1,6 @@
 //! The rules file of `souverain anonymize`. `docs/anonymize.md` describes it.
 
-use std::{collections::BTreeMap, fmt, fs::File, path::Path};
+use std::{collections::BTreeMap, fmt, fs::File, path::Path, sync::Arc};
 
 use connectors::database::memory;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
@@ -9,7 +9,7 @@ use crate::{
     PrivacyError, Problem,
     anonymity::Goal,
     map::{DeclaredReference, Map, Places},
-    transform::Rule,
+    transform::{Rule, Secret, Transformer},
 };
 
 /// Maximum size in bytes of a file with rules, a map or a hierarchy. A draft has about 70 bytes for each column.
@@ -60,7 +60,7 @@ pub(crate) enum Labels {
 }
 
 impl Rules {
-    /// Reads a rules file, and the hierarchies that it names relative to its directory.
+    /// Reads a rules file, and the hierarchies and passwords that it names relative to its directory.
     pub fn read(path: &Path) -> Result<Self, PrivacyError> {
         let directory = path.parent().unwrap_or(path);
         let text = read_file(path)?;
@@ -68,7 +68,7 @@ impl Rules {
             // A pipe would block.
             file if file.is_file() => read_file(&file),
             file => Err(Problem::new(
-                format!("the hierarchy {} is not a file", file.display()),
+                format!("{} is not a file", file.display()),
                 "write its path relative to the directory of the rules",
             )),
         });
@@ -79,7 +79,7 @@ impl Rules {
         Ok(rules)
     }
 
-    /// Parses rules. `read` returns the content of a hierarchy.
+    /// Parses rules. `read` returns the content of a file that they name.
     pub fn parse(
         text: &str,
         read: impl Fn(&str) -> Result<String, Problem>,
@@ -87,15 +87,27 @@ impl Rules {
         let mut rules: Self = from_toml(text)?;
         let mut hasher = blake3::Hasher::new();
         hasher.update(text.as_bytes());
-        let mut read = |name: &str| {
+        let mut secrets = BTreeMap::new();
+        let mut read_password = |transformer: &mut Transformer| {
+            if let Transformer::Password(password) = transformer {
+                let file = &password.file;
+                if !secrets.contains_key(file) {
+                    let secret = Secret::new(read(file)?).map_err(|problem| problem.at(file))?;
+                    secrets.insert(file.clone(), Arc::new(secret));
+                }
+                password.secret = secrets.get(file).cloned();
+            }
+            Ok(())
+        };
+        let mut read_hierarchy = |name: &str| {
             read(name).inspect(|content| {
                 hasher.update(content.as_bytes());
             })
         };
         for (table, columns) in &mut rules.tables {
             for (column, rule) in columns {
-                rule.transformer
-                    .complete(&mut read)
+                rule.complete(&mut read_hierarchy)
+                    .and_then(|()| rule.visit_mut(&mut read_password))
                     .map_err(|problem| problem.at(format_args!("{table}.{column}")))?;
             }
         }

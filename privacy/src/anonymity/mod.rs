@@ -28,7 +28,7 @@ use crate::{
 };
 
 /// An `[anonymity.TABLE]` table of the rules.
-#[derive(Clone, Debug, Default, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case", default)]
 pub(crate) struct Goal {
     quasi_identifiers: Vec<String>,
@@ -83,8 +83,17 @@ pub(crate) struct Study {
 }
 
 impl Goal {
-    fn columns(&self) -> impl Iterator<Item = &String> {
+    pub(crate) fn columns(&self) -> impl Iterator<Item = &String> {
         self.quasi_identifiers.iter().chain(&self.sensitive)
+    }
+
+    /// Returns the goal for a table that lacks some of the columns, or `None` if it lacks all quasi-identifiers.
+    pub(crate) fn limited_to(&self, has_column: impl Fn(&String) -> bool) -> Option<Self> {
+        let mut goal = self.clone();
+        goal.quasi_identifiers.retain(&has_column);
+        goal.sensitive.retain(&has_column);
+        (goal.l).take_if(|_| goal.sensitive.is_empty() && !self.sensitive.is_empty());
+        (!goal.quasi_identifiers.is_empty() || self.quasi_identifiers.is_empty()).then_some(goal)
     }
 
     fn needs_search(&self) -> bool {
@@ -127,10 +136,7 @@ impl Study {
             .collect();
         for (table, rules) in schema.tables.iter().zip(rules) {
             for (column, rules) in rules.iter().enumerate() {
-                let is_open = match rules.only() {
-                    Some(Transformer::Generalize(generalize)) => generalize.level.is_none(),
-                    _ => false,
-                };
+                let is_open = rules.only().is_some_and(Transformer::lacks_level);
                 if is_open && !searched.contains(&(table.index, column)) {
                     problems.push(Problem::new(format!("{} has no level", table.label(column)), "add `level`, or name the column as a quasi-identifier in an [anonymity.TABLE] with `k`"));
                 }
@@ -176,7 +182,8 @@ impl Study {
                         || (matches!(transformer, Transformer::Generalize(_))
                             && position < goal.quasi_identifiers.len())
                 };
-                if goal.needs_search() && !rules[table.index][column].only().is_none_or(fits) {
+                let own = &rules[table.index][column];
+                if goal.needs_search() && (own.has_branches() || !own.only().is_none_or(fits)) {
                     return Err(Problem::new(
                         format!(
                             "the search cannot predict the new values of {}",

@@ -2,12 +2,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::{
+    named,
+    when::{self, Branch},
+};
 use crate::{
     PrivacyError, Problem,
     input::Row,
     map::{Reference, ResolvedMap, Role, has_values},
     rules::Rules,
-    schema::{Domain, Schema},
+    schema::{Domain, Schema, Table},
     transform::{JsonRules, Rule, Transformer},
 };
 
@@ -17,9 +21,11 @@ pub(crate) type ColumnId = (usize, usize);
 /// Rules of one column.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ColumnRules {
-    /// Rule for the rows that no case matches. A polymorphic reference needs none.
+    /// Rule for the rows that no case and no branch matches. A polymorphic reference needs none.
     pub(crate) rule: Option<Rule>,
-    /// Rules for rows with certain values in other columns.
+    /// Rules for the rows that `when` and `unless` select. A column has either these or cases.
+    branches: Vec<Branch>,
+    /// Rules of references, for rows with certain values in other columns.
     cases: Vec<(Vec<(usize, String)>, Rule)>,
     /// Type of the key that the column is or refers to. Values that this type considers equal get the same pseudonym.
     pub(super) key: Option<Box<Domain>>,
@@ -36,10 +42,38 @@ impl From<Rule> for ColumnRules {
 }
 
 impl ColumnRules {
+    /// Resolves the conditions of a rule, and applies it to the elements of an array or an `hstore`.
+    pub(crate) fn new(
+        rule: &Rule,
+        schema: &Schema,
+        table: &Table,
+        column: usize,
+    ) -> Result<Self, Problem> {
+        let (branches, rule) = when::split(rule.clone(), schema, table)?;
+        let mut rules = Self {
+            branches,
+            ..rule.into()
+        };
+        for rule in rules.own_rules_mut() {
+            *rule = rule.clone().for_domain(&table.columns[column].domain)?;
+        }
+        Ok(rules)
+    }
+
     pub(super) fn for_row(&self, row: Row<'_>) -> Result<Option<&Rule>, PrivacyError> {
         for (when, rule) in &self.cases {
             if has_values(row, when)? {
                 return Ok(Some(rule));
+            }
+        }
+        self.written_for_row(row)
+    }
+
+    /// Returns the rule that the file has for a row, without the cases that references add.
+    pub(super) fn written_for_row(&self, row: Row<'_>) -> Result<Option<&Rule>, PrivacyError> {
+        for branch in &self.branches {
+            if branch.selects(row)? {
+                return Ok(Some(&branch.rule));
             }
         }
         Ok(self.rule.as_ref())
@@ -51,21 +85,44 @@ impl ColumnRules {
                 return Ok(Some(rule));
             }
         }
+        for branch in &mut self.branches {
+            if branch.selects(row)? {
+                return Ok(Some(&mut branch.rule));
+            }
+        }
         Ok(self.rule.as_mut())
     }
 
-    pub(super) fn transformers(&self) -> impl Iterator<Item = &Transformer> {
-        self.rule
-            .iter()
+    pub(super) fn rules(&self) -> impl Iterator<Item = &Rule> {
+        self.own_rules()
             .chain(self.cases.iter().map(|(_, rule)| rule))
-            .map(|rule| &rule.transformer)
+    }
+
+    /// Returns the rules other than the cases.
+    pub(super) fn own_rules(&self) -> impl Iterator<Item = &Rule> {
+        let branches = self.branches.iter().map(|branch| &branch.rule);
+        branches.chain(&self.rule)
+    }
+
+    fn own_rules_mut(&mut self) -> impl Iterator<Item = &mut Rule> {
+        let branches = self.branches.iter_mut().map(|branch| &mut branch.rule);
+        branches.chain(&mut self.rule)
+    }
+
+    pub(super) fn transformers(&self) -> impl Iterator<Item = &Transformer> {
+        self.rules().map(|rule| &rule.transformer)
+    }
+
+    /// Returns true if the rule has `when` or `unless`.
+    pub(crate) fn has_branches(&self) -> bool {
+        !self.branches.is_empty()
     }
 
     /// Returns the transformer if all rows have the same.
     pub(crate) fn only(&self) -> Option<&Transformer> {
         self.rule
             .as_ref()
-            .filter(|_| self.cases.is_empty())
+            .filter(|_| self.cases.is_empty() && self.branches.is_empty())
             .map(|rule| &rule.transformer)
     }
 
@@ -81,8 +138,14 @@ impl ColumnRules {
         self.only().is_some_and(Transformer::removes_values)
     }
 
-    /// Returns the columns that choose among the cases.
+    /// Returns the columns that choose the rule of a row.
     pub(super) fn deciding_columns(&self) -> impl Iterator<Item = usize> {
+        let of_branches = self.branches.iter().flat_map(Branch::columns);
+        self.type_columns().chain(of_branches)
+    }
+
+    /// Returns the columns that choose among the cases.
+    pub(super) fn type_columns(&self) -> impl Iterator<Item = usize> {
         self.cases
             .iter()
             .flat_map(|(when, _)| when)
@@ -97,7 +160,7 @@ pub(super) fn assign(
     rules: &Rules,
     problems: &mut Vec<Problem>,
 ) -> Vec<Vec<ColumnRules>> {
-    let mut columns = named_rules(schema, rules, problems);
+    let mut columns = named::column_rules(schema, map, rules, problems);
     map.hides_keys = true;
     for reference in &mut map.references {
         reference.is_cut = reference.child.columns.iter().any(|&column| {
@@ -109,6 +172,11 @@ pub(super) fn assign(
     }
     let links = links(map, |(table, column)| !columns[table][column].is_removed());
     let children = children(&links);
+    for (table, column) in links.iter().map(|[_, parent]| *parent) {
+        if columns[table][column].has_branches() {
+            problems.push(conditional_key().at(schema.tables[table].label(column)));
+        }
+    }
     for group in groups(&links) {
         problems.extend(inherit(schema, &group, &children, &mut columns).err());
     }
@@ -144,41 +212,6 @@ pub(super) fn assign(
                     format!("{} has no rule", table.label(position)),
                     "add a rule for each column; `--draft` proposes rules",
                 )),
-            }
-        }
-    }
-    columns
-}
-
-fn named_rules(
-    schema: &Schema,
-    rules: &Rules,
-    problems: &mut Vec<Problem>,
-) -> Vec<Vec<ColumnRules>> {
-    let mut columns: Vec<Vec<ColumnRules>> = schema
-        .tables
-        .iter()
-        .map(|table| vec![ColumnRules::default(); table.columns.len()])
-        .collect();
-    for (name, named) in &rules.tables {
-        for table in schema
-            .find(name)
-            .map_err(|problem| problems.push(problem))
-            .unwrap_or_default()
-        {
-            for (name, rule) in named {
-                match table.column(name) {
-                    Ok(column)
-                        if columns[table.index][column]
-                            .rule
-                            .replace(rule.clone())
-                            .is_none() => {}
-                    Ok(column) => problems.push(Problem::new(
-                        format!("{} has two rules", table.label(column)),
-                        "keep one rule for each column",
-                    )),
-                    Err(problem) => problems.push(problem),
-                }
             }
         }
     }
@@ -256,12 +289,17 @@ fn inherit(
     let rule = columns[first.0][first.1].rule.clone();
     for &member in group {
         let own = &mut columns[member.0][member.1];
-        if own
-            .rule
-            .as_ref()
-            .zip(rule.as_ref())
-            .is_some_and(|(own, key)| own.transformer != key.transformer)
-        {
+        let has_branches = own.has_branches();
+        if let Some(key) = rule.as_ref().filter(|_| has_branches) {
+            // The rows that keep their reference need the new key.
+            let kept = own.own_rules_mut().filter(|own| own.transformer.is_keep());
+            kept.for_each(|own| own.clone_from(key));
+        }
+        let differs = |own: &Rule| {
+            rule.iter().any(|key| own.transformer != key.transformer)
+                && !(has_branches && own.transformer.removes_values())
+        };
+        if !(has_branches && member == first) && own.own_rules().any(differs) {
             result = Err(Problem::new(
                 format!(
                     "{} has another rule than {}, which holds the same key",
@@ -295,6 +333,13 @@ pub(crate) fn check_key(transformer: &Transformer) -> Result<(), Problem> {
     }
 }
 
+fn conditional_key() -> Problem {
+    Problem::new(
+        "other rows refer to this key, so all its rows need the same rule",
+        "remove `when` and `unless` from the rule of the key",
+    )
+}
+
 /// Gives the rule of a key to a polymorphic reference, or to one in JSON.
 fn inherit_declared(
     reference: &Reference,
@@ -302,9 +347,18 @@ fn inherit_declared(
 ) -> Result<(), Problem> {
     let parent = &reference.parents[0];
     for (&from, &to) in reference.child.columns.iter().zip(&parent.columns) {
+        if columns[parent.table][to].has_branches() {
+            return Err(conditional_key());
+        }
         let key = columns[parent.table][to].rule.clone();
         let own = &mut columns[reference.child.table][from];
         own.is_inherited |= reference.path.is_none();
+        if own.has_branches() {
+            return Err(Problem::new(
+                "the column holds this reference, so its rule cannot have `when` or `unless`",
+                "remove these options from the rule of the column",
+            ));
+        }
         let Some(key) = key else { continue };
         check_key(&key.transformer)?;
         if key.transformer.needs_batches() || own.transformers().any(Transformer::needs_batches) {

@@ -1,55 +1,36 @@
 //! Checks the rules of a table against its types and constraints, without reading a row.
 
+use std::borrow::Cow;
+
 use connectors::database::{Value, sql::Token};
 
 use super::{
+    check::{Check, Test, conflict},
     columns::ColumnRules,
-    expression::{can_fail, keeps_differences},
+    expression::can_fail,
+    unique::Unique,
 };
 use crate::{
     Problem,
-    schema::{ColumnType, Condition, Constraint, ConstraintKind, Cursor, Evaluator, Schema, Table},
+    schema::{
+        ColumnType, Condition, Constraint, ConstraintKind, Cursor, Domain, Evaluator, Schema, Table,
+    },
     transform::{Context, Keys, Transformer},
 };
 
 /// Number of invented values with which a CHECK is tried.
 const TRIALS: u32 = 64;
 
-/// CHECK constraint that reads a changed column, so that each new row must be tested.
-#[derive(Clone, Debug)]
-pub(crate) struct Check {
-    name: String,
-    pub(super) condition: Condition,
-}
-
-impl Check {
-    pub(super) fn test<'v>(
-        &self,
-        evaluator: &Evaluator,
-        values: impl Iterator<Item = Option<&'v Value<'v>>>,
-    ) -> Result<(), Problem> {
-        match evaluator.evaluate(&self.condition, values) {
-            Ok(Some(true) | None) => Ok(()),
-            Ok(Some(false)) => Err(conflict(
-                format!("a new value violates the CHECK constraint {}", self.name),
-                &self.name,
-            )),
-            // The message of SQLite can contain the value.
-            Err(_) => Err(conflict(
-                format!("cannot evaluate the CHECK constraint {}", self.name),
-                &self.name,
-            )),
-        }
-    }
-}
-
-fn conflict(what: String, constraint: &str) -> Problem {
-    Problem::new(
-        what,
-        format!(
-            "choose another rule, or remove {constraint} from the copy with `drop-constraints = [{constraint:?}]`"
-        ),
-    )
+/// Object that a constraint belongs to.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Owner {
+    Table,
+    /// A materialised view that reads the table.
+    View,
+    /// The domain of a column.
+    Type(usize),
+    /// The domain of the elements of an array.
+    ElementType(usize),
 }
 
 /// A table with the rules of its columns.
@@ -63,35 +44,39 @@ pub(crate) struct RuledTable<'a> {
 impl RuledTable<'_> {
     /// Returns the checks that depend on the values. `dropped` are the names of constraints that the copy does not have.
     pub(crate) fn check(self, dropped: &[String], problems: &mut Vec<Problem>) -> Vec<Check> {
-        let (table, mut checks) = (self.table, Vec::new());
-        let mut constraints: Vec<(&Constraint, Option<usize>)> = self
-            .schema
-            .constraints(table)
-            .chain(self.schema.indexes_of_views(table))
-            .map(|constraint| (constraint, None))
-            .collect();
+        self.check_without(&|constraint| dropped.contains(&constraint.name), problems)
+    }
+
+    pub(super) fn check_without(
+        self,
+        is_dropped: &dyn Fn(&Constraint) -> bool,
+        problems: &mut Vec<Problem>,
+    ) -> Vec<Check> {
+        let (schema, table) = (self.schema, self.table);
+        let own = schema.constraints(table).map(|one| (one, Owner::Table));
+        let of_views = schema.indexes_of_views(table).map(|one| (one, Owner::View));
+        let mut constraints: Vec<(&Constraint, Owner)> = own.chain(of_views).collect();
+        let mut results = Vec::new();
         for (position, (column, rules)) in table.columns.iter().zip(self.columns).enumerate() {
             for transformer in rules.transformers() {
                 let checked = transformer
                     .check_type(&column.domain)
-                    .and_then(|()| self.check_person(transformer));
-                problems.extend(
-                    checked
-                        .err()
-                        .map(|problem| problem.at(table.label(position))),
-                );
+                    .and_then(|()| self.check_person(transformer))
+                    .map_err(|problem| problem.at(table.label(position)));
+                problems.extend(checked.err());
             }
-            let of_type = column
-                .domain
-                .named
-                .iter()
-                .filter_map(|name| self.schema.declarations.constraints.get(name))
-                .flatten();
-            constraints.extend(
-                of_type
-                    .filter(|_| !rules.is_dropped())
-                    .map(|constraint| (constraint, Some(position))),
-            );
+            let by_element = |transformer| matches!(transformer, &Transformer::Elements(_));
+            let element = column.domain.element.as_deref();
+            let element = element.filter(|_| rules.transformers().any(by_element));
+            let whole = Some(&column.domain).filter(|_| !rules.is_dropped());
+            for (domain, owner) in [
+                (whole, Owner::Type(position)),
+                (element, Owner::ElementType(position)),
+            ] {
+                let names = domain.into_iter().flat_map(|domain| &domain.named);
+                let of_type = names.filter_map(|name| schema.declarations.constraints.get(name));
+                constraints.extend(of_type.flatten().map(|constraint| (constraint, owner)));
+            }
         }
         let keys = &table.description.keys;
         for names in keys.unique.iter().chain([&keys.primary]) {
@@ -99,20 +84,21 @@ impl RuledTable<'_> {
                 .iter()
                 .map(|name| format!("\"{}\"", name.replace('"', "\"\"")))
                 .collect();
-            problems.extend(
-                self.check_unique(&self.schema.tokens(&quoted.join(",")))
-                    .err(),
-            );
+            results.push(self.check_unique(Unique {
+                name: &format!("({})", names.join(", ")),
+                expression: &schema.tokens(&quoted.join(",")),
+                condition: &[],
+                is_own: true,
+            }));
         }
-        for (constraint, value) in constraints.into_iter().filter(|(constraint, _)| {
-            constraint.removal.is_none() || !dropped.contains(&constraint.name)
-        }) {
-            match self.check_constraint(constraint, value) {
-                Ok(check) => checks.extend(check),
-                Err(problem) => problems.push(problem),
-            }
-        }
-        checks
+        constraints
+            .retain(|(constraint, _)| constraint.removal.is_none() || !is_dropped(constraint));
+        let constraints = constraints.into_iter();
+        results.extend(constraints.map(|(one, owner)| self.check_constraint(one, owner)));
+        let results = results.into_iter();
+        results
+            .filter_map(|result| result.map_err(|problem| problems.push(problem)).ok()?)
+            .collect()
     }
 
     fn check_person(self, transformer: &Transformer) -> Result<(), Problem> {
@@ -128,7 +114,7 @@ impl RuledTable<'_> {
             })
     }
 
-    fn changed(self, expression: &[Token]) -> Vec<usize> {
+    pub(super) fn changed(self, expression: &[Token]) -> Vec<usize> {
         let mut columns = self.schema.mentioned(self.table, expression);
         columns.retain(|&column| !self.columns[column].is_kept());
         columns
@@ -142,32 +128,27 @@ impl RuledTable<'_> {
             expression,
             ..
         }: &Constraint,
-        value: Option<usize>,
+        owner: Owner,
     ) -> Result<Option<Check>, Problem> {
         let cannot_tell = |column: usize| {
             conflict(format!("cannot tell if new values suit {name}"), name)
                 .at(self.table.label(column))
         };
         let refused = match kind {
-            ConstraintKind::Check => return self.compile(name, expression, value),
+            ConstraintKind::Check => return self.compile(name, expression, owner),
             ConstraintKind::Unique { condition } => {
-                let removal = format!(
-                    "`drop-constraints` can remove {name} if it is an index on expressions, or a partial one"
-                );
-                self.check_unique(expression)
-                    .map_err(|Problem { what, hint }| {
-                        Problem::new(what, format!("{hint}; {removal}"))
-                    })?;
-                let keeps_null =
-                    |transformer: &Transformer| transformer.is_keep() || transformer.is_keyed();
-                let removed = |column: &usize| {
-                    self.columns[*column]
-                        .transformers()
-                        .all(Transformer::removes_values)
-                        && self.changed(expression).contains(column)
+                let unique = Unique {
+                    name,
+                    expression,
+                    condition,
+                    is_own: owner == Owner::Table,
                 };
-                self.unsafe_column(condition, &["IS NULL", "IS NOT NULL"], keeps_null)
-                    .filter(|column| !removed(column))
+                return self.check_unique(unique).map_err(|mut problem| {
+                    if !problem.hint.contains("drop-constraints") {
+                        problem.hint += &format!("; `drop-constraints` can remove {name} if it is an index on expressions, or a partial one");
+                    }
+                    problem
+                });
             }
             ConstraintKind::Computed {
                 is_required,
@@ -183,10 +164,16 @@ impl RuledTable<'_> {
                     .partition(|&column| {
                         self.columns[column].only() == Some(&Transformer::Null {})
                     });
-                others.first().and(nulls.first()).copied()
+                let is_partly_null = |column: &&usize| {
+                    (self.columns[**column].transformers()).any(Transformer::removes_values)
+                };
+                let null = nulls.first().or(others.iter().find(is_partly_null));
+                others.first().and(null).copied()
             }
             ConstraintKind::Exclusion => {
+                let mut changed = self.changed(expression).into_iter();
                 self.unsafe_column(expression, &["WITH ="], Transformer::is_unique)
+                    .or(changed.find(|&column| self.columns[column].has_branches()))
             }
             ConstraintKind::Partitioning => match self.changed(expression).first() {
                 Some(&column) => {
@@ -203,7 +190,7 @@ impl RuledTable<'_> {
     }
 
     /// Returns a changed column that the expression uses in another way than before these words, or whose rule is not accepted.
-    fn unsafe_column(
+    pub(super) fn unsafe_column(
         self,
         expression: &[Token],
         words: &[&str],
@@ -250,69 +237,16 @@ impl RuledTable<'_> {
         })
     }
 
-    fn check_unique(self, expression: &[Token]) -> Result<(), Problem> {
-        let (table, key) = (self.table, self.schema.mentioned(self.table, expression));
-        let generated = self
-            .schema
-            .generated(table)
-            .filter(|column| expression.iter().any(|token| token.names(&column.name)));
-        let parts = Cursor(expression)
-            .items()
-            .into_iter()
-            .chain(generated.filter_map(|column| column.expression()));
-        let blurred: Vec<usize> = parts
-            .filter(|part| !keeps_differences(part))
-            .flat_map(|part| self.changed(part))
-            .collect();
-        let stays_unique = |column: &usize| {
-            let rules = &self.columns[*column];
-            rules.is_kept()
-                || (rules.deciding_columns().all(|other| key.contains(&other))
-                    && rules.transformers().all(|transformer| match transformer {
-                        Transformer::Shuffle {} => key.len() == 1,
-                        Transformer::ShiftDate(shift) => {
-                            shift.person.as_ref().is_none_or(|person| {
-                                table
-                                    .column(person)
-                                    .is_ok_and(|person| person != *column && key.contains(&person))
-                            })
-                        }
-                        _ => transformer.is_unique(),
-                    }))
-        };
-        let is_gone = |column: &usize| {
-            let name = &table.columns[*column].name;
-            let nulls_are_equal = || {
-                expression
-                    .iter()
-                    .any(|token| token.is("coalesce") || token.is("ifnull"))
-                    || self.schema.may_have_equal_nulls(name)
-            };
-            self.columns[*column].is_dropped()
-                || (self.columns[*column].only() == Some(&Transformer::Null {})
-                    && !nulls_are_equal())
-        };
-        let has_primary = !table.primary.is_empty()
-            && table.primary.len() < key.len()
-            && table.primary.iter().all(|column| key.contains(column));
-        match key
-            .iter()
-            .find(|column| !stays_unique(column) || blurred.contains(column))
-        {
-            Some(&column) if !has_primary && !key.iter().any(is_gone) => {
-                let hint = "for a UNIQUE column, use `permute`, `hash` with at least 20 digits, or `fake` with `unique = true`";
-                Err(Problem::new("the column is in a unique key, but its rule can give different values the same result", hint).at(table.label(column)))
-            }
-            _ => Ok(()),
-        }
-    }
-
     fn compile(
         self,
         name: &str,
         expression: &[Token],
-        value: Option<usize>,
+        owner: Owner,
     ) -> Result<Option<Check>, Problem> {
+        let value = match owner {
+            Owner::Table | Owner::View => None,
+            Owner::Type(column) | Owner::ElementType(column) => Some(column),
+        };
         let changed = value.map_or_else(
             || self.changed(expression).pop(),
             |column| Some(column).filter(|_| !self.columns[column].is_kept()),
@@ -320,7 +254,13 @@ impl RuledTable<'_> {
         let Some(label) = changed.map(|column| self.table.label(column)) else {
             return Ok(None);
         };
-        let condition = Condition::new(self.schema, self.table, expression, value);
+        let mut table = Cow::Borrowed(self.table);
+        if let Owner::ElementType(column) = owner
+            && let Some(element) = &self.table.columns[column].domain.element
+        {
+            table.to_mut().columns[column].domain = Domain::clone(element);
+        }
+        let condition = Condition::new(self.schema, &table, expression, value);
         let condition = condition.map_err(|reason| {
             conflict(
                 format!("cannot evaluate the CHECK constraint {name}: {reason}"),
@@ -328,56 +268,51 @@ impl RuledTable<'_> {
             )
             .at(&label)
         })?;
+        let columns = condition.columns.clone();
         let check = Check {
             name: name.to_owned(),
-            condition,
+            test: match owner {
+                Owner::ElementType(_) => Test::Elements(condition),
+                _ => Test::Row(condition),
+            },
         };
-        self.try_invented_values(&check)
+        self.try_invented_values(&check, &columns)
             .map_err(|problem| problem.at(label))?;
         Ok(Some(check))
     }
 
-    fn try_invented_values(self, check: &Check) -> Result<(), Problem> {
-        let columns = check.condition.columns.iter().map(|&column| {
-            let transformer = self.columns[column]
-                .only()
-                .filter(|transformer| transformer.has_own_form())?;
+    fn try_invented_values(self, check: &Check, columns: &[usize]) -> Result<(), Problem> {
+        let tried = columns.iter().map(|&column| {
+            // A column with `keep-empty` may have only empty texts.
+            let rules = &self.columns[column];
+            let transformer = rules.only().filter(|transformer| {
+                transformer.has_own_form() && !rules.rules().any(|rule| rule.keeps_empty)
+            })?;
             // Checks of several columns often depend on which of them are NULL.
             let domain = &self.table.columns[column].domain;
-            (domain.is_required || check.condition.columns.len() == 1)
-                .then_some((transformer, domain))
+            (domain.is_required || columns.len() == 1).then_some((column, transformer, domain))
         });
-        let Some(columns) = columns.collect::<Option<Vec<_>>>() else {
+        let Some(tried) = tried.collect::<Option<Vec<_>>>() else {
             return Ok(());
         };
         let (keys, evaluator) = (&Keys::derive(&[0; 32]), Evaluator::new(self.schema.syntax));
+        let mut row = vec![None; self.columns.len()];
         for trial in 0..TRIALS {
-            let values = columns
-                .iter()
-                .enumerate()
-                .map(|(position, (transformer, domain))| {
-                    let text = if domain.kind == ColumnType::Uuid {
-                        format!("{trial:08}-0000-0000-0000-{position:012}")
-                    } else {
-                        format!("{trial} {position}")
-                    };
-                    transformer.apply(
-                        Some(Value::text(text)),
-                        Context {
-                            keys,
-                            domain,
-                            row: None,
-                            identifiers: None,
-                        },
-                    )
-                });
-            check.test(
-                &evaluator,
-                values
-                    .collect::<Result<Vec<_>, _>>()?
-                    .iter()
-                    .map(Option::as_ref),
-            )?;
+            for (position, &(column, transformer, domain)) in tried.iter().enumerate() {
+                let text = if domain.kind == ColumnType::Uuid {
+                    format!("{trial:08}-0000-0000-0000-{position:012}")
+                } else {
+                    format!("{trial} {position}")
+                };
+                let context = Context {
+                    keys,
+                    domain,
+                    row: None,
+                    identifiers: None,
+                };
+                row[column] = transformer.apply(Some(Value::text(text)), context)?;
+            }
+            check.test(&evaluator, &row)?;
         }
         Ok(())
     }

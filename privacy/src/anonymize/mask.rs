@@ -5,16 +5,19 @@ use snapshot::progress::Progress;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::{
-    batch::Batch, columns::ColumnRules, constraints::Check, layout::numbered_label,
-    plain_line::PlainLines, search,
+    batch::Batch,
+    check::{Check, KeyHash},
+    columns::ColumnRules,
+    layout::{numbered_array, numbered_label},
+    plain_line::PlainLines,
+    search,
 };
 use crate::{
     PrivacyError, Problem, detect,
     input::Row,
     leak::{Filter, Place, Searcher, Suspect},
     schema::{ColumnType, Domain, Evaluator, Table},
-    sort::{keyed_hash, random_key},
-    transform::{Context, Keys, Transformer},
+    transform::{Context, Keys, Rule, Transformer},
 };
 
 /// Number of harmless fields that are remembered for each column.
@@ -40,7 +43,7 @@ pub(crate) struct Masker<'a> {
     pub(crate) keys: &'a Keys,
     /// Identifiers of the original, and the place of each column. Trials of rules have none.
     pub(crate) identifiers: Option<(&'a Filter, &'a [Place])>,
-    /// Key for the hashes in [`Masked::promises`].
+    /// Key for the hashes in [`Masked::promises`] and [`Masked::keys`].
     pub(crate) secret: &'a [u8; 32],
     pub(crate) progress: &'a Progress,
 }
@@ -54,6 +57,8 @@ pub(crate) struct Masked {
     pub(super) addresses: Vec<(usize, u64)>,
     /// Pairs of hashes in which the first must determine the second, if programs are as deterministic and unique as declared.
     pub(super) promises: Vec<[u64; 3]>,
+    /// Values of the unique keys that only the rows can prove.
+    pub(super) keys: Vec<KeyHash>,
 }
 
 /// Work for one column, which is the same in all rows.
@@ -121,18 +126,14 @@ impl Masker<'_> {
                 }
             }
             self.plan.copy.codec.end_row(&mut masked.lines);
-            for (check, evaluator) in self.plan.checks.iter().zip(evaluator.iter().cycle()) {
-                check
-                    .test(
-                        evaluator,
-                        check
-                            .condition
-                            .columns
-                            .iter()
-                            .map(|&column| values[column].as_ref()),
-                    )
+            if let Some(evaluator) = &evaluator {
+                self.test_row(evaluator, &values, &mut masked.keys)
                     .map_err(|problem| row.error(problem))?;
             }
+        }
+        masked.keys.sort_unstable();
+        if let Some(pair) = masked.keys.windows(2).find(|pair| pair[0] == pair[1]) {
+            return Err(self.duplicate(pair[0]));
         }
         masked.addresses = tasks
             .iter()
@@ -158,18 +159,13 @@ impl Masker<'_> {
             && rules.transformers().any(Transformer::can_leak)
             && position.is_some_and(|position| {
                 search::can_hold_identifiers(&self.plan.copy.columns[position].domain)
-            });
+            })
+            && !self.plan.relabelled.contains(&column);
         let is_needed = self.plan.relabelled.contains(&column)
-            || self
-                .plan
-                .checks
-                .iter()
-                .any(|check| check.condition.columns.contains(&column));
-        let batched = rules
-            .only()
-            .filter(|transformer| transformer.needs_batches());
-        let prepared = batched
-            .map(|transformer| self.prepare(batch, column, transformer, promises))
+            || self.plan.checks.iter().any(|check| check.reads(column));
+        let needs_batches = rules.transformers().any(Transformer::needs_batches);
+        let prepared = needs_batches
+            .then(|| self.prepare(batch, column, promises))
             .transpose()?;
         let is_unchanged = rules.only().is_some_and(Transformer::is_keep) && !is_needed;
         Ok(Task {
@@ -189,54 +185,32 @@ impl Masker<'_> {
         })
     }
 
-    fn prepare(
+    /// Tests the new values of a row, and adds the hashes of its unique keys.
+    fn test_row(
         &self,
-        batch: &Batch,
-        column: usize,
-        transformer: &Transformer,
-        promises: &mut Vec<[u64; 3]>,
-    ) -> Result<Vec<Option<Value<'static>>>, PrivacyError> {
-        let (mut fields, mut values) = (Vec::new(), Vec::new());
-        for (number, line) in batch.lines() {
-            values.push(
-                self.input(Row::split(self.table, number, line, &mut fields)?, column)?
-                    .map(Value::into_owned),
-            );
+        evaluator: &Evaluator,
+        values: &[Option<Value<'_>>],
+        keys: &mut Vec<KeyHash>,
+    ) -> Result<(), Problem> {
+        for (position, check) in (0..).zip(self.plan.checks) {
+            check.test(evaluator, values)?;
+            let hash = check.key_hash(evaluator, self.table, self.secret, values)?;
+            keys.extend(hash.map(|[high, low]| [high, low, position]));
         }
-        let Transformer::Command(command) = transformer else {
-            let secret = random_key()?;
-            for last in 1..values.len() {
-                values.swap(
-                    last,
-                    (keyed_hash(&secret, &last.to_le_bytes())[0] % (last as u64 + 1)) as usize,
-                );
-            }
-            return Ok(values);
-        };
-        let secret = blake3::keyed_hash(self.secret, format!("{command:?}").as_bytes());
-        let hashes = |values: &[Option<Value<'_>>]| -> Vec<[u64; 2]> {
-            values
-                .iter()
-                .map(|value| {
-                    value.as_ref().map_or([0; 2], |value| {
-                        keyed_hash(secret.as_bytes(), value.text.as_bytes())
-                    })
-                })
-                .collect()
-        };
-        let before = hashes(&values);
-        command
-            .apply(&mut values, self.progress)
-            .map_err(|problem| PrivacyError::Program(problem.at(self.table.label(column))))?;
-        for (old, new) in before.into_iter().zip(hashes(&values)) {
-            promises.extend(command.deterministic.then_some([old[0], old[1], new[0]]));
-            promises.extend(command.unique.then_some([!new[0], new[1], old[0]]));
-        }
-        Ok(values)
+        Ok(())
+    }
+
+    /// Describes a key that two rows have.
+    pub(super) fn duplicate(&self, [.., position]: KeyHash) -> PrivacyError {
+        PrivacyError::Program(self.plan.checks[position as usize].duplicate(self.table))
     }
 
     /// Returns the value that a transformer gets.
-    fn input<'r>(&self, row: Row<'r>, column: usize) -> Result<Option<Value<'r>>, PrivacyError> {
+    pub(super) fn input<'r>(
+        &self,
+        row: Row<'r>,
+        column: usize,
+    ) -> Result<Option<Value<'r>>, PrivacyError> {
         let mut value = row.value(column)?;
         if let (Some(value), Some(key)) = (&mut value, &self.plan.columns[column].key) {
             let canonical = key.canonical(&value.text);
@@ -252,7 +226,7 @@ impl Masker<'_> {
         &self,
         row: Row<'r>,
         column: usize,
-        transformer: &Transformer,
+        rule: &Rule,
         domain: &Domain,
         task: &mut Task<'_>,
     ) -> Result<Option<Value<'r>>, PrivacyError> {
@@ -262,10 +236,11 @@ impl Masker<'_> {
             row: Some(row),
             identifiers: self.identifiers.map(|(filter, _)| filter),
         };
-        let mut value = match &mut task.prepared {
-            Some(values) => values.next().flatten(),
-            None if transformer.is_keep() => row.value(column)?,
-            None => transformer
+        let transformer = &rule.transformer;
+        let mut value = match task.prepared.as_mut().and_then(Iterator::next) {
+            Some(value) if transformer.needs_batches() => value,
+            _ if transformer.is_keep() => row.value(column)?,
+            _ => rule
                 .apply(self.input(row, column)?, context)
                 .map_err(|problem| row.error_in(column, problem))?,
         };
@@ -274,14 +249,16 @@ impl Masker<'_> {
             && let Some(reason) = domain.refusal(value.as_ref())
             && let old = row.value(column)?
             && (value.is_some() || old.is_some())
+            && !old.as_ref().is_some_and(|old| rule.spares(old, domain))
             && !(transformer.reads_spellings()
                 && !domain.is_strict
                 && domain.refusal(old.as_ref()).is_some())
         {
-            return Err(row.error_in(
-                column,
-                Problem::new(reason, "choose a rule whose results fit the column"),
-            ));
+            let hint = match domain.element {
+                Some(_) => "add `by-element = true` to the rule",
+                None => "choose a rule whose results fit the column",
+            };
+            return Err(row.error_in(column, Problem::new(reason, hint)));
         }
         if let Some(value) = value
             .as_mut()
@@ -313,7 +290,7 @@ impl Masker<'_> {
             return Ok(None);
         };
         let (transformer, domain) = (&rule.transformer, &self.plan.copy.columns[position].domain);
-        let value = self.new_value(row, column, transformer, domain, task)?;
+        let value = self.new_value(row, column, rule, domain, task)?;
         match (&domain.kind, &value) {
             (ColumnType::Enum { labels, .. }, Some(value))
                 if self.plan.relabelled.contains(&column) =>
@@ -323,6 +300,10 @@ impl Masker<'_> {
                     .position(|label| *label == value.text)
                     .map(numbered_label);
                 codec.write_value(position, label.map(Value::text).as_ref(), out);
+            }
+            (ColumnType::Array, Some(value)) if self.plan.relabelled.contains(&column) => {
+                let new = numbered_array(&value.text, domain.innermost().labels());
+                codec.write_value(position, new.map(Value::text).as_ref(), out);
             }
             _ if transformer.is_keep() => codec.write_field(position, row.field(column), out),
             _ => codec.write_value(position, value.as_ref(), out),

@@ -6,15 +6,21 @@
 //! 3. An export reads the [`MaskedSource`], which masks and searches each row. It fails if the leak check finds anything.
 
 pub(crate) mod batch;
+mod batched;
+mod check;
 pub(crate) mod columns;
 pub(crate) mod constraints;
 mod expression;
 pub(crate) mod layout;
 pub(crate) mod mask;
+mod named;
+mod patterns;
 mod plain_line;
 mod plan;
 mod search;
 mod survey;
+mod unique;
+mod when;
 
 use connectors::files::{selection::FileRules, source::StoredTree};
 use protocol::{
@@ -44,7 +50,7 @@ use crate::{
     schema::by_table,
     sort::{Sorter, random_key},
     subset::Subset,
-    transform::{Keys, Transformer},
+    transform::{Keys, Rule, Transformer},
 };
 
 /// Masked rows of a database.
@@ -152,7 +158,8 @@ impl MaskedSource<'_> {
         }
         let leak_check = self.search.check.finish()?;
         self.complete_report(leak_check, &sizes)?;
-        output.script(StreamKind::After, &self.compiled.scripts[1])
+        let after = [&*self.compiled.rebuilds, &self.compiled.scripts[1]].concat();
+        output.script(StreamKind::After, &after)
     }
 
     /// Returns the number of rows of each table in the source.
@@ -188,6 +195,7 @@ impl MaskedSource<'_> {
                 secret: &secret,
                 progress: &progress,
             };
+            let mut unique_keys = Sorter::default();
             output.table(&plan.copy.description, &table.entrance, |stream| {
                 let finish = |mut masked: Masked| {
                     check.add_suspects(&mut masked.suspects)?;
@@ -202,6 +210,7 @@ impl MaskedSource<'_> {
                         .promises
                         .into_iter()
                         .try_for_each(|promise| promises.push(promise))?;
+                    (masked.keys.into_iter()).try_for_each(|key| unique_keys.push(key))?;
                     for &study in own_studies {
                         studies[study].add_copied_rows(&plan.copy, &masked.lines)?;
                     }
@@ -214,6 +223,11 @@ impl MaskedSource<'_> {
                     finish,
                 )?;
                 Ok(())
+            })?;
+            let mut previous = None;
+            unique_keys.drain(|key| match previous.replace(key) == Some(key) {
+                true => Err(masker.duplicate(key)),
+                false => Ok(()),
             })?;
             for &study in own_studies {
                 studies[study].end_table(table)?;
@@ -261,11 +275,7 @@ impl MaskedSource<'_> {
                 {
                     report.kept_keys.insert(table.label(column));
                 }
-                if rules
-                    .rule
-                    .as_ref()
-                    .is_some_and(|rule| rule.has_unsearched_parts())
-                {
+                if rules.own_rules().any(Rule::has_unsearched_parts) {
                     report.leak_check.not_searched.insert(table.label(column));
                 }
             }

@@ -3,28 +3,33 @@
 use std::collections::BTreeSet;
 
 use connectors::{
-    database::{Database, RowSyntax},
+    database::{Database, RowSyntax, Scan},
     files::source::StoredTree,
 };
 use snapshot::progress::Progress;
 
 use super::{
+    check::Check,
     columns::{self, ColumnRules},
-    constraints::{Check, RuledTable},
-    layout::{self, Layout, no_rule},
+    constraints::RuledTable,
+    layout::{self, Layout, Vectors, no_rule},
+    named,
 };
 use crate::{
     PrivacyError, Problem,
     anonymity::Study,
     detect::header,
     draft::Sample,
-    input::Input,
+    input::{Input, Row},
     map::{ResolvedMap, Role},
     rules::{Choice, Rules},
-    schema::{Schema, Table},
+    schema::{Constraint, Schema, Table},
     subset::Request,
     transform::Transformer,
 };
+
+/// Number of rows in which a rule with `when` must mask one, or else its column counts as kept.
+const SELECTION_ROWS_MAX: u64 = 1000;
 
 /// An open database, with rules that fit it.
 pub struct Plan<'a> {
@@ -45,6 +50,8 @@ pub(super) struct Compiled {
     /// Position of each table in the schema, with the checks for its new rows.
     pub(super) tables: Vec<(usize, Vec<Check>)>,
     pub(super) scripts: [String; 2],
+    /// SQL that runs between the rows and the second script. It has only names, so the leak check skips it.
+    pub(super) rebuilds: String,
 }
 
 impl<'a> Plan<'a> {
@@ -68,6 +75,7 @@ impl<'a> Plan<'a> {
         let columns = columns::assign(&schema, &mut map, &rules, &mut problems);
         // Each column has its own copy now.
         rules.tables.clear();
+        named::expand(&schema, &map, &mut rules, &mut problems);
         let others = [
             ("files", !trees.is_empty(), rules.files),
             (
@@ -138,8 +146,16 @@ impl<'a> Plan<'a> {
 
     pub(super) fn compile(&self, mut problems: Vec<Problem>) -> Result<Compiled, PrivacyError> {
         let schema = &self.schema;
-        let (mut layout, mut tables, mut sequences) =
-            (Layout::new(schema, &self.rules), Vec::new(), String::new());
+        let dropped =
+            named::dropped_constraints(schema, &self.rules.drop_constraints, &mut problems);
+        let (mut layout, vectors) = (
+            Layout::new(schema, &self.rules, &dropped),
+            Vectors::new(schema),
+        );
+        let start = |constraint: &Constraint| Some(constraint.removal.as_ref()?.span.start);
+        let dropped: BTreeSet<_> = dropped.into_iter().map(start).collect();
+        let is_dropped = |constraint: &Constraint| dropped.contains(&start(constraint));
+        let (mut tables, mut sequences, mut rebuilds) = (Vec::new(), String::new(), String::new());
         for (table, columns) in schema
             .tables
             .iter()
@@ -151,13 +167,11 @@ impl<'a> Plan<'a> {
                 table,
                 columns,
             };
-            tables.push((
-                table.index,
-                ruled.check(&self.rules.drop_constraints, &mut problems),
-            ));
+            tables.push((table.index, ruled.check_without(&is_dropped, &mut problems)));
             layout.table(table, columns);
             if schema.syntax == RowSyntax::Copy {
                 sequences += &layout::sequence_updates(table, columns);
+                rebuilds += &vectors.updates(table, columns, &mut problems);
             }
         }
         PrivacyError::check([problems, layout.problems].concat())?;
@@ -165,6 +179,7 @@ impl<'a> Plan<'a> {
         Ok(Compiled {
             tables,
             scripts: [before, after + &sequences],
+            rebuilds,
         })
     }
 
@@ -204,10 +219,14 @@ impl<'a> Plan<'a> {
                     .rule
                     .as_ref()
                     .map(|rule| &rule.transformer)
+                    .filter(|transformer| !matches!(transformer, Transformer::Elements(_)))
                     .filter(|transformer| transformer.with_inner().into_iter().any(shows))
                 else {
                     continue;
                 };
+                if rules.has_branches() && masks_a_row(&mut self.input, table, rules)? {
+                    continue;
+                }
                 if table.looks_polymorphic(column) && moves_keys {
                     warnings.insert(format!("{} looks like a polymorphic reference, which breaks unless a [[reference]] declares it", table.label(column)));
                 }
@@ -229,4 +248,23 @@ impl<'a> Plan<'a> {
         }
         Ok(warnings)
     }
+}
+
+/// Returns true if `when` gives one of the first rows another rule than `keep`. Otherwise its condition may be wrong.
+fn masks_a_row(
+    input: &mut Input<'_>,
+    table: &Table,
+    rules: &ColumnRules,
+) -> Result<bool, PrivacyError> {
+    let (mut fields, mut found) = (Vec::new(), false);
+    let scan = Scan {
+        limit: Some(SELECTION_ROWS_MAX),
+        ..Scan::all(table.index)
+    };
+    let count = input.lines(scan, |number, line| {
+        let rule = rules.for_row(Row::split(table, number, line, &mut fields)?)?;
+        found |= rule.is_some_and(|rule| !rule.transformer.is_keep());
+        Ok(())
+    })?;
+    Ok(found || count == 0)
 }

@@ -1,6 +1,6 @@
 //! Decides what the leak check searches for, and where.
 
-use std::io::Read;
+use std::{collections::BTreeSet, io::Read};
 
 use connectors::{
     database::{RowSyntax, Scan, sql::TokenKind},
@@ -16,7 +16,7 @@ use crate::{
     input::{Input, Row},
     json::{Json, Step},
     leak::{Collector, Filter, Ignored, LeakCheck, Place, Searcher},
-    schema::{ColumnType, Domain, Schema, Statement, Table},
+    schema::{Array, ColumnType, Domain, Schema, Statement, Table, hstore},
     transform::{JsonRules, Rule, Transformer},
 };
 
@@ -32,6 +32,20 @@ pub(super) fn can_hold_identifiers(domain: &Domain) -> bool {
             domain.kind,
             ColumnType::Boolean | ColumnType::Date | ColumnType::Enum { .. }
         )
+}
+
+/// Passes the identifiers in the original value of a column to `visit`.
+fn hidden_in_column(rule: &Rule, domain: &Domain, text: &str, visit: &mut dyn FnMut(&str)) {
+    // The elements of an array that is removed as a whole are identifiers only on request, like the values in JSON.
+    if rule.identifier != Some(true) || domain.element.is_none() {
+        hidden_parts(rule, text, true, visit);
+    } else if let Some(array) = Array::parse(text) {
+        (array.elements()).for_each(|element| hidden_parts(rule, element, true, visit));
+    } else if let Some(json) = hstore::to_json(text).as_deref().and_then(Json::parse) {
+        json.scalars(&mut Vec::new(), &mut |_, value| {
+            hidden_parts(rule, &value.text, true, visit)
+        });
+    }
 }
 
 /// Passes the identifiers in an original value to `visit`. `is_named` is false if the rule is a default for many places in JSON.
@@ -61,10 +75,14 @@ fn hidden_parts(rule: &Rule, text: &str, is_named: bool, visit: &mut dyn FnMut(&
                 .iter()
                 .for_each(|rule| hidden_parts(rule, text, false, visit)),
         },
+        Transformer::Elements(elements) if !can_hold_identifiers(&elements.domain) => {}
+        Transformer::Elements(elements) => elements.each(text, &mut |part| {
+            hidden_parts(&elements.rule, part, true, visit)
+        }),
         _ if transformer.is_keyed()
             || matches!(
                 transformer,
-                Transformer::Partial { .. } | Transformer::Command(_)
+                Transformer::Partial { .. } | Transformer::Command(_) | Transformer::Password(_)
             ) =>
         {
             visit(text)
@@ -93,6 +111,9 @@ pub(super) fn exposed_parts(rule: &Rule, text: &str, visit: &mut dyn FnMut(&str)
             Some(json) => exposed_in_json(rules, &json, &mut Vec::new(), visit),
             None => visit(text),
         },
+        Transformer::Elements(elements) => {
+            elements.each(text, &mut |part| exposed_parts(&elements.rule, part, visit))
+        }
         _ => visit(text),
     }
 }
@@ -156,34 +177,31 @@ impl Search {
         rules: &[ColumnRules],
     ) -> Result<(), PrivacyError> {
         let hidden = rules.iter().enumerate().filter(|(column, rules)| {
-            !rules.is_inherited && can_hold_identifiers(&table.columns[*column].domain)
+            !rules.is_inherited
+                && can_hold_identifiers(&table.columns[*column].domain)
+                && rules.own_rules().any(Rule::hides_identifiers)
         });
-        let hidden: Vec<(usize, &Rule)> = hidden
-            .filter_map(|(column, rules)| {
-                Some((
-                    column,
-                    rules
-                        .rule
-                        .as_ref()
-                        .filter(|rule| rule.hides_identifiers())?,
-                ))
-            })
-            .collect();
+        let hidden: Vec<(usize, &ColumnRules)> = hidden.collect();
         if hidden.is_empty() {
             return Ok(());
         }
-        let columns: Vec<usize> = hidden.iter().map(|(column, _)| *column).collect();
+        let needed = hidden
+            .iter()
+            .flat_map(|(column, rules)| rules.deciding_columns().chain([*column]));
+        let columns = Vec::from_iter(needed.collect::<BTreeSet<usize>>());
         let collect = |batch: &Batch| {
             let (mut collector, mut fields) = (Collector::default(), Vec::new());
             for (number, line) in batch.lines() {
                 let row = Row::split(table, number, line, &mut fields)?;
-                for &(column, rule) in &hidden {
-                    let (Some(value), place) =
-                        (row.value(column)?, self.places[table.index][column])
+                for &(column, rules) in &hidden {
+                    let (Some(value), Some(rule)) =
+                        (row.value(column)?, rules.written_for_row(row)?)
                     else {
                         continue;
                     };
-                    hidden_parts(rule, &value.text, true, &mut |text| {
+                    let place = self.places[table.index][column];
+                    let domain = &table.columns[column].domain;
+                    hidden_in_column(rule, domain, &value.text, &mut |text| {
                         collector.add(text, place, &self.ignored)
                     });
                 }

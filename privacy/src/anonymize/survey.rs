@@ -75,7 +75,8 @@ fn learners(
         for (position, (column, own)) in table.columns.iter().zip(&rules[table.index]).enumerate() {
             let mut transformers = own.transformers().flat_map(Transformer::with_inner);
             if map.roles[table.index] == Role::Excluded
-                || !transformers.any(|transformer| has_spellings(transformer, &column.domain))
+                || !transformers
+                    .any(|transformer| has_spellings(transformer, column.domain.innermost()))
             {
                 continue;
             }

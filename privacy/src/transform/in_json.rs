@@ -44,17 +44,17 @@ impl JsonRules {
         &mut self,
         read: &mut dyn FnMut(&str) -> Result<String, Problem>,
     ) -> Result<(), Problem> {
-        for rule in self
-            .paths
-            .iter_mut()
-            .map(|(_, rule)| rule)
-            .chain(self.other.as_deref_mut())
-            .chain(self.invalid.as_deref_mut())
-        {
+        for rule in self.rules_mut() {
             rule.transformer.complete(read)?;
-            if rule.transformer.needs_batches()
-                || matches!(&rule.transformer, Transformer::Generalize(generalize) if generalize.level.is_none())
+            if rule.selection.is_some()
+                || rule.is_by_element
+                || matches!(rule.transformer, Transformer::Rebuild(_))
             {
+                return Err(invalid(
+                    "`when`, `unless`, `by-element` and `rebuild` work only on whole columns",
+                ));
+            }
+            if rule.transformer.needs_batches() || rule.transformer.lacks_level() {
                 return Err(invalid(
                     "`shuffle`, `command`, and `generalize` without a level work only on whole columns",
                 ));
@@ -69,6 +69,14 @@ impl JsonRules {
             .map(|(_, rule)| rule)
             .chain(self.other.as_deref())
             .chain(self.invalid.as_deref())
+    }
+
+    pub(super) fn rules_mut(&mut self) -> impl Iterator<Item = &mut Rule> {
+        self.paths
+            .iter_mut()
+            .map(|(_, rule)| rule)
+            .chain(self.other.as_deref_mut())
+            .chain(self.invalid.as_deref_mut())
     }
 
     /// Returns the rule of the path that names exactly this place.
@@ -115,7 +123,6 @@ impl JsonRules {
                 .invalid
                 .as_ref()
                 .ok_or_else(malformed)?
-                .transformer
                 .apply(Some(value), context);
         };
         let masked = self.mask(
@@ -145,6 +152,11 @@ impl JsonRules {
             self.rule_at(place)
         };
         let mut masked = match (json, rule.map(|rule| &rule.transformer)) {
+            (Json::Scalar(Some(value)), _)
+                if rule.is_some_and(|rule| rule.spares(value, context.domain)) =>
+            {
+                return Ok(Some(json.clone()));
+            }
             (_, Some(Transformer::Drop {})) => return Ok(None),
             (Json::Scalar(None), _) | (_, Some(Transformer::Null {})) => {
                 return Ok(Some(Json::Scalar(None)));

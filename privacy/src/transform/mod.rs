@@ -3,13 +3,16 @@
 //! Users store pseudonyms, so no result may ever change. `privacy/vectors.toml` has examples of each transformer.
 
 mod command;
+mod elements;
 mod fake;
 mod ff1;
 mod generalize;
 mod hierarchy;
 mod in_json;
+mod password;
 mod permute;
 mod properties;
+mod rule;
 mod shift;
 mod spellings;
 #[cfg(test)]
@@ -19,22 +22,27 @@ use connectors::database::{Value, ValueKind};
 use serde::Deserialize;
 use zeroize::Zeroizing;
 
+pub use self::password::Format as PasswordFormat;
 pub(crate) use self::{
     command::Command,
     fake::name_lists,
     generalize::{Generalize, Level},
     in_json::JsonRules,
+    password::Secret,
+    rule::{Criterion, Rule},
 };
 use self::{
+    elements::Elements,
     fake::Fake,
     ff1::Ff1,
+    password::Password,
     shift::{Noise, ShiftDate},
 };
 use crate::{
     Problem, detect,
     input::Row,
     leak::Filter,
-    rules::Scalar,
+    rules::{OneOrMany, Scalar},
     schema::{ColumnType, Domain},
 };
 
@@ -42,17 +50,6 @@ use crate::{
 const HASH_LEN: usize = 32;
 /// Replacement of an identifier in free text. No identifier is shorter, so the text fits its column.
 const REDACTED: &str = "***";
-
-/// Rule for a column, or for a place in JSON.
-#[derive(Clone, Debug, PartialEq, Deserialize)]
-#[serde(try_from = "serde_json::Value")]
-pub(crate) struct Rule {
-    pub(crate) transformer: Transformer,
-    /// Decides if the leak check searches for the original values. Each transformer has a default.
-    pub(crate) identifier: Option<bool>,
-    /// The leak check does not search in the new values.
-    pub(crate) allows_identifiers: bool,
-}
 
 // Serde accepts unknown fields in variants without braces.
 #[derive(Clone, Debug, PartialEq, Deserialize)]
@@ -85,54 +82,19 @@ pub(crate) enum Transformer {
     Generalize(Generalize),
     Json(JsonRules),
     Command(Command),
+    Password(Password),
+    Rebuild(Rebuild),
+    /// [`Rule::for_domain`] puts the rule of an array or an `hstore` into this one.
+    #[serde(skip)]
+    Elements(Box<Elements>),
 }
 
-impl From<Transformer> for Rule {
-    fn from(transformer: Transformer) -> Self {
-        Self {
-            transformer,
-            identifier: None,
-            allows_identifiers: false,
-        }
-    }
-}
-
-impl TryFrom<serde_json::Value> for Rule {
-    type Error = String;
-
-    fn try_from(value: serde_json::Value) -> Result<Self, String> {
-        let mut options = match value {
-            serde_json::Value::Object(options) => options,
-            name @ serde_json::Value::String(_) => {
-                [("rule".to_owned(), name)].into_iter().collect()
-            }
-            _ => {
-                return Err("a rule is a name in quotes, or a table with the key `rule`".to_owned());
-            }
-        };
-        let mut flag = |name| {
-            options
-                .remove(name)
-                .map(|value| {
-                    value
-                        .as_bool()
-                        .ok_or(format!("`{name}` must be true or false"))
-                })
-                .transpose()
-        };
-        let (identifier, allows) = (flag("identifier")?, flag("allow-identifiers")?);
-        let transformer = serde_json::from_value(options.into()).map_err(|error| {
-            error
-                .to_string()
-                .replace("variant", "name")
-                .replace("field", "option")
-        })?;
-        Ok(Self {
-            transformer,
-            identifier,
-            allows_identifiers: allows == Some(true),
-        })
-    }
+/// Options of a `tsvector` that the server computes from the masked text.
+#[derive(Clone, Debug, PartialEq, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Rebuild {
+    pub(crate) from: Option<OneOrMany<String>>,
+    pub(crate) config: Option<String>,
 }
 
 /// Keys of the transformers in one pseudonym domain.
@@ -203,10 +165,10 @@ impl Transformer {
         context: Context<'_>,
     ) -> Result<Option<Value<'v>>, Problem> {
         let Some(value) = value else {
-            return if let Self::Generalize(generalize) = self {
-                generalize.apply(None)
-            } else {
-                Ok(None)
+            return match self {
+                Self::Generalize(generalize) => generalize.apply(None),
+                Self::Password(password) => password.apply(None, context.domain),
+                _ => Ok(None),
             };
         };
         let (text, keys) = (context.domain.without_padding(&value.text), context.keys);
@@ -224,6 +186,8 @@ impl Transformer {
             ),
             Self::Hash { length } => Value::text(hash(text, *length, keys)),
             Self::Fake(fake) => Value::text(fake.apply(text, &keys.fake)),
+            Self::Password(password) => return password.apply(Some(value), context.domain),
+            Self::Rebuild(_) => Value::text(""),
             _ if is_binary => {
                 return Err(Problem::new(
                     "the value is binary, or malformed text",
@@ -252,6 +216,14 @@ impl Transformer {
                 return generalize.apply(Some(Value::new(value.kind, text.to_owned())));
             }
             Self::Json(rules) => return rules.apply(value, context),
+            Self::Elements(elements) => {
+                let domain = &elements.domain;
+                return elements.map(text, |part| {
+                    elements
+                        .rule
+                        .apply(Some(part), Context { domain, ..context })
+                });
+            }
         }))
     }
 }

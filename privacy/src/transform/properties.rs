@@ -21,13 +21,40 @@ impl Transformer {
 
     /// Returns true if the transformer needs the values of many rows at once.
     pub(crate) fn needs_batches(&self) -> bool {
-        matches!(self, Self::Shuffle {} | Self::Command(_))
+        match self {
+            Self::Elements(elements) => elements.rule.transformer.needs_batches(),
+            _ => matches!(self, Self::Shuffle {} | Self::Command(_)),
+        }
+    }
+
+    /// Returns true if the search for k-anonymity must choose the level.
+    pub(crate) fn lacks_level(&self) -> bool {
+        matches!(self, Self::Generalize(generalize) if generalize.level.is_none())
+    }
+
+    /// Returns true if exactly the same rows are NULL afterwards.
+    pub(crate) fn keeps_null(&self) -> bool {
+        match self {
+            Self::Password(password) => password.format.is_none(),
+            Self::Elements(elements) => !matches!(elements.rule.transformer, Self::Json(_)),
+            Self::Json(rules) => rules
+                .invalid
+                .iter()
+                .all(|rule| rule.transformer.keeps_null()),
+            Self::Generalize(generalize) => matches!(generalize.apply(None), Ok(None)),
+            _ => !self.removes_values() && !self.needs_batches(),
+        }
     }
 
     /// Returns true if the new value depends only on the old one and on the pseudonym domain.
     pub(crate) fn is_deterministic(&self) -> bool {
         match self {
-            Self::Noise(_) | Self::Shuffle {} | Self::Redact {} => false,
+            Self::Noise(_)
+            | Self::Shuffle {}
+            | Self::Redact {}
+            | Self::Password(_)
+            | Self::Rebuild(_) => false,
+            Self::Elements(elements) => elements.rule.transformer.is_deterministic(),
             Self::ShiftDate(shift) => shift.person.is_none(),
             Self::Command(command) => command.deterministic,
             Self::Json(rules) => rules
@@ -45,6 +72,7 @@ impl Transformer {
             Self::Fake(fake) => fake.is_unique(),
             Self::ShiftDate(shift) => shift.person.is_none(),
             Self::Command(command) => command.unique,
+            Self::Elements(elements) => elements.rule.transformer.is_unique(),
             _ => false,
         }
     }
@@ -63,7 +91,11 @@ impl Transformer {
 
     /// Returns true if a new value can contain a part of the old one, or any other text.
     pub(crate) fn can_leak(&self) -> bool {
-        !self.is_keyed() || matches!(self, Self::Permute { first: 1.. })
+        match self {
+            Self::Elements(elements) => elements.rule.transformer.can_leak(),
+            Self::Password(_) | Self::Rebuild(_) => false,
+            _ => !self.is_keyed() || matches!(self, Self::Permute { first: 1.. }),
+        }
     }
 
     /// Returns true if the form of the new value does not depend on the old one, so that any input is a valid trial.
@@ -85,14 +117,20 @@ impl Transformer {
                 | Self::Redact {}
                 | Self::Fake(_)
                 | Self::ShiftDate(_)
+                | Self::Rebuild(_)
+                | Self::Elements(_)
         )
     }
 
-    /// Returns this transformer, and those that it applies inside JSON.
+    /// Returns this transformer, and those that it applies inside JSON and arrays.
     pub(crate) fn with_inner(&self) -> Vec<&Self> {
         let mut all = vec![self];
-        if let Self::Json(rules) = self {
-            all.extend(rules.rules().flat_map(|rule| rule.transformer.with_inner()));
+        match self {
+            Self::Json(rules) => {
+                all.extend(rules.rules().flat_map(|rule| rule.transformer.with_inner()))
+            }
+            Self::Elements(elements) => all.extend(elements.rule.transformer.with_inner()),
+            _ => {}
         }
         all
     }
@@ -138,6 +176,15 @@ impl Transformer {
             ),
             Self::Generalize(generalize) => (generalize.takes(domain), 0),
             Self::Json(_) => (is_text || *kind == ColumnType::Json, 0),
+            Self::Password(_) => (is_text || *kind == ColumnType::Binary, 0),
+            Self::Rebuild(_) => (domain.is_tsvector(), 0),
+            Self::Elements(elements) => match &elements.rule.transformer {
+                Self::Rebuild(_) => (false, 0),
+                Self::Generalize(generalize) if generalize.needs_text(&elements.domain) => {
+                    (false, 0)
+                }
+                inner => return inner.check_type(&elements.domain),
+            },
         };
         if !takes_type {
             return Err(Problem::new(
@@ -160,6 +207,7 @@ impl Rule {
         self.allows_identifiers
             || match &self.transformer {
                 Transformer::Json(rules) => rules.rules().any(Self::has_unsearched_parts),
+                Transformer::Elements(elements) => elements.rule.has_unsearched_parts(),
                 _ => false,
             }
     }
@@ -171,7 +219,9 @@ impl Rule {
             | Transformer::Shuffle {}
             | Transformer::Noise(_)
             | Transformer::ShiftDate(_)
-            | Transformer::Generalize(_) => false,
+            | Transformer::Generalize(_)
+            | Transformer::Rebuild(_) => false,
+            Transformer::Elements(elements) => elements.rule.hides_identifiers(),
             Transformer::Fake(fake) => fake.kind != FakeKind::City,
             _ => true,
         })

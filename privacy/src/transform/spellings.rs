@@ -43,6 +43,13 @@ impl Transformer {
                     }
                 }
             },
+            Self::Elements(elements) => {
+                let mut parts = Vec::new();
+                elements.each(&value.text, &mut |part| parts.push(part.to_owned()));
+                for part in parts {
+                    elements.rule.transformer.observe(&Value::text(part), row);
+                }
+            }
             _ => {}
         }
     }

@@ -4,7 +4,7 @@ use connectors::database::{RowCodec, RowSyntax};
 
 use super::numbered_label;
 use crate::{
-    anonymize::{columns::ColumnRules, constraints::Check, mask::TablePlan},
+    anonymize::{check::Check, columns::ColumnRules, mask::TablePlan},
     rules::{Labels, Rules},
     schema::{Column, ColumnType, Domain, Table},
     transform::Transformer,
@@ -26,7 +26,7 @@ pub(crate) fn plan_table<'a>(
             .iter_mut()
             .find(|described| described.name == column.name)
             .expect("it is a column of the table");
-        if let ColumnType::Enum { name, .. } = &column.domain.kind
+        if let ColumnType::Enum { name, .. } = &column.domain.innermost().kind
             && rules.enums.get(name) == Some(&Labels::Number)
         {
             described.labels = (0..described.labels.len()).map(numbered_label).collect();

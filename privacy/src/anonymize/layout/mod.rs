@@ -2,6 +2,7 @@
 
 mod copy;
 mod table;
+mod vectors;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -10,12 +11,13 @@ use std::{
 
 use connectors::database::sql::TokenKind;
 
-pub(super) use self::copy::plan_table;
+use self::vectors::literal;
+pub(super) use self::{copy::plan_table, vectors::Vectors};
 use super::columns::ColumnRules;
 use crate::{
     Problem,
     rules::{Choice, Labels, Rules},
-    schema::{ColumnType, Cursor, Edit, Schema, Statement, Table},
+    schema::{Array, ColumnType, Constraint, Cursor, Edit, Schema, Statement, Table},
     transform::Transformer,
 };
 
@@ -32,6 +34,14 @@ pub(super) struct Layout<'a> {
 /// Returns the new label of the value at a position of an enumerated type.
 pub(super) fn numbered_label(position: usize) -> String {
     format!("label_{}", position + 1)
+}
+
+/// Returns an array of an enumerated type with the new labels, or `None` if it is malformed.
+pub(super) fn numbered_array(text: &str, labels: &[String]) -> Option<String> {
+    let position = |element| labels.iter().position(|label| label == element).ok_or(());
+    let array = Array::parse(text)?;
+    let new = array.map(|element| position(element).map(|at| Some(numbered_label(at).into())));
+    new.ok()
 }
 
 /// Returns the edits that remove all comments.
@@ -80,7 +90,7 @@ pub(super) fn no_rule(what: &str, line: &str) -> Problem {
 }
 
 impl<'a> Layout<'a> {
-    pub(super) fn new(schema: &'a Schema, rules: &Rules) -> Self {
+    pub(super) fn new(schema: &'a Schema, rules: &Rules, dropped: &[&Constraint]) -> Self {
         let mut layout = Self {
             schema,
             edits: schema.common_edits(),
@@ -119,10 +129,10 @@ impl<'a> Layout<'a> {
                 )),
             }
         }
-        rules
-            .drop_constraints
-            .iter()
-            .for_each(|name| layout.drop_constraint(name));
+        let removals = dropped.iter().filter_map(|one| one.removal.clone());
+        layout.edits.extend(removals);
+        let names: BTreeSet<&String> = dropped.iter().map(|one| &one.name).collect();
+        (names.into_iter()).for_each(|name| layout.remove_statements_about(name));
         layout
     }
 
@@ -136,30 +146,6 @@ impl<'a> Layout<'a> {
         self.problems.extend(
             unknown.map(|name| Problem::unknown(kind, name, known.keys().map(String::as_str))),
         );
-    }
-
-    fn drop_constraint(&mut self, name: &str) {
-        let all = || {
-            self.schema
-                .declarations
-                .constraints
-                .values()
-                .flatten()
-                .filter(|constraint| constraint.removal.is_some())
-        };
-        let edits: Vec<Edit> = all()
-            .filter(|constraint| constraint.name == name)
-            .filter_map(|constraint| constraint.removal.clone())
-            .collect();
-        if edits.is_empty() {
-            self.problems.push(Problem::unknown(
-                "removable constraint",
-                name,
-                all().map(|constraint| constraint.name.as_str()),
-            ));
-        }
-        self.edits.extend(edits);
-        self.remove_statements_about(name);
     }
 
     /// Removes the comments on an index or a constraint, and its attachments to those of partitions.
@@ -191,43 +177,59 @@ impl<'a> Layout<'a> {
     }
 
     fn number_labels(&mut self, name: &str) {
-        let labels = &self.schema.declarations.enums[name];
-        let position = |text: &str| labels.iter().position(|label| label.text == text);
-        let mut literals: Vec<_> = labels.iter().collect();
-        for statement in &self.schema.script.statements {
-            let is_bound = statement.starts_with("ALTER TABLE") && statement.mentions("partition");
+        let schema = self.schema;
+        let tokens = &schema.declarations.enums[name];
+        let labels: Vec<String> = tokens.iter().map(|label| label.text.clone()).collect();
+        let numbered = |text: &str| {
+            labels
+                .iter()
+                .position(|own| own == text)
+                .map(numbered_label)
+        };
+        let mut literals: Vec<_> =
+            (tokens.iter().map(|token| (token, numbered(&token.text)))).collect();
+        let is_bound = |statement: &&Statement| {
+            statement.starts_with("ALTER TABLE")
+                && (statement.tokens.iter())
+                    .any(|token| token.kind == TokenKind::Literal && labels.contains(&token.text))
+        };
+        let mut is_fixed = schema
+            .script
+            .mentioning("partition")
+            .any(|one| is_bound(&one));
+        for statement in (schema.script).mentioning(name.rsplit('.').next().unwrap_or_default()) {
             for (at, token) in statement.tokens.iter().enumerate() {
                 let mut rest = Cursor(&statement.tokens[at + 1..]);
-                let is_label = token.kind == TokenKind::Literal && position(&token.text).is_some();
-                literals.extend(
-                    (is_label
-                        && rest.take(": :")
-                        && rest.name().is_some_and(|found| found == name))
-                    .then_some(token),
-                );
-                let mut rest = Cursor(&statement.tokens[at..]);
-                let is_nested = statement.starts_with("CREATE TYPE") && at > 4;
-                if (is_label && is_bound)
-                    || (token.kind != TokenKind::Literal
-                        && rest.name().is_some_and(|found| found == name)
-                        && (rest.take("[ ]") || is_nested))
-                {
-                    return self.problems.push(Problem::new(format!("cannot rename the labels of {name}: arrays, other types or partitions use them"), "keep these labels"));
+                if token.kind == TokenKind::Literal {
+                    if rest.take(": :") && rest.name().is_some_and(|found| found == name) {
+                        literals.push(match rest.take("[ ]") {
+                            true => (token, numbered_array(&token.text, &labels)),
+                            false => (token, numbered(&token.text)),
+                        });
+                    }
+                    continue;
                 }
+                let mut rest = Cursor(&statement.tokens[at..]);
+                is_fixed |= rest.name().is_some_and(|found| found == name)
+                    && ((statement.starts_with("CREATE TYPE") && at > 4)
+                        || (statement.starts_with("CREATE DOMAIN") && rest.take("[ ]")));
             }
         }
-        self.edits.extend(literals.into_iter().filter_map(|token| {
-            Some(Edit::new(
-                token.span.clone(),
-                format!("'{}'", numbered_label(position(&token.text)?)),
-            ))
-        }));
+        if is_fixed {
+            return self.problems.push(Problem::new(
+                format!("cannot rename the labels of {name}: other types or partitions use them"),
+                "keep these labels",
+            ));
+        }
+        let literals = literals.into_iter();
+        self.edits.extend(
+            literals.filter_map(|(token, new)| Some(Edit::new(token.span.clone(), literal(&new?)))),
+        );
     }
 }
 
 /// Returns SQL that moves the sequences of changed columns behind their new values, so that the copy accepts new rows.
 pub(super) fn sequence_updates(table: &Table, rules: &[ColumnRules]) -> String {
-    let literal = |text: &str| format!("'{}'", text.replace('\'', "''"));
     let (name, mut sql) = (&table.description.name, String::new());
     for ((described, column), rules) in table
         .description
@@ -240,10 +242,12 @@ pub(super) fn sequence_updates(table: &Table, rules: &[ColumnRules]) -> String {
                 .strip_prefix("nextval('")?
                 .strip_suffix("'::regclass)")
         }) {
-            _ if !matches!(
-                rules.only(),
-                Some(Transformer::Permute { .. } | Transformer::Command(_))
-            ) || !matches!(column.domain.kind, ColumnType::Integer { .. }) =>
+            _ if !rules.own_rules().any(|rule| {
+                matches!(
+                    rule.transformer,
+                    Transformer::Permute { .. } | Transformer::Command(_)
+                )
+            }) || !matches!(column.domain.kind, ColumnType::Integer { .. }) =>
             {
                 continue;
             }
