@@ -55,6 +55,10 @@ impl DeclaredReference {
         self
     }
 
+    pub(crate) fn has_condition(&self) -> bool {
+        !self.when.is_empty()
+    }
+
     /// Encodes a `[[reference]]` table, which begins with an empty line. An empty reason gives no comment.
     pub(crate) fn to_toml(&self, reason: &str) -> String {
         let mut text = match reason {

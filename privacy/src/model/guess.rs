@@ -37,7 +37,7 @@ impl<'a> Model<'a> {
                     || paired.contains(&child)
                     || !can_be_key(&table.columns[column].domain)
                     || self.is(table, TableKind::Framework)
-                    || (self.convention(table, column, |known| &known.not_references)).is_some()
+                    || self.is_external(table, column)
                 {
                     continue;
                 }

@@ -95,7 +95,7 @@ impl Model<'_> {
     /// Returns the key of the organisations that most tables refer to, unless another table is nearly as likely.
     pub(super) fn find_tenant(&self, map: &Map) -> Option<Reasoned<String>> {
         if let Some(key) = &map.tenant {
-            return Some(Reasoned {
+            return (!key.is_empty()).then(|| Reasoned {
                 value: key.clone(),
                 reason: "the map says so".to_owned(),
             });

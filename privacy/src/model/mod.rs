@@ -141,6 +141,21 @@ impl<'a> Model<'a> {
         self.kinds[self.index.first(table).index].clone()
     }
 
+    /// Returns the partition that stands for a whole table.
+    pub(crate) fn first(&self, table: &Table) -> &'a Table {
+        self.index.first(table)
+    }
+
+    /// Returns true if a convention says that the person in a column only worked on the row.
+    pub(crate) fn is_worked_on(&self, table: &Table, column: usize) -> bool {
+        (self.convention(table, column, |known| &known.worked_on)).is_some()
+    }
+
+    /// Returns true if a convention says that a column names something outside the database.
+    pub(crate) fn is_external(&self, table: &Table, column: usize) -> bool {
+        (self.convention(table, column, |known| &known.not_references)).is_some()
+    }
+
     pub(crate) fn is(&self, table: &Table, kind: TableKind) -> bool {
         let own = self.kinds[self.index.first(table).index].as_ref();
         own.is_some_and(|own| own.value == kind)
