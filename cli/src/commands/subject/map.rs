@@ -11,7 +11,7 @@ use crate::{context::Context, errors::CliError, output::Printable};
 
 /// Create or complete the map of a database's personal data, and print its path
 ///
-/// The rules are proposed from the schema: first identity columns, then foreign keys. Check them, and edit the file. If the map
+/// The rules are proposed from foreign keys, the conventions of frameworks, and names. Check them, and edit the file. If the map
 /// exists, only tables that it does not classify yet are added.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:\n  \
@@ -21,7 +21,7 @@ pub(crate) struct Args {
     /// sqlite:PATH, env:VARIABLE, or postgres://USER@HOST/DATABASE with the password in PGPASSWORD, PGPASSFILE or ~/.pgpass
     #[arg(value_name = "DATABASE")]
     database: String,
-    /// Declare that a table has no personal data; can be repeated
+    /// Declare that a table, or the unclassified tables that match a pattern, have no personal data; can be repeated
     #[arg(long, value_name = "TABLE")]
     not_personal: Vec<String>,
     /// Declare that a column of an unclassified table identifies persons; can be repeated
@@ -65,6 +65,18 @@ impl Args {
                     .print_object("classified", &Classified { table, rule })?,
                 false => context.ui.note(Printable(&format!("{table}: {rule}"))),
             }
+        }
+        let tenant = update
+            .tenant
+            .iter()
+            .map(|key| format!("{key} names the tenants"));
+        for line in tenant.chain(
+            update
+                .doubts
+                .iter()
+                .map(|doubt| format!("unclear reference {doubt}")),
+        ) {
+            context.ui.note(Printable(&line));
         }
         if !update.unclassified.is_empty() {
             context.ui.warn(format!(

@@ -1,5 +1,6 @@
 //! The part of a map that describes personal data, and its meaning for one schema.
 
+mod links;
 mod names;
 mod propose;
 mod stored;
@@ -8,7 +9,6 @@ mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use connectors::tables::TablePattern;
 use jiff::{ToSpan, civil::Date};
 use serde::Deserialize;
 
@@ -18,9 +18,13 @@ use crate::{
     PrivacyError, Problem,
     input::{Input, Row},
     map::{Map, Reference, ResolvedMap, Role},
+    model::Model,
     schema::{Schema, Table},
     spelling::{DateStyle, WrittenDate},
 };
+
+/// Positions of tables, each with that of a column.
+type Columns = BTreeSet<(usize, usize)>;
 
 /// A `[personal.TABLE]` table. `docs/subjects.md` describes the keys.
 #[derive(Clone, Debug, Default, Deserialize)]
@@ -144,15 +148,18 @@ pub(super) struct SubjectMap {
 }
 
 impl SubjectMap {
-    /// Ignores the rules of tables that do not exist: a mistyped name leaves the real table unclassified.
+    /// Ignores the rules of tables that do not exist, which an older schema can lack.
     pub(super) fn resolve(map: &Map, schema: &Schema) -> Result<Self, PrivacyError> {
         let mut links = all_references(map, schema)?;
         let mut rules: Vec<Option<TableRule>> = schema.tables.iter().map(|_| None).collect();
+        let referring = referring_columns(&links);
         for (name, declared) in &map.personal {
-            for table in schema.find(name).unwrap_or_default() {
-                let rule = declared.resolve(table, &links.references);
-                rules[table.index] =
-                    Some(rule.map_err(|problem| problem.at(format_args!("[personal.{name}]")))?);
+            for table in schema.named(name) {
+                let rule = declared.resolve(table, &referring).map_err(|problem| {
+                    let problem = problem.at(format_args!("[personal.{name}]"));
+                    map.places.locate("personal", name, problem)
+                });
+                rules[table.index] = Some(rule?);
             }
         }
         let ends = |reference: &Reference| -> Vec<usize> {
@@ -200,8 +207,8 @@ impl SubjectMap {
 }
 
 impl PersonalTable {
-    fn resolve(&self, table: &Table, references: &[Reference]) -> Result<TableRule, Problem> {
-        self.check(table, references)?;
+    fn resolve(&self, table: &Table, referring: &Columns) -> Result<TableRule, Problem> {
+        self.check(table, referring)?;
         let columns = |names: &[String]| -> Result<Vec<usize>, Problem> {
             names.iter().map(|name| table.column(name)).collect()
         };
@@ -232,7 +239,7 @@ impl PersonalTable {
         })
     }
 
-    fn check(&self, table: &Table, references: &[Reference]) -> Result<(), Problem> {
+    fn check(&self, table: &Table, referring: &Columns) -> Result<(), Problem> {
         if table.is_shadow {
             return Err(Problem::new(
                 "cannot search the rows of a virtual table",
@@ -240,10 +247,10 @@ impl PersonalTable {
             ));
         }
         for name in self.via.iter().chain(&self.about) {
-            if !is_reference(references, table, table.column(name)?) {
+            if !referring.contains(&(table.index, table.column(name)?)) {
                 return Err(Problem::new(
                     format!("the column {name} refers to no table"),
-                    "declare a [[reference]] from it: docs/tenants.md",
+                    "declare a [[reference]] from it: docs/map.md",
                 ));
             }
         }
@@ -294,12 +301,12 @@ impl PersonalTable {
     }
 
     /// Removes the columns that a table does not have. Returns false if the rule can then find no row.
-    fn adapt(&mut self, table: &Table, references: &[Reference]) -> bool {
+    fn adapt(&mut self, table: &Table, referring: &Columns) -> bool {
         let exists = |name: &String| table.column(name).is_ok();
         let refers = |name: &String| {
             table
                 .column(name)
-                .is_ok_and(|column| is_reference(references, table, column))
+                .is_ok_and(|column| referring.contains(&(table.index, column)))
         };
         let had_links = self.has_links();
         for names in [
@@ -322,7 +329,9 @@ impl PersonalTable {
 
     /// Returns true if the table has one row for each person.
     pub(crate) fn has_persons(&self) -> bool {
-        !self.shared && self.via.is_empty()
+        !self.shared
+            && self.via.is_empty()
+            && (self.about.is_empty() || !self.identifiers.is_empty())
     }
 
     fn has_links(&self) -> bool {
@@ -338,11 +347,11 @@ pub(super) fn adapted(
 ) -> Result<Map, PrivacyError> {
     map.references
         .retain(|reference| reference.resolve(schema).is_ok());
-    let references = all_references(&map, schema)?.references;
+    let referring = referring_columns(&all_references(&map, schema)?);
     let mut unusable = Vec::new();
     for (name, rule) in &mut map.personal {
-        let tables = schema.find(name).unwrap_or_default();
-        if !tables.iter().all(|table| rule.adapt(table, &references)) {
+        let tables = schema.named(name);
+        if !tables.iter().all(|table| rule.adapt(table, &referring)) {
             unusable.push(name.clone());
         }
     }
@@ -350,7 +359,7 @@ pub(super) fn adapted(
         .iter()
         .filter_map(|name| map.personal.remove_entry(name))
         .collect();
-    let proposal = propose::propose(&map, schema, &BTreeMap::new())?;
+    let proposal = propose::propose(&map, schema, &Model::new(schema, &map)?, &BTreeMap::new())?;
     for (name, proposed) in proposal.personal {
         let (identifiers, via) = (proposed.identifiers.clone(), proposed.via.clone());
         let rule = match lost.get(&name) {
@@ -365,11 +374,9 @@ pub(super) fn adapted(
         };
         map.personal.insert(name, rule);
     }
-    for (from, to) in proposal.references {
-        let reference = serde_json::from_value(serde_json::json!({ "from": from, "to": to }));
-        map.references
-            .push(reference.expect("a reference needs no other key"));
-    }
+    let references = proposal.references.into_iter();
+    map.references
+        .extend(references.map(|(reference, _)| reference));
     Ok(map)
 }
 
@@ -378,19 +385,14 @@ pub(super) fn table_names(schema: &Schema) -> BTreeSet<&str> {
     schema.user_tables().map(Table::name).collect()
 }
 
-/// Returns the tables that are neither in `personal` nor in `not-personal`.
+/// Returns the tables that are in none of `personal`, `not-personal` and `framework`.
 pub(super) fn unclassified(map: &Map, schema: &Schema) -> Vec<String> {
-    let names = map.personal.keys().chain(&map.not_personal);
-    let named: BTreeSet<usize> = names
-        .flat_map(|name| schema.find(name).unwrap_or_default())
+    let patterns = map.not_personal.iter().chain(&map.framework);
+    let named: BTreeSet<usize> = (map.personal.keys().flat_map(|name| schema.named(name)))
+        .chain(patterns.flat_map(|pattern| schema.matching(pattern)))
         .map(|table| table.index)
         .collect();
-    let pattern = |text: &String| text.strip_prefix("public.").unwrap_or(text).parse().ok();
-    let patterns: Vec<TablePattern> = map.not_personal.iter().filter_map(pattern).collect();
-    let is_left = |table: &&Table| {
-        !named.contains(&table.index)
-            && !patterns.iter().any(|pattern| pattern.matches(&table.names))
-    };
+    let is_left = |table: &&Table| !named.contains(&table.index);
     let left: BTreeSet<&str> = schema
         .user_tables()
         .filter(is_left)
@@ -404,8 +406,10 @@ fn all_references(map: &Map, schema: &Schema) -> Result<ResolvedMap, PrivacyErro
     map.with_roles(schema, map.all_references(schema)?.roles)
 }
 
-fn is_reference(references: &[Reference], table: &Table, column: usize) -> bool {
-    reference_count(references, table, column) > 0
+fn referring_columns(links: &ResolvedMap) -> Columns {
+    let keys = links.references.iter().map(|reference| &reference.child);
+    keys.flat_map(|key| key.columns.iter().map(|&column| (key.table, column)))
+        .collect()
 }
 
 /// Returns the number of references that use a column.

@@ -1,396 +1,419 @@
-//! Proposes rules for unclassified tables: first by identity columns, then along foreign keys. Reads no rows.
+//! Proposes rules for unclassified tables: first the tables of persons, then along references.
 //!
 //! A wrong link would erase the rows of others, so a table stays unclassified unless its names are clear.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::{
-    PersonalTable, all_references, is_reference,
-    names::{
-        DERIVED, GROUPS, HELPERS, MIGRATIONS, OWNERS, PERSONS, RECIPIENTS, category, column_names,
-        describes_person, emails, is_named, secrets, short_name, singular,
-    },
-    reference_count, unclassified,
+    PersonalTable, Treatment,
+    links::{Link, Links},
+    names::{BELONGINGS, PRIVATE, SERVED, is_provided},
+    unclassified,
 };
 use crate::{
     PrivacyError,
-    detect::{
-        column::Category,
-        column_name::{has_word, words_of},
+    detect::{column::Category, column_name::has_word},
+    map::{DeclaredReference, Map},
+    model::{
+        Model, TableKind,
+        names::{
+            PERSONS, RECIPIENTS, category, column_names, describes_person, emails, is_named,
+            names_person, short_name, words,
+        },
     },
-    map::{Map, Reference},
     schema::{ColumnType, Schema, Table},
     spelling::letters::fold,
 };
 
 #[derive(Debug, Default)]
 pub(super) struct Proposal {
-    /// References without a constraint that the rules need, from one `TABLE.COLUMN` to another.
-    pub(super) references: Vec<(String, String)>,
+    /// References without a constraint that the rules need, each with its reason.
+    pub(super) references: Vec<(DeclaredReference, String)>,
     pub(super) personal: Vec<(String, PersonalTable)>,
     pub(super) not_personal: Vec<String>,
+    pub(super) framework: Vec<String>,
 }
 
-/// Reference between two different tables.
-struct Link<'a> {
-    child: &'a Table,
-    /// Column that names the reference in a rule.
-    column: usize,
-    parent: &'a Table,
-    /// The link is only a guess from the name of its column.
-    is_guess: bool,
+/// Classification of a table, by the map or by the proposal.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Class {
+    Open,
+    Persons,
+    /// Each row belongs to a person.
+    Owned,
+    /// Rows of persons refer to the rows.
+    Shared,
+    /// The rows belong to no person.
+    Other,
 }
 
-struct Proposer<'a> {
-    links: Vec<Link<'a>>,
-    references: Vec<Reference>,
-    /// Tables that have no rule yet.
-    left: Vec<&'a Table>,
-    persons: Vec<&'a str>,
-    /// Tables whose rows belong to persons, and the tables of persons.
-    owned: Vec<&'a str>,
+struct Proposer<'a, 'm> {
+    model: &'m Model<'a>,
+    links: &'m Links<'a>,
+    /// Class of each table, at the position of its first partition.
+    classes: Vec<Class>,
+    /// Tables with a column that may refer to a person, but has no clear parent.
+    doubtful: BTreeSet<usize>,
     proposal: Proposal,
 }
 
 /// Proposes rules. The operator can have named identity columns and references for some tables.
-pub(super) fn propose(
+pub(super) fn propose<'a>(
     map: &Map,
-    schema: &Schema,
+    schema: &'a Schema,
+    model: &Model<'a>,
     named: &BTreeMap<String, PersonalTable>,
 ) -> Result<Proposal, PrivacyError> {
-    let references = all_references(map, schema)?.references;
-    let first = |name: &String| schema.find(name).ok().map(|partitions| partitions[0]);
-    let with_rule = |wanted: fn(&PersonalTable) -> bool| {
-        let names = map
-            .personal
-            .iter()
-            .filter(move |(_, rule)| !rule.shared && wanted(rule));
-        names
-            .filter_map(|(name, _)| first(name))
-            .map(Table::name)
-            .collect()
-    };
+    let first = |name: &String| schema.named(name).first().copied();
+    let links = Links::new(schema, &map.all_references(schema)?.references, model);
+    let left = unclassified(map, schema);
+    let left: Vec<&Table> = (left.iter().filter_map(first))
+        .filter(|table| !table.is_shadow)
+        .collect();
+    let may_be_person = |&table: &usize| model.is(&schema.tables[table], TableKind::Persons);
+    let doubtful = (model.open.iter())
+        .filter(|open| open.candidates.is_empty() || open.candidates.iter().any(may_be_person));
     let mut proposer = Proposer {
-        links: links(schema, &references),
-        references,
-        left: unclassified(map, schema)
-            .iter()
-            .filter_map(first)
-            .filter(|table| !table.is_shadow)
-            .collect(),
-        persons: with_rule(|rule| rule.via.is_empty()),
-        owned: with_rule(|_| true),
+        model,
+        links: &links,
+        classes: vec![Class::Other; schema.tables.len()],
+        doubtful: doubtful.map(|open| open.table).collect(),
         proposal: Proposal::default(),
     };
-    for table in proposer.left.clone() {
-        let named = named.get(table.name());
-        let is_named_link = |link: &Link<'_>| {
-            named.is_some_and(|rule| rule.via.contains(&table.columns[link.column].name))
-        };
-        let via = proposer
-            .links_from(table)
-            .find(|(_, link)| is_named_link(link))
-            .map(|(index, _)| index);
-        if let Some(via) = via {
-            proposer.add(table, &[via]);
-        } else if named.is_some() || proposer.is_person_table(table) {
-            proposer.persons.push(table.name());
-            proposer.add(table, &[]);
+    for table in &left {
+        proposer.classes[table.index] = Class::Open;
+    }
+    for (name, rule) in &map.personal {
+        if let Some(table) = first(name) {
+            proposer.classes[table.index] = class_of(rule);
+            // A polymorphic column gets new types over time.
+            let is_used = |link: &&Link<'_>| {
+                rule.via
+                    .iter()
+                    .chain(&rule.about)
+                    .any(|name| name == link.name())
+            };
+            let guesses = links
+                .from(table)
+                .filter(is_used)
+                .filter_map(|link| link.guess.clone());
+            proposer.proposal.references.extend(guesses);
         }
     }
-    proposer.add_children();
-    proposer.add_parents();
+    for table in &left {
+        let named = named.get(table.name());
+        let is_named = |link: &&Link<'_>| {
+            named.is_some_and(|rule| rule.via.iter().any(|name| name == link.name()))
+        };
+        if let Some(via) = links.from(table).find(is_named) {
+            proposer.add(table, Some(via), &[]);
+        } else if named.is_some() || proposer.is_person_table(table) {
+            proposer.add(table, None, &[]);
+        }
+    }
+    proposer.add_children(&left);
+    proposer.add_others(&left);
     for (name, rule) in &mut proposer.proposal.personal {
-        if let Some(named) = named
-            .get(name)
-            .filter(|named| !named.identifiers.is_empty())
-        {
+        let named = named.get(name);
+        if let Some(named) = named.filter(|named| !named.identifiers.is_empty()) {
             rule.identifiers.clone_from(&named.identifiers);
         }
     }
     Ok(proposer.proposal)
 }
 
-impl<'a> Proposer<'a> {
-    fn links_from(&self, table: &Table) -> impl Iterator<Item = (usize, &Link<'a>)> {
-        let index = table.index;
-        self.links
-            .iter()
-            .enumerate()
-            .filter(move |(_, link)| link.child.index == index)
+fn class_of(rule: &PersonalTable) -> Class {
+    match rule {
+        _ if rule.shared => Class::Shared,
+        _ if rule.has_persons() => Class::Persons,
+        _ if rule.via.is_empty() => Class::Other,
+        _ => Class::Owned,
+    }
+}
+
+impl<'a, 'm> Proposer<'a, 'm> {
+    fn is(&self, table: &Table, class: Class) -> bool {
+        self.classes[table.index] == class
+    }
+
+    fn has_owners(&self, table: &Table) -> bool {
+        self.is(table, Class::Persons) || self.is(table, Class::Owned)
     }
 
     fn is_person_table(&self, table: &Table) -> bool {
-        if is_named(table, PERSONS) {
-            // A table such as `employees` can extend `users`, and `team_members` links persons with groups.
-            let is_plain = words_of(short_name(table)).len() == 1;
-            let extends = |link: &Link<'_>| {
-                is_named(link.parent, PERSONS)
-                    && link.names_owner()
-                    && (!is_plain || link.is_unique())
-            };
-            return !self.links_from(table).any(|(_, link)| extends(link));
-        }
-        !emails(table).is_empty()
-            && !is_named(table, GROUPS)
-            && !self.has_owner(table)
-            && !self.is_above_persons(table)
-    }
-
-    fn has_owner(&self, table: &Table) -> bool {
         let has_persons = |parent: &Table| {
-            is_named(parent, PERSONS)
-                || self.persons.contains(&parent.name())
-                || (!emails(parent).is_empty()
-                    && !is_named(parent, GROUPS)
-                    && !self.is_above_persons(parent))
+            self.model.is(parent, TableKind::Persons) || self.has_own_addresses(parent)
         };
-        self.links_from(table)
-            .any(|(_, link)| (link.names_owner() && has_persons(link.parent)) || link.is_part())
+        let mut links = self.links.from(table);
+        if self.model.is(table, TableKind::Persons) {
+            // A table such as `employees` can extend `users`. The `owner_id` of a customer names somebody else.
+            let is_plain = words(short_name(table)).len() == 1 && is_named(table, PERSONS);
+            let is_named = |link: &Link<'_>| !link.has_word("owner") || !is_named(table, PERSONS);
+            return !links.any(|link| {
+                self.model.is(link.parent, TableKind::Persons)
+                    && link.names_owner()
+                    && (link.is_unique() || (!is_plain && link.is_required() && is_named(link)))
+            });
+        }
+        self.has_own_addresses(table)
+            && !links.any(|link| {
+                (link.names_owner() && has_persons(link.parent))
+                    || (link.is_part()
+                        && is_named(link.parent, PRIVATE)
+                        && !self.is_group(link.parent))
+            })
     }
 
-    /// Returns true for a table that the rows of persons refer to, such as their companies.
-    fn is_above_persons(&self, table: &Table) -> bool {
-        let is_plain =
-            |child: &Table| words_of(short_name(child)).len() == 1 && is_named(child, PERSONS);
-        self.links.iter().any(|link| {
-            link.parent.name() == table.name() && is_plain(link.child) && !link.is_unique()
-        })
+    /// Returns true if the e-mail address in each row can be that of a person.
+    fn has_own_addresses(&self, table: &Table) -> bool {
+        let is_other = |kind| self.model.is(table, kind);
+        !emails(table).is_empty()
+            && ![TableKind::Things, TableKind::Framework]
+                .into_iter()
+                .any(is_other)
+            && !self.is_group(table)
+    }
+
+    /// Returns true for a table that the rows of many persons refer to, such as their companies.
+    fn is_group(&self, table: &Table) -> bool {
+        let is_member = |link: &Link<'_>| {
+            words(short_name(link.child)).len() == 1
+                && is_named(link.child, PERSONS)
+                && !link.is_unique()
+        };
+        // Each user can have accounts, as in a bank.
+        let is_of_person = |link: &Link<'_>| {
+            is_named(table, "account")
+                && self.model.is(link.parent, TableKind::Persons)
+                && link.has_word(PERSONS)
+                && link.names_owner()
+        };
+        (self.model.is(table, TableKind::Tenants) && !self.links.from(table).any(is_of_person))
+            || self.links.to(table).any(is_member)
     }
 
     /// Adds the tables that refer to persons, and then the parts of their rows, such as the lines of orders.
-    fn add_children(&mut self) {
-        loop {
-            let count = self.left.len();
-            for table in self.left.clone() {
-                if let Some(via) = self.owner_link(table) {
-                    let is_recipient = |link: &Link<'_>| {
-                        self.persons.contains(&link.parent.name()) && link.has_word(RECIPIENTS)
-                    };
-                    let about = self
-                        .links_from(table)
-                        .filter(|(index, link)| *index != via && is_recipient(link));
-                    let links: Vec<usize> = [via]
-                        .into_iter()
-                        .chain(about.map(|(index, _)| index))
-                        .collect();
-                    self.add(table, &links);
+    fn add_children(&mut self, left: &[&'a Table]) {
+        let links = self.links;
+        let mut round: BTreeMap<&str, &Table> = left.iter().map(|&own| (own.name(), own)).collect();
+        while !round.is_empty() {
+            for table in std::mem::take(&mut round).into_values() {
+                if !self.is(table, Class::Open) {
+                    continue;
                 }
-            }
-            if self.left.len() == count {
-                return;
+                let via = self.owner_link(table);
+                let is_about = |link: &&Link<'_>| {
+                    self.is(link.parent, Class::Persons)
+                        && via.is_none_or(|via| via.column != link.column)
+                        && (self.model.is_worked_on(table, link.column)
+                            || (via.is_some() && link.has_word(RECIPIENTS)))
+                };
+                let about: Vec<&Link<'_>> = links.from(table).filter(is_about).collect();
+                if via.is_some() || !about.is_empty() {
+                    self.add(table, via, &about);
+                    round.extend(links.to(table).map(|link| (link.child.name(), link.child)));
+                }
             }
         }
     }
 
     /// Returns the one reference that says whose row it is.
-    fn owner_link(&self, table: &Table) -> Option<usize> {
-        if is_named(table, GROUPS) || self.is_above_persons(table) {
+    fn owner_link(&self, table: &Table) -> Option<&'m Link<'a>> {
+        if self.is_group(table) || self.model.is(table, TableKind::Framework) {
             return None;
         }
-        let to_person = |link: &Link<'_>| self.persons.contains(&link.parent.name());
-        let names_persons = self.links_from(table).any(|(_, link)| to_person(link));
-        let rank =
-            |link: &Link<'_>| match (to_person(link), self.owned.contains(&link.parent.name())) {
-                (true, _) if link.names_owner() => Some(u8::from(!link.is_required())),
-                (false, true) if link.is_part() => Some(2),
-                (false, true) if link.is_required() && !names_persons => Some(3),
-                _ => None,
+        let links = self.links.from(table);
+        let links = links.filter(|link| !self.model.is_worked_on(table, link.column));
+        let to_person = |link: &Link<'_>| self.is(link.parent, Class::Persons);
+        let has_tenant = (links.clone()).any(|link| self.model.is(link.parent, TableKind::Tenants));
+        // The owner of an organisation's project is only in charge of it.
+        let is_owner = |link: &Link<'_>| {
+            to_person(link) && link.names_owner() && !(has_tenant && link.has_word("owner"))
+        };
+        let names_others = self.doubtful.contains(&table.index)
+            || (links.clone()).any(|link| to_person(link) && !link.is_polymorphic);
+        let is_part = |link: &Link<'_>| {
+            link.is_part()
+                || (link.is_required() && !link.is_polymorphic && self.has_only_keys(table))
+        };
+        let rank = |link: &Link<'_>| {
+            let (kind, is_preferred) = match self.has_owners(link.parent) {
+                true if is_owner(link) => (0, is_named(link.parent, SERVED)),
+                true if !is_part(link) || (to_person(link) && !link.is_polymorphic) => return None,
+                true if !names_others || link.is_polymorphic || link.extends_name() => {
+                    (1, link.extends_name())
+                }
+                _ => return None,
             };
-        let ranked = self
-            .links_from(table)
-            .filter_map(|(index, link)| Some((rank(link)?, link.column, index)));
-        ranked.min().map(|(_, _, index)| index)
+            Some((
+                kind,
+                !is_preferred,
+                !link.is_required(),
+                words(link.name()).len(),
+            ))
+        };
+        let mut ranked: Vec<_> = links
+            .clone()
+            .filter_map(|link| Some((rank(link)?, link)))
+            .collect();
+        ranked.sort_by_key(|(rank, link)| (*rank, link.column));
+        let (best, link) = *ranked.first()?;
+        let has_rival =
+            (ranked.iter()).any(|(rank, other)| *rank == best && other.column != link.column);
+        (!has_rival || best.0 > 0).then_some(link)
     }
 
-    /// Classifies the tables that other tables refer to, and those of migration tools.
-    fn add_parents(&mut self) {
-        for table in self.left.clone() {
-            let name = table.name();
-            let children: Vec<&str> = self
-                .links
-                .iter()
-                .filter(|link| link.parent.name() == name)
-                .map(|link| link.child.name())
-                .collect();
-            let has_personal_child = children.iter().any(|child| self.owned.contains(child));
-            let has_personal_parent = self
-                .links_from(table)
-                .any(|(_, link)| self.owned.contains(&link.parent.name()));
-            let is_telling = (0..table.columns.len()).any(|column| describes_person(table, column));
-            if is_telling && has_personal_child {
-                let provided = if is_named(table, GROUPS) {
-                    Vec::new()
-                } else {
-                    self.provided(table)
-                };
-                let rule = PersonalTable {
-                    shared: true,
-                    provided,
-                    hidden: secrets(table),
-                    ..PersonalTable::default()
-                };
-                self.proposal.personal.push((name.to_owned(), rule));
-            } else if has_word(MIGRATIONS, short_name(table))
-                || (!is_telling && !has_personal_parent && !children.is_empty())
-            {
-                self.proposal.not_personal.push(name.to_owned());
+    /// Returns true for a table such as `post_tags`, in which nobody can have written anything.
+    fn has_only_keys(&self, table: &Table) -> bool {
+        self.links.to(table).next().is_none()
+            && (table.columns.iter().enumerate()).all(|(position, column)| {
+                column.is_rowid
+                    || column.domain.kind == ColumnType::Date
+                    || table.primary == [position]
+                    || self.links.is_reference(table, position)
+            })
+    }
+
+    /// Classifies the tables that rows of persons refer to, and those without personal data.
+    fn add_others(&mut self, left: &[&'a Table]) {
+        let links = self.links;
+        for table in left {
+            let is_used = links.to(table).any(|link| self.has_owners(link.child));
+            if self.is(table, Class::Open) && is_used {
+                self.add_shared(table);
+            }
+        }
+        let mut round: BTreeMap<&str, &Table> = left.iter().map(|&own| (own.name(), own)).collect();
+        while !round.is_empty() {
+            for (name, table) in std::mem::take(&mut round) {
+                if self.is(table, Class::Open) && self.is_not_personal(table) {
+                    self.classes[table.index] = Class::Other;
+                    match self.model.is(table, TableKind::Framework) {
+                        true => self.proposal.framework.push(name.to_owned()),
+                        false => self.proposal.not_personal.push(name.to_owned()),
+                    }
+                    round.extend(links.to(table).map(|link| (link.child.name(), link.child)));
+                }
             }
         }
     }
 
-    /// Adds a rule. The first of the links is `via`, and the others are `about`.
-    fn add(&mut self, table: &'a Table, links: &[usize]) {
-        let links: Vec<&Link<'_>> = links.iter().map(|&index| &self.links[index]).collect();
-        let mut names = links
-            .iter()
-            .map(|link| table.columns[link.column].name.clone());
+    fn add_shared(&mut self, table: &Table) {
+        let columns = || 0..table.columns.len();
+        let is_group = self.model.is(table, TableKind::Tenants);
+        let has_names = columns().any(|column| category(table, column) == Category::LastName);
+        let is_own = !is_group && (has_names || is_named(table, BELONGINGS));
+        let is_telling = is_own || columns().any(|column| describes_person(table, column));
+        let is_other =
+            [TableKind::Things, TableKind::Framework].map(|kind| self.model.is(table, kind));
+        if is_telling && !is_other.contains(&true) {
+            let rule = PersonalTable {
+                shared: true,
+                provided: Some(self.provided(table))
+                    .filter(|_| !is_group)
+                    .unwrap_or_default(),
+                hidden: self.secrets(table),
+                erase: is_own.then_some(Treatment::Delete),
+                ..PersonalTable::default()
+            };
+            self.classes[table.index] = Class::Shared;
+            self.proposal.personal.push((table.name().to_owned(), rule));
+        }
+    }
+
+    fn is_not_personal(&self, table: &Table) -> bool {
+        let (links, columns) = (self.links.from(table), || 0..table.columns.len());
+        let kind = self.model.kind(table).map(|kind| kind.value);
+        if kind == Some(TableKind::Framework) {
+            return true;
+        }
+        let may_name_person = |column| {
+            let is_key = table.primary == [column] && self.links.to(table).next().is_some();
+            names_person(table, column)
+                && !is_key
+                && !self.links.is_reference(table, column)
+                && !self.model.is_external(table, column)
+        };
+        let is_person = |link: &Link<'_>| {
+            (self.has_owners(link.parent) || self.model.is(link.parent, TableKind::Persons))
+                && !(link.is_polymorphic && kind == Some(TableKind::Things))
+        };
+        if columns().any(may_name_person) || links.clone().any(is_person) {
+            return false;
+        }
+        let is_settled = |link: &Link<'_>| {
+            self.is(link.parent, Class::Other) || self.model.is(link.parent, TableKind::Tenants)
+        };
+        let extends_thing = |link: &Link<'_>| {
+            table.primary == [link.column] && self.model.is(link.parent, TableKind::Things)
+        };
+        let has_content = |column: usize| {
+            table.columns[column].domain.kind == ColumnType::Json
+                || category(table, column) == Category::FreeText
+        };
+        let is_harmless = !self.doubtful.contains(&table.index)
+            && !columns().any(|column| describes_person(table, column));
+        matches!(kind, Some(TableKind::Things | TableKind::Transient))
+            || links.clone().any(extends_thing)
+            || (is_harmless && self.links.to(table).next().is_some())
+            || (is_harmless
+                && links.clone().next().is_some()
+                && links.clone().all(is_settled)
+                && !columns()
+                    .any(|column| has_content(column) || self.is_unknown_text(table, column)))
+    }
+
+    /// Returns true for text that is neither a key nor needed by the application.
+    fn is_unknown_text(&self, table: &Table, column: usize) -> bool {
+        table.columns[column].domain.is_text()
+            && !table.columns[column].is_rowid
+            && !self.links.is_reference(table, column)
+            && self.model.structure(table, column).is_none()
+    }
+
+    fn add(&mut self, table: &Table, via: Option<&Link<'_>>, about: &[&Link<'_>]) {
         let is_language =
             |name: &&String| has_word("language locale lang langue sprache", &fold(name));
-        let rule = PersonalTable {
-            identifiers: emails(table),
-            via: names.next().into_iter().collect(),
-            about: names.collect(),
-            provided: self.provided(table),
-            hidden: secrets(table),
-            language: table
-                .columns
-                .iter()
-                .map(|column| &column.name)
-                .find(is_language)
-                .filter(|_| links.is_empty())
-                .cloned(),
+        let names: BTreeSet<String> = about.iter().map(|link| link.name().to_owned()).collect();
+        let mut rule = PersonalTable {
+            via: via.iter().map(|link| link.name().to_owned()).collect(),
+            about: names.into_iter().collect(),
+            hidden: self.secrets(table),
             ..PersonalTable::default()
         };
-        let guesses = links.iter().filter(|link| link.is_guess);
-        let references: Vec<_> = guesses
-            .map(|link| {
-                (
-                    table.label(link.column),
-                    link.parent.label(link.parent.primary[0]),
-                )
-            })
-            .collect();
-        self.proposal.references.extend(references);
+        if via.is_some() || about.is_empty() {
+            (rule.identifiers, rule.provided) = (emails(table), self.provided(table));
+        }
+        if rule.has_persons() {
+            let mut names = table.columns.iter().map(|column| &column.name);
+            rule.language = names.find(is_language).cloned();
+        }
+        let is_used = |link: &&Link<'_>| {
+            via.iter()
+                .chain(about)
+                .any(|used| used.column == link.column)
+        };
+        let guesses = self
+            .links
+            .from(table)
+            .filter(is_used)
+            .filter_map(|link| link.guess.clone());
+        self.proposal.references.extend(guesses);
+        self.classes[table.index] = class_of(&rule);
         self.proposal.personal.push((table.name().to_owned(), rule));
-        self.owned.push(table.name());
-        self.left.retain(|other| other.index != table.index);
+    }
+
+    fn secrets(&self, table: &Table) -> Vec<String> {
+        column_names(table, |column| self.model.secret(table, column).is_some())
     }
 
     fn provided(&self, table: &Table) -> Vec<String> {
-        let is_derived = |name: &str| {
-            words_of(name)
-                .iter()
-                .any(|word| has_word(DERIVED, singular(word)) || has_word(DERIVED, word))
-        };
         column_names(table, |column| {
-            let name = &table.columns[column].name;
-            let is_key = table.columns[column].is_rowid
-                || is_reference(&self.references, table, column)
-                || words_of(name).last().is_some_and(|last| last == "id");
-            !is_key
-                && !is_derived(short_name(table))
-                && !is_derived(name)
-                && category(table, column) != Category::Secret
+            !table.columns[column].is_rowid
+                && !self.links.is_reference(table, column)
+                && !self.model.is(table, TableKind::Transient)
+                && self.model.secret(table, column).is_none()
+                && is_provided(table, column)
         })
     }
-}
-
-impl Link<'_> {
-    fn has_word(&self, list: &str) -> bool {
-        words_of(&self.child.columns[self.column].name)
-            .iter()
-            .any(|word| has_word(list, word))
-    }
-
-    fn names_owner(&self) -> bool {
-        let is_owner = self.has_word(OWNERS)
-            || self.has_word(PERSONS)
-            || self.has_word(singular(&fold(short_name(self.parent))));
-        (is_owner || self.child.primary == [self.column])
-            && !self.has_word(HELPERS)
-            && !self.has_word(RECIPIENTS)
-    }
-
-    /// Returns true for a link such as that from `order_lines` to `orders`.
-    fn is_part(&self) -> bool {
-        let (child, parent) = (
-            words_of(short_name(self.child)),
-            words_of(short_name(self.parent)),
-        );
-        child.len() > parent.len()
-            && child
-                .iter()
-                .zip(&parent)
-                .all(|(own, other)| singular(own) == singular(other))
-    }
-
-    fn is_required(&self) -> bool {
-        self.child.columns[self.column].domain.is_required
-    }
-
-    fn is_unique(&self) -> bool {
-        let name = std::slice::from_ref(&self.child.columns[self.column].name);
-        self.child.primary == [self.column]
-            || self
-                .child
-                .description
-                .keys
-                .unique
-                .iter()
-                .any(|key| key == name)
-    }
-}
-
-fn links<'a>(schema: &'a Schema, references: &[Reference]) -> Vec<Link<'a>> {
-    let mut links = Vec::new();
-    for reference in references.iter().filter(|reference| reference.is_owned) {
-        let (child, key) = (&schema.tables[reference.child.table], &reference.parents[0]);
-        let parent = &schema.tables[key.table];
-        // In a composite key, avoid a column such as `tenant_id`, which other keys have too.
-        let is_common = |&(&own, &other): &(&usize, &usize)| {
-            (
-                reference_count(references, child, own),
-                child.columns[own].name == parent.columns[other].name,
-            )
-        };
-        let columns = reference
-            .child
-            .columns
-            .iter()
-            .zip(&key.columns)
-            .min_by_key(is_common);
-        links.extend(columns.map(|(&column, _)| Link {
-            child,
-            column,
-            parent,
-            is_guess: false,
-        }));
-    }
-    for child in schema.user_tables().filter(|table| !table.is_shadow) {
-        for column in (0..child.columns.len()).filter(|&column| {
-            !is_reference(references, child, column) && !child.looks_polymorphic(column)
-        }) {
-            let words = words_of(&child.columns[column].name);
-            let Some((_, start)) = words.split_last().filter(|(last, _)| *last == "id") else {
-                continue;
-            };
-            let is_parent = |table: &&Table| {
-                table.primary.len() == 1 && singular(&fold(table.name())) == start.join("_")
-            };
-            let is_single = !matches!(
-                child.columns[column].domain.kind,
-                ColumnType::Array | ColumnType::Json
-            );
-            let parent = schema.user_tables().find(is_parent).filter(|_| is_single);
-            links.extend(parent.map(|parent| Link {
-                child,
-                column,
-                parent,
-                is_guess: true,
-            }));
-        }
-    }
-    links.retain(|link| link.child.name() != link.parent.name());
-    links
 }

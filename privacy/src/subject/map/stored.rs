@@ -10,15 +10,17 @@ use std::{
 };
 
 use connectors::database::{Database, Location};
-use snapshot::home::Home;
-use toml_edit::{Array, ArrayOfTables, DocumentMut, InlineTable, Item, Key};
+use snapshot::{home::Home, progress::Progress};
+use toml_edit::{Array, ArrayOfTables, DocumentMut, Item, Key};
 
-use super::{PersonalTable, SubjectMap, propose::propose, table_names, unclassified};
+use super::{PersonalTable, SubjectMap, Treatment, propose::propose, table_names, unclassified};
 use crate::{
     PrivacyError, Problem,
     error::printable,
-    map::Map,
-    rules::{from_toml, read_file},
+    input::Input,
+    map::{DeclaredReference, Map},
+    model::{Model, Open},
+    rules::read_file,
     schema::Schema,
     subject::{failure, folder},
 };
@@ -59,6 +61,10 @@ pub struct MapUpdate {
     /// Newly classified tables, each with a description of its rule.
     pub added: Vec<(String, String)>,
     pub unclassified: Vec<String>,
+    /// Columns of these tables that look like references, each with the reason why its parent is not clear.
+    pub doubts: Vec<String>,
+    /// Column that names the tenants, if the map did not have it before.
+    pub tenant: Option<String>,
 }
 
 /// State of one map, compared with the live schema.
@@ -143,10 +149,11 @@ impl StoredMap {
         decisions: &Decisions,
     ) -> Result<MapUpdate, PrivacyError> {
         let location = Location::parse(url)?;
-        let description = connectors::open_database(url.as_ref())?
-            .description()
-            .clone();
-        let schema = Schema::read(&description)?;
+        let mut input = Input::new(
+            connectors::open_database(url.as_ref())?,
+            &Progress::default(),
+        );
+        let schema = Schema::read(input.database.description())?;
         let lock = folder::lock(home)?;
         let mut stored = match Self::find(home, &location.identity)? {
             Some(stored) => stored,
@@ -155,29 +162,49 @@ impl StoredMap {
                     "{HEADER}database = {}\n",
                     toml_edit::Value::from(location.url)
                 );
-                Self::parse(text, free_path(home, &description.source.name))?
+                Self::parse(
+                    text,
+                    free_path(home, &input.database.description().source.name),
+                )?
             }
         };
+        stored.map.check_personal(&schema)?;
         stored.remember_variable(url)?;
         let (named, mut added) = stored.decide(&schema, decisions)?;
-        let proposal = propose(&stored.map, &schema, &named)?;
-        stored.add_to_lists(&proposal.not_personal, &proposal.references)?;
+        let model = Model::read(&mut input, &schema, &stored.map)?;
+        let proposal = propose(&stored.map, &schema, &model, &named)?;
+        let tenant = model.tenant().filter(|_| stored.map.tenant.is_none());
+        stored.edit(|document| {
+            if let Some(tenant) = &tenant {
+                document["tenant"] = toml_edit::value(&tenant.value);
+            }
+            extend_list(document, "framework", &proposal.framework);
+            extend_list(document, "not-personal", &proposal.not_personal);
+            add_references(document, &proposal.references);
+        })?;
         let mut text = stored.text;
         for (name, rule) in &proposal.personal {
             text += &rule.to_toml(name);
             added.push((name.clone(), rule.summary()));
         }
-        added.extend(
-            proposal
-                .not_personal
-                .into_iter()
-                .map(|name| (name, NOT_PERSONAL.to_owned())),
-        );
+        let others = proposal.not_personal.into_iter().chain(proposal.framework);
+        added.extend(others.map(|name| (name, NOT_PERSONAL.to_owned())));
         let stored = Self::parse(text, stored.path)?;
         stored.resolve(&schema)?;
         lock.write(&stored.path, stored.text.as_bytes())?;
+        let left = unclassified(&stored.map, &schema);
+        let label = |open: &Open| schema.tables[open.table].label(open.column);
+        let is_left = |open: &&Open| {
+            let name = schema.tables[open.table].name();
+            left.binary_search_by(|own| own.as_str().cmp(name)).is_ok()
+        };
+        let open = model.open.iter().filter(is_left);
         Ok(MapUpdate {
-            unclassified: unclassified(&stored.map, &schema),
+            doubts: open
+                .map(|open| format!("{}: {}", label(open), open.reason))
+                .collect(),
+            tenant: tenant.map(|tenant| tenant.value),
+            unclassified: left,
             path: stored.path,
             added,
         })
@@ -219,19 +246,12 @@ impl StoredMap {
     }
 
     pub(in crate::subject) fn resolve(&self, schema: &Schema) -> Result<SubjectMap, PrivacyError> {
-        SubjectMap::resolve(&self.map, schema).map_err(|error| match error {
-            PrivacyError::Rules(problems) => PrivacyError::Rules(
-                problems
-                    .into_iter()
-                    .map(|problem| problem.at(self.path.display()))
-                    .collect(),
-            ),
-            error => error,
-        })
+        self.map.check_personal(schema)?;
+        SubjectMap::resolve(&self.map, schema)
     }
 
     fn parse(text: String, path: PathBuf) -> Result<Self, PrivacyError> {
-        let map: Map = from_toml(&text).map_err(|problem| problem.at(path.display()))?;
+        let map = Map::parse(&text, &path)?;
         let missing = || {
             Problem::new(
                 "the map names no database",
@@ -253,12 +273,17 @@ impl StoredMap {
 
     fn classify(self) -> Result<Classification, PrivacyError> {
         let schema = Schema::read(self.open()?.description())?;
-        let proposal = propose(&self.map, &schema, &BTreeMap::new()).unwrap_or_default();
+        let proposal = Model::new(&schema, &self.map)
+            .and_then(|model| propose(&self.map, &schema, &model, &BTreeMap::new()))
+            .unwrap_or_default();
         let personal = proposal.personal.into_iter().map(|(name, _)| name);
         Ok(Classification {
             tables: table_names(&schema).len(),
             unclassified: Ok(unclassified(&self.map, &schema)),
-            proposed: personal.chain(proposal.not_personal).collect(),
+            proposed: personal
+                .chain(proposal.not_personal)
+                .chain(proposal.framework)
+                .collect(),
             database: self.database,
             map: self.path,
         })
@@ -274,13 +299,20 @@ impl StoredMap {
             )
         };
         let (mut named, mut not_personal) = (BTreeMap::<String, PersonalTable>::new(), Vec::new());
-        for name in &decisions.not_personal {
-            let name = schema.find(name)?[0].name().to_owned();
-            if self.map.personal.contains_key(&name) {
-                return Err(classified(&name));
+        for pattern in &decisions.not_personal {
+            if let Some(table) = schema.named(pattern).first()
+                && self.map.personal.contains_key(table.name())
+            {
+                return Err(classified(table.name()));
             }
-            not_personal
-                .extend((left.contains(&name) && !not_personal.contains(&name)).then_some(name));
+            let mut tables = schema.matching(pattern);
+            if tables.is_empty() {
+                tables = schema.find(pattern)?;
+            }
+            for name in tables.into_iter().map(|table| table.name().to_owned()) {
+                let is_new = left.binary_search(&name).is_ok() && !not_personal.contains(&name);
+                not_personal.extend(is_new.then_some(name));
+            }
         }
         let identifiers = decisions.identifiers.iter().map(|name| (name, true));
         for (name, is_identifier) in
@@ -298,7 +330,20 @@ impl StoredMap {
             };
             columns.push(table.columns[column].name.clone());
         }
-        self.add_to_lists(&not_personal, &decisions.references)?;
+        let references: Vec<_> = (decisions.references.iter().cloned())
+            .map(|(from, to)| (DeclaredReference::new(from, to), String::new()))
+            .collect();
+        // The file will not have these lines if they are wrong.
+        let given = Map {
+            references: references.iter().map(|(own, _)| own.clone()).collect(),
+            ..Map::default()
+        };
+        given.check_personal(schema)?;
+        given.all_references(schema)?;
+        self.edit(|document| {
+            extend_list(document, "not-personal", &not_personal);
+            add_references(document, &references);
+        })?;
         Ok((
             named,
             not_personal
@@ -308,35 +353,42 @@ impl StoredMap {
         ))
     }
 
-    fn add_to_lists(
-        &mut self,
-        not_personal: &[String],
-        references: &[(String, String)],
-    ) -> Result<(), PrivacyError> {
+    fn edit(&mut self, change: impl FnOnce(&mut DocumentMut)) -> Result<(), PrivacyError> {
         let mut document: DocumentMut = self.text.parse().expect("the text was parsed as a map");
-        if !not_personal.is_empty() {
-            let list = document
-                .entry("not-personal")
-                .or_insert(toml_edit::value(Array::new()));
-            list.as_array_mut()
-                .expect("a map has a list there")
-                .extend(not_personal);
-        }
-        for (from, to) in references {
-            let reference = InlineTable::from_iter([("from", from), ("to", to)]);
-            match document
-                .entry("reference")
-                .or_insert(Item::ArrayOfTables(ArrayOfTables::new()))
-            {
-                Item::ArrayOfTables(tables) => tables.push(reference.into_table()),
-                list => list
-                    .as_array_mut()
-                    .expect("a map has a list there")
-                    .push(reference),
-            }
-        }
+        change(&mut document);
         *self = Self::parse(document.to_string(), self.path.clone())?;
         Ok(())
+    }
+}
+
+fn extend_list(document: &mut DocumentMut, key: &str, names: &[String]) {
+    if !names.is_empty() {
+        let list = document
+            .entry(key)
+            .or_insert(toml_edit::value(Array::new()));
+        let list = list.as_array_mut().expect("a map has a list there");
+        list.extend(names);
+    }
+}
+
+/// Adds references, each with its reason as a comment.
+fn add_references(document: &mut DocumentMut, references: &[(DeclaredReference, String)]) {
+    for (reference, reason) in references {
+        let all = document.entry("reference");
+        match all.or_insert(Item::ArrayOfTables(ArrayOfTables::new())) {
+            Item::ArrayOfTables(tables) => {
+                let mut table = reference.to_inline().into_table();
+                if !reason.is_empty() {
+                    let comment = format!("\n# No constraint, but {}.\n", printable(reason));
+                    table.decor_mut().set_prefix(comment);
+                }
+                tables.push(table);
+            }
+            list => {
+                let list = list.as_array_mut().expect("a map has a list there");
+                list.push(reference.to_inline());
+            }
+        }
     }
 }
 
@@ -350,6 +402,9 @@ impl PersonalTable {
         let mut text = format!("\n[personal.{}]\n", Key::new(name));
         if self.shared {
             text += "shared = true\n";
+        }
+        if self.erase == Some(Treatment::Delete) {
+            text += "erase = \"delete\"\n";
         }
         for (key, columns) in [
             ("identifiers", &self.identifiers),
@@ -370,8 +425,14 @@ impl PersonalTable {
 
     fn summary(&self) -> String {
         match (self.via.first(), self.identifiers.join(", ")) {
+            _ if self.shared && self.erase.is_some() => {
+                "shared: a row goes with the only person who refers to it".to_owned()
+            }
             _ if self.shared => "shared: rows of persons refer to it".to_owned(),
             (Some(via), _) => format!("rows of persons, via {via}"),
+            _ if !self.has_persons() => {
+                format!("rows that persons worked on, by {}", self.about.join(", "))
+            }
             (None, columns) if columns.is_empty() => "persons".to_owned(),
             (None, columns) => format!("persons, identified by {columns}"),
         }

@@ -65,7 +65,6 @@ impl Shop {
             "invoices",
             "erase = \"keep\"\nground = \"tax law\"\nyears = 10\nsince = \"issued\"",
         );
-        shop.add_rule("addresses", "erase = \"delete\"");
         shop
     }
 
