@@ -60,6 +60,9 @@ pub struct Map {
     pub secret: Vec<String>,
     #[serde(skip_serializing, rename = "not-secret")]
     pub not_secret: Vec<String>,
+    /// Patterns for the files of persons.
+    #[serde(skip_serializing)]
+    pub files: Vec<String>,
     /// Tables and columns that a draft could not decide.
     #[serde(skip_serializing)]
     pub open: Vec<String>,
@@ -156,6 +159,7 @@ impl Map {
         self.tenant = other.tenant.or(self.tenant.take());
         self.secret.extend(other.secret);
         self.not_secret.extend(other.not_secret);
+        self.files.extend(other.files);
         self.open.extend(other.open);
         self.places.extend(other.places);
     }
