@@ -61,6 +61,16 @@ pub(super) fn of_tables(index: &Index<'_>, map: &Map) -> Vec<Option<Reasoned<Tab
     kinds.into_iter().map(|kind| kind.map(reasoned)).collect()
 }
 
+/// Returns true if the name of a table suggests a list that all tenants use, such as countries.
+pub(crate) fn is_lookup(table: &Table) -> bool {
+    words(short_name(table)).iter().any(|word| {
+        let word = super::names::singular(word);
+        LOOKUPS
+            .split_whitespace()
+            .any(|known| word.ends_with(known))
+    })
+}
+
 fn by_names(table: &Table) -> Option<(TableKind, String)> {
     let columns = || 0..table.columns.len();
     let has = |wanted| columns().any(|column| category(table, column) == wanted);
@@ -141,12 +151,7 @@ impl Model<'_> {
             Some(TableKind::Tenants) => children.len() >= 2 && !is_named(table, "supplier vendor"),
             Some(_) => false,
             None => {
-                let is_lookup = words(short_name(table)).iter().any(|word| {
-                    LOOKUPS
-                        .split_whitespace()
-                        .any(|known| super::names::singular(word).ends_with(known))
-                });
-                !is_lookup
+                !is_lookup(table)
                     && required().count() >= 2
                     && required().count() * 3 >= self.index.tables.len()
                     && required().any(|(child, _)| self.is(&tables[*child], TableKind::Persons))

@@ -14,6 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Deserialize;
 
+pub(crate) use self::kinds::is_lookup;
 use self::{
     conventions::{TableConvention, is_listed},
     index::Index,
