@@ -20,7 +20,10 @@ const NAMED: [(&str, &str); 16] = [
     ("argon2", "$argon2id$v=19$m=65536,t=3,p=4$"),
     ("django", "pbkdf2_sha256$1000000$"),
     ("django-pbkdf2-sha1", "pbkdf2_sha1$1000000$"),
-    ("django-argon2", "argon2$argon2id$v=19$m=102400,t=2,p=8$"),
+    (
+        "django-argon2",
+        "argon2$argon2id$v=19$m=102400,t=2,p=8$012345678901234567890123456789$",
+    ),
     ("django-bcrypt-sha256", "bcrypt_sha256$$2b$12$"),
     ("django-bcrypt", "bcrypt$$2b$12$"),
     ("django-scrypt", "scrypt$16384$$8$5$"),
@@ -104,9 +107,8 @@ impl Format {
             _ => return None,
         };
         let salt_len = match salt.len() {
-            len @ 8..=22 => len,
-            1..8 => 8,
-            _ => 22,
+            0 => 22,
+            len => len.clamp(8, 32),
         };
         Some(Self {
             scheme,
@@ -207,4 +209,41 @@ fn werkzeug(method: &str) -> Option<(Scheme, [u32; 3])> {
         ["pbkdf2", name] => (pbkdf2(name)?, [ITERATIONS, 0, 0]),
         _ => return None,
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn cost_from_the_data_has_a_limit() {
+        let format = Format::of;
+        for (limit, above) in [
+            ("$2b$14$x", "$2b$31$x"),
+            (
+                "pbkdf2_sha256$2000000$salt$x",
+                "pbkdf2_sha256$99999999999$salt$x",
+            ),
+            (
+                "scrypt:262144:8:10$salt$x",
+                "scrypt:1073741824:8:999$salt$x",
+            ),
+            (
+                "$argon2id$v=19$m=262144,t=10,p=16$salt$x",
+                "$argon2id$v=19$m=4000000000,t=999,p=999$salt$x",
+            ),
+        ] {
+            assert!(
+                format(limit).is_some() && format(limit) == format(above),
+                "{above}"
+            );
+        }
+    }
+
+    #[test]
+    fn each_name_has_a_format() {
+        for (name, _) in NAMED {
+            assert!(Format::try_from(name.to_owned()).is_ok(), "{name}");
+        }
+    }
 }
