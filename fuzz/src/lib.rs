@@ -29,6 +29,7 @@ targets! {
     csv
     database
     drill
+    elements
     erasures
     federation
     format1
@@ -50,6 +51,7 @@ targets! {
     migration
     note
     packs
+    password_format
     paths
     plain
     postgres

@@ -39,6 +39,7 @@ tests! {
     csv
     database
     drill
+    elements
     erasures
     federation
     format1
@@ -60,6 +61,7 @@ tests! {
     migration
     note
     packs
+    password_format
     paths
     plain
     postgres
