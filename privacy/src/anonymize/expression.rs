@@ -3,7 +3,7 @@
 use connectors::database::sql::{Token, TokenKind};
 
 /// Functions that accept any text or number, and keywords that can come before a parenthesis.
-const TOTAL_FUNCTIONS: &str = "lower upper coalesce ifnull nullif trim btrim length char_length md5 left right substr substring replace reverse split_part to_tsvector setweight abs round date date_trunc date_part extract timezone strftime and or not in when then else from";
+const TOTAL_FUNCTIONS: &str = "lower upper coalesce ifnull nullif trim btrim length char_length md5 left right substr substring replace reverse split_part to_tsvector setweight abs round date date_trunc date_part extract timezone strftime normalize unaccent initcap ltrim rtrim concat concat_ws translate regexp_replace strpos position instr starts_with octet_length character_length hashtext greatest least array_to_string cardinality array_length varying any all and or not in when then else from";
 
 fn is_one_of(token: &Token, words: &str) -> bool {
     words
@@ -30,8 +30,12 @@ fn converts(expression: &[Token]) -> bool {
 
 /// Returns true if values that differ in more than their case have different results.
 pub(super) fn keeps_differences(expression: &[Token]) -> bool {
-    functions(expression).all(|name| is_one_of(name, "lower upper coalesce"))
-        && !converts(expression)
+    functions(expression).all(|name| {
+        is_one_of(
+            name,
+            "lower upper coalesce md5 normalize unaccent trim btrim",
+        )
+    }) && !converts(expression)
         && expression
             .iter()
             .all(|token| token.kind != TokenKind::Symbol || is_one_of(token, "( ) , : ."))

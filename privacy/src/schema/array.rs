@@ -2,6 +2,9 @@
 
 use std::{borrow::Cow, ops::Range};
 
+/// Maximum number of dimensions in PostgreSQL.
+const DIMENSIONS_MAX: usize = 6;
+
 /// Array of any dimension, as the server writes it.
 #[derive(Clone, Debug)]
 pub struct Array<'a> {
@@ -55,6 +58,22 @@ impl<'a> Array<'a> {
     /// Returns the elements other than NULL, of all dimensions.
     pub fn elements(&self) -> impl Iterator<Item = &str> {
         self.elements.iter().map(|(_, element)| &**element)
+    }
+
+    /// Returns the length of each dimension. An empty array has one of length 0.
+    pub(super) fn lengths(&self) -> Vec<usize> {
+        let shape = self.map(|_| Ok::<_, ()>(None)).unwrap_or_default();
+        let shape = shape.trim_start_matches(|c| c != '{');
+        let depth = shape.bytes().take_while(|byte| *byte == b'{').count();
+        // The first array of each dimension ends before the first run of that many braces.
+        let count = |level: usize| {
+            let first = shape.split(&"}".repeat(level)).next().unwrap_or_default();
+            first.split(&("}".repeat(level - 1) + ",")).count()
+        };
+        match shape.contains("{}") {
+            true => vec![0],
+            false => (1..=depth.min(DIMENSIONS_MAX)).rev().map(count).collect(),
+        }
     }
 
     /// Returns an array of the same shape, in which `change` has replaced each element other than NULL.

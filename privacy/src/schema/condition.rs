@@ -12,7 +12,7 @@ use rusqlite::{
     types::{ToSqlOutput, Value as SqlValue},
 };
 
-use super::{Column, ColumnType, Cursor, Schema, Table, truth};
+use super::{Column, ColumnType, Cursor, Schema, Table, dialect};
 
 /// Maximum size in bytes of a value that a condition reads or computes.
 const VALUE_SIZE_MAX: i32 = 64 << 20;
@@ -74,9 +74,14 @@ impl Condition {
         {
             return Err("it contains a query".to_owned());
         }
-        let expression = &with_numeric_truths(table, expression);
+        let expression = &dialect::with_numeric_truths(table, expression);
+        let name = |column: &usize| match value {
+            Some(_) => "VALUE",
+            None => &table.columns[*column].name,
+        };
+        let named: Vec<_> = columns.iter().map(name).zip(&types).collect();
         let sql = match schema.syntax {
-            RowSyntax::Copy => translate(expression, &types)?,
+            RowSyntax::Copy => translate_condition(expression, &named)?,
             _ => verbatim(expression),
         };
         let mut inputs = vec!["0".to_owned()];
@@ -170,27 +175,6 @@ impl Evaluator {
     }
 }
 
-/// Replaces the literal in comparisons such as `is_staff = 't'`. [`Evaluator`] passes truth values as numbers.
-fn with_numeric_truths(table: &Table, expression: &[Token]) -> Vec<Token> {
-    let is_boolean = |token: &Token| {
-        let mut columns = table.columns.iter();
-        columns.any(|column| column.domain.kind == ColumnType::Boolean && token.names(&column.name))
-    };
-    let is_operator = |token: &&Token| ["=", "<", ">", "!"].iter().any(|sign| token.is(sign));
-    let mut tokens = expression.to_vec();
-    for (at, token) in tokens.iter_mut().enumerate() {
-        if token.kind == TokenKind::Literal
-            && let Some(value) = truth(&token.text)
-            && let before = expression[..at].iter().rev().find(|t| !is_operator(t))
-            && let after = expression[at + 1..].iter().find(|t| !is_operator(t))
-            && before.into_iter().chain(after).any(is_boolean)
-        {
-            (token.kind, token.text) = (TokenKind::Word, u8::from(value).to_string());
-        }
-    }
-    tokens
-}
-
 fn quote(name: &str) -> String {
     // SQLite would take an unknown name in double quotes for a text.
     format!("`{}`", name.replace('`', "``"))
@@ -236,29 +220,36 @@ fn verbatim(expression: &[Token]) -> String {
     sql
 }
 
-fn translate(expression: &[Token], types: &[ColumnType]) -> Result<String, String> {
-    let has = |symbols: &[&str]| {
-        expression
-            .iter()
-            .any(|token| symbols.iter().any(|symbol| token.is(symbol)))
-    };
+/// Translates a condition of PostgreSQL. `inputs` are the names and the types of the values that it reads.
+fn translate_condition(
+    expression: &[Token],
+    inputs: &[(&str, &ColumnType)],
+) -> Result<String, String> {
+    let expression = &dialect::with_interval_calls(expression);
     // As text, these values have another order, and no arithmetic.
-    let is_ordered = |kind: &ColumnType| {
-        matches!(
-            kind,
-            ColumnType::Enum { .. } | ColumnType::IpAddress | ColumnType::Other | ColumnType::Array
-        )
+    let is_ordered = |token: &Token| {
+        inputs.iter().any(|(name, kind)| {
+            token.names(name)
+                && matches!(
+                    kind,
+                    ColumnType::Enum { .. }
+                        | ColumnType::IpAddress
+                        | ColumnType::Other
+                        | ColumnType::Array
+                )
+        })
     };
-    let compares = verbatim(expression)
-        .replace("<>", "")
-        .replace("->>", "")
-        .replace("->", "")
-        .contains(['<', '>']);
-    if (types.contains(&ColumnType::Date) && has(&["+", "-"]))
-        || (types.iter().any(is_ordered) && compares)
-    {
-        return Err("it computes with a type of PostgreSQL".to_owned());
+    let has_date = inputs.iter().any(|(_, kind)| **kind == ColumnType::Date);
+    let computes = expression
+        .iter()
+        .any(|token| token.is("+") || token.is("-"));
+    match (has_date && computes) || dialect::compares_order(expression, is_ordered) {
+        true => Err("it computes with a type of PostgreSQL".to_owned()),
+        false => translate(expression),
     }
+}
+
+fn translate(expression: &[Token]) -> Result<String, String> {
     let (mut cursor, mut sql) = (Cursor(expression), String::new());
     let mut in_position = false;
     while !cursor.0.is_empty() {
@@ -317,10 +308,7 @@ fn constants(array: &[Token]) -> Result<String, String> {
     let inside = brackets
         .get(1..brackets.len().saturating_sub(1))
         .filter(|inside| !inside.iter().any(|token| token.is("ARRAY")));
-    Ok(format!(
-        "({}) ",
-        translate(inside.ok_or_else(refused)?, &[])?
-    ))
+    Ok(format!("({}) ", translate(inside.ok_or_else(refused)?)?))
 }
 
 /// Skips the type of a cast, and returns SQL with the same effect.

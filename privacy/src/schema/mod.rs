@@ -6,6 +6,7 @@
 mod array;
 mod condition;
 mod declarations;
+mod dialect;
 pub mod hstore;
 mod lookup;
 mod postgres_functions;

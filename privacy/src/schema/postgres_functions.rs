@@ -1,5 +1,6 @@
 //! Operators and functions of PostgreSQL that SQLite lacks, or defines in another way.
 
+use jiff::{Span, civil::DateTime};
 use regex::RegexBuilder;
 use rusqlite::{
     Connection,
@@ -7,11 +8,19 @@ use rusqlite::{
     types::ValueRef,
 };
 
+use super::Array;
+
+const FLAGS: FunctionFlags = FunctionFlags::SQLITE_UTF8.union(FunctionFlags::SQLITE_DETERMINISTIC);
 /// Maximum number of compiled patterns that an operator remembers.
 const PATTERNS_MAX: usize = 32;
 
 pub(super) fn define(connection: &Connection) -> rusqlite::Result<()> {
-    let flags = FunctionFlags::SQLITE_UTF8 | FunctionFlags::SQLITE_DETERMINISTIC;
+    define_operators(connection)?;
+    define_text_functions(connection)?;
+    define_other_functions(connection)
+}
+
+fn define_operators(connection: &Connection) -> rusqlite::Result<()> {
     for (name, is_like, ignores_case) in [
         ("like", true, false),
         ("match", true, true),
@@ -20,7 +29,7 @@ pub(super) fn define(connection: &Connection) -> rusqlite::Result<()> {
     ] {
         // SQLite forgets the auxiliary data of a function after each row.
         let known = std::cell::RefCell::new(std::collections::HashMap::new());
-        connection.create_scalar_function(name, 2, flags, move |context| {
+        connection.create_scalar_function(name, 2, FLAGS, move |context| {
             let (Some(pattern), Some(text)) = (text(context, 0), text(context, 1)) else {
                 return Ok(None);
             };
@@ -46,24 +55,80 @@ pub(super) fn define(connection: &Connection) -> rusqlite::Result<()> {
             Ok(Some(known[&pattern].is_match(&text)))
         })?;
     }
-    connection.create_scalar_function("position", 2, flags, |context| {
+    Ok(())
+}
+
+fn define_text_functions(connection: &Connection) -> rusqlite::Result<()> {
+    for (name, is_left) in [("left", true), ("right", false)] {
+        connection.create_scalar_function(name, 2, FLAGS, move |context| {
+            let count: Option<i64> = context.get(1)?;
+            Ok(text(context, 0).zip(count).map(|(text, count)| {
+                let len = text.chars().count() as i64;
+                let kept = if count < 0 { len + count } else { count }.clamp(0, len);
+                let start = if is_left { 0 } else { len - kept };
+                String::from_iter(text.chars().skip(start as usize).take(kept as usize))
+            }))
+        })?;
+    }
+    connection.create_scalar_function("starts_with", 2, FLAGS, |context| {
+        Ok((text(context, 0).zip(text(context, 1))).map(|(text, start)| text.starts_with(&start)))
+    })?;
+    connection.create_scalar_function("split_part", 3, FLAGS, |context| {
+        let (texts, number) = (
+            text(context, 0).zip(text(context, 1)),
+            context.get::<usize>(2)?,
+        );
+        Ok(texts.map(|(text, separator)| {
+            let part = text.split(&separator).nth(number.wrapping_sub(1));
+            part.unwrap_or_default().to_owned()
+        }))
+    })?;
+    connection.create_scalar_function("position", 2, FLAGS, |context| {
         Ok(text(context, 0).zip(text(context, 1)).map(|(part, text)| {
             text.find(&part)
                 .map_or(0, |at| text[..at].chars().count() + 1)
         }))
     })?;
-    connection.create_scalar_function("lower", 1, flags, |context| {
+    connection.create_scalar_function("lower", 1, FLAGS, |context| {
         Ok(text(context, 0).map(|text| text.to_lowercase()))
     })?;
-    connection.create_scalar_function("upper", 1, flags, |context| {
+    connection.create_scalar_function("upper", 1, FLAGS, |context| {
         Ok(text(context, 0).map(|text| text.to_uppercase()))
+    })
+}
+
+fn define_other_functions(connection: &Connection) -> rusqlite::Result<()> {
+    connection.create_scalar_function("add_interval", 2, FLAGS, |context| {
+        let texts = text(context, 0).zip(text(context, 1));
+        let sum = texts.map(|(time, span)| add_interval(&time, &span));
+        sum.map(|sum| sum.ok_or(rusqlite::Error::InvalidQuery))
+            .transpose()
     })?;
-    connection.create_scalar_function("num_nonnulls", -1, flags, |context| {
+    let lengths = |context: &Context<'_>| {
+        let lengths = text(context, 0).map(|text| Array::parse(&text).map(|array| array.lengths()));
+        lengths
+            .map(|lengths| lengths.ok_or(rusqlite::Error::InvalidQuery))
+            .transpose()
+    };
+    connection.create_scalar_function("cardinality", 1, FLAGS, move |context| {
+        Ok(lengths(context)?.map(|lengths| lengths.into_iter().fold(1, usize::saturating_mul)))
+    })?;
+    connection.create_scalar_function("array_length", 2, FLAGS, move |context| {
+        let position = context.get::<usize>(1)?.wrapping_sub(1);
+        let len = lengths(context)?.and_then(|lengths| lengths.get(position).copied());
+        Ok(len.filter(|len| *len > 0))
+    })?;
+    connection.create_scalar_function("num_nulls", -1, FLAGS, |context| {
+        Ok((0..context.len())
+            .filter(|&index| context.get_raw(index) == ValueRef::Null)
+            .count())
+    })?;
+    connection.create_scalar_function("num_nonnulls", -1, FLAGS, |context| {
         Ok((0..context.len())
             .filter(|&index| context.get_raw(index) != ValueRef::Null)
             .count())
     })?;
-    connection.create_scalar_function("json_typeof", 1, flags, |context| {
+    connection.create_scalar_function("json_typeof", 1, FLAGS, |context| {
         Ok(
             text(context, 0).map(|json| match json.trim_start().chars().next() {
                 Some('{') => "object",
@@ -74,6 +139,25 @@ pub(super) fn define(connection: &Connection) -> rusqlite::Result<()> {
                 _ => "number",
             }),
         )
+    })
+}
+
+/// Returns the sum in the form of `time`, so that both compare as text. All times of an export are in UTC.
+fn add_interval(time: &str, span: &str) -> Option<String> {
+    if time.ends_with("infinity") {
+        return Some(time.to_owned());
+    }
+    let (plain, zone) = time
+        .strip_suffix("+00")
+        .map_or((time, ""), |plain| (plain, "+00"));
+    let sum = plain
+        .parse::<DateTime>()
+        .ok()?
+        .checked_add(span.parse::<Span>().ok()?)
+        .ok()?;
+    Some(match plain.contains(':') || sum != sum.start_of_day() {
+        true => format!("{} {}{zone}", sum.date(), sum.time()),
+        false => sum.date().to_string(),
     })
 }
 

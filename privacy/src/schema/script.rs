@@ -80,7 +80,7 @@ impl Script {
         (self.text, self.statements, self.mentions) = Default::default();
     }
 
-    /// Returns the statements for which [`Statement::mentions`] is true, in their order.
+    /// Returns the statements that mention a name, in their order.
     pub(crate) fn mentioning(&self, name: &str) -> impl Iterator<Item = &Statement> + use<'_> {
         let mentions = self.mentions.get_or_init(|| {
             let mut mentions = HashMap::<_, Vec<usize>>::new();
@@ -157,10 +157,6 @@ impl Statement {
             |token: &&Token| matches!(token.kind, TokenKind::Word | TokenKind::QuotedName);
         let names = self.tokens.iter().filter(is_name);
         names.map(|token| token.text.to_ascii_lowercase()).collect()
-    }
-
-    pub(crate) fn mentions(&self, name: &str) -> bool {
-        self.tokens.iter().any(|token| token.names(name))
     }
 
     pub(crate) fn starts_with(&self, words: &str) -> bool {
