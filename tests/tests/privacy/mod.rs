@@ -3,6 +3,7 @@
 mod anonymize;
 mod leak;
 mod references;
+mod rules;
 mod spellings;
 mod subject;
 mod tenant;
