@@ -19,6 +19,8 @@ pub(super) const PARTS: &str = "item line detail tag tagging version revision tr
 /// Words for rows that describe a person, although the person's row refers to them.
 pub(super) const BELONGINGS: &str = "address adresse anschrift profile profil phone email emailaddress creditcard card passport \
     identity avatar blob detail info contact";
+/// Words for rows that a program makes from another row.
+pub(super) const RENDITIONS: &str = "variant rendition thumbnail preview";
 /// Words for tables and columns that the operator derives or observes, and that the person did not provide.
 const DERIVED: &str = "score risk internal segment rank flag admin log audit session token invoice facture created updated \
     deleted last status state role verified staff superuser joined";

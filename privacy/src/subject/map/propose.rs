@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{
     PersonalTable, Treatment,
     links::{Link, Links},
-    names::{BELONGINGS, PRIVATE, SERVED, is_provided},
+    names::{BELONGINGS, PRIVATE, RENDITIONS, SERVED, is_provided},
     unclassified,
 };
 use crate::{
@@ -18,7 +18,7 @@ use crate::{
         Model, TableKind,
         names::{
             PERSONS, RECIPIENTS, category, column_names, describes_person, emails, is_named,
-            names_person, short_name, words,
+            names_person, short_name, singular, words,
         },
     },
     schema::{ColumnType, Schema, Table},
@@ -281,6 +281,20 @@ impl<'a, 'm> Proposer<'a, 'm> {
             let is_used = links.to(table).any(|link| self.has_owners(link.child));
             if self.is(table, Class::Open) && is_used {
                 self.add_shared(table);
+            }
+        }
+        for table in left {
+            // The variants of an image go with the image.
+            let mut own = links.from(table);
+            if let (Some(link), None) = (own.next(), own.next())
+                && self.is(table, Class::Open)
+                && self.is(link.parent, Class::Shared)
+                && is_named(link.parent, BELONGINGS)
+                && link.is_required()
+                && (words(short_name(table)).iter())
+                    .any(|word| has_word(RENDITIONS, &singular(word)))
+            {
+                self.add(table, Some(link), &[]);
             }
         }
         let mut round: BTreeMap<&str, &Table> = left.iter().map(|&own| (own.name(), own)).collect();
