@@ -156,6 +156,13 @@ impl<'a> Model<'a> {
                 );
             }
         }
+        // The key of a table that extends another candidate has the same values.
+        let all = keys.clone();
+        keys.retain(|&key| {
+            index
+                .target(key)
+                .is_none_or(|above| above == key || !all.contains(&above))
+        });
         let tables = &index.schema.tables;
         let labels: Vec<String> = (keys.iter())
             .map(|&(parent, key)| tables[parent].label(key))
@@ -165,7 +172,15 @@ impl<'a> Model<'a> {
             return Parent::None;
         };
         let (own, other) = (&table.columns[column], &tables[parent].columns[key]);
-        if keys.len() > 1 {
+        // `key_id` is more often a name from elsewhere than the key of `signing_keys`.
+        let is_weak = exact.is_empty()
+            && !has_precedent
+            && words(short_name(&tables[parent])).into_iter().next() != prefix
+            && !self.is(&tables[parent], TableKind::Persons)
+            && !self.is(&tables[parent], TableKind::Tenants);
+        if is_weak && keys.len() == 1 && !fits(&own.domain, &other.domain) {
+            Parent::None
+        } else if keys.len() > 1 || is_weak {
             Parent::Unclear(candidates, format!("it can mean {}", labels.join(" or ")))
         } else if !fits(&own.domain, &other.domain) {
             let reason = format!("its name suggests {}, but the types differ", labels[0]);

@@ -36,6 +36,8 @@ pub(super) struct Index<'a> {
     endings: HashMap<Scoped<'a>, Vec<&'a Table>>,
     /// Parents of the references that start at columns with a name.
     parents: HashMap<Scoped<'a>, BTreeSet<ColumnId>>,
+    /// Key that a column alone refers to.
+    targets: HashMap<ColumnId, ColumnId>,
     /// Parent tables of each column that has a reference.
     pub(super) declared: HashMap<ColumnId, BTreeSet<usize>>,
     /// Values of types for which the map has a reference, by the column of the key.
@@ -56,6 +58,7 @@ impl<'a> Index<'a> {
             anywhere: HashMap::new(),
             endings: HashMap::new(),
             parents: HashMap::new(),
+            targets: HashMap::new(),
             declared: HashMap::new(),
             declared_types: HashMap::new(),
         };
@@ -98,8 +101,13 @@ impl<'a> Index<'a> {
             self.declared.entry(id).or_default().insert(parent.index);
             if reference.is_plain() {
                 let name = (namespace(child), snake(&child.columns[from].name));
-                let parents = self.parents.entry(name).or_default();
-                parents.extend((reference.child.columns.len() == 1).then_some((parent.index, to)));
+                if reference.child.columns.len() == 1 {
+                    self.parents
+                        .entry(name)
+                        .or_default()
+                        .insert((parent.index, to));
+                    self.targets.insert(id, (parent.index, to));
+                }
             } else {
                 let types = reference.when.iter().map(|(_, value)| value.clone());
                 self.declared_types.entry(id).or_default().extend(types);
@@ -143,6 +151,11 @@ impl<'a> Index<'a> {
     /// Returns the keys that other columns with a name refer to.
     pub(super) fn parents_of(&self, from: &'a Table, column: &str) -> Option<&BTreeSet<ColumnId>> {
         nearest(&self.parents, from, column)
+    }
+
+    /// Returns the key that a column refers to, if no other column is part of the reference.
+    pub(super) fn target(&self, column: ColumnId) -> Option<ColumnId> {
+        self.targets.get(&column).copied()
     }
 
     /// Returns true for the column `key` of a table such as `settings (key, value)`.

@@ -85,7 +85,9 @@ fn by_names(table: &Table) -> Option<(TableKind, String)> {
         (TableKind::Tenants, "its name means organisations")
     } else if is_named(table, PERSONS)
         && (is_plain
-            || is_named(table, "user person") && table.description.keys.foreign.is_empty()
+            || is_named(table, "user person")
+                && table.description.keys.foreign.is_empty()
+                && table.primary.len() == 1
             || columns().any(|column| describes_person(table, column) || is_password(column)))
     {
         (TableKind::Persons, "its name means persons")

@@ -142,6 +142,14 @@ impl<'a> Model<'a> {
         self.kinds[self.index.first(table).index].clone()
     }
 
+    /// Returns the open columns that may refer to a person.
+    pub(crate) fn open_to_persons(&self) -> impl Iterator<Item = &Open> {
+        let is_person =
+            |&table: &usize| self.is(&self.index.schema.tables[table], TableKind::Persons);
+        (self.open.iter())
+            .filter(move |open| open.candidates.is_empty() || open.candidates.iter().any(is_person))
+    }
+
     /// Returns the partition that stands for a whole table.
     pub(crate) fn first(&self, table: &Table) -> &'a Table {
         self.index.first(table)
