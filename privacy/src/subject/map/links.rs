@@ -123,7 +123,8 @@ impl Link<'_> {
             |word: &String| child.contains(word) || has_word("resource auth app", word);
         let is_clear =
             own.iter().any(is_owner) && own.iter().all(|word| is_owner(word) || is_neutral(word));
-        (is_clear || self.child.primary == [self.column])
+        let is_key = |key: &usize| self.parent.columns[*key].name == self.name();
+        (is_clear || self.child.primary == [self.column] || self.parent.primary.iter().any(is_key))
             && !self.has_word(HELPERS)
             && !self.has_word(RECIPIENTS)
     }
@@ -139,11 +140,10 @@ impl Link<'_> {
         // Django writes `socialaccount` and `orderitem`.
         let is_private =
             |word: &String| has_word(PRIVATE, word) && last(self.parent).ends_with(word);
-        let joined = last(self.child)
-            .strip_prefix(&last(self.parent))
-            .map(str::to_owned);
-        let names_part =
-            is_named(self.child, PARTS) || joined.is_some_and(|rest| has_word(PARTS, &rest));
+        let (child, column) = (last(self.child), words(self.name()).concat());
+        let starts = [last(self.parent), column.trim_end_matches("id").to_owned()];
+        let mut rests = starts.iter().filter_map(|start| child.strip_prefix(start));
+        let names_part = is_named(self.child, PARTS) || rests.any(|rest| has_word(PARTS, rest));
         let is_bound = self.extends_name() || self.is_required();
         match self.is_polymorphic {
             true => names_part,

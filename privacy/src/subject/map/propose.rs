@@ -70,14 +70,11 @@ pub(super) fn propose<'a>(
     let left: Vec<&Table> = (left.iter().filter_map(first))
         .filter(|table| !table.is_shadow)
         .collect();
-    let may_be_person = |&table: &usize| model.is(&schema.tables[table], TableKind::Persons);
-    let doubtful = (model.open.iter())
-        .filter(|open| open.candidates.is_empty() || open.candidates.iter().any(may_be_person));
     let mut proposer = Proposer {
         model,
         links: &links,
         classes: vec![Class::Other; schema.tables.len()],
-        doubtful: doubtful.map(|open| open.table).collect(),
+        doubtful: model.open_to_persons().map(|open| open.table).collect(),
         proposal: Proposal::default(),
     };
     for table in &left {
@@ -136,6 +133,16 @@ impl<'a, 'm> Proposer<'a, 'm> {
         self.classes[table.index] == class
     }
 
+    /// Returns true for a table of persons, and for one such as `profiles` whose rows stand for them.
+    fn stands_for_persons(&self, table: &Table) -> bool {
+        let extends = |link: &Link<'_>| {
+            (link.is_unique() && link.names_owner() && self.is(link.parent, Class::Persons))
+                || is_named(table, PERSONS)
+        };
+        self.is(table, Class::Persons)
+            || (self.is(table, Class::Owned) && self.links.from(table).any(extends))
+    }
+
     fn has_owners(&self, table: &Table) -> bool {
         self.is(table, Class::Persons) || self.is(table, Class::Owned)
     }
@@ -152,7 +159,9 @@ impl<'a, 'm> Proposer<'a, 'm> {
             return !links.any(|link| {
                 self.model.is(link.parent, TableKind::Persons)
                     && link.names_owner()
-                    && (link.is_unique() || (!is_plain && link.is_required() && is_named(link)))
+                    && (link.is_unique()
+                        || link.has_word("person personid")
+                        || (!is_plain && link.is_required() && is_named(link)))
             });
         }
         self.has_own_addresses(table)
@@ -195,26 +204,40 @@ impl<'a, 'm> Proposer<'a, 'm> {
     /// Adds the tables that refer to persons, and then the parts of their rows, such as the lines of orders.
     fn add_children(&mut self, left: &[&'a Table]) {
         let links = self.links;
+        // A row that names a profile and an order belongs to the profile's person, so profiles come first.
+        for table in left {
+            let via = self
+                .owner_link(table)
+                .filter(|_| self.is(table, Class::Open));
+            if via.is_some_and(|via| via.is_unique() || is_named(table, PERSONS)) {
+                self.add_child(table);
+            }
+        }
         let mut round: BTreeMap<&str, &Table> = left.iter().map(|&own| (own.name(), own)).collect();
         while !round.is_empty() {
             for table in std::mem::take(&mut round).into_values() {
-                if !self.is(table, Class::Open) {
-                    continue;
-                }
-                let via = self.owner_link(table);
-                let is_about = |link: &&Link<'_>| {
-                    self.is(link.parent, Class::Persons)
-                        && via.is_none_or(|via| via.column != link.column)
-                        && (self.model.is_worked_on(table, link.column)
-                            || (via.is_some() && link.has_word(RECIPIENTS)))
-                };
-                let about: Vec<&Link<'_>> = links.from(table).filter(is_about).collect();
-                if via.is_some() || !about.is_empty() {
-                    self.add(table, via, &about);
+                if self.is(table, Class::Open) && self.add_child(table) {
                     round.extend(links.to(table).map(|link| (link.child.name(), link.child)));
                 }
             }
         }
+    }
+
+    /// Returns false if no reference says whose rows the table has, or whom they are about.
+    fn add_child(&mut self, table: &Table) -> bool {
+        let (links, via) = (self.links, self.owner_link(table));
+        let is_about = |link: &&Link<'_>| {
+            self.stands_for_persons(link.parent)
+                && via.is_none_or(|via| via.column != link.column)
+                && (self.model.is_worked_on(table, link.column)
+                    || (via.is_some() && link.has_word(RECIPIENTS)))
+        };
+        let about: Vec<&Link<'_>> = links.from(table).filter(is_about).collect();
+        let is_known = via.is_some() || !about.is_empty();
+        if is_known {
+            self.add(table, via, &about);
+        }
+        is_known
     }
 
     /// Returns the one reference that says whose row it is.
@@ -224,7 +247,7 @@ impl<'a, 'm> Proposer<'a, 'm> {
         }
         let links = self.links.from(table);
         let links = links.filter(|link| !self.model.is_worked_on(table, link.column));
-        let to_person = |link: &Link<'_>| self.is(link.parent, Class::Persons);
+        let to_person = |link: &Link<'_>| self.stands_for_persons(link.parent);
         let has_tenant = (links.clone()).any(|link| self.model.is(link.parent, TableKind::Tenants));
         // The owner of an organisation's project is only in charge of it.
         let is_owner = |link: &Link<'_>| {
@@ -366,6 +389,7 @@ impl<'a, 'm> Proposer<'a, 'm> {
                 || category(table, column) == Category::FreeText
         };
         let is_harmless = !self.doubtful.contains(&table.index)
+            && !is_named(table, BELONGINGS)
             && !columns().any(|column| describes_person(table, column));
         matches!(kind, Some(TableKind::Things | TableKind::Transient))
             || links.clone().any(extends_thing)

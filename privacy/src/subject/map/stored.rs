@@ -198,7 +198,7 @@ impl StoredMap {
             let name = schema.tables[open.table].name();
             left.binary_search_by(|own| own.as_str().cmp(name)).is_ok()
         };
-        let open = model.open.iter().filter(is_left);
+        let open = model.open_to_persons().filter(is_left);
         Ok(MapUpdate {
             doubts: open
                 .map(|open| format!("{}: {}", label(open), open.reason))

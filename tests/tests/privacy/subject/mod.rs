@@ -3,6 +3,7 @@
 mod access;
 mod doubts;
 mod erase;
+mod map;
 mod restore;
 mod spellings;
 
