@@ -1,7 +1,5 @@
 //! The part of a map that describes personal data, and its meaning for one schema.
 
-mod links;
-mod names;
 mod propose;
 mod stored;
 #[cfg(test)]

@@ -1,0 +1,196 @@
+//! Proposes rules for unclassified tables: first the tables of persons, then along references.
+//!
+//! A wrong link would erase the rows of others, so a table stays unclassified unless its names are clear.
+
+mod links;
+mod names;
+mod others;
+mod owners;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use self::{
+    links::{Link, Links},
+    names::is_provided,
+};
+use super::{PersonalTable, unclassified};
+use crate::{
+    PrivacyError,
+    detect::column_name::has_word,
+    map::{DeclaredReference, Map},
+    model::{
+        Model, TableKind,
+        names::{PERSONS, column_names, emails, is_named},
+    },
+    schema::{Schema, Table},
+    spelling::letters::fold,
+};
+
+#[derive(Debug, Default)]
+pub(super) struct Proposal {
+    /// References without a constraint that the rules need, each with its reason.
+    pub(super) references: Vec<(DeclaredReference, String)>,
+    pub(super) personal: Vec<(String, PersonalTable)>,
+    pub(super) not_personal: Vec<String>,
+    pub(super) framework: Vec<String>,
+}
+
+/// Classification of a table, by the map or by the proposal.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Class {
+    Open,
+    Persons,
+    /// Each row belongs to a person.
+    Owned,
+    /// Rows of persons refer to the rows.
+    Shared,
+    /// The rows belong to no person.
+    Other,
+}
+
+struct Proposer<'a, 'm> {
+    model: &'m Model<'a>,
+    links: &'m Links<'a>,
+    /// Class of each table, at the position of its first partition.
+    classes: Vec<Class>,
+    /// Tables with a column that may refer to a person, but has no clear parent.
+    doubtful: BTreeSet<usize>,
+    proposal: Proposal,
+}
+
+/// Proposes rules. The operator can have named identity columns and references for some tables.
+pub(super) fn propose<'a>(
+    map: &Map,
+    schema: &'a Schema,
+    model: &Model<'a>,
+    named: &BTreeMap<String, PersonalTable>,
+) -> Result<Proposal, PrivacyError> {
+    let first = |name: &String| schema.named(name).first().copied();
+    let links = Links::new(schema, &map.all_references(schema)?.references, model);
+    let left = unclassified(map, schema);
+    let left: Vec<&Table> = (left.iter().filter_map(first))
+        .filter(|table| !table.is_shadow)
+        .collect();
+    let mut proposer = Proposer {
+        model,
+        links: &links,
+        classes: vec![Class::Other; schema.tables.len()],
+        doubtful: model.open_to_persons().map(|open| open.table).collect(),
+        proposal: Proposal::default(),
+    };
+    for table in &left {
+        proposer.classes[table.index] = Class::Open;
+    }
+    for (name, rule) in &map.personal {
+        if let Some(table) = first(name) {
+            proposer.classes[table.index] = class_of(rule);
+            // A polymorphic column gets new types over time.
+            let is_used = |link: &&Link<'_>| {
+                rule.via
+                    .iter()
+                    .chain(&rule.about)
+                    .any(|name| name == link.name())
+            };
+            let guesses = links
+                .from(table)
+                .filter(is_used)
+                .filter_map(|link| link.guess.clone());
+            proposer.proposal.references.extend(guesses);
+        }
+    }
+    for table in &left {
+        let named = named.get(table.name());
+        let is_named = |link: &&Link<'_>| {
+            named.is_some_and(|rule| rule.via.iter().any(|name| name == link.name()))
+        };
+        if let Some(via) = links.from(table).find(is_named) {
+            proposer.add(table, Some(via), &[]);
+        } else if named.is_some() || proposer.is_person_table(table) {
+            proposer.add(table, None, &[]);
+        }
+    }
+    proposer.add_children(&left);
+    proposer.add_others(&left);
+    for (name, rule) in &mut proposer.proposal.personal {
+        let named = named.get(name);
+        if let Some(named) = named.filter(|named| !named.identifiers.is_empty()) {
+            rule.identifiers.clone_from(&named.identifiers);
+        }
+    }
+    Ok(proposer.proposal)
+}
+
+fn class_of(rule: &PersonalTable) -> Class {
+    match rule {
+        _ if rule.shared => Class::Shared,
+        _ if rule.has_persons() => Class::Persons,
+        _ if rule.via.is_empty() => Class::Other,
+        _ => Class::Owned,
+    }
+}
+
+impl Proposer<'_, '_> {
+    fn is(&self, table: &Table, class: Class) -> bool {
+        self.classes[table.index] == class
+    }
+
+    /// Returns true for a table of persons, and for one such as `profiles` whose rows stand for them.
+    fn stands_for_persons(&self, table: &Table) -> bool {
+        let extends = |link: &Link<'_>| {
+            (link.is_unique() && link.names_owner() && self.is(link.parent, Class::Persons))
+                || is_named(table, PERSONS)
+        };
+        self.is(table, Class::Persons)
+            || (self.is(table, Class::Owned) && self.links.from(table).any(extends))
+    }
+
+    fn has_owners(&self, table: &Table) -> bool {
+        self.is(table, Class::Persons) || self.is(table, Class::Owned)
+    }
+
+    fn add(&mut self, table: &Table, via: Option<&Link<'_>>, about: &[&Link<'_>]) {
+        let is_language =
+            |name: &&String| has_word("language locale lang langue sprache", &fold(name));
+        let names: BTreeSet<String> = about.iter().map(|link| link.name().to_owned()).collect();
+        let mut rule = PersonalTable {
+            via: via.iter().map(|link| link.name().to_owned()).collect(),
+            about: names.into_iter().collect(),
+            hidden: self.secrets(table),
+            ..PersonalTable::default()
+        };
+        if via.is_some() || about.is_empty() {
+            (rule.identifiers, rule.provided) = (emails(table), self.provided(table));
+        }
+        if rule.has_persons() {
+            let mut names = table.columns.iter().map(|column| &column.name);
+            rule.language = names.find(is_language).cloned();
+        }
+        let is_used = |link: &&Link<'_>| {
+            via.iter()
+                .chain(about)
+                .any(|used| used.column == link.column)
+        };
+        let guesses = self
+            .links
+            .from(table)
+            .filter(is_used)
+            .filter_map(|link| link.guess.clone());
+        self.proposal.references.extend(guesses);
+        self.classes[table.index] = class_of(&rule);
+        self.proposal.personal.push((table.name().to_owned(), rule));
+    }
+
+    fn secrets(&self, table: &Table) -> Vec<String> {
+        column_names(table, |column| self.model.secret(table, column).is_some())
+    }
+
+    fn provided(&self, table: &Table) -> Vec<String> {
+        column_names(table, |column| {
+            !table.columns[column].is_rowid
+                && !self.links.is_reference(table, column)
+                && !self.model.is(table, TableKind::Transient)
+                && self.model.secret(table, column).is_none()
+                && is_provided(table, column)
+        })
+    }
+}
