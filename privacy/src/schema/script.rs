@@ -80,7 +80,7 @@ impl Script {
         (self.text, self.statements, self.mentions) = Default::default();
     }
 
-    /// Returns the statements that mention a name, in their order.
+    /// Returns the statements that mention a name, in their order. Of a name with a schema, they mention both parts.
     pub(crate) fn mentioning(&self, name: &str) -> impl Iterator<Item = &Statement> + use<'_> {
         let mentions = self.mentions.get_or_init(|| {
             let mut mentions = HashMap::<_, Vec<usize>>::new();
@@ -91,10 +91,21 @@ impl Script {
             }
             mentions
         });
-        let positions = mentions
-            .get(&name.to_ascii_lowercase())
-            .into_iter()
-            .flatten();
+        let of = |name: &str| {
+            mentions
+                .get(&name.to_ascii_lowercase())
+                .map_or(&[][..], Vec::as_slice)
+        };
+        let mut parts = match (of(name), name.split_once('.')) {
+            ([], Some((schema, name))) => [of(schema), of(name)],
+            (whole, _) => [whole; 2],
+        };
+        // Thousands of schemas can have the same names.
+        parts.sort_by_key(|positions| positions.len());
+        let [few, many] = parts;
+        let positions = few
+            .iter()
+            .filter(move |position| many.binary_search(position).is_ok());
         positions.map(|&position| &self.statements[position])
     }
 

@@ -197,7 +197,7 @@ impl<'a> Layout<'a> {
             .script
             .mentioning("partition")
             .any(|one| is_bound(&one));
-        for statement in (schema.script).mentioning(name.rsplit('.').next().unwrap_or_default()) {
+        for statement in schema.script.mentioning(name) {
             for (at, token) in statement.tokens.iter().enumerate() {
                 let mut rest = Cursor(&statement.tokens[at + 1..]);
                 if token.kind == TokenKind::Literal {

@@ -101,8 +101,7 @@ impl Layout<'_> {
                     .filter(|_| !becomes_text)
                     .map(Edit::remove),
             );
-            let own_name = owner.rsplit('.').next().unwrap_or_default();
-            for statement in self.schema.script.mentioning(own_name) {
+            for statement in self.schema.script.mentioning(owner) {
                 let mut uses = statement.tokens.iter().filter(|token| token.names(name));
                 if uses.any(|token| !self.is_edited(&statement.span, token.span.start)) {
                     self.remove_use(statement, owner, name)?;
@@ -126,6 +125,10 @@ impl Layout<'_> {
                 .name()
                 .is_some_and(|name| name.eq_ignore_ascii_case(table))
         };
+        let beside = |name: String| match table.split_once('.') {
+            Some((schema, _)) => format!("{schema}.{name}"),
+            None => name,
+        };
         if cursor.take("CREATE TABLE") {
             return if is_own(&mut cursor) {
                 Err("a constraint or a generated column uses it".to_owned())
@@ -139,7 +142,7 @@ impl Layout<'_> {
             else {
                 return Ok(());
             };
-            self.remove_statements_about(&index);
+            self.remove_statements_about(&beside(index));
         } else if cursor.take("ALTER TABLE") {
             if !is_own(&mut cursor)
                 || !cursor
@@ -151,7 +154,7 @@ impl Layout<'_> {
                 return Ok(());
             }
             if cursor.take("ADD CONSTRAINT") {
-                self.remove_statements_about(&cursor.name().unwrap_or_default());
+                self.remove_statements_about(&beside(cursor.name().unwrap_or_default()));
             } else if cursor.find("IDENTITY") {
                 return Err("it is an identity column".to_owned());
             }
