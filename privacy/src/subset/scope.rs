@@ -1,0 +1,253 @@
+//! Decides what the options of a tenant mean for each table, before rows are selected.
+
+use std::collections::{BTreeMap, BTreeSet, HashSet};
+
+use connectors::database::Scan;
+
+use super::{
+    Request, Tenant,
+    columns::{Groups, Search, TenantColumns},
+    paths,
+    schemas::{Registry, Schemas},
+};
+use crate::{
+    PrivacyError, Problem,
+    input::Input,
+    map::{ResolvedMap, Role},
+    model::{Model, TableKind, names::short_name},
+    schema::{Schema, Table},
+};
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Scope {
+    /// The tenant of `--tenant`, or the one whose row names the schema of `--tenant-schema`.
+    pub(crate) tenant: Option<Tenant>,
+    pub(crate) columns: TenantColumns,
+    pub(crate) own_schema: Option<String>,
+    /// Schemas of the other tenants, if the tenant has one.
+    pub(crate) other_schemas: BTreeSet<String>,
+    pub(crate) registry: Option<Registry>,
+    /// The table of `registry`, if `--tenant` does not select its rows.
+    pub(super) by_schema_name: Option<usize>,
+    /// Schema of each table.
+    pub(crate) schemas: Vec<String>,
+    /// Reasons for the tables that neither keys nor the map decide on.
+    pub(crate) reasons: BTreeMap<usize, String>,
+    pub(crate) cautions: Vec<String>,
+}
+
+impl Scope {
+    /// Finds the tables and the columns of a tenant. Excludes the tables in the schemas of other tenants.
+    pub(crate) fn find(
+        input: &mut Input<'_>,
+        schema: &Schema,
+        model: &Model<'_>,
+        map: &mut ResolvedMap,
+        request: &Request,
+    ) -> Result<Self, PrivacyError> {
+        let schemas = Schemas::new(schema, model);
+        let mut scope = Self {
+            tenant: request.tenant.clone(),
+            own_schema: request.tenant_schema.clone(),
+            schemas: schemas.of_tables.clone(),
+            ..Self::default()
+        };
+        scope.columns.by_table = vec![None; schema.tables.len()];
+        if let Some(own) = &request.tenant_schema {
+            scope.find_schemas(input, schema, model, &schemas, own)?;
+            exclude(
+                map,
+                (0..schema.tables.len()).filter(|&t| scope.is_of_other(t)),
+            );
+        }
+        let Some(tenant) = &scope.tenant else {
+            return Ok(scope);
+        };
+        let references = paths::forward_references(schema, &map.references);
+        let in_tenant_schema: Vec<bool> = (0..schema.tables.len())
+            .map(|table| scope.is_own(table) || scope.is_of_other(table))
+            .collect();
+        let search = Search {
+            schema,
+            map: &request.map,
+            resolved: map,
+            groups: Groups::new(schema, &references),
+            references,
+            tenant,
+            in_tenant_schema: &in_tenant_schema,
+        };
+        scope.columns = search.run(input, model)?;
+        if let Some((table, column)) = scope.registry.as_ref().map(|found| found.column)
+            && scope.columns.by_table[table].is_none()
+        {
+            (scope.columns.by_table[table], scope.by_schema_name) = (Some(column), Some(table));
+        }
+        Ok(scope)
+    }
+
+    /// Also applies the conventions, and fails if anything is undecided.
+    pub(crate) fn settle(
+        input: &mut Input<'_>,
+        schema: &Schema,
+        map: &mut ResolvedMap,
+        request: &Request,
+    ) -> Result<Self, PrivacyError> {
+        if !request.has_tenant() {
+            return Ok(Self::default());
+        }
+        request.map.refuse_open()?;
+        let model = Model::new(schema, &request.map)?;
+        let mut scope = Self::find(input, schema, &model, map, request)?;
+        let doubts = scope.columns.doubts.values();
+        PrivacyError::check(doubts.map(|doubt| doubt.problem.clone()).collect())?;
+        scope.apply_conventions(input, schema, &model, map)?;
+        Ok(scope)
+    }
+
+    fn find_schemas(
+        &mut self,
+        input: &mut Input<'_>,
+        schema: &Schema,
+        model: &Model<'_>,
+        schemas: &Schemas<'_>,
+        own: &str,
+    ) -> Result<(), PrivacyError> {
+        schemas.check(own)?;
+        self.other_schemas = schemas.twins(&[own].into());
+        let mut found = schemas.registries(input, model, own, &self.other_schemas)?;
+        let label = |found: &Registry| schema.tables[found.column.0].label(found.column.1);
+        if found.len() > 1 && self.tenant.is_none() {
+            let labels: Vec<String> = found.iter().map(label).collect();
+            let hint = format!(
+                "name the table of tenants too, as in `--tenant {}={own}`",
+                labels[0]
+            );
+            let what = format!(
+                "several columns name the schema {own}: {}",
+                labels.join(", ")
+            );
+            return Err(Problem::new(what, hint).into());
+        }
+        for registry in &found {
+            let home = &self.schemas[registry.column.0];
+            let names = registry.rows.keys();
+            (self.other_schemas)
+                .extend(names.filter(|name| *name != own && *name != home).cloned());
+        }
+        self.registry = found.pop().filter(|_| found.is_empty());
+        if let (None, Some(registry)) = (&self.tenant, &self.registry) {
+            self.tenant = Some(registry.tenant(input, schema, own)?);
+        }
+        Ok(())
+    }
+
+    /// Returns true if a tenant was chosen.
+    pub(crate) fn is_limited(&self) -> bool {
+        self.tenant.is_some() || self.own_schema.is_some()
+    }
+
+    /// Returns true for a table in the schema of the tenant.
+    pub(crate) fn is_own(&self, table: usize) -> bool {
+        (self.own_schema.as_ref()).is_some_and(|own| *own == self.schemas[table])
+    }
+
+    /// Returns true for a table in the schema of another tenant.
+    pub(crate) fn is_of_other(&self, table: usize) -> bool {
+        (self.schemas.get(table)).is_some_and(|name| self.other_schemas.contains(name))
+    }
+
+    /// Returns true if a table has a tenant column with the name in `--tenant`, or names the schemas of the tenants.
+    pub(super) fn names_tenants(&self, table: &Table) -> bool {
+        let named = (self.tenant.as_ref()).and_then(|tenant| table.column(&tenant.column).ok());
+        (named.is_some() && named == self.columns.by_table[table.index])
+            || (self.registry.as_ref()).is_some_and(|found| found.column.0 == table.index)
+    }
+
+    /// Returns the value that the tenant has in the tenant column of a table.
+    pub(crate) fn value_in(&self, table: usize) -> Option<&str> {
+        match self.by_schema_name == Some(table) {
+            true => self.own_schema.as_deref(),
+            false => self.tenant.as_ref().map(|tenant| tenant.value.as_str()),
+        }
+    }
+
+    /// Decides on the tables that nothing links to the tenant, as far as conventions say enough about them.
+    fn apply_conventions(
+        &mut self,
+        input: &mut Input<'_>,
+        schema: &Schema,
+        model: &Model<'_>,
+        map: &mut ResolvedMap,
+    ) -> Result<(), PrivacyError> {
+        let paths = paths::trace(map, self);
+        let shareable = shareable(schema, model, map);
+        let own = schema
+            .tables
+            .iter()
+            .filter(|table| self.is_own(table.index));
+        let own: BTreeMap<&str, &Table> = own.map(|table| (short_name(table), table)).collect();
+        let (mut excluded, mut unused) = (Vec::new(), BTreeSet::new());
+        for table in (schema.tables.iter()).filter(|table| paths[table.index].is_none()) {
+            let reason = match (model.kind(table), own.get(short_name(table))) {
+                (Some(kind), _) if shareable[table.index] => {
+                    map.roles[table.index] = Role::Shared;
+                    format!("shared: the same for all tenants: {}", kind.reason)
+                }
+                (Some(kind), _) if kind.value == TableKind::Transient => {
+                    excluded.push(table.index);
+                    format!("excluded: sessions, jobs or a cache: {}", kind.reason)
+                }
+                (_, Some(twin)) => {
+                    if !has_rows(input, twin)? && has_rows(input, table)? {
+                        unused.insert(table.name());
+                    }
+                    excluded.push(table.index);
+                    "excluded: the schema of the tenant has a table with this name".to_owned()
+                }
+                _ => continue,
+            };
+            self.reasons.insert(table.index, reason);
+        }
+        exclude(map, excluded);
+        if !unused.is_empty() {
+            self.cautions.push(format!(
+                "the rows of these tables are left out, because the schema of the tenant has empty tables with their names; pass `--shared TABLE` if all tenants use one: {}",
+                Vec::from_iter(unused).join(", ")
+            ));
+        }
+        Ok(())
+    }
+}
+
+/// Returns for each table if it belongs to a framework, and brings in no rows of the application as parents.
+pub(crate) fn shareable(schema: &Schema, model: &Model<'_>, map: &ResolvedMap) -> Vec<bool> {
+    let is_framework = |table: usize| model.is(&schema.tables[table], TableKind::Framework);
+    let dependent: HashSet<usize> = (map.references.iter())
+        .filter(|reference| {
+            let parent = reference.parents[0].table;
+            !is_framework(parent) && map.roles[parent] != Role::Shared
+        })
+        .map(|reference| reference.child.table)
+        .collect();
+    (0..schema.tables.len())
+        .map(|table| is_framework(table) && !dependent.contains(&table))
+        .collect()
+}
+
+/// Excludes tables, and removes the references that start at them.
+pub(crate) fn exclude(map: &mut ResolvedMap, tables: impl IntoIterator<Item = usize>) {
+    for table in tables {
+        map.roles[table] = Role::Excluded;
+    }
+    let roles = &map.roles;
+    (map.references).retain(|reference| roles[reference.child.table] != Role::Excluded);
+}
+
+pub(crate) fn has_rows(input: &mut Input<'_>, table: &Table) -> Result<bool, PrivacyError> {
+    let scan = Scan {
+        table: table.index,
+        columns: Some(&[]),
+        limit: Some(1),
+    };
+    Ok(input.lines(scan, |_, _| Ok(()))? > 0)
+}
