@@ -1,0 +1,128 @@
+//! Removes from the schema of a copy what would tell a tenant of the others: their schemas and partitions, and global counts.
+
+mod mentions;
+mod partitions;
+mod sequences;
+mod statements;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use connectors::database::RowSyntax;
+
+pub(crate) use self::sequences::Sequences;
+use crate::{
+    PrivacyError,
+    input::Input,
+    model::Model,
+    schema::{Edit, Schema},
+    subset::{
+        Subset,
+        schemas::{Schemas, says_schema},
+    },
+};
+
+/// Changes to the schema of a copy.
+#[derive(Debug, Default)]
+pub(crate) struct Concealment {
+    /// Edits of the SQL. They remove the values of all sequences.
+    pub(crate) edits: Vec<Edit>,
+    pub(crate) sequences: Sequences,
+    hidden: Hidden,
+}
+
+/// Objects of other tenants.
+#[derive(Debug, Default)]
+struct Hidden {
+    schemas: BTreeSet<String>,
+    /// Partitions, also those that have partitions themselves.
+    tables: BTreeSet<String>,
+}
+
+impl Concealment {
+    /// Finds the changes. Takes the tables of other tenants out of the selection.
+    pub(crate) fn new(
+        input: &mut Input<'_>,
+        schema: &Schema,
+        model: &Model<'_>,
+        subset: &mut Subset,
+    ) -> Result<Self, PrivacyError> {
+        // SQLite has no schemas and partitions, and counts again while it inserts the rows.
+        if schema.syntax != RowSyntax::Copy || !subset.scope.is_limited() {
+            return Ok(Self::default());
+        }
+        let mut hidden = Hidden {
+            schemas: other_schemas(input, schema, subset, model)?,
+            ..Hidden::default()
+        };
+        let mut edits = partitions::hide(input, schema, subset, &mut hidden)?;
+        let removal = statements::remove(schema, &subset.scope, &hidden)?;
+        subset.cautions.extend(removal.cautions);
+        let statements = schema.script.statements.iter().zip(&removal.is_removed);
+        let removed = statements.filter(|(_, is_removed)| **is_removed);
+        edits.extend(removed.map(|(statement, _)| Edit::remove(statement.span.clone())));
+        let sequences = Sequences::new(schema, subset, &removal.is_removed, &mut edits);
+        for table in &schema.tables {
+            if hidden.schemas.contains(&subset.scope.schemas[table.index])
+                || hidden.tables.contains(table.own_name())
+            {
+                subset.hide(table.index);
+            }
+        }
+        Ok(Self {
+            edits,
+            sequences,
+            hidden,
+        })
+    }
+
+    /// Removes the foreign keys to the tables of other tenants from the descriptions for the manifest.
+    pub(crate) fn remove_keys(&self, schema: &mut Schema) {
+        for table in 0..schema.tables.len() {
+            let mut keys = std::mem::take(&mut schema.tables[table].description.keys.foreign);
+            keys.retain(|key| {
+                let name = schema.plain_name(&key.table);
+                let home = name.split_once('.').map_or("public", |(home, _)| home);
+                !self.hidden.tables.contains(&name) && !self.hidden.schemas.contains(home)
+            });
+            schema.tables[table].description.keys.foreign = keys;
+        }
+    }
+}
+
+/// Returns the schemas of other tenants. Without `--tenant-schema`, these are the ones that give the tenant no rows, and that
+/// the row of another tenant names, or that are excluded and look like a schema that is not.
+fn other_schemas(
+    input: &mut Input<'_>,
+    schema: &Schema,
+    subset: &Subset,
+    model: &Model<'_>,
+) -> Result<BTreeSet<String>, PrivacyError> {
+    let (scope, schemas) = (&subset.scope, Schemas::new(schema, model));
+    if scope.own_schema.is_some() || schemas.is_empty() {
+        return Ok(scope.other_schemas.clone());
+    }
+    let mut included = BTreeMap::<&str, u64>::new();
+    for table in schema.user_tables().filter(|table| subset.has_table(table)) {
+        *included.entry(&scope.schemas[table.index]).or_default() += subset.count(table);
+    }
+    let mut others = schemas.twins(
+        &included
+            .keys()
+            .copied()
+            .filter(|n| *n != "public")
+            .collect(),
+    );
+    if let Some((table, _)) = scope.columns.key {
+        let table = &schema.tables[table];
+        for found in schemas.columns_with_names(input, table)? {
+            let (own, foreign): (Vec<_>, Vec<_>) =
+                (found.rows.iter()).partition(|(_, row)| subset.owns_alone(table, **row));
+            if !own.is_empty() || says_schema(table, found.column.1) {
+                others.extend(foreign.into_iter().map(|(name, _)| name.clone()));
+                others.retain(|other| own.iter().all(|(name, _)| *name != other));
+            }
+        }
+    }
+    others.retain(|name| included.get(name.as_str()).is_none_or(|rows| *rows == 0));
+    Ok(others)
+}

@@ -1,0 +1,276 @@
+//! Finds the partitions that can hold only rows of other tenants.
+
+use std::{
+    cmp::Ordering,
+    collections::{HashMap, HashSet, hash_map::Entry},
+};
+
+use connectors::database::sql::Token;
+
+use super::{Hidden, mentions::compared_values};
+use crate::{
+    PrivacyError,
+    input::Input,
+    map::Reference,
+    schema::{ConstraintKind, Cursor, Edit, Schema, Statement, Table},
+    subset::{Subset, columns::is_unique},
+};
+
+/// Adds the partitions of other tenants to `hidden`. Returns the edits that take their values out of the remaining lists.
+pub(super) fn hide(
+    input: &mut Input<'_>,
+    schema: &Schema,
+    subset: &Subset,
+    hidden: &mut Hidden,
+) -> Result<Vec<Edit>, PrivacyError> {
+    let statements = &schema.script.statements;
+    let keys: HashMap<String, &str> = statements.iter().filter_map(partition_key).collect();
+    let mut judge = Judge::new(schema, subset, hidden);
+    let mut edits = Vec::new();
+    let attachments: Vec<Attachment<'_>> =
+        statements.iter().filter_map(Attachment::parse).collect();
+    for Attachment {
+        table,
+        partition,
+        bound,
+    } in &attachments
+    {
+        let leaves = schema.named(partition);
+        let (Some(leaf), Some(key)) = (schema.named(table).first().copied(), keys.get(table))
+        else {
+            continue;
+        };
+        let leaf = leaves.first().copied().unwrap_or(leaf);
+        let (Ok(column), mut bound) = (leaf.column(key), *bound) else {
+            continue;
+        };
+        let is_empty = leaves.iter().all(|leaf| subset.count(leaf) == 0);
+        let is_foreign = if bound.take("IN") {
+            let (items, mut own) = (
+                Cursor(bound.group().unwrap_or_default()).items(),
+                Vec::new(),
+            );
+            for item in &items {
+                if item.iter().any(|token| token.is("NULL"))
+                    || !judge.is_foreign(input, leaf, column, &text(item))?
+                {
+                    own.extend(span(item).map(|span| &schema.script.text[span]));
+                }
+            }
+            let is_exact = is_empty
+                || (judge.own_value(leaf, column).is_some()
+                    && !leaves.iter().any(|leaf| subset.has_unowned_rows(leaf)));
+            if !own.is_empty() && own.len() < items.len() && is_exact {
+                let ends = span(items[0]).zip(items.last().and_then(|last| span(last)));
+                edits.extend(
+                    ends.map(|(first, last)| Edit::new(first.start..last.end, own.join(", "))),
+                );
+            }
+            own.is_empty()
+        } else {
+            (judge.own_value(leaf, column))
+                .is_some_and(|value| is_outside(value, bound) == Some(true))
+        };
+        if is_foreign && is_empty {
+            hidden.tables.insert(partition.clone());
+        }
+    }
+    for table in schema.user_tables() {
+        if schema.declarations.inherits.contains_key(table.own_name())
+            && subset.count(table) == 0
+            && judge.checks_other_tenant(table)
+        {
+            hidden.tables.insert(table.own_name().to_owned());
+        }
+    }
+    for Attachment { partition, .. } in &attachments {
+        let above = schema.declarations.with_partitioned(partition);
+        if above.iter().any(|name| hidden.tables.contains(name)) {
+            hidden.tables.insert(partition.clone());
+        }
+    }
+    Ok(edits)
+}
+
+/// Statement that makes a table a partition.
+struct Attachment<'a> {
+    table: String,
+    partition: String,
+    /// Tokens after `FOR VALUES`.
+    bound: Cursor<'a>,
+}
+
+impl<'a> Attachment<'a> {
+    fn parse(statement: &'a Statement) -> Option<Self> {
+        let mut cursor = Cursor(&statement.tokens);
+        let table = cursor.take("ALTER TABLE ONLY").then(|| cursor.name())??;
+        let partition = cursor.take("ATTACH PARTITION").then(|| cursor.name())??;
+        cursor.take("FOR VALUES");
+        Some(Self {
+            table,
+            partition,
+            bound: cursor,
+        })
+    }
+}
+
+/// Returns the name of a partitioned table, and the first column of its key.
+fn partition_key(statement: &Statement) -> Option<(String, &str)> {
+    let mut cursor = Cursor(&statement.tokens);
+    let table = cursor.take("CREATE TABLE").then(|| cursor.name())??;
+    cursor.find("PARTITION BY").then(|| cursor.next())??;
+    Some((table, &cursor.group()?.first()?.text))
+}
+
+fn text(tokens: &[Token]) -> String {
+    tokens.iter().map(|token| token.text.as_str()).collect()
+}
+
+fn span(tokens: &[Token]) -> Option<std::ops::Range<usize>> {
+    Some(tokens.first()?.span.start..tokens.last()?.span.end)
+}
+
+/// Returns true if no row in the range `FROM (…) TO (…)` has a value in the first column of the key.
+fn is_outside(value: &str, mut bound: Cursor<'_>) -> Option<bool> {
+    let [from, to] = ["FROM", "TO"].map(|word| bound.take(word).then(|| bound.group()).flatten());
+    let (from, to) = (Cursor(from?).items(), Cursor(to?).items());
+    let compare = |end: &[Token]| match (end, value.parse::<i128>(), text(end).parse::<i128>()) {
+        ([word], ..) if word.is("MINVALUE") => Ordering::Greater,
+        ([word], ..) if word.is("MAXVALUE") => Ordering::Less,
+        (_, Ok(value), Ok(end)) => value.cmp(&end),
+        _ => value.cmp(&text(end)),
+    };
+    let includes_end = to
+        .get(1)
+        .is_some_and(|next| !next.iter().any(|word| word.is("MINVALUE")));
+    Some(
+        compare(from.first()?).is_lt()
+            || match compare(to.first()?) {
+                Ordering::Equal => !includes_end,
+                order => order.is_gt(),
+            },
+    )
+}
+
+/// Tells the values of the tenant from those of others.
+struct Judge<'a> {
+    schema: &'a Schema,
+    subset: &'a Subset,
+    /// Names of the tenant columns. Excluded tables have no references that would show theirs.
+    names: HashSet<&'a str>,
+    /// References of one column, by their start.
+    references: HashMap<(usize, usize), &'a Reference>,
+    /// Keys of the selected rows of some parents.
+    selected_keys: HashMap<usize, HashSet<String>>,
+    /// Texts that identify other tenants: the names of their schemas and, once they are read, their unique texts.
+    labels: HashSet<String>,
+    has_read_labels: bool,
+}
+
+impl<'a> Judge<'a> {
+    fn new(schema: &'a Schema, subset: &'a Subset, hidden: &Hidden) -> Self {
+        let columns = schema.tables.iter().zip(&subset.scope.columns.by_table);
+        let names = columns.filter_map(|(table, column)| {
+            let column = column.filter(|column| table.primary != [*column])?;
+            Some(table.columns[column].name.as_str())
+        });
+        let single = (subset.references().iter())
+            .filter(|reference| reference.is_plain() && reference.child.columns.len() == 1);
+        Self {
+            schema,
+            subset,
+            names: names.collect(),
+            references: single
+                .map(|reference| {
+                    (
+                        (reference.child.table, reference.child.columns[0]),
+                        reference,
+                    )
+                })
+                .collect(),
+            selected_keys: HashMap::new(),
+            labels: hidden.schemas.iter().cloned().collect(),
+            has_read_labels: false,
+        }
+    }
+
+    /// Returns the value of the tenant, if a column names tenants.
+    fn own_value(&self, table: &Table, column: usize) -> Option<&'a str> {
+        let scope = &self.subset.scope;
+        let is_tenant_column = scope.columns.by_table[table.index] == Some(column)
+            || (!self.subset.has_table(table) && self.names.contains(&*table.columns[column].name));
+        scope.value_in(table.index).filter(|_| is_tenant_column)
+    }
+
+    /// Returns true if only rows of other tenants can have a value in a column.
+    fn is_foreign(
+        &mut self,
+        input: &mut Input<'_>,
+        table: &Table,
+        column: usize,
+        value: &str,
+    ) -> Result<bool, PrivacyError> {
+        let (schema, subset) = (self.schema, self.subset);
+        let domain = &table.columns[column].domain;
+        if let Some(own) = self.own_value(table, column) {
+            return Ok(domain.canonical(own) != domain.canonical(value));
+        }
+        let reference = self.references.get(&(table.index, column));
+        let Some(reference) = reference.filter(|found| subset.has_owners(found.parents[0].table))
+        else {
+            self.read_labels(input)?;
+            return Ok(self.labels.contains(value));
+        };
+        let keys = match self.selected_keys.entry(reference.parents[0].table) {
+            Entry::Occupied(known) => known.into_mut(),
+            Entry::Vacant(vacant) => {
+                let mut keys = HashSet::new();
+                for key in &reference.parents {
+                    subset.rows(input, &schema.tables[key.table], &key.columns, |row| {
+                        let value = row.value(key.columns[0])?;
+                        keys.extend(value.map(|value| domain.canonical(&value.text).into_owned()));
+                        Ok(())
+                    })?;
+                }
+                vacant.insert(keys)
+            }
+        };
+        Ok(!keys.contains(&*domain.canonical(value)))
+    }
+
+    fn read_labels(&mut self, input: &mut Input<'_>) -> Result<(), PrivacyError> {
+        let key = self.subset.scope.columns.key;
+        let Some((table, _)) = key.filter(|_| !std::mem::replace(&mut self.has_read_labels, true))
+        else {
+            return Ok(());
+        };
+        let (table, subset) = (&self.schema.tables[table], self.subset);
+        let is_label = |column: &usize| {
+            table.columns[*column].domain.is_text() && is_unique(table, &[*column])
+        };
+        for column in (0..table.columns.len()).filter(is_label) {
+            input.rows(table, &[column], |row| {
+                let value = row
+                    .value(column)?
+                    .filter(|_| subset.is_foreign(table, row.number));
+                self.labels
+                    .extend(value.map(|value| value.text.into_owned()));
+                Ok(())
+            })?;
+        }
+        Ok(())
+    }
+
+    /// Returns true if a table has a constraint such as `CHECK (tenant_id = 7)` for another tenant.
+    fn checks_other_tenant(&self, table: &Table) -> bool {
+        let own = (0..table.columns.len())
+            .find_map(|column| Some((&table.columns[column], self.own_value(table, column)?)));
+        let Some((column, own)) = own else {
+            return false;
+        };
+        let checks = self.schema.constraints(table);
+        let checks = checks.filter(|constraint| matches!(constraint.kind, ConstraintKind::Check));
+        (checks.flat_map(|check| compared_values(&check.expression, &|name| name == column.name)))
+            .any(|value| column.domain.canonical(value) != column.domain.canonical(own))
+    }
+}

@@ -1,0 +1,330 @@
+//! Finds the statements that define or name the objects of other tenants, and those that depend on them.
+
+use std::collections::{BTreeSet, HashMap, HashSet};
+
+use connectors::database::sql::TokenKind;
+
+use super::{
+    Hidden,
+    mentions::{Mentions, compared_values, is_name, words},
+};
+use crate::{
+    PrivacyError, Problem,
+    schema::{Cursor, Schema, Statement},
+    subset::Scope,
+};
+
+/// Minimum length of a name that means a tenant wherever it appears. Shorter ones can be aliases.
+const DISTINCT_LEN_MIN: usize = 4;
+/// Maximum number of words in the name of a schema or a partition that is found inside other names and texts.
+const WORDS_MAX: usize = 6;
+/// Starts of the statements whose objects the application can do without.
+const DISPENSABLE: [&str; 9] = [
+    "CREATE VIEW",
+    "CREATE MATERIALIZED VIEW",
+    "CREATE FUNCTION",
+    "CREATE PROCEDURE",
+    "CREATE TYPE",
+    "CREATE DOMAIN",
+    "CREATE SEQUENCE",
+    "CREATE INDEX",
+    "CREATE POLICY",
+];
+
+pub(super) struct Removal {
+    /// True for each statement that the copy must not have.
+    pub(super) is_removed: Vec<bool>,
+    pub(super) cautions: Vec<String>,
+}
+
+pub(super) fn remove(
+    schema: &Schema,
+    scope: &Scope,
+    hidden: &Hidden,
+) -> Result<Removal, PrivacyError> {
+    let mut graph = Dependencies::new(schema, hidden);
+    graph.keep_tables()?;
+    let count = graph.statements.len();
+    let is_seed: Vec<bool> = (0..count).map(|at| graph.is_of_other(at)).collect();
+    (0..count)
+        .filter(|&at| is_seed[at])
+        .for_each(|at| graph.remove(at));
+    let names = graph.distinct_names();
+    let is_for_other = for_other_tenant(schema, scope);
+    let mut naming = BTreeSet::new();
+    // Objects come after those that they need.
+    for at in (0..count).rev() {
+        let statement = &graph.statements[at];
+        let is_own = scope.own_schema.is_some() && graph.mentions[at].home == scope.own_schema;
+        if graph.is_removed[at] || !(mentions_any(statement, &names) || is_for_other(statement)) {
+            continue;
+        }
+        if statement.starts_with("COMMENT") || (!is_own && graph.is_dispensable(at)) {
+            graph.remove(at);
+        } else {
+            naming.insert(graph.title(at));
+        }
+    }
+    graph.remove_roles();
+    let lost = (0..count).filter(|&at| graph.is_removed[at] && !is_seed[at]);
+    let lost = lost.filter(|&at| !graph.mentions[at].defines.is_empty());
+    let lists = [
+        (
+            "left out of the schema, because they name other tenants or their objects",
+            lost.map(|at| graph.title(at)).collect(),
+        ),
+        (
+            "the copy needs these objects, although they may name other tenants",
+            naming,
+        ),
+    ];
+    let lists = lists.into_iter().filter(|(_, titles)| !titles.is_empty());
+    let cautions =
+        lists.map(|(what, titles)| format!("{what}: {}", Vec::from_iter(titles).join(", ")));
+    Ok(Removal {
+        cautions: cautions.collect(),
+        is_removed: graph.is_removed,
+    })
+}
+
+struct Dependencies<'a> {
+    statements: &'a [Statement],
+    hidden: &'a Hidden,
+    mentions: Vec<Mentions>,
+    /// Statements by the names that they define.
+    definitions: HashMap<String, Vec<usize>>,
+    /// Statements by the names that they need, or have in a string.
+    users: HashMap<String, Vec<usize>>,
+    /// True for the definitions of the tables that stay, and of everything that these need.
+    is_needed: Vec<bool>,
+    is_removed: Vec<bool>,
+}
+
+impl<'a> Dependencies<'a> {
+    fn new(schema: &'a Schema, hidden: &'a Hidden) -> Self {
+        let statements = &schema.script.statements[..];
+        let mentions: Vec<Mentions> = statements.iter().map(Mentions::of).collect();
+        // A function can name a partition without its schema.
+        let short = |name: &'a str| name.rsplit('.').next().unwrap_or(name);
+        let mut partitions: HashMap<&str, &String> = hidden
+            .tables
+            .iter()
+            .map(|name| (short(name), name))
+            .collect();
+        for name in schema.tables.iter().map(|table| table.own_name()) {
+            if !hidden.tables.contains(name) {
+                partitions.remove(short(name));
+            }
+        }
+        let (mut definitions, mut users) =
+            (HashMap::<_, Vec<_>>::new(), HashMap::<_, Vec<_>>::new());
+        for (at, (statement, found)) in statements.iter().zip(&mentions).enumerate() {
+            for name in &found.defines {
+                definitions.entry(name.clone()).or_default().push(at);
+            }
+            let strings =
+                (statement.tokens.iter()).filter(|token| token.kind == TokenKind::Literal);
+            let in_strings = strings
+                .flat_map(|token| words(&token.text))
+                .filter_map(|word| {
+                    (word.qualified)
+                        .or_else(|| partitions.get(&*word.text).map(|name| (*name).clone()))
+                });
+            for name in in_strings.chain(found.needs.iter().cloned()) {
+                users.entry(name).or_default().push(at);
+            }
+        }
+        Self {
+            statements,
+            hidden,
+            mentions,
+            definitions,
+            users,
+            is_needed: vec![false; statements.len()],
+            is_removed: vec![false; statements.len()],
+        }
+    }
+
+    /// Returns true if a statement is about a schema or a partition of another tenant.
+    fn is_of_other(&self, at: usize) -> bool {
+        let Mentions { home, subject, .. } = &self.mentions[at];
+        (home.as_ref()).is_some_and(|home| self.hidden.schemas.contains(home))
+            || (subject.as_ref()).is_some_and(|name| self.hidden.tables.contains(name))
+    }
+
+    /// Marks what the remaining tables need. Fails if another tenant has one of these objects.
+    fn keep_tables(&mut self) -> Result<(), PrivacyError> {
+        let defines_table = |statement: &Statement| {
+            statement.starts_with("CREATE TABLE")
+                || statement.starts_with("CREATE UNLOGGED TABLE")
+                || (statement.starts_with("ALTER TABLE")
+                    && Cursor(&statement.tokens).find("ALTER COLUMN"))
+        };
+        let mut pending: Vec<usize> = (0..self.statements.len())
+            .filter(|&at| defines_table(&self.statements[at]) && !self.is_of_other(at))
+            .collect();
+        let (mut problems, mut seen) = (Vec::new(), HashSet::new());
+        while let Some(at) = pending.pop() {
+            self.is_needed[at] = true;
+            let names = self.mentions[at]
+                .needs
+                .iter()
+                .filter(|name| seen.insert(*name));
+            for &other in names
+                .filter_map(|name| self.definitions.get(name))
+                .flatten()
+            {
+                if !self.is_of_other(other) {
+                    pending.push(other);
+                    continue;
+                }
+                problems.push(Problem::new(
+                    format!(
+                        "cannot leave out {}, which belongs to another tenant: {} needs it",
+                        self.title(other),
+                        self.title(at)
+                    ),
+                    "move the object to a schema that all tenants share, such as public",
+                ));
+            }
+        }
+        PrivacyError::check(problems)
+    }
+
+    /// Removes a statement, and all that depend on it.
+    fn remove(&mut self, start: usize) {
+        let mut pending = vec![start];
+        while let Some(at) = pending.pop() {
+            if self.is_needed[at] || std::mem::replace(&mut self.is_removed[at], true) {
+                continue;
+            }
+            let Mentions {
+                defines, subject, ..
+            } = &self.mentions[at];
+            for name in defines {
+                // A constraint or a function can have the name of an object that stays.
+                let mut all = self.definitions[name].iter();
+                if !all.any(|&other| self.is_needed[other]) {
+                    pending.extend(self.users.remove(name).into_iter().flatten());
+                }
+            }
+            // The sequence of a table goes with it.
+            if self.statements[at].starts_with("ALTER SEQUENCE") {
+                let own = subject.as_ref().and_then(|name| self.definitions.get(name));
+                pending.extend(own.into_iter().flatten());
+            }
+        }
+    }
+
+    /// Returns true if a statement defines an object that no remaining one needs.
+    fn is_dispensable(&self, at: usize) -> bool {
+        let names = self.mentions[at].defines.iter();
+        let mut users = names.filter_map(|name| self.users.get(name)).flatten();
+        let only_describes = |user: usize| {
+            let statement = &self.statements[user];
+            (["COMMENT", "REVOKE", "REFRESH", "SELECT"].iter())
+                .any(|word| statement.starts_with(word))
+                || (statement.starts_with("CREATE")
+                    && self.mentions[user].subject == self.mentions[at].subject)
+        };
+        (DISPENSABLE.iter()).any(|words| self.statements[at].starts_with(words))
+            && !self.is_needed[at]
+            && users.all(|&user| self.is_removed[user] || only_describes(user))
+    }
+
+    /// Returns the names of the hidden schemas and partitions that are no ordinary words of the application.
+    fn distinct_names(&self) -> HashSet<String> {
+        let tables = (self.hidden.tables.iter()).filter_map(|name| name.rsplit('.').next());
+        let all = self.hidden.schemas.iter().map(String::as_str).chain(tables);
+        let mut names: HashSet<String> = (all.filter(|name| name.len() >= DISTINCT_LEN_MIN))
+            .map(|name| parts(name).join("_"))
+            .collect();
+        let needed = self.statements.iter().zip(&self.is_needed);
+        let tokens = needed
+            .filter(|(_, is)| **is)
+            .flat_map(|(statement, _)| &statement.tokens);
+        for token in tokens.filter(|token| is_name(token)) {
+            if names.is_empty() {
+                break;
+            }
+            for phrase in phrases(&token.text) {
+                names.remove(&phrase);
+            }
+        }
+        names
+    }
+
+    /// Removes the creation of the roles that no remaining policy names.
+    fn remove_roles(&mut self) {
+        let kept = self.statements.iter().zip(&self.is_removed);
+        let policies =
+            kept.filter(|(statement, gone)| !**gone && statement.starts_with("CREATE POLICY"));
+        let used: HashSet<&str> = (policies.flat_map(|(statement, _)| &statement.tokens))
+            .map(|token| token.text.as_str())
+            .collect();
+        for (statement, is_removed) in self.statements.iter().zip(&mut self.is_removed) {
+            let body = statement
+                .tokens
+                .iter()
+                .find(|token| token.kind == TokenKind::Literal);
+            let role = (body.filter(|_| statement.starts_with("DO")))
+                .and_then(|body| body.text.split_once("THEN CREATE ROLE \""))
+                .and_then(|(_, rest)| rest.rsplit_once("\"; END IF"));
+            *is_removed |=
+                role.is_some_and(|(role, _)| !used.contains(&*role.replace("\"\"", "\"")));
+        }
+    }
+
+    /// Returns the name of the object of a statement, for messages.
+    fn title(&self, at: usize) -> String {
+        let found = &self.mentions[at];
+        let name = found.defines.first().or(found.subject.as_ref());
+        match name.map_or("", String::as_str).split_once('\0') {
+            Some(("", name)) => name.to_owned(),
+            Some((table, name)) => format!("{name} on {table}"),
+            None => name.cloned().unwrap_or_default(),
+        }
+    }
+}
+
+/// Returns a test for a partial index, or a policy of a role, that covers only the rows of another tenant.
+fn for_other_tenant(schema: &Schema, scope: &Scope) -> impl Fn(&Statement) -> bool {
+    let columns = schema.tables.iter().zip(&scope.columns.by_table);
+    let columns = columns.filter_map(|(table, column)| Some((table, (*column)?)));
+    let names: HashSet<&str> = (columns.filter(|(table, column)| table.primary != [*column]))
+        .map(|(table, column)| table.columns[column].name.as_str())
+        .collect();
+    move |statement| {
+        let is_limited = statement.starts_with("CREATE INDEX")
+            || (statement.starts_with("CREATE POLICY") && Cursor(&statement.tokens).find("TO"));
+        let Some(tenant) = scope.tenant.as_ref().filter(|_| is_limited) else {
+            return false;
+        };
+        let values = compared_values(&statement.tokens, &|name| names.contains(name));
+        !values.is_empty()
+            && !values
+                .iter()
+                .any(|value| value.eq_ignore_ascii_case(&tenant.value))
+    }
+}
+
+/// Returns true if a statement has one of some names, alone or as a part of a name or a string.
+fn mentions_any(statement: &Statement, names: &HashSet<String>) -> bool {
+    let mut tokens = statement.tokens.iter().chain(&statement.comments);
+    !names.is_empty()
+        && tokens.any(|token| phrases(&token.text).any(|phrase| names.contains(&phrase)))
+}
+
+fn parts(text: &str) -> Vec<String> {
+    let parts = text.split(|letter: char| !letter.is_alphanumeric());
+    (parts.filter(|part| !part.is_empty()).map(str::to_lowercase)).collect()
+}
+
+/// Returns each run of consecutive words in a text, joined by underscores.
+fn phrases(text: &str) -> impl Iterator<Item = String> {
+    let parts = parts(text);
+    let count = parts.len();
+    let runs = (0..count)
+        .flat_map(move |start| (start..count.min(start + WORDS_MAX)).map(move |end| start..=end));
+    runs.map(move |run| parts[run].join("_"))
+}
