@@ -1,0 +1,226 @@
+//! Secrets in rows that a tenant gets but does not own, such as the password of a user who is a member of several tenants.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use connectors::database::{Value, ValueKind};
+use data_encoding::HEXLOWER as HEX;
+
+use crate::{
+    PrivacyError, Problem,
+    input::{Input, Row},
+    json::Json,
+    map::{Map, Reference},
+    model::{Model, SecretKind, TableKind, secrets::without_secrets},
+    schema::{ColumnType, ConstraintKind, Domain, Schema, Table},
+    sort::random_key,
+    subset::{Subset, columns::is_unique},
+};
+
+/// Replacement of a secret.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Blank {
+    Null,
+    /// An empty text, which is the hash of no password.
+    Empty,
+    /// A random value, because anybody could present a known one as a token.
+    Random,
+}
+
+/// Columns that the map calls secret, by table.
+#[derive(Debug, Default)]
+pub(super) struct Blanks(BTreeMap<usize, Vec<(usize, Blank)>>);
+
+impl Blank {
+    /// Returns the replacement that the constraints of a column allow. `keys` are the columns at the ends of references.
+    pub(super) fn of(
+        schema: &Schema,
+        model: &Model<'_>,
+        keys: &BTreeSet<(usize, usize)>,
+        table: &Table,
+        column: usize,
+    ) -> Option<Self> {
+        let domain = &table.columns[column].domain;
+        let mut checks = schema.constraints(table).filter(|constraint| {
+            matches!(
+                constraint.kind,
+                ConstraintKind::Check | ConstraintKind::Partitioning
+            )
+        });
+        let is_checked = checks
+            .any(|check| schema.mentioned(table, &check.expression).contains(&column))
+            || (domain.named.iter()).any(|name| schema.declarations.constraints.contains_key(name));
+        let is_password =
+            (model.secret(table, column)).is_some_and(|kind| kind.value == SecretKind::Password);
+        if keys.contains(&(table.index, column)) {
+            return None;
+        }
+        let can_be_null =
+            !domain.is_required && !schema.may_have_equal_nulls(&table.columns[column].name);
+        let is_text = domain.is_text();
+        match domain.kind {
+            _ if is_checked => None,
+            _ if can_be_null => Some(Self::Null),
+            _ if is_text && is_password && !is_unique(table, &[column]) => Some(Self::Empty),
+            ColumnType::Json | ColumnType::Array => Some(Self::Empty),
+            ColumnType::Uuid | ColumnType::Binary => Some(Self::Random),
+            _ => is_text.then_some(Self::Random),
+        }
+    }
+
+    fn value(
+        self,
+        domain: &Domain,
+        old: &Value<'_>,
+    ) -> Result<Option<Value<'static>>, PrivacyError> {
+        let random = || Ok::<_, PrivacyError>(HEX.encode(&random_key()?[..16]));
+        let is_json = |start| old.text.starts_with(start) && Json::parse(&old.text).is_some();
+        Ok(Some(match (self, &domain.kind) {
+            (Self::Null, _) => return Ok(None),
+            _ if is_json("[") => Value::new(old.kind, "[]"),
+            _ if is_json("{") => Value::new(old.kind, "{}"),
+            (Self::Empty, ColumnType::Json | ColumnType::Array) => Value::new(old.kind, "{}"),
+            (Self::Empty, _) => Value::text(""),
+            (Self::Random, kind)
+                if *kind == ColumnType::Binary || old.kind == ValueKind::Binary =>
+            {
+                Value::new(old.kind, format!("\\x{}", random()?))
+            }
+            (Self::Random, _) => {
+                let mut text = random()?;
+                text.truncate(domain.len_max.unwrap_or(usize::MAX));
+                Value::text(text)
+            }
+        }))
+    }
+}
+
+impl Blanks {
+    /// Finds the replacements for the secrets of the map. Adds a caution for the other secrets that the tenant would get.
+    pub(super) fn new(
+        input: &mut Input<'_>,
+        schema: &Schema,
+        model: &Model<'_>,
+        map: &Map,
+        subset: &mut Subset,
+    ) -> Result<Self, PrivacyError> {
+        let (keys, mut blanks, mut problems) = (
+            linked_columns(subset.references()),
+            Self::default(),
+            Vec::new(),
+        );
+        for name in &map.secret {
+            for (table, column) in schema.columns_named(name) {
+                if !subset.has_unowned_rows(table) || model.secret(table, column).is_none() {
+                    continue;
+                }
+                match Blank::of(schema, model, &keys, table, column) {
+                    Some(blank) => blanks.0.entry(table.index).or_default().push((column, blank)),
+                    None => problems.push(map.places.locate("secret", name, Problem::new(
+                        format!("cannot blank {}: a key, a CHECK or its type needs the values", table.label(column)),
+                        "exclude the table, or take the column out of `secret` if the tenant may have these values",
+                    ))),
+                }
+            }
+        }
+        PrivacyError::check(problems)?;
+        let mut exposed = BTreeMap::<String, u64>::new();
+        for table in schema.user_tables() {
+            for (column, count) in find(input, model, map, schema, subset, table)? {
+                if !blanks.columns(table).iter().any(|(own, _)| *own == column) {
+                    *exposed.entry(table.label(column)).or_default() += count;
+                }
+            }
+        }
+        subset.cautions.extend(exposed.into_iter().map(|(label, count)| {
+            format!("the tenant gets the secrets in {label} of rows that it does not own (rows: {count}); `secret` in a map blanks them, and `--draft` prints such a map")
+        }));
+        Ok(blanks)
+    }
+
+    pub(super) fn columns(&self, table: &Table) -> &[(usize, Blank)] {
+        self.0.get(&table.index).map_or(&[], Vec::as_slice)
+    }
+
+    /// Writes a row without its secrets.
+    pub(super) fn write(&self, row: Row<'_>, out: &mut Vec<u8>) -> Result<(), PrivacyError> {
+        let (table, blanks) = (row.table, self.columns(row.table));
+        table.codec.begin_row(out);
+        for (position, column) in table.columns.iter().enumerate() {
+            let blank = blanks.iter().find(|(own, _)| *own == position);
+            match (
+                blank,
+                blank.map(|_| row.value(position)).transpose()?.flatten(),
+            ) {
+                (Some((_, blank)), Some(old)) if !old.text.is_empty() => {
+                    let new = blank.value(&column.domain, &old)?;
+                    table.codec.write_value(position, new.as_ref(), out);
+                }
+                _ => table.codec.write_field(position, row.field(position), out),
+            }
+        }
+        table.codec.end_row(out);
+        Ok(())
+    }
+}
+
+/// Returns the columns at both ends of references.
+pub(super) fn linked_columns(references: &[Reference]) -> BTreeSet<(usize, usize)> {
+    let whole = references
+        .iter()
+        .filter(|reference| reference.path.is_none());
+    let keys = whole.flat_map(|reference| reference.parents.iter().chain([&reference.child]));
+    (keys.flat_map(|key| key.columns.iter().map(|column| (key.table, *column)))).collect()
+}
+
+/// Counts for each column of a table the secrets in the selected rows that are not the tenant's alone.
+pub(super) fn find(
+    input: &mut Input<'_>,
+    model: &Model<'_>,
+    map: &Map,
+    schema: &Schema,
+    subset: &Subset,
+    table: &Table,
+) -> Result<BTreeMap<usize, u64>, PrivacyError> {
+    let mut counts = BTreeMap::new();
+    if !subset.has_unowned_rows(table) || model.is(table, TableKind::Framework) {
+        return Ok(counts);
+    }
+    let all = 0..table.columns.len();
+    let is_secret: Vec<bool> = all
+        .clone()
+        .map(|column| model.secret(table, column).is_some())
+        .collect();
+    let is_denied = |column: usize| {
+        let mut denied = map
+            .not_secret
+            .iter()
+            .flat_map(|name| schema.columns_named(name));
+        denied.any(|(other, own)| (other.index, own) == (table.index, column))
+    };
+    let can_hold_json = |column: usize| {
+        table.columns[column].domain.kind == ColumnType::Json
+            || table.columns[column].domain.is_text()
+    };
+    let columns: Vec<usize> = all
+        .filter(|&column| is_secret[column] || can_hold_json(column))
+        .collect();
+    if columns.is_empty() {
+        return Ok(counts);
+    }
+    subset.rows(input, table, &columns, |row| {
+        for &column in columns
+            .iter()
+            .filter(|_| !subset.owns_alone(table, row.number))
+        {
+            let value = row.value(column)?.filter(|value| !value.text.is_empty());
+            if value
+                .is_some_and(|value| is_secret[column] || without_secrets(&value.text).is_some())
+            {
+                *counts.entry(column).or_default() += 1;
+            }
+        }
+        Ok(())
+    })?;
+    counts.retain(|column, _| !is_denied(*column));
+    Ok(counts)
+}
