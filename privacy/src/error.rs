@@ -8,9 +8,6 @@ use std::{
 
 use snapshot::{home::HomeError, keys::RecipientSealError, source::SourceError, writing::Stopped};
 
-/// Maximum number of items that a message lists.
-const LISTED_MAX: usize = 30;
-
 #[derive(Debug, thiserror::Error)]
 pub enum PrivacyError {
     #[error(transparent)]
@@ -151,11 +148,8 @@ fn problems(problems: &[Problem]) -> String {
 
 fn list(items: &[impl fmt::Display]) -> String {
     let mut text = String::new();
-    for item in items.iter().take(LISTED_MAX) {
+    for item in items {
         let _ = write!(text, "\n  {}", printable(&item.to_string()));
-    }
-    if items.len() > LISTED_MAX {
-        let _ = write!(text, "\n  and {} more", items.len() - LISTED_MAX);
     }
     text
 }

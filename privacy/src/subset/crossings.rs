@@ -54,7 +54,11 @@ impl Subset {
             graph.to_parents.neighbours(row, |parent| {
                 let reference = &self.map.references[parent.reference];
                 let is_nullable = self.nullable[parent.reference].is_some();
-                if reference.is_cut {
+                // A key needs no children, and each of several tenants gets only its own.
+                let is_spare = self.is_reverse[parent.reference]
+                    && !self.selected.contains(parent.row)
+                    && (reference.is_joint || !foreign.contains(parent.row));
+                if reference.is_cut || is_spare {
                     return;
                 }
                 if self.selected.contains(parent.row) {
@@ -153,10 +157,13 @@ impl Subset {
                 || "an excluded table".to_owned(),
                 |name| format!("{name} of another tenant"),
             );
+            let reference = &self.map.references[parent.reference];
+            let place = (reference.place.as_ref()).map(|place| format!(", {place}"));
             format!(
-                "{} refers to {target} ({})",
+                "{} refers to {target} ({}{})",
                 names[child],
-                self.map.references[parent.reference].label(schema)
+                reference.label(schema),
+                place.unwrap_or_default()
             )
         };
         Ok(crossings.examples.iter().map(describe).collect())

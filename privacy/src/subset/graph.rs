@@ -11,7 +11,10 @@ use connectors::database::Value;
 use snapshot::progress::Progress;
 use zeroize::Zeroizing;
 
-use super::edges::{ABSENT, Edges, Neighbour};
+use super::{
+    columns::is_unique,
+    edges::{ABSENT, Edges, Neighbour},
+};
 use crate::{
     PrivacyError, Problem,
     input::{Input, Row, stop_if_asked},
@@ -22,7 +25,8 @@ use crate::{
 
 /// Flag in the records of children, which sorts them after their parents.
 const CHILD: u64 = 1 << 63;
-/// Maximum number of rows with the same key. Only a declared reference can lead to several.
+/// Maximum number of rows with the same key. Only a declared reference can lead to several. One that starts at a unique key has
+/// no limit, because it makes one edge for each of them.
 const PARENTS_MAX: usize = 1024;
 
 /// References between rows. The rows of all tables have consecutive numbers.
@@ -232,19 +236,18 @@ impl<'a> Keys<'a> {
             }
             let end = Neighbour::unpack(word);
             if word & CHILD == 0 {
-                if parents.len() == PARENTS_MAX {
-                    let problem = Problem::new(
-                        format!("more than {PARENTS_MAX} rows have the same key"),
-                        "let the reference lead to a unique key",
-                    );
-                    return Err(problem
-                        .at(self.references[end.reference].label(self.schema))
-                        .into());
-                }
                 parents.push(end.row);
                 return Ok(());
             }
             let reference = &self.references[end.reference];
+            let Key { table, columns } = &reference.child;
+            if parents.len() > PARENTS_MAX && !is_unique(&self.schema.tables[*table], columns) {
+                let problem = Problem::new(
+                    format!("more than {PARENTS_MAX} rows have the same key"),
+                    "let the reference lead to a unique key",
+                );
+                return Err(problem.at(reference.label(self.schema)).into());
+            }
             if parents.len() > 1 && reference.is_constraint {
                 let problem = Problem::new("cannot tell the keys of two parents apart, such as 7 and '7'", "give all keys of the parent table the same type, or exclude the table that refers to it");
                 return Err(problem.at(reference.label(self.schema)).into());

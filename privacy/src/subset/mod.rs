@@ -2,65 +2,37 @@
 //!
 //! Memory holds a few bits for each row. Keys and edges are in temporary files.
 
+pub(crate) mod columns;
 mod crossings;
 pub(crate) mod edges;
 pub(crate) mod graph;
-mod paths;
+mod homonyms;
+mod ownership;
+pub(crate) mod paths;
+mod request;
 mod row_set;
+pub(crate) mod schemas;
+pub(crate) mod scope;
 mod select;
 #[cfg(test)]
 mod tests;
+pub(crate) mod trial;
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    str::FromStr,
-};
+use std::collections::{BTreeMap, BTreeSet};
 
 use connectors::database::Scan;
 use serde::Serialize;
 
-use self::{graph::Graph, paths::Path};
+use self::{graph::Graph, ownership::Owners, paths::Path};
 use crate::{
     PrivacyError,
     input::{Input, Row},
-    map::{Map, Reference, ResolvedMap},
+    map::{Reference, ResolvedMap},
     schema::{ConstraintKind, Schema, Table},
 };
+pub use request::{Filter, ForeignRows, Request, Tenant};
 pub(crate) use row_set::RowSet;
-
-/// The rows that the user asks for.
-#[derive(Clone, Debug, Default, Serialize)]
-pub struct Request {
-    pub map: Map,
-    pub tenant: Option<Tenant>,
-    pub filters: Vec<Filter>,
-    pub foreign_rows: ForeignRows,
-}
-
-/// A tenant, as in `tenant_id=42` or `tenants.id=42`.
-#[derive(Clone, Debug, Serialize)]
-pub struct Tenant {
-    pub column: String,
-    pub value: String,
-}
-
-/// A condition for the rows of a table, as in `orders=total > 100`.
-#[derive(Clone, Debug, Serialize)]
-pub struct Filter {
-    table: String,
-    condition: String,
-}
-
-/// Treatment of references to rows of other tenants, and of excluded tables.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
-pub enum ForeignRows {
-    #[default]
-    Refuse,
-    /// Sets the references to NULL.
-    Unlink,
-    /// Includes the rows of other tenants.
-    Include,
-}
+pub(crate) use scope::Scope;
 
 /// Selected rows of a table, or of all its partitions.
 #[derive(Clone, Debug, Serialize)]
@@ -72,54 +44,27 @@ pub struct TableCount {
     pub reason: String,
 }
 
-impl Request {
-    /// Returns a short hash that differs for other requests.
-    pub(crate) fn digest(&self) -> String {
-        blake3::hash(&serde_json::to_vec(self).expect("plain structures serialize")).to_hex()[..16]
-            .to_owned()
-    }
-}
-
-fn assignment(text: &str) -> Option<(String, String)> {
-    let (name, value) = text
-        .split_once('=')
-        .filter(|(name, value)| !name.is_empty() && !value.is_empty())?;
-    Some((name.to_owned(), value.to_owned()))
-}
-
-impl FromStr for Tenant {
-    type Err = &'static str;
-
-    fn from_str(text: &str) -> Result<Self, Self::Err> {
-        assignment(text)
-            .map(|(column, value)| Self { column, value })
-            .ok_or("not a column and a value, such as tenant_id=42")
-    }
-}
-
-impl FromStr for Filter {
-    type Err = &'static str;
-
-    fn from_str(text: &str) -> Result<Self, Self::Err> {
-        assignment(text)
-            .map(|(table, condition)| Self { table, condition })
-            .ok_or("not a table and a condition, such as 'orders=total > 100'")
-    }
-}
-
 /// Selected rows of a database.
 #[derive(Debug)]
 pub(crate) struct Subset {
     map: ResolvedMap,
+    pub(crate) scope: Scope,
     paths: Vec<Path>,
+    /// For each reference, true if it leads from a key to the rows that refer to it.
+    is_reverse: Vec<bool>,
     /// For each reference, the columns to set to NULL if its parent is left out, or `None` if that is impossible.
     nullable: Vec<Option<Vec<usize>>>,
     /// `None` as long as all rows are selected.
     graph: Option<Graph>,
+    pub(crate) owners: Owners,
     selected: RowSet,
+    /// Tables of other tenants, whose names the copy does not have.
+    hidden: BTreeSet<usize>,
     /// For each table and each of its references, the positions of the rows in which the reference becomes NULL.
     unlinked: BTreeMap<(usize, usize), RowSet>,
     pub(crate) warnings: Vec<String>,
+    /// Warnings that mean no lost data.
+    pub(crate) cautions: Vec<String>,
     /// Warnings with a count, which must not be repeated.
     warned: BTreeSet<String>,
 }
@@ -128,35 +73,55 @@ impl Subset {
     pub(crate) fn select(
         input: &mut Input<'_>,
         schema: &Schema,
-        map: ResolvedMap,
+        mut map: ResolvedMap,
         request: &Request,
     ) -> Result<Self, PrivacyError> {
-        let paths = paths::find(schema, &map, request.tenant.as_ref())?;
+        let scope = Scope::settle(input, schema, &mut map, request)?;
+        let mut subset = Self::new(schema, map, scope)?;
+        let may_dangle = subset
+            .map
+            .references
+            .iter()
+            .any(|reference| !reference.is_cut && subset.leads_to_excluded(reference));
+        if request.has_tenant() || !request.filters.is_empty() || may_dangle {
+            subset.graph = Some(subset.close(input, schema, request)?);
+        }
+        Ok(subset)
+    }
+
+    fn new(schema: &Schema, map: ResolvedMap, mut scope: Scope) -> Result<Self, PrivacyError> {
+        let paths = paths::find(schema, &map, &scope)?;
         let keys = map.key_columns();
         let nullable = map
             .references
             .iter()
             .map(|reference| nullable_columns(schema, &keys, &paths, reference))
             .collect();
-        let mut subset = Self {
+        Ok(Self {
+            is_reverse: paths::reverse_references(schema, &map.references),
+            cautions: std::mem::take(&mut scope.cautions),
             map,
+            scope,
             paths,
             nullable,
             graph: None,
+            owners: Owners::default(),
             selected: RowSet::default(),
+            hidden: BTreeSet::new(),
             unlinked: BTreeMap::new(),
             warnings: Vec::new(),
             warned: BTreeSet::new(),
-        };
-        let may_dangle = subset
-            .map
-            .references
-            .iter()
-            .any(|reference| !reference.is_cut && subset.leads_to_excluded(reference));
-        if request.tenant.is_some() || !request.filters.is_empty() || may_dangle {
-            subset.graph = Some(subset.close(input, schema, request)?);
-        }
-        Ok(subset)
+        })
+    }
+
+    pub(crate) fn references(&self) -> &[Reference] {
+        &self.map.references
+    }
+
+    /// Takes a table without selected rows out of the copy and its report.
+    pub(crate) fn hide(&mut self, table: usize) {
+        self.paths[table] = Path::Excluded;
+        self.hidden.insert(table);
     }
 
     fn leads_to_excluded(&self, reference: &Reference) -> bool {
@@ -242,8 +207,8 @@ impl Subset {
     /// Counts the selected rows. `sizes` has the number of rows of each table, and is needed only if all rows are selected.
     pub(crate) fn counts(&self, schema: &Schema, sizes: &[u64]) -> Vec<TableCount> {
         let mut counts: BTreeMap<&str, TableCount> = BTreeMap::new();
-        let has_tenant = self.paths.iter().any(|path| path.has_owners());
-        for table in schema.user_tables() {
+        let shown = |table: &&Table| !self.hidden.contains(&table.index);
+        for table in schema.user_tables().filter(shown) {
             let (rows, all) = match self
                 .graph
                 .as_ref()
@@ -252,19 +217,13 @@ impl Subset {
                 Some(rows) => (self.selected.count_in(rows.clone()), rows.end - rows.start),
                 None => (sizes[table.index], sizes[table.index]),
             };
-            let reason = match self.paths[table.index] {
-                Path::Column(column) => {
-                    format!("its column {} names the tenant", table.columns[column].name)
-                }
-                Path::Child(index) => {
-                    format!("child: {}", self.map.references[index].label(schema))
-                }
-                Path::Parent(index) => {
-                    format!("parent: {}", self.map.references[index].label(schema))
-                }
-                Path::Whole if has_tenant => "shared".to_owned(),
-                Path::Whole => String::new(),
-                Path::Excluded => "excluded".to_owned(),
+            let reason = match (
+                self.scope.reasons.get(&table.index),
+                self.paths[table.index],
+            ) {
+                (Some(reason), _) => reason.clone(),
+                (None, Path::Whole) if !self.scope.is_limited() => String::new(),
+                (None, path) => path.reason(schema, &self.map, table),
             };
             let count = counts.entry(table.name()).or_insert(TableCount {
                 table: table.name().to_owned(),

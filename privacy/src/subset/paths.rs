@@ -1,17 +1,19 @@
 //! Finds the path from each table to the tenant, before any row is read.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashSet};
 
-use super::Tenant;
+use super::{Scope, columns::is_unique};
 use crate::{
-    PrivacyError, Problem,
+    PrivacyError,
     map::{Key, Reference, ResolvedMap, Role},
-    schema::{Schema, by_table},
+    schema::{Schema, Table, by_table},
 };
 
 /// Reason why a table has rows in a copy, or has none.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Path {
+pub(crate) enum Path {
+    /// The table is in the schema of the tenant.
+    Schema,
     /// This column names the tenant of each row.
     Column(usize),
     /// Rows belong to the tenant of their parent. This reference leads to the nearest one.
@@ -24,8 +26,8 @@ pub(super) enum Path {
 }
 
 impl Path {
-    pub(super) fn has_owners(self) -> bool {
-        matches!(self, Self::Column(_) | Self::Child(_))
+    pub(crate) fn has_owners(self) -> bool {
+        matches!(self, Self::Schema | Self::Column(_) | Self::Child(_))
     }
 
     pub(super) fn column(self) -> Option<usize> {
@@ -35,25 +37,42 @@ impl Path {
             None
         }
     }
+
+    pub(crate) fn reason(self, schema: &Schema, map: &ResolvedMap, table: &Table) -> String {
+        match self {
+            Self::Schema => "in the schema of the tenant".to_owned(),
+            Self::Column(column) => {
+                format!("its column {} names the tenant", table.columns[column].name)
+            }
+            Self::Child(index) => format!("child: {}", map.references[index].label(schema)),
+            Self::Parent(index) => format!("parent: {}", map.references[index].label(schema)),
+            Self::Whole => "shared".to_owned(),
+            Self::Excluded => "excluded".to_owned(),
+        }
+    }
 }
 
 /// Returns the path of each table.
 pub(super) fn find(
     schema: &Schema,
     map: &ResolvedMap,
-    tenant: Option<&Tenant>,
+    scope: &Scope,
 ) -> Result<Vec<Path>, PrivacyError> {
-    let columns = tenant
-        .map(|tenant| tenant_columns(schema, &map.references, &tenant.column))
-        .transpose()?;
-    if let (Some(tenant), Some(columns)) = (tenant, &columns) {
-        refuse_unread_columns(schema, map, tenant, columns)?;
-    }
+    let paths = trace(map, scope);
+    let lost = (schema.tables.iter()).filter(|table| paths[table.index].is_none());
+    let lost: BTreeSet<String> = lost.map(|table| table.name().to_owned()).collect();
+    let paths: Option<_> = paths.into_iter().collect();
+    paths.ok_or_else(|| PrivacyError::NoPath(lost.into_iter().collect()))
+}
+
+/// Returns the path of each table that has one.
+pub(crate) fn trace(map: &ResolvedMap, scope: &Scope) -> Vec<Option<Path>> {
     let mut paths: Vec<Option<Path>> = (map.roles.iter().enumerate())
-        .map(|(table, role)| match (role, &columns) {
-            (Role::Excluded, _) => Some(Path::Excluded),
-            (Role::Shared, _) | (_, None) => Some(Path::Whole),
-            (Role::Ordinary, Some(columns)) => columns[table].map(Path::Column),
+        .map(|(table, role)| match role {
+            Role::Excluded => Some(Path::Excluded),
+            _ if scope.is_own(table) => Some(Path::Schema),
+            Role::Ordinary if scope.is_limited() => scope.columns.by_table[table].map(Path::Column),
+            Role::Shared | Role::Ordinary => Some(Path::Whole),
         })
         .collect();
     extend(&mut paths, &map.references, |paths, index, reference| {
@@ -67,16 +86,38 @@ pub(super) fn find(
     extend(&mut paths, &map.references, |paths, index, reference| {
         paths[reference.child.table].map(|_| (&reference.parents[..], Path::Parent(index)))
     });
-    let lost: BTreeSet<String> = schema
-        .tables
-        .iter()
-        .filter(|table| paths[table.index].is_none())
-        .map(|table| table.name().to_owned())
-        .collect();
     paths
-        .into_iter()
-        .collect::<Option<_>>()
-        .ok_or_else(|| PrivacyError::NoPath(lost.into_iter().collect()))
+}
+
+/// Returns for each reference if it leads from a key to the rows that refer to it. A key needs no such row.
+pub(super) fn reverse_references(schema: &Schema, references: &[Reference]) -> Vec<bool> {
+    let plain = references.iter().filter(|reference| reference.is_plain());
+    let ends: HashSet<(&Key, &Key)> = plain
+        .flat_map(|reference| (reference.parents.iter()).map(|key| (&reference.child, key)))
+        .collect();
+    let rank = |key: &Key| {
+        let table = &schema.tables[key.table];
+        (is_unique(table, &key.columns), table.primary == key.columns)
+    };
+    let is_reverse = |reference: &Reference| {
+        let (child, parent) = (&reference.child, &reference.parents[0]);
+        !reference.is_constraint
+            && reference.path.is_none()
+            && (rank(child) > rank(parent)
+                || (rank(child) == rank(parent) && ends.contains(&(parent, child))))
+    };
+    references.iter().map(is_reverse).collect()
+}
+
+pub(super) fn forward_references<'r>(
+    schema: &Schema,
+    references: &'r [Reference],
+) -> Vec<&'r Reference> {
+    let all = references
+        .iter()
+        .zip(reverse_references(schema, references));
+    let forward = all.filter(|(_, is_reverse)| !is_reverse);
+    forward.map(|(reference, _)| reference).collect()
 }
 
 /// Gives values to tables that have none, until `step` finds no more.
@@ -95,7 +136,7 @@ fn extend<'r, T: Copy>(
 /// Follows links between tables in rounds. `step` returns the values that a link gives to tables, and the first one counts.
 ///
 /// `by_table` has the links of each table. A round only follows those of the tables that got a value in the round before.
-fn spread<T, I: IntoIterator<Item = (usize, T)>>(
+pub(super) fn spread<T, I: IntoIterator<Item = (usize, T)>>(
     values: &mut [Option<T>],
     by_table: &[Vec<usize>],
     step: impl Fn(&[Option<T>], usize) -> I,
@@ -113,145 +154,8 @@ fn spread<T, I: IntoIterator<Item = (usize, T)>>(
     }
 }
 
-/// Returns the column that names the tenant in each table: the given one, the key that it refers to, or the only column that
-/// refers to one of these.
-fn tenant_columns(
-    schema: &Schema,
-    references: &[Reference],
-    name: &str,
-) -> Result<Vec<Option<usize>>, Problem> {
-    let named = match name.contains('.') {
-        true => schema.find_column(name)?,
-        false => schema
-            .user_tables()
-            .filter_map(|table| Some((table, table.column(name).ok()?)))
-            .collect(),
-    };
-    if named.is_empty() {
-        return Err(Problem::unknown(
-            "column",
-            name,
-            schema
-                .user_tables()
-                .flat_map(|table| &table.columns)
-                .map(|column| column.name.as_str()),
-        ));
-    }
-    if name.eq_ignore_ascii_case("id")
-        && named
-            .iter()
-            .any(|(table, _)| table.name() != named[0].0.name())
-    {
-        return Err(Problem::new(
-            format!("the column {name} has another meaning in each table"),
-            "name the table of the tenants too, as in `--tenant tenants.id=42`",
-        ));
-    }
-    let mut columns = vec![None; schema.tables.len()];
-    named
-        .iter()
-        .for_each(|(table, column)| columns[table.index] = Some(*column));
-    let plain = references
-        .iter()
-        .filter(|reference| reference.is_plain() && reference.is_owned);
-    let pairs = plain.flat_map(|Reference { child, parents, .. }| {
-        parents.iter().flat_map(|parent| {
-            child
-                .columns
-                .iter()
-                .zip(&parent.columns)
-                .map(|(from, to)| ((child.table, *from), (parent.table, *to)))
-        })
-    });
-    let pairs: Vec<_> = pairs.collect();
-    let count = columns.len();
-    let by_child = by_table(count, pairs.iter().map(|(child, _)| [child.0]));
-    let by_table = by_table(
-        count,
-        pairs.iter().map(|(child, parent)| [child.0, parent.0]),
-    );
-    spread(&mut columns, &by_table, |known, index| {
-        let is_known = |(table, column): (usize, usize)| known[table] == Some(column);
-        let (child, parent) = pairs[index];
-        let has_rival = || {
-            let mut own = by_child[child.0].iter().map(|&other| pairs[other]);
-            own.any(|(other, key)| other.1 != child.1 && is_known(key))
-        };
-        match is_known(child) {
-            true => Some(parent),
-            false => (is_known(parent) && !has_rival()).then_some(child),
-        }
-    });
-    Ok(columns)
-}
-
-/// Fails if a table has a column with the name of a tenant column, but the selection would ignore its values.
-fn refuse_unread_columns(
-    schema: &Schema,
-    map: &ResolvedMap,
-    tenant: &Tenant,
-    columns: &[Option<usize>],
-) -> Result<(), Problem> {
-    let known = schema
-        .tables
-        .iter()
-        .zip(columns)
-        .filter_map(|(table, column)| {
-            column
-                .filter(|column| table.primary != [*column])
-                .map(|column| &table.columns[column].name)
-        });
-    let names: BTreeSet<&String> = if tenant.column.contains('.') {
-        known.collect()
-    } else {
-        [&tenant.column].into()
-    };
-    let by_child = map.by_child();
-    for table in schema
-        .tables
-        .iter()
-        .filter(|table| map.roles[table.index] == Role::Ordinary && columns[table.index].is_none())
-    {
-        for name in &names {
-            let Ok(column) = table.column(name) else {
-                if schema
-                    .generated(table)
-                    .any(|column| column.name.eq_ignore_ascii_case(name))
-                {
-                    return Err(Problem::new(
-                        format!(
-                            "cannot read the tenant from {}.{name}: the column is generated",
-                            table.name()
-                        ),
-                        "make it an ordinary column, or exclude the table",
-                    ));
-                }
-                continue;
-            };
-            let is_other = |&index: &usize| {
-                let reference = &map.references[index];
-                let parent = &reference.parents[0];
-                reference.child.columns.contains(&column)
-                    && (!reference.is_owned
-                        || !reference.is_plain()
-                        || columns[parent.table].is_none_or(|key| !parent.columns.contains(&key)))
-            };
-            if !by_child[table.index].iter().any(is_other) {
-                return Err(Problem::new(
-                    format!("cannot tell if {} names the tenant", table.label(column)),
-                    format!(
-                        "if it does, pass `--tenant {name}={}`; otherwise declare its [[reference]]",
-                        tenant.value
-                    ),
-                ));
-            }
-        }
-    }
-    Ok(())
-}
-
 /// Returns for each table if references lead to it from the given ones.
-pub(super) fn ancestors(map: &ResolvedMap, tables: &[usize]) -> Vec<bool> {
+pub(crate) fn ancestors(map: &ResolvedMap, tables: &[usize]) -> Vec<bool> {
     let mut reached: Vec<Option<()>> = (0..map.roles.len())
         .map(|table| tables.contains(&table).then_some(()))
         .collect();

@@ -8,15 +8,13 @@ use std::collections::BTreeMap;
 
 use super::{
     Filter, ForeignRows, Request, RowSet, Subset,
-    edges::Neighbour,
     graph::Graph,
     paths::{self, Path},
 };
 use crate::{
     PrivacyError, Problem,
     input::Input,
-    map::Reference,
-    schema::{Condition, Domain, Evaluator, Schema, Table},
+    schema::{Condition, Evaluator, Schema, Table},
 };
 
 impl Subset {
@@ -31,15 +29,10 @@ impl Subset {
             .iter()
             .map(|filter| rejected_rows(input, schema, filter));
         let filters = filters.collect::<Result<Vec<_>, _>>()?;
-        let (mut graph, foreign) = self.find_owners(input, schema, request)?;
-        for (rows, _) in graph
-            .rows
-            .iter()
-            .zip(&self.paths)
-            .filter(|(_, path)| **path == Path::Whole)
-        {
-            self.selected.extend(rows.clone());
-        }
+        let mut graph = self.find_owners(input, schema)?;
+        self.refuse_contradictions(schema)?;
+        self.select_roots(&graph);
+        let foreign = std::mem::take(&mut self.owners.foreign);
         self.warnings.extend(
             graph.unused.iter().map(|label| {
                 format!("no row has the reference {label}; check its `when` and `path`")
@@ -66,12 +59,7 @@ impl Subset {
                 .filter(|&row| rejected.contains(row) && self.selected.contains(row))
                 .count();
             self.warn(needed as u64, format!("rows of {name} that do not match `--where`, but are included because others refer to them"));
-            if self.paths[table.index] == Path::Whole
-                && request
-                    .tenant
-                    .as_ref()
-                    .is_some_and(|tenant| table.column(&tenant.column).is_ok())
-            {
+            if self.paths[table.index] == Path::Whole && self.scope.names_tenants(table) {
                 self.warn(
                     rows.end - rows.start,
                     format!("rows of {name} that are shared although they name their tenant"),
@@ -88,6 +76,7 @@ impl Subset {
             }
         }
         self.check_references(input, schema, &mut graph, &foreign, request.foreign_rows)?;
+        self.owners.foreign = foreign;
         Ok(graph)
     }
 
@@ -98,77 +87,13 @@ impl Subset {
         }
     }
 
-    /// Reads the graph, and selects the rows of the tenant. Returns the graph, and the rows of other tenants.
-    fn find_owners(
-        &mut self,
-        input: &mut Input<'_>,
-        schema: &Schema,
-        request: &Request,
-    ) -> Result<(Graph, RowSet), PrivacyError> {
-        let columns: Vec<Option<usize>> = self.paths.iter().map(|path| path.column()).collect();
-        let by_child = self.map.by_child();
-        let domains: Vec<_> = columns
-            .iter()
-            .enumerate()
-            .map(|(table, column)| {
-                let references = by_child[table]
-                    .iter()
-                    .map(|&index| &self.map.references[index]);
-                Some(key_domain(schema, references, table, (*column)?))
-            })
-            .collect();
-        let (own, mut foreign, mut similar) = (&mut self.selected, RowSet::default(), 0);
-        let mut graph = Graph::read(input, schema, &self.map, &columns, |number, row| {
-            if let (Some(column), Some(tenant)) = (columns[row.table.index], &request.tenant)
-                && let Some(value) = row.value(column)?
-            {
-                let domain = domains[row.table.index].expect("the table has a tenant column");
-                match domain.canonical(&value.text) == domain.canonical(&tenant.value) {
-                    true => own.insert(number),
-                    false => {
-                        foreign.insert(number);
-                        similar += u64::from(
-                            value
-                                .text
-                                .trim()
-                                .trim_end_matches(".0")
-                                .eq_ignore_ascii_case(&tenant.value),
-                        );
-                    }
-                }
-            }
-            Ok(())
-        })?;
-        if let Some(tenant) = request
-            .tenant
-            .as_ref()
-            .filter(|_| own.first_from(0).is_none())
-        {
-            return Err(Problem::new(
-                format!(
-                    "no row has the value {:?} in the column {}",
-                    tenant.value, tenant.column
-                ),
-                "check the value of `--tenant`",
-            )
-            .into());
+    /// Selects the rows of the tenant, and those of the shared tables.
+    pub(super) fn select_roots(&mut self, graph: &Graph) {
+        self.selected = self.owners.own.clone();
+        let tables = graph.rows.iter().zip(&self.paths);
+        for (rows, _) in tables.filter(|(_, path)| **path == Path::Whole) {
+            self.selected.extend(rows.clone());
         }
-        let is_owned = |child: Neighbour| {
-            let reference = &self.map.references[child.reference];
-            reference.is_owned && self.paths[reference.child.table].has_owners()
-        };
-        graph
-            .to_children
-            .spread(own, |child| is_owned(child) && !foreign.contains(child.row))?;
-        graph.to_children.spread(&mut foreign, |child| {
-            is_owned(child) && !own.contains(child.row)
-        })?;
-        self.warn(
-            similar,
-            "rows that are left out although their tenant differs only in case, spaces or decimals"
-                .to_owned(),
-        );
-        Ok((graph, foreign))
     }
 
     /// Adds the children of the rows that a filter rejects.
@@ -184,7 +109,8 @@ impl Subset {
             let table = reference.child.table;
             // In a cycle, the optional reference points back: a company does not belong to the user who is its contact.
             let points_back = is_ancestor[table] && self.nullable[child.reference].is_some();
-            reference.is_owned && !points_back && !filter.contains_key(&table)
+            let is_forward = !self.is_reverse[child.reference];
+            reference.is_owned && is_forward && !points_back && !filter.contains_key(&table)
         })
     }
 
@@ -201,7 +127,9 @@ impl Subset {
         };
         let mut removed = numbered(&graph, rows);
         graph.to_children.spread(&mut removed, |child| {
-            self.nullable[child.reference].is_none() && !self.map.references[child.reference].is_cut
+            self.nullable[child.reference].is_none()
+                && !self.is_reverse[child.reference]
+                && !self.map.references[child.reference].is_cut
         })?;
         self.selected.remove_all(&removed);
         self.check_references(
@@ -214,22 +142,6 @@ impl Subset {
         self.graph = Some(graph);
         Ok(())
     }
-}
-
-/// Returns the type that decides which values of a column are equal: that of the key that it refers to, or else its own.
-/// `references` are those that start at its table.
-fn key_domain<'s, 'r>(
-    schema: &'s Schema,
-    mut references: impl Iterator<Item = &'r Reference>,
-    table: usize,
-    column: usize,
-) -> &'s Domain {
-    references
-        .find(|reference| reference.is_plain() && reference.child.columns == [column])
-        .map(|reference| &reference.parents[0])
-        .map(|key| &schema.tables[key.table].columns[key.columns[0]].domain)
-        .filter(|key| key.ignores_case || key.ignores_padding || key.is_number())
-        .unwrap_or(&schema.tables[table].columns[column].domain)
 }
 
 /// Converts positions in tables to numbers in the graph.

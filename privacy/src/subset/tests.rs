@@ -102,8 +102,9 @@ impl Model {
                 .filter(|(_, reference)| reference.0 == table)
             {
                 columns += &format!(", r{n}, s{n}");
-                let declared =
-                    format!("[[reference]]\nfrom = 't{table}.r{n}'\nto = 't{parent}.id'\n");
+                let declared = format!(
+                    "[[reference]]\nfrom = 't{table}.r{n}'\nto = 't{parent}.id'\njoint = true\n"
+                );
                 match form {
                     Form::Simple => keys += &format!(", FOREIGN KEY (r{n}) REFERENCES T{parent}"),
                     Form::Composite => {
@@ -240,8 +241,8 @@ fn thousand_random_schemas_give_the_closure_of_a_brute_force_search() {
             let request = Request {
                 map: from_toml(&map).unwrap(),
                 tenant: "tenant=1".parse().ok(),
-                filters: Vec::new(),
                 foreign_rows,
+                ..Request::default()
             };
             let found =
                 select(&format!("sqlite:{}", file.path().display()), &request).map_err(|error| {

@@ -248,6 +248,21 @@ impl<'a> TenantSource<'a> {
         Ok(sources)
     }
 
+    /// Returns the names in braces that stand for the tenant, each with its value.
+    fn placeholders(&self) -> Vec<(String, String)> {
+        let tenant = self
+            .tenant
+            .iter()
+            .map(|tenant| (format!("{{{}}}", tenant.column), tenant.value.clone()));
+        let schema = self
+            .subset
+            .scope
+            .own_schema
+            .iter()
+            .map(|name| ("{schema}".to_owned(), name.clone()));
+        tenant.chain(schema).collect()
+    }
+
     /// Replaces the names in a pattern that is relative to a tree.
     fn expand(
         &mut self,
@@ -255,7 +270,14 @@ impl<'a> TenantSource<'a> {
         pattern: &str,
         wanted: &mut Wanted,
     ) -> Result<(), PrivacyError> {
-        let (name, value) = (format!("{{{}}}", self.tenant.column), &self.tenant.value);
+        let names = self.placeholders();
+        let name = &names[0].0;
+        let replaced = |encode: fn(&str) -> String| {
+            let start = pattern.to_owned();
+            (names.iter()).fold(start, |text, (name, value)| {
+                text.replace(name, &encode(value))
+            })
+        };
         let invalid = |what: &str| {
             Problem::new(
                 format!("cannot select files with {pattern:?}: {what}"),
@@ -264,20 +286,21 @@ impl<'a> TenantSource<'a> {
                 ),
             )
         };
-        if pattern.contains(&name)
-            && (value.contains(['/', '{', '}', '\\']) || value == "." || value == "..")
-        {
+        if names.iter().any(|(name, value)| {
+            pattern.contains(name)
+                && (value.contains(['/', '{', '}', '\\']) || value == "." || value == "..")
+        }) {
             return Err(invalid("the tenant is not the name of a file").into());
         }
         if !is_inside(Path::new(pattern)) {
             return Err(invalid(&format!("it is not below {}", tree.name())).into());
         }
-        let plain = pattern.replace(&name, value);
+        let plain = replaced(str::to_owned);
         let Some((before, (column, after))) = plain
             .split_once('{')
             .and_then(|(before, rest)| Some((before, rest.split_once('}')?)))
         else {
-            let escaped = pattern.replace(&name, &globset::escape(value));
+            let escaped = replaced(globset::escape);
             // A directory includes everything below it.
             let text = escaped
                 .trim_start_matches("./")
@@ -297,7 +320,14 @@ impl<'a> TenantSource<'a> {
         if !column.contains('.') || before.contains(SPECIAL) || after.contains(SPECIAL) {
             return Err(invalid("it has an unknown name, or a column and another wildcard").into());
         }
-        for (table, column) in self.schema.find_column(column)? {
+        // A table of the tenant's schema needs no qualifier, so that a pattern serves each tenant.
+        let own = self.subset.scope.own_schema.iter();
+        let mut own =
+            own.filter_map(|own| self.schema.find_column(&format!("{own}.{column}")).ok());
+        for (table, column) in own
+            .next()
+            .map_or_else(|| self.schema.find_column(column), Ok)?
+        {
             self.subset.rows(&mut self.input, table, &[column], |row| {
                 if let Some(value) = row.value(column)? {
                     let path = PathBuf::from([before, &value.text, after].concat());

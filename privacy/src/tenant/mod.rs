@@ -1,6 +1,9 @@
 //! Exports the rows, large objects and files of one tenant.
 
+pub(crate) mod conceal;
+mod draft;
 mod files;
+mod secrets;
 
 use std::collections::BTreeSet;
 
@@ -12,16 +15,22 @@ use protocol::{
 use snapshot::{
     progress::Progress,
     source::{Source, SourceError},
-    writing::SnapshotWriter,
+    writing::{SnapshotWriter, StreamWriter},
 };
 
+pub use draft::{MapDraft, draft};
 pub use files::{FilePattern, Tree};
 
+use self::{
+    conceal::{Concealment, Sequences},
+    secrets::Blanks,
+};
 use crate::{
     PrivacyError,
-    input::Input,
+    input::{Input, Row},
+    model::Model,
     output::Output,
-    schema::Schema,
+    schema::{Schema, Table},
     subset::{Request, Subset, TableCount, Tenant},
 };
 
@@ -32,7 +41,9 @@ pub struct TenantSource<'a> {
     subset: Subset,
     /// SQL before and after the rows.
     scripts: [String; 2],
-    tenant: Tenant,
+    sequences: Sequences,
+    blanks: Blanks,
+    tenant: Option<Tenant>,
     /// Hash of everything that decided on the selection.
     digest: String,
     large_objects: BTreeSet<u32>,
@@ -42,25 +53,29 @@ impl<'a> TenantSource<'a> {
     /// Reads the keys of all rows, and selects those of a tenant.
     pub fn select(
         database: Box<dyn Database + 'a>,
-        tenant: Tenant,
         request: Request,
         progress: &Progress,
     ) -> Result<Self, PrivacyError> {
-        let request = Request {
-            tenant: Some(tenant.clone()),
-            ..request
-        };
+        assert!(request.has_tenant(), "the caller has checked its options");
         let mut schema = Schema::read(database.description())?;
         let mut input = Input::new(database, progress);
-        let subset = Subset::select(&mut input, &schema, request.map.resolve(&schema)?, &request)?;
-        let scripts = schema.script.edited(schema.common_edits());
+        let map = request.map.resolve(&schema)?;
+        let mut subset = Subset::select(&mut input, &schema, map, &request)?;
+        let model = Model::new(&schema, &request.map)?;
+        let concealment = Concealment::new(&mut input, &schema, &model, &mut subset)?;
+        let blanks = Blanks::new(&mut input, &schema, &model, &request.map, &mut subset)?;
+        concealment.remove_keys(&mut schema);
+        let edits = [schema.common_edits(), concealment.edits].concat();
+        let scripts = schema.script.edited(edits);
         schema.forget_sql();
         let mut source = Self {
             input,
             schema,
             subset,
             scripts,
-            tenant,
+            sequences: concealment.sequences,
+            blanks,
+            tenant: request.tenant.clone(),
             digest: request.digest(),
             large_objects: BTreeSet::new(),
         };
@@ -93,6 +108,12 @@ impl<'a> TenantSource<'a> {
             .into_iter()
             .chain(warnings.iter().chain(&self.subset.warnings).cloned())
             .collect()
+    }
+
+    /// Returns the warnings that mean no lost data.
+    #[must_use]
+    pub fn cautions(&self) -> &[String] {
+        &self.subset.cautions
     }
 
     /// Selects the large objects that the selected rows name in columns of the type `oid`.
@@ -134,11 +155,12 @@ impl<'a> TenantSource<'a> {
             .filter(|table| self.subset.has_table(table))
         {
             output.table(&table.description, &table.entrance, |stream| {
-                self.subset
-                    .read(&mut self.input, table, None, |_, line| {
-                        Ok(stream.write(line)?)
-                    })
-                    .map(drop)
+                let rows = Rows {
+                    subset: &self.subset,
+                    blanks: &self.blanks,
+                    sequences: &mut self.sequences,
+                };
+                rows.write(&mut self.input, table, stream)
             })?;
         }
         if !self.large_objects.is_empty() {
@@ -152,11 +174,58 @@ impl<'a> TenantSource<'a> {
             })?;
             stream.finish(b"")?;
         }
-        output.script(StreamKind::After, after)
+        output.script(
+            StreamKind::After,
+            &[after, &*self.sequences.to_sql()].concat(),
+        )
     }
 
     fn scope(&self) -> String {
-        format!("tenant {}={}", self.tenant.column, self.tenant.value)
+        let tenant = self
+            .tenant
+            .iter()
+            .map(|Tenant { column, value }| format!("{column}={value}"));
+        let schema = self
+            .subset
+            .scope
+            .own_schema
+            .iter()
+            .map(|name| format!("schema {name}"));
+        format!("tenant {}", Vec::from_iter(tenant.chain(schema)).join(", "))
+    }
+}
+
+/// Selected rows on their way to the export.
+struct Rows<'a> {
+    subset: &'a Subset,
+    blanks: &'a Blanks,
+    sequences: &'a mut Sequences,
+}
+
+impl Rows<'_> {
+    fn write(
+        self,
+        input: &mut Input<'_>,
+        table: &Table,
+        stream: &mut StreamWriter<'_>,
+    ) -> Result<(), PrivacyError> {
+        let has_secrets = !self.blanks.columns(table).is_empty();
+        let is_plain = !has_secrets && !self.sequences.concern(table);
+        let (mut fields, mut blanked) = (Vec::new(), Vec::new());
+        let read = self.subset.read(input, table, None, |number, line| {
+            if is_plain {
+                return Ok(stream.write(line)?);
+            }
+            let row = Row::split(table, number, line, &mut fields)?;
+            self.sequences.add(row)?;
+            if !has_secrets || self.subset.owns_alone(table, number) {
+                return Ok(stream.write(line)?);
+            }
+            blanked.clear();
+            self.blanks.write(row, &mut blanked)?;
+            Ok(stream.write(&blanked)?)
+        });
+        read.map(drop)
     }
 }
 

@@ -23,6 +23,7 @@ use snapshot::{
 use store::Store;
 
 mod car_file;
+mod draft;
 mod one_time;
 mod report;
 mod reread;
@@ -115,12 +116,20 @@ pub(super) enum SizeUpdate {
 impl Args {
     /// Returns true if the next run can continue an interrupted one.
     pub(crate) fn is_resumable(&self) -> bool {
-        self.car.is_none() && !self.dry_run && !self.sources.iter().any(|source| source == "-")
+        self.car.is_none()
+            && !self.dry_run
+            && !self.tenant.draft
+            && !self.sources.iter().any(|source| source == "-")
     }
 
     pub(crate) fn run(self, context: &Context) -> Result<(), CliError> {
         for source in &self.sources {
             context.warn_of_password(&source.to_string_lossy())?;
+        }
+        if self.tenant.draft {
+            self.check_selection()?;
+            let options = self.source_options(None)?;
+            return self.tenant.print_draft(context, &self.sources, &options);
         }
         match &self.car {
             Some(file) => self.to_car(context, file),
@@ -138,9 +147,9 @@ impl Args {
     fn check_selection(&self) -> Result<(), CliError> {
         self.csv.check(&self.sources)?;
         // The sources of a tenant can come from `--from` and `--files`.
-        match self.tenant.rows.tenant {
-            Some(_) => Ok(()),
-            None => self.selection.check(&self.sources),
+        match self.tenant.rows.has_tenant() {
+            true => Ok(()),
+            false => self.selection.check(&self.sources),
         }
     }
 
@@ -315,9 +324,9 @@ impl Args {
             keeps_summary: context.ui.is_job(),
             commit_every: self.commit_every << 20,
             // A row that has left a tenant may now belong to another one.
-            purge_deleted: match self.tenant.rows.tenant {
-                Some(_) => PurgeDeleted::Now,
-                None => self.one_time.purge_deleted(),
+            purge_deleted: match self.tenant.rows.has_tenant() {
+                true => PurgeDeleted::Now,
+                false => self.one_time.purge_deleted(),
             },
             ..ExportOptions::default()
         };
@@ -372,7 +381,15 @@ impl Args {
         home: Option<&Home>,
         f: impl FnOnce(OpenSources<'_>, &Patterns) -> Result<T, CliError>,
     ) -> Result<T, CliError> {
-        let options = SourceOptions {
+        let options = self.source_options(home)?;
+        self.tenant
+            .with_sources(context, &self.sources, &options, |sources| {
+                f(sources, &options.files.exclude)
+            })
+    }
+
+    fn source_options(&self, home: Option<&Home>) -> Result<SourceOptions, CliError> {
+        Ok(SourceOptions {
             // An export of the home into itself would never end, and would give away its keys.
             home: home.map(|home| home.path().to_owned()),
             skip_unreadable: self.skip_unreadable,
@@ -382,11 +399,7 @@ impl Args {
             tables: self.selection.tables(),
             csv: self.csv.options(),
             csv_findings: self.csv.findings.clone(),
-        };
-        self.tenant
-            .with_sources(context, &self.sources, &options, |sources| {
-                f(sources, &options.files.exclude)
-            })
+        })
     }
 }
 

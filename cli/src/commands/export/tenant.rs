@@ -2,12 +2,12 @@
 
 use std::{collections::BTreeSet, ffi::OsString, path::PathBuf};
 
-use connectors::{SourceOptions, database::Database, has_prefix};
+use connectors::{SourceOptions, database::Database, files::source::StoredTree, has_prefix};
 use privacy::{
     map::{DeclaredReference, Map},
     report,
     subject::StoredMap,
-    subset::{TableCount, Tenant},
+    subset::{Request, TableCount},
     tenant::{FilePattern, TenantSource, Tree},
 };
 use snapshot::source::Source;
@@ -25,14 +25,17 @@ use crate::{
 pub(in crate::commands) struct TenantOptions {
     #[command(flatten)]
     pub(super) rows: RowOptions,
+    /// Print a complete map for the tenant, with the reason beside each line, and export nothing
+    #[arg(long, requires = "any_tenant", conflicts_with_all = ["car", "dry_run"])]
+    pub(super) draft: bool,
     /// Select the files of the tenant, as in 'uploads/{tenant_id}/**', or in 'uploads/{TABLE.COLUMN}' for paths in a column; can be repeated
-    #[arg(long, value_name = "PATTERN", requires = "tenant")]
+    #[arg(long, value_name = "PATTERN", requires = "any_tenant")]
     files: Vec<FilePattern>,
     /// Read the rows and files from this snapshot or CAR file, instead of a SOURCE
     #[arg(
         long,
         value_name = "CID",
-        requires = "tenant",
+        requires = "any_tenant",
         conflicts_with = "sources"
     )]
     from: Option<SnapshotInput>,
@@ -64,10 +67,8 @@ impl TenantOptions {
         options: &SourceOptions,
         f: impl FnOnce(OpenSources<'_>) -> Result<T, CliError>,
     ) -> Result<T, CliError> {
-        if self.from.is_none() {
+        if !self.rows.has_tenant() {
             self.erasures.refuse()?;
-        }
-        let Some(tenant) = &self.rows.tenant else {
             if self.rows.describes_references() || !self.references.is_empty() {
                 return Err(CliError::usage(
                     "a map, references and `--foreign-rows` have no effect without a tenant",
@@ -81,10 +82,39 @@ impl TenantOptions {
                 sources: opened.collect::<Result<_, _>>()?,
                 counts: Vec::new(),
             });
-        };
-        context
-            .log_entry
-            .add_detail("tenant", &format!("{}={}", tenant.column, tenant.value));
+        }
+        if let Some(tenant) = &self.rows.tenant {
+            let tenant = format!("{}={}", tenant.column, tenant.value);
+            context.log_entry.add_detail("tenant", &tenant);
+        }
+        if let Some(name) = &self.rows.tenant_schema {
+            context.log_entry.add_detail("tenant-schema", name);
+        }
+        let directories = given.iter().filter(|source| !has_prefix(source));
+        let live = self.live_trees(directories.collect());
+        self.with_database(context, given, options, |database, stored| {
+            let trees = match &self.from {
+                None => live?,
+                Some(_) if stored.is_empty() && !self.files.is_empty() => {
+                    return Err(
+                        CliError::usage("cannot select files: the snapshot has none")
+                            .with_hint("leave out `--files`"),
+                    );
+                }
+                Some(_) => (stored.into_iter().map(|tree| Tree::Stored(Box::new(tree)))).collect(),
+            };
+            f(self.select(context, database, &trees, options)?)
+        })
+    }
+
+    /// Opens the database with the rows of all tenants, and calls `f` with it and with the files of its snapshot.
+    pub(super) fn with_database<T>(
+        &self,
+        context: &Context,
+        given: &[OsString],
+        options: &SourceOptions,
+        f: impl for<'a> FnOnce(Box<dyn Database + 'a>, Vec<StoredTree<'a>>) -> Result<T, CliError>,
+    ) -> Result<T, CliError> {
         if let Some(snapshot) = &self.from {
             let keys = KeyOptions::with_identities(&self.identities);
             let erasures = self.erasures.load(context, &keys)?;
@@ -95,50 +125,53 @@ impl TenantOptions {
                 |blocks, snapshot, source| {
                     erasures.apply_to_origin(context, blocks, snapshot, source)
                 },
-                |database, trees| {
-                    if trees.is_empty() && !self.files.is_empty() {
-                        return Err(
-                            CliError::usage("cannot select files: the snapshot has none")
-                                .with_hint("leave out `--files`"),
-                        );
-                    }
-                    let trees: Vec<Tree<'_>> = trees
-                        .into_iter()
-                        .map(|tree| Tree::Stored(Box::new(tree)))
-                        .collect();
-                    f(self.select(context, tenant, database, &trees, options)?)
-                },
+                f,
             );
         }
-        let (databases, directories): (Vec<&OsString>, Vec<_>) =
-            given.iter().partition(|source| has_prefix(source));
+        self.erasures.refuse()?;
+        let databases: Vec<&OsString> = given.iter().filter(|source| has_prefix(source)).collect();
         let [database] = databases[..] else {
             return Err(
                 CliError::usage("an export of a tenant needs exactly one database")
                     .with_hint("name it as postgres://… or sqlite:PATH, or pass `--from CID`"),
             );
         };
-        let trees = self.live_trees(tenant, directories)?;
-        f(self.select(
-            context,
-            tenant,
+        f(
             connectors::open_database_with(database, options)?,
-            &trees,
-            options,
-        )?)
+            Vec::new(),
+        )
+    }
+
+    /// Returns the request, and the file of its map: that of `--map`, or the one that the home has for the database.
+    pub(super) fn request(
+        &self,
+        context: &Context,
+        database: &dyn Database,
+        options: &SourceOptions,
+    ) -> Result<(Request, Option<PathBuf>), CliError> {
+        let mut file = self.rows.map_file().map(PathBuf::from);
+        let mut map = Map::default();
+        if let Some(home) = context.open_home_if_any()?.filter(|_| file.is_none())
+            && let Some(stored) = StoredMap::find(&home, &database.description().identity)?
+        {
+            (map, file) = (stored.map, Some(stored.path));
+        }
+        let exclude = options.tables.without.iter();
+        map.extend(Map {
+            exclude: exclude.map(|pattern| pattern.text().to_owned()).collect(),
+            references: self.references.clone(),
+            ..Map::default()
+        });
+        Ok((self.rows.request(map)?, file))
     }
 
     /// Returns the directories among the sources or, if there are none, those with which the patterns begin.
-    fn live_trees(
-        &self,
-        tenant: &Tenant,
-        directories: Vec<&OsString>,
-    ) -> Result<Vec<Tree<'static>>, CliError> {
+    fn live_trees(&self, directories: Vec<&OsString>) -> Result<Vec<Tree<'static>>, CliError> {
         if !directories.is_empty() && self.files.is_empty() {
+            let name = (self.rows.tenant.as_ref()).map_or("schema", |tenant| &tenant.column);
             return Err(
                 CliError::usage("cannot tell which files belong to the tenant").with_hint(format!(
-                    "add a pattern, such as `--files 'uploads/{{{}}}/**'`",
-                    tenant.column
+                    "add a pattern, such as `--files 'uploads/{{{name}}}/**'`"
                 )),
             );
         }
@@ -155,32 +188,13 @@ impl TenantOptions {
     fn select<'a>(
         &self,
         context: &Context,
-        tenant: &Tenant,
         database: Box<dyn Database + 'a>,
         trees: &[Tree<'a>],
         options: &SourceOptions,
     ) -> Result<OpenSources<'a>, CliError> {
-        let exclude = options
-            .tables
-            .without
-            .iter()
-            .map(|pattern| pattern.text().to_owned())
-            .collect();
-        let mut map = match context.open_home_if_any()?.filter(|_| !self.rows.has_map()) {
-            Some(home) => StoredMap::find(&home, &database.description().identity)?
-                .map(|stored| stored.map)
-                .unwrap_or_default(),
-            None => Map::default(),
-        };
-        map.extend(Map {
-            exclude,
-            references: self.references.clone(),
-            ..Map::default()
-        });
-        let request = self.rows.request(map)?;
+        let (request, _) = self.request(context, &*database, options)?;
         let bar = ProgressBar::start(&context.ui, "selecting rows", &context.progress);
-        let mut source =
-            TenantSource::select(database, tenant.clone(), request, &context.progress)?;
+        let mut source = TenantSource::select(database, request, &context.progress)?;
         let mut sources = source.select_files(trees, &self.files, options)?;
         drop(bar);
         context.progress.reset();
@@ -188,6 +202,7 @@ impl TenantOptions {
             .warnings()
             .iter()
             .try_for_each(|warning| context.ui.warn(Printable(warning)))?;
+        (source.cautions().iter()).try_for_each(|text| context.ui.caution(Printable(text)))?;
         let counts = source.counts();
         context.log_entry.add_counts(&counts);
         sources.insert(0, Box::new(source));

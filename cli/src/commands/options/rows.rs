@@ -1,6 +1,6 @@
 //! Options that select the rows of a tenant.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use privacy::{
     map::Map,
@@ -10,12 +10,16 @@ use privacy::{
 use crate::errors::CliError;
 
 #[derive(Clone, Debug, clap::Args)]
+#[command(group(clap::ArgGroup::new("any_tenant").multiple(true)))]
 pub(crate) struct RowOptions {
     /// Select the rows of one tenant, such as tenant_id=42 or tenants.id=42, with their children and the parents that they need
-    #[arg(long, value_name = "COLUMN=VALUE")]
+    #[arg(long, value_name = "COLUMN=VALUE", group = "any_tenant")]
     pub(crate) tenant: Option<Tenant>,
+    /// Select the tenant that has this schema of PostgreSQL: its tables, and what they need of shared schemas
+    #[arg(long, value_name = "NAME", group = "any_tenant")]
+    pub(crate) tenant_schema: Option<String>,
     /// Give the tenant all rows of the tables that match this pattern; can be repeated
-    #[arg(long, value_name = "TABLE", requires = "tenant")]
+    #[arg(long, value_name = "TABLE", requires = "any_tenant")]
     shared: Vec<String>,
     /// Read shared tables, excluded tables and references without a constraint from this TOML file
     #[arg(long, value_name = "FILE")]
@@ -41,8 +45,12 @@ impl RowOptions {
         self.map.is_some() || self.foreign_rows.is_some()
     }
 
-    pub(crate) fn has_map(&self) -> bool {
-        self.map.is_some()
+    pub(crate) fn has_tenant(&self) -> bool {
+        self.tenant.is_some() || self.tenant_schema.is_some()
+    }
+
+    pub(crate) fn map_file(&self) -> Option<&Path> {
+        self.map.as_deref()
     }
 
     /// Returns the request, whose map extends `map`.
@@ -59,6 +67,7 @@ impl RowOptions {
         Ok(Request {
             map,
             tenant: self.tenant.clone(),
+            tenant_schema: self.tenant_schema.clone(),
             filters: Vec::new(),
             foreign_rows,
         })

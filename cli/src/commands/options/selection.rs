@@ -42,10 +42,10 @@ pub(crate) struct Selection {
     #[arg(long)]
     one_file_system: bool,
     /// Export only the paths in this file (- for standard input), one per line and relative to the source, with everything below them
-    #[arg(long, value_name = "FILE", conflicts_with = "tenant")]
+    #[arg(long, value_name = "FILE", conflicts_with = "any_tenant")]
     files_from: Option<PathBuf>,
     /// Export only the rows of tables that match this pattern, such as orders or log_*; can be repeated
-    #[arg(long = "table", value_name = "PATTERN", conflicts_with = "tenant")]
+    #[arg(long = "table", value_name = "PATTERN", conflicts_with = "any_tenant")]
     tables: Vec<TablePattern>,
     /// Leave out the rows of tables that match this pattern; can be repeated
     #[arg(long = "exclude-table", value_name = "PATTERN")]

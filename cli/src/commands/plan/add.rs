@@ -54,7 +54,7 @@ struct PlanArgs {
     #[arg(long, value_name = "COMMAND")]
     after: Option<String>,
     /// Let the tenant of this hosted home have all rows of a database that other tenants use too
-    #[arg(long, conflicts_with = "tenant")]
+    #[arg(long, conflicts_with = "any_tenant")]
     whole_database: bool,
 }
 
@@ -99,7 +99,7 @@ impl Args for AddArgs {
             })
             // A plan reads live sources.
             .mut_arg("sources", |arg| arg.required_unless_present(Resettable::Reset).required(true))
-            .mut_args(|arg| match arg.get_long() { Some("from" | "source" | "identity" | "erasures" | "ignore-erasures") => arg.hide(true), _ => arg })
+            .mut_args(|arg| match arg.get_long() { Some("draft" | "from" | "source" | "identity" | "erasures" | "ignore-erasures") => arg.hide(true), _ => arg })
             .about("Add a plan to plans.toml in the home")
             .long_about(
                 "Add a plan to plans.toml in the home\n\n\

@@ -69,6 +69,7 @@ impl Stage {
                 "wait",
                 "car",
                 "dry-run",
+                "draft",
                 "stdin-name",
                 "from",
                 "source",

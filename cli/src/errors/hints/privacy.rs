@@ -20,7 +20,7 @@ impl Explain for PrivacyError {
                 usage(hints.take(HINTS_MAX).collect::<Vec<_>>().join("\n  "))
             }
             Self::NoPath(_) => failed(
-                "pass `--shared TABLE` for all rows, or `--exclude-table TABLE` for none, or declare a [[reference]] in `--map FILE`: docs/tenants.md",
+                "`export --draft` prints a map that decides on each table, for `--map FILE`; or pass `--shared TABLE` for all rows, or `--exclude-table TABLE` for none: docs/tenants.md",
             ),
             Self::ForeignRows {
                 can_unlink: true, ..

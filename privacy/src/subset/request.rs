@@ -1,0 +1,83 @@
+//! Options that select rows.
+
+use std::str::FromStr;
+
+use serde::Serialize;
+
+use crate::map::Map;
+
+/// The rows that the user asks for.
+#[derive(Clone, Debug, Default, Serialize)]
+pub struct Request {
+    pub map: Map,
+    pub tenant: Option<Tenant>,
+    /// Schema of PostgreSQL with the tables of the tenant.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub tenant_schema: Option<String>,
+    pub filters: Vec<Filter>,
+    pub foreign_rows: ForeignRows,
+}
+
+/// A tenant, as in `tenant_id=42` or `tenants.id=42`.
+#[derive(Clone, Debug, Serialize)]
+pub struct Tenant {
+    pub column: String,
+    pub value: String,
+}
+
+/// A condition for the rows of a table, as in `orders=total > 100`.
+#[derive(Clone, Debug, Serialize)]
+pub struct Filter {
+    pub(super) table: String,
+    pub(super) condition: String,
+}
+
+/// Treatment of references to rows of other tenants, and of excluded tables.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+pub enum ForeignRows {
+    #[default]
+    Refuse,
+    /// Sets the references to NULL.
+    Unlink,
+    /// Includes the rows of other tenants.
+    Include,
+}
+
+impl Request {
+    pub(crate) fn has_tenant(&self) -> bool {
+        self.tenant.is_some() || self.tenant_schema.is_some()
+    }
+
+    /// Returns a short hash that differs for other requests.
+    pub(crate) fn digest(&self) -> String {
+        blake3::hash(&serde_json::to_vec(self).expect("plain structures serialize")).to_hex()[..16]
+            .to_owned()
+    }
+}
+
+fn assignment(text: &str) -> Option<(String, String)> {
+    let (name, value) = text
+        .split_once('=')
+        .filter(|(name, value)| !name.is_empty() && !value.is_empty())?;
+    Some((name.to_owned(), value.to_owned()))
+}
+
+impl FromStr for Tenant {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        assignment(text)
+            .map(|(column, value)| Self { column, value })
+            .ok_or("not a column and a value, such as tenant_id=42")
+    }
+}
+
+impl FromStr for Filter {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        assignment(text)
+            .map(|(table, condition)| Self { table, condition })
+            .ok_or("not a table and a condition, such as 'orders=total > 100'")
+    }
+}
