@@ -1,3 +1,9 @@
+//! Exports of one tenant.
+
+mod draft;
+mod keys;
+mod others;
+
 use std::fs;
 
 use souverain_tests::{
@@ -106,7 +112,7 @@ fn tables_without_a_path_and_rows_of_other_tenants_stop_the_export() {
     let service = Service::new();
     service
         .run("export DB --tenant tenant_id=2")
-        .failed(1, "tenant:\n  events\n  files\n  messages\n  migrations\n");
+        .failed(1, "tenant:\n  events\n  files\n  messages\nHint");
     service
         .run(&EXPORT.replace("=2", "=9"))
         .failed(2, "no row has the value");
@@ -238,4 +244,24 @@ fn no_pattern_selects_the_file_with_the_rows_of_all_tenants() {
             "{pattern}: {listed}"
         );
     }
+}
+
+/// Returns a home, and the database `a.db` with these tables.
+fn with_database(sql: &str) -> Sandbox {
+    let sandbox = Sandbox::new();
+    sqlite(&sandbox, "a.db", sql);
+    sandbox
+}
+
+fn export(sandbox: &Sandbox, options: &str) -> CommandOutput {
+    run(sandbox, &format!("export sqlite:a.db {options}"))
+}
+
+/// Restores the result of an export, and queries it.
+fn query(sandbox: &Sandbox, made: CommandOutput, sql: &str) -> String {
+    let cid = made.succeeded().stdout.trim().to_owned();
+    sandbox.ok(&["import", &cid, "--into", &format!("sqlite:{cid}.db")]);
+    let rows = sqlite(sandbox, &format!("{cid}.db"), sql);
+    fs::remove_file(sandbox.path(&format!("{cid}.db"))).expect("removes");
+    rows.trim_end().replace('\n', " ")
 }
