@@ -75,7 +75,7 @@ fn tenant_with_a_schema_gets_it_and_learns_nothing_of_others() {
         "export --from all --tenant customers.id=1 --shared bluefin.* --exclude-table rivalcorp.* --exclude-table orders",
     ];
     let mut exports = exports.map(|command| service.run(command).succeeded());
-    let mut words = exports[0].stdout.split([' ', ',']);
+    let mut words = exports[0].stdout.split([' ', ',', '\n']);
     exports[0].stdout = (words.find(|word| word.starts_with("bafy")).expect("a CID")).to_owned();
     let file = format!("dump {} bluefin/a.txt", exports[1].stdout);
     assert_eq!(service.ok(&file), "media/bluefin/a.txt");
