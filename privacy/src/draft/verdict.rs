@@ -1,0 +1,376 @@
+//! Decides what a column or a place in JSON holds: first by the model, then by its name, and last by its values.
+
+use super::{
+    leaks::Hit,
+    profile::is_typed,
+    standing::{Kept, Standing},
+    values::Values,
+    words::{self, ends_with},
+};
+use crate::{
+    detect::{
+        column::{Category, Finding, classify},
+        column_name::{ColumnName, has_word},
+        find,
+        form::Form,
+    },
+    model::{Reasoned, SecretKind, names},
+    schema::{ColumnType, Domain},
+};
+
+/// Types of PostgreSQL without a [`ColumnType`] that hold neither text nor places.
+const HARMLESS_TYPES: &str = "time interval money oid bit varbit daterange tsrange tstzrange int4range int8range numrange \
+    regclass regtype regconfig regproc pg_lsn xid xid8 \"char\"";
+
+/// Kind of the rows of a table, or of the objects around a place in JSON.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Rows {
+    Persons,
+    Organisations,
+    /// Users write the rows if they refer to persons or tenants.
+    Things {
+        is_owned: bool,
+    },
+    /// Things that the whole world knows, such as countries.
+    Catalogue,
+    Unknown,
+}
+
+/// Facts about a column or a place in JSON, other than its values.
+#[derive(Clone)]
+pub(super) struct Facts<'a> {
+    pub(super) name: &'a str,
+    pub(super) domain: &'a Domain,
+    pub(super) rows: Rows,
+    /// The column has the name of its table, as in `country.country`.
+    pub(super) names_row: bool,
+    pub(super) secret: Option<Reasoned<SecretKind>>,
+    pub(super) standing: Option<Reasoned<Standing>>,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Verdict {
+    pub(super) category: Category,
+    /// The reason contains no value.
+    pub(super) reason: String,
+    pub(super) kept: Kept,
+    pub(super) standing: Option<Standing>,
+    /// Identifiers of other columns that are harmless in this one.
+    pub(super) accepted: Vec<Hit>,
+}
+
+impl Verdict {
+    pub(super) fn of(facts: &Facts<'_>, values: &Values) -> Self {
+        let has_content =
+            values.count == 0 || values.with(|form| form == Form::Truth) < values.count;
+        if let Some(secret) = facts.secret.as_ref().filter(|_| has_content) {
+            let category = match secret.value {
+                SecretKind::Password => Category::Password,
+                SecretKind::Other => Category::Secret,
+            };
+            return Self::hide((category, secret.reason.clone()), values);
+        }
+        if let Some(name) = values.secret.as_ref().filter(|_| has_content) {
+            let reason = format!("the member {name:?} suggests it");
+            return Self::hide((Category::Secret, reason), values);
+        }
+        if values.has_private_setting {
+            let reason = "some keys name secrets or personal data".to_owned();
+            return Self::hide((Category::Unknown, reason), values).never_kept();
+        }
+        let is_uuid =
+            facts.domain.kind == ColumnType::Uuid || values.are_mostly(|form| form == Form::Uuid);
+        if is_uuid && facts.standing.is_none() && ends_with(&names::words(facts.name), words::KEYS)
+        {
+            let reason = "UUIDs with such a name can be secrets".to_owned();
+            return Self::hide((Category::Unknown, reason), values);
+        }
+        let fixed = facts.standing.as_ref().and_then(|standing| {
+            let finding = (Category::Structure, standing.reason.clone());
+            Self::keep(standing.value, finding, values)
+        });
+        fixed.unwrap_or_else(|| match facts.domain.kind {
+            _ if is_typed(facts.domain) => Self::of_typed(facts, values),
+            ColumnType::Other | ColumnType::Array => Self::of_other_type(facts, values),
+            _ => Self::by_name(facts, values).unwrap_or_else(|| Self::by_values(facts, values)),
+        })
+    }
+
+    fn keep(standing: Standing, (category, reason): Finding, values: &Values) -> Option<Self> {
+        let (kept, accepted) = standing.keep(values)?;
+        Some(Self {
+            category,
+            reason,
+            kept,
+            standing: Some(standing),
+            accepted,
+        })
+    }
+
+    fn hide((category, reason): Finding, values: &Values) -> Self {
+        let is_doubtful =
+            |form: Form| form.identifies() || matches!(form, Form::Title | Form::Text);
+        let is_safe = !category.is_identifier()
+            && values.with(is_doubtful) == 0
+            && values.tainted.is_empty()
+            && !values.has_more_tainted;
+        Self {
+            category,
+            reason,
+            kept: Kept::Nothing { is_safe },
+            standing: None,
+            accepted: Vec::new(),
+        }
+    }
+
+    fn never_kept(self) -> Self {
+        Self {
+            kept: Kept::Nothing { is_safe: false },
+            ..self
+        }
+    }
+
+    fn of_typed(facts: &Facts<'_>, values: &Values) -> Self {
+        let finding = detected(facts, values);
+        if !is_kept(finding.0) {
+            return Self::hide(finding, values);
+        }
+        let kept = Self::keep(Standing::Typed, finding, values);
+        kept.filter(|verdict| verdict.kept == Kept::All)
+            .unwrap_or_else(|| {
+                let reason = "some values are identifiers".to_owned();
+                Self::hide((Category::Code, reason), values)
+            })
+    }
+
+    fn of_other_type(facts: &Facts<'_>, values: &Values) -> Self {
+        let sql = &facts.domain.sql;
+        let name = sql.split(['(', ' ']).next().unwrap_or_default();
+        let (category, standing) = match name.rsplit('.').next().unwrap_or_default() {
+            name if has_word(HARMLESS_TYPES, name) => {
+                (Category::Harmless, Some(Standing::Structure))
+            }
+            "point" | "geometry" | "geography" => (Category::Location, None),
+            "macaddr" | "macaddr8" => (Category::Code, None),
+            "xml" | "tsvector" => (Category::FreeText, None),
+            _ => (Category::Unknown, None),
+        };
+        let finding = (category, format!("type {sql}"));
+        let kept = standing.and_then(|standing| Self::keep(standing, finding.clone(), values));
+        // The parts of such a value can be anything.
+        let has_text = values.with(|form| !form.is_plain() && form != Form::Word) > 0;
+        kept.unwrap_or_else(|| match has_text {
+            true => Self::hide(finding, values).never_kept(),
+            false => Self::hide(finding, values),
+        })
+    }
+
+    /// Keeps a column whose name says that programs, not persons, give it its meaning.
+    fn by_name(facts: &Facts<'_>, values: &Values) -> Option<Self> {
+        let (name, own) = (ColumnName::new(facts.name), names::words(facts.name));
+        let by_name = name.category().map(|(category, _)| category);
+        let is_position = |text: &String| {
+            text.bytes().all(|byte| {
+                byte.is_ascii_digit() || byte.is_ascii_uppercase() || b"./,-".contains(&byte)
+            })
+        };
+        let is_category = name.is_harmless() || ends_with(&own, words::CATEGORIES);
+        let (standing, reason) = match named_rows(facts, &own) {
+            _ if !matches!(by_name, None | Some(Category::Name | Category::Secret)) => return None,
+            Some(Rows::Things { is_owned }) => (Standing::Thing { is_owned }, "it names things"),
+            Some(Rows::Catalogue) => (Standing::Catalogue, "it names things"),
+            _ if by_name == Some(Category::Name) && !is_category => return None,
+            _ if ends_with(&own, words::CATALOGUES) => (Standing::Catalogue, ""),
+            _ if ends_with(&own, words::POSITIONS)
+                && values.count > 0
+                && values.sample.iter().all(is_position)
+                && values.with(|form| matches!(form, Form::Title | Form::Person | Form::Text))
+                    == 0 =>
+            {
+                (Standing::Structure, "a version, or the path in a tree")
+            }
+            _ if is_category && facts.rows == (Rows::Things { is_owned: false }) => {
+                (Standing::Thing { is_owned: false }, "")
+            }
+            _ if is_category => (Standing::Category, ""),
+            _ if facts.rows != Rows::Persons
+                && (ends_with(&own, words::ROUTES) || ends_with(&own, words::LOOKUPS)) =>
+            {
+                (Standing::Lookup, "the application looks its values up")
+            }
+            _ => return None,
+        };
+        let has_many_labels = (values.has_more || values.different.len() > 50)
+            && !values.are_mostly(|form| form.is_plain() || form == Form::Word);
+        if standing == Standing::Category
+            && has_many_labels
+            && !ends_with(&own, "state category type")
+        {
+            return None;
+        }
+        let reason = match reason {
+            "" => variety(values),
+            _ => reason.to_owned(),
+        };
+        Self::keep(standing, (Category::Harmless, reason), values)
+    }
+
+    fn by_values(facts: &Facts<'_>, values: &Values) -> Self {
+        let (finding, own) = (detected(facts, values), names::words(facts.name));
+        let is_named = ColumnName::new(facts.name)
+            .category()
+            .map(|(category, _)| category)
+            == Some(finding.0);
+        let is_plain = values.are_mostly(Form::is_plain);
+        let standing = match finding.0 {
+            Category::Name if is_named => return Self::of_name(facts, finding, values),
+            Category::Attribute | Category::Sensitive => Some(Standing::Category),
+            Category::Harmless | Category::Unknown
+                if ends_with(&own, words::ACCOUNTS) && !is_plain =>
+            {
+                let reason = format!("the name ends with {:?}", own[own.len() - 1]);
+                return Self::hide((Category::Account, reason), values);
+            }
+            Category::Harmless if ColumnName::new(facts.name).names_thing() => {
+                Some(Standing::Thing { is_owned: false })
+            }
+            Category::FreeText if is_named => None,
+            Category::Harmless | Category::Unknown | Category::FreeText => {
+                let is_words =
+                    facts.rows != Rows::Persons && values.are_mostly(|form| form == Form::Word);
+                match is_plain {
+                    true => Some(Standing::Plain),
+                    false => values
+                        .repeat(if is_words { 2 } else { 10 })
+                        .then_some(Standing::Few),
+                }
+            }
+            _ => None,
+        };
+        let kept = standing.and_then(|standing| {
+            let finding = match (standing, &finding) {
+                (Standing::Few, _) => (Category::Harmless, variety(values) + "; REVIEW them"),
+                (_, (category, _)) if is_kept(*category) => finding.clone(),
+                _ => (Category::Harmless, "numbers, dates or UUIDs".to_owned()),
+            };
+            Self::keep(standing, finding, values)
+        });
+        kept.unwrap_or_else(|| match is_kept(finding.0) {
+            true => Self::hide((Category::Unknown, variety(values)), values),
+            false => Self::hide(finding, values),
+        })
+    }
+
+    /// Judges a column such as `name` that does not clearly name things.
+    fn of_name(facts: &Facts<'_>, finding: Finding, values: &Values) -> Self {
+        let rows = named_rows(facts, &names::words(facts.name));
+        let (by_values, reason) = classify("", facts.domain, &values.sample);
+        let has_persons = matches!(by_values, Category::Name | Category::FirstName)
+            || matches!(by_values, Category::Structured(_));
+        let finding = match rows {
+            Some(Rows::Persons) | None => finding,
+            _ if has_persons => (by_values, reason),
+            Some(Rows::Organisations) => (Category::Organisation, finding.1),
+            _ => {
+                let reason = "the application looks its values up".to_owned();
+                let kept = (values.are_mostly(|form| form == Form::Word)
+                    && by_values != Category::LastName)
+                    .then(|| Self::keep(Standing::Lookup, (Category::Harmless, reason), values));
+                if let Some(kept) = kept.flatten() {
+                    return kept;
+                }
+                (
+                    Category::Unknown,
+                    "names, but probably not those of persons".to_owned(),
+                )
+            }
+        };
+        Self::hide(finding, values)
+    }
+}
+
+fn is_kept(category: Category) -> bool {
+    matches!(
+        category,
+        Category::Harmless | Category::Attribute | Category::Sensitive
+    )
+}
+
+fn variety(values: &Values) -> String {
+    let more = if values.has_more { "over " } else { "" };
+    let (different, count) = (values.different.len(), values.count);
+    format!("{more}{different} different values among {count}")
+}
+
+/// Returns the finding of detection, without the guesses that the model or a name refutes.
+fn detected(facts: &Facts<'_>, values: &Values) -> Finding {
+    let named = ColumnName::new(facts.name).category();
+    let by_name = named.as_ref().map(|(category, _)| *category);
+    // `name` is that of a person even if it has few different values.
+    if let Some(finding) = named
+        && finding.0 == Category::Name
+        && facts.domain.is_text()
+        && !values.are_mostly(Form::is_plain)
+        && !values.are_mostly(|form| matches!(form, Form::Email | Form::Identifier))
+    {
+        return finding;
+    }
+    // Only the model knows secrets.
+    let name = match by_name {
+        Some(Category::Secret) => "",
+        _ => facts.name,
+    };
+    let finding = classify(name, facts.domain, &values.sample);
+    let own = names::words(name);
+    let is_event = own.iter().any(|word| has_word(words::EVENTS, word))
+        || (own.len() > 1 && ends_with(&own, "date"));
+    let has_identifiers = || {
+        values.with(|form| form == Form::Contact) > 0
+            || values.sample.iter().any(|text| !find(text).is_empty())
+    };
+    match finding.0 {
+        category if by_name == Some(category) => finding,
+        Category::BirthDate if is_event => (Category::Harmless, "the dates of events".to_owned()),
+        // A few ordinary words are in the word lists by chance.
+        Category::FirstName | Category::LastName
+            if facts.rows != Rows::Persons && values.different.len() < 10 =>
+        {
+            (Category::Namesake, finding.1)
+        }
+        Category::FreeText if !has_identifiers() => (Category::Unknown, finding.1),
+        Category::Unknown
+            if words::names_person(&own) && values.are_mostly(|form| form == Form::Title) =>
+        {
+            (
+                Category::Name,
+                "the name and the values suggest persons".to_owned(),
+            )
+        }
+        _ => finding,
+    }
+}
+
+/// Returns the kind of things that a column names, or `None` if it holds no names.
+fn named_rows(facts: &Facts<'_>, own: &[String]) -> Option<Rows> {
+    let things =
+        Some(facts.rows).filter(|rows| matches!(rows, Rows::Things { .. } | Rows::Catalogue));
+    match own {
+        [start @ .., last] if has_word("name nom", last) && !start.is_empty() => Some(match () {
+            () if ends_with(start, names::GROUPS) => Rows::Organisations,
+            () if things.is_some() && ends_with(start, "display full") => facts.rows,
+            () if ends_with(start, "display full legal") && facts.rows == Rows::Organisations => {
+                facts.rows
+            }
+            () if words::names_person(start) => Rows::Persons,
+            () if ends_with(start, words::CATALOGUES) => Rows::Catalogue,
+            () if ends_with(start, words::THINGS) => {
+                things.unwrap_or(Rows::Things { is_owned: true })
+            }
+            () if facts.rows == Rows::Persons => Rows::Persons,
+            () => Rows::Unknown,
+        }),
+        [name] if name == "name" => Some(facts.rows),
+        _ if facts.names_row || (own.len() == 1 && ends_with(own, words::THING_COLUMNS)) => things,
+        _ => None,
+    }
+}
