@@ -90,7 +90,7 @@ fn hidden_parts(rule: &Rule, text: &str, is_named: bool, visit: &mut dyn FnMut(&
         _ => {
             let is_whole = rule.identifier == Some(true)
                 || (is_named
-                    && *transformer != Transformer::Redact {}
+                    && !matches!(transformer, Transformer::Redact { .. })
                     && !text.starts_with(['{', '[']));
             if is_whole {
                 visit(text);

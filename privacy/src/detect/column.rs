@@ -35,6 +35,7 @@ pub(crate) enum Category {
     /// A number of a person in a format without known check digits.
     Code,
     Secret,
+    Password,
     Account,
     FirstName,
     LastName,
@@ -50,6 +51,12 @@ pub(crate) enum Category {
     Attribute,
     /// A fact that harms a person if it becomes known.
     Sensitive,
+    /// The name of a company or another group.
+    Organisation,
+    /// Words that can be names, but also ordinary ones.
+    Namesake,
+    /// Values that the application needs unchanged.
+    Structure,
     Unknown,
     Harmless,
 }
@@ -62,6 +69,9 @@ impl Category {
                 | Self::Postcode
                 | Self::Attribute
                 | Self::Sensitive
+                | Self::Organisation
+                | Self::Namesake
+                | Self::Structure
                 | Self::Unknown
                 | Self::Harmless
         )
@@ -81,6 +91,10 @@ impl fmt::Display for Category {
             Self::Structured(kind) => return kind.fmt(f),
             Self::Code => "identity number",
             Self::Secret => "secret",
+            Self::Password => "password",
+            Self::Organisation => "name of an organisation",
+            Self::Namesake => "perhaps names",
+            Self::Structure => "structure",
             Self::Account => "account name",
             Self::FirstName => "first name",
             Self::LastName => "last name",
@@ -120,7 +134,8 @@ pub(crate) fn classify(name: &str, domain: &Domain, values: &[String]) -> Findin
     );
     let by_type = |category| (category, format!("type {}", domain.sql));
     let name = ColumnName::new(name);
-    let is_numeric = domain.is_number() || sample.share(is_number_or_truth) == 1.0;
+    let is_numeric = domain.is_number()
+        || (!sample.0.is_empty() && sample.0.iter().all(|value| is_number_or_truth(value)));
     let by_name = name.category().filter(|(category, _)| match category {
         Category::BirthDate => true,
         // Programs have names too, such as `avatar`.
@@ -166,11 +181,24 @@ fn is_number_or_truth(value: &str) -> bool {
 }
 
 /// Returns true for a UUID with or without hyphens. The version tells it from the hash of an identifier.
-fn is_random_id(value: &str) -> bool {
+pub(super) fn is_random_id(value: &str) -> bool {
     is_uuid(value)
         || (value.len() == 32
             && value.bytes().all(|byte| byte.is_ascii_hexdigit())
             && value.as_bytes()[12] == b'4')
+}
+
+fn words(value: &str) -> impl Iterator<Item = &str> {
+    value.split([' ', ',', '.']).filter(|word| !word.is_empty())
+}
+
+pub(super) fn is_address(value: &str) -> bool {
+    let is_street = |word: String| {
+        has_word(STREET_WORDS, &word) || STREET_ENDINGS.iter().any(|ending| word.ends_with(ending))
+    };
+    value.len() < 100
+        && value.contains(|c: char| c.is_ascii_digit())
+        && words(value).map(fold).any(is_street)
 }
 
 impl Sample<'_> {
@@ -186,7 +214,15 @@ impl Sample<'_> {
         what: &str,
         test: impl Fn(&str) -> bool,
     ) -> Option<Finding> {
-        let share = self.share(test);
+        // The test ends as soon as too many values have failed.
+        let (mut failed, allowed) = (0, (1.0 - least) * self.0.len() as f64 + 1.0);
+        for value in &self.0 {
+            failed += usize::from(!test(value));
+            if failed as f64 > allowed {
+                return None;
+            }
+        }
+        let share = (self.0.len() - failed) as f64 / self.0.len().max(1) as f64;
         (share > 0.0 && share >= least).then(|| {
             (
                 category,
@@ -223,8 +259,9 @@ impl Sample<'_> {
     }
 
     fn by_checksum(&self) -> Option<Finding> {
+        // No identifier is shorter.
         let kind_of = |value: &str| {
-            find(value)
+            find(if value.len() < 6 { "" } else { value })
                 .into_iter()
                 .find(|(span, kind)| span.len() == value.len() && *kind != Kind::Phone)
                 .map(|(_, kind)| kind)
@@ -244,7 +281,9 @@ impl Sample<'_> {
         let digits = |value: &str| value.bytes().filter(u8::is_ascii_digit).count();
         let this_year = 1970 + snapshot::clock::today() / 365;
         let year_of = |value: &str| written_year(value, this_year);
-        if self.share(|value| year_of(value).is_some()) >= 0.9 {
+        // Reading dates is slow, so the test ends once a tenth of the values are none.
+        let mut others = self.0.iter().filter(|value| year_of(value).is_none());
+        if !self.0.is_empty() && others.nth(self.0.len() / 10).is_none() {
             let adult = this_year - 18;
             let births = self.finding(
                 Category::BirthDate,
@@ -298,11 +337,13 @@ impl Sample<'_> {
 
     /// Returns true for values such as `1 250,50`, whose groups look like those of phone numbers.
     fn has_amounts(&self) -> bool {
-        let amounts = self.share(Number::is_amount);
-        amounts > 0.0
-            && amounts
-                + self.share(|value| value.parse::<f64>().is_ok_and(|number| number.abs() < 1e7))
-                >= 0.9
+        let is_small = |value: &str| value.parse::<f64>().is_ok_and(|number| number.abs() < 1e7);
+        let mut others = self
+            .0
+            .iter()
+            .filter(|value| !is_small(value) && !Number::is_amount(value));
+        others.nth(self.0.len() / 10).is_none()
+            && self.0.iter().any(|value| Number::is_amount(value))
     }
 
     /// Returns true if values that have the form of phone numbers are written in groups, or exist in a numbering plan.
@@ -352,22 +393,6 @@ impl Sample<'_> {
 
     fn by_words(&self, name: &ColumnName) -> Finding {
         let has_harmless_name = name.is_harmless();
-        let words = |value: &str| {
-            value
-                .split([' ', ',', '.'])
-                .filter(|word| !word.is_empty())
-                .map(fold)
-                .collect::<Vec<_>>()
-        };
-        let is_street = |word: &String| {
-            has_word(STREET_WORDS, word)
-                || STREET_ENDINGS.iter().any(|ending| word.ends_with(ending))
-        };
-        let is_address = |value: &str| {
-            value.len() < 100
-                && value.contains(|c: char| c.is_ascii_digit())
-                && words(value).iter().any(is_street)
-        };
         let is_technical = |value: &str| is_random_id(value) || is_number_or_truth(value);
         let (count, different) = (self.0.len(), self.different());
         (self.finding(
@@ -392,7 +417,7 @@ impl Sample<'_> {
                 Category::FreeText,
                 0.1,
                 "have more than five words",
-                |value| words(value).len() > 5,
+                |value| words(value).count() > 5,
             )
         })
         .or_else(|| self.by_known_names().filter(|_| !has_harmless_name))

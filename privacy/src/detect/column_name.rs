@@ -1,5 +1,7 @@
 //! Classifies a column by the words in its name, whatever their case and their accents.
 
+use std::{collections::BTreeSet, sync::LazyLock};
+
 use super::{
     column::{Category, Finding},
     vocabulary::{
@@ -8,6 +10,24 @@ use super::{
     },
 };
 use crate::spelling::letters::{composed, fold};
+
+/// A category, with its words and its stems.
+type List = (Category, BTreeSet<&'static str>, Vec<&'static str>);
+
+/// The vocabulary in the order in which it counts. Splitting it for each of thousands of columns is slow.
+static LISTS: LazyLock<Vec<List>> = LazyLock::new(|| {
+    let phrases = PHRASES
+        .into_iter()
+        .map(|(category, list)| (category, list, ""));
+    let split = |(category, list, stems): (Category, &'static str, &'static str)| {
+        (
+            category,
+            list.split(' ').collect(),
+            stems.split_whitespace().collect(),
+        )
+    };
+    phrases.chain(WORDS).map(split).collect()
+});
 
 pub(crate) struct ColumnName {
     words: Vec<String>,
@@ -27,7 +47,7 @@ impl ColumnName {
     }
 
     /// Returns true for a name such as `email_status`, which does not hold what its other words say.
-    pub(super) fn is_harmless(&self) -> bool {
+    pub(crate) fn is_harmless(&self) -> bool {
         let is_french = |first: &String| {
             has_word(HARMLESS_STARTS, first)
                 && (first != "type" || self.nouns.len() < self.words.len())
@@ -40,7 +60,7 @@ impl ColumnName {
     }
 
     /// Returns true for a name such as `Nom du produit`.
-    pub(super) fn names_thing(&self) -> bool {
+    pub(crate) fn names_thing(&self) -> bool {
         self.named().is_some_and(|named| has_word(THINGS, named))
     }
 
@@ -67,18 +87,14 @@ impl ColumnName {
         ];
         let groups = groups.concat();
         let is_qualified = self.is_harmless() || self.words.last().is_some_and(|last| last == "id");
-        let phrases = PHRASES.iter().map(|(category, list)| (category, list, &""));
-        let words = WORDS
-            .iter()
-            .map(|(category, list, stems)| (category, list, stems));
-        phrases.chain(words).find_map(|(category, list, stems)| {
+        LISTS.iter().find_map(|(category, list, stems)| {
             let takes_singles =
                 !is_qualified || matches!(category, Category::Postcode | Category::BirthDate);
             let singles = self.words.iter().filter(|_| takes_singles);
             // `adresse2`, but also `cvv2`.
             let is_listed = |word: &&String| {
-                has_word(list, word)
-                    || has_word(list, word.trim_end_matches(|c: char| c.is_ascii_digit()))
+                list.contains(word.as_str())
+                    || list.contains(word.trim_end_matches(|c: char| c.is_ascii_digit()))
             };
             let word = groups
                 .iter()
@@ -87,7 +103,8 @@ impl ColumnName {
                 .map(String::as_str)
                 .or_else(|| {
                     stems
-                        .split_whitespace()
+                        .iter()
+                        .copied()
                         .find(|stem| singles.clone().any(|word| word.contains(stem)))
                 })?;
             Some((*category, format!("the name contains {word:?}")))

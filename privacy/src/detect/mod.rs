@@ -3,11 +3,13 @@
 mod checksum;
 pub(crate) mod column;
 pub(crate) mod column_name;
+pub(crate) mod form;
 pub(crate) mod header;
 mod personal_names;
 mod vocabulary;
 
 pub use header::names_a_person;
+pub(crate) use personal_names::is_first_name;
 
 use std::{fmt, net::IpAddr, ops::Range};
 

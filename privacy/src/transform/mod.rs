@@ -72,7 +72,9 @@ pub(crate) enum Transformer {
     },
     Noise(Noise),
     Shuffle {},
-    Redact {},
+    Redact {
+        with: Option<char>,
+    },
     Fake(Fake),
     Permute {
         #[serde(default)]
@@ -147,6 +149,7 @@ impl Transformer {
             Self::Command(command) if command.run.is_empty() => {
                 Err(invalid("`run` must name a program"))
             }
+            Self::Redact { with: Some('\0') } => Err(invalid("`with` must be a visible character")),
             Self::Noise(noise) => noise.complete(),
             Self::ShiftDate(shift) => {
                 shift.complete();
@@ -195,7 +198,9 @@ impl Transformer {
                 ));
             }
             Self::Partial { first, last } => Value::text(partial(text, *first, *last)),
-            Self::Redact {} => redact(text, context.identifiers).map_or(value, Value::text),
+            Self::Redact { with } => {
+                redact(text, *with, context.identifiers).map_or(value, Value::text)
+            }
             Self::Permute { first: 0 } => {
                 Value::new(value.kind, permute::apply(text, &keys.permute)?)
             }
@@ -287,7 +292,7 @@ fn partial(text: &str, first: usize, last: usize) -> String {
 }
 
 /// Removes structured identifiers, and those of other columns. Returns `None` if the text has none.
-fn redact(text: &str, identifiers: Option<&Filter>) -> Option<String> {
+fn redact(text: &str, with: Option<char>, identifiers: Option<&Filter>) -> Option<String> {
     let mut spans: Vec<_> = detect::find(text)
         .into_iter()
         .map(|(span, _)| span)
@@ -301,8 +306,11 @@ fn redact(text: &str, identifiers: Option<&Filter>) -> Option<String> {
     let (mut out, mut at) = (String::new(), 0);
     for span in spans {
         if span.start >= at {
-            out.extend([&text[at..span.start], REDACTED]);
+            out.push_str(&text[at..span.start]);
+            out.extend(with.is_none().then_some(REDACTED));
         }
+        let rest = text.get(at.max(span.start)..span.end).unwrap_or_default();
+        out.extend(rest.chars().filter_map(|_| with));
         at = at.max(span.end);
     }
     (at > 0).then(|| out + &text[at..])

@@ -51,7 +51,7 @@ impl Transformer {
         match self {
             Self::Noise(_)
             | Self::Shuffle {}
-            | Self::Redact {}
+            | Self::Redact { .. }
             | Self::Password(_)
             | Self::Rebuild(_) => false,
             Self::Elements(elements) => elements.rule.transformer.is_deterministic(),
@@ -114,7 +114,7 @@ impl Transformer {
                 | Self::Shuffle {}
                 | Self::Replace { .. }
                 | Self::Partial { .. }
-                | Self::Redact {}
+                | Self::Redact { .. }
                 | Self::Fake(_)
                 | Self::ShiftDate(_)
                 | Self::Rebuild(_)
@@ -158,7 +158,7 @@ impl Transformer {
             Self::Keep {} | Self::Null {} | Self::Drop {} | Self::Shuffle {} | Self::Command(_) => {
                 (true, 0)
             }
-            Self::Partial { .. } | Self::Redact {} => (is_text, 0),
+            Self::Partial { .. } | Self::Redact { .. } => (is_text, 0),
             Self::Hash { length } => (
                 is_text
                     || (length.is_none() && matches!(kind, ColumnType::Uuid | ColumnType::Binary)),

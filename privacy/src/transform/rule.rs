@@ -8,6 +8,7 @@ use serde::Deserialize;
 use super::{Context, Transformer, invalid};
 use crate::{
     Problem,
+    detect::form::Form,
     rules::{OneOrMany, Scalar},
     schema::{ColumnType, Domain},
 };
@@ -22,6 +23,8 @@ pub(crate) struct Rule {
     /// The leak check does not search in the new values.
     pub(crate) allows_identifiers: bool,
     pub(crate) keeps_empty: bool,
+    /// Short numbers, truth values and dates stay, where they are mixed with text.
+    pub(crate) keeps_numbers: bool,
     /// A transformer that can replace a whole array applies to its elements instead.
     pub(crate) is_by_element: bool,
     pub(crate) selection: Option<Box<Selection>>,
@@ -51,6 +54,9 @@ impl Rule {
         &mut self,
         read: &mut dyn FnMut(&str) -> Result<String, Problem>,
     ) -> Result<(), Problem> {
+        if self.keeps_numbers {
+            return Err(invalid("`keep-numbers` works only inside JSON"));
+        }
         self.transformer.complete(read)?;
         let Some(selection) = &mut self.selection else {
             return Ok(());
@@ -82,8 +88,12 @@ impl Rule {
             .map_or(Ok(()), |selection| selection.otherwise.visit_mut(visit))
     }
 
-    /// Returns true if `keep-empty` leaves the value as it is.
+    /// Returns true if `keep-empty` or `keep-numbers` leaves the value as it is.
     pub(crate) fn spares(&self, value: &Value<'_>, domain: &Domain) -> bool {
+        let form = self.keeps_numbers.then(|| Form::of_scalar(&value.text));
+        if matches!(form, Some(Some(Form::Truth | Form::Number | Form::Date))) {
+            return true;
+        }
         self.keeps_empty
             && match domain.without_padding(&value.text) {
                 "{}" => domain.kind == ColumnType::Array,
@@ -111,6 +121,7 @@ impl From<Transformer> for Rule {
             identifier: None,
             allows_identifiers: false,
             keeps_empty: false,
+            keeps_numbers: false,
             is_by_element: false,
             selection: None,
         }
@@ -134,6 +145,7 @@ impl TryFrom<serde_json::Value> for Rule {
             identifier: take_flag(&mut options, "identifier")?,
             allows_identifiers: take_flag(&mut options, "allow-identifiers")? == Some(true),
             keeps_empty: take_flag(&mut options, "keep-empty")? == Some(true),
+            keeps_numbers: take_flag(&mut options, "keep-numbers")? == Some(true),
             is_by_element: take_flag(&mut options, "by-element")? == Some(true),
             selection: take_selection(&mut options)?.map(Box::new),
             transformer: serde_json::from_value(options.into()).map_err(|error| {
