@@ -184,6 +184,17 @@ impl JsonPath {
             .count()
     }
 
+    /// Returns a place that the path matches.
+    pub(crate) fn example(&self) -> Vec<Step<'_>> {
+        let steps = self.0.iter().filter_map(|selector| match selector {
+            Selector::Member(name) => Some(Step::Member(name)),
+            Selector::Element(index) => Some(Step::Element(*index)),
+            Selector::Any => Some(Step::Element(0)),
+            Selector::Descent => None,
+        });
+        steps.collect()
+    }
+
     /// Returns the path to a place and to the same place in the other elements of its arrays.
     pub(crate) fn of(place: &[Step<'_>]) -> Self {
         let selector = |step: &Step<'_>| match step {

@@ -15,6 +15,7 @@ use privacy::{
     map::Map,
     report::Report,
     rules::Rules,
+    subject::StoredMap,
     subset::{Filter, Request},
 };
 use protocol::log::entry::Action;
@@ -103,17 +104,7 @@ impl Args {
             ..Map::default()
         })?;
         let Some(path) = &self.rules else {
-            let rules = self.with_database(context, |database, trees| {
-                Ok(draft(
-                    database,
-                    !trees.is_empty(),
-                    request.map,
-                    &context.progress,
-                )?)
-            })?;
-            return context
-                .ui
-                .print_result("draft", &Draft { rules: &rules }, rules.trim_end());
+            return self.draft(context, request.map);
         };
         let rules = Rules::read(path)?;
         let files = self
@@ -162,6 +153,35 @@ impl Args {
             );
         }
         files.into_iter().try_for_each(|file| file.write(&report))
+    }
+
+    fn draft(&self, context: &Context, given: Map) -> Result<(), CliError> {
+        let home = context.open_home_if_any()?;
+        let made = self.with_database(context, |database, trees| {
+            let mut map = Map::default();
+            if let Some(home) = &home
+                && let Some(stored) = StoredMap::find(home, &database.description().identity)?
+            {
+                // Tenants get no rows of its excluded tables, but a copy needs them.
+                map.extend(Map {
+                    exclude: Vec::new(),
+                    ..stored.map
+                });
+            }
+            map.extend(given);
+            let _bar = ProgressBar::start(&context.ui, "reading", &context.progress);
+            Ok(draft(database, !trees.is_empty(), map, &context.progress)?)
+        })?;
+        for warning in &made.warnings {
+            let warning = Printable(warning);
+            context.ui.warn(format!(
+                "no rule can prevent this, so the draft will fail: {warning}"
+            ))?;
+        }
+        let rules = &made.rules;
+        context
+            .ui
+            .print_result("draft", &Draft { rules }, rules.trim_end())
     }
 
     fn with_database<T>(

@@ -43,7 +43,7 @@ pub(crate) fn run(input: &[u8]) {
     description.complete_from_sql();
     let (database, progress) = (Box::new(Given(description, rows)), Progress::default());
     let drafted = draft(database.clone(), false, Default::default(), &progress);
-    for text in drafted.as_deref().into_iter().chain([RULES]) {
+    for text in drafted.iter().map(|draft| &*draft.rules).chain([RULES]) {
         let rules = Rules::parse(text, |_| Ok(String::new())).expect("a draft is well-formed");
         let _ = Plan::new(database.clone(), Vec::new(), rules, Default::default(), &progress);
     }

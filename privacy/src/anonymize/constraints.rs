@@ -42,11 +42,7 @@ pub(crate) struct RuledTable<'a> {
 }
 
 impl RuledTable<'_> {
-    /// Returns the checks that depend on the values. `dropped` are the names of constraints that the copy does not have.
-    pub(crate) fn check(self, dropped: &[String], problems: &mut Vec<Problem>) -> Vec<Check> {
-        self.check_without(&|constraint| dropped.contains(&constraint.name), problems)
-    }
-
+    /// Returns the checks that depend on the values. `is_dropped` is true for the constraints that the copy does not have.
     pub(super) fn check_without(
         self,
         is_dropped: &dyn Fn(&Constraint) -> bool,
@@ -224,7 +220,9 @@ impl RuledTable<'_> {
                 domain.kind == ColumnType::Json || matches!(transformer, Transformer::Json(_));
             let keeps_length = matches!(
                 transformer,
-                Transformer::Permute { .. } | Transformer::Partial { .. } | Transformer::Redact {}
+                Transformer::Permute { .. }
+                    | Transformer::Partial { .. }
+                    | Transformer::Redact { .. }
             );
             match transformer.removes_values() {
                 true => is_required,

@@ -19,6 +19,7 @@ mod plain_line;
 mod plan;
 mod search;
 mod survey;
+pub(crate) mod trial;
 mod unique;
 mod when;
 

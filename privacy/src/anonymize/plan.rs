@@ -19,9 +19,10 @@ use crate::{
     PrivacyError, Problem,
     anonymity::Study,
     detect::header,
-    draft::Sample,
+    draft,
     input::{Input, Row},
     map::{ResolvedMap, Role},
+    model::Model,
     rules::{Choice, Rules},
     schema::{Constraint, Schema, Table},
     subset::Request,
@@ -144,48 +145,20 @@ impl<'a> Plan<'a> {
         self.transformers().any(Transformer::is_keyed)
     }
 
-    pub(super) fn compile(&self, mut problems: Vec<Problem>) -> Result<Compiled, PrivacyError> {
-        let schema = &self.schema;
-        let dropped =
-            named::dropped_constraints(schema, &self.rules.drop_constraints, &mut problems);
-        let (mut layout, vectors) = (
-            Layout::new(schema, &self.rules, &dropped),
-            Vectors::new(schema),
-        );
-        let start = |constraint: &Constraint| Some(constraint.removal.as_ref()?.span.start);
-        let dropped: BTreeSet<_> = dropped.into_iter().map(start).collect();
-        let is_dropped = |constraint: &Constraint| dropped.contains(&start(constraint));
-        let (mut tables, mut sequences, mut rebuilds) = (Vec::new(), String::new(), String::new());
-        for (table, columns) in schema
-            .tables
-            .iter()
-            .zip(&self.columns)
-            .filter(|(table, _)| self.map.roles[table.index] != Role::Excluded)
-        {
-            let ruled = RuledTable {
-                schema,
-                table,
-                columns,
-            };
-            tables.push((table.index, ruled.check_without(&is_dropped, &mut problems)));
-            layout.table(table, columns);
-            if schema.syntax == RowSyntax::Copy {
-                sequences += &layout::sequence_updates(table, columns);
-                rebuilds += &vectors.updates(table, columns, &mut problems);
-            }
-        }
-        PrivacyError::check([problems, layout.problems].concat())?;
-        let [before, after] = schema.script.edited(layout.edits);
-        Ok(Compiled {
-            tables,
-            scripts: [before, after + &sequences],
-            rebuilds,
-        })
+    pub(super) fn compile(&self, problems: Vec<Problem>) -> Result<Compiled, PrivacyError> {
+        compile(
+            &self.schema,
+            &self.rules,
+            &self.map,
+            &self.columns,
+            problems,
+        )
     }
 
     /// Reads a sample of each table, and returns a warning for each kept value that a draft would call an identifier.
     pub fn kept_identifiers(&mut self) -> Result<BTreeSet<String>, PrivacyError> {
         let mut warnings = BTreeSet::new();
+        let model = Model::new(&self.schema, &self.request.map)?;
         let changes_key = |(table, columns): (&Table, &Vec<ColumnRules>)| {
             table
                 .primary
@@ -209,7 +182,7 @@ impl<'a> Plan<'a> {
             .zip(&self.columns)
             .filter(|(table, _)| self.map.roles[table.index] != Role::Excluded)
         {
-            let sample = Sample::read(&mut self.input, table)?;
+            let mut shown = Vec::new();
             for (column, rules) in columns
                 .iter()
                 .enumerate()
@@ -230,24 +203,59 @@ impl<'a> Plan<'a> {
                 if table.looks_polymorphic(column) && moves_keys {
                     warnings.insert(format!("{} looks like a polymorphic reference, which breaks unless a [[reference]] declares it", table.label(column)));
                 }
-                let in_json = sample.in_json(column, |place| match transformer {
-                    Transformer::Json(rules) => rules
-                        .rule_for(place)
-                        .is_some_and(|rule| shows(&rule.transformer)),
-                    _ => true,
-                });
-                let findings =
-                    in_json.unwrap_or_else(|| vec![(String::new(), sample.classify(column))]);
-                for (path, (category, reason)) in findings
-                    .into_iter()
-                    .filter(|(_, (category, _))| category.is_identifier())
-                {
-                    warnings.insert(format!("the rules keep {}{}, which looks like an identifier ({category}: {reason})", table.label(column), path.trim_start_matches('$')));
-                }
+                shown.push((column, transformer));
             }
+            let context = (&self.schema, &model);
+            warnings.extend(draft::kept_identifiers(
+                &mut self.input,
+                context,
+                table,
+                &shown,
+            )?);
         }
         Ok(warnings)
     }
+}
+
+/// Checks the rules of all tables, and returns the SQL of the copy. Fails if there are `problems` already.
+pub(super) fn compile(
+    schema: &Schema,
+    rules: &Rules,
+    map: &ResolvedMap,
+    columns: &[Vec<ColumnRules>],
+    mut problems: Vec<Problem>,
+) -> Result<Compiled, PrivacyError> {
+    let dropped = named::dropped_constraints(schema, &rules.drop_constraints, &mut problems);
+    let (mut layout, vectors) = (Layout::new(schema, rules, &dropped), Vectors::new(schema));
+    let start = |constraint: &Constraint| Some(constraint.removal.as_ref()?.span.start);
+    let dropped: BTreeSet<_> = dropped.into_iter().map(start).collect();
+    let is_dropped = |constraint: &Constraint| dropped.contains(&start(constraint));
+    let (mut tables, mut sequences, mut rebuilds) = (Vec::new(), String::new(), String::new());
+    for (table, columns) in schema
+        .tables
+        .iter()
+        .zip(columns)
+        .filter(|(table, _)| map.roles[table.index] != Role::Excluded)
+    {
+        let ruled = RuledTable {
+            schema,
+            table,
+            columns,
+        };
+        tables.push((table.index, ruled.check_without(&is_dropped, &mut problems)));
+        layout.table(table, columns);
+        if schema.syntax == RowSyntax::Copy {
+            sequences += &layout::sequence_updates(table, columns);
+            rebuilds += &vectors.updates(table, columns, &mut problems);
+        }
+    }
+    PrivacyError::check([problems, layout.problems].concat())?;
+    let [before, after] = schema.script.edited(layout.edits);
+    Ok(Compiled {
+        tables,
+        scripts: [before, after + &sequences],
+        rebuilds,
+    })
 }
 
 /// Returns true if `when` gives one of the first rows another rule than `keep`. Otherwise its condition may be wrong.

@@ -1,77 +1,145 @@
-//! The part that each column has in the references of a database.
+//! Follows the references of a draft: keys pass their rules on, and excluded tables leave references without a parent.
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::{Drafter, choice::Choice};
 use crate::{
+    PrivacyError,
     anonymize::columns::{self, ColumnId},
-    map::ResolvedMap,
-    schema::Schema,
+    map::{Map, Reference, ResolvedMap, Role},
+    model::Guess,
 };
 
 #[derive(Default)]
 pub(super) struct KeyColumns {
-    /// Columns that hold the same key.
-    groups: Vec<Vec<ColumnId>>,
-    /// Position in `groups` of each of their columns.
-    group_of: BTreeMap<ColumnId, usize>,
+    /// First of the columns that hold the same key, by each of the others.
+    roots: BTreeMap<ColumnId, ColumnId>,
     /// First column that each foreign key refers to.
     parents: BTreeMap<ColumnId, ColumnId>,
-    polymorphic: BTreeSet<ColumnId>,
-    /// Foreign keys to excluded tables.
-    pub(super) dangling: BTreeSet<ColumnId>,
-    /// Columns that others refer to.
-    pub(super) referenced: BTreeSet<ColumnId>,
+    /// Columns that become NULL, because they refer to excluded tables.
+    dangling: BTreeSet<ColumnId>,
 }
 
 impl KeyColumns {
-    pub(super) fn new(map: &ResolvedMap) -> Self {
+    pub(super) fn root(&self, column: ColumnId) -> ColumnId {
+        *self.roots.get(&column).unwrap_or(&column)
+    }
+
+    /// Returns the key whose rule a column inherits.
+    pub(super) fn parent(&self, column: ColumnId) -> Option<ColumnId> {
+        let parent = self.parents.get(&column).copied();
+        parent.filter(|_| self.roots.contains_key(&column))
+    }
+
+    fn link(&mut self, map: &ResolvedMap) {
         let links = columns::links(map, |_| true);
-        let mut keys = Self {
-            groups: columns::groups(&links),
-            referenced: map.key_columns(),
-            ..Self::default()
-        };
-        for (position, group) in keys.groups.iter().enumerate() {
-            keys.group_of
-                .extend(group.iter().map(|column| (*column, position)));
+        (self.roots, self.parents) = Default::default();
+        for group in columns::groups(&links) {
+            self.roots
+                .extend(group[1..].iter().map(|column| (*column, group[0])));
         }
         for [child, parent] in links {
-            keys.parents.entry(child).or_insert(parent);
+            self.parents.entry(child).or_insert(parent);
         }
+    }
+}
+
+impl Drafter<'_> {
+    /// Brings the references and the excluded tables up to date with the rules.
+    pub(super) fn link(&mut self) -> Result<(), PrivacyError> {
+        loop {
+            let map = Map {
+                references: self
+                    .references
+                    .iter()
+                    .map(|(reference, _)| reference.clone())
+                    .collect(),
+                ..Map::default()
+            };
+            let map = map.with_roles(self.schema, self.roles.clone())?;
+            self.keys.link(&map);
+            if !self.cut_dangling(&map) && !self.adopt_guesses() {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Removes the references to excluded tables. Returns true if that excludes further tables, or removes declarations.
+    fn cut_dangling(&mut self, map: &ResolvedMap) -> bool {
+        let (schema, count) = (self.schema, self.references.len());
+        let is_dangling = |reference: &Reference| {
+            let mut parents = reference.parents.iter();
+            parents.any(|key| map.roles[key.table] == Role::Excluded)
+        };
+        // Without a constraint, a reference can lead nowhere.
+        self.references.retain(|(declared, _)| {
+            let resolved = declared.resolve(schema).unwrap_or_default();
+            !resolved.iter().any(|reference| {
+                is_dangling(reference) || map.roles[reference.child.table] == Role::Excluded
+            })
+        });
+        if self.references.len() < count {
+            return true;
+        }
+        let (referenced, count) = (map.key_columns(), self.excluded.len());
         for reference in map
             .references
             .iter()
-            .filter(|reference| reference.path.is_none())
+            .filter(|reference| is_dangling(reference))
         {
-            let child = &reference.child;
-            let own = child.columns.iter().map(|&column| (child.table, column));
-            match (reference.is_plain(), columns::has_parent(map, reference)) {
-                (true, false) => keys.dangling.extend(own),
-                (false, true) => keys.polymorphic.extend(own),
-                _ => {}
+            let table = &schema.tables[reference.child.table];
+            let columns = reference
+                .child
+                .columns
+                .iter()
+                .map(|&column| (table.index, column));
+            let is_free = |id: &ColumnId| {
+                !table.columns[id.1].domain.is_required
+                    && !referenced.contains(id)
+                    && !self.keys.roots.contains_key(id)
+            };
+            let free: Vec<ColumnId> = columns.filter(is_free).collect();
+            if free.is_empty() {
+                let parent = schema.tables[reference.parents[0].table].name();
+                self.exclude(table, format!("its rows need those of {parent}"));
+            }
+            for column in free {
+                if self.keys.dangling.insert(column) {
+                    let (unit, position) = self.own_slot(column);
+                    self.units[unit].choices[position] = Choice::dangling();
+                }
             }
         }
-        keys
+        self.excluded.len() > count
     }
 
-    /// Returns all columns with the same key, or none if no reference connects the column to another.
-    pub(super) fn group(&self, column: ColumnId) -> &[ColumnId] {
-        self.group_of
-            .get(&column)
-            .map_or(&[], |&position| &self.groups[position])
-    }
-
-    /// Describes the key whose rule a column inherits.
-    pub(super) fn parent_of(&self, schema: &Schema, id: ColumnId) -> Option<String> {
-        if self.group(id).first() == Some(&id) {
-            return None;
-        }
-        match self.parents.get(&id) {
-            Some(&(table, column)) => Some(schema.tables[table].label(column)),
-            None => self
-                .polymorphic
-                .contains(&id)
-                .then(|| "the key that each row refers to".to_owned()),
-        }
+    /// Declares the guessed references whose keys change. Returns true if there are new ones.
+    fn adopt_guesses(&mut self) -> bool {
+        let is_copied = |table: usize| !self.is_excluded(&self.schema.tables[table]);
+        let changes = |table: usize, columns: &[usize]| {
+            is_copied(table)
+                && columns
+                    .iter()
+                    .any(|&column| !self.choice((table, column)).is_kept())
+        };
+        let moves_keys =
+            (self.schema.tables.iter()).any(|table| changes(table.index, &table.primary));
+        let is_needed = |guess: &&Guess| {
+            let resolved = guess.reference.resolve(self.schema).unwrap_or_default();
+            let mut keys = resolved.iter().flat_map(|reference| &reference.parents);
+            // A run warns of each pair without a declaration if any key changes.
+            let is_pair =
+                moves_keys && self.schema.tables[guess.child.0].looks_polymorphic(guess.child.1);
+            is_copied(guess.child.0)
+                && is_copied(guess.parent)
+                && (is_pair || keys.any(|key| changes(key.table, &key.columns)))
+        };
+        let (needed, others): (Vec<&Guess>, Vec<&Guess>) =
+            self.guesses.iter().copied().partition(is_needed);
+        self.guesses = others;
+        let declare =
+            |guess: &&Guess| (guess.reference.clone(), format!("REVIEW: {}", guess.reason));
+        self.references.extend(needed.iter().map(declare));
+        !needed.is_empty()
     }
 }

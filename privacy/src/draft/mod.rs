@@ -1,353 +1,278 @@
-//! Proposes rules from the names, the types and a sample of the values of each column.
+//! Proposes rules from the model, the names, the types and the values of a database. `docs/draft.md` describes the result.
 //!
-//! Each rule is the first of a few candidates that meets the constraints and masks the sample. A draft contains no values.
+//! 1. A first pass summarises the values of each column, and gives it a list of rules, from the most useful one to the last resort.
+//! 2. A trial checks the text of the draft like any rules, masks all rows, and runs the leak check.
+//! 3. Each failure changes the draft, until the trial passes.
 
+mod cache;
 mod candidates;
+mod choice;
+mod document;
+mod facts;
+mod in_json;
 mod keys;
-mod sample;
+mod leaks;
+mod profile;
+mod render;
+mod repair;
+mod review;
+mod schema_rules;
+mod standing;
+mod units;
+mod values;
+mod verdict;
+mod words;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use connectors::database::{Database, Value};
+use connectors::database::Database;
 use snapshot::progress::Progress;
 
-pub(crate) use sample::Sample;
-
-use self::{candidates::candidates, keys::KeyColumns};
+pub(crate) use self::review::kept_identifiers;
+use self::{cache::Cached, choice::Choice, facts::TableFacts, keys::KeyColumns, units::Unit};
 use crate::{
-    PrivacyError, Problem,
-    anonymize::{
-        columns::{self, ColumnId, ColumnRules},
-        constraints::RuledTable,
-        layout,
-        mask::{Masker, TablePlan},
-    },
-    detect::{
-        self,
-        column::{Category, Finding},
-    },
-    error::printable,
+    PrivacyError,
+    anonymize::{columns::ColumnId, layout},
+    detect,
     input::Input,
-    map::{Map, Role},
-    rules::from_toml,
-    schema::{Domain, Schema, Table},
-    spelling::Style,
-    transform::{Keys, Rule, Transformer},
+    map::{DeclaredReference, Map, Role},
+    model::{Guess, Model, TableKind},
+    schema::{Schema, Table},
 };
 
-const HEADER: &str = "# Draft of rules for `souverain anonymize`. Check each rule: a sample cannot show everything.\ndomain = \"default\"\n";
-const KEEP: &str = "\"keep\"";
+pub struct Draft {
+    /// Text of a rules file.
+    pub rules: String,
+    /// Reasons why the rules will fail, which no rule can remove.
+    pub warnings: Vec<String>,
+}
 
-/// Returns the text of a rules file. `has_files` is true if the database is in a snapshot with files.
+/// Reads all rows, and returns rules that pass all checks. `has_files` is true if the database is in a snapshot with files.
 pub fn draft(
     database: Box<dyn Database + '_>,
     has_files: bool,
     mut map: Map,
     progress: &Progress,
-) -> Result<String, PrivacyError> {
+) -> Result<Draft, PrivacyError> {
     let schema = Schema::read(database.description())?;
-    let shadows: BTreeSet<&str> = schema
-        .tables
-        .iter()
-        .filter(|table| table.is_shadow)
-        .map(Table::name)
-        .collect();
-    map.exclude.extend(shadows.into_iter().map(str::to_owned));
-    let resolved = map.resolve(&schema)?;
-    let copied = schema
-        .tables
-        .iter()
-        .filter(|table| resolved.roles[table.index] != Role::Excluded);
-    detect::header::check_names(copied, &database.description().source.engine, &[])?;
-    let mut drafter = Drafter {
-        schema: &schema,
-        keys: KeyColumns::new(&resolved),
-        key_rules: BTreeMap::new(),
-        personal: BTreeSet::new(),
-        out: HEADER.to_owned(),
+    let mut excluded = exclusions(&schema, &map);
+    let roles = loop {
+        map.exclude = excluded.keys().cloned().collect();
+        let error = match map.resolve(&schema) {
+            Ok(resolved) => break resolved.roles,
+            Err(error) => error,
+        };
+        let reason = "REVIEW: one of its foreign keys has a generated column";
+        if table_to_exclude(&error).is_none_or(|name| {
+            excluded
+                .insert(name.to_owned(), reason.to_owned())
+                .is_some()
+        }) {
+            return Err(error);
+        }
     };
-    let others = [
+    let map = &map;
+    let copied = (schema.user_tables()).filter(|table| roles[table.index] != Role::Excluded);
+    detect::header::check_names(copied, &database.description().source.engine, &[])?;
+    let parts = [
         ("files", has_files),
         ("large-objects", database.description().has_large_objects),
         ("comments", !layout::comments(&schema).is_empty()),
     ];
-    for (name, _) in others.into_iter().filter(|(_, exists)| *exists) {
-        drafter.line(name, "\"drop\"", "they can contain anything");
-    }
-    if !map.exclude.is_empty() {
-        drafter.line(
-            "exclude",
-            &list(map.exclude.iter().map(String::as_str)),
-            "the copy has no rows of these tables",
-        );
-    }
-    let (mut input, mut samples) = (
-        Input::new(database, progress),
-        BTreeMap::<&str, Vec<&Table>>::new(),
-    );
-    for table in schema
-        .tables
-        .iter()
-        .filter(|table| resolved.roles[table.index] != Role::Excluded)
-    {
-        samples.entry(table.name()).or_default().push(table);
-    }
-    for partitions in samples.values() {
-        let mut largest = Sample::read(&mut input, partitions[0])?;
-        for table in &partitions[1..] {
-            largest = std::cmp::max_by_key(largest, Sample::read(&mut input, table)?, |sample| {
-                sample.batch.size()
-            });
-        }
-        drafter.table(&largest, progress)?;
-    }
-    drafter.schema_rules();
-    Ok(drafter.out)
+    let mut input = Input::new(Box::new(Cached::new(database)), progress);
+    let model = Model::read(&mut input, &schema, map)?;
+    let mut drafter = Drafter::new(&schema, &model, map, roles);
+    drafter.excluded = excluded;
+    drafter.exclude_transient_tables();
+    drafter.removed_parts = (parts.into_iter())
+        .filter_map(|(name, exists)| exists.then_some(name))
+        .collect();
+    drafter.choose_columns(&mut input)?;
+    drafter.choose_schema_rules();
+    drafter.settle(&mut input)
 }
+
+/// Returns the names and patterns of the tables that stay empty in any case, each with its reason.
+fn exclusions(schema: &Schema, map: &Map) -> BTreeMap<String, String> {
+    let shadows = schema.user_tables().filter(|table| table.is_shadow);
+    let shadows = shadows.map(|table| {
+        (
+            table.name(),
+            "a virtual table; create it again after the import",
+        )
+    });
+    let asked =
+        (map.exclude.iter()).map(|pattern| (&**pattern, "the command or the map excludes it"));
+    (shadows.chain(asked))
+        .map(|(name, reason)| (name.to_owned(), reason.to_owned()))
+        .collect()
+}
+
+/// Returns the table that an error proposes to exclude.
+fn table_to_exclude(error: &PrivacyError) -> Option<&str> {
+    let PrivacyError::Rules(problems) = error else {
+        return None;
+    };
+    (problems
+        .first()?
+        .hint
+        .strip_prefix("pass `--exclude-table "))?
+    .strip_suffix('`')
+}
+
+/// Rule for a default or an enumerated type, and its reason.
+type SchemaRule = (&'static str, String);
 
 struct Drafter<'a> {
     schema: &'a Schema,
+    model: &'a Model<'a>,
+    units: Vec<Unit<'a>>,
+    /// Position in `units` of each table of the user.
+    unit_of: Vec<Option<usize>>,
     keys: KeyColumns,
-    /// Rule of each group, by its first column.
-    key_rules: BTreeMap<ColumnId, String>,
-    /// Columns with identifiers.
-    personal: BTreeSet<String>,
-    out: String,
+    /// References of the draft, each with its reason.
+    references: Vec<(DeclaredReference, String)>,
+    /// Guesses that the draft does not need so far.
+    guesses: Vec<&'a Guess>,
+    removed_parts: Vec<&'static str>,
+    /// Names and patterns of the tables that stay empty, each with its reason.
+    excluded: BTreeMap<String, String>,
+    roles: Vec<Role>,
+    /// Constraints that the copy does not have.
+    dropped: BTreeSet<String>,
+    /// Texts that the leak check ignores, each with its reason.
+    not_identifiers: BTreeMap<String, String>,
+    defaults: BTreeMap<String, SchemaRule>,
+    enums: BTreeMap<String, SchemaRule>,
 }
 
-impl Drafter<'_> {
-    fn line(&mut self, name: &str, value: &str, reason: &str) {
-        self.out += &format!("{} = {value}  # {}\n", key(name), printable(reason));
+impl<'a> Drafter<'a> {
+    fn new(schema: &'a Schema, model: &'a Model<'a>, map: &Map, roles: Vec<Role>) -> Self {
+        // The map can say other things about one of the same tables.
+        let named = map
+            .references
+            .iter()
+            .flat_map(|reference| reference.from.as_slice());
+        let named = named.chain(&map.secret).chain(&map.not_secret);
+        let apart: BTreeSet<usize> = (named.flat_map(|name| schema.columns_named(name)))
+            .map(|(table, _)| table.index)
+            .collect();
+        let units = units::group(schema, |table| apart.contains(&table.index));
+        let mut unit_of = vec![None; schema.tables.len()];
+        for (position, unit) in units.iter().enumerate() {
+            unit.tables
+                .iter()
+                .for_each(|table| unit_of[table.index] = Some(position));
+        }
+        let declared =
+            |reference: &DeclaredReference| (reference.clone(), "the map declares it".to_owned());
+        Self {
+            schema,
+            model,
+            units,
+            unit_of,
+            keys: KeyColumns::default(),
+            references: map.references.iter().map(declared).collect(),
+            guesses: model.guesses.iter().collect(),
+            removed_parts: Vec::new(),
+            excluded: BTreeMap::new(),
+            roles,
+            dropped: BTreeSet::new(),
+            not_identifiers: BTreeMap::new(),
+            defaults: BTreeMap::new(),
+            enums: BTreeMap::new(),
+        }
     }
 
-    fn table(&mut self, sample: &Sample<'_>, progress: &Progress) -> Result<(), PrivacyError> {
-        let (table, name) = (sample.table, key(sample.table.name()));
-        let (mut in_json, mut quasi_identifiers, mut sensitive) =
-            (Vec::new(), Vec::new(), Vec::new());
-        self.out += &format!("\n[tables.{name}]\n");
-        for (position, column) in table
-            .columns
-            .iter()
-            .enumerate()
-            .filter(|(_, column)| !column.is_rowid)
-        {
-            crate::input::stop_if_asked(progress)?;
-            if let Some(parent) = self.keys.parent_of(self.schema, (table.index, position)) {
-                self.out += &format!(
-                    "# {} inherits the rule of {}\n",
-                    key(&column.name),
-                    printable(&parent)
-                );
-            } else if let Some(paths) = sample.in_json(position, |_| true) {
-                in_json.push((column, paths));
-            } else {
-                let (category, reason) = sample.classify(position);
-                let (rule, mut remark) = self.choose(sample, position, category);
-                if table.looks_polymorphic(position) {
-                    remark += "; REVIEW: a polymorphic reference needs a [[reference]] for each type, instead of a rule";
-                }
-                sensitive.extend((category == Category::Sensitive).then_some(column.name.as_str()));
-                self.line(
-                    &column.name,
-                    &rule,
-                    &format!("{category}: {reason}{remark}"),
-                );
-                self.personal
-                    .extend(category.is_identifier().then(|| table.label(position)));
-                quasi_identifiers.extend(
-                    category
-                        .is_quasi_identifier()
-                        .then_some(column.name.as_str()),
+    fn exclude_transient_tables(&mut self) {
+        for table in self.schema.user_tables() {
+            if let Some(kind) = self
+                .model
+                .kind(table)
+                .filter(|kind| kind.value == TableKind::Transient)
+            {
+                self.exclude(
+                    table,
+                    format!("sessions, a cache or a queue: {}", kind.reason),
                 );
             }
         }
-        for (column, paths) in in_json {
-            self.json_column(
-                &format!("tables.{name}.{}", key(&column.name)),
-                &column.domain,
-                paths,
-            );
-        }
-        if !quasi_identifiers.is_empty() {
-            self.out += &format!("\n[anonymity.{name}]\n");
-            self.line(
-                "quasi-identifiers",
-                &list(quasi_identifiers.into_iter()),
-                "the report measures their risk; `k = 5` would limit it",
-            );
-            if !sensitive.is_empty() {
-                self.line(
-                    "sensitive",
-                    &list(sensitive.into_iter()),
-                    "the report measures what a class reveals about them",
-                );
+    }
+
+    /// Leaves out the rows of a table, with all its partitions.
+    fn exclude(&mut self, table: &Table, reason: String) {
+        if !self.is_excluded(table) {
+            for partition in self.schema.named(table.name()) {
+                self.roles[partition.index] = Role::Excluded;
             }
+            self.excluded.insert(table.name().to_owned(), reason);
+        }
+    }
+
+    fn choose_columns(&mut self, input: &mut Input<'_>) -> Result<(), PrivacyError> {
+        for position in 0..self.units.len() {
+            let unit = &self.units[position];
+            if !self.is_copied(unit) {
+                continue;
+            }
+            let table = unit.tables[0];
+            let facts = TableFacts::new(self.schema, self.model, table);
+            let profiles = profile::read(input, table, &self.copied(unit), None, None)?;
+            let choices = profiles.iter().enumerate().map(|(column, profile)| {
+                let facts = facts.column(column, &profile.content.values);
+                Choice::new(&facts, &table.columns[column].domain, profile, 0).0
+            });
+            self.units[position].choices = choices.collect();
         }
         Ok(())
     }
 
-    fn json_column(&mut self, name: &str, domain: &Domain, paths: Vec<(String, Finding)>) {
-        self.out += &format!("\n[{name}]\nrule = \"json\"\n");
-        self.line("other", "\"drop\"", "places that the sample does not have");
-        if domain.is_text() {
-            self.line(
-                "invalid",
-                "{ rule = \"replace\", value = \"{}\" }",
-                "text that is not JSON",
-            );
-        }
-        for (path, (category, reason)) in paths {
-            // Values in JSON have no fixed format, so the rule must accept anything.
-            let rule = match category {
-                Category::BirthDate | Category::Location => "\"null\"".to_owned(),
-                _ => candidates(category, &Domain::default(), &Style::default()).swap_remove(0),
-            };
-            self.out += "paths.";
-            self.line(&path, &rule, &format!("{category}: {reason}"));
-        }
+    fn is_excluded(&self, table: &Table) -> bool {
+        self.roles[table.index] == Role::Excluded
     }
 
-    /// Returns a rule, and a remark if the user must correct it.
-    fn choose(
-        &mut self,
-        sample: &Sample<'_>,
-        column: usize,
-        category: Category,
-    ) -> (String, String) {
-        let id = (sample.table.index, column);
-        let group = self.keys.group(id);
-        if let Some(rule) = group.first().and_then(|first| self.key_rules.get(first)) {
-            return (rule.clone(), "; the same key as another column".to_owned());
-        }
-        let mut candidates = candidates(
-            category,
-            &sample.table.columns[column].domain,
-            &sample.style(column),
-        );
-        if self.keys.dangling.contains(&id) {
-            candidates.insert(0, "\"null\"".to_owned());
-        }
-        let (rule, remark) = match candidates
-            .iter()
-            .find(|rule| *rule == KEEP || self.try_rule(rule, sample, column, group).is_ok())
-        {
-            Some(rule) if rule == KEEP && category == Category::Unknown => (
-                rule,
-                "; REVIEW: the constraints allow no other rule".to_owned(),
-            ),
-            Some(rule) => (rule, String::new()),
-            None => (
-                &candidates[0],
-                self.try_rule(&candidates[0], sample, column, group)
-                    .err()
-                    .map(|error| format!("; CORRECT THIS: {error}"))
-                    .unwrap_or_default(),
-            ),
-        };
-        self.key_rules
-            .extend(group.first().map(|first| (*first, rule.clone())));
-        (rule.clone(), remark)
+    fn copied(&self, unit: &Unit<'a>) -> Vec<&'a Table> {
+        let tables = unit.tables.iter().copied();
+        tables.filter(|table| !self.is_excluded(table)).collect()
     }
 
-    fn try_rule(
-        &self,
-        text: &str,
-        sample: &Sample<'_>,
-        column: usize,
-        group: &[ColumnId],
-    ) -> Result<(), PrivacyError> {
-        let mut rule = from_toml::<BTreeMap<String, Rule>>(&format!("column = {text}"))?
-            .into_values()
-            .next()
-            .expect("the text has one rule");
-        rule.transformer
-            .complete(&mut |_| Ok::<_, Problem>(String::new()))?;
-        for (row, text) in (1..).zip(sample.values(column)) {
-            rule.transformer.observe(&Value::text(text), row);
-        }
-        let check = |(table, column): ColumnId| {
-            let (table, mut problems) = (&self.schema.tables[table], Vec::new());
-            let mut columns =
-                vec![ColumnRules::from(Rule::from(Transformer::Keep {})); table.columns.len()];
-            columns[column] = rule.clone().into();
-            let checks = RuledTable {
-                schema: self.schema,
-                table,
-                columns: &columns,
-            }
-            .check(&[], &mut problems);
-            PrivacyError::check(problems).map(|()| (columns, checks))
-        };
-        let table = sample.table;
-        if self.keys.referenced.contains(&(table.index, column)) {
-            columns::check_key(&rule.transformer)?;
-        }
-        group
-            .iter()
-            .try_for_each(|member| check(*member).map(drop))?;
-        let (columns, checks) = &check((table.index, column))?;
-        let plan = &TablePlan {
-            columns,
-            checks,
-            copy: table.clone(),
-            relabelled: Vec::new(),
-        };
-        let masker = Masker {
-            syntax: self.schema.syntax,
-            table,
-            plan,
-            keys: &Keys::derive(&[0; 32]),
-            identifiers: None,
-            secret: &[0; 32],
-            progress: &Progress::default(),
-        };
-        masker.mask(&sample.batch).map(drop)
+    fn is_copied(&self, unit: &Unit<'_>) -> bool {
+        unit.tables.iter().any(|table| !self.is_excluded(table))
     }
 
-    fn schema_rules(&mut self) {
-        let is_personal = |text: &str| !detect::find(text).is_empty();
-        for (position, (name, edits)) in layout::defaults(self.schema).into_iter().enumerate() {
-            self.out += if position == 0 { "\n[defaults]\n" } else { "" };
-            match self.personal.contains(&name)
-                || edits
-                    .iter()
-                    .any(|edit| is_personal(&self.schema.script.text[edit.span.clone()]))
-            {
-                true => self.line(&name, "\"drop\"", "it may be an identifier"),
-                false => self.line(&name, KEEP, "no identifier found"),
-            }
-        }
-        for (position, (name, labels)) in self.schema.declarations.enums.iter().enumerate() {
-            self.out += if position == 0 { "\n[enums]\n" } else { "" };
-            let labels: Vec<String> = labels.iter().map(|label| label.text.clone()).collect();
-            match detect::column::classify("", &Domain::default(), &labels) {
-                (category, reason) if category.is_identifier() => {
-                    self.line(name, "\"number\"", &format!("{category}: {reason}"))
-                }
-                _ => self.line(name, KEEP, "no identifier found"),
-            }
-        }
+    /// Returns the position of the unit of a column, and that of its choice.
+    fn own_slot(&self, (table, column): ColumnId) -> (usize, usize) {
+        let unit = self.unit_of[table].expect("only tables of the user are copied");
+        let first = self.units[unit].tables[0];
+        (
+            unit,
+            profile::same_column(&self.schema.tables[table], column, first),
+        )
     }
-}
 
-/// Returns a string of TOML, which has the escapes of JSON.
-fn quoted(text: &str) -> String {
-    serde_json::Value::from(text)
-        .to_string()
-        .replace('\u{7f}', "\\u007f")
-}
-
-fn key(name: &str) -> String {
-    match !name.is_empty()
-        && name
-            .bytes()
-            .all(|byte| byte.is_ascii_alphanumeric() || b"_-".contains(&byte))
-    {
-        true => name.to_owned(),
-        false => quoted(name),
+    /// Returns the slot of the choice that decides on a column. For a reference, it is that of its key.
+    fn slot(&self, column: ColumnId) -> (usize, usize) {
+        self.own_slot(self.keys.root(column))
     }
-}
 
-fn list<'a>(names: impl Iterator<Item = &'a str>) -> String {
-    format!("[{}]", names.map(quoted).collect::<Vec<_>>().join(", "))
+    fn choice(&self, column: ColumnId) -> &Choice {
+        let (unit, position) = self.slot(column);
+        &self.units[unit].choices[position]
+    }
+
+    /// Describes the key whose rule a column inherits in all tables of a unit.
+    fn inherited_from(&self, unit: &Unit<'_>, column: usize) -> Option<String> {
+        let mut parents =
+            (unit.tables.iter().filter(|table| !self.is_excluded(table))).map(|table| {
+                self.keys.parent((
+                    table.index,
+                    profile::same_column(unit.tables[0], column, table),
+                ))
+            });
+        let (table, position) = parents.next()??;
+        let table = &self.schema.tables[table];
+        let name = &self.units[self.unit_of[table.index]?].name;
+        (parents.all(|parent| parent.is_some()))
+            .then(|| format!("{name}.{}", table.columns[position].name))
+    }
 }

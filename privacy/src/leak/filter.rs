@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, ops::Range};
 
 use xxhash_rust::xxh3::xxh3_128;
 
-use super::{LEN_MAX, LEN_MIN, SHORT_LEN, words::Words};
+use super::{DECODINGS_MAX, LEN_MAX, LEN_MIN, SHORT_LEN, decode, windows, words::Words};
 use crate::spelling::letters::Accents;
 
 /// Length from which a single word also matches several words: `Martin` is not in `mart in`.
@@ -70,6 +70,28 @@ impl Filter {
         let mut spans = Vec::new();
         self.search(text, &mut Words::default(), |found| spans.push(found.span));
         spans
+    }
+
+    /// Returns the hash and the text of each part that may be an identifier, also in encodings.
+    pub(crate) fn occurrences(&self, text: &str) -> Vec<(u128, String)> {
+        let mut found = Vec::new();
+        self.add_occurrences(text, DECODINGS_MAX, &mut found);
+        found.sort_by_key(|(hash, _)| *hash);
+        found.dedup_by_key(|(hash, _)| *hash);
+        found
+    }
+
+    fn add_occurrences(&self, text: &str, decodings: u32, found: &mut Vec<(u128, String)>) {
+        for (window, _) in windows::of(text) {
+            self.search(window, &mut Words::default(), |one| {
+                found.push((one.hash, window[one.span].to_owned()));
+            });
+        }
+        if decodings > 0 {
+            decode::variants(text, &mut |variant| {
+                self.add_occurrences(variant, decodings - 1, found)
+            });
+        }
     }
 
     pub(super) fn insert(&mut self, &Entry { hash, prefix, len }: &Entry) {

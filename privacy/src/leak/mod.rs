@@ -13,8 +13,8 @@ mod words;
 use std::collections::{BTreeMap, BTreeSet};
 
 use aes::{
-    Aes256Enc, Block,
-    cipher::{BlockEncrypt, KeyInit},
+    Aes256Dec, Aes256Enc, Block,
+    cipher::{BlockDecrypt, BlockEncrypt, KeyInit},
 };
 use serde::Serialize;
 
@@ -85,6 +85,16 @@ pub(crate) struct Suspect {
     place: Place,
     /// Position in the table from 1, or 0 outside of tables.
     row: u64,
+}
+
+/// Occurrence of an identifier in the copy.
+pub(crate) struct Leak<'a> {
+    pub(crate) hash: u128,
+    pub(crate) place: Place,
+    /// Columns that hide the identifier.
+    pub(crate) origins: &'a [Place],
+    row: u64,
+    is_repeat: bool,
 }
 
 /// Searches texts in one thread.
@@ -252,46 +262,69 @@ impl LeakCheck {
         Ok(())
     }
 
-    /// Compares the suspects with the identifiers.
+    pub(crate) fn name(&self, place: Place) -> &str {
+        &self.places[place.0].0
+    }
+
+    /// Compares the suspects with the identifiers, and passes each real match to `visit`.
+    pub(crate) fn matches(&mut self, mut visit: impl FnMut(Leak<'_>)) -> Result<(), PrivacyError> {
+        let mut records = std::mem::take(&mut self.suspects);
+        if self.suspected.first_from(0).is_none() {
+            return Ok(());
+        }
+        for part in self.identifiers.parts() {
+            part?
+                .into_iter()
+                .filter(|record| self.suspected.contains(record[0] % SUSPECTED_BITS))
+                .try_for_each(|record| records.push(record))?;
+        }
+        let (cipher, mut identifier, mut origins) =
+            (Aes256Dec::from(&self.cipher), None, Vec::new());
+        records.drain(|[low, high, word]| {
+            let place = Place(((word & !(OCCURRENCE | REPEAT)) >> ROW_BITS) as usize);
+            if word & OCCURRENCE == 0 {
+                if identifier.replace([low, high]) != Some([low, high]) {
+                    origins.clear();
+                }
+                origins.extend((origins.last() != Some(&place)).then_some(place));
+            } else if identifier == Some([low, high]) {
+                let mut hash = (u128::from(high) << 64 | u128::from(low))
+                    .to_le_bytes()
+                    .into();
+                cipher.decrypt_block(&mut hash);
+                visit(Leak {
+                    hash: u128::from_le_bytes(hash.into()),
+                    place,
+                    origins: &origins,
+                    row: word % (1 << ROW_BITS),
+                    is_repeat: word & REPEAT != 0,
+                });
+            }
+            Ok(())
+        })
+    }
+
+    /// Fails if the copy contains an identifier.
     pub(crate) fn finish(&mut self) -> Result<LeakSummary, PrivacyError> {
         // For each place and origin: the number of occurrences, and the first row.
-        let mut leaks: BTreeMap<(&str, &str), (u64, u64)> = BTreeMap::new();
-        let (mut records, mut identifier) = (std::mem::take(&mut self.suspects), None);
-        if self.suspected.first_from(0).is_some() {
-            for part in self.identifiers.parts() {
-                part?
-                    .into_iter()
-                    .filter(|record| self.suspected.contains(record[0] % SUSPECTED_BITS))
-                    .try_for_each(|record| records.push(record))?;
-            }
-
-            records.drain(|[high, low, word]| {
-                let (name, row) = (
-                    &*self.places[((word & !(OCCURRENCE | REPEAT)) >> ROW_BITS) as usize].0,
-                    word % (1 << ROW_BITS),
-                );
-                match identifier {
-                    _ if word & OCCURRENCE == 0 => identifier = Some(([high, low], name)),
-                    Some((hash, origin)) if hash == [high, low] => {
-                        let (count, first) = leaks.entry((name, origin)).or_insert((0, row));
-                        (*count, *first) =
-                            (*count + u64::from(word & REPEAT == 0), row.min(*first));
-                    }
-                    _ => {}
-                }
-                Ok::<(), PrivacyError>(())
-            })?;
-        }
+        let mut leaks: BTreeMap<(String, String), (u64, u64)> = BTreeMap::new();
+        let names: Vec<String> = self.places.iter().map(|(name, _)| name.clone()).collect();
+        self.matches(|leak| {
+            let origin = leak.origins[leak.origins.len() - 1];
+            let pair = (names[leak.place.0].clone(), names[origin.0].clone());
+            let (count, first) = leaks.entry(pair).or_insert((0, leak.row));
+            (*count, *first) = (*count + u64::from(!leak.is_repeat), leak.row.min(*first));
+        })?;
         if !leaks.is_empty() {
             // A repeat can follow a match that was none.
             leaks
                 .values_mut()
                 .for_each(|(count, _)| *count = 1.max(*count));
-            let describe = |((place, origin), (count, row)): (&(&str, &str), &(u64, u64))| match row
-            {
-                0 => format!("{place}: {count} of {origin}"),
-                _ => format!("{place}: {count} of {origin}, first in row {row}"),
-            };
+            let describe =
+                |((place, origin), (count, row)): (&(String, String), &(u64, u64))| match row {
+                    0 => format!("{place}: {count} of {origin}"),
+                    _ => format!("{place}: {count} of {origin}, first in row {row}"),
+                };
             return Err(PrivacyError::Leak {
                 count: leaks.values().map(|(count, _)| count).sum(),
                 places: leaks.iter().map(describe).collect(),
