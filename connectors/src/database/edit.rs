@@ -17,6 +17,13 @@ pub trait EditableDatabase: Database {
     /// Applies changes in their order. Together, they must satisfy all foreign keys. Afterwards, rows have new positions.
     fn edit(&mut self, edits: &[Edit]) -> Result<(), SourceError>;
 
+    /// Fills a materialised view again. The inner result has the refusal of the database, after which the transaction continues.
+    ///
+    /// The view gets the settings of the database, so only [`EditableDatabase::commit`] and other refreshes may follow.
+    fn refresh(&mut self, _schema: &str, _view: &str) -> Result<Result<(), String>, SourceError> {
+        Ok(Err("this database has no materialised views".to_owned()))
+    }
+
     /// Makes the changes durable. Returns warnings about old bytes that remain in the files of the database.
     fn commit(self: Box<Self>) -> Result<Vec<String>, SourceError>;
 }

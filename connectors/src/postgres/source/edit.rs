@@ -24,6 +24,17 @@ use crate::{
 /// Triggers of the application expect its own search path.
 const SETTINGS: &str = "SET LOCAL synchronous_commit = on; SET LOCAL lock_timeout = '60s'; SET LOCAL search_path TO DEFAULT";
 
+/// Settings of the transaction that would change the rows of a view, such as the days of its times.
+const VIEW_SETTINGS: [&str; 7] = [
+    "TimeZone",
+    "DateStyle",
+    "IntervalStyle",
+    "extra_float_digits",
+    "bytea_output",
+    "lc_monetary",
+    "row_security",
+];
+
 impl PostgresSource {
     /// Reads the schema, and begins a transaction that can write.
     pub(crate) fn into_editable(self) -> Result<Box<dyn EditableDatabase>, SourceError> {
@@ -91,6 +102,20 @@ impl EditableDatabase for PostgresDatabase {
             ),
             "cannot change the rows",
         )
+    }
+
+    fn refresh(&mut self, schema: &str, view: &str) -> Result<Result<(), String>, SourceError> {
+        let defaults = VIEW_SETTINGS.map(|name| format!("SET LOCAL {name} TO DEFAULT; "));
+        let name = format!("{}.{}", quote(schema), quote(view));
+        let sql = format!("{}REFRESH MATERIALIZED VIEW {name}", defaults.concat());
+        let outcome =
+            (self.client.attempt(&sql)).map_err(failed(format!("cannot refresh {name}")))?;
+        Ok(outcome.map_err(|failure| {
+            let failure = failure.without_value();
+            failure
+                .refusal()
+                .map_or_else(|| failure.to_string(), str::to_owned)
+        }))
     }
 
     fn commit(mut self: Box<Self>) -> Result<Vec<String>, SourceError> {
