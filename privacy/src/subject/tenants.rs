@@ -1,0 +1,376 @@
+//! The tenants that a request covers, and the tenants of the rows in one database.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+};
+
+use serde::{Deserialize, Serialize};
+
+use super::{failure, map::TableRule};
+use crate::{
+    PrivacyError, Problem,
+    error::printable,
+    input::Input,
+    map::Map,
+    model::Model,
+    schema::Schema,
+    subset::{Request, Scope, Tenant, row_tenants::RowTenants, schemas::Schemas},
+};
+
+/// One tenant, as the operator names it.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, rename_all = "lowercase")]
+pub enum TenantName {
+    Key { column: String, value: String },
+    Schema(String),
+}
+
+/// The tenants whose rows a command may touch.
+#[derive(Clone, Debug, Default)]
+pub enum TenantScope {
+    /// The command fails if the person has rows in several tenants.
+    #[default]
+    Unspecified,
+    One(TenantName),
+    All,
+}
+
+impl From<Tenant> for TenantName {
+    fn from(Tenant { column, value }: Tenant) -> Self {
+        Self::Key { column, value }
+    }
+}
+
+impl fmt::Display for TenantName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Key { column, value } => write!(f, "{column}={value}"),
+            Self::Schema(name) => write!(f, "schema {name}"),
+        }
+    }
+}
+
+impl TenantName {
+    pub(super) fn value(&self) -> &str {
+        match self {
+            Self::Key { value, .. } | Self::Schema(value) => value,
+        }
+    }
+
+    fn column(&self) -> Option<&str> {
+        match self {
+            Self::Key { column, .. } => Some(column),
+            Self::Schema(_) => None,
+        }
+    }
+}
+
+impl TenantScope {
+    #[must_use]
+    pub fn limit(&self) -> Option<&TenantName> {
+        match self {
+            Self::One(tenant) => Some(tenant),
+            _ => None,
+        }
+    }
+}
+
+/// The tenants that one command answers for.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Coverage {
+    pub(super) scope: TenantScope,
+    /// Names of the columns that name tenants, for each database.
+    pub(super) synonyms: Vec<BTreeSet<String>>,
+    /// Tenants in which the person has rows.
+    pub(super) found: BTreeSet<TenantName>,
+}
+
+impl Coverage {
+    /// Returns true if two names mean one tenant, such as `clinics.id=1` and `clinic_id=1`.
+    pub(super) fn is_same(&self, a: &TenantName, b: &TenantName) -> bool {
+        let has = |names: &BTreeSet<String>, tenant: &TenantName| {
+            tenant.column().is_some_and(|column| names.contains(column))
+        };
+        a == b
+            || (a.value() == b.value()
+                && self
+                    .synonyms
+                    .iter()
+                    .any(|names| has(names, a) && has(names, b)))
+    }
+
+    /// Fails if the person has rows in several tenants, and the operator has not chosen among them.
+    pub(super) fn check(&self) -> Result<(), PrivacyError> {
+        let has_rival = |tenant: &&TenantName| {
+            let mut others = self.found.iter().filter(|other| other != tenant);
+            others.any(|other| other.column() == tenant.column())
+        };
+        let several: Vec<&TenantName> = self.found.iter().filter(has_rival).collect();
+        let (TenantScope::Unspecified, Some(first)) = (&self.scope, several.first()) else {
+            return Ok(());
+        };
+        let option = match first {
+            TenantName::Key { .. } => format!("--tenant {first}"),
+            TenantName::Schema(name) => format!("--tenant-schema {name}"),
+        };
+        let names: Vec<String> = several.iter().map(ToString::to_string).collect();
+        Err(failure(
+            printable(&format!(
+                "the person has rows in several tenants: {}",
+                names.join(", ")
+            )),
+            printable(&format!(
+                "nothing was written or erased; name the tenant that received the request, as in `{option}`, or pass `--all-tenants`"
+            )),
+        ))
+    }
+}
+
+/// Relation of a row to the tenant of a limited request.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Claims {
+    pub(super) own: bool,
+    pub(super) others: bool,
+}
+
+impl Claims {
+    pub(super) const OWN: Self = Self {
+        own: true,
+        others: false,
+    };
+
+    pub(super) fn is_empty(self) -> bool {
+        self == Self::default()
+    }
+
+    /// Returns true if this changed something.
+    pub(super) fn add(&mut self, other: Self) -> bool {
+        let old = *self;
+        (self.own, self.others) = (old.own || other.own, old.others || other.others);
+        *self != old
+    }
+}
+
+/// The tenants of one database, each with a number. The default knows none.
+#[derive(Default)]
+pub(super) struct Tenants {
+    owners: Option<RowTenants>,
+    /// Tenant of each table, by its schema.
+    of_tables: BTreeMap<usize, usize>,
+    names: Vec<TenantName>,
+    /// The only tenant of the request.
+    limit: Option<usize>,
+    /// The database does not have the tenant of the request.
+    pub(super) is_unknown: bool,
+}
+
+/// The descriptions of one database.
+#[derive(Clone, Copy)]
+pub(super) struct Layout<'a> {
+    pub(super) schema: &'a Schema,
+    pub(super) map: &'a Map,
+    pub(super) model: &'a Model<'a>,
+    pub(super) rules: &'a [Option<TableRule>],
+}
+
+impl Tenants {
+    pub(super) fn read(
+        input: &mut Input<'_>,
+        layout: Layout<'_>,
+        scope: &TenantScope,
+    ) -> Result<Self, PrivacyError> {
+        let (mut tenants, schemas) = (Self::default(), Schemas::new(layout.schema, layout.model));
+        match scope.limit() {
+            Some(TenantName::Key { column, value }) => {
+                tenants.add_keys(input, layout, Some((column, value)), None)?;
+                tenants.refuse_schemas(&schemas)?;
+            }
+            Some(TenantName::Schema(name)) if schemas.of_tables.contains(name) => {
+                tenants.add_keys(input, layout, None, Some(name))?;
+            }
+            Some(TenantName::Schema(_)) => tenants.add_schemas(&schemas.of_tables, twins(&schemas)),
+            None if layout.map.tenant.as_deref() == Some("") => {}
+            None => {
+                let key = layout.model.tenant();
+                let added = key
+                    .map(|key| tenants.add_keys(input, layout, Some((&key.value, "VALUE")), None));
+                match (added.transpose(), scope) {
+                    (Ok(_), _) | (Err(PrivacyError::Rules(_)), TenantScope::All) => {
+                        tenants.limit = None
+                    }
+                    (Err(PrivacyError::Rules(problems)), _) => return Err(offer_all(problems)),
+                    (Err(error), _) => return Err(error),
+                }
+                tenants.add_schemas(&schemas.of_tables, twins(&schemas));
+            }
+        }
+        if let (Some(wanted), None) = (scope.limit(), tenants.limit) {
+            (tenants.limit, tenants.is_unknown) = (Some(tenants.names.len()), true);
+            tenants.names.push(wanted.clone());
+        }
+        Ok(tenants)
+    }
+
+    pub(super) fn is_limited(&self) -> bool {
+        self.limit.is_some()
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.names.is_empty()
+    }
+
+    pub(super) fn name(&self, tenant: usize) -> &TenantName {
+        &self.names[tenant]
+    }
+
+    /// Returns the names of the columns that name tenants.
+    pub(super) fn synonyms(&self) -> BTreeSet<String> {
+        let owners = self.owners.as_ref();
+        owners
+            .map(|owners| owners.names.clone())
+            .unwrap_or_default()
+    }
+
+    /// Returns the tenants of a row, given by its table and its position.
+    pub(super) fn of(
+        &mut self,
+        (table, position): (usize, u64),
+    ) -> Result<BTreeSet<usize>, PrivacyError> {
+        match (self.of_tables.get(&table), &mut self.owners) {
+            (Some(tenant), _) => Ok([*tenant].into()),
+            (None, Some(owners)) => owners.of(table, position),
+            (None, None) => Ok(BTreeSet::new()),
+        }
+    }
+
+    /// Returns no claims unless the request is limited.
+    pub(super) fn claims(&mut self, row: (usize, u64)) -> Result<Claims, PrivacyError> {
+        let Some(limit) = self.limit else {
+            return Ok(Claims::default());
+        };
+        let tenants = self.of(row)?;
+        Ok(Claims {
+            own: tenants.contains(&limit),
+            others: tenants.iter().any(|tenant| *tenant != limit),
+        })
+    }
+
+    /// Returns true if the request is limited, and the row belongs only to other tenants.
+    pub(super) fn is_foreign(&mut self, row: (usize, u64)) -> Result<bool, PrivacyError> {
+        self.claims(row).map(|claims| claims.others && !claims.own)
+    }
+
+    /// Returns true if a row has tenants, and none of them is among some others.
+    pub(super) fn is_apart(
+        &mut self,
+        row: (usize, u64),
+        others: &BTreeSet<usize>,
+    ) -> Result<bool, PrivacyError> {
+        let own = self.of(row)?;
+        Ok(!own.is_empty() && !others.is_empty() && own.is_disjoint(others))
+    }
+
+    /// Adds all tenants of the same kind as one, which is given by its column and value or by its schema, and makes it the limit.
+    fn add_keys(
+        &mut self,
+        input: &mut Input<'_>,
+        Layout {
+            schema,
+            map,
+            model,
+            rules,
+        }: Layout<'_>,
+        key: Option<(&str, &str)>,
+        own_schema: Option<&String>,
+    ) -> Result<(), PrivacyError> {
+        let mut request = Request {
+            map: map.clone(),
+            tenant: key.map(|(column, value)| Tenant {
+                column: column.to_owned(),
+                value: value.to_owned(),
+            }),
+            tenant_schema: own_schema.cloned(),
+            ..Request::default()
+        };
+        (request.map.references).extend(model.guesses.iter().map(|guess| guess.reference.clone()));
+        let mut references = request.map.all_references(schema)?;
+        let scope = Scope::find(input, schema, model, &mut references, &request)?;
+        if let Some(Tenant { column, value }) = &scope.tenant {
+            let owners = RowTenants::read(input, schema, references, &scope, |table| {
+                rules[table].is_some()
+            })?;
+            let name = |value: &String| TenantName::Key {
+                column: column.clone(),
+                value: value.clone(),
+            };
+            (self.names, self.limit) = (owners.keys.iter().map(name).collect(), owners.find(value));
+            self.owners = Some(owners);
+        }
+        if let Some(own) = own_schema {
+            let limit = *self.limit.get_or_insert(self.names.len());
+            self.names
+                .extend((limit == self.names.len()).then(|| TenantName::Schema(own.clone())));
+            let tables = (0..schema.tables.len()).filter(|&table| scope.is_own(table));
+            self.of_tables.extend(tables.map(|table| (table, limit)));
+            self.add_schemas(&scope.schemas, scope.other_schemas);
+        }
+        Ok(())
+    }
+
+    /// Adds a tenant for each of some schemas. `of_tables` has the schema of each table.
+    fn add_schemas(&mut self, of_tables: &[String], schemas: BTreeSet<String>) {
+        let numbers: BTreeMap<&String, usize> = schemas.iter().zip(self.names.len()..).collect();
+        let tables = of_tables.iter().enumerate();
+        (self.of_tables)
+            .extend(tables.filter_map(|(table, name)| Some((table, *numbers.get(name)?))));
+        self.names
+            .extend(schemas.into_iter().map(TenantName::Schema));
+    }
+
+    /// Fails if tenants have schemas whose rows no key assigns to them. A request by key would miss these rows.
+    fn refuse_schemas(&self, schemas: &Schemas<'_>) -> Result<(), Problem> {
+        let (twins, has_tenants) = (
+            twins(schemas),
+            self.owners.iter().flat_map(|owners| &owners.has_tenants),
+        );
+        let is_keyed = has_tenants
+            .zip(&schemas.of_tables)
+            .any(|(has_tenants, name)| *has_tenants && twins.contains(name));
+        match twins.first().filter(|_| !is_keyed) {
+            Some(name) => Err(Problem::new(
+                format!("the tenants of this database have schemas, such as {name}"),
+                "name the tenant with `--tenant-schema NAME`",
+            )),
+            None => Ok(()),
+        }
+    }
+}
+
+/// Returns the schemas that look like another one.
+fn twins(schemas: &Schemas<'_>) -> BTreeSet<String> {
+    let mut all = BTreeSet::new();
+    for name in BTreeSet::from_iter(&schemas.of_tables) {
+        if !all.contains(name) {
+            let mut twins = schemas.twins(&[&**name].into());
+            // A schema with the history of another one has no twin itself.
+            let is_mutual = |twin: &String| schemas.twins(&[&**twin].into()).contains(name);
+            if twins.iter().any(is_mutual) {
+                all.insert(name.clone());
+                all.append(&mut twins);
+            }
+        }
+    }
+    all
+}
+
+fn offer_all(problems: Vec<Problem>) -> PrivacyError {
+    let extended = problems.into_iter().map(|problem| Problem {
+        hint: format!(
+            "{}; `--all-tenants` searches all rows, whatever their tenant",
+            problem.hint
+        ),
+        ..problem
+    });
+    PrivacyError::Rules(extended.collect())
+}
