@@ -1,0 +1,317 @@
+//! Patterns for the files of rows, and the paths that they give for one row.
+
+use std::{
+    cell::OnceCell,
+    ffi::OsString,
+    path::{Component, Path, PathBuf},
+};
+
+use globset::{GlobBuilder, GlobMatcher};
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    PrivacyError, Problem,
+    input::Row,
+    schema::Table,
+    subject::{search::Search, tenants::Tenants},
+};
+
+const WILDCARDS: [char; 4] = ['*', '?', '[', '\\'];
+
+/// Pattern whose directory does not depend on the working directory.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(in crate::subject) struct Pattern {
+    /// The directory before the first special character as it is written, with its slash.
+    start: String,
+    rest: String,
+    /// The same directory as an absolute path, and without symbolic links.
+    absolute: OsString,
+    root: OsString,
+}
+
+/// A pattern for one table or partition.
+pub(in crate::subject) struct TablePattern {
+    pub(in crate::subject) pattern: Pattern,
+    pub(in crate::subject) table: usize,
+    pieces: Vec<Piece>,
+}
+
+enum Piece {
+    Text(String),
+    Column(usize),
+    /// The key of the row's tenant.
+    Tenant,
+}
+
+/// The files of one row, relative to the directory of the pattern.
+pub(super) enum Target {
+    File(PathBuf),
+    Glob(Glob),
+    /// The path has `..`, or is absolute. Nothing reads or deletes it.
+    Outside(PathBuf),
+}
+
+pub(super) struct Glob {
+    /// Text before the first wildcard.
+    pub(super) prefix: String,
+    /// The pattern without a final `/**`.
+    pub(super) text: String,
+    pub(super) is_literal: bool,
+    /// The pattern ended in `/**`.
+    pub(super) needs_directory: bool,
+    values: Vec<String>,
+    /// Compiling takes too long to do it for each row of a table.
+    matcher: OnceCell<Option<GlobMatcher>>,
+}
+
+impl Pattern {
+    pub(in crate::subject) fn new(text: &str) -> Result<Self, Problem> {
+        let plain = text
+            .split(|c| c == '{' || WILDCARDS.contains(&c))
+            .next()
+            .unwrap_or_default();
+        let (start, rest) = text.split_at(plain.rfind('/').map_or(0, |slash| slash + 1));
+        let directory = Path::new(if start.is_empty() { "." } else { start });
+        let paths = std::path::absolute(directory)
+            .and_then(|absolute| Ok((absolute, directory.canonicalize()?)));
+        let (absolute, root) = paths.map_err(|cause| {
+            Problem::new(
+                format!(
+                    "cannot select files with {text:?}: cannot open {}: {cause}",
+                    directory.display()
+                ),
+                "begin the pattern with the absolute path of the directory",
+            )
+        })?;
+        if root.parent().is_none() || !is_inside(Path::new(rest)) {
+            return Err(invalid(text, "it does not stay in a directory below /"));
+        }
+        Ok(Self {
+            start: start.to_owned(),
+            rest: rest.to_owned(),
+            absolute: absolute.into(),
+            root: root.into(),
+        })
+    }
+
+    pub(super) fn root(&self) -> &Path {
+        Path::new(&self.root)
+    }
+
+    /// Returns the pattern for each partition of its table.
+    pub(super) fn resolve(&self, search: &Search<'_>) -> Result<Vec<TablePattern>, Problem> {
+        let text = format!("{}{}", self.start, self.rest);
+        let invalid = |what: &str| invalid(&text, what);
+        let (mut parts, mut names) = (self.rest.split('{'), Vec::new());
+        let first = parts.next().unwrap_or_default();
+        for part in parts {
+            names.push(
+                part.split_once('}')
+                    .ok_or_else(|| invalid("a brace is not closed"))?,
+            );
+        }
+        let texts: Vec<&str> = [first]
+            .into_iter()
+            .chain(names.iter().map(|(_, after)| *after))
+            .collect();
+        GlobBuilder::new(&texts.join("x"))
+            .build()
+            .map_err(|error| invalid(&error.kind().to_string()))?;
+        let synonyms = search.tenants.synonyms();
+        let column = names
+            .iter()
+            .map(|(name, _)| *name)
+            .rfind(|name| name.contains('.') && !synonyms.contains(*name));
+        let column = column.ok_or_else(|| invalid("it names no column of the person's rows"))?;
+        let resolve = |table: &Table| {
+            let mut pieces = vec![Piece::Text(first.to_owned())];
+            for (name, after) in &names {
+                let own = match name.contains('.') {
+                    true => search
+                        .schema
+                        .find_column(name)?
+                        .into_iter()
+                        .find(|(other, _)| other.index == table.index)
+                        .map(|(_, column)| column),
+                    false => table.column(name).ok(),
+                };
+                pieces.push(match own {
+                    Some(column) => Piece::Column(column),
+                    None if synonyms.contains(*name) => Piece::Tenant,
+                    None => {
+                        return Err(invalid(&format!(
+                            "{name} is neither the tenant nor a column of {}",
+                            table.name()
+                        )));
+                    }
+                });
+                pieces.push(Piece::Text((*after).to_owned()));
+            }
+            Ok(TablePattern {
+                pattern: self.clone(),
+                table: table.index,
+                pieces,
+            })
+        };
+        let tables = search
+            .schema
+            .find_column(column)
+            .map_err(|problem| problem.at(format_args!("cannot select files with {text:?}")))?;
+        tables
+            .into_iter()
+            .map(|(table, _)| resolve(table))
+            .collect()
+    }
+}
+
+impl TablePattern {
+    pub(in crate::subject) fn columns(&self) -> Vec<usize> {
+        let columns = self.pieces.iter().filter_map(|piece| match piece {
+            Piece::Column(column) => Some(*column),
+            _ => None,
+        });
+        columns.collect()
+    }
+
+    /// Returns one target, or one for each tenant of the row. Returns none if a value is NULL or empty.
+    pub(super) fn targets(
+        &self,
+        row: Row<'_>,
+        tenants: &mut Tenants,
+    ) -> Result<Vec<Target>, PrivacyError> {
+        let mut keys = vec![String::new()];
+        if self
+            .pieces
+            .iter()
+            .any(|piece| matches!(piece, Piece::Tenant))
+        {
+            let own = tenants.of((self.table, row.number))?.into_iter();
+            keys = own
+                .map(|tenant| tenants.name(tenant).value().to_owned())
+                .collect();
+        }
+        let mut targets = Vec::new();
+        for key in keys {
+            let mut parts = Vec::new();
+            for piece in &self.pieces {
+                parts.push(match piece {
+                    Piece::Text(text) => (text.clone(), false),
+                    Piece::Tenant => (key.clone(), true),
+                    Piece::Column(column) => {
+                        match row.value(*column)?.filter(|value| !value.text.is_empty()) {
+                            Some(value) => (value.text.into_owned(), true),
+                            None => return Ok(Vec::new()),
+                        }
+                    }
+                });
+            }
+            targets.push(self.target(&parts));
+        }
+        Ok(targets)
+    }
+
+    /// Joins texts, each with true if it is a value.
+    fn target(&self, parts: &[(String, bool)]) -> Target {
+        let joined = PathBuf::from(parts.iter().map(|(text, _)| &**text).collect::<String>());
+        let values: Vec<String> = parts
+            .iter()
+            .filter(|(_, is_value)| *is_value)
+            .map(|(text, _)| text.clone())
+            .collect();
+        if values.iter().any(|value| value.contains('\0')) {
+            return Target::Outside(joined);
+        }
+        if !self.pattern.rest.contains(WILDCARDS) {
+            // A column can repeat the directory of the pattern.
+            let Pattern {
+                start,
+                absolute,
+                root,
+                ..
+            } = &self.pattern;
+            let starts = [Path::new(start), Path::new(absolute), Path::new(root)];
+            let below = starts
+                .iter()
+                .filter(|start| start.file_name().is_some())
+                .find_map(|start| joined.strip_prefix(start).ok());
+            let path = below.filter(|_| parts[0].0.is_empty()).unwrap_or(&joined);
+            return match is_inside(path) {
+                true => Target::File(
+                    path.components()
+                        .filter(|part| *part != Component::CurDir)
+                        .collect(),
+                ),
+                false => Target::Outside(joined),
+            };
+        }
+        // With such a value, the pattern would select the files of everybody.
+        if values
+            .iter()
+            .flat_map(|value| value.split('/'))
+            .any(|name| ["", ".", ".."].contains(&name))
+        {
+            return Target::Outside(joined);
+        }
+        let (mut prefix, mut text, mut wildcards) = (String::new(), String::new(), 0);
+        let needs_directory = self.pattern.rest.ends_with("/**");
+        for (position, (part, is_value)) in parts.iter().enumerate() {
+            let is_end = needs_directory && position + 1 == parts.len();
+            let part = part.strip_suffix("/**").filter(|_| is_end).unwrap_or(part);
+            let plain = part.find(WILDCARDS).filter(|_| !is_value);
+            if wildcards == 0 {
+                prefix += &part[..plain.unwrap_or(part.len())];
+            }
+            wildcards += usize::from(plain.is_some());
+            text += &if *is_value {
+                globset::escape(part).replace('\\', "\\\\")
+            } else {
+                part.to_owned()
+            };
+        }
+        Target::Glob(Glob {
+            prefix,
+            text,
+            is_literal: wildcards == 0,
+            needs_directory,
+            values,
+            matcher: OnceCell::new(),
+        })
+    }
+}
+
+impl Glob {
+    pub(super) fn matches(&self, path: &Path) -> bool {
+        if self.is_literal {
+            return path == Path::new(&self.prefix);
+        }
+        let compile = || {
+            let glob = GlobBuilder::new(&self.text).literal_separator(true).build();
+            glob.ok().map(|glob| glob.compile_matcher())
+        };
+        let text = path.to_string_lossy();
+        self.values.iter().all(|value| text.contains(value))
+            && self
+                .matcher
+                .get_or_init(compile)
+                .as_ref()
+                .is_some_and(|matcher| matcher.is_match(path))
+    }
+
+    /// Returns true if the pattern matches a path, or a directory above it.
+    pub(super) fn selects(&self, path: &Path) -> bool {
+        path.ancestors().any(|above| self.matches(above))
+    }
+}
+
+fn is_inside(path: &Path) -> bool {
+    path.components()
+        .all(|part| matches!(part, Component::Normal(_) | Component::CurDir))
+}
+
+fn invalid(pattern: &str, what: &str) -> Problem {
+    Problem::new(
+        format!("cannot select files with {pattern:?}: {what}"),
+        "write a pattern such as 'uploads/{attachments.path}' or 'avatars/{users.id}/**'",
+    )
+}
