@@ -1,0 +1,94 @@
+//! Reasons for which a request for an erasure stays open.
+
+use std::{collections::BTreeSet, fmt::Display, path::Path};
+
+use crate::{
+    Problem,
+    subject::{StoredMap, found::Found, search::Search},
+};
+
+pub(super) const AGAIN: &str = "erase the person again";
+const CLOSE: &str = "`souverain subject requests close ID`";
+
+/// Returns the reasons that the rows of one database give. `unsearched` are the tables that earlier erasures did not search.
+pub(super) fn of_rows(
+    stored: &StoredMap,
+    search: &Search<'_>,
+    found: &Found,
+    unsearched: &BTreeSet<String>,
+) -> Vec<Problem> {
+    let mut gaps = search.unsearched(AGAIN);
+    for table in found.tables(&search.schema, found.leftovers.iter()) {
+        let rule = search
+            .schema
+            .named(table)
+            .first()
+            .and_then(|table| search.map.rules[table.index].as_ref());
+        gaps.push(match rule.is_some_and(|rule| rule.is_shared) {
+            true => Problem::new(
+                format!("rows of {table} stay that only this person uses"),
+                format!(
+                    "to delete such rows, add `erase = \"delete\"` to [personal.{table}] in {}, and erase the person again; if they have no personal data, list the table in `not-personal`",
+                    stored.path.display()
+                ),
+            ),
+            false => Problem::new(
+                format!("a row of {table} stays that is linked one to one with this person"),
+                format!("if it is the same person, erase that row by its key, and then this person again; otherwise run {CLOSE}"),
+            ),
+        });
+    }
+    let is_own = |row: u64| {
+        found.own.contains(row)
+            || found.spared.contains(row)
+            || found.outside.contains(row)
+            || found.unused.contains(row)
+    };
+    let adopted = found.traced.adopted.iter().filter(|(row, _)| !is_own(*row));
+    for table in found.tables(&search.schema, adopted.map(|(row, _)| *row)) {
+        gaps.extend(unsearched.contains(table).then(|| {
+            Problem::new(
+                format!("rows of {table} refer to a key that this person had, and that another row has now"),
+                format!("they stay; delete those that are this person's, and run {CLOSE}"),
+            )
+        }));
+    }
+    gaps
+}
+
+pub(super) fn unread() -> Problem {
+    Problem::new(
+        "no identity decrypts the keys and files that the earlier erasure recorded",
+        "erase the person again with `--identity FILE`",
+    )
+}
+
+pub(super) fn other_database(database: &str) -> Problem {
+    Problem::new(
+        format!("the erasure from {database} is not finished"),
+        "erase the person again in that database",
+    )
+}
+
+pub(super) fn view(name: &str, cause: &str) -> Problem {
+    Problem::new(
+        format!("the materialised view {name} cannot be refreshed: {cause}"),
+        format!(
+            "erase the person again as a role that owns the view; or run REFRESH MATERIALIZED VIEW, and then {CLOSE}"
+        ),
+    )
+}
+
+pub(super) fn file(path: &Path, cause: impl Display) -> Problem {
+    Problem::new(
+        format!("{} cannot be deleted: {cause}", path.display()),
+        "remove the cause or the file, and erase the person again",
+    )
+}
+
+pub(super) fn claimed_file(path: &Path) -> Problem {
+    Problem::new(
+        format!("a new row names the person's file {}", path.display()),
+        format!("the file stays; delete it if it is still this person's, and run {CLOSE}"),
+    )
+}
