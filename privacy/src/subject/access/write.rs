@@ -1,0 +1,91 @@
+//! Writes the export of a person as a directory, or as an encrypted archive.
+
+use std::{
+    fs::{DirBuilder, File, OpenOptions},
+    io::{self, Read},
+    os::unix::fs::{DirBuilderExt, OpenOptionsExt},
+    path::Path,
+};
+
+use connectors::database::memory;
+use snapshot::{clock, disk::staging::StagingDirectory, keys::RecipientSet};
+use zeroize::Zeroizing;
+
+use super::{Language, PersonalData};
+use crate::{
+    PrivacyError,
+    subject::{failure, folder::cannot},
+};
+
+impl PersonalData {
+    /// Writes the files to a new directory, which appears complete or not at all. Only its owner can read it.
+    pub fn write_directory(&self, language: Language, path: &Path) -> Result<(), PrivacyError> {
+        let absolute = std::path::absolute(path).map_err(cannot("write", path))?;
+        let parent = absolute.parent().unwrap_or(path);
+        let staging = StagingDirectory::create(parent, "subject").map_err(cannot("write", path))?;
+        let root = staging.path().join("files");
+        for (name, content) in self.files(language) {
+            write_private(&root.join(name), &content[..]).map_err(cannot("write", path))?;
+        }
+        for attachment in &self.attachments {
+            write_private(&root.join(&attachment.name), attachment.open()?.0)
+                .map_err(cannot("write", path))?;
+        }
+        // This replaces nothing but an empty directory.
+        let published = std::fs::rename(root, path).and_then(|()| File::open(parent)?.sync_all());
+        published.map_err(cannot("write", path))
+    }
+
+    /// Returns the files as an encrypted tar archive.
+    pub fn encrypt(
+        &self,
+        language: Language,
+        recipients: &RecipientSet,
+    ) -> Result<Vec<u8>, PrivacyError> {
+        let mut archive = tar::Builder::new(Vec::new());
+        let mut append = |name: &Path, content: &[u8]| {
+            let mut header = tar::Header::new_gnu();
+            header.set_size(content.len() as u64);
+            header.set_mode(0o600);
+            header.set_mtime(clock::now().as_second().unsigned_abs());
+            let path = Path::new("personal-data").join(name);
+            archive
+                .append_data(&mut header, &path, content)
+                .map_err(cannot("pack", &path))
+        };
+        for (name, content) in self.files(language) {
+            append(name.as_ref(), &content)?;
+        }
+        let mut total = self.size;
+        for attachment in &self.attachments {
+            let ((mut file, size), mut content) = (attachment.open()?, Zeroizing::new(Vec::new()));
+            // The archive grows by doubling, and then it is encrypted.
+            total = total.saturating_add(size.saturating_mul(4));
+            memory::check(total).map_err(|cause| {
+                failure(
+                    format!("the files of the person are too large for an encrypted archive: {cause}"),
+                    "export to a directory, and encrypt it with `tar -c DIRECTORY | age -r RECIPIENT`",
+                )
+            })?;
+            file.read_to_end(&mut content)
+                .map_err(cannot("pack", &attachment.name))?;
+            append(&attachment.name, &content)?;
+        }
+        let archive = Zeroizing::new(archive.into_inner().expect("a vector accepts all writes"));
+        Ok(recipients.encrypt(&archive)?)
+    }
+}
+
+fn write_private(path: &Path, mut content: impl Read) -> io::Result<()> {
+    DirBuilder::new()
+        .recursive(true)
+        .mode(0o700)
+        .create(path.parent().unwrap_or(path))?;
+    let mut file = OpenOptions::new()
+        .write(true)
+        .create_new(true)
+        .mode(0o600)
+        .open(path)?;
+    io::copy(&mut content, &mut file)?;
+    file.sync_all()
+}

@@ -1,0 +1,258 @@
+//! Carries out a planned erasure, in an order that a second run can continue after a crash.
+//!
+//! 1. The rows change, and the views are refreshed, in one open transaction for each database.
+//! 2. The list of erasures gets the person, and the open request the work that remains.
+//! 3. The transactions are committed, and then the files are deleted.
+//! 4. The request is closed, if nothing remains.
+
+use connectors::database::{EditableDatabase, open_to_edit};
+use snapshot::{home::Home, keys::RecipientSet, progress::Progress};
+
+use super::{
+    CompletedErasure, DatabasePlan, FileAction, Part, PlannedErasure,
+    earlier::Pending,
+    file_actions, gaps,
+    list::{Entry, Erasure, ErasureList, future_warning},
+    origin::History,
+    transaction::{Changed, Task},
+};
+use crate::{
+    PrivacyError, Problem,
+    input::stop_if_asked,
+    schema::Schema,
+    subject::{
+        Register, StoredMap, failure,
+        files::{self, Files, Kind},
+        map::table_names,
+        requests::ErasureState,
+    },
+};
+
+/// Changes to one database that are not committed yet.
+struct Prepared {
+    database: Box<dyn EditableDatabase>,
+    plan: DatabasePlan,
+    pending: Pending,
+    /// The files to delete.
+    files: Files,
+    entry: Option<Entry>,
+}
+
+impl PlannedErasure<'_> {
+    /// Changes each database in one transaction, adds the person to the list of erasures, deletes the files, and answers the
+    /// requests. No transaction is committed before all of them have passed a second search.
+    ///
+    /// # Errors
+    /// With `is_exact`, fails if the steps would differ from those of the dry run.
+    pub fn run(
+        mut self,
+        home: &Home,
+        is_exact: bool,
+        progress: &Progress,
+    ) -> Result<CompletedErasure, PrivacyError> {
+        let (recipients, history) = (home.default_recipients()?, History::read(home)?);
+        let (parts, shown) = (
+            std::mem::take(&mut self.parts),
+            std::mem::take(&mut self.plans),
+        );
+        let (mut open, mut gaps) = (Vec::new(), self.gaps_of_records());
+        for ((stored, part), shown) in self.inquiry.maps.iter().zip(parts).zip(shown) {
+            let mut database = match part.is_empty() {
+                true => {
+                    gaps.extend(part.unsearched);
+                    continue;
+                }
+                false => open_to_edit(&stored.address())?,
+            };
+            let mut changed = self.change(stored, &part, &mut *database, progress)?;
+            gaps.append(&mut changed.gaps);
+            let entry = self.entry(stored, &part, &changed, &*database, &history, &recipients)?;
+            let prepared =
+                self.prepare(database, shown.database, part.pending, changed, &mut gaps)?;
+            if is_exact
+                && (&prepared.plan.steps, &prepared.plan.files) != (&shown.steps, &shown.files)
+            {
+                return Err(failure(
+                    format!(
+                        "the rows of the person in {} changed after the dry run",
+                        stored.database
+                    ),
+                    "nothing was erased; run the same command again",
+                ));
+            }
+            open.push(Prepared { entry, ..prepared });
+        }
+        self.coverage.check()?;
+        stop_if_asked(progress)?;
+        self.commit(home, open, gaps, history.newest_ms)
+    }
+
+    fn change(
+        &mut self,
+        stored: &StoredMap,
+        part: &Part,
+        database: &mut dyn EditableDatabase,
+        progress: &Progress,
+    ) -> Result<Changed, PrivacyError> {
+        let task = Task {
+            stored,
+            scope: self.inquiry.tenants,
+            pending: &part.pending,
+            unsearched: &part.recalled.unsearched,
+        };
+        let mut changed = task.run(database, part.person.clone(), progress)?;
+        self.coverage.found.append(&mut changed.tenants);
+        self.named.append(&mut changed.named);
+        Ok(changed)
+    }
+
+    /// Returns the entry for the list of erasures, unless it could recognise nobody.
+    fn entry(
+        &self,
+        stored: &StoredMap,
+        part: &Part,
+        changed: &Changed,
+        database: &dyn EditableDatabase,
+        history: &History,
+        recipients: &RecipientSet,
+    ) -> Result<Option<Entry>, PrivacyError> {
+        let (description, mut person) = (database.description(), changed.person.clone());
+        // The map can now find more than it did then, also in the snapshots before the earlier erasures.
+        if part.recalled.is_open || !person.traces.is_empty() {
+            person.extend(part.recalled.former.clone());
+        }
+        if person.is_empty() {
+            return Ok(None);
+        }
+        let schema = Schema::read(description)?;
+        let erasure = Erasure {
+            map: stored.text.clone(),
+            tables: table_names(&schema)
+                .into_iter()
+                .map(str::to_owned)
+                .collect(),
+            person,
+            exports: history.exports_of(description),
+            tenant: self.inquiry.tenants.limit().cloned(),
+        };
+        Entry::new(description, &erasure, recipients).map(Some)
+    }
+
+    /// Refreshes the views, and chooses the files to delete.
+    fn prepare(
+        &self,
+        mut database: Box<dyn EditableDatabase>,
+        url: String,
+        mut pending: Pending,
+        changed: Changed,
+        gaps: &mut Vec<Problem>,
+    ) -> Result<Prepared, PrivacyError> {
+        let mut plan = DatabasePlan {
+            database: url,
+            steps: changed.steps,
+            files: file_actions(&changed.files, &self.named),
+            ..DatabasePlan::default()
+        };
+        pending.views.clear();
+        for view in changed.views {
+            match database.refresh(&view.path[0], &view.path[1])? {
+                Ok(()) => plan.views.push(view.name),
+                Err(cause) => {
+                    gaps.push(gaps::view(&view.name, &cause));
+                    pending.views.insert(view.name);
+                }
+            }
+        }
+        // No row named these files when an earlier run left them.
+        let is_claimed = |path| changed.files.contains_key(&path) && self.named.contains(&path);
+        pending
+            .files
+            .retain(|file| file.kind != Kind::Directory && is_claimed(file.path()));
+        gaps.extend(
+            pending
+                .files
+                .iter()
+                .map(|file| gaps::claimed_file(&file.path())),
+        );
+        pending.traces.extend(changed.traces);
+        let mut files = changed.files;
+        files.retain(|path, _| !self.named.contains(path));
+        Ok(Prepared {
+            database,
+            plan,
+            pending,
+            files,
+            entry: None,
+        })
+    }
+
+    fn commit(
+        self,
+        home: &Home,
+        open: Vec<Prepared>,
+        mut gaps: Vec<Problem>,
+        newest_ms: i64,
+    ) -> Result<CompletedErasure, PrivacyError> {
+        let entries: Vec<Entry> = open
+            .iter()
+            .filter_map(|prepared| prepared.entry.clone())
+            .collect();
+        let mut unfinished = self.earlier.unfinished;
+        for prepared in &open {
+            let mut pending = prepared.pending.clone();
+            pending.files.extend(prepared.files.values().cloned());
+            unfinished.insert(prepared.plan.database.clone(), pending);
+        }
+        let state = |unfinished: &_, is_complete| ErasureState {
+            entries: entries.iter().map(Entry::id).collect(),
+            unfinished: zeroize::Zeroizing::new(
+                serde_json::to_string(unfinished).expect("plain structures serialize"),
+            ),
+            includes_earlier: !self.earlier.is_request_unread,
+            is_complete,
+        };
+        // First the list: after a crash, a restore must not bring back rows that were erased.
+        ErasureList::record(home, &entries, newest_ms)?;
+        let requests = Register::open(home)?.begin_erasure(
+            self.inquiry.who,
+            &self.coverage,
+            &state(&unfinished, false),
+        )?;
+        let commit = |mut prepared: Prepared| {
+            prepared.plan.warnings = prepared.database.commit()?;
+            Ok((prepared.plan, prepared.pending, prepared.files))
+        };
+        let done = open
+            .into_iter()
+            .map(commit)
+            .collect::<Result<Vec<_>, PrivacyError>>();
+        // An export that began before the commit still has the rows, so the entries need a later time.
+        let (time, mut plans) = (ErasureList::record(home, &entries, newest_ms)?, Vec::new());
+        for (mut plan, mut pending, files) in done? {
+            for (file, cause) in files::delete(&files) {
+                gaps.push(gaps::file(&file.path(), cause));
+                plan.files
+                    .retain(|(path, action)| *action != FileAction::Delete || *path != file.path());
+                pending.files.push(file);
+            }
+            // A later run also removes the directories that are then empty.
+            let has_files = !pending.files.is_empty();
+            pending.files.extend(
+                files
+                    .into_values()
+                    .filter(|file| has_files && file.kind == Kind::Directory),
+            );
+            unfinished.insert(plan.database.clone(), pending);
+            plans.push(plan);
+        }
+        if let Some(last) = plans.last_mut() {
+            last.warnings.extend(future_warning(time));
+        }
+        Register::open(home)?.update_erasure(&requests, &state(&unfinished, gaps.is_empty()))?;
+        Ok(CompletedErasure {
+            plans,
+            requests,
+            gaps,
+        })
+    }
+}

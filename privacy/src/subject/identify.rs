@@ -1,0 +1,221 @@
+//! Turns the name of a person into references to rows, in all databases.
+
+use std::collections::BTreeSet;
+
+use snapshot::progress::Progress;
+
+use super::{
+    StoredMap, TenantScope, Who, failure,
+    files::{self, Pattern},
+    person::{self, Person},
+    search::{Positions, Search},
+    tenants::Coverage,
+};
+use crate::{
+    PrivacyError,
+    schema::Table,
+    spelling::letters::{composed, fold},
+};
+
+/// A person, and the places in which to search.
+#[derive(Clone, Copy)]
+pub struct Inquiry<'a> {
+    pub who: &'a Who,
+    pub maps: &'a [StoredMap],
+    pub tenants: &'a TenantScope,
+    /// Patterns for files, besides those of the maps.
+    pub files: &'a [String],
+}
+
+impl Inquiry<'_> {
+    /// Opens the database of each map.
+    pub(super) fn open(
+        &self,
+        progress: &Progress,
+    ) -> Result<(Vec<Search<'static>>, Coverage), PrivacyError> {
+        let mut searches = Vec::new();
+        for stored in self.maps {
+            stored.map.refuse_open()?;
+            let mut search = Search::new(stored, stored.open()?, self.tenants, progress)?;
+            for text in &stored.map.files {
+                let pattern = Pattern::new(text).and_then(|pattern| search.add_pattern(&pattern));
+                pattern.map_err(|problem| problem.at(stored.path.display()))?;
+            }
+            searches.push(search);
+        }
+        for text in self.files {
+            files::add_to_all(&Pattern::new(text)?, &mut searches)?;
+        }
+        let count = |column| {
+            searches
+                .iter()
+                .filter(|search| search.has_personal_column(column))
+                .count()
+        };
+        match self.who.column().map(count) {
+            None | Some(1) => {}
+            Some(0) => {
+                return Err(failure(
+                    "no table with personal data has the column before `=`",
+                    "write TABLE.COLUMN=VALUE, with a table that the map lists under `personal`",
+                ));
+            }
+            // The same key can name different persons.
+            Some(_) => {
+                return Err(failure(
+                    "several databases have the column before `=`",
+                    "name the person by an identifier, or choose one database with `--database URL`",
+                ));
+            }
+        }
+        let coverage = Coverage {
+            scope: self.tenants.clone(),
+            synonyms: searches
+                .iter()
+                .map(|search| search.tenants.synonyms())
+                .collect(),
+            found: BTreeSet::new(),
+        };
+        Ok((searches, coverage))
+    }
+
+    /// Fails if no database has the tenant of the request.
+    pub(super) fn check_tenant(&self, searches: &[Search<'_>]) -> Result<(), PrivacyError> {
+        match self.tenants.limit() {
+            Some(tenant) if searches.iter().all(|search| search.tenants.is_unknown) => {
+                Err(failure(
+                    format!("no database has the tenant {:?}", tenant.to_string()),
+                    "check the value of `--tenant` or `--tenant-schema`",
+                ))
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
+/// Makes the identifiers from each database apply to the others.
+pub(super) fn share_identifiers(persons: Vec<&mut Person>) {
+    let all = persons.iter().flat_map(|person| &person.identifiers);
+    let identifiers: BTreeSet<_> = all.copied().collect();
+    for person in persons {
+        person.identifiers.clone_from(&identifiers);
+    }
+}
+
+impl Search<'_> {
+    /// Returns the rows that a name leads to.
+    pub(super) fn roots(&mut self, who: &Who) -> Result<Positions, PrivacyError> {
+        let roots = match who.column() {
+            Some(column) if self.has_personal_column(column) => {
+                self.row_with(column, who.value())?
+            }
+            Some(_) => Positions::new(),
+            None => {
+                self.warn_of_other_accents(who.value())?;
+                self.matches(&Person::named(who))?.roots
+            }
+        };
+        for (table, rows) in roots.iter().filter(|(_, rows)| rows.len() > 1) {
+            self.warnings.push(format!(
+                "{} rows of {} have this identifier; if they are different persons, name one as TABLE.COLUMN=VALUE",
+                rows.len(),
+                self.schema.tables[*table].name()
+            ));
+        }
+        Ok(roots)
+    }
+
+    pub(super) fn identify(
+        &mut self,
+        who: &Who,
+        roots: &Positions,
+    ) -> Result<Person, PrivacyError> {
+        let mut person = Person::named(who);
+        person.extend(self.describe(roots)?);
+        Ok(person)
+    }
+
+    fn has_personal_column(&self, name: &str) -> bool {
+        let is_personal = |table: &Table| {
+            self.map.rules[table.index]
+                .as_ref()
+                .is_some_and(|rule| !rule.is_shared)
+        };
+        self.schema
+            .find_column(name)
+            .is_ok_and(|found| is_personal(found[0].0))
+    }
+
+    /// Warns of identifiers that differ only in their accents. They can be those of others, so the search leaves them out.
+    fn warn_of_other_accents(&mut self, wanted: &str) -> Result<(), PrivacyError> {
+        let (folded, own) = (fold(wanted), person::identifier(&composed(wanted)));
+        for (table, rule) in self.schema.tables.iter().zip(&self.map.rules) {
+            let Some(rule) = rule.as_ref().filter(|rule| !rule.identifiers.is_empty()) else {
+                continue;
+            };
+            let is_similar = |text: &str| {
+                !(text.is_ascii() && wanted.is_ascii())
+                    && fold(text.trim()) == folded
+                    && person::identifier(&composed(text)) != own
+            };
+            let mut count = 0;
+            self.input.rows(table, &rule.identifiers, |row| {
+                for &column in &rule.identifiers {
+                    let is_similar = row
+                        .value(column)?
+                        .is_some_and(|value| is_similar(&value.text));
+                    count += u64::from(
+                        is_similar && !self.tenants.is_foreign((table.index, row.number))?,
+                    );
+                }
+                Ok(())
+            })?;
+            self.warnings.extend((count > 0).then(|| format!(
+                "identifiers in {} that differ from this one only in accents or punctuation: {count}; if they are the same person, repeat the command with their spelling",
+                table.name()
+            )));
+        }
+        Ok(())
+    }
+
+    /// Returns the only row that has a value in the column `TABLE.COLUMN`, if there is one.
+    fn row_with(&mut self, name: &str, wanted: &str) -> Result<Positions, PrivacyError> {
+        let (mut found, mut equivalent) = (Positions::new(), Positions::new());
+        let mut is_foreign = false;
+        for (table, column) in self.schema.find_column(name)? {
+            let domain = &table.columns[column].domain;
+            self.input.rows(table, &[column], |row| {
+                let Some(value) = row.value(column)? else {
+                    return Ok(());
+                };
+                let (text, wanted) = (domain.canonical(&value.text), domain.canonical(wanted));
+                if composed(&text) != composed(&wanted) {
+                    return Ok(());
+                } else if self.tenants.is_foreign((table.index, row.number))? {
+                    is_foreign = true;
+                } else if text == wanted {
+                    found.entry(table.index).or_default().insert(row.number);
+                } else {
+                    equivalent
+                        .entry(table.index)
+                        .or_default()
+                        .insert(row.number);
+                }
+                Ok(())
+            })?;
+        }
+        // Two keys can differ only in the composition of their accents.
+        let found = if found.is_empty() { equivalent } else { found };
+        match found.values().map(BTreeSet::len).sum() {
+            0 if is_foreign => Err(failure(
+                format!("the row with this value in the column {name} belongs to another tenant"),
+                "check the key of the person, and the tenant",
+            )),
+            0 | 1 => Ok(found),
+            count @ 2_usize.. => Err(failure(
+                format!("{count} rows have this value in the column {name}"),
+                "name one person by the primary key, or by the value of an identity column alone",
+            )),
+        }
+    }
+}
