@@ -1,27 +1,36 @@
 //! Answers the requests of data subjects: access, portability and erasure. `docs/subjects.md` describes them.
 //!
 //! ```text
-//! map -> search -+-> access: files for the person
-//!                +-> erase: plan -> one transaction -> list of erasures -> restores of older snapshots
+//! map -> search -> limit to a tenant -+-> access: files for the person
+//!                                     +-> erase: plan -> one transaction -> list of erasures -> restores of older snapshots
 //! ```
 //!
-//! No error, and no file of the home, names a person in clear text.
+//! No file of the home names a person in clear text. No error does, except in the path of a file.
 
 mod access;
 mod erase;
 mod evidence;
+mod files;
 mod folder;
 mod found;
+mod identify;
+mod limit;
 mod map;
 mod person;
 mod requests;
 mod search;
+mod tenants;
+mod traces;
 
 pub use access::{Language, PersonalData, Scope};
-pub use erase::{Action, CompletedErasure, DatabasePlan, ErasureList, PlannedErasure, Step};
+pub use erase::{
+    Action, CompletedErasure, DatabasePlan, ErasureList, FileAction, PlannedErasure, Step,
+};
+pub use identify::Inquiry;
 pub use map::{Classification, Decisions, MapUpdate, PersonalTable, StoredMap, classification};
 pub use person::Who;
 pub use requests::{Register, Request, RequestKind, lost_erasures, requests, requests_unchecked};
+pub use tenants::{TenantName, TenantScope};
 
 use crate::{PrivacyError, Problem};
 

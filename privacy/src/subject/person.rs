@@ -8,7 +8,8 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 
-use crate::{PrivacyError, input::Row, spelling::letters::equivalents};
+use super::traces::Traces;
+use crate::{PrivacyError, input::Row, schema::Table, spelling::letters::equivalents};
 
 /// A person, as the value of an identity column (`alice@example.org`) or as a row (`users.id=7`).
 #[derive(Clone)]
@@ -64,6 +65,11 @@ pub(super) struct Person {
     pub(super) identifiers: BTreeSet<Digest>,
     /// Rows by their table and their key. A key alone proves nothing: SQLite reuses keys, and other databases have the same ones.
     pub(super) rows: BTreeMap<String, BTreeMap<Digest, KnownRow>>,
+    #[serde(default, skip_serializing_if = "Traces::is_empty")]
+    pub(super) traces: Traces,
+    /// For the keys in `rows`, true if an erasure for one tenant left the row to the other tenants.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) is_spared: BTreeMap<Digest, bool>,
     /// Identifiers that may be somebody else's in the searched state. They never become `identifiers`.
     #[serde(skip)]
     pub(super) disputed: BTreeSet<Digest>,
@@ -80,7 +86,19 @@ pub(super) struct KnownRow {
     pub(super) evidence: BTreeSet<Digest>,
 }
 
+/// Member of [`KnownRow::evidence`] that says that the erasure did not delete the row. It equals no hash of a value, so
+/// releases that do not know it can read the list.
+const REMAINED: Digest = 0;
+
 impl KnownRow {
+    pub(super) fn has_remained(&self) -> bool {
+        self.evidence.contains(&REMAINED)
+    }
+
+    pub(super) fn set_remained(&mut self) {
+        self.evidence.insert(REMAINED);
+    }
+
     fn extend(&mut self, other: &Self) {
         self.identifiers.extend(&other.identifiers);
         self.values.extend(&other.values);
@@ -89,13 +107,26 @@ impl KnownRow {
 }
 
 impl Person {
+    /// Returns the references that a name gives without a search.
+    pub(super) fn named(who: &Who) -> Self {
+        let identifier = identifier(who.value()).filter(|_| who.column().is_none());
+        Self {
+            identifiers: identifier.into_iter().collect(),
+            ..Self::default()
+        }
+    }
+
     pub(super) fn is_empty(&self) -> bool {
-        self.identifiers.is_empty() && self.rows.is_empty()
+        self.identifiers.is_empty() && self.rows.is_empty() && self.traces.is_empty()
     }
 
     pub(super) fn extend(&mut self, other: Self) {
         self.identifiers
             .extend(other.identifiers.difference(&self.disputed));
+        self.traces.extend(other.traces);
+        for (key, is_spared) in other.is_spared {
+            *self.is_spared.entry(key).or_insert(true) &= is_spared;
+        }
         for (table, rows) in other.rows {
             let own = self.rows.entry(table).or_default();
             for (key, row) in rows {
@@ -188,7 +219,7 @@ pub(super) fn identifiers(
 pub(super) fn key(row: Row<'_>) -> Result<Digest, PrivacyError> {
     let is_key =
         |column: &usize| row.table.primary.is_empty() || row.table.primary.contains(column);
-    let mut parts = vec![row.table.name().into()];
+    let mut parts = Vec::new();
     for column in (0..row.table.columns.len()).filter(is_key) {
         parts.push(
             row.value(column)?
@@ -196,7 +227,17 @@ pub(super) fn key(row: Row<'_>) -> Result<Digest, PrivacyError> {
                 .unwrap_or_default(),
         );
     }
-    Ok(digest(parts))
+    Ok(key_of(row.table, parts.iter().map(|part| &**part)))
+}
+
+/// Hashes the values of a primary key, in the order of their columns.
+pub(super) fn key_of<'a>(table: &'a Table, values: impl IntoIterator<Item = &'a str>) -> Digest {
+    digest([table.name()].into_iter().chain(values))
+}
+
+/// Hashes a value in a column.
+pub(super) fn value_of(column: &str, text: &str) -> Digest {
+    digest([column, text])
 }
 
 /// Hashes the values that a row has in the columns that [`super::evidence`] chooses.
@@ -204,7 +245,7 @@ pub(super) fn evidence(row: Row<'_>, columns: &[usize]) -> Result<Vec<Digest>, P
     let mut digests = Vec::new();
     for &column in columns {
         let value = row.value(column)?.filter(|value| !value.text.is_empty());
-        digests.extend(value.map(|value| digest([&*row.table.columns[column].name, &value.text])));
+        digests.extend(value.map(|value| value_of(&row.table.columns[column].name, &value.text)));
     }
     Ok(digests)
 }

@@ -10,105 +10,141 @@ use connectors::database::Database;
 use snapshot::progress::Progress;
 
 use super::{
-    StoredMap, Who, evidence, failure,
+    StoredMap, TenantScope, evidence,
+    files::TablePattern,
     found::{Found, neighbours},
     map::{SubjectMap, unclassified},
-    person::{self, KnownRow, Person},
+    person::{self, Digest, KnownRow, Person},
+    tenants::{Layout, Tenants},
 };
 use crate::{
-    PrivacyError,
+    PrivacyError, Problem,
     input::{Input, Row},
+    map::Map,
+    model::{Guess, Model, TableKind},
     schema::{Schema, Table},
-    spelling::letters::{composed, fold},
     subset::{RowSet, graph::Graph},
 };
 
 /// Positions of rows, by table.
-type Positions = BTreeMap<usize, BTreeSet<u64>>;
+pub(super) type Positions = BTreeMap<usize, BTreeSet<u64>>;
 
 /// An open database with its map.
 pub(super) struct Search<'a> {
     pub(super) input: Input<'a>,
     pub(super) schema: Schema,
     pub(super) map: SubjectMap,
+    pub(super) tenants: Tenants,
+    /// True for each table of organisations. Their rows are no person's, even if they have only one member.
+    pub(super) is_tenant_table: Vec<bool>,
+    pub(super) patterns: Vec<TablePattern>,
+    /// Reasons for which a search can miss rows.
+    omissions: Vec<String>,
     pub(super) warnings: Vec<String>,
 }
 
 #[derive(Default)]
-struct Matches {
-    roots: Positions,
+pub(super) struct Matches {
+    pub(super) roots: Positions,
     /// Rows with an identifier in tables with `via`, by table and position, with the columns.
     naming: BTreeMap<(usize, u64), Vec<usize>>,
-}
-
-/// Opens the databases of some maps, and returns each with the references to a person in it. The identifiers from one database
-/// also apply to the others.
-pub(super) fn identify(
-    maps: &[StoredMap],
-    who: &Who,
-    progress: &Progress,
-) -> Result<Vec<(Search<'static>, Person)>, PrivacyError> {
-    let mut searches = Vec::new();
-    for stored in maps {
-        searches.push(Search::new(stored, stored.open()?, progress)?);
-    }
-    let count = |column| {
-        searches
-            .iter()
-            .filter(|search| search.has_personal_column(column))
-            .count()
-    };
-    match who.column().map(count) {
-        None | Some(1) => {}
-        Some(0) => {
-            return Err(failure(
-                "no table with personal data has the column before `=`",
-                "write TABLE.COLUMN=VALUE, with a table that the map lists under `personal`",
-            ));
-        }
-        // The same key can name different persons.
-        Some(_) => {
-            return Err(failure(
-                "several databases have the column before `=`",
-                "name the person by an identifier, or choose one database with `--database URL`",
-            ));
-        }
-    }
-    let persons: Vec<Person> = searches
-        .iter_mut()
-        .map(|search| search.identify(who))
-        .collect::<Result<_, _>>()?;
-    let identifiers: BTreeSet<_> = persons
-        .iter()
-        .flat_map(|person| &person.identifiers)
-        .copied()
-        .collect();
-    let persons = persons.into_iter().map(|person| Person {
-        identifiers: identifiers.clone(),
-        ..person
-    });
-    Ok(searches.into_iter().zip(persons).collect())
 }
 
 impl<'a> Search<'a> {
     pub(super) fn new(
         stored: &StoredMap,
         database: Box<dyn Database + 'a>,
+        scope: &TenantScope,
         progress: &Progress,
     ) -> Result<Self, PrivacyError> {
         let schema = Schema::read(database.description())?;
-        let left = unclassified(&stored.map, &schema);
-        let warning = format!(
-            "tables that were not searched, because {} does not classify them: {}",
-            stored.path.display(),
-            left.join(", ")
-        );
-        Ok(Self {
-            map: stored.resolve(&schema)?,
-            warnings: (!left.is_empty()).then_some(warning).into_iter().collect(),
-            input: Input::new(database, progress),
+        let (left, map) = (unclassified(&stored.map, &schema), stored.resolve(&schema)?);
+        let mut search = Self::without_tenants(Input::new(database, progress), schema, map);
+        search.omissions = search.missing_references(&stored.map)?;
+        search
+            .omissions
+            .extend((!left.is_empty()).then(|| "some tables were not searched".to_owned()));
+        search.warnings.extend((!left.is_empty()).then(|| {
+            format!(
+                "tables that were not searched, because {} does not classify them: {}",
+                stored.path.display(),
+                left.join(", ")
+            )
+        }));
+        search.read_tenants(&stored.map, scope)?;
+        Ok(search)
+    }
+
+    pub(super) fn without_tenants(input: Input<'a>, schema: Schema, map: SubjectMap) -> Self {
+        Self {
+            is_tenant_table: vec![false; schema.tables.len()],
+            input,
             schema,
-        })
+            map,
+            tenants: Tenants::default(),
+            patterns: Vec::new(),
+            omissions: Vec::new(),
+            warnings: Vec::new(),
+        }
+    }
+
+    pub(super) fn read_tenants(
+        &mut self,
+        map: &Map,
+        scope: &TenantScope,
+    ) -> Result<(), PrivacyError> {
+        let model = Model::new(&self.schema, map)?;
+        let layout = Layout {
+            schema: &self.schema,
+            map,
+            model: &model,
+            rules: &self.map.rules,
+        };
+        self.tenants = Tenants::read(&mut self.input, layout, scope)?;
+        let names = self.tenants.synonyms();
+        let has_tenants = |table: &Table| {
+            model.is(table, TableKind::Tenants)
+                || matches!(table.primary[..], [key] if names.contains(&table.label(key)))
+        };
+        self.is_tenant_table = self.schema.tables.iter().map(has_tenants).collect();
+        Ok(())
+    }
+
+    /// Returns the references that the map lacks for the types in a polymorphic `via`, whose rows a search would miss.
+    fn missing_references(&mut self, map: &Map) -> Result<Vec<String>, PrivacyError> {
+        let (references, rules, tables) = (
+            &self.map.links.references,
+            &self.map.rules,
+            &self.schema.tables,
+        );
+        if !(0..references.len())
+            .any(|index| !references[index].when.is_empty() && self.map.is_via(index))
+        {
+            return Ok(Vec::new());
+        }
+        let guesses = Model::read(&mut self.input, &self.schema, map)?
+            .guesses
+            .into_iter();
+        let missing = guesses.filter_map(
+            |Guess {
+                 child: (table, column),
+                 parent,
+                 ..
+             }| {
+                let is_needed = rules[table].as_ref()?.via.contains(&column)
+                    && rules[parent].as_ref().is_some_and(|rule| !rule.is_shared);
+                let (from, to) = (tables[table].label(column), tables[parent].name());
+                is_needed.then(|| format!("the map lacks the reference from {from} to {to}"))
+            },
+        );
+        Ok(missing.collect())
+    }
+
+    /// Returns the reasons for which the map keeps a request open. `again` says how to repeat the command.
+    pub(super) fn unsearched(&self, again: &str) -> Vec<Problem> {
+        let problem =
+            |what| Problem::new(what, format!("run `souverain subject map`, and {again}"));
+        self.omissions.iter().map(problem).collect()
     }
 
     pub(super) fn find(&mut self, mut person: Person) -> Result<Found, PrivacyError> {
@@ -120,14 +156,23 @@ impl<'a> Search<'a> {
             }
         };
         let no_columns = vec![None; self.schema.tables.len()];
-        let mut graph = Graph::read(
+        let graph = Graph::read(
             &mut self.input,
             &self.schema,
             &self.map.links,
             &no_columns,
             |_, _| Ok(()),
         )?;
-        let (map, mut own) = (&self.map, RowSet::default());
+        let mut found = Found::new(graph, person);
+        found.trace(self)?;
+        let Found {
+            graph,
+            own,
+            naming,
+            traced,
+            ..
+        } = &mut found;
+        let map = &self.map;
         for (table, positions) in &matches.roots {
             own.extend(
                 positions
@@ -135,7 +180,7 @@ impl<'a> Search<'a> {
                     .map(|position| graph.rows[*table].start + position),
             );
         }
-        let mut naming = BTreeMap::new();
+        own.extend(traced.orphans.iter());
         for ((table, position), columns) in matches.naming {
             let row = graph.rows[table].start + position;
             match neighbours(&mut graph.to_parents, row)?
@@ -148,19 +193,12 @@ impl<'a> Search<'a> {
         }
         graph
             .to_children
-            .spread(&mut own, |child| map.is_via(child.reference))?;
+            .spread(own, |child| map.is_via(child.reference))?;
         naming.retain(|row, _| !own.contains(*row));
-        let (about, parents, unshared) = Default::default();
-        let mut found = Found {
-            graph,
-            person,
-            own,
-            about,
-            naming,
-            parents,
-            unshared,
-        };
-        found.add_neighbours(map)?;
+        if self.tenants.is_limited() {
+            found.limit(self)?;
+        }
+        found.add_neighbours(self)?;
         Ok(found)
     }
 
@@ -187,104 +225,7 @@ impl<'a> Search<'a> {
         Ok(())
     }
 
-    fn has_personal_column(&self, name: &str) -> bool {
-        let is_personal = |table: &Table| {
-            self.map.rules[table.index]
-                .as_ref()
-                .is_some_and(|rule| !rule.is_shared)
-        };
-        self.schema
-            .find_column(name)
-            .is_ok_and(|found| is_personal(found[0].0))
-    }
-
-    fn identify(&mut self, who: &Who) -> Result<Person, PrivacyError> {
-        let mut person = Person::default();
-        let roots = match who.column() {
-            Some(column) if self.has_personal_column(column) => {
-                self.row_with(column, who.value())?
-            }
-            Some(_) => Positions::new(),
-            None => {
-                person.identifiers.extend(person::identifier(who.value()));
-                self.warn_of_other_accents(who.value())?;
-                self.matches(&person)?.roots
-            }
-        };
-        for (table, rows) in roots.iter().filter(|(_, rows)| rows.len() > 1) {
-            self.warnings.push(format!(
-                "{} rows of {} have this identifier; if they are different persons, name one as TABLE.COLUMN=VALUE",
-                rows.len(),
-                self.schema.tables[*table].name()
-            ));
-        }
-        person.extend(self.describe(&roots)?);
-        Ok(person)
-    }
-
-    /// Warns of identifiers that differ only in their accents. They can be those of others, so the search leaves them out.
-    fn warn_of_other_accents(&mut self, wanted: &str) -> Result<(), PrivacyError> {
-        let (folded, own) = (fold(wanted), person::identifier(&composed(wanted)));
-        for (table, rule) in self.schema.tables.iter().zip(&self.map.rules) {
-            let Some(rule) = rule.as_ref().filter(|rule| !rule.identifiers.is_empty()) else {
-                continue;
-            };
-            let is_similar = |text: &str| {
-                !(text.is_ascii() && wanted.is_ascii())
-                    && fold(text.trim()) == folded
-                    && person::identifier(&composed(text)) != own
-            };
-            let mut count = 0;
-            self.input.rows(table, &rule.identifiers, |row| {
-                for &column in &rule.identifiers {
-                    count += u64::from(
-                        row.value(column)?
-                            .is_some_and(|value| is_similar(&value.text)),
-                    );
-                }
-                Ok(())
-            })?;
-            self.warnings.extend((count > 0).then(|| format!(
-                "identifiers in {} that differ from this one only in accents or punctuation: {count}; if they are the same person, repeat the command with their spelling",
-                table.name()
-            )));
-        }
-        Ok(())
-    }
-
-    /// Returns the only row that has a value in the column `TABLE.COLUMN`, if there is one.
-    fn row_with(&mut self, name: &str, wanted: &str) -> Result<Positions, PrivacyError> {
-        let (mut found, mut equivalent) = (Positions::new(), Positions::new());
-        for (table, column) in self.schema.find_column(name)? {
-            let domain = &table.columns[column].domain;
-            self.input.rows(table, &[column], |row| {
-                let Some(value) = row.value(column)? else {
-                    return Ok(());
-                };
-                let (text, wanted) = (domain.canonical(&value.text), domain.canonical(wanted));
-                if text == wanted {
-                    found.entry(table.index).or_default().insert(row.number);
-                } else if composed(&text) == composed(&wanted) {
-                    equivalent
-                        .entry(table.index)
-                        .or_default()
-                        .insert(row.number);
-                }
-                Ok(())
-            })?;
-        }
-        // Two keys can differ only in the composition of their accents.
-        let found = if found.is_empty() { equivalent } else { found };
-        match found.values().map(BTreeSet::len).sum() {
-            0 | 1 => Ok(found),
-            count @ 2_usize.. => Err(failure(
-                format!("{count} rows have this value in the column {name}"),
-                "name one person by the primary key, or by the value of an identity column alone",
-            )),
-        }
-    }
-
-    fn matches(&mut self, person: &Person) -> Result<Matches, PrivacyError> {
+    pub(super) fn matches(&mut self, person: &Person) -> Result<Matches, PrivacyError> {
         let mut matches = Matches::default();
         for (table, rule) in self.schema.tables.iter().zip(&self.map.rules) {
             let has_rows = person.rows.contains_key(table.name());
@@ -309,13 +250,19 @@ impl<'a> Search<'a> {
                     });
                     naming.extend(is_named.then_some(column));
                 }
-                if person.has_row(row, &telling)? || (!naming.is_empty() && rule.via.is_empty()) {
+                let is_known = person.has_row(row, &telling)?;
+                if (!is_known && naming.is_empty())
+                    || self.tenants.is_foreign((table.index, row.number))?
+                {
+                    return Ok(());
+                }
+                if is_known || rule.via.is_empty() {
                     matches
                         .roots
                         .entry(table.index)
                         .or_default()
                         .insert(row.number);
-                } else if !naming.is_empty() {
+                } else {
                     matches.naming.insert((table.index, row.number), naming);
                 }
                 Ok(())
@@ -325,7 +272,7 @@ impl<'a> Search<'a> {
     }
 
     /// Returns references to some rows. They leave out values that other rows have too, such as the address of a family.
-    fn describe(&mut self, roots: &Positions) -> Result<Person, PrivacyError> {
+    pub(super) fn describe(&mut self, roots: &Positions) -> Result<Person, PrivacyError> {
         let mut person = Person::default();
         for (&index, positions) in roots {
             let (table, rule) = (
@@ -360,14 +307,24 @@ impl<'a> Search<'a> {
                 }
                 Ok(())
             })?;
+            let mut own_tenants = BTreeSet::new();
+            for &position in positions {
+                own_tenants.extend(self.tenants.of((index, position))?);
+            }
             self.input.rows(table, &telling, |row| {
-                if !positions.contains(&row.number) {
-                    for digest in person::evidence(row, &telling)?
-                        .into_iter()
-                        .chain(person::matching_identifiers(row, identity_columns)?)
-                    {
-                        unique.remove(&digest);
-                    }
+                if positions.contains(&row.number) {
+                    return Ok(());
+                }
+                let mut common: Vec<Digest> = person::matching_identifiers(row, identity_columns)?
+                    .into_iter()
+                    .collect();
+                common.retain(|digest| unique.contains(digest));
+                // In another tenant, the same address is that of the same person.
+                if !common.is_empty() && self.tenants.is_apart((index, row.number), &own_tenants)? {
+                    common.clear();
+                }
+                for digest in person::evidence(row, &telling)?.into_iter().chain(common) {
+                    unique.remove(&digest);
                 }
                 Ok(())
             })?;

@@ -11,6 +11,7 @@ mod ownership;
 pub(crate) mod paths;
 mod request;
 mod row_set;
+pub(crate) mod row_tenants;
 pub(crate) mod schemas;
 pub(crate) mod scope;
 mod select;

@@ -5,12 +5,12 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use privacy::subject::{Language, PersonalData, Register, RequestKind, Scope};
+use privacy::subject::{Language, PersonalData, Register, Scope};
 use protocol::log::entry::Action;
 use serde::Serialize;
 use snapshot::{disk::deletion::refuse_home, home::Home, keys::RecipientSet};
 
-use super::{PersonOptions, log_requests, rows};
+use super::{PersonOptions, log_requests, rows, warn_of_gaps};
 use crate::{
     commands::dump::print_cautions,
     context::Context,
@@ -22,10 +22,12 @@ use crate::{
 /// Export the data of one person, and print the path of the result
 ///
 /// The result is a directory with a page to read (index.html), the rows as JSON and as CSV or xlsx, and a description of the fields. If it
-/// is encrypted, it is a tar archive that `age -d` decrypts. The open requests of the person for this export are closed.
+/// is encrypted, it is a tar archive that `age -d` decrypts. Secrets are left out. The open requests of the person for this export
+/// are closed, if it is complete.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:\n  \
     souverain subject export alice@example.org\n  \
+    souverain subject export alice@example.org --tenant tenant_id=42 --files 'uploads/{attachments.path}'\n  \
     souverain subject export users.id=7 --portable --to age1… --output alice.tar.age")]
 pub(crate) struct Args {
     #[command(flatten)]
@@ -73,6 +75,10 @@ struct Exported<'a> {
     path: &'a Path,
     encrypted: bool,
     requests: &'a [u64],
+    closed: bool,
+    files: usize,
+    /// Columns whose secrets are left out.
+    secrets: Vec<String>,
 }
 
 impl Args {
@@ -82,13 +88,19 @@ impl Args {
             &self.person.who,
             self.recipients(context)?,
         );
-        let (scope, kind) = match self.portable {
-            true => (Scope::Provided, RequestKind::Portability),
-            false => (Scope::All, RequestKind::Access),
+        let scope = if self.portable {
+            Scope::Provided
+        } else {
+            Scope::All
         };
+        let tenants = self.person.tenants();
         context.log_entry.begin(home, Action::SUBJECT_EXPORT)?;
         let bar = ProgressBar::start(&context.ui, "searching", &context.progress);
-        let mut data = PersonalData::collect(&maps, who, scope, &context.progress)?;
+        let mut data = PersonalData::collect(
+            self.person.inquiry(&maps, &tenants),
+            scope,
+            &context.progress,
+        )?;
         drop(bar);
         data.warnings
             .iter()
@@ -103,27 +115,27 @@ impl Args {
         }
         let mut register = Register::open(home)?;
         let extension = if recipients.is_some() { ".tar.age" } else { "" };
-        let default = || {
-            format!(
-                "personal-data-{}{extension}",
-                register.id_to_answer(kind, who)
-            )
-            .into()
-        };
-        let path = self.output.clone().unwrap_or_else(default);
+        let default = format!(
+            "personal-data-{}{extension}",
+            register.id_to_answer(who, &data)?
+        );
+        let path = self.output.clone().unwrap_or(default.into());
         write(
             &data,
             self.language.or(data.language).unwrap_or_default(),
             recipients.as_ref(),
             &path,
         )?;
-        let requests = register.answer(kind, who)?;
+        let requests = register.answer(who, &data)?;
         drop(register);
         log_requests(context, &requests);
         let exported = Exported {
             path: &path,
             encrypted: recipients.is_some(),
             requests: &requests,
+            closed: data.gaps.is_empty(),
+            files: data.file_count(),
+            secrets: data.secrets(),
         };
         context
             .log_entry
@@ -188,6 +200,16 @@ fn print(context: &Context, data: &PersonalData, exported: &Exported<'_>) -> Res
             ))),
         }
     }
+    if exported.files > 0 {
+        ui.note(format!("files: {}", exported.files));
+    }
+    if !exported.secrets.is_empty() {
+        ui.note(Printable(&format!(
+            "secrets that are left out: {}",
+            exported.secrets.join(", ")
+        )));
+    }
+    warn_of_gaps(context, exported.requests, &data.gaps)?;
     if !exported.encrypted {
         ui.note("the files are not encrypted: delete them when the person has them");
     }

@@ -7,10 +7,14 @@ mod map;
 mod requests;
 
 use connectors::database::Location;
-use privacy::subject::{StoredMap, Who};
+use privacy::{
+    Problem,
+    subject::{Inquiry, StoredMap, TenantName, TenantScope, Who},
+    subset::Tenant,
+};
 use snapshot::{home::Home, location};
 
-use crate::{context::Context, errors::CliError};
+use crate::{context::Context, errors::CliError, output::Printable};
 
 /// Find, export and erase the data of one person
 ///
@@ -45,9 +49,51 @@ struct PersonOptions {
     /// Search only this database; can be repeated [default: all that have a map]
     #[arg(long = "database", value_name = "URL")]
     databases: Vec<String>,
+    #[command(flatten)]
+    tenant: TenantOptions,
+    /// Cover the rows of all tenants [default: stop if the person has rows in several]
+    #[arg(long, conflicts_with_all = ["tenant", "tenant_schema"])]
+    all_tenants: bool,
+    /// Include the person's files, as in 'uploads/{attachments.path}' or 'avatars/{users.id}/**'; can be repeated
+    #[arg(long, value_name = "PATTERN")]
+    files: Vec<String>,
+}
+
+#[derive(Debug, clap::Args)]
+struct TenantOptions {
+    /// Limit the request to one tenant, as in tenant_id=42 or tenants.id=42
+    #[arg(long, value_name = "COLUMN=VALUE")]
+    tenant: Option<Tenant>,
+    /// Limit the request to the tenant that has this schema of PostgreSQL
+    #[arg(long, value_name = "NAME", conflicts_with = "tenant")]
+    tenant_schema: Option<String>,
+}
+
+impl TenantOptions {
+    fn name(&self) -> Option<TenantName> {
+        let schema = self.tenant_schema.clone().map(TenantName::Schema);
+        self.tenant.clone().map(TenantName::from).or(schema)
+    }
 }
 
 impl PersonOptions {
+    fn inquiry<'a>(&'a self, maps: &'a [StoredMap], tenants: &'a TenantScope) -> Inquiry<'a> {
+        Inquiry {
+            who: &self.who,
+            maps,
+            tenants,
+            files: &self.files,
+        }
+    }
+
+    fn tenants(&self) -> TenantScope {
+        match self.tenant.name() {
+            Some(tenant) => TenantScope::One(tenant),
+            None if self.all_tenants => TenantScope::All,
+            None => TenantScope::Unspecified,
+        }
+    }
+
     /// Returns the maps of the databases to search, at least one.
     fn maps(&self, home: &Home) -> Result<Vec<StoredMap>, CliError> {
         let missing = |what: String, database: &str| {
@@ -84,6 +130,23 @@ impl PersonOptions {
 /// Formats a number of rows, such as `1 row`.
 fn rows(count: u64) -> String {
     format!("{count} {}", if count == 1 { "row" } else { "rows" })
+}
+
+/// Warns that requests stay open, once for each reason.
+fn warn_of_gaps(context: &Context, ids: &[u64], gaps: &[Problem]) -> Result<(), CliError> {
+    let ids: Vec<String> = ids.iter().map(u64::to_string).collect();
+    let start = match &ids[..] {
+        [] => "the request would stay open".to_owned(),
+        [id] => format!("request {id} stays open"),
+        _ => format!("requests {} stay open", ids.join(", ")),
+    };
+    let mut seen = std::collections::BTreeSet::new();
+    let mut gaps = gaps.iter().filter(|gap| seen.insert(&gap.what));
+    gaps.try_for_each(|Problem { what, hint }| {
+        context
+            .ui
+            .warn(Printable(&format!("{start}, because {what}; {hint}")))
+    })
 }
 
 /// Adds requests to the log entry. Their ids are all that the log says about a person.

@@ -1,12 +1,12 @@
 //! `souverain subject requests`: the register of requests and their due dates.
 
 use jiff::{Timestamp, civil::Date, tz::TimeZone};
-use privacy::subject::{self, ErasureList, Register, Request, RequestKind, Who};
+use privacy::subject::{self, ErasureList, Register, Request, RequestKind, TenantName, Who};
 use protocol::log::entry::Action;
 use serde::Serialize;
 use snapshot::{clock, home::Home, keys::Identities};
 
-use super::log_requests;
+use super::{TenantOptions, log_requests};
 use crate::{
     commands::options::warn_of_lost_erasures, context::Context, errors::CliError,
     input::KeyOptions, output::Printable,
@@ -43,6 +43,8 @@ enum Command {
         /// Day on which the request arrived, such as 2026-03-02 [default: today]
         #[arg(long, value_name = "DATE")]
         received: Option<Date>,
+        #[command(flatten)]
+        tenant: TenantOptions,
     },
     /// Close a request that was refused, withdrawn or answered in another way
     Close {
@@ -79,6 +81,9 @@ struct JsonRequest {
     overdue: bool,
     who: Option<String>,
     reason: Option<String>,
+    /// The value of `--tenant`.
+    tenant: Option<String>,
+    tenant_schema: Option<String>,
 }
 
 impl Args {
@@ -93,9 +98,10 @@ impl Args {
                 kind,
                 who,
                 received,
+                tenant,
             } => (
                 "added",
-                register.add(kind.into(), &who, arrival(received)?)?,
+                register.add(kind.into(), &who, tenant.name(), arrival(received)?)?,
             ),
             Command::Close { id, reason } => ("closed", register.close(id, reason.as_deref())?),
             Command::Extend { id } => ("extended", register.extend(id)?),
@@ -174,9 +180,17 @@ fn print(
         day(request.due),
         Printable(who.as_deref().or(reason.as_deref()).unwrap_or_default()),
     );
+    let (place, tenant, tenant_schema) = match &request.tenant {
+        Some(key @ TenantName::Key { .. }) => {
+            (format!("tenant {key}  "), Some(key.to_string()), None)
+        }
+        Some(TenantName::Schema(name)) => (format!("schema {name}  "), None, Some(name.clone())),
+        None => (String::new(), None, None),
+    };
     let text = format!(
-        "{id}  {:<11}  received {received}  due {due}  {state}  {name}",
-        kind.to_string()
+        "{id}  {:<11}  received {received}  due {due}  {state}  {}{name}",
+        kind.to_string(),
+        Printable(&place)
     );
     let time = |time: Timestamp| format!("{time:.0}");
     let object = JsonRequest {
@@ -188,6 +202,8 @@ fn print(
         overdue,
         who,
         reason,
+        tenant,
+        tenant_schema,
     };
     context
         .ui

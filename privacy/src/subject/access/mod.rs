@@ -1,51 +1,47 @@
 //! Collects the data of a person, and writes it as JSON, tables for spreadsheets, and a page.
 
+mod files;
 mod page;
+mod secrets;
 mod spreadsheet;
+mod write;
 
-use std::{
-    fs::{DirBuilder, File, OpenOptions},
-    io::{self, Write},
-    os::unix::fs::{DirBuilderExt, OpenOptionsExt},
-    path::Path,
-};
+use std::{collections::BTreeSet, path::PathBuf};
 
 use connectors::{
     database::{Value, ValueKind, memory},
     plain::file_name,
 };
 use serde::Serialize;
-use snapshot::{
-    clock, disk::staging::StagingDirectory, keys::RecipientSet, progress::Progress,
-    target::TableFormat,
-};
-use zeroize::Zeroizing;
+use snapshot::{progress::Progress, target::TableFormat};
 
 pub use page::Language;
 
+use self::{files::Attachment, secrets::Secrets};
 use super::{
-    StoredMap, Who, folder,
-    found::Found,
-    map::TableRule,
-    search::{Search, identify},
+    Inquiry, RequestKind, StoredMap, found::Found, identify::share_identifiers, map::TableRule,
+    search::Search, tenants::Coverage,
 };
 use crate::{
     PrivacyError, Problem,
     json::Json,
+    model::Model,
     schema::{ColumnType, Domain, Table},
     subset::RowSet,
 };
 
 /// Part of a person's data that an export contains.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Scope {
     /// Everything, for the right of access.
+    #[default]
     All,
     /// Only what the person provided, for the right to portability.
     Provided,
 }
 
 /// Data of one person.
+#[derive(Default)]
 pub struct PersonalData {
     /// Language that the person's rows name, if the page exists in it.
     pub language: Option<Language>,
@@ -53,8 +49,15 @@ pub struct PersonalData {
     pub warnings: Vec<String>,
     /// False if no database has a row of the person.
     pub is_known: bool,
+    /// Reasons for which the request stays open.
+    pub gaps: Vec<Problem>,
+    pub(super) coverage: Coverage,
     scope: Scope,
     tables: Vec<TableData>,
+    attachments: Vec<Attachment>,
+    /// Paths of the attachments, and of the directories of their patterns.
+    attached: BTreeSet<PathBuf>,
+    roots: Vec<PathBuf>,
     /// Memory in bytes that the rows so far can need in all files together.
     size: u64,
     /// Name and content of the workbook of each database. Without any, each table has a CSV file.
@@ -76,6 +79,9 @@ struct TableData {
     fields: Vec<Field>,
     /// Columns with secrets, whose values are left out.
     withheld: Vec<String>,
+    /// Columns from whose values secrets were removed.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    redacted: BTreeSet<String>,
     #[serde(skip)]
     rows: Vec<Vec<Option<Value<'static>>>>,
 }
@@ -90,50 +96,78 @@ struct Field {
 }
 
 impl PersonalData {
-    /// Searches the databases of some maps.
+    /// Searches the databases, and lists the files.
     pub fn collect(
-        maps: &[StoredMap],
-        who: &Who,
+        inquiry: Inquiry<'_>,
         scope: Scope,
         progress: &Progress,
     ) -> Result<Self, PrivacyError> {
+        let (mut searches, coverage) = inquiry.open(progress)?;
+        inquiry.check_tenant(&searches)?;
+        let mut persons = Vec::new();
+        for search in &mut searches {
+            let roots = search.roots(inquiry.who)?;
+            persons.push(search.identify(inquiry.who, &roots)?);
+        }
+        share_identifiers(persons.iter_mut().collect());
         let mut data = Self {
-            language: None,
-            warnings: Vec::new(),
-            is_known: false,
             scope,
-            tables: Vec::new(),
-            size: 0,
-            workbooks: Vec::new(),
+            coverage,
+            ..Self::default()
         };
-        for ((mut search, person), stored) in identify(maps, who, progress)?.into_iter().zip(maps) {
-            let found = search.find(person)?;
-            // The names of maps are unique, unlike those of databases.
-            data.add(
-                &stored
-                    .path
-                    .file_stem()
-                    .unwrap_or_default()
-                    .to_string_lossy(),
-                &mut search,
-                &found,
-            )?;
-            data.is_known |= found.own.first_from(0).is_some() || !found.naming.is_empty();
+        for ((mut search, person), stored) in searches.into_iter().zip(persons).zip(inquiry.maps) {
+            let mut found = search.find(person)?;
+            data.coverage
+                .found
+                .extend(found.tenants(&mut search.tenants)?);
+            let mut wanted = found.visible();
+            data.is_known |= wanted.first_from(0).is_some() || !found.naming.is_empty();
+            wanted.extend(found.unshared.iter());
+            wanted.extend(found.about.iter().filter(|_| scope == Scope::All));
+            data.add(stored, &mut search, &found, &wanted)?;
+            wanted.remove_all(&found.about);
+            data.add_files(&mut search, &found, &wanted)?;
+            data.gaps
+                .extend(search.unsearched("export the person again"));
             data.warnings.append(&mut search.warnings);
-            let mut naming: Vec<&str> = found
-                .naming
-                .keys()
-                .map(|&row| search.schema.tables[found.graph.locate(row).0].name())
-                .collect();
-            naming.dedup();
-            if !naming.is_empty() {
-                data.warnings.push(format!(
-                    "rows of others that name the person are left out: see {}",
-                    naming.join(", ")
-                ));
+            let naming = found.tables(&search.schema, found.naming.keys().copied());
+            let outside = found.tables(&search.schema, found.outside.iter());
+            for (tables, what) in [
+                (naming, "of others that name the person"),
+                (outside, "of the person outside this tenant"),
+            ] {
+                if !tables.is_empty() {
+                    data.warnings.push(format!(
+                        "rows {what} are left out: see {}",
+                        Vec::from_iter(tables).join(", ")
+                    ));
+                }
             }
         }
+        data.coverage.check()?;
         Ok(data)
+    }
+
+    pub(super) fn kind(&self) -> RequestKind {
+        match self.scope {
+            Scope::All => RequestKind::Access,
+            Scope::Provided => RequestKind::Portability,
+        }
+    }
+
+    #[must_use]
+    pub fn file_count(&self) -> usize {
+        self.attachments.len()
+    }
+
+    /// Returns the columns whose secrets are left out, as `TABLE.COLUMN`.
+    #[must_use]
+    pub fn secrets(&self) -> Vec<String> {
+        let columns = self.tables.iter().flat_map(|table| {
+            let names = table.withheld.iter().chain(&table.redacted);
+            names.map(|name| format!("{}.{name}", table.table))
+        });
+        columns.collect()
     }
 
     /// Iterates over the database, the name and the number of rows of each table.
@@ -143,82 +177,37 @@ impl PersonalData {
             .map(|table| (&*table.database, &*table.table, table.rows.len()))
     }
 
-    /// Writes the files to a new directory, which appears complete or not at all. Only its owner can read it.
-    pub fn write_directory(&self, language: Language, path: &Path) -> Result<(), PrivacyError> {
-        let write = || -> io::Result<()> {
-            let parent = std::path::absolute(path)?
-                .parent()
-                .unwrap_or(path)
-                .to_owned();
-            let staging = StagingDirectory::create(&parent, "subject")?;
-            let root = staging.path().join("files");
-            for (name, content) in self.files(language) {
-                let file = root.join(name);
-                DirBuilder::new()
-                    .recursive(true)
-                    .mode(0o700)
-                    .create(file.parent().unwrap_or(&root))?;
-                let mut file = OpenOptions::new()
-                    .write(true)
-                    .create_new(true)
-                    .mode(0o600)
-                    .open(file)?;
-                file.write_all(&content)?;
-                file.sync_all()?;
-            }
-            // This replaces nothing but an empty directory.
-            std::fs::rename(root, path)?;
-            File::open(parent)?.sync_all()
-        };
-        write().map_err(folder::cannot("write", path))
-    }
-
-    /// Returns the files as an encrypted tar archive.
-    pub fn encrypt(
-        &self,
-        language: Language,
-        recipients: &RecipientSet,
-    ) -> Result<Vec<u8>, PrivacyError> {
-        let mut archive = tar::Builder::new(Vec::new());
-        for (name, content) in self.files(language) {
-            let mut header = tar::Header::new_gnu();
-            header.set_size(content.len() as u64);
-            header.set_mode(0o600);
-            header.set_mtime(clock::now().as_second().unsigned_abs());
-            let path = Path::new("personal-data").join(name);
-            archive
-                .append_data(&mut header, &path, &content[..])
-                .map_err(folder::cannot("pack", &path))?;
-        }
-        let archive = Zeroizing::new(archive.into_inner().expect("a vector accepts all writes"));
-        Ok(recipients.encrypt(&archive)?)
-    }
-
     fn add(
         &mut self,
-        database: &str,
+        stored: &StoredMap,
         search: &mut Search<'_>,
         found: &Found,
+        wanted: &RowSet,
     ) -> Result<(), PrivacyError> {
-        let mut wanted: RowSet = found.own.clone();
-        wanted.extend(
-            found
-                .unshared
-                .iter()
-                .chain(found.about.iter().filter(|_| self.scope == Scope::All)),
+        // The names of maps are unique, unlike those of databases.
+        let database = &*stored
+            .path
+            .file_stem()
+            .unwrap_or_default()
+            .to_string_lossy();
+        let (model, references) = (
+            Model::new(&search.schema, &stored.map)?,
+            &search.map.links.references,
         );
         for (table, rule) in search.schema.tables.iter().zip(&search.map.rules) {
             let Some(rule) = rule else { continue };
+            let mut secrets =
+                Secrets::new(&search.schema, &model, &stored.map, references, table, rule);
             let is_shown = |column: &usize| {
                 !table.columns[*column].is_rowid
-                    && !rule.hidden.contains(column)
+                    && !secrets.columns.contains(column)
                     && (self.scope == Scope::All || rule.provided.contains(column))
             };
             let (columns, mut rows): (Vec<usize>, _) = (
                 (0..table.columns.len()).filter(is_shown).collect(),
                 Vec::new(),
             );
-            Search::read(&mut search.input, &found.graph, table, &wanted, |_, row| {
+            Search::read(&mut search.input, &found.graph, table, wanted, |_, row| {
                 self.size += size_in_files(row.line);
                 memory::check(self.size).map_err(|cause| {
                     let what = format!("the data of the person is too large: {cause}");
@@ -230,8 +219,8 @@ impl PersonalData {
                         .and_then(|value| Language::of(&value.text));
                 }
                 let value = |&column: &usize| {
-                    Ok(row
-                        .value(column)?
+                    Ok(secrets
+                        .value(row, column)?
                         .map(|value| typed(value, &table.columns[column].domain)))
                 };
                 rows.push(
@@ -242,16 +231,23 @@ impl PersonalData {
                 );
                 Ok(())
             })?;
+            let name = |column: &usize| table.columns[*column].name.clone();
+            let redacted = secrets.redacted.iter().map(name);
             // The partitions of a table share a file.
             match self
                 .tables
                 .iter_mut()
                 .find(|known| known.database == database && known.table == table.name())
             {
-                Some(known) => known.add_partition(table, &columns, rows),
+                Some(known) => {
+                    known.add_partition(table, &columns, rows);
+                    known.redacted.extend(redacted);
+                }
                 None if rows.is_empty() || columns.is_empty() => {}
                 None => self.tables.push(TableData {
                     rows,
+                    withheld: secrets.columns.iter().map(name).collect(),
+                    redacted: redacted.collect(),
                     ..TableData::new(database, table, rule, &columns)
                 }),
             }
@@ -315,11 +311,8 @@ impl TableData {
             purpose: rule.declared.purpose.clone(),
             retention: rule.declared.ground.clone(),
             fields: columns.iter().map(field).collect(),
-            withheld: rule
-                .hidden
-                .iter()
-                .map(|&column| table.columns[column].name.clone())
-                .collect(),
+            withheld: Vec::new(),
+            redacted: BTreeSet::new(),
             rows: Vec::new(),
         }
     }

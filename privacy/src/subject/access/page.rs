@@ -42,6 +42,8 @@ struct Texts {
     purpose: &'static str,
     retention: &'static str,
     withheld: &'static str,
+    redacted: &'static str,
+    attachments: &'static str,
     rows: &'static str,
     fields: &'static str,
     headings: [&'static str; 4],
@@ -65,6 +67,8 @@ const ENGLISH: Texts = Texts {
     purpose: "Purpose:",
     retention: "Kept even after an erasure, on this ground:",
     withheld: "Secrets that are left out for your security:",
+    redacted: "Fields from which secrets were removed for your security:",
+    attachments: "Your files",
     rows: "Records",
     fields: "Fields",
     headings: ["Field", "Type", "Description", "Provided by you"],
@@ -88,6 +92,8 @@ const FRENCH: Texts = Texts {
     purpose: "Finalité\u{a0}:",
     retention: "Données conservées même après un effacement, pour ce motif\u{a0}:",
     withheld: "Secrets omis pour votre sécurité\u{a0}:",
+    redacted: "Champs dont les secrets ont été retirés pour votre sécurité\u{a0}:",
+    attachments: "Vos fichiers",
     rows: "Enregistrements",
     fields: "Champs",
     headings: ["Champ", "Type", "Description", "Fourni par vous"],
@@ -131,6 +137,21 @@ pub(super) fn render(data: &PersonalData, language: Language) -> String {
     for table in &data.tables {
         section(&mut page, table, texts).expect("a string accepts all writes");
     }
+    if !data.attachments.is_empty() {
+        // No links: a browser would run the scripts in such a file.
+        let names = data
+            .attachments
+            .iter()
+            .map(|file| file.name.to_string_lossy());
+        let items: Vec<String> = names
+            .map(|name| format!("<li>{}</li>\n", Escaped(&name)))
+            .collect();
+        page += &format!(
+            "<h2>{}</h2>\n<ul>\n{}</ul>\n",
+            texts.attachments,
+            items.concat()
+        );
+    }
     page + &format!("<h2>{rights_title}</h2>\n<p>{rights}</p>\n</main>\n</body>\n</html>\n")
 }
 
@@ -138,10 +159,16 @@ fn section(out: &mut String, table: &TableData, texts: &Texts) -> fmt::Result {
     let title = format!("{} ({})", table.table, table.database);
     writeln!(out, "<h2>{}</h2>", Escaped(&title))?;
     let withheld = Some(table.withheld.join(", ")).filter(|names| !names.is_empty());
+    let redacted = table
+        .redacted
+        .iter()
+        .cloned()
+        .reduce(|all, name| format!("{all}, {name}"));
     for (label, text) in [
         (texts.purpose, &table.purpose),
         (texts.retention, &table.retention),
         (texts.withheld, &withheld),
+        (texts.redacted, &redacted),
     ] {
         if let Some(text) = text {
             writeln!(out, "<p>{label} {}</p>", Escaped(text))?;

@@ -7,6 +7,7 @@ use crate::{
     map::Reference,
     schema::{ColumnType, ConstraintKind, Domain, Schema, Table},
     subject::{
+        files::TablePattern,
         map::{TableRule, reference_count},
         person::Digest,
     },
@@ -73,6 +74,21 @@ impl Columns<'_> {
         (0..self.table.columns.len())
             .filter(is_personal)
             .chain(rule.replacements.keys().copied())
+            .collect()
+    }
+
+    /// Returns the columns with names of files. An overwritten row loses its files, so it must not name them.
+    pub(super) fn paths(&self, patterns: &[TablePattern]) -> Vec<usize> {
+        let own = patterns
+            .iter()
+            .filter(|pattern| pattern.table == self.table.index);
+        let is_path = |&column: &usize| {
+            self.table.columns[column].domain.is_text()
+                && !self.is_fixed(column)
+                && reference_count(self.references, self.table, column) == 0
+        };
+        own.flat_map(TablePattern::columns)
+            .filter(is_path)
             .collect()
     }
 

@@ -20,7 +20,7 @@ use zeroize::Zeroizing;
 use super::origin::Exports;
 use crate::{
     PrivacyError,
-    subject::{failure, folder, person::Person},
+    subject::{TenantName, failure, folder, person::Person},
 };
 
 const FILE: &str = "erasures.txt";
@@ -54,6 +54,9 @@ pub(super) struct Erasure {
     pub(super) tables: Vec<String>,
     pub(super) person: Person,
     pub(super) exports: Exports,
+    /// The only tenant from which the person was erased. Releases that do not know this field refuse the entry.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) tenant: Option<TenantName>,
 }
 
 impl Entry {

@@ -3,46 +3,63 @@
 mod blank;
 mod bystanders;
 mod checks;
+mod commit;
+mod earlier;
+mod gaps;
 mod list;
 mod origin;
 mod outcome;
 mod plan;
 mod recognise;
 mod restore;
+mod step;
+mod transaction;
+mod views;
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, path::PathBuf};
 
-use connectors::database::{Edit, EditableDatabase, open_to_edit};
-use snapshot::{clock, home::Home, progress::Progress};
+use snapshot::{home::Home, keys::Identities, progress::Progress};
 
 pub use list::ErasureList;
-pub use plan::{Action, Step};
+pub use step::{Action, Step};
 
 use self::{
-    bystanders::Bystanders,
-    list::{Entry, Erasure, future_warning},
-    origin::History,
-    plan::Plan,
+    earlier::{Earlier, Pending, Recalled},
+    transaction::Survey,
 };
 use super::{
-    StoredMap, Who, failure,
-    map::{table_names, unclassified},
+    Inquiry, RequestKind,
+    files::{Files, Kind},
+    identify::share_identifiers,
     person::Person,
-    search::{Search, identify},
+    requests::open_requests,
+    search::Search,
+    tenants::Coverage,
 };
-use crate::{PrivacyError, input::stop_if_asked, schema::Schema};
-
-/// Maximum number of times that rows are changed in one transaction. Triggers can copy deleted rows to other tables.
-const ROUNDS_MAX: usize = 3;
+use crate::{PrivacyError, Problem};
 
 /// Changes to one database.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct DatabasePlan {
     /// URL of the database, without a password.
     pub database: String,
     /// Steps in their order.
     pub steps: Vec<Step>,
+    /// Materialised views to refresh, in their order.
+    pub views: Vec<String>,
+    pub files: Vec<(PathBuf, FileAction)>,
     pub warnings: Vec<String>,
+}
+
+/// Effect of an erasure on a file that the person's rows name.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum FileAction {
+    Delete,
+    /// Keeps a file that a remaining row names too.
+    Keep,
+    /// Does not touch a symbolic link, a file behind one, or a special file.
+    Leave,
 }
 
 /// Result of an erasure.
@@ -50,201 +67,189 @@ pub struct DatabasePlan {
 pub struct CompletedErasure {
     /// Changes, with the warnings that the dry run did not have.
     pub plans: Vec<DatabasePlan>,
-    /// False if a database has tables that its map does not classify.
-    pub has_searched_all: bool,
-    /// Ids of the new entries in the list of erasures.
-    pub(super) entries: Vec<String>,
+    /// Ids of the requests that the erasure answers.
+    pub requests: Vec<u64>,
+    /// Reasons for which these requests stay open. Without any, they are closed.
+    pub gaps: Vec<Problem>,
 }
 
 /// Result of a dry run.
 pub struct PlannedErasure<'a> {
     /// Changes, one for each map.
     pub plans: Vec<DatabasePlan>,
-    maps: &'a [StoredMap],
-    persons: Vec<Person>,
-    has_searched_all: bool,
+    /// Reasons for which the request would stay open, as far as a dry run can know them.
+    pub gaps: Vec<Problem>,
+    inquiry: Inquiry<'a>,
+    coverage: Coverage,
+    earlier: Earlier,
+    parts: Vec<Part>,
+    /// Files that a remaining row of any database names.
+    named: BTreeSet<PathBuf>,
+}
+
+/// The knowledge about a person in one database.
+struct Part {
+    person: Person,
+    recalled: Recalled,
+    pending: Pending,
+    /// Reasons for which the request stays open, even if the database has no row of the person.
+    unsearched: Vec<Problem>,
 }
 
 impl<'a> PlannedErasure<'a> {
-    /// Searches the databases of some maps, and changes nothing.
+    /// Searches the databases, and changes nothing. The identities decrypt earlier erasures of the person.
     pub fn new(
-        maps: &'a [StoredMap],
-        who: &Who,
+        home: &Home,
+        inquiry: Inquiry<'a>,
+        identities: Option<&Identities>,
         progress: &Progress,
     ) -> Result<Self, PrivacyError> {
-        let (mut plans, mut persons) = (Vec::new(), Vec::new());
-        let mut has_searched_all = true;
-        for ((mut search, person), stored) in identify(maps, who, progress)?.into_iter().zip(maps) {
-            has_searched_all &= unclassified(&stored.map, &search.schema).is_empty();
-            let mut found = search.find(person)?;
-            let plan = Plan::new(&mut search, &mut found, clock::now())?;
-            plans.push(DatabasePlan {
-                database: stored.database.clone(),
-                steps: plan.steps,
-                warnings: search.warnings.into_iter().chain(plan.warnings).collect(),
-            });
-            persons.push(found.person);
+        let (mut searches, coverage) = inquiry.open(progress)?;
+        let requests = open_requests(home, RequestKind::Erasure, inquiry.who, &coverage)?;
+        let mut earlier = Earlier::read(home, identities, &searches, &requests, inquiry.tenants)?;
+        let parts = identify(inquiry, &mut searches, &mut earlier)?;
+        // An earlier erasure can have deleted the last row of the tenant.
+        if parts.iter().all(|part| part.person.traces.is_empty()) {
+            inquiry.check_tenant(&searches)?;
         }
-        Ok(Self {
-            plans,
-            maps,
-            persons,
-            has_searched_all,
-        })
+        let mut planned = Self {
+            plans: Vec::new(),
+            gaps: Vec::new(),
+            inquiry,
+            coverage,
+            earlier,
+            parts,
+            named: BTreeSet::new(),
+        };
+        planned.survey(searches)?;
+        Ok(planned)
     }
 
     /// Returns false if nothing could recognise the person in an older snapshot: the key that named the person has no row.
     #[must_use]
     pub fn knows_person(&self) -> bool {
-        !self.persons.iter().all(Person::is_empty)
+        !self.parts.iter().all(Part::is_empty)
     }
 
-    /// Changes each database in one transaction, and adds the person to the list of erasures. No transaction is committed before
-    /// all of them have passed a second search.
-    ///
-    /// # Errors
-    /// With `is_exact`, fails if the steps would differ from those of the dry run.
-    pub fn run(
-        self,
-        home: &Home,
-        is_exact: bool,
-        progress: &Progress,
-    ) -> Result<CompletedErasure, PrivacyError> {
-        let (recipients, history) = (home.default_recipients()?, History::read(home)?);
-        let (mut open, mut entries) = (Vec::new(), Vec::new());
-        for ((stored, person), shown) in self.maps.iter().zip(self.persons).zip(self.plans) {
-            if person.is_empty() {
-                continue;
-            }
-            let mut database = open_to_edit(&stored.address())?;
-            let (steps, person) = erase(stored, &mut *database, person, progress)?;
-            if is_exact && steps != shown.steps {
-                return Err(failure(
-                    format!(
-                        "the rows of the person in {} changed after the dry run",
-                        stored.database
-                    ),
-                    "nothing was erased; run the same command again",
-                ));
-            }
-            let tables = table_names(&Schema::read(database.description())?)
-                .into_iter()
-                .map(str::to_owned)
-                .collect();
-            let erasure = Erasure {
-                map: stored.text.clone(),
-                tables,
-                person,
-                exports: history.exports_of(database.description()),
-            };
-            entries.push(Entry::new(database.description(), &erasure, &recipients)?);
-            open.push((
-                database,
-                DatabasePlan {
-                    steps,
-                    warnings: Vec::new(),
-                    ..shown
-                },
-            ));
+    /// Returns true if the home has erasures from these databases that no identity decrypts.
+    #[must_use]
+    pub fn has_unread_erasures(&self) -> bool {
+        self.earlier.is_list_unread
+    }
+
+    fn survey(&mut self, mut searches: Vec<Search<'_>>) -> Result<(), PrivacyError> {
+        let (mut surveys, mut all_files) = (Vec::new(), Files::new());
+        for (search, part) in searches.iter_mut().zip(&mut self.parts) {
+            let mut survey = Survey::new(search, part.person.clone())?;
+            self.coverage
+                .found
+                .extend(survey.found.tenants(&mut search.tenants)?);
+            part.person = survey.found.person.clone();
+            let files = survey.files(search, &part.pending)?;
+            all_files.extend(files.clone());
+            surveys.push((survey, files));
         }
-        stop_if_asked(progress)?;
-        // First the list: after a crash, a restore must not bring back rows that were erased.
-        ErasureList::record(home, &entries, history.newest_ms)?;
-        let commit = |(database, plan): (Box<dyn EditableDatabase>, DatabasePlan)| {
-            Ok(DatabasePlan {
-                warnings: database.commit()?,
-                ..plan
-            })
-        };
-        let done = open
+        self.coverage.check()?;
+        for (search, (survey, _)) in searches.iter_mut().zip(&surveys) {
+            self.named.extend(search.named_by_others(
+                &survey.found,
+                &survey.released,
+                &all_files,
+            )?);
+        }
+        self.gaps = self.gaps_of_records();
+        let databases = searches
             .into_iter()
-            .map(commit)
-            .collect::<Result<Vec<_>, PrivacyError>>();
-        // An export that began before the commit still has the rows, so the entries need a later time.
-        let time = ErasureList::record(home, &entries, history.newest_ms)?;
-        let mut plans = done?;
-        if let Some(last) = plans.last_mut() {
-            last.warnings.extend(future_warning(time));
-        }
-        Ok(CompletedErasure {
-            plans,
-            has_searched_all: self.has_searched_all,
-            entries: entries.iter().map(Entry::id).collect(),
-        })
-    }
-}
-
-/// Changes rows until a search finds only what is kept. Returns the steps of the first search, and the references to the person.
-fn erase(
-    stored: &StoredMap,
-    database: &mut dyn EditableDatabase,
-    mut person: Person,
-    progress: &Progress,
-) -> Result<(Vec<Step>, Person), PrivacyError> {
-    let (mut first, mut changed, mut round) = (None, BTreeSet::new(), 0);
-    let mut bystanders = Bystanders::default();
-    loop {
-        let mut search = Search::new(stored, Box::new(&mut *database), progress)?;
-        bystanders.check(&mut search)?;
-        let mut found = search.find(person)?;
-        let mut plan = Plan::new(&mut search, &mut found, clock::now())?;
-        // A trigger can set a column such as `updated_at` again, without any personal data.
-        for (table, rows) in &mut plan.edits {
-            let is_left = |column: usize| {
-                !changed.contains(&(*table, column))
-                    || search.schema.tables[*table].columns[column]
-                        .domain
-                        .is_text()
-            };
-            rows.retain(|_, values| {
-                values
-                    .as_ref()
-                    .is_none_or(|values| values.keys().any(|&column| is_left(column)))
+            .zip(surveys)
+            .zip(&self.parts)
+            .zip(self.inquiry.maps);
+        for (((search, (survey, files)), part), stored) in databases {
+            let mut changed = survey.changed_tables(&search);
+            changed.extend(part.pending.views.iter().cloned());
+            self.gaps.extend(gaps::of_rows(
+                stored,
+                &search,
+                &survey.found,
+                &part.recalled.unsearched,
+            ));
+            self.plans.push(DatabasePlan {
+                database: stored.database.clone(),
+                steps: survey.plan.steps,
+                views: views::stale(&search.schema, changed)
+                    .into_iter()
+                    .map(|view| view.name)
+                    .collect(),
+                files: file_actions(&files, &self.named),
+                warnings: search
+                    .warnings
+                    .into_iter()
+                    .chain(survey.plan.warnings)
+                    .collect(),
             });
         }
-        let edits = edits(&plan);
-        let left = edits
-            .first()
-            .map(|edit| search.schema.tables[edit.table].name().to_owned());
-        let result = first.take().unwrap_or((plan.steps, found.person.clone()));
-        let Some(table) = left else { return Ok(result) };
-        if round == ROUNDS_MAX {
-            return Err(failure(
-                format!("a second search still finds data of the person in the table {table}"),
-                "nothing was erased; check the triggers and rules of this table",
-            ));
-        }
-        bystanders = Bystanders::read(stored, &mut search, &edits)?;
-        drop(search);
-        database.edit(&edits)?;
-        changed.extend(edits.iter().flat_map(|edit| {
-            edit.values
-                .iter()
-                .flatten()
-                .map(|(column, _)| (edit.table, *column))
-        }));
-        (first, person, round) = (Some(result), found.person.without_evidence(), round + 1);
+        Ok(())
+    }
+
+    fn gaps_of_records(&self) -> Vec<Problem> {
+        let others = self
+            .earlier
+            .unfinished
+            .keys()
+            .map(|database| gaps::other_database(database));
+        others
+            .chain(self.earlier.is_request_unread.then(gaps::unread))
+            .collect()
     }
 }
 
-/// Groups consecutive rows that change in the same way.
-fn edits(plan: &Plan) -> Vec<Edit> {
-    let mut edits: Vec<Edit> = Vec::new();
-    for (table, rows) in &plan.edits {
-        for (&row, values) in rows {
-            let values = values.clone().map(Vec::from_iter);
-            match edits
-                .last_mut()
-                .filter(|last| last.table == *table && last.values == values)
-            {
-                Some(last) => last.rows.push(row),
-                None => edits.push(Edit {
-                    table: *table,
-                    rows: vec![row],
-                    values,
-                }),
-            }
-        }
+impl Part {
+    fn is_empty(&self) -> bool {
+        self.person.is_empty() && self.pending.files.is_empty() && self.pending.views.is_empty()
     }
-    edits
+}
+
+/// Finds the person in each database. Takes the unfinished work for these databases out of `earlier`.
+fn identify(
+    inquiry: Inquiry<'_>,
+    searches: &mut [Search<'_>],
+    earlier: &mut Earlier,
+) -> Result<Vec<Part>, PrivacyError> {
+    let mut parts = Vec::new();
+    for (search, stored) in searches.iter_mut().zip(inquiry.maps) {
+        let (mut person, recalled) = earlier.identify(search, inquiry.who)?;
+        let mut pending = earlier
+            .unfinished
+            .remove(&stored.database)
+            .unwrap_or_default();
+        person.traces.extend(pending.traces.clone());
+        // A pattern that no longer fits the schema names no file.
+        pending
+            .patterns
+            .retain(|pattern| search.add_pattern(pattern).is_ok());
+        pending
+            .patterns
+            .extend(search.patterns.iter().map(|known| known.pattern.clone()));
+        parts.push(Part {
+            person,
+            recalled,
+            pending,
+            unsearched: search.unsearched(gaps::AGAIN),
+        });
+    }
+    share_identifiers(parts.iter_mut().map(|part| &mut part.person).collect());
+    Ok(parts)
+}
+
+/// Returns the action for each file. `named` are those that remaining rows name.
+fn file_actions(files: &Files, named: &BTreeSet<PathBuf>) -> Vec<(PathBuf, FileAction)> {
+    let actions = files.iter().filter_map(|(path, file)| {
+        let action = match file.kind {
+            Kind::Directory => return None,
+            _ if named.contains(path) => FileAction::Keep,
+            Kind::File => FileAction::Delete,
+            Kind::Link => FileAction::Leave,
+        };
+        Some((path.clone(), action))
+    });
+    actions.collect()
 }

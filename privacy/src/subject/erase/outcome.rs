@@ -18,6 +18,7 @@ use crate::{
     rules::from_toml,
     schema::{Schema, Table},
     subject::{
+        TenantName, TenantScope,
         found::Found,
         map::{SubjectMap, adapted, table_names},
         person::Person,
@@ -35,6 +36,14 @@ type Edits = BTreeMap<usize, BTreeMap<u64, RowEdit>>;
 /// Advice for rows that a restore keeps, although they may be an erased person's.
 const ADVICE: &str = "check them, and run `souverain subject erase` on the restored database if they are the person's";
 
+/// The parts of an erasure that decide on its search.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Rules {
+    pub(super) map: String,
+    pub(super) tables: Vec<String>,
+    pub(super) tenant: Option<TenantName>,
+}
+
 /// The result of searching one source.
 #[derive(Default)]
 pub(super) struct Outcome {
@@ -50,18 +59,35 @@ impl Outcome {
     /// Plans the erasure of persons from their own database.
     pub(super) fn erase(
         &mut self,
-        search: &mut Search<'_>,
-        person: &Person,
-        time_ms: i64,
-        detached: &[usize],
+        database: &mut StoredDatabase<'_>,
+        rules: &Rules,
+        (person, time_ms): (&Person, i64),
+        progress: &Progress,
     ) -> Result<(), PrivacyError> {
+        let (mut search, map, detached) = search(database, rules, progress)?;
+        let (search, detached) = (&mut search, &detached[..]);
+        if let Some(tenant) = &rules.tenant {
+            match search.read_tenants(&map, &TenantScope::One(tenant.clone())) {
+                Err(PrivacyError::Rules(_)) => {
+                    let reason = "may be those of a person who was erased from one tenant, but the snapshot does not show their tenant";
+                    self.doubt(reason, recognise(search, person)?.1);
+                    return Ok(());
+                }
+                read => read?,
+            }
+        }
         let (confirmed, similar) = recognise(search, person)?;
         self.doubt(
             "have the key or an identifier of an erased person, but too little else agrees",
             similar,
         );
         let mut found = search.find(confirmed)?;
-        let known = found.own.iter().chain(found.naming.keys().copied());
+        let known = found
+            .own
+            .iter()
+            .chain(found.spared.iter())
+            .chain(found.outside.iter());
+        let known = known.chain(found.naming.keys().copied());
         self.settled
             .extend(known.map(|row| found.graph.locate(row)));
         if !search
@@ -74,6 +100,15 @@ impl Outcome {
         {
             let rows = orphans(search, &mut found, detached)?;
             self.doubt("refer to rows that the snapshot leaves out, which may be those of an erased person", rows);
+        }
+        for (table, rows) in &self.edits {
+            let numbers = &found.graph.rows[*table];
+            let deleted = rows.iter().filter(|(_, edit)| edit.is_none());
+            found.deleted.extend(
+                deleted
+                    .map(|(position, _)| numbers.start + position)
+                    .filter(|row| numbers.contains(row)),
+            );
         }
         let mut plan = Plan::new(
             search,
@@ -94,19 +129,19 @@ impl Outcome {
     pub(super) fn compare(
         &mut self,
         database: &mut StoredDatabase<'_>,
-        map: &str,
-        tables: &[String],
+        rules: &Rules,
         person: &Person,
         progress: &Progress,
     ) -> Result<(), PrivacyError> {
         let schema = Schema::read(database.description())?;
         let names = table_names(&schema);
-        let common = tables
+        let common = rules
+            .tables
             .iter()
             .filter(|table| names.contains(table.as_str()))
             .count();
         if 2 * common >= names.len() {
-            let (_, similar) = recognise(&mut search(database, map, tables, progress)?.0, person)?;
+            let (_, similar) = recognise(&mut search(database, rules, progress)?.0, person)?;
             self.doubt("may be those of a person who was erased from a database with the same tables, but perhaps not from this one", similar);
         }
         Ok(())
@@ -156,16 +191,16 @@ impl Outcome {
     }
 }
 
-/// Prepares a search with the map of an erasure. Also returns the tables that are not searched, because the export left out the
+/// Prepares a search with the map of an erasure. Also returns that map for this schema, and the tables that are not searched, because the export left out the
 /// table that says whose their rows are.
-pub(super) fn search<'a>(
+fn search<'a>(
     database: &'a mut StoredDatabase<'_>,
-    map: &str,
-    tables: &[String],
+    Rules { map, tables, .. }: &Rules,
     progress: &Progress,
-) -> Result<(Search<'a>, Vec<usize>), PrivacyError> {
+) -> Result<(Search<'a>, Map, Vec<usize>), PrivacyError> {
     let (schema, declared): (_, Map) = (Schema::read(database.description())?, from_toml(map)?);
-    let mut map = SubjectMap::resolve(&adapted(declared.clone(), &schema, tables)?, &schema)?;
+    let adapted = adapted(declared.clone(), &schema, tables)?;
+    let mut map = SubjectMap::resolve(&adapted, &schema)?;
     let is_partial = !database.description().source.selection.is_everything();
     let with_via = declared
         .personal
@@ -181,12 +216,8 @@ pub(super) fn search<'a>(
     detached.iter().for_each(|&table| map.rules[table] = None);
     let input = Input::new(Box::new(database), progress);
     Ok((
-        Search {
-            input,
-            schema,
-            map,
-            warnings: Vec::new(),
-        },
+        Search::without_tenants(input, schema, map),
+        adapted,
         detached,
     ))
 }

@@ -1,15 +1,14 @@
 //! Decides what an erasure does to each row.
 //!
-//! No remaining row may refer to a deleted one. Such a reference becomes NULL. If it cannot, or if its row is kept, the row that
+//! No remaining row may refer to a deleted one. Such a reference becomes NULL. If it cannot, or if its row is kept or another tenant's, the row that
 //! it refers to is overwritten instead of deleted. So no cascade of the database ever reaches the rows of others.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use connectors::database::Value;
 use jiff::{Timestamp, civil::Date, tz::TimeZone};
-use serde::Serialize;
 
-use super::blank::Columns;
+use super::{Action, Step, blank::Columns};
 use crate::{
     PrivacyError,
     input::Row,
@@ -23,38 +22,6 @@ use crate::{
     subset::RowSet,
 };
 
-/// Effect of an erasure on a row.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-#[serde(rename_all = "snake_case")]
-pub enum Action {
-    Delete,
-    Overwrite,
-    /// Overwrites a row that cannot be deleted, because remaining rows refer to it.
-    OverwriteNeeded,
-    /// Keeps a row with a legal ground.
-    Keep,
-    /// Keeps a row that has nothing left to overwrite.
-    KeepOverwritten,
-    /// Removes a reference to the person, or an identifier of the person, from a row of somebody else.
-    Unlink,
-    /// Does not change a linked row that may belong to others.
-    Leave,
-}
-
-/// Action that applies to some rows of a table.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Step {
-    pub table: String,
-    pub action: Action,
-    pub rows: u64,
-    /// Legal ground for keeping the rows.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub ground: Option<String>,
-    /// Last day on which one of the rows is kept.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub until: Option<String>,
-}
-
 /// New values of a row by column, or `None` if the row is deleted.
 pub(super) type RowEdit = Option<BTreeMap<usize, Option<Value<'static>>>>;
 
@@ -63,6 +30,8 @@ pub(super) struct Plan {
     /// Changes by the position of their rows, for each table. Tables come before those that they refer to.
     pub(super) edits: Vec<(usize, BTreeMap<u64, RowEdit>)>,
     pub(super) steps: Vec<Step>,
+    /// Action for each row, by its number in the graph.
+    pub(super) actions: BTreeMap<u64, Action>,
     pub(super) warnings: BTreeSet<String>,
 }
 
@@ -89,6 +58,14 @@ impl Plan {
         for row in found.parents.iter().chain(found.naming.keys().copied()) {
             decisions.entry(row).or_default();
         }
+        for (rows, action) in [
+            (&found.leftovers, Action::LeaveOwn),
+            (&found.spared, Action::KeepForTenants),
+            (&found.outside, Action::LeaveOutside),
+        ] {
+            rows.iter()
+                .for_each(|row| decisions.entry(row).or_default().action = Some(action));
+        }
         let mut wanted = RowSet::default();
         wanted.extend(decisions.keys().copied());
         for index in children_first(&search.schema, &search.map) {
@@ -98,7 +75,9 @@ impl Plan {
             );
             let columns = columns(&search.schema, &search.map, index);
             let personal = rule.map(|rule| columns.personal(rule)).unwrap_or_default();
-            let mut edits = BTreeMap::new();
+            let always = rule
+                .map(|rule| [rule.identifiers.clone(), columns.paths(&search.patterns)].concat());
+            let (always, mut edits) = (always.unwrap_or_default(), BTreeMap::new());
             Search::read(
                 &mut search.input,
                 &found.graph,
@@ -108,10 +87,10 @@ impl Plan {
                     let decision = &decisions[&number];
                     let overwritten = match (rule, decision.action) {
                         (Some(rule), Some(Action::Overwrite)) if !rule.overwrite.is_empty() => {
-                            [&rule.overwrite[..], &rule.identifiers].concat()
+                            [&rule.overwrite[..], &always].concat()
                         }
-                        (Some(rule), Some(Action::Overwrite | Action::OverwriteNeeded)) => {
-                            [&personal[..], &rule.identifiers].concat()
+                        (Some(_), Some(Action::Overwrite | Action::OverwriteNeeded)) => {
+                            [&personal[..], &always].concat()
                         }
                         (Some(rule), None) if rule.treatment != Some(Treatment::Keep) => {
                             found.naming.get(&number).cloned().unwrap_or_default()
@@ -129,6 +108,7 @@ impl Plan {
                         (Some(action), _) => action,
                     };
                     plan.count(table, rule, action, decision.until);
+                    plan.actions.insert(number, action);
                     if action == Action::Delete || !values.is_empty() {
                         edits.insert(row.number, (action != Action::Delete).then_some(values));
                     }
@@ -138,7 +118,12 @@ impl Plan {
             plan.edits
                 .extend((!edits.is_empty()).then_some((index, edits)));
         }
-        plan.steps.sort_by_key(|step| step.action == Action::Leave);
+        plan.steps.sort_by_key(|step| {
+            matches!(
+                step.action,
+                Action::Leave | Action::LeaveOwn | Action::LeaveOutside
+            )
+        });
         Ok(plan)
     }
 
@@ -233,7 +218,7 @@ fn by_rules(
     warnings: &mut BTreeSet<String>,
 ) -> Result<Decisions, PrivacyError> {
     let (mut decisions, mut kept) = (Decisions::new(), RowSet::default());
-    for row in found.own.iter().chain(found.unshared.iter()) {
+    for row in found.own.iter().chain(found.unused.iter()) {
         let rule = search.map.rules[found.graph.locate(row).0].as_ref();
         let action = match rule.and_then(|rule| rule.treatment) {
             Some(Treatment::Delete) => Action::Delete,
@@ -308,8 +293,10 @@ fn protect_references(
         let mut is_needed = false;
         for child in neighbours(&mut found.graph.to_children, row)? {
             let action = action(decisions, child.row);
-            if action == Some(Action::Keep)
-                || (action != Some(Action::Delete) && to_unlink[child.reference].is_none())
+            let is_fixed =
+                to_unlink[child.reference].is_none() || found.foreign.contains(child.row);
+            if !found.deleted.contains(child.row)
+                && (action == Some(Action::Keep) || (action != Some(Action::Delete) && is_fixed))
             {
                 is_needed = true;
                 decisions.entry(child.row).or_default();
@@ -327,7 +314,9 @@ fn protect_references(
     }
     for row in rows_with(decisions, Action::Delete) {
         for child in neighbours(&mut found.graph.to_children, row)? {
-            if action(decisions, child.row) != Some(Action::Delete) {
+            if action(decisions, child.row) != Some(Action::Delete)
+                && !found.deleted.contains(child.row)
+            {
                 decisions
                     .entry(child.row)
                     .or_default()

@@ -52,7 +52,9 @@ pub(super) fn recognise(
                 .intersection(&erased.identifiers)
                 .copied()
                 .collect();
-            if named.is_empty() && !known.contains_key(&key) {
+            if (named.is_empty() && !known.contains_key(&key))
+                || search.tenants.is_foreign((table.index, row.number))?
+            {
                 return Ok(());
             }
             similar.insert((table.index, row.number));
@@ -93,6 +95,7 @@ pub(super) fn recognise(
     }
     confirmed.disputed.extend(contradicted.difference(&held));
     confirmed.identifiers = &erased.identifiers - &confirmed.disputed;
+    (confirmed.traces, confirmed.is_spared) = (erased.traces.clone(), erased.is_spared.clone());
     Ok((confirmed, similar))
 }
 

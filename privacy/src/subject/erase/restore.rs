@@ -14,12 +14,12 @@ use snapshot::{
 use super::{
     list::{ErasureList, future_warning},
     origin::{Exports, Origin},
-    outcome::{Outcome, search},
+    outcome::{Outcome, Rules},
 };
 use crate::{PrivacyError, schema::Schema, subject::person::Person};
 
-/// Persons who were erased with the same map and tables, so that one search finds them all, and the time of the last erasure.
-type Groups = BTreeMap<(String, Vec<String>), (Person, i64)>;
+/// Persons who were erased with the same rules, so that one search finds them all, and the time of the last erasure.
+type Groups = BTreeMap<Rules, (Person, i64)>;
 
 impl ErasureList {
     /// Returns true if a person was erased from any database after the export of a snapshot began.
@@ -48,17 +48,19 @@ impl ErasureList {
             let open = || StoredDatabase::open(blocks, snapshot, source, progress);
             if !own.is_empty() {
                 let mut database = open()?;
-                for ((map, tables), (person, time)) in own {
-                    let (mut search, detached) = search(&mut database, &map, &tables, progress)?;
-                    outcome.erase(&mut search, &person, time, &detached)?;
+                // A later erasure can delete a row that an earlier one left to another tenant.
+                let mut own = Vec::from_iter(own);
+                own.sort_by_key(|(_, (_, time))| *time);
+                for (rules, (person, time)) in own {
+                    outcome.erase(&mut database, &rules, (&person, time), progress)?;
                 }
                 let changed = outcome.changes(database, progress)?.into_iter();
                 changes.extend(changed.map(|(table, rows)| ((source as u32, table), rows)));
             }
             let compare = || {
                 let mut database = open()?;
-                others.iter().try_for_each(|((map, tables), (person, _))| {
-                    outcome.compare(&mut database, map, tables, person, progress)
+                others.iter().try_for_each(|(rules, (person, _))| {
+                    outcome.compare(&mut database, rules, person, progress)
                 })
             };
             // Erasures from other databases must not prevent a restore.
@@ -117,7 +119,11 @@ impl ErasureList {
                 everybody.extend(erasure.person.clone());
             }
             let (person, last) = groups[usize::from(!is_own)]
-                .entry((erasure.map, erasure.tables))
+                .entry(Rules {
+                    map: erasure.map,
+                    tables: erasure.tables,
+                    tenant: erasure.tenant,
+                })
                 .or_default();
             person.extend(erasure.person);
             *last = time.max(*last);

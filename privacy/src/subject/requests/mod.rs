@@ -1,17 +1,21 @@
 //! The register of requests, with their due dates.
 
+mod answer;
+
 use std::fmt;
 
 use data_encoding::BASE64;
 use jiff::{Timestamp, ToSpan, tz::TimeZone};
 use serde::{Deserialize, Serialize};
 use snapshot::{clock, home::Home, keys::Identities};
+use zeroize::Zeroizing;
 
+pub(super) use self::answer::{ErasureState, open_requests};
 use super::{
-    CompletedErasure, ErasureList, Who, failure,
+    ErasureList, TenantName, Who, failure,
     folder::{self, Lock},
 };
-use crate::{PrivacyError, Problem, spelling::letters::equivalents};
+use crate::{PrivacyError, Problem};
 
 const FILE: &str = "requests.json";
 /// Months to answer a request, and the months after an extension: GDPR, article 12(3).
@@ -49,6 +53,9 @@ pub struct Request {
     pub due: Timestamp,
     #[serde(with = "as_text::optional")]
     pub closed: Option<Timestamp>,
+    /// The only tenant that the request is for.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tenant: Option<TenantName>,
     /// `None` as soon as the request is closed.
     person: Option<Requester>,
     /// Reason for closing the request, encrypted like the name.
@@ -57,6 +64,9 @@ pub struct Request {
     /// Ids of the entries that the answer added to the list of erasures.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     erasures: Vec<String>,
+    /// Work that erasures have left, encrypted like the name. Empty as soon as the request is closed.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    unfinished: Vec<String>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -87,8 +97,20 @@ impl Request {
         self.person.is_some() || self.reason.is_some()
     }
 
+    pub(super) fn has_erasure(&self, id: &str) -> bool {
+        self.erasures.iter().any(|own| own == id)
+    }
+
+    /// Returns the records of unfinished work, with `None` for each that no identity decrypts.
+    pub(super) fn unfinished(&self, identities: Option<&Identities>) -> Vec<Option<String>> {
+        self.unfinished
+            .iter()
+            .map(|text| decrypt(text, identities?))
+            .collect()
+    }
+
     fn close(&mut self) {
-        (self.closed, self.person) = (Some(clock::now()), None);
+        (self.closed, self.person, self.unfinished) = (Some(clock::now()), None, Vec::new());
     }
 }
 
@@ -151,10 +173,11 @@ impl<'a> Register<'a> {
         &mut self,
         kind: RequestKind,
         who: &Who,
+        tenant: Option<TenantName>,
         received: Timestamp,
     ) -> Result<Request, PrivacyError> {
         let person = Requester {
-            tag: self.tag(who.text()),
+            tag: tag(self.home, who.text()),
             encrypted: self.encrypt(who.text())?,
         };
         let request = Request {
@@ -163,40 +186,14 @@ impl<'a> Register<'a> {
             received,
             due: due_date(received, MONTHS),
             closed: None,
+            tenant,
             person: Some(person),
             reason: None,
             erasures: Vec::new(),
+            unfinished: Vec::new(),
         };
         self.requests.push(request.clone());
         self.save().map(|()| request)
-    }
-
-    /// Returns the id of the first request that [`Register::answer`] would close now.
-    #[must_use]
-    pub fn id_to_answer(&self, kind: RequestKind, who: &Who) -> u64 {
-        self.open_ids(kind, who)
-            .first()
-            .copied()
-            .unwrap_or(self.next_id())
-    }
-
-    /// Closes the open requests of a person that have this kind. If there is none, records one. Returns their ids.
-    pub fn answer(&mut self, kind: RequestKind, who: &Who) -> Result<Vec<u64>, PrivacyError> {
-        self.change_all(kind, who, Request::close)
-    }
-
-    /// Records an erasure like [`Register::answer`]. The requests stay open unless all tables were searched.
-    pub fn answer_erasure(
-        &mut self,
-        who: &Who,
-        erasure: &CompletedErasure,
-    ) -> Result<Vec<u64>, PrivacyError> {
-        self.change_all(RequestKind::Erasure, who, |request| {
-            request.erasures.extend_from_slice(&erasure.entries);
-            if erasure.has_searched_all {
-                request.close();
-            }
-        })
     }
 
     /// Closes an open request. For a request whose erasure is lost, accepts the loss.
@@ -228,24 +225,6 @@ impl<'a> Register<'a> {
         self.save().map(|()| request)
     }
 
-    /// Changes the open requests of a person that have this kind, or else a new one. Returns their ids.
-    fn change_all(
-        &mut self,
-        kind: RequestKind,
-        who: &Who,
-        change: impl FnMut(&mut Request),
-    ) -> Result<Vec<u64>, PrivacyError> {
-        let mut ids = self.open_ids(kind, who);
-        if ids.is_empty() {
-            ids.push(self.add(kind, who, clock::now())?.id);
-        }
-        self.requests
-            .iter_mut()
-            .filter(|request| ids.contains(&request.id))
-            .for_each(change);
-        self.save().map(|()| ids)
-    }
-
     fn find(
         &mut self,
         id: u64,
@@ -267,42 +246,22 @@ impl<'a> Register<'a> {
         Ok(BASE64.encode(&self.home.default_recipients()?.encrypt(text.as_bytes())?))
     }
 
-    fn open_ids(&self, kind: RequestKind, who: &Who) -> Vec<u64> {
-        let forms = equivalents(who.text());
-        let tags: Vec<String> = forms.iter().map(|form| self.tag(form)).collect();
-        let is_open = |request: &&Request| {
-            request.kind == kind
-                && request
-                    .person
-                    .as_ref()
-                    .is_some_and(|person| tags.contains(&person.tag))
-        };
-        self.requests
-            .iter()
-            .filter(is_open)
-            .map(|request| request.id)
-            .collect()
-    }
-
     fn next_id(&self) -> u64 {
         self.requests
             .last()
             .map_or(1, |last| last.id.saturating_add(1))
     }
 
-    fn tag(&self, who: &str) -> String {
-        let key = self
-            .home
-            .node_key()
-            .derive_secret(b"souverain 1 data subjects");
-        let key = zeroize::Zeroizing::new(key.expect("the key of a node is an Ed25519 key"));
-        blake3::keyed_hash(&key, who.to_lowercase().as_bytes()).to_string()
-    }
-
     fn save(&self) -> Result<(), PrivacyError> {
         let json = serde_json::to_vec_pretty(&self.requests).expect("plain structures serialize");
         self.lock.write(&folder::path(self.home, FILE), &json)
     }
+}
+
+fn tag(home: &Home, who: &str) -> String {
+    let key = home.node_key().derive_secret(b"souverain 1 data subjects");
+    let key = Zeroizing::new(key.expect("the key of a node is an Ed25519 key"));
+    blake3::keyed_hash(&key, who.to_lowercase().as_bytes()).to_string()
 }
 
 fn decrypt(text: &str, identities: &Identities) -> Option<String> {
