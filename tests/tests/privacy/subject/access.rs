@@ -169,3 +169,52 @@ fn refuses_unclear_persons_and_existing_paths() {
     }
     assert_eq!(shop.ok("subject requests"), "");
 }
+
+#[test]
+fn export_has_no_secret_even_if_the_map_hides_none() {
+    for (engine, json, more) in [
+        (Engine::Sqlite, "text", ""),
+        (
+            Engine::Postgres,
+            "jsonb",
+            "CREATE EXTENSION hstore; ALTER TABLE users ADD options hstore DEFAULT 'api_key=>SECRET,size=>large', \
+             ADD hooks json[] DEFAULT ARRAY['{\"token\": \"SECRET\"}'::json]",
+        ),
+    ] {
+        let sql = format!(
+            r#"CREATE TABLE users (id integer PRIMARY KEY, email text, reset_token text, voucher text, game_token text, data {json});
+            CREATE TABLE user_meta (user_id integer REFERENCES users, meta_key text, meta_value text);
+            INSERT INTO users VALUES (1, 'ivy@shop.test', 'SECRET', 'SECRET', 'thimble', '{{"theme": "dark", "a": [{{"apiKey": "SECRET"}}]}}');
+            INSERT INTO user_meta VALUES (1, 'smtp_password', 'SECRET'), (1, 'colour', 'green'); {more}"#
+        );
+        let map = "secret = ['users.voucher']\nnot-secret = ['users.game_token']\npersonal.users.identifiers = ['email']\npersonal.user_meta.via = ['user_id']";
+        let shop = Shop::with_map(engine, &sql, map);
+        let said = shop
+            .run("subject export ivy@shop.test -o out")
+            .succeeded()
+            .stderr;
+        for column in [
+            "users.reset_token",
+            "users.voucher",
+            "users.data",
+            "user_meta.meta_value",
+        ] {
+            assert!(said.contains(column), "{said}");
+        }
+        let root = shop.sandbox.path("out");
+        let files = tree(&root)
+            .into_keys()
+            .filter_map(|path| fs::read_to_string(root.join(path)).ok());
+        let all: String = files.collect();
+        assert!(
+            !all.contains("SECRET") && all.contains("large") != more.is_empty(),
+            "{all}"
+        );
+        assert!(
+            ["thimble", "dark", "green", "secrets were removed"]
+                .iter()
+                .all(|text| all.contains(text)),
+            "{all}"
+        );
+    }
+}

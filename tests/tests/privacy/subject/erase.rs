@@ -39,7 +39,10 @@ fn erases_own_rows_and_deletes_none_of_others() {
             shop.sql("SELECT id FROM users WHERE invited_by = 7 OR id = 7 ORDER BY id"),
             "7\n8\n"
         );
-        assert_eq!(shop.ok("subject erase canary@example.org --dry-run"), "");
+        assert_eq!(
+            shop.ok("subject erase canary@example.org --dry-run"),
+            shop.ok("subject erase users.id=7 --dry-run")
+        );
         let again = shop
             .run("subject erase users.id=7 --dry-run --json")
             .succeeded()

@@ -1,11 +1,14 @@
 //! Requests of data subjects: the map, access, portability and erasure, in PostgreSQL and SQLite.
 
 mod access;
+mod completion;
 mod doubts;
 mod erase;
+mod files;
 mod map;
 mod restore;
 mod spellings;
+mod tenants;
 
 use std::{fs, path::PathBuf};
 
@@ -49,7 +52,18 @@ impl Shop {
         Self::in_home(engine, Sandbox::new())
     }
 
-    fn in_home(engine: Engine, sandbox: Sandbox) -> Self {
+    /// Returns a database with other tables, and the proposed map.
+    fn with(engine: Engine, sql: &str) -> Self {
+        Self::empty(engine, Sandbox::new()).filled(sql)
+    }
+
+    fn with_map(engine: Engine, sql: &str, map: &str) -> Self {
+        let shop = Self::with(engine, sql);
+        shop.write_map(map);
+        shop
+    }
+
+    fn empty(engine: Engine, sandbox: Sandbox) -> Self {
         let mut shop = Self {
             sandbox,
             engine,
@@ -58,6 +72,17 @@ impl Shop {
         };
         fs::create_dir(shop.sandbox.path("tmp")).expect("creates");
         shop.url = shop.new_target("shop");
+        shop
+    }
+
+    fn filled(mut self, sql: &str) -> Self {
+        self.sql(sql);
+        self.map = self.ok("subject map DB").into();
+        self
+    }
+
+    fn in_home(engine: Engine, sandbox: Sandbox) -> Self {
+        let mut shop = Self::empty(engine, sandbox);
         shop.sql(include_str!("shop.sql"));
         shop.map = shop
             .ok("subject map DB --not-personal settings --not-personal products")
@@ -77,6 +102,28 @@ impl Shop {
             map.replace(&heading, &format!("{heading}{lines}\n")),
         )
         .expect("writes");
+    }
+
+    fn write_map(&self, rules: &str) {
+        fs::write(&self.map, format!("database = {:?}\n{rules}", self.url)).expect("writes");
+    }
+
+    /// Exports a person, and returns `data.json`.
+    fn export(&self, arguments: &str) -> String {
+        let directory = self
+            .sandbox
+            .path(&self.ok(&format!("subject export {arguments}")));
+        let data = fs::read_to_string(directory.join("data.json")).expect("reads");
+        fs::remove_dir_all(directory).expect("removes");
+        data
+    }
+
+    fn open_requests(&self) -> Vec<u64> {
+        let requests = self.run("subject requests --json").succeeded().objects();
+        let open = requests
+            .iter()
+            .filter(|request| request["closed"].is_null());
+        open.filter_map(|request| request["id"].as_u64()).collect()
     }
 
     fn map_text(&self) -> String {
