@@ -30,9 +30,9 @@ impl Candidate {
         Self::new("replace", &format!(", value = {}", quoted(value)))
     }
 
-    /// Leaves letters, so that slugs and paths stay valid.
+    /// Leaves letters, so that slugs and paths stay valid and different.
     pub(super) fn redact() -> Self {
-        Self::new("redact", ", with = \"x\"")
+        Self::new("redact", ", pseudonyms = true")
     }
 
     pub(super) fn fake(kind: &str) -> Self {

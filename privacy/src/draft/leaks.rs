@@ -127,6 +127,7 @@ impl Drafter<'_> {
             input,
             table,
             &self.copied(&self.units[unit]),
+            &Vec::from_iter(columns.iter().copied()),
             None,
             Some(findings),
         )?;

@@ -217,7 +217,8 @@ impl<'a> Drafter<'a> {
             }
             let table = unit.tables[0];
             let facts = TableFacts::new(self.schema, self.model, table);
-            let profiles = profile::read(input, table, &self.copied(unit), None, None)?;
+            let all = Vec::from_iter(0..table.columns.len());
+            let profiles = profile::read(input, table, &self.copied(unit), &all, None, None)?;
             let choices = profiles.iter().enumerate().map(|(column, profile)| {
                 let facts = facts.column(column, &profile.content.values);
                 Choice::new(&facts, &table.columns[column].domain, profile, 0).0

@@ -42,11 +42,13 @@ struct Setting {
     is_harmless: bool,
 }
 
-/// Summarises the columns of tables that have the same ones as `first`, in its order. `limit` applies to each table.
+/// Summarises the columns of tables that have the same ones as `first`, in its order. The profiles of others than `columns` stay empty.
+/// `limit` applies to each table.
 pub(super) fn read(
     input: &mut Input<'_>,
     first: &Table,
     tables: &[&Table],
+    columns: &[usize],
     limit: Option<u64>,
     findings: Option<&Findings<'_>>,
 ) -> Result<Vec<ColumnProfile>, PrivacyError> {
@@ -72,8 +74,8 @@ pub(super) fn read(
         input.lines(scan, |number, line| {
             check_memory(table, number, line)?;
             let row = Row::split(table, number, line, &mut fields)?;
-            for (column, profile) in profiles.iter_mut().enumerate() {
-                let domain = &first.columns[column].domain;
+            for &column in columns {
+                let (profile, domain) = (&mut profiles[column], &first.columns[column].domain);
                 if is_typed(domain) && findings.is_none() && profile.content.values.has_sample() {
                     continue;
                 }

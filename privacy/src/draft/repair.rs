@@ -72,7 +72,10 @@ impl<'a> Drafter<'a> {
             };
             // The message does not say which partition has the constraint.
             let first = &self.schema.tables[column.0];
-            let partitions = self.schema.named(first.name()).into_iter();
+            let partitions = self.units[self.own_slot(column).0]
+                .tables
+                .iter()
+                .filter(|table| table.name() == first.name());
             let constraints = partitions.flat_map(|table| {
                 self.constraints((table.index, same_column(first, column.1, table)))
             });

@@ -28,7 +28,8 @@ pub(crate) fn kept_identifiers(
     transformers: &[(usize, &Transformer)],
 ) -> Result<Vec<String>, PrivacyError> {
     let (facts, mut warnings) = (TableFacts::new(schema, model, table), Vec::new());
-    let profiles = profile::read(input, table, &[table], Some(ROWS_MAX), None)?;
+    let columns: Vec<usize> = transformers.iter().map(|(column, _)| *column).collect();
+    let profiles = profile::read(input, table, &[table], &columns, Some(ROWS_MAX), None)?;
     for &(column, transformer) in transformers {
         let content = &profiles[column].content;
         let facts = facts.column(column, &content.values);

@@ -34,9 +34,14 @@ pub(super) fn group<'a>(schema: &'a Schema, apart: impl Fn(&Table) -> bool) -> V
                     && !tables.iter().any(|table| apart(table))
             })
             .and_then(|tables| pattern(tables));
+        let is_uneven = (tables.windows(2)).any(|pair| {
+            pair[0].name() == pair[1].name() && pair[0].columns.len() != pair[1].columns.len()
+        });
         for table in tables {
             let name = match &schemas {
                 Some(start) if namespace(table).starts_with(start) => format!("{start}*.{name}"),
+                // A column can be generated in only some partitions.
+                _ if is_uneven => table.own_name().to_owned(),
                 _ => table.name().to_owned(),
             };
             units.entry(name).or_default().push(table);

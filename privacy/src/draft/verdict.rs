@@ -9,6 +9,7 @@ use super::{
 };
 use crate::{
     detect::{
+        Kind,
         column::{Category, Finding, classify},
         column_name::{ColumnName, has_word},
         find,
@@ -299,7 +300,10 @@ fn is_kept(category: Category) -> bool {
 fn variety(values: &Values) -> String {
     let more = if values.has_more { "over " } else { "" };
     let (different, count) = (values.different.len(), values.count);
-    format!("{more}{different} different values among {count}")
+    match count {
+        0 => "no values".to_owned(),
+        _ => format!("{more}{different} different values among {count}"),
+    }
 }
 
 /// Returns the finding of detection, without the guesses that the model or a name refutes.
@@ -329,6 +333,11 @@ fn detected(facts: &Facts<'_>, values: &Values) -> Finding {
             || values.sample.iter().any(|text| !find(text).is_empty())
     };
     match finding.0 {
+        Category::Address
+            if values.count == 0 && own.len() == 2 && has_word("from to reply sender", &own[0]) =>
+        {
+            (Category::Structured(Kind::Email), finding.1)
+        }
         category if by_name == Some(category) => finding,
         Category::BirthDate if is_event => (Category::Harmless, "the dates of events".to_owned()),
         // A few ordinary words are in the word lists by chance.

@@ -63,6 +63,8 @@ pub(crate) struct Table {
     pub(crate) is_internal: bool,
     /// The table holds the data of a virtual table, in the format of its module.
     pub(crate) is_shadow: bool,
+    /// Positions of the columns that the database computes, among those that the table declares.
+    generated: Vec<usize>,
 }
 
 #[derive(Clone, Debug)]
@@ -141,6 +143,7 @@ impl Schema {
         let mut columns: Vec<Column> = table.row_columns().enumerate().map(column).collect();
         columns.shrink_to_fit();
         Table {
+            generated: self.generated_positions(&name, &columns),
             index,
             is_internal: is_sqlite && name.starts_with("sqlite_"),
             is_shadow: owner.is_some(),
@@ -156,6 +159,15 @@ impl Schema {
             description: table.clone(),
             codec: RowCodec::new(self.syntax, table),
         }
+    }
+
+    fn generated_positions(&self, table: &str, stored: &[Column]) -> Vec<usize> {
+        let stored: BTreeSet<&str> = stored.iter().map(|column| &*column.name).collect();
+        let definitions = self.declarations.columns.get(table).into_iter().flatten();
+        let generated = definitions
+            .enumerate()
+            .filter(|(_, column)| !stored.contains(&*column.name));
+        generated.map(|(position, _)| position).collect()
     }
 
     /// Frees the statements and their declarations, which take most of the memory. Only the tables are usable afterwards.
@@ -275,18 +287,8 @@ impl Schema {
         &'a self,
         table: &'a Table,
     ) -> impl Iterator<Item = &'a ColumnDefinition> {
-        let definitions = self
-            .declarations
-            .columns
-            .get(table.own_name())
-            .into_iter()
-            .flatten();
-        definitions.filter(|definition| {
-            table
-                .columns
-                .iter()
-                .all(|column| column.name != definition.name)
-        })
+        let definitions = self.declarations.columns.get(table.own_name());
+        (table.generated.iter()).filter_map(move |&position| definitions?.get(position))
     }
 
     /// Returns the columns that an expression depends on, also through generated columns.

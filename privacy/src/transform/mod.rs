@@ -73,7 +73,8 @@ pub(crate) enum Transformer {
     Noise(Noise),
     Shuffle {},
     Redact {
-        with: Option<char>,
+        #[serde(default)]
+        pseudonyms: bool,
     },
     Fake(Fake),
     Permute {
@@ -104,6 +105,7 @@ pub(crate) struct Keys {
     hash: Zeroizing<[u8; 32]>,
     fake: Zeroizing<[u8; 32]>,
     noise: Zeroizing<[u8; 32]>,
+    redact: Zeroizing<[u8; 32]>,
     shift_date: Zeroizing<[u8; 32]>,
     permute: Ff1,
 }
@@ -120,6 +122,7 @@ impl Keys {
             hash: key("hash"),
             fake: key("fake"),
             noise: key("noise"),
+            redact: key("redact"),
             shift_date: key("shift_date"),
             permute: Ff1::new(&key("permute")),
         }
@@ -149,7 +152,7 @@ impl Transformer {
             Self::Command(command) if command.run.is_empty() => {
                 Err(invalid("`run` must name a program"))
             }
-            Self::Redact { with: Some('\0') } => Err(invalid("`with` must be a visible character")),
+
             Self::Noise(noise) => noise.complete(),
             Self::ShiftDate(shift) => {
                 shift.complete();
@@ -198,8 +201,9 @@ impl Transformer {
                 ));
             }
             Self::Partial { first, last } => Value::text(partial(text, *first, *last)),
-            Self::Redact { with } => {
-                redact(text, *with, context.identifiers).map_or(value, Value::text)
+            Self::Redact { pseudonyms } => {
+                redact(text, pseudonyms.then_some(keys), context.identifiers)
+                    .map_or(value, Value::text)
             }
             Self::Permute { first: 0 } => {
                 Value::new(value.kind, permute::apply(text, &keys.permute)?)
@@ -292,7 +296,7 @@ fn partial(text: &str, first: usize, last: usize) -> String {
 }
 
 /// Removes structured identifiers, and those of other columns. Returns `None` if the text has none.
-fn redact(text: &str, with: Option<char>, identifiers: Option<&Filter>) -> Option<String> {
+fn redact(text: &str, keys: Option<&Keys>, identifiers: Option<&Filter>) -> Option<String> {
     let mut spans: Vec<_> = detect::find(text)
         .into_iter()
         .map(|(span, _)| span)
@@ -303,15 +307,30 @@ fn redact(text: &str, with: Option<char>, identifiers: Option<&Filter>) -> Optio
             .flat_map(|filter| filter.spans(text)),
     );
     spans.sort_by_key(|span| span.start);
+    spans.dedup_by(|next, span| {
+        let overlaps = next.start < span.end;
+        span.end = span.end.max(if overlaps { next.end } else { 0 });
+        overlaps
+    });
     let (mut out, mut at) = (String::new(), 0);
     for span in spans {
-        if span.start >= at {
-            out.push_str(&text[at..span.start]);
-            out.extend(with.is_none().then_some(REDACTED));
+        out.push_str(&text[at..span.start]);
+        at = span.end;
+        match keys {
+            Some(keys) => out.extend(letters(&text[span], keys)),
+            None => out.push_str(REDACTED),
         }
-        let rest = text.get(at.max(span.start)..span.end).unwrap_or_default();
-        out.extend(rest.chars().filter_map(|_| with));
-        at = at.max(span.end);
     }
     (at > 0).then(|| out + &text[at..])
+}
+
+/// Returns a letter for each character of a text, from its keyed hash.
+fn letters(text: &str, keys: &Keys) -> impl Iterator<Item = char> + use<> {
+    let mut bytes = vec![0; text.chars().count()];
+    let mut hasher = blake3::Hasher::new_keyed(&keys.redact);
+    hasher
+        .update(text.as_bytes())
+        .finalize_xof()
+        .fill(&mut bytes);
+    bytes.into_iter().map(|byte| char::from(b'a' + byte % 26))
 }

@@ -35,19 +35,21 @@ fn names_of_things_are_no_identifiers_even_if_a_person_has_them() {
 fn hides_identifiers_in_late_rows_of_columns_that_stay_otherwise() {
     let drafted = Drafted::new(
         r#"CREATE TABLE users (id int PRIMARY KEY, username text, last_name text, phone text DEFAULT '+33 6 39 98 00 77');
-        INSERT INTO users VALUES (1, 'zquarrel', 'Vexmoor', '0033639980011');
+        INSERT INTO users VALUES (1, 'zquarrel', 'Vexmoor', '0033639980011'), (2, 'obrandvold', 'Pellory', NULL);
         CREATE TABLE tickets (id int PRIMARY KEY, status text, flavour text, amount text, slug text, tags text[], data jsonb, ref bigint);
         INSERT INTO tickets SELECT n, 'open', 'plain', n, 'ticket-' || n, '{new}', '{"kind": "bug", "n": 1}', n FROM generate_series(1, 1500) n;
         UPDATE tickets SET status = 'late@corp.test', flavour = 'Ottilie Brandvold', amount = '198.51.100.7' WHERE id = 1498;
         UPDATE tickets SET status = 'zquarrel', flavour = '12 Thistledown Road', slug = 'ask-vexmoor', tags = '{new,"+33 6 39 98 00 22"}' WHERE id = 1499;
-        UPDATE tickets SET flavour = 'tok_9f8e7d6c5b4a', data = '{"kind": "bug", "late": "Ysolde Farrowgate", "seen": {"key@corp.test": 1}}' WHERE id = 1500;"#,
+        UPDATE tickets SET flavour = 'tok_9f8e7d6c5b4a', data = '{"kind": "bug", "late": "Ysolde Farrowgate", "seen": {"key@corp.test": 1}}' WHERE id = 1500;
+        UPDATE tickets SET slug = 'ask-pellory' WHERE id = 1500;
+        ALTER TABLE tickets ADD url_path text; UPDATE tickets SET url_path = '/' || slug;"#,
     );
     drafted.assert_hides(
-        "corp.test|Brandvold|198.51.100.7|zquarrel|Thistledown|Vexmoor|39 98 00 22|39 98 00 77|9f8e7d6c5b4a|Farrowgate".split('|'),
+        "corp.test|Brandvold|198.51.100.7|zquarrel|Thistledown|Vexmoor|Pellory|39 98 00 22|39 98 00 77|9f8e7d6c5b4a|Farrowgate".split('|'),
     );
     drafted
         .assert_same("SELECT status, flavour, amount, slug, tags, data FROM tickets WHERE id = 7");
-    drafted.assert_gives("SELECT slug FROM tickets WHERE id = 1499", "ask-xxxxxxx");
+    drafted.assert_same("SELECT slug ~ '^ask-[a-z]+$', url_path = '/' || slug, count(DISTINCT slug) FROM tickets WHERE id > 1498 GROUP BY 1, 2");
 }
 
 #[test]
