@@ -4,7 +4,7 @@ use connectors::database::Value;
 
 use super::{
     SecretKind,
-    names::{short_name, singular, words},
+    names::{is_named, short_name, singular, words},
 };
 use crate::{
     detect::column_name::has_word,
@@ -35,6 +35,21 @@ const CONTENTS: &str = "value val key code hash hashed digest sha256 data conten
 const HASHES: &str = "hash hashed digest crypt crypted encrypted bcrypt md5 sha1";
 /// Words for the secrets that can be numbers.
 const NUMBERS: &str = "pin otp totp cvv cvv2 cvc code passcode password secret";
+
+/// Tables whose keys and codes can grant access.
+const GRANTS: &str =
+    "session invitation invite verification confirmation activation reset challenge voucher";
+
+/// Returns true for a column such as `invitations.code`. It is a secret if its values are random, which only they can show.
+pub(crate) fn may_grant_access(table: &Table, column: usize) -> bool {
+    let (own, domain) = (
+        words(&table.columns[column].name),
+        &table.columns[column].domain,
+    );
+    let is_key = (domain.is_text() || domain.kind == ColumnType::Uuid)
+        && matches!(&own[..], [word] if has_word("id key uuid hash", word));
+    (is_key || own == ["code"]) && is_named(table, GRANTS)
+}
 
 /// Returns true if the name of a member of JSON, of a header or of a setting suggests a secret.
 pub(crate) fn is_secret_member(name: &str) -> bool {

@@ -12,7 +12,7 @@ use crate::{
     model::{
         Model,
         names::words,
-        secrets::{is_secret_member, without_secrets},
+        secrets::{is_secret_member, may_grant_access, without_secrets},
     },
     schema::{Array, Schema, Table, hstore},
     subject::map::TableRule,
@@ -53,9 +53,11 @@ impl Secrets {
             .map(|(_, column)| column)
             .collect();
         let all = || (0..table.columns.len()).filter(|column| !spared.contains(column));
-        let mut columns: BTreeSet<usize> = all()
-            .filter(|&column| model.secret(table, column).is_some())
-            .collect();
+        let is_secret = |table, column| {
+            model.secret(table, column).is_some() || may_grant_access(table, column)
+        };
+        let mut columns: BTreeSet<usize> =
+            all().filter(|&column| is_secret(table, column)).collect();
         columns.extend(&rule.hidden);
         // A reference to a token is a copy of the token.
         for reference in references
@@ -65,7 +67,7 @@ impl Secrets {
             let key = &reference.parents[0];
             let pairs = reference.child.columns.iter().zip(&key.columns);
             let copies = pairs.filter(|(own, other)| {
-                !spared.contains(own) && model.secret(&schema.tables[key.table], **other).is_some()
+                !spared.contains(own) && is_secret(&schema.tables[key.table], **other)
             });
             columns.extend(copies.map(|(own, _)| own));
         }

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use connectors::database::Location;
 use serde::{Deserialize, Serialize};
 use snapshot::{home::Home, keys::Identities};
 
@@ -15,7 +16,7 @@ use crate::{
     map::Map,
     rules::from_toml,
     subject::{
-        Request, TenantScope, Who, evidence, failure,
+        Inquiry, Request, Who, evidence, failure,
         files::{OwnFile, Pattern},
         map::TableRule,
         person::{self, KnownRow, Person},
@@ -73,9 +74,10 @@ impl Earlier {
         identities: Option<&Identities>,
         searches: &[Search<'_>],
         requests: &[Request],
-        scope: &TenantScope,
+        inquiry: Inquiry<'_>,
     ) -> Result<Self, PrivacyError> {
-        let mut earlier = Self::default();
+        let (mut earlier, scope) = (Self::default(), inquiry.tenants);
+        let identity = |url: &str| Location::parse(url).ok().map(|own| own.identity);
         for record in requests
             .iter()
             .flat_map(|request| request.unfinished(identities))
@@ -83,7 +85,13 @@ impl Earlier {
             let unfinished = record.and_then(|json| serde_json::from_str::<Unfinished>(&json).ok());
             earlier.is_request_unread |= unfinished.is_none();
             for (database, pending) in unfinished.unwrap_or_default() {
-                let known = earlier.unfinished.entry(database).or_default();
+                // The URL in the map can now have another role.
+                let mut urls = inquiry.maps.iter().map(|stored| &stored.database);
+                let same = urls.find(|url| identity(url) == identity(&database));
+                let known = earlier
+                    .unfinished
+                    .entry(same.cloned().unwrap_or(database))
+                    .or_default();
                 known.traces.extend(pending.traces);
                 known.patterns.extend(pending.patterns);
                 known.files.extend(pending.files);

@@ -106,7 +106,7 @@ impl<'a> PlannedErasure<'a> {
     ) -> Result<Self, PrivacyError> {
         let (mut searches, coverage) = inquiry.open(progress)?;
         let requests = open_requests(home, RequestKind::Erasure, inquiry.who, &coverage)?;
-        let mut earlier = Earlier::read(home, identities, &searches, &requests, inquiry.tenants)?;
+        let mut earlier = Earlier::read(home, identities, &searches, &requests, inquiry)?;
         let parts = identify(inquiry, &mut searches, &mut earlier)?;
         // An earlier erasure can have deleted the last row of the tenant.
         if parts.iter().all(|part| part.person.traces.is_empty()) {

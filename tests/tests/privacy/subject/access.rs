@@ -185,9 +185,11 @@ fn export_has_no_secret_even_if_the_map_hides_none() {
             r#"CREATE TABLE users (id integer PRIMARY KEY, email text, reset_token text, voucher text, game_token text, data {json});
             CREATE TABLE user_meta (user_id integer REFERENCES users, meta_key text, meta_value text);
             INSERT INTO users VALUES (1, 'ivy@shop.test', 'SECRET', 'SECRET', 'thimble', '{{"theme": "dark", "a": [{{"apiKey": "SECRET"}}]}}');
+            CREATE TABLE invitations (user_id integer REFERENCES users, code text); INSERT INTO invitations VALUES (1, 'SECRET');
             INSERT INTO user_meta VALUES (1, 'smtp_password', 'SECRET'), (1, 'colour', 'green'); {more}"#
         );
-        let map = "secret = ['users.voucher']\nnot-secret = ['users.game_token']\npersonal.users.identifiers = ['email']\npersonal.user_meta.via = ['user_id']";
+        let map = "secret = ['users.voucher']\nnot-secret = ['users.game_token']\npersonal.users.identifiers = ['email']\npersonal.user_meta.via = ['user_id']\n\
+                   personal.invitations.via = ['user_id']";
         let shop = Shop::with_map(engine, &sql, map);
         let said = shop
             .run("subject export ivy@shop.test -o out")

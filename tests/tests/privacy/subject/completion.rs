@@ -310,6 +310,11 @@ fn materialised_views_are_refreshed_in_their_order_or_named() {
         "joe@shop.test\njoe@shop.test\n"
     );
     shop.sql("INSERT INTO audit VALUES (2, 'again')");
+    // The remedy can be another URL for the same database.
+    let map = shop
+        .map_text()
+        .replace(&shop.url, &format!("{}?sslmode=disable", shop.url));
+    fs::write(&shop.map, map).expect("writes");
     shop.ok("subject erase ivy@shop.test --yes");
     assert_eq!(
         (shop.sql("TABLE fragile"), shop.open_requests()),
