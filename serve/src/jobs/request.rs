@@ -8,7 +8,7 @@ use utoipa::ToSchema;
 
 use crate::{
     error::{Refusal, Result, not_found},
-    plans::{ExportOptions, KeepRules, PinOptions},
+    plans::{ExportOptions, KeepRules, PinOptions, row_filter},
     tenants::{Tenant, access::Resources, databases::Export},
     tokens::Scope,
 };
@@ -93,6 +93,8 @@ pub(crate) enum JobRequest {
         rules: String,
         /// Selects rows by `COLUMN=VALUE`.
         tenant: Option<String>,
+        /// Selects the tenant that has this schema of PostgreSQL.
+        tenant_schema: Option<String>,
         /// Lets a hosted tenant have all rows of a database that other tenants use too. Only for the operator.
         #[serde(default)]
         whole_database: bool,
@@ -206,18 +208,27 @@ impl JobRequest {
                 options,
                 whole_database,
                 ..
-            } => (&sources[..], &options.tenant, Some(options), whole_database),
+            } => (
+                &sources[..],
+                options.filter(),
+                Some(options),
+                whole_database,
+            ),
             Self::Anonymize {
                 source,
                 tenant,
+                tenant_schema,
                 whole_database,
                 ..
-            } => (std::slice::from_ref(source), tenant, None, whole_database),
+            } => {
+                let filter = row_filter(tenant.as_deref(), tenant_schema.as_deref());
+                (std::slice::from_ref(source), filter, None, whole_database)
+            }
             _ => return None,
         };
         Some(Export {
             sources,
-            filter: filter.as_deref(),
+            filter,
             options,
             whole_database: *whole_database,
             is_plan: false,

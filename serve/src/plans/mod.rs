@@ -7,7 +7,9 @@ use std::{collections::BTreeMap, path::Path};
 use serde_json::{Map, Value, json};
 use toml_edit::{DocumentMut, Item, TableLike};
 
-pub(crate) use self::settings::{ExportOptions, KeepRules, PinOptions, PlanSettings};
+pub(crate) use self::settings::{
+    ExportOptions, KeepRules, PinOptions, PlanSettings, RowFilter, row_filter,
+};
 use crate::{
     config::parse_toml,
     error::{Refusal, Result},

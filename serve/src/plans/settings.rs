@@ -53,7 +53,9 @@ pub(crate) struct ExportOptions {
     #[serde(default)]
     exclude_table: Vec<String>,
     /// Selects rows by `COLUMN=VALUE`.
-    pub(crate) tenant: Option<String>,
+    tenant: Option<String>,
+    /// Selects the tenant that has this schema of PostgreSQL.
+    tenant_schema: Option<String>,
     #[serde(default)]
     shared: Vec<String>,
     /// Only for the operator.
@@ -68,6 +70,11 @@ pub(crate) struct ExportOptions {
 }
 
 impl ExportOptions {
+    /// Returns the options that select the rows of a tenant.
+    pub(crate) fn filter(&self) -> Option<RowFilter<'_>> {
+        row_filter(self.tenant.as_deref(), self.tenant_schema.as_deref())
+    }
+
     /// Returns the options that choose tables.
     pub(crate) fn tables(&self) -> [&[String]; 3] {
         [&self.table, &self.exclude_table, &self.shared]
@@ -76,6 +83,16 @@ impl ExportOptions {
     pub(crate) fn has_shared_tables(&self) -> bool {
         !self.shared.is_empty()
     }
+}
+
+/// Values of `--tenant` and `--tenant-schema`, of which at least one is given.
+pub(crate) type RowFilter<'a> = [Option<&'a str>; 2];
+
+pub(crate) fn row_filter<'a>(
+    tenant: Option<&'a str>,
+    schema: Option<&'a str>,
+) -> Option<RowFilter<'a>> {
+    tenant.or(schema).map(|_| [tenant, schema])
 }
 
 /// Options of `souverain verify`.

@@ -205,7 +205,7 @@ impl Tenant {
         let selecting = self
             .plans
             .values()
-            .filter(|plan| plan.settings.export.tenant.is_some());
+            .filter(|plan| plan.settings.export.filter().is_some());
         let shared = selecting
             .flat_map(|plan| &plan.settings.sources)
             .filter(|source| connectors::has_prefix(source.as_ref()))

@@ -67,6 +67,13 @@ fn new_plans_and_jobs_must_say_that_they_export_a_whole_shared_file() {
         "done",
     );
     host.job(&format!("{export},'whole_database':true"), "done");
+    host.call(
+        "PUT tenants/a/plans/s {'sources':['sqlite:~/shop/db'],'export':{'tenant_schema':'a'}}",
+    )
+    .ok();
+    host.run("--home tenants/a plan check s")
+        .failed(2, "`--tenant-schema` needs a schema of PostgreSQL");
+    host.call("DELETE tenants/a/plans/s").ok();
     host.call("PUT tenants/a/plans/p {'sources':['sqlite:~/shop/db'],'whole_database':true}")
         .ok();
     host.cli("--home tenants/a plan add q sqlite:shop/db --whole-database");

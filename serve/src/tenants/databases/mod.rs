@@ -12,7 +12,7 @@ use super::{OWN_TENANT, REMOVED, Tenant, Tenants};
 use crate::{
     Failure,
     error::{Refusal, Result},
-    plans::{ExportOptions, PlanSettings},
+    plans::{ExportOptions, PlanSettings, RowFilter},
     tokens::Token,
 };
 
@@ -25,8 +25,7 @@ const TENANT_HINT: &str = "ask the operator for a plan that selects the rows of 
 /// Part of a plan or a job that decides which rows its tenant gets.
 pub(crate) struct Export<'a> {
     pub(crate) sources: &'a [String],
-    /// `COLUMN=VALUE`.
-    pub(crate) filter: Option<&'a str>,
+    pub(crate) filter: Option<RowFilter<'a>>,
     pub(crate) options: Option<&'a ExportOptions>,
     pub(crate) whole_database: bool,
     pub(crate) is_plan: bool,
@@ -36,7 +35,7 @@ impl<'a> Export<'a> {
     pub(crate) fn of_plan(plan: &'a PlanSettings) -> Self {
         Self {
             sources: &plan.sources,
-            filter: plan.export.tenant.as_deref(),
+            filter: plan.export.filter(),
             options: Some(&plan.export),
             whole_database: plan.whole_database,
             is_plan: true,
@@ -260,7 +259,7 @@ fn uses(tenant: &Tenant) -> Vec<(Source, Use)> {
     };
     let (mut named, jobs) = (Vec::new(), recent::read(tenant));
     for plan in tenant.plans.values().map(|plan| &plan.settings) {
-        let kind = kind(plan.export.tenant.is_some());
+        let kind = kind(plan.export.filter().is_some());
         named.extend(plan.sources.iter().map(|source| (source, kind)));
     }
     named.extend(jobs.iter().map(|job| (&job.source, kind(job.selects_rows))));
@@ -279,7 +278,7 @@ fn unfiltered_sources<'a>(
 ) -> impl Iterator<Item = Source> + use<'a> {
     let plan = tenant.plans.get(plan).filter(|_| tenant.name != OWN_TENANT);
     plan.map(|plan| &plan.settings)
-        .filter(|plan| plan.export.tenant.is_none() && !plan.whole_database)
+        .filter(|plan| plan.export.filter().is_none() && !plan.whole_database)
         .into_iter()
         .flat_map(|plan| &plan.sources)
         .map(|text| Source::new(tenant, text))
