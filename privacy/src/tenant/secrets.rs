@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use connectors::database::{Value, ValueKind};
+use connectors::database::{Value, ValueKind, sql::Token};
 use data_encoding::HEXLOWER as HEX;
 
 use crate::{
@@ -11,10 +11,21 @@ use crate::{
     json::Json,
     map::{Map, Reference},
     model::{Model, SecretKind, TableKind, secrets::without_secrets},
-    schema::{ColumnType, ConstraintKind, Domain, Schema, Table},
+    schema::{ColumnType, Constraint, ConstraintKind, Domain, Schema, Table},
     sort::random_key,
     subset::{Subset, columns::is_unique},
 };
+
+/// Words with which a CHECK can refuse NULL. Any other one accepts it.
+const NULL_TESTS: [&str; 7] = [
+    "IS",
+    "NULL",
+    "CASE",
+    "coalesce",
+    "ifnull",
+    "typeof",
+    "num_nonnulls",
+];
 
 /// Replacement of a secret.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,15 +51,19 @@ impl Blank {
         column: usize,
     ) -> Option<Self> {
         let domain = &table.columns[column].domain;
-        let mut checks = schema.constraints(table).filter(|constraint| {
+        let checks = schema.constraints(table).filter(|constraint| {
             matches!(
                 constraint.kind,
                 ConstraintKind::Check | ConstraintKind::Partitioning
-            )
+            ) && (schema.mentioned(table, &constraint.expression)).contains(&column)
         });
-        let is_checked = checks
-            .any(|check| schema.mentioned(table, &check.expression).contains(&column))
-            || (domain.named.iter()).any(|name| schema.declarations.constraints.contains_key(name));
+        let of_domains =
+            (domain.named.iter()).filter_map(|name| schema.declarations.constraints.get(name));
+        let checks: Vec<&Constraint> = checks.chain(of_domains.flatten()).collect();
+        let accepts_null = |check: &&Constraint| {
+            let sees_null = |token: &Token| NULL_TESTS.iter().any(|word| token.is(word));
+            matches!(check.kind, ConstraintKind::Check) && !check.expression.iter().any(sees_null)
+        };
         let is_password =
             (model.secret(table, column)).is_some_and(|kind| kind.value == SecretKind::Password);
         if keys.contains(&(table.index, column)) {
@@ -58,8 +73,8 @@ impl Blank {
             !domain.is_required && !schema.may_have_equal_nulls(&table.columns[column].name);
         let is_text = domain.is_text();
         match domain.kind {
-            _ if is_checked => None,
-            _ if can_be_null => Some(Self::Null),
+            _ if can_be_null && checks.iter().all(accepts_null) => Some(Self::Null),
+            _ if !checks.is_empty() => None,
             _ if is_text && is_password && !is_unique(table, &[column]) => Some(Self::Empty),
             ColumnType::Json | ColumnType::Array => Some(Self::Empty),
             ColumnType::Uuid | ColumnType::Binary => Some(Self::Random),

@@ -55,6 +55,7 @@ impl Concealment {
             ..Hidden::default()
         };
         let mut edits = partitions::hide(input, schema, subset, &mut hidden)?;
+        hidden.add_emptied_schemas(schema, &subset.scope.schemas);
         let removal = statements::remove(schema, &subset.scope, &hidden)?;
         subset.cautions.extend(removal.cautions);
         let statements = schema.script.statements.iter().zip(&removal.is_removed);
@@ -85,6 +86,21 @@ impl Concealment {
                 !self.hidden.tables.contains(&name) && !self.hidden.schemas.contains(home)
             });
             schema.tables[table].description.keys.foreign = keys;
+        }
+    }
+}
+
+impl Hidden {
+    /// Adds the schemas that have only partitions of other tenants, if those of the tenant have a schema too. `homes` has the
+    /// schema of each table.
+    fn add_emptied_schemas(&mut self, schema: &Schema, homes: &[String]) {
+        let tables = schema.tables.iter().zip(homes);
+        let (hidden, kept): (Vec<_>, Vec<_>) = (tables.filter(|(_, home)| *home != "public"))
+            .partition(|(table, _)| self.tables.contains(table.own_name()));
+        if kept.iter().any(|(table, _)| table.names.len() > 1) {
+            let kept: BTreeSet<&String> = kept.into_iter().map(|(_, home)| home).collect();
+            let emptied = hidden.into_iter().map(|(_, home)| home);
+            (self.schemas).extend(emptied.filter(|home| !kept.contains(home)).cloned());
         }
     }
 }

@@ -272,12 +272,15 @@ impl Drafter<'_, '_> {
         {
             let (reference, label) = (&references[index], references[index].label(schema));
             let table = &schema.tables[reference.child.table];
-            let is_link = !reference.is_owned
-                && Some(reference.parents[0].table) == tenants
-                && !children.contains_key(&table.index);
+            let is_link =
+                Some(reference.parents[0].table) == tenants && !children.contains_key(&table.index);
             if is_nullable {
                 self.cautions.push(format!("{label} leads to rows of other tenants: the export needs `--foreign-rows unlink`"));
-            } else if is_link && self.base.roles[table.index] == Role::Ordinary {
+            } else if is_link && self.base.roles[table.index] != Role::Shared {
+                let name = table.name();
+                (self.cautions).push(format!(
+                    "the draft excludes {name}, whose rows link the tenant to others"
+                ));
                 self.assign(
                     table,
                     Role::Excluded,
