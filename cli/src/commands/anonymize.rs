@@ -262,6 +262,7 @@ impl Args {
                 .warnings()
                 .iter()
                 .try_for_each(|warning| context.ui.warn(Printable(warning)))?;
+            (source.cautions().iter()).try_for_each(|text| context.ui.caution(Printable(text)))?;
             let root = self.export(context, &home, &recipients, &mut source)?;
             root.iter()
                 .for_each(|root| context.log_entry.add_subject(root));

@@ -45,12 +45,15 @@ use crate::{
     anonymity::Study,
     domain::DomainKey,
     leak::LeakSummary,
+    map::Role,
+    model::Model,
     output::Output,
     report::Report,
     rules::Choice,
     schema::by_table,
     sort::{Sorter, random_key},
     subset::Subset,
+    tenant::conceal::Concealment,
     transform::{Keys, Rule, Transformer},
 };
 
@@ -74,8 +77,9 @@ impl<'a> Plan<'a> {
         for study in &mut self.studies {
             study.prepare(input, schema, &mut subset, &mut self.columns)?;
         }
+        let concealment = self.conceal(&mut subset)?;
         // The search for k-anonymity has completed the rules.
-        let compiled = self.compile(Vec::new())?;
+        let compiled = self.compile(&concealment, Vec::new())?;
         self.schema.forget_sql();
         let mut search = Search::new(&self.schema, &self.rules.not_identifiers)?;
         for (table, columns) in self.schema.tables.iter().zip(&self.columns) {
@@ -117,6 +121,22 @@ impl<'a> Plan<'a> {
         })
     }
 
+    /// Takes the schemas, the partitions and the counts of other tenants out of the copy.
+    fn conceal(&mut self, subset: &mut Subset) -> Result<Concealment, PrivacyError> {
+        if !self.request.has_tenant() {
+            return Ok(Concealment::default());
+        }
+        let (input, schema) = (&mut self.input, &self.schema);
+        let model = Model::new(schema, &self.request.map)?;
+        let mut concealment = Concealment::new(input, schema, &model, subset)?;
+        concealment.sequences.read(input, schema, subset)?;
+        concealment.remove_keys(&mut self.schema);
+        for table in subset.hidden_tables() {
+            self.map.roles[table] = Role::Excluded;
+        }
+        Ok(concealment)
+    }
+
     fn keeps_large_objects(&self) -> bool {
         self.input.database.description().has_large_objects
             && self.rules.large_objects == Some(Choice::Keep)
@@ -137,6 +157,12 @@ impl MaskedSource<'_> {
     #[must_use]
     pub fn warnings(&self) -> &[String] {
         &self.subset.warnings
+    }
+
+    /// Returns the warnings that mean no lost data.
+    #[must_use]
+    pub fn cautions(&self) -> &[String] {
+        &self.subset.cautions
     }
 
     /// Returns the report, which is complete after the export.

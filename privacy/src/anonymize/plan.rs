@@ -25,7 +25,8 @@ use crate::{
     model::Model,
     rules::{Choice, Rules},
     schema::{Constraint, Schema, Table},
-    subset::Request,
+    subset::{Request, scope::exclude_other_schemas},
+    tenant::conceal::Concealment,
     transform::Transformer,
 };
 
@@ -73,17 +74,18 @@ impl<'a> Plan<'a> {
         header::check_names(schema.user_tables(), engine, &rules.not_identifiers)?;
         request.map.extend(rules.map());
         let (mut map, mut problems) = (request.map.resolve(&schema)?, Vec::new());
+        let has_large_objects = database.description().has_large_objects;
+        let mut input = Input::new(database, progress);
+        if request.tenant_schema.is_some() {
+            exclude_other_schemas(&mut input, &schema, &mut map, &request)?;
+        }
         let columns = columns::assign(&schema, &mut map, &rules, &mut problems);
         // Each column has its own copy now.
         rules.tables.clear();
         named::expand(&schema, &map, &mut rules, &mut problems);
         let others = [
             ("files", !trees.is_empty(), rules.files),
-            (
-                "large-objects",
-                database.description().has_large_objects,
-                rules.large_objects,
-            ),
+            ("large-objects", has_large_objects, rules.large_objects),
         ];
         for (key, _, choice) in others.into_iter().filter(|(_, exists, _)| *exists) {
             match choice {
@@ -91,7 +93,7 @@ impl<'a> Plan<'a> {
                     &format!("the {}", key.replace('-', " ")),
                     &format!("`{key} = \"drop\"` or `\"keep\"` at the top of the rules"),
                 )),
-                Some(Choice::Keep) if request.tenant.is_some() || !request.filters.is_empty() => {
+                Some(Choice::Keep) if request.has_tenant() || !request.filters.is_empty() => {
                     problems.push(Problem::new(
                         format!(
                             "`{key} = \"keep\"` would also keep those of rows that are not selected"
@@ -105,7 +107,7 @@ impl<'a> Plan<'a> {
         trees.retain(|_| rules.files == Some(Choice::Keep));
         let studies = Study::all(&schema, &rules.anonymity, &columns, &mut problems);
         let plan = Self {
-            input: Input::new(database, progress),
+            input,
             schema,
             rules,
             request,
@@ -127,7 +129,7 @@ impl<'a> Plan<'a> {
         if shifts.len() > 1 {
             problems.push(Problem::new("the rules `shift_date` have different `days`, so the dates of a person would move apart", "use the same `days` everywhere"));
         }
-        plan.compile(problems)?;
+        plan.compile(&Concealment::default(), problems)?;
         Ok(plan)
     }
 
@@ -145,12 +147,17 @@ impl<'a> Plan<'a> {
         self.transformers().any(Transformer::is_keyed)
     }
 
-    pub(super) fn compile(&self, problems: Vec<Problem>) -> Result<Compiled, PrivacyError> {
+    pub(super) fn compile(
+        &self,
+        concealment: &Concealment,
+        problems: Vec<Problem>,
+    ) -> Result<Compiled, PrivacyError> {
         compile(
             &self.schema,
             &self.rules,
             &self.map,
             &self.columns,
+            concealment,
             problems,
         )
     }
@@ -223,6 +230,7 @@ pub(super) fn compile(
     rules: &Rules,
     map: &ResolvedMap,
     columns: &[Vec<ColumnRules>],
+    concealment: &Concealment,
     mut problems: Vec<Problem>,
 ) -> Result<Compiled, PrivacyError> {
     let dropped = named::dropped_constraints(schema, &rules.drop_constraints, &mut problems);
@@ -230,7 +238,8 @@ pub(super) fn compile(
     let start = |constraint: &Constraint| Some(constraint.removal.as_ref()?.span.start);
     let dropped: BTreeSet<_> = dropped.into_iter().map(start).collect();
     let is_dropped = |constraint: &Constraint| dropped.contains(&start(constraint));
-    let (mut tables, mut sequences, mut rebuilds) = (Vec::new(), String::new(), String::new());
+    let (mut tables, mut sequences, mut rebuilds) =
+        (Vec::new(), concealment.sequences.to_sql(), String::new());
     for (table, columns) in schema
         .tables
         .iter()
@@ -250,7 +259,9 @@ pub(super) fn compile(
         }
     }
     PrivacyError::check([problems, layout.problems].concat())?;
-    let [before, after] = schema.script.edited(layout.edits);
+    let [before, after] = schema
+        .script
+        .edited([&concealment.edits[..], &layout.edits].concat());
     Ok(Compiled {
         tables,
         scripts: [before, after + &sequences],

@@ -22,6 +22,7 @@ use crate::{
     rules::Rules,
     schema::Schema,
     sort::Sorter,
+    tenant::conceal::Concealment,
     transform::{Keys, Transformer},
 };
 
@@ -67,7 +68,14 @@ impl<'a> Trial<'a> {
         let mut columns = columns::assign(schema, &mut map, &rules, &mut problems);
         rules.tables.clear();
         named::expand(schema, &map, &mut rules, &mut problems);
-        let compiled = compile(schema, &rules, &map, &columns, problems)?;
+        let compiled = compile(
+            schema,
+            &rules,
+            &map,
+            &columns,
+            &Concealment::default(),
+            problems,
+        )?;
         survey::learn_spellings(input, schema, &map, &mut columns)?;
         Ok(Self {
             schema,

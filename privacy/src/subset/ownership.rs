@@ -247,6 +247,11 @@ impl Subset {
         self.paths[table].has_owners()
     }
 
+    /// Returns the tables of other tenants, whose names the copy does not have.
+    pub(crate) fn hidden_tables(&self) -> impl Iterator<Item = usize> {
+        self.hidden.iter().copied()
+    }
+
     /// Returns the number of the selected rows of a table.
     pub(crate) fn count(&self, table: &Table) -> u64 {
         self.selected.count_in(self.numbers(table))

@@ -156,9 +156,10 @@ pub(super) fn spread<T, I: IntoIterator<Item = (usize, T)>>(
 
 /// Returns for each table if references lead to it from the given ones.
 pub(crate) fn ancestors(map: &ResolvedMap, tables: &[usize]) -> Vec<bool> {
-    let mut reached: Vec<Option<()>> = (0..map.roles.len())
-        .map(|table| tables.contains(&table).then_some(()))
-        .collect();
+    let mut reached = vec![None; map.roles.len()];
+    for &table in tables {
+        reached[table] = Some(());
+    }
     extend(&mut reached, &map.references, |reached, _, reference| {
         reached[reference.child.table].map(|()| (&reference.parents[..], ()))
     });

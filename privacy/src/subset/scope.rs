@@ -77,6 +77,13 @@ impl Scope {
             in_tenant_schema: &in_tenant_schema,
         };
         scope.columns = search.run(input, model)?;
+        if let Some((table, _)) = scope.columns.key.filter(|key| scope.is_own(key.0)) {
+            let what = format!(
+                "the schema of `--tenant-schema` is not that of one tenant: it has the table of tenants, {}",
+                schema.tables[table].name()
+            );
+            return Err(Problem::new(what, "leave out `--tenant-schema`").into());
+        }
         if let Some((table, column)) = scope.registry.as_ref().map(|found| found.column)
             && scope.columns.by_table[table].is_none()
         {
@@ -85,7 +92,7 @@ impl Scope {
         Ok(scope)
     }
 
-    /// Also applies the conventions, and fails if anything is undecided.
+    /// Does the same as [`Scope::find`], applies the conventions, and fails if anything is undecided.
     pub(crate) fn settle(
         input: &mut Input<'_>,
         schema: &Schema,
@@ -234,8 +241,24 @@ pub(crate) fn shareable(schema: &Schema, model: &Model<'_>, map: &ResolvedMap) -
         .collect()
 }
 
+/// Excludes the schemas of other tenants, so that they need no rules for masking. Keeps the tables from which others inherit theirs.
+pub(crate) fn exclude_other_schemas(
+    input: &mut Input<'_>,
+    schema: &Schema,
+    map: &mut ResolvedMap,
+    request: &Request,
+) -> Result<(), PrivacyError> {
+    let model = Model::new(schema, &request.map)?;
+    let scope = Scope::find(input, schema, &model, &mut map.clone(), request)?;
+    let (others, rest): (Vec<_>, Vec<_>) =
+        (0..schema.tables.len()).partition(|&table| scope.is_of_other(table));
+    let is_needed = paths::ancestors(map, &rest);
+    exclude(map, others.into_iter().filter(|&table| !is_needed[table]));
+    Ok(())
+}
+
 /// Excludes tables, and removes the references that start at them.
-pub(crate) fn exclude(map: &mut ResolvedMap, tables: impl IntoIterator<Item = usize>) {
+fn exclude(map: &mut ResolvedMap, tables: impl IntoIterator<Item = usize>) {
     for table in tables {
         map.roles[table] = Role::Excluded;
     }
