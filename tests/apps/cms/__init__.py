@@ -1,0 +1,1 @@
+"""A Wagtail site with allauth, django-organizations and the tokens of Django REST framework."""
