@@ -1,0 +1,1 @@
+"""A django-tenants project, with one schema for each school."""

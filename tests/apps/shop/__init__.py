@@ -1,0 +1,1 @@
+"""A Flask application with SQLAlchemy and Alembic, whose tenants share their tables."""
