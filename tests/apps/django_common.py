@@ -6,7 +6,7 @@ from django.apps import apps
 from django.contrib.auth.hashers import PBKDF2PasswordHasher
 from psycopg.conninfo import conninfo_to_dict
 
-from planting import NEW_PASSWORD, OLD_PASSWORD
+from planting import NEW_PASSWORD, OLD_PASSWORD, plant
 
 SECRET_KEY = "only for tests"
 ALLOWED_HOSTS = ["*"]
@@ -37,6 +37,11 @@ class CheapHasher(PBKDF2PasswordHasher):
 def databases(engine):
     options = conninfo_to_dict(os.environ["DATABASE_URL"])
     return {"default": {"ENGINE": engine, "NAME": options.pop("dbname"), "OPTIONS": options}}
+
+
+def plant_session(client, tenant):
+    """Records the key without a person, because no column of a session names its user."""
+    plant(client.session.session_key, "secret", tenant)
 
 
 def load_rows():

@@ -11,7 +11,7 @@ from rest_framework.authtoken.models import Token
 from wagtail.contrib.redirects.models import Redirect
 from wagtail.models import Comment, Page, PageViewRestriction, Site
 
-from django_common import accepted_passwords, load_rows
+from django_common import accepted_passwords, load_rows, plant_session
 from planting import OLD_PASSWORD, Person, plant, token
 
 from .models import ArticlePage, ContactField, ContactPage, Note, Profile, Project
@@ -33,7 +33,10 @@ def create():
             Note.objects.create(about=project, text=plant(f"Deadline of dossier {number}B", "content", tenant))
             publish_article(home, user, person)
     publish_form(home, User.objects.get(pk=2))
-    PageViewRestriction.objects.create(page=ArticlePage.objects.last(), restriction_type="password", password=token())
+    # These names are also in slugs and paths, and have the same length.
+    for person in map(Person, [7, 8]):
+        home.add_child(instance=ArticlePage(title=person.name(), body=[])).save_revision().publish()
+    PageViewRestriction.objects.create(page=ArticlePage.objects.get(pk=8), restriction_type="password", password=token())
     Redirect.add_redirect("/old-news", ArticlePage.objects.first())
 
 
@@ -46,12 +49,14 @@ def create_user(person, provider):
     EmailAddress.objects.create(user=user, email=user.email, verified=True, primary=True)
     Token.objects.create(user=user, key=person.token())
     profile = {"login": user.username, "name": person.name(), "email": user.email, "site_admin": False}
-    account = SocialAccount.objects.create(user=user, provider="github", uid=person.personal(f"5830417{person.number}"), extra_data=profile)
+    # A user can join several organisations, so none of them owns this account.
+    uid = Person(person.number).personal(f"5830417{person.number}")
+    account = SocialAccount.objects.create(user=user, provider="github", uid=uid, extra_data=profile)
     SocialToken.objects.create(app=provider, account=account, token=person.token(), token_secret=person.token())
     LogEntry.objects.log_actions(user.pk, [user], CHANGE, [{"changed": {"fields": ["Email address"]}}])
     client = Client()
     assert client.post("/accounts/login/", {"login": user.email, "password": OLD_PASSWORD}).status_code == 302
-    person.secret(client.session.session_key)
+    plant_session(client, person.tenant)
     return user
 
 

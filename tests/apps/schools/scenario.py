@@ -9,7 +9,7 @@ from django.db.migrations.executor import MigrationExecutor
 from django.test import Client
 from django_tenants.utils import tenant_context
 
-from django_common import accepted_passwords, load_rows
+from django_common import accepted_passwords, load_rows, plant_session
 from planting import OLD_PASSWORD, Person, plant
 
 from .customers.models import Domain, School
@@ -37,7 +37,7 @@ def create_class(teacher, pupil, domain):
     Pupil.objects.create(first_name=pupil.first_name(), last_name=pupil.last_name(), born=born, parent_phone=pupil.phone(), teacher=user)
     client = Client(headers={"host": domain.domain})
     assert client.post("/admin/login/", {"username": user.username, "password": OLD_PASSWORD}).status_code == 302
-    teacher.secret(client.session.session_key)
+    plant_session(client, teacher.tenant)
 
 
 def use(user_id):
