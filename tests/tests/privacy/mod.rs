@@ -1,6 +1,7 @@
 //! Exports of one tenant, and masked copies.
 
 mod anonymize;
+mod apps;
 mod draft;
 mod leak;
 mod references;
