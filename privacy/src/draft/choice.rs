@@ -11,9 +11,10 @@ use super::{
     standing::{Kept, Standing},
     values::Values,
     verdict::{Facts, Verdict},
+    words,
 };
 use crate::{
-    detect::column::Category,
+    detect::{column::Category, form::Form},
     schema::{ColumnType, Domain},
 };
 
@@ -32,6 +33,8 @@ pub(super) struct Choice {
     pub(super) reason: String,
     /// The leak check searches for the hidden values.
     pub(super) is_identifier: bool,
+    /// The values are headings that slugs repeat. They count as identifiers, because some may be the names of persons.
+    pub(super) is_heading: bool,
     /// Rules from the most useful one to the last resort.
     steps: Vec<Step>,
     position: usize,
@@ -69,6 +72,7 @@ impl Choice {
             reason: verdict.reason.clone(),
             is_identifier: verdict.category.is_identifier()
                 && verdict.category != Category::HouseNumber,
+            is_heading: false,
             steps: Vec::new(),
             position: 0,
             json: None,
@@ -82,6 +86,10 @@ impl Choice {
         } else {
             choice.steps = steps(&verdict, facts, column, &content.values, may_redact);
             choice.spare(spared, &verdict);
+            choice.is_heading = facts.has_slug
+                && !choice.is_identifier
+                && may_name_persons(&verdict, &content.values);
+            choice.is_identifier |= choice.is_heading;
         }
         (choice, accepted)
     }
@@ -92,6 +100,7 @@ impl Choice {
             category: Category::Structure,
             reason: "it refers to an excluded table".to_owned(),
             is_identifier: false,
+            is_heading: false,
             steps: vec![Step::Rule(Candidate::new("null", ""))],
             position: 0,
             json: None,
@@ -234,6 +243,15 @@ impl Choice {
         }
         has_rule
     }
+}
+
+fn may_name_persons(verdict: &Verdict, values: &Values) -> bool {
+    let is_name = |form| matches!(form, Form::Title | Form::Person);
+    let mut different = values.different.iter();
+    verdict.kept != Kept::All
+        && verdict.category != Category::Organisation
+        && (different.any(|(value, (form, _))| is_name(*form) && words::may_be_name(value))
+            || (values.has_more && values.with(is_name) > 0))
 }
 
 /// Returns the value of `unless` with which a rule leaves the rows alone that have one of some values in a column.

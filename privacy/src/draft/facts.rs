@@ -101,6 +101,8 @@ impl<'a> TableFacts<'a> {
             name: &column.name,
             domain,
             rows: self.rows,
+            has_slug: (own == ["title"] || own == ["name"])
+                && (self.table.columns.iter()).any(|other| other.name.eq_ignore_ascii_case("slug")),
             names_row: table
                 .last()
                 .is_some_and(|last| own == [names::singular(last)]),

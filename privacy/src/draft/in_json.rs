@@ -203,6 +203,7 @@ pub(super) fn place_facts<'a>(
             _ => Rows::Unknown,
         },
         names_row: false,
+        has_slug: false,
         secret: column.secret.clone(),
         standing: column.standing.as_ref().filter(is_framework).cloned(),
     }

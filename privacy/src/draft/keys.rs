@@ -16,6 +16,8 @@ pub(super) struct KeyColumns {
     roots: BTreeMap<ColumnId, ColumnId>,
     /// First column that each foreign key refers to.
     parents: BTreeMap<ColumnId, ColumnId>,
+    /// Keys that a column refers to in some of its rows, or inside JSON.
+    pub(super) targets: BTreeMap<ColumnId, Vec<ColumnId>>,
     /// Columns that become NULL, because they refer to excluded tables.
     dangling: BTreeSet<ColumnId>,
 }
@@ -33,7 +35,18 @@ impl KeyColumns {
 
     fn link(&mut self, map: &ResolvedMap) {
         let links = columns::links(map, |_| true);
-        (self.roots, self.parents) = Default::default();
+        (self.roots, self.parents, self.targets) = Default::default();
+        for Reference { child, parents, .. } in map
+            .references
+            .iter()
+            .filter(|reference| !reference.is_plain())
+        {
+            let keys = parents.iter().map(|key| (key.table, key.columns[0]));
+            self.targets
+                .entry((child.table, child.columns[0]))
+                .or_default()
+                .extend(keys);
+        }
         for group in columns::groups(&links) {
             self.roots
                 .extend(group[1..].iter().map(|column| (*column, group[0])));

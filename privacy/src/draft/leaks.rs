@@ -22,6 +22,7 @@ pub(super) struct Findings<'a> {
     origins: &'a HashMap<u128, Vec<ColumnId>>,
     /// Origins whose values are identifiers only as a precaution.
     vague: BTreeSet<ColumnId>,
+    headings: BTreeSet<ColumnId>,
 }
 
 /// Part of a text that equals an identifier.
@@ -31,6 +32,8 @@ pub(super) struct Hit {
     origins: Vec<ColumnId>,
     /// The text is only the whole value of a note or a description.
     pub(super) is_weak: bool,
+    /// The text is a heading that cannot be the name of a person.
+    is_heading: bool,
 }
 
 impl Findings<'_> {
@@ -40,10 +43,16 @@ impl Findings<'_> {
             let origins = self.origins.get(&hash)?.clone();
             let is_weak = origins.iter().all(|origin| self.vague.contains(origin))
                 && !Form::of(&text).identifies();
+            let is_heading = origins
+                .iter()
+                .all(|origin| self.headings.contains(origin) || self.vague.contains(origin))
+                && !words::may_be_name(&text)
+                && !Form::of(&text).identifies();
             Some(Hit {
                 text,
                 origins,
                 is_weak,
+                is_heading,
             })
         });
         hits.collect()
@@ -53,7 +62,7 @@ impl Findings<'_> {
 impl Hit {
     /// Returns true if the text names nobody, wherever it stands.
     pub(super) fn is_harmless(&self) -> bool {
-        self.is_weak || words::is_ordinary(&self.text)
+        self.is_weak || self.is_heading || words::is_ordinary(&self.text)
     }
 
     pub(super) fn is_word(&self) -> bool {
@@ -78,6 +87,10 @@ impl Drafter<'_> {
         let findings = Findings {
             filter: &leaks.filter,
             origins: &leaks.origins,
+            headings: origins
+                .clone()
+                .filter(|origin| self.choice(*origin).is_heading)
+                .collect(),
             vague: origins
                 .filter(|origin| self.choice(*origin).is_vague())
                 .collect(),
@@ -88,6 +101,7 @@ impl Drafter<'_> {
             let findings = Findings {
                 origins: &origins,
                 vague: findings.vague.clone(),
+                headings: findings.headings.clone(),
                 ..findings
             };
             let hits = findings

@@ -175,18 +175,12 @@ impl<'a> Drafter<'a> {
 
     /// Returns a changed key that a kept column refers to in some of its rows.
     fn changed_key(&self, column: ColumnId) -> Option<ColumnId> {
-        let declared = self
-            .references
-            .iter()
-            .filter(|_| self.choice(column).is_kept());
-        let resolved =
-            declared.flat_map(|(declared, _)| declared.resolve(self.schema).unwrap_or_default());
-        let own = resolved.filter(|reference| {
-            reference.child.table == column.0 && reference.child.columns.contains(&column.1)
-        });
-        let mut keys = own
-            .flat_map(|reference| reference.parents)
-            .map(|key| (key.table, key.columns[0]));
+        let keys = self
+            .keys
+            .targets
+            .get(&column)
+            .filter(|_| self.choice(column).is_kept())?;
+        let mut keys = keys.iter().copied();
         keys.find(|key| {
             !self.is_excluded(&self.schema.tables[key.0]) && !self.choice(*key).is_kept()
         })

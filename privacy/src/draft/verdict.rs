@@ -45,6 +45,8 @@ pub(super) struct Facts<'a> {
     pub(super) rows: Rows,
     /// The column has the name of its table, as in `country.country`.
     pub(super) names_row: bool,
+    /// The column is a title or a name, and its table has a slug that may repeat it.
+    pub(super) has_slug: bool,
     pub(super) secret: Option<Reasoned<SecretKind>>,
     pub(super) standing: Option<Reasoned<Standing>>,
 }
@@ -274,7 +276,11 @@ impl Verdict {
             Some(Rows::Organisations) => (Category::Organisation, finding.1),
             _ => {
                 let reason = "the application looks its values up".to_owned();
+                // People name their files, and `slack_name` is an account.
+                let is_chosen = (values.sample.iter()).any(|value| words::is_file_name(value))
+                    || !(facts.name.eq_ignore_ascii_case("name") || values.repeat(2));
                 let kept = (values.are_mostly(|form| form == Form::Word)
+                    && !is_chosen
                     && by_values != Category::LastName)
                     .then(|| Self::keep(Standing::Lookup, (Category::Harmless, reason), values));
                 if let Some(kept) = kept.flatten() {
@@ -379,6 +385,8 @@ fn named_rows(facts: &Facts<'_>, own: &[String]) -> Option<Rows> {
             () => Rows::Unknown,
         }),
         [name] if name == "name" => Some(facts.rows),
+        // Users can write anything into a title.
+        [name] if name == "title" => things.filter(|rows| *rows != Rows::Things { is_owned: true }),
         _ if facts.names_row || (own.len() == 1 && ends_with(own, words::THING_COLUMNS)) => things,
         _ => None,
     }

@@ -11,7 +11,7 @@ pub(super) const CATALOGUES: &str = "country countryregion nation nationality la
 /// Things that users name, even if no reference says so.
 pub(super) const WRITTEN: &str = "event task job item article collection channel group action tag";
 /// Tables whose rows are things, and first words of names such as `product_name`.
-pub(super) const THINGS: &str = "zone region state territory product productcategory productsubcategory productmodel article item sku brand \
+pub(super) const THINGS: &str = "zone region state clean instance server host site database bucket index territory product productcategory productsubcategory productmodel article item sku brand \
     category subcategory genre tag taxonomy gateway provider processor carrier shipmethod method plan tier feature flag \
     role permission group type kind status priority unit unitmeasure measure color colour size format mediatype mimetype \
     culture department shift reason channel queue workflow collection plugin module app application theme metric tax \
@@ -60,6 +60,24 @@ const ORDINARY: &str = "administrator admins editor editors moderator moderators
     accounts billing finance marketing office security import importer export backup active inactive pending \
     enabled disabled password secret changeme content street localhost authenticated";
 
+/// Words in headings of two or three words, which tell them from the names of persons.
+const HEADINGS: &str = "a an the our my your us we all and or of for to in on at with about contact home welcome hello world \
+    new news blog post page index privacy policy term legal notice help faq guide getting started first second third \
+    report annual monthly weekly spring summer autumn winter sale pricing team story case study press release job career \
+    test example sample draft form landing search gallery notre nos mention qui uber uns impressum";
+
+/// Returns true for two or three words that are no usual ones of headings, in any case and with any separators.
+pub(super) fn may_be_name(text: &str) -> bool {
+    let words = names::words(text);
+    let is_rare = |word: &String| {
+        word.chars().all(char::is_alphabetic)
+            && !has_word(HEADINGS, word)
+            && !has_word(HEADINGS, &names::singular(word))
+            && !is_known(word)
+    };
+    (2..=3).contains(&words.len()) && words.iter().all(is_rare)
+}
+
 /// Returns true for a word, an address or a number that belongs to no person.
 pub(super) fn is_ordinary(text: &str) -> bool {
     let text = text.to_lowercase();
@@ -71,6 +89,11 @@ pub(super) fn is_known(word: &str) -> bool {
     let word = names::singular(&word.to_lowercase());
     let mut lists = [CATALOGUES, THINGS, PERSONS, CATEGORIES, LOOKUPS, ROUTES].into_iter();
     lists.any(|list| has_word(list, &word))
+}
+
+pub(super) fn is_file_name(text: &str) -> bool {
+    let endings = "pdf doc docx xls xlsx odt txt csv png jpg jpeg gif heic zip gpx mp3 mp4";
+    (text.rsplit_once('.')).is_some_and(|(_, ending)| has_word(endings, &ending.to_lowercase()))
 }
 
 /// Returns true if the last word of a name is in a list.

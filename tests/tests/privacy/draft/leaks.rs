@@ -53,6 +53,18 @@ fn hides_identifiers_in_late_rows_of_columns_that_stay_otherwise() {
 }
 
 #[test]
+fn a_slug_does_not_repeat_a_title_that_may_be_a_name() {
+    let drafted = Drafted::new(
+        "CREATE TABLE pages (id int PRIMARY KEY, title text, slug text, url_path text);
+        INSERT INTO pages VALUES (1, 'About Us', 'about-us', '/about-us/'), (2, 'Zenobie Wyndlow', 'zenobie-wyndlow', '/about-us/zenobie-wyndlow/');",
+    );
+    drafted.assert_hides(["Wyndlow"]);
+    drafted.assert_same(
+        "SELECT id, slug = 'about-us', url_path = '/about-us/' || slug || '/' FROM pages",
+    );
+}
+
+#[test]
 fn names_of_secrets_outrank_the_shape_of_their_values() {
     let drafted = Drafted::new(
         r#"CREATE TABLE api_keys (id int PRIMARY KEY, value varchar NOT NULL UNIQUE, hmac_key uuid NOT NULL);
