@@ -1,7 +1,18 @@
 use serde_json::{Value, json};
 use souverain_tests::program::Sandbox;
 
-use super::{Application, DJANGO_TENANTS, FLASK, dump, write};
+use super::{Application, DJANGO_TENANTS, FLASK, WAGTAIL, dump, write};
+
+#[test]
+fn wagtail_works_on_the_copy_of_the_draft() {
+    let report = assert_draft_works(&WAGTAIL, "auth_user", "password");
+    assert_eq!(report["pages"]["/admin/forms/submissions/9/"], 200);
+    let rows = &report["rows"];
+    assert_eq!(rows["wagtailcore_page"], 11);
+    assert_eq!(rows["wagtailcore_revision"], 15);
+    assert_eq!(rows["wagtailforms_formsubmission"], 3);
+    assert_eq!(rows["django_session"], 0);
+}
 
 #[test]
 fn django_tenants_works_on_the_copy_of_the_draft() {
