@@ -24,7 +24,7 @@ pub(crate) struct ColumnRules {
     /// Rule for the rows that no case and no branch matches. A polymorphic reference needs none.
     pub(crate) rule: Option<Rule>,
     /// Rules for the rows that `when` and `unless` select. A column has either these or cases.
-    branches: Vec<Branch>,
+    pub(super) branches: Vec<Branch>,
     /// Rules of references, for rows with certain values in other columns.
     cases: Vec<(Vec<(usize, String)>, Rule)>,
     /// Type of the key that the column is or refers to. Values that this type considers equal get the same pseudonym.

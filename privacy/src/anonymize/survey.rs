@@ -2,7 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::columns::{ColumnId, ColumnRules};
+use super::{
+    columns::{ColumnId, ColumnRules},
+    when,
+};
 use crate::{
     PrivacyError,
     input::Input,
@@ -42,7 +45,7 @@ pub(super) fn learn_spellings(
             Ok(())
         })?;
     }
-    let mut warnings = BTreeSet::new();
+    let mut warnings = BTreeSet::from_iter(when::unmatched(input, schema, &map.roles, rules)?);
     for ((table, column), learner) in learners {
         let own = rules[table][column].transformers();
         if own

@@ -1,12 +1,15 @@
 //! Evaluates the options `when` and `unless` on the original rows.
 
-use std::cell::RefCell;
+use std::{cell::RefCell, collections::BTreeMap};
 
 use connectors::database::{RowSyntax, Value};
 
+use super::columns::ColumnRules;
 use crate::{
     PrivacyError, Problem,
-    input::Row,
+    input::{Input, Row},
+    map::Role,
+    model::names::short_name,
     rules::Scalar,
     schema::{ColumnType, Condition, Domain, Evaluator, Schema, Table, truth},
     transform::{Criterion, Rule},
@@ -58,7 +61,71 @@ pub(super) fn split(
     Ok((branches, rule))
 }
 
+/// Returns a warning for each text in a `when` that no row has. If it is misspelt, the rows that it means stay unmasked.
+pub(super) fn unmatched(
+    input: &mut Input<'_>,
+    schema: &Schema,
+    roles: &[Role],
+    rules: &[Vec<ColumnRules>],
+) -> Result<Vec<String>, PrivacyError> {
+    // A pattern covers the tables of many schemas, and one of them is enough.
+    let mut is_seen = BTreeMap::<(&str, &str, &str), bool>::new();
+    for table in schema
+        .user_tables()
+        .filter(|table| roles[table.index] != Role::Excluded)
+    {
+        let branches = rules[table.index].iter().flat_map(|rules| &rules.branches);
+        let mut wanted = BTreeMap::<usize, BTreeMap<&str, bool>>::new();
+        for (column, text) in branches.flat_map(Branch::wanted_texts) {
+            wanted.entry(column).or_default().insert(text, false);
+        }
+        let columns: Vec<usize> = wanted.keys().copied().collect();
+        if columns.is_empty() {
+            continue;
+        }
+        let count = input.rows(table, &columns, |row| {
+            for (&column, texts) in &mut wanted {
+                let Some(value) = row.value(column)? else {
+                    continue;
+                };
+                let text = table.columns[column].domain.canonical(&value.text);
+                texts
+                    .get_mut(&*text)
+                    .into_iter()
+                    .for_each(|is_seen| *is_seen = true);
+            }
+            Ok(())
+        })?;
+        for (column, texts) in wanted.into_iter().filter(|_| count > 0) {
+            for (text, is_here) in texts {
+                *is_seen
+                    .entry((short_name(table), &table.columns[column].name, text))
+                    .or_default() |= is_here;
+            }
+        }
+    }
+    let missing = is_seen.into_iter().filter(|(_, is_seen)| !is_seen);
+    let warn = |((table, column, text), _)| {
+        format!("no row has {text:?} in {table}.{column}; check the spelling in `when`")
+    };
+    Ok(missing.map(warn).collect())
+}
+
 impl Branch {
+    /// Returns the texts that `when` lists, each with its column.
+    fn wanted_texts(&self) -> impl Iterator<Item = (usize, &str)> {
+        let columns = self.tests.iter().flat_map(|test| match test {
+            (Test::Values(columns), true) => &columns[..],
+            _ => &[],
+        });
+        columns.flat_map(|(column, values)| {
+            values.iter().filter_map(|wanted| match wanted {
+                Wanted::Text(text) => Some((*column, text.as_str())),
+                Wanted::Truth(_) => None,
+            })
+        })
+    }
+
     pub(super) fn selects(&self, row: Row<'_>) -> Result<bool, PrivacyError> {
         for (test, result) in &self.tests {
             if test.holds(row)? != *result {

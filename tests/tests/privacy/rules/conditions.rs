@@ -30,7 +30,14 @@ fn conditions_select_the_same_rows_in_both_engines() {
     let sandbox = Sandbox::new();
     sqlite(&sandbox, "a.db", USERS);
     write(&sandbox, "rules.toml", RULES);
-    let _ = run(&sandbox, "anonymize sqlite:a.db --rules rules.toml --tag a").succeeded();
+    let made = run(&sandbox, "anonymize sqlite:a.db --rules rules.toml --tag a").succeeded();
+    let unmatched: Vec<&str> = made.stderr.matches("no row has ").collect();
+    let misspelt = "no row has \"smtp_password\" in settings.key";
+    assert!(
+        unmatched.len() == 1 && made.stderr.contains(misspelt),
+        "{}",
+        made.stderr
+    );
     let _ = run(&sandbox, "import a --into sqlite:b.db").succeeded();
     assert_eq!(sqlite(&sandbox, "b.db", QUERY), EXPECTED);
 }
