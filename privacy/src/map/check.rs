@@ -103,11 +103,23 @@ impl<'a> ForeignKeys<'a> {
             };
             (self.ancestors(from).is_disjoint(&self.ancestors(to))).then(|| known[0])
         })?;
+        let label = |reference: &Reference| {
+            let key = &reference.parents[0];
+            let names = key
+                .columns
+                .iter()
+                .map(|&column| &*schema.tables[key.table].columns[column].name);
+            format!(
+                "{}.{}",
+                reference.label(schema),
+                names.collect::<Vec<_>>().join("+")
+            )
+        };
         Some(Problem::new(
             format!(
                 "the reference {} contradicts the foreign key {}",
-                declared.label(schema),
-                known.label(schema)
+                label(declared),
+                label(known)
             ),
             "remove the reference: the foreign key needs no entry",
         ))

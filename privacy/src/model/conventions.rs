@@ -39,6 +39,7 @@ pub(super) struct TableConvention {
     pub(super) secret: Vec<String>,
     pub(super) not_secret: Vec<String>,
     pub(super) not_references: Vec<String>,
+    pub(super) identifiers: Vec<String>,
     pub(super) worked_on: Vec<String>,
     /// `TABLE.COLUMN` of the parent, by column.
     pub(super) references: BTreeMap<String, String>,
@@ -122,6 +123,7 @@ mod tests {
                 &table.secret,
                 &table.not_secret,
                 &table.not_references,
+                &table.identifiers,
                 &table.worked_on,
             ];
             for name in lists.into_iter().flatten().chain(table.references.keys()) {

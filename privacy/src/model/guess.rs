@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use super::{
     ColumnId, Guess, Model, Open, TableKind, by_convention,
-    names::{KEY_ENDINGS, entity, names_person, short_name, words},
+    names::{KEY_ENDINGS, STAFF, entity, names_person, short_name, singular, words},
 };
 use crate::{
     detect::column_name::has_word,
@@ -110,7 +110,7 @@ impl<'a> Model<'a> {
             }
             None => Parent::Unclear(
                 Vec::new(),
-                "it seems to name a person, but no table has that name".to_owned(),
+                "it seems to name a person, but its name does not say in which table".to_owned(),
             ),
         }
     }
@@ -148,7 +148,9 @@ impl<'a> Model<'a> {
         let longer = longer.filter(is_rival).filter(|other| {
             !has_precedent || words(short_name(other)).into_iter().next() == prefix
         });
-        for other in exact.iter().take(CANDIDATES_MAX).chain(longer) {
+        let is_person = exact.iter().any(|other| self.is(other, TableKind::Persons));
+        let others = self.other_persons(table).filter(|_| is_person);
+        for other in (exact.iter().take(CANDIDATES_MAX).chain(longer).copied()).chain(others) {
             if keys.iter().all(|(known, _)| *known != other.index) {
                 keys.extend(
                     self.key_of(other, column_name)
@@ -191,6 +193,24 @@ impl<'a> Model<'a> {
         } else {
             Parent::Clear((parent, key), "only this table has that name".to_owned())
         }
+    }
+
+    /// Returns the tables of persons that the first word of a name suggests: `admins` for `admin_sessions`.
+    fn other_persons(&self, table: &'a Table) -> impl Iterator<Item = &'a Table> {
+        let mut own = words(short_name(table));
+        own.pop();
+        let start = own.first().map(|word| singular(word)).unwrap_or_default();
+        let names = match has_word(STAFF, &start) {
+            true => STAFF.split(' ').collect(),
+            false => vec![&*start],
+        };
+        let found = names.into_iter().flat_map(|name| {
+            [name.to_owned(), format!("{name}user")].map(|name| self.index.named(table, &name))
+        });
+        let found: Vec<&Table> = found.flatten().copied().take(CANDIDATES_MAX).collect();
+        found
+            .into_iter()
+            .filter(move |other| other.index != table.index && self.is(other, TableKind::Persons))
     }
 
     /// Returns the unique column of a table that a column with this name would refer to.

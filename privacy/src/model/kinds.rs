@@ -6,7 +6,8 @@ use super::{
     Model, Reasoned, SecretKind, TableKind, by_convention,
     index::Index,
     names::{
-        GROUPS, PERSONS, category, describes_person, emails, is_named, namespace, short_name, words,
+        GROUPS, PERSONS, STAFF, category, describes_person, emails, is_named, namespace,
+        short_name, words,
     },
     secrets,
 };
@@ -89,6 +90,11 @@ fn by_names(table: &Table) -> Option<(TableKind, String)> {
                 && table.description.keys.foreign.is_empty()
                 && table.primary.len() == 1
             || columns().any(|column| describes_person(table, column) || is_password(column)))
+    {
+        (TableKind::Persons, "its name means persons")
+    } else if is_named(table, STAFF)
+        && table.description.keys.foreign.is_empty()
+        && columns().any(|column| describes_person(table, column) || is_password(column))
     {
         (TableKind::Persons, "its name means persons")
     } else if !is_named(table, "address") && has(Category::LastName) && has(Category::FirstName) {

@@ -155,6 +155,15 @@ impl<'a> Model<'a> {
         self.index.first(table)
     }
 
+    /// Returns the columns with an e-mail address of the row's own person.
+    pub(crate) fn identifiers(&self, table: &Table) -> Vec<String> {
+        let by_name = names::emails(table);
+        names::column_names(table, |column| {
+            by_name.contains(&table.columns[column].name)
+                || (self.convention(table, column, |known| &known.identifiers)).is_some()
+        })
+    }
+
     /// Returns true if a convention says that the person in a column only worked on the row.
     pub(crate) fn is_worked_on(&self, table: &Table, column: usize) -> bool {
         (self.convention(table, column, |known| &known.worked_on)).is_some()

@@ -11,6 +11,9 @@ use crate::{
 /// Words, in the singular, for tables with one row for each person.
 pub(crate) const PERSONS: &str = "user customer person member employee client contact patient student subscriber candidate \
                        utilisateur personne membre salarie kunde kunden benutzer usuario cliente";
+/// Words for the persons who run a service.
+pub(super) const STAFF: &str =
+    "admin administrator operator staff backoffice support agent moderator superuser";
 /// Words for tables of groups, which have e-mail addresses too.
 pub(crate) const GROUPS: &str = "company organization organisation org tenant team shop store workspace supplier vendor \
                       clinic school agency business merchant entreprise societe mandant";
@@ -122,6 +125,13 @@ pub(crate) fn column_names(table: &Table, is_wanted: impl Fn(usize) -> bool) -> 
 
 /// Returns the columns with an e-mail address of the row's own person. That in `manager_email` is somebody else's.
 pub(crate) fn emails(table: &Table) -> Vec<String> {
+    // The sender of a campaign is an address of the service.
+    if is_named(
+        table,
+        "campaign template mailing mailer broadcast setting config configuration",
+    ) {
+        return column_names(table, |column| table.columns[column].name == "email");
+    }
     let is_own = |word: &str| {
         word.is_empty()
             || has_word("de du", word)
