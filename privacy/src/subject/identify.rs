@@ -112,7 +112,9 @@ impl Search<'_> {
             Some(_) => Positions::new(),
             None => {
                 self.warn_of_other_accents(who.value())?;
-                self.matches(&Person::named(who))?.roots
+                let mut matches = self.matches(&Person::named(who))?;
+                self.add_owners(&mut matches)?;
+                matches.roots
             }
         };
         for (table, rows) in roots.iter().filter(|(_, rows)| rows.len() > 1) {
@@ -132,6 +134,7 @@ impl Search<'_> {
     ) -> Result<Person, PrivacyError> {
         let mut person = Person::named(who);
         person.extend(self.describe(roots)?);
+        person.identifiers.extend(self.other_addresses(roots)?);
         Ok(person)
     }
 

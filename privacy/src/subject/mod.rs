@@ -8,6 +8,7 @@
 //! No file of the home names a person in clear text. No error does, except in the path of a file.
 
 mod access;
+mod addresses;
 mod erase;
 mod evidence;
 mod files;

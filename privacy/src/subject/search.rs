@@ -47,7 +47,7 @@ pub(super) struct Search<'a> {
 pub(super) struct Matches {
     pub(super) roots: Positions,
     /// Rows with an identifier in tables with `via`, by table and position, with the columns.
-    naming: BTreeMap<(usize, u64), Vec<usize>>,
+    pub(super) naming: BTreeMap<(usize, u64), Vec<usize>>,
 }
 
 impl<'a> Search<'a> {

@@ -32,6 +32,9 @@ pub struct PersonalTable {
     pub(super) via: Vec<String>,
     about: Vec<String>,
     shared: bool,
+    #[serde(rename = "names-owner")]
+    names_owner: bool,
+    verified: Option<String>,
     provided: Vec<String>,
     hidden: Vec<String>,
     language: Option<String>,
@@ -124,6 +127,10 @@ pub(super) struct TableRule {
     pub(super) via: Vec<usize>,
     pub(super) about: Vec<usize>,
     pub(super) is_shared: bool,
+    /// The identifiers are those of the person whose row it is.
+    pub(super) names_owner: bool,
+    /// Column that is true, or has a date, if the identifier of its row is proven.
+    pub(super) verified: Option<usize>,
     pub(super) provided: Vec<usize>,
     pub(super) hidden: Vec<usize>,
     pub(super) language: Option<usize>,
@@ -221,6 +228,8 @@ impl PersonalTable {
             via: columns(&self.via)?,
             about: columns(&self.about)?,
             is_shared: self.shared,
+            names_owner: self.names_owner,
+            verified: (self.verified.iter().map(|name| table.column(name)).next()).transpose()?,
             provided: columns(&self.provided)?,
             hidden: columns(&self.hidden)?,
             language: self
@@ -256,6 +265,14 @@ impl PersonalTable {
             return Err(Problem::new(
                 "a shared table has neither `via` nor `identifiers`",
                 "remove `shared` if each row belongs to one person",
+            ));
+        }
+        if (self.names_owner && (self.via.is_empty() || self.identifiers.is_empty()))
+            || (self.verified.is_some() && !self.names_owner)
+        {
+            return Err(Problem::new(
+                "`names-owner` or `verified` has no effect",
+                "write `names-owner = true` beside `via` and `identifiers`",
             ));
         }
         if !self.overwrite.is_empty() && self.erase != Some(Treatment::Overwrite) {
@@ -318,7 +335,12 @@ impl PersonalTable {
         self.via.retain(refers);
         self.about.retain(refers);
         self.replacements.retain(|name, _| exists(name));
-        (self.language, self.descriptions) = Default::default();
+        (
+            self.language,
+            self.descriptions,
+            self.names_owner,
+            self.verified,
+        ) = Default::default();
         if self.since.take_if(|since| !exists(since)).is_some() {
             (self.years, self.until) = (None, Some(Date::MAX.to_string()));
         }

@@ -417,8 +417,13 @@ impl PersonalTable {
                 let _ = writeln!(text, "{key} = {}", Array::from_iter(columns));
             }
         }
-        if let Some(column) = &self.language {
-            let _ = writeln!(text, "language = {}", toml_edit::Value::from(column));
+        if self.names_owner {
+            text += "names-owner = true\n";
+        }
+        for (key, column) in [("verified", &self.verified), ("language", &self.language)] {
+            if let Some(column) = column {
+                let _ = writeln!(text, "{key} = {}", toml_edit::Value::from(column));
+            }
         }
         text
     }

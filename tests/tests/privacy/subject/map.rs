@@ -55,6 +55,15 @@ fn proposes_an_owner_only_if_it_is_clear() {
          CREATE TABLE profiles (id int PRIMARY KEY REFERENCES users, bio text);
          CREATE TABLE articles (id int PRIMARY KEY, author_id int NOT NULL REFERENCES profiles);
          CREATE TABLE article_notes (article_id int NOT NULL REFERENCES articles, profile_id int REFERENCES profiles, body text);
+         CREATE TABLE admins (id int PRIMARY KEY, email text, photo_id int UNIQUE REFERENCES media);
+         CREATE TABLE media (id int PRIMARY KEY, filename text);
+         CREATE TABLE backoffice_logins (user_id int, ip text);
+         CREATE TABLE logins (guard text, user_id int); INSERT INTO logins VALUES ('admin', 1), ('web', 1);
+         CREATE TABLE tickets (user_id int REFERENCES users, requester_email text);
+         CREATE TABLE page_items (page_id int NOT NULL REFERENCES pages, payload text, ip text);
+         CREATE TABLE \"VerificationToken\" (identifier text, token text);
+         CREATE TABLE failed_jobs (queue text, payload text);
+         CREATE TABLE campaigns (id int PRIMARY KEY, from_email text);
          CREATE TABLE boards (id int PRIMARY KEY, created_by int);
          CREATE TABLE board_columns (board_id int REFERENCES boards, position int);",
     );
@@ -79,6 +88,17 @@ fn proposes_an_owner_only_if_it_is_clear() {
         ("visits", "rows of persons, via patient_id"),
         ("articles", "rows of persons, via author_id"),
         ("article_notes", "rows of persons, via profile_id"),
+        (
+            "media",
+            "shared: a row goes with the only person who refers to it",
+        ),
+        ("backoffice_logins", "?"),
+        ("logins", "?"),
+        ("tickets", "?"),
+        ("page_items", "?"),
+        ("VerificationToken", "persons, identified by identifier"),
+        ("failed_jobs", "?"),
+        ("campaigns", "?"),
         ("boards", "?"),
         ("board_columns", "?"),
     ] {
@@ -163,8 +183,7 @@ fn wrong_entry_of_a_map_is_named_with_its_line_and_changes_nothing() {
          INSERT INTO notes VALUES (1, 1, 1);",
     );
     let against_key = "[[reference]]\nfrom = \"notes.user_id\"\nto = \"teams.id\"\n";
-    let contradiction =
-        "the reference notes.user_id -> teams contradicts the foreign key notes.user_id -> users";
+    let contradiction = "the reference notes.user_id -> teams.id contradicts the foreign key notes.user_id -> users.id";
     for (map, line, cause) in [
         (against_key, 3, contradiction),
         (
@@ -214,4 +233,28 @@ fn wrong_entry_of_a_map_is_named_with_its_line_and_changes_nothing() {
             "1"
         );
     }
+}
+
+#[test]
+fn proven_address_in_a_table_of_its_own_names_its_person() {
+    let sandbox = Sandbox::new();
+    let url = in_sqlite(
+        &sandbox,
+        "app.sqlite",
+        "CREATE TABLE email_addresses (user_id int NOT NULL REFERENCES users, email text, verified boolean);
+         INSERT INTO email_addresses VALUES (1, 'nia@work.test', 1), (2, 'nia@work.test', 0),
+             (1, 'nia@club.test', 1), (1, 'pat@club.test', 0), (1, 'oli@home.test', 1);
+         CREATE TABLE newsletter (email text); INSERT INTO newsletter VALUES ('nia@club.test'), ('pat@club.test');",
+    );
+    let (_, map) = propose(&sandbox, &url);
+    assert!(
+        map.contains("names-owner = true\nverified = \"verified\""),
+        "{map}"
+    );
+    let _ = run(&sandbox, "subject erase nia@work.test --yes").succeeded();
+    let left = "SELECT email FROM users; SELECT user_id FROM email_addresses; SELECT email FROM newsletter";
+    assert_eq!(
+        sqlite(&sandbox, "app.sqlite", left),
+        "oli@home.test\n2\npat@club.test\n"
+    );
 }

@@ -1,14 +1,17 @@
 //! References between tables, and what their names say about the owner of a row.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
-use super::names::{PARTS, PRIVATE};
+use super::names::{FORM_PARTS, FORMS, PARTS, PRIVATE};
 use crate::{
     detect::column_name::has_word,
     map::{DeclaredReference, Reference},
     model::{
         Model,
-        names::{HELPERS, OWNERS, PERSONS, RECIPIENTS, is_named, short_name, singular, words},
+        names::{
+            HELPERS, OWNERS, PERSONS, RECIPIENTS, describes_person, is_named, short_name, singular,
+            words,
+        },
     },
     schema::{Schema, Table},
 };
@@ -60,7 +63,17 @@ impl<'a> Links<'a> {
                 guess: None,
             }));
         }
-        all.extend(model.guesses.iter().map(|guess| Link {
+        // If one type of a polymorphic column is unclear, a search along the others would miss rows.
+        let open: HashSet<_> = model
+            .open
+            .iter()
+            .map(|open| (open.table, open.column))
+            .collect();
+        let guesses = model
+            .guesses
+            .iter()
+            .filter(|guess| !open.contains(&guess.child));
+        all.extend(guesses.map(|guess| Link {
             child: &schema.tables[guess.child.0],
             column: guess.child.1,
             parent: &schema.tables[guess.parent],
@@ -144,6 +157,11 @@ impl Link<'_> {
         let starts = [last(self.parent), column.trim_end_matches("id").to_owned()];
         let mut rests = starts.iter().filter_map(|start| child.strip_prefix(start));
         let names_part = is_named(self.child, PARTS) || rests.any(|rest| has_word(PARTS, rest));
+        let describes_visitor =
+            || (0..self.child.columns.len()).any(|column| describes_person(self.child, column));
+        let names_part = names_part
+            && (self.is_polymorphic || !describes_visitor())
+            && (!is_named(self.parent, FORMS) || is_named(self.child, FORM_PARTS));
         let is_bound = self.extends_name() || self.is_required();
         match self.is_polymorphic {
             true => names_part,

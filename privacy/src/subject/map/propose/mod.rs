@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use self::{
     links::{Link, Links},
-    names::is_provided,
+    names::{ADDRESSES, PROOFS, is_provided},
 };
 use super::{PersonalTable, unclassified};
 use crate::{
@@ -20,7 +20,7 @@ use crate::{
     map::{DeclaredReference, Map},
     model::{
         Model, TableKind,
-        names::{PERSONS, column_names, emails, is_named},
+        names::{PERSONS, column_names, is_named, short_name, singular, words},
     },
     schema::{Schema, Table},
     spelling::letters::fold,
@@ -159,7 +159,25 @@ impl Proposer<'_, '_> {
             ..PersonalTable::default()
         };
         if via.is_some() || about.is_empty() {
-            (rule.identifiers, rule.provided) = (emails(table), self.provided(table));
+            (rule.identifiers, rule.provided) =
+                (self.model.identifiers(table), self.provided(table));
+        }
+        let is_of_person = via.is_some_and(|via| self.is(via.parent, Class::Persons));
+        let has_addresses = words(short_name(table))
+            .iter()
+            .rev()
+            .take(2)
+            .any(|word| has_word(ADDRESSES, &singular(word)))
+            && (is_named(table, ADDRESSES) || is_named(table, "address"));
+        if is_of_person && has_addresses && !rule.identifiers.is_empty() {
+            let mut names = table.columns.iter().map(|column| &column.name);
+            let is_proof = |name: &&String| {
+                let own = words(name);
+                own.iter()
+                    .all(|word| has_word(PROOFS, word) || has_word("is at on email", word))
+                    && own.iter().any(|word| has_word(PROOFS, word))
+            };
+            (rule.names_owner, rule.verified) = (true, names.find(is_proof).cloned());
         }
         if rule.has_persons() {
             let mut names = table.columns.iter().map(|column| &column.name);

@@ -19,6 +19,21 @@ pub(super) const PARTS: &str = "item line detail tag tagging version revision tr
 /// Words for rows that describe a person, although the person's row refers to them.
 pub(super) const BELONGINGS: &str = "address adresse anschrift profile profil phone email emailaddress creditcard card passport \
     identity avatar blob detail info contact";
+/// Words for tables with the e-mail addresses of persons.
+pub(super) const ADDRESSES: &str = "email emailaddress useremail courriel";
+/// Words for the proof that an address is that of its person.
+pub(super) const PROOFS: &str = "verified confirmed validated activated";
+/// Words for persons without an account, who write to the holder of one.
+pub(super) const OUTSIDERS: &str = "requester reporter visitor submitter respondent applicant lead";
+/// Words for rows that others fill in, and for the parts that their author writes.
+pub(super) const FORMS: &str = "form survey poll questionnaire quiz petition";
+pub(super) const FORM_PARTS: &str =
+    "field question option choice section step version revision translation setting";
+/// Words for content that can be a person's own, such as a picture.
+pub(super) const UPLOADS: &str =
+    "image photo picture scan media file upload attachment document data";
+/// Words for rows whose payload can be about anybody.
+pub(super) const RECORDS: &str = "job task log event audit message mail notification execution";
 /// Words for rows that a program makes from another row.
 pub(super) const RENDITIONS: &str = "variant rendition thumbnail preview";
 /// Words for tables and columns that the operator derives or observes, and that the person did not provide.

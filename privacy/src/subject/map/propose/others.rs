@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::{
     Class, Proposer,
     links::Link,
-    names::{BELONGINGS, RENDITIONS},
+    names::{BELONGINGS, RECORDS, RENDITIONS, UPLOADS},
 };
 use crate::{
     detect::{column::Category, column_name::has_word},
@@ -60,8 +60,19 @@ impl<'a> Proposer<'a, '_> {
         let columns = || 0..table.columns.len();
         let is_group = self.model.is(table, TableKind::Tenants);
         let has_names = columns().any(|column| category(table, column) == Category::LastName);
-        let is_own = !is_group && (has_names || is_named(table, BELONGINGS));
-        let is_telling = is_own || columns().any(|column| describes_person(table, column));
+        let is_single = (self.links.to(table)).any(|link| {
+            link.is_unique()
+                && link.child.primary != [link.column]
+                && self.is(link.child, Class::Persons)
+        });
+        let is_upload = is_named(table, UPLOADS);
+        let is_avatar = is_upload && self.links.to(table).any(|link| link.has_word("avatar"));
+        let is_own = !is_group
+            && (has_names || is_named(table, BELONGINGS) || is_avatar || (is_single && is_upload));
+        let is_telling = is_own
+            || is_single
+            || is_upload
+            || columns().any(|column| describes_person(table, column));
         let is_other =
             [TableKind::Things, TableKind::Framework].map(|kind| self.model.is(table, kind));
         if is_telling && !is_other.contains(&true) {
@@ -109,6 +120,20 @@ impl<'a> Proposer<'a, '_> {
             table.columns[column].domain.kind == ColumnType::Json
                 || category(table, column) == Category::FreeText
         };
+        let has_payload = columns().any(|column| {
+            has_content(column)
+                || has_word(
+                    "payload handler args arguments params",
+                    &words(&table.columns[column].name).pop().unwrap_or_default(),
+                )
+        });
+        if has_payload
+            && kind != Some(TableKind::Things)
+            && is_named(table, RECORDS)
+            && !self.links.to(table).any(|link| self.has_owners(link.child))
+        {
+            return false;
+        }
         let is_harmless = !self.doubtful.contains(&table.index)
             && !is_named(table, BELONGINGS)
             && !columns().any(|column| describes_person(table, column));

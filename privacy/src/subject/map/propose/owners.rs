@@ -5,12 +5,13 @@ use std::collections::BTreeMap;
 use super::{
     Class, Proposer,
     links::Link,
-    names::{PRIVATE, SERVED},
+    names::{OUTSIDERS, PRIVATE, SERVED},
 };
 use crate::{
+    detect::column_name::has_word,
     model::{
         TableKind,
-        names::{PERSONS, RECIPIENTS, emails, is_named, short_name, words},
+        names::{PERSONS, RECIPIENTS, is_named, short_name, words},
     },
     schema::{ColumnType, Table},
 };
@@ -45,7 +46,7 @@ impl<'a, 'm> Proposer<'a, 'm> {
     /// Returns true if the e-mail address in each row can be that of a person.
     fn has_own_addresses(&self, table: &Table) -> bool {
         let is_other = |kind| self.model.is(table, kind);
-        !emails(table).is_empty()
+        !self.model.identifiers(table).is_empty()
             && ![TableKind::Things, TableKind::Framework]
                 .into_iter()
                 .any(is_other)
@@ -119,8 +120,15 @@ impl<'a, 'm> Proposer<'a, 'm> {
         let to_person = |link: &Link<'_>| self.stands_for_persons(link.parent);
         let has_tenant = (links.clone()).any(|link| self.model.is(link.parent, TableKind::Tenants));
         // The owner of an organisation's project is only in charge of it.
+        // Beside the address of a requester, `user_id` can name the employee who answers.
+        let has_outsider = table.columns.iter().any(|column| {
+            matches!(&words(&column.name)[..], [role, email] if has_word(OUTSIDERS, role) && email == "email")
+        });
         let is_owner = |link: &Link<'_>| {
-            to_person(link) && link.names_owner() && !(has_tenant && link.has_word("owner"))
+            to_person(link)
+                && link.names_owner()
+                && !(has_tenant && link.has_word("owner"))
+                && !(has_outsider && !is_named(link.parent, SERVED))
         };
         let names_others = self.doubtful.contains(&table.index)
             || (links.clone()).any(|link| to_person(link) && !link.is_polymorphic);
