@@ -199,8 +199,13 @@ fn has_token(text: &str) -> bool {
         let capitals = pairs()
             .filter(|pair| pair[0].is_ascii_lowercase() && pair[1].is_ascii_uppercase())
             .count();
+        let vowels = part
+            .bytes()
+            .filter(|byte| b"aeiouyAEIOUY0123456789".contains(byte))
+            .count();
         match part.len() {
             ..8 => false,
+            len @ 12.. if vowels * 8 < len => true,
             8..16 => mixes >= 3,
             len => mixes > 0 || capitals * 5 >= len || (len >= 30 && capitals == 0),
         }

@@ -12,7 +12,7 @@ use super::{
 };
 use crate::{
     detect::{Kind, column::Category, column_name::ColumnName, form::Form},
-    model::{Model, Reasoned, SecretKind, TableKind, names},
+    model::{Model, Reasoned, SecretKind, TableKind, names, secrets},
     schema::{ColumnType, ConstraintKind, Schema, Table},
 };
 
@@ -86,12 +86,11 @@ impl<'a> TableFacts<'a> {
         };
         let table = names::words(names::short_name(self.table));
         let grant = || {
-            let is_random = domain.kind == ColumnType::Uuid
-                || (domain.is_text() && values.with(|form| form == Form::Number) == 0);
-            let is_grant = ends_with(&table, words::GRANTS)
-                && standing.is_none()
-                && (own == ["code"]
-                    || (is_random && own.len() == 1 && ends_with(&own, "id key uuid hash")));
+            let is_serial = values.count > 0
+                && values.with(|form| form == Form::Number) == values.count
+                && own != ["code"];
+            let is_grant =
+                secrets::may_grant_access(self.table, position) && standing.is_none() && !is_serial;
             is_grant.then(|| Reasoned {
                 value: SecretKind::Other,
                 reason: "the name of the table suggests it".to_owned(),

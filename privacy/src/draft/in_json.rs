@@ -117,7 +117,12 @@ impl Writer<'_> {
             .filter(|(path, _)| !is_dropped(document, path))
         {
             let domain = Domain::default();
-            let facts = place_facts(facts, place, &domain);
+            let mut facts = place_facts(facts, place, &domain);
+            if (path.strip_suffix(".name"))
+                .is_some_and(|object| document.places.contains_key(&format!("{object}.email")))
+            {
+                facts.rows = Rows::Persons;
+            }
             if place.content.documents > 0 {
                 self.document(&(path_key(path) + "."), &facts, &place.content);
             } else if document.has_more && !document.is_leaf(path) {

@@ -7,6 +7,7 @@
 mod cache;
 mod candidates;
 mod choice;
+mod clues;
 mod document;
 mod facts;
 mod in_json;

@@ -15,7 +15,10 @@ use crate::{
     detect::{column_name::has_word, form::Form},
     input::{Input, Row},
     json::{Json, Step},
-    model::names,
+    model::{
+        names,
+        secrets::{is_secret_member, without_secrets},
+    },
     schema::{Array, ColumnType, Domain, Table, hstore},
 };
 
@@ -170,13 +173,17 @@ impl Settings {
                 && matches!(Form::of(key.trim()), Form::Word | Form::Label)
                 && scope.hits(key).is_empty(),
         });
+        let is_plain = is_harmless(value, setting.is_private);
+        let label = value.trim_matches(['"', ' ']);
+        let is_choice =
+            || !setting.is_private && words::names_choice(key) && Form::of(label) == Form::Label;
         setting.is_harmless = setting.is_harmless
-            && is_harmless(value, setting.is_private)
+            && (is_plain || is_choice())
             && scope.hits(value).iter().all(|hit| hit.is_harmless());
         if known.is_some() || self.keys.len() < KEYS_MAX {
             self.keys.insert(key.to_owned(), setting);
         }
-        setting.is_private && !is_harmless(value, true)
+        !is_plain && (setting.is_private || is_long_number(label) || has_private_member(value))
     }
 
     /// Returns the keys whose values can stay.
@@ -186,9 +193,31 @@ impl Settings {
     }
 }
 
+/// Returns true for a number that can be a code. Limits and durations are usually round.
+fn is_long_number(text: &str) -> bool {
+    text.len() >= 6 && text.bytes().all(|byte| byte.is_ascii_digit()) && !text.ends_with("00")
+}
+
+fn has_private_member(value: &str) -> bool {
+    let mut found = false;
+    if let Some(json) = Json::parse(value) {
+        json.scalars(&mut Vec::new(), &mut |place, _| {
+            found |= matches!(place.last(), Some(Step::Member(name)) if words::is_private(name) && !is_secret_member(name));
+        });
+    }
+    found
+}
+
 fn is_harmless(value: &str, is_private: bool) -> bool {
     let is_plain = |text: &str, is_private: bool| match text.trim() {
         "" => true,
+        text if is_long_number(text) => false,
+        // A schedule of cron.
+        text if text.contains('*')
+            && text.bytes().all(|byte| b"0123456789 *,/-".contains(&byte)) =>
+        {
+            !is_private
+        }
         text => match Form::of(text) {
             Form::Truth => true,
             Form::Url => !is_private && !text.contains("hook"),
@@ -199,7 +228,7 @@ fn is_harmless(value: &str, is_private: bool) -> bool {
     let Some(json) = Json::parse(value) else {
         return is_plain(value, is_private);
     };
-    let mut is_harmless = crate::model::secrets::without_secrets(value).is_none();
+    let mut is_harmless = without_secrets(value).is_none();
     json.scalars(&mut Vec::new(), &mut |place, value| {
         let names_private =
             |step: &Step<'_>| matches!(step, Step::Member(name) if words::is_private(name));

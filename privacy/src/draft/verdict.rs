@@ -1,6 +1,7 @@
 //! Decides what a column or a place in JSON holds: first by the model, then by its name, and last by its values.
 
 use super::{
+    clues::{are_plain_words, detected, named_rows, names_role},
     leaks::Hit,
     profile::is_typed,
     standing::{Kept, Standing},
@@ -9,10 +10,8 @@ use super::{
 };
 use crate::{
     detect::{
-        Kind,
         column::{Category, Finding, classify},
         column_name::{ColumnName, has_word},
-        find,
         form::Form,
     },
     model::{Reasoned, SecretKind, names},
@@ -77,7 +76,7 @@ impl Verdict {
             let reason = format!("the member {name:?} suggests it");
             return Self::hide((Category::Secret, reason), values);
         }
-        if values.has_private_setting {
+        if values.has_private_setting && has_content {
             let reason = "some keys name secrets or personal data".to_owned();
             return Self::hide((Category::Unknown, reason), values).never_kept();
         }
@@ -182,7 +181,12 @@ impl Verdict {
             _ if !matches!(by_name, None | Some(Category::Name | Category::Secret)) => return None,
             Some(Rows::Things { is_owned }) => (Standing::Thing { is_owned }, "it names things"),
             Some(Rows::Catalogue) => (Standing::Catalogue, "it names things"),
-            _ if by_name == Some(Category::Name) && !is_category => return None,
+            _ if (by_name == Some(Category::Name) && !is_category) || names_role(&own, values) => {
+                return None;
+            }
+            _ if own == ["id"] && facts.rows != Rows::Persons && are_plain_words(facts, values) => {
+                (Standing::Lookup, "the application looks its values up")
+            }
             _ if ends_with(&own, words::CATALOGUES) => (Standing::Catalogue, ""),
             _ if ends_with(&own, words::POSITIONS)
                 && values.count > 0
@@ -309,85 +313,5 @@ fn variety(values: &Values) -> String {
     match count {
         0 => "no values".to_owned(),
         _ => format!("{more}{different} different values among {count}"),
-    }
-}
-
-/// Returns the finding of detection, without the guesses that the model or a name refutes.
-fn detected(facts: &Facts<'_>, values: &Values) -> Finding {
-    let named = ColumnName::new(facts.name).category();
-    let by_name = named.as_ref().map(|(category, _)| *category);
-    // `name` is that of a person even if it has few different values.
-    if let Some(finding) = named
-        && finding.0 == Category::Name
-        && facts.domain.is_text()
-        && !values.are_mostly(Form::is_plain)
-        && !values.are_mostly(|form| matches!(form, Form::Email | Form::Identifier))
-    {
-        return finding;
-    }
-    // Only the model knows secrets.
-    let name = match by_name {
-        Some(Category::Secret) => "",
-        _ => facts.name,
-    };
-    let finding = classify(name, facts.domain, &values.sample);
-    let own = names::words(name);
-    let is_event = own.iter().any(|word| has_word(words::EVENTS, word))
-        || (own.len() > 1 && ends_with(&own, "date"));
-    let has_identifiers = || {
-        values.with(|form| form == Form::Contact) > 0
-            || values.sample.iter().any(|text| !find(text).is_empty())
-    };
-    match finding.0 {
-        Category::Address
-            if values.count == 0 && own.len() == 2 && has_word("from to reply sender", &own[0]) =>
-        {
-            (Category::Structured(Kind::Email), finding.1)
-        }
-        category if by_name == Some(category) => finding,
-        Category::BirthDate if is_event => (Category::Harmless, "the dates of events".to_owned()),
-        // A few ordinary words are in the word lists by chance.
-        Category::FirstName | Category::LastName
-            if facts.rows != Rows::Persons && values.different.len() < 10 =>
-        {
-            (Category::Namesake, finding.1)
-        }
-        Category::FreeText if !has_identifiers() => (Category::Unknown, finding.1),
-        Category::Unknown
-            if words::names_person(&own) && values.are_mostly(|form| form == Form::Title) =>
-        {
-            (
-                Category::Name,
-                "the name and the values suggest persons".to_owned(),
-            )
-        }
-        _ => finding,
-    }
-}
-
-/// Returns the kind of things that a column names, or `None` if it holds no names.
-fn named_rows(facts: &Facts<'_>, own: &[String]) -> Option<Rows> {
-    let things =
-        Some(facts.rows).filter(|rows| matches!(rows, Rows::Things { .. } | Rows::Catalogue));
-    match own {
-        [start @ .., last] if has_word("name nom", last) && !start.is_empty() => Some(match () {
-            () if ends_with(start, names::GROUPS) => Rows::Organisations,
-            () if things.is_some() && ends_with(start, "display full") => facts.rows,
-            () if ends_with(start, "display full legal") && facts.rows == Rows::Organisations => {
-                facts.rows
-            }
-            () if words::names_person(start) => Rows::Persons,
-            () if ends_with(start, words::CATALOGUES) => Rows::Catalogue,
-            () if ends_with(start, words::THINGS) => {
-                things.unwrap_or(Rows::Things { is_owned: true })
-            }
-            () if facts.rows == Rows::Persons => Rows::Persons,
-            () => Rows::Unknown,
-        }),
-        [name] if name == "name" => Some(facts.rows),
-        // Users can write anything into a title.
-        [name] if name == "title" => things.filter(|rows| *rows != Rows::Things { is_owned: true }),
-        _ if facts.names_row || (own.len() == 1 && ends_with(own, words::THING_COLUMNS)) => things,
-        _ => None,
     }
 }

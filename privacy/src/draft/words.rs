@@ -1,7 +1,10 @@
 //! Words by which a draft tells the names of persons from those of things. All are in the singular.
 
 use crate::{
-    detect::column_name::{ColumnName, has_word},
+    detect::{
+        column::Category,
+        column_name::{ColumnName, has_word},
+    },
     model::{names, secrets::is_secret_member},
 };
 
@@ -11,7 +14,7 @@ pub(super) const CATALOGUES: &str = "country countryregion nation nationality la
 /// Things that users name, even if no reference says so.
 pub(super) const WRITTEN: &str = "event task job item article collection channel group action tag";
 /// Tables whose rows are things, and first words of names such as `product_name`.
-pub(super) const THINGS: &str = "zone region state clean instance server host site database bucket index territory product productcategory productsubcategory productmodel article item sku brand \
+pub(super) const THINGS: &str = "zone region state integration connector subscription claim clean instance server host site database bucket index territory product productcategory productsubcategory productmodel article item sku brand \
     category subcategory genre tag taxonomy gateway provider processor carrier shipmethod method plan tier feature flag \
     role permission group type kind status priority unit unitmeasure measure color colour size format mediatype mimetype \
     culture department shift reason channel queue workflow collection plugin module app application theme metric tax \
@@ -41,9 +44,11 @@ pub(super) const ROUTES: &str = "slug path permalink route domain subdomain host
 pub(super) const POSITIONS: &str = "path ancestry lineage version";
 /// Last words of columns whose random values may grant access.
 pub(super) const KEYS: &str = "key code signature signing seed sid ticket slug";
-/// Tables whose keys and codes grant access.
-pub(super) const GRANTS: &str =
-    "session invitation invite verification confirmation activation reset challenge voucher";
+/// Last words of columns that hold the name of a person, even if it is only one word.
+pub(super) const ROLES: &str =
+    "driver guest doctor teacher holder signer passenger manager customer client patient employee";
+/// Last words in the keys of settings that can be secret, although they name no secret by themselves.
+const CREDENTIALS: &str = "key code mfa 2fa bind seed signature signing auth";
 /// Last words of columns that name the account of a person, if they hold text.
 pub(super) const ACCOUNTS: &str =
     "by user owner actor sender recipient creator reviewer approver whodunnit";
@@ -110,10 +115,27 @@ pub(super) fn names_person(words: &[String]) -> bool {
 /// Returns true if the key of a setting names a secret or personal data.
 pub(super) fn is_private(key: &str) -> bool {
     let words = names::words(key);
-    is_secret_member(key)
-        || ends_with(&words, "key")
-        || ends_with(&words, ACCOUNTS)
-        || ColumnName::new(key)
+    let names_thing = words.len() > 1 && ends_with(&words[..words.len() - 1], CATALOGUES);
+    let is_personal = |(category, _): (Category, _)| match category {
+        Category::FreeText => ColumnName::new(&words[words.len() - 1])
             .category()
-            .is_some_and(|(category, _)| category.is_identifier() || category.is_quasi_identifier())
+            .is_some(),
+        _ => {
+            category.is_identifier()
+                || category.is_quasi_identifier()
+                || category == Category::Sensitive
+        }
+    };
+    is_secret_member(key)
+        || (ends_with(&words, CREDENTIALS) && !names_thing)
+        || ends_with(&words, ACCOUNTS)
+        || ColumnName::new(key).category().is_some_and(is_personal)
+}
+
+/// Returns true if the key of a setting says that its value is one of a few choices, such as `English`.
+pub(super) fn names_choice(key: &str) -> bool {
+    let words = names::words(key);
+    [CATALOGUES, CATEGORIES, "theme mode plan type"]
+        .iter()
+        .any(|list| ends_with(&words, list))
 }

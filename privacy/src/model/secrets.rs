@@ -13,7 +13,7 @@ use crate::{
 };
 
 const PASSWORDS: &str =
-    "password passwd pwd passphrase passwordhash mdp motdepasse passwort kennwort";
+    "password passwd pwd pw passphrase passwordhash mdp motdepasse passwort kennwort";
 /// Words, and pairs of words, that name a secret.
 const SECRETS: &str = "secret token apikey salt otp totp hotp cvv cvv2 cvc passcode credential jwt bearer authorization \
     cookie hmac nonce psk dsn encrypted ciphertext mnemonic codechallenge codeverifier securityanswer securitystamp \
@@ -40,6 +40,9 @@ const NUMBERS: &str = "pin otp totp cvv cvv2 cvc code passcode password secret";
 const GRANTS: &str =
     "session invitation invite verification confirmation activation reset challenge voucher";
 
+/// Tables whose codes and slugs do so.
+const BEARERS: &str = "card coupon referral share link license licence";
+
 /// Returns true for a column such as `invitations.code`. It is a secret if its values are random, which only they can show.
 pub(crate) fn may_grant_access(table: &Table, column: usize) -> bool {
     let (own, domain) = (
@@ -47,8 +50,13 @@ pub(crate) fn may_grant_access(table: &Table, column: usize) -> bool {
         &table.columns[column].domain,
     );
     let is_key = (domain.is_text() || domain.kind == ColumnType::Uuid)
-        && matches!(&own[..], [word] if has_word("id key uuid hash", word));
-    (is_key || own == ["code"]) && is_named(table, GRANTS)
+        && match &own[..] {
+            [word] => has_word("id key uuid hash", word),
+            [start, word] => has_word("link share", start) && has_word("id key uuid hash", word),
+            _ => false,
+        };
+    let is_code = own == ["code"] || own == ["slug"];
+    ((is_key || is_code) && is_named(table, GRANTS)) || (is_code && is_named(table, BEARERS))
 }
 
 /// Returns true if the name of a member of JSON, of a header or of a setting suggests a secret.

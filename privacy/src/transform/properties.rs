@@ -158,6 +158,7 @@ impl Transformer {
             Self::Keep {} | Self::Null {} | Self::Drop {} | Self::Shuffle {} | Self::Command(_) => {
                 (true, 0)
             }
+            Self::Redact { pseudonyms: true } => (is_text || domain.sql.ends_with("ltree"), 0),
             Self::Partial { .. } | Self::Redact { .. } => (is_text, 0),
             Self::Hash { length } => (
                 is_text

@@ -74,13 +74,15 @@ fn names_of_secrets_outrank_the_shape_of_their_values() {
             'headers', '[{"name": "Cookie", "value": "nougat"}]'::jsonb, 'body', '{"otp": 66120945, "remember": true}') FROM generate_series(1, 60) n;
         CREATE TABLE invitations (id int PRIMARY KEY, code text); INSERT INTO invitations VALUES (1, 'TRUFFLE');
         CREATE TABLE settings (key text PRIMARY KEY, value text);
-        INSERT INTO settings VALUES ('smtp_password', 'praline'), ('door_pin', '90817263'), ('smtp_port', '587'), ('theme', 'dark');"#,
+        INSERT INTO settings VALUES ('smtp_password', 'praline'), ('door_pin', '90817263'), ('smtp_port', '587'), ('theme', 'dark'),
+            ('db_pw', 'marigold'), ('door', '482913'), ('bounce', '{"enabled": true, "key": "hollyhock"}'), ('site_language', 'English');
+        CREATE TABLE gift_cards (code text, account_number bigint, driver text); INSERT INTO gift_cards VALUES ('XKQP-TZRW', 31926819, 'Oyelaran');"#,
     );
     drafted.assert_hides(
-        "aaaaaaaaaaaa bbbbbbbbbbbb 48291377 73915524 walnut invented marzipan nougat 66120945 praline 90817263 truffle".split(' '),
+        "aaaaaaaaaaaa bbbbbbbbbbbb 48291377 73915524 walnut invented marzipan nougat 66120945 praline 90817263 truffle marigold 482913 hollyhock XKQP 31926819 Oyelaran".split(' '),
     );
     drafted.assert_same(
-        "SELECT key, CASE WHEN key IN ('smtp_port', 'theme') THEN value END FROM settings",
+        "SELECT key, CASE WHEN key IN ('smtp_port', 'theme', 'site_language') THEN value END FROM settings",
     );
     drafted.assert_gives(
         "SELECT DISTINCT password, (request->>'body')::json->>'remember' FROM logins",

@@ -33,6 +33,18 @@ fn keeps_what_an_application_needs() {
 }
 
 #[test]
+fn keeps_words_as_keys_and_the_tree_around_a_name() {
+    let drafted = Drafted::new(
+        "CREATE EXTENSION ltree; CREATE TABLE users (id int PRIMARY KEY, last_name text); INSERT INTO users VALUES (1, 'Malenko');
+        CREATE TABLE nodes (id int PRIMARY KEY, path ltree); INSERT INTO nodes VALUES (1, 'top'), (2, 'top.users.malenko');
+        CREATE TABLE counters (id text PRIMARY KEY, value int); INSERT INTO counters VALUES ('document', 0), ('earlyAdopter', 1);",
+    );
+    drafted.assert_hides(["Malenko"]);
+    drafted
+        .assert_same("SELECT nlevel(path), subpath(path, 0, 1), counters.id FROM nodes, counters");
+}
+
+#[test]
 fn schemas_with_the_same_tables_get_one_block() {
     let schema = |name: &str| {
         format!(
