@@ -1,6 +1,6 @@
 //! Finds the column that names the tenant in each table. A foreign key outranks a name.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet, hash_map::Entry};
 
 use super::{Tenant, paths::spread};
 use crate::{
@@ -72,8 +72,8 @@ impl Groups {
         for end in starts {
             let mut pending = vec![end];
             while let Some(column) = pending.pop() {
-                if !groups.ends.contains_key(&column) {
-                    groups.ends.insert(column, end);
+                if let Entry::Vacant(entry) = groups.ends.entry(column) {
+                    entry.insert(end);
                     pending.extend(neighbours.get(&column).into_iter().flatten());
                 }
             }
