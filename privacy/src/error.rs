@@ -8,6 +8,8 @@ use std::{
 
 use snapshot::{home::HomeError, keys::RecipientSealError, source::SourceError, writing::Stopped};
 
+use crate::schema::Table;
+
 #[derive(Debug, thiserror::Error)]
 pub enum PrivacyError {
     #[error(transparent)]
@@ -68,6 +70,19 @@ pub enum PrivacyError {
 pub struct Problem {
     pub what: String,
     pub hint: String,
+    pub(crate) origin: Box<Origin>,
+}
+
+/// Parts of a schema that a problem is about, as far as they are known. A draft corrects its rules by them.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Origin {
+    /// Position of a table.
+    pub(crate) table: Option<usize>,
+    /// Positions of the columns whose rules can be the cause.
+    pub(crate) columns: Vec<usize>,
+    pub(crate) constraint: Option<String>,
+    /// Name of an enumerated type.
+    pub(crate) enumeration: Option<String>,
 }
 
 impl Problem {
@@ -75,7 +90,20 @@ impl Problem {
         Self {
             what: what.into(),
             hint: hint.into(),
+            origin: Box::default(),
         }
+    }
+
+    pub(crate) fn about(mut self, describe: impl FnOnce(&mut Origin)) -> Self {
+        describe(&mut self.origin);
+        self
+    }
+
+    /// Puts the name of a column before the message, and records the column.
+    pub(crate) fn in_column(self, table: &Table, column: usize) -> Self {
+        self.at(table.label(column)).about(|origin| {
+            (origin.table, origin.columns) = (Some(table.index), vec![column]);
+        })
     }
 
     /// Puts the name of a column, a table or a file before the message.

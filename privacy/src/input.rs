@@ -164,7 +164,8 @@ impl<'a> Row<'a> {
     }
 
     pub(crate) fn error_in(&self, column: usize, problem: Problem) -> PrivacyError {
-        self.error(problem.at(format_args!("column {}", self.table.columns[column].name)))
+        let problem = problem.at(format_args!("column {}", self.table.columns[column].name));
+        self.error(problem.about(|origin| origin.columns = vec![column]))
     }
 
     fn malformed(&self, error: MalformedRow) -> PrivacyError {

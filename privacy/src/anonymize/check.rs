@@ -112,6 +112,25 @@ impl Check {
             "use `hash`, or `fake` with `unique = true`: their results differ from all values that stay",
         )
         .at(table.name())
+        .about(|origin| (origin.constraint, origin.columns) = (Some(self.name.clone()), self.columns()))
+    }
+
+    fn columns(&self) -> Vec<usize> {
+        match &self.test {
+            Test::Row(condition) | Test::Elements(condition) => condition.columns.clone(),
+            Test::Unique(key) => {
+                let of_condition = key
+                    .condition
+                    .iter()
+                    .flat_map(|condition| &condition.columns);
+                key.columns
+                    .iter()
+                    .map(|(column, _)| column)
+                    .chain(of_condition)
+                    .copied()
+                    .collect()
+            }
+        }
     }
 
     fn evaluate<'v>(
@@ -130,6 +149,7 @@ impl Check {
 
     fn conflict(&self, start: &str) -> Problem {
         conflict(format!("{start} {}", self.name), &self.name)
+            .about(|origin| origin.columns = self.columns())
     }
 }
 
@@ -148,4 +168,5 @@ pub(super) fn conflict(what: String, constraint: &str) -> Problem {
             "choose another rule, or remove {constraint} from the copy with `drop-constraints = [{constraint:?}]`"
         ),
     )
+    .about(|origin| origin.constraint = Some(constraint.to_owned()))
 }

@@ -174,7 +174,7 @@ pub(super) fn assign(
     let children = children(&links);
     for (table, column) in links.iter().map(|[_, parent]| *parent) {
         if columns[table][column].has_branches() {
-            problems.push(conditional_key().at(schema.tables[table].label(column)));
+            problems.push(conditional_key().in_column(&schema.tables[table], column));
         }
     }
     for group in groups(&links) {
@@ -318,7 +318,8 @@ fn inherit(
         }
     }
     rule.map_or(Ok(()), |rule| {
-        check_key(&rule.transformer).map_err(|problem| problem.at(label(first)))
+        check_key(&rule.transformer)
+            .map_err(|problem| problem.in_column(&schema.tables[first.0], first.1))
     })
     .and(result)
 }

@@ -58,7 +58,7 @@ impl RuledTable<'_> {
                 let checked = transformer
                     .check_type(&column.domain)
                     .and_then(|()| self.check_person(transformer))
-                    .map_err(|problem| problem.at(table.label(position)));
+                    .map_err(|problem| problem.in_column(table, position));
                 problems.extend(checked.err());
             }
             let by_element = |transformer| matches!(transformer, &Transformer::Elements(_));
@@ -128,7 +128,7 @@ impl RuledTable<'_> {
     ) -> Result<Option<Check>, Problem> {
         let cannot_tell = |column: usize| {
             conflict(format!("cannot tell if new values suit {name}"), name)
-                .at(self.table.label(column))
+                .in_column(self.table, column)
         };
         let refused = match kind {
             ConstraintKind::Check => return self.compile(name, expression, owner),
@@ -140,7 +140,7 @@ impl RuledTable<'_> {
                     is_own: owner == Owner::Table,
                 };
                 return self.check_unique(unique).map_err(|mut problem| {
-                    if !problem.hint.contains("drop-constraints") {
+                    if problem.origin.constraint.replace(name.clone()).is_none() {
                         problem.hint += &format!("; `drop-constraints` can remove {name} if it is an index on expressions, or a partial one");
                     }
                     problem
@@ -177,7 +177,7 @@ impl RuledTable<'_> {
                         "new values may belong to no partition",
                         "keep the columns by which a table is partitioned",
                     )
-                    .at(self.table.label(column)));
+                    .in_column(self.table, column));
                 }
                 None => None,
             },
@@ -249,7 +249,7 @@ impl RuledTable<'_> {
             || self.changed(expression).pop(),
             |column| Some(column).filter(|_| !self.columns[column].is_kept()),
         );
-        let Some(label) = changed.map(|column| self.table.label(column)) else {
+        let Some(changed) = changed else {
             return Ok(None);
         };
         let mut table = Cow::Borrowed(self.table);
@@ -264,7 +264,7 @@ impl RuledTable<'_> {
                 format!("cannot evaluate the CHECK constraint {name}: {reason}"),
                 name,
             )
-            .at(&label)
+            .in_column(self.table, changed)
         })?;
         let columns = condition.columns.clone();
         let check = Check {
@@ -275,7 +275,7 @@ impl RuledTable<'_> {
             },
         };
         self.try_invented_values(&check, &columns)
-            .map_err(|problem| problem.at(label))?;
+            .map_err(|problem| problem.in_column(self.table, changed))?;
         Ok(Some(check))
     }
 

@@ -63,7 +63,7 @@ pub(super) fn column_rules(
         let resolve = |(column, rule): (usize, Option<&Rule>)| {
             rule.map_or_else(ColumnRules::default, |rule| {
                 ColumnRules::new(rule, schema, table, column).unwrap_or_else(|problem| {
-                    own.push(problem.at(table.label(column)));
+                    own.push(problem.in_column(table, column));
                     // The column has a rule, so this is its only problem.
                     Rule::from(Transformer::Keep {}).into()
                 })
@@ -117,7 +117,7 @@ fn apply_patterns<'a>(
         if let (None, Some(&(first, rule))) = (written[position], found.first()) {
             let other = found.iter().find(|(_, other)| *other != rule);
             let problem = other.map(|(other, _)| patterns::disagreement(first, other));
-            problems.extend(problem.map(|problem| problem.at(table.label(position))));
+            problems.extend(problem.map(|problem| problem.in_column(table, position)));
             written[position] = Some(rule);
         }
     }

@@ -48,7 +48,7 @@ impl RuledTable<'_> {
         };
         if let Some(&column) = key.iter().find(is_unsafe) {
             let hint = "for a UNIQUE column, use `permute`, `hash` with at least 20 digits, or `fake` with `unique = true`";
-            return Err(Problem::new("the column is in a unique key, but its rule can give different values the same result", hint).at(table.label(column)));
+            return Err(Problem::new("the column is in a unique key, but its rule can give different values the same result", hint).in_column(table, column));
         }
         // Other rows can meet the condition now.
         let words = ["IS NULL", "IS NOT NULL"];
@@ -71,7 +71,7 @@ impl RuledTable<'_> {
             }
             None => {
                 let what = format!("cannot tell if new values suit {}", unique.name);
-                Err(conflict(what, unique.name).at(table.label(column)))
+                Err(conflict(what, unique.name).in_column(table, column))
             }
         }
     }

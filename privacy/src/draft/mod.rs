@@ -64,7 +64,7 @@ pub fn draft(
             Err(error) => error,
         };
         let reason = "REVIEW: one of its foreign keys has a generated column";
-        if table_to_exclude(&error).is_none_or(|name| {
+        if table_to_exclude(&schema, &error).is_none_or(|name| {
             excluded
                 .insert(name.to_owned(), reason.to_owned())
                 .is_some()
@@ -109,16 +109,12 @@ fn exclusions(schema: &Schema, map: &Map) -> BTreeMap<String, String> {
         .collect()
 }
 
-/// Returns the table that an error proposes to exclude.
-fn table_to_exclude(error: &PrivacyError) -> Option<&str> {
+/// Returns the table whose foreign key the map cannot follow.
+fn table_to_exclude<'a>(schema: &'a Schema, error: &PrivacyError) -> Option<&'a str> {
     let PrivacyError::Rules(problems) = error else {
         return None;
     };
-    (problems
-        .first()?
-        .hint
-        .strip_prefix("pass `--exclude-table "))?
-    .strip_suffix('`')
+    Some(schema.tables[problems.first()?.origin.table?].name())
 }
 
 /// Rule for a default or an enumerated type, and its reason.

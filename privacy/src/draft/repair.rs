@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Draft, Drafter, SchemaRule, profile::same_column};
+use super::{Draft, Drafter};
 use crate::{
     PrivacyError, Problem,
     anonymize::{
@@ -12,13 +12,12 @@ use crate::{
     input::{Input, stop_if_asked},
     model::TableKind,
     rules::Rules,
-    schema::{Constraint, ConstraintKind, Table},
 };
 
 /// Maximum number of trials. Each changes all rules that failed, but finds only one failing row in each table.
 const TRIALS_MAX: usize = 2000;
 
-impl<'a> Drafter<'a> {
+impl Drafter<'_> {
     /// Changes the draft until it passes a trial, or until no rule is left to change.
     pub(super) fn settle(mut self, input: &mut Input<'_>) -> Result<Draft, PrivacyError> {
         let (mut suspects, mut warnings) = (BTreeSet::new(), Vec::new());
@@ -65,25 +64,30 @@ impl<'a> Drafter<'a> {
     /// Moves each column that has failed on to its next rule. Returns true if a rule has changed.
     fn repair(&mut self, failures: &[Failure]) -> bool {
         let (mut blamed, mut has_changed) = (BTreeMap::<_, (Vec<String>, bool)>::new(), false);
-        for (table, problem) in failures {
-            let Some(column) = self.culprit(*table, problem) else {
-                has_changed |= self.keep_labels(problem);
+        let constraints = self.schema.declarations.constraints.values().flatten();
+        let removable: BTreeSet<&String> = (constraints
+            .filter(|constraint| constraint.removal.is_some()))
+        .map(|constraint| &constraint.name)
+        .collect();
+        for (table, Problem { origin, .. }) in failures {
+            let Some(column) = origin
+                .table
+                .or(*table)
+                .and_then(|table| self.culprit(table, &origin.columns))
+            else {
+                has_changed |= origin
+                    .enumeration
+                    .as_ref()
+                    .is_some_and(|name| self.keep_labels(name));
                 continue;
             };
-            // The message does not say which partition has the constraint.
-            let first = &self.schema.tables[column.0];
-            let partitions = self.units[self.own_slot(column).0]
-                .tables
-                .iter()
-                .filter(|table| table.name() == first.name());
-            let constraints = partitions.flat_map(|table| {
-                self.constraints((table.index, same_column(first, column.1, table)))
-            });
-            let named = constraints.filter(|constraint| is_named(constraint, problem));
-            let names: Vec<String> = named.map(|constraint| constraint.name.clone()).collect();
+            let obstacle = origin
+                .constraint
+                .clone()
+                .filter(|name| removable.contains(name));
             let (obstacles, is_hopeless) = blamed.entry(self.slot(column)).or_default();
-            *is_hopeless |= names.is_empty();
-            obstacles.extend(names);
+            *is_hopeless |= obstacle.is_none();
+            obstacles.extend(obstacle);
         }
         for (&(unit, column), (obstacles, is_hopeless)) in &mut blamed {
             let obstacles = std::mem::take(obstacles)
@@ -115,62 +119,16 @@ impl<'a> Drafter<'a> {
             .for_each(|table| self.exclude(table, reason.clone()));
     }
 
-    /// Returns the changed column that a problem is about. Messages begin with its name, or name one of its constraints.
-    fn culprit(&self, table: Option<usize>, problem: &Problem) -> Option<ColumnId> {
-        let table = table.map(|table| &self.schema.tables[table]);
-        let is_changed = |column: &ColumnId| {
-            !self.is_excluded(&self.schema.tables[column.0]) && !self.choice(*column).is_kept()
-        };
-        let mut starts = problem
-            .what
-            .match_indices(": ")
-            .map(|(end, _)| &problem.what[..end]);
-        let named = starts.find_map(|start| {
-            let in_row = table.zip(start.strip_prefix("column "));
-            let labels = start.match_indices('.').filter_map(|(dot, _)| {
-                let mut tables = self.schema.named(&start[..dot]).into_iter();
-                Some((
-                    tables.find(|table| !self.is_excluded(table))?,
-                    &start[dot + 1..],
-                ))
-            });
-            in_row.into_iter().chain(labels).find_map(|(table, name)| {
-                Some((
-                    table.index,
-                    table
-                        .columns
-                        .iter()
-                        .position(|column| column.name == name)?,
-                ))
-            })
-        });
-        // A polymorphic reference fails by the rules of its keys.
-        named
+    /// Returns the first of some columns that the rules change. A polymorphic reference changes by the rules of its keys.
+    fn culprit(&self, table: usize, columns: &[usize]) -> Option<ColumnId> {
+        let is_copied = !self.is_excluded(&self.schema.tables[table]);
+        let columns = columns
+            .iter()
+            .filter(|_| is_copied)
+            .map(|&column| (table, column));
+        columns
             .map(|column| self.changed_key(column).unwrap_or(column))
-            .filter(is_changed)
-            .or_else(|| {
-                let table = table?;
-                let columns = (0..table.columns.len())
-                    .map(|column| (table.index, column))
-                    .filter(is_changed);
-                // A unique key of the table has no other name than its columns.
-                let mut key = problem
-                    .what
-                    .split_once("unique key (")
-                    .into_iter()
-                    .flat_map(|(_, key)| key.split([',', ')']));
-                (columns.clone().find(|column| {
-                    self.constraints(*column)
-                        .any(|constraint| is_named(constraint, problem))
-                }))
-                .or_else(|| {
-                    key.find_map(|name| {
-                        columns
-                            .clone()
-                            .find(|(_, column)| table.columns[*column].name == name.trim())
-                    })
-                })
-            })
+            .find(|column| !self.choice(*column).is_kept())
     }
 
     /// Returns a changed key that a kept column refers to in some of its rows.
@@ -186,58 +144,12 @@ impl<'a> Drafter<'a> {
         })
     }
 
-    /// Returns the removable constraints that read a column.
-    fn constraints(
-        &self,
-        (table, column): ColumnId,
-    ) -> impl Iterator<Item = &'a Constraint> + use<'a> {
-        let schema = self.schema;
-        let table: &'a Table = &schema.tables[table];
-        let own = schema
-            .constraints(table)
-            .chain(schema.indexes_of_views(table))
-            .filter(move |constraint| {
-                let condition = match &constraint.kind {
-                    ConstraintKind::Unique { condition } => &condition[..],
-                    _ => &[],
-                };
-                [&constraint.expression[..], condition]
-                    .iter()
-                    .any(|part| schema.mentioned(table, part).contains(&column))
-            });
-        let domain = &table.columns[column].domain;
-        let types = domain
-            .named
-            .iter()
-            .chain(domain.element.iter().flat_map(|element| &element.named));
-        let of_type = types
-            .filter_map(move |name| schema.declarations.constraints.get(name))
-            .flatten();
-        own.chain(of_type)
-            .filter(|constraint| constraint.removal.is_some())
+    /// Returns true if the rule of an enumerated type has changed.
+    fn keep_labels(&mut self, name: &str) -> bool {
+        let reason = "REVIEW: they look like identifiers, but the schema needs them";
+        let old = self
+            .enums
+            .insert(name.to_owned(), ("keep", reason.to_owned()));
+        old.is_some_and(|(rule, _)| rule != "keep")
     }
-
-    fn keep_labels(&mut self, problem: &Problem) -> bool {
-        let refused = |(name, (rule, _)): &(&String, &mut SchemaRule)| {
-            *rule == "number" && problem.what.contains(&format!("labels of {name}:"))
-        };
-        let Some((_, rule)) = self.enums.iter_mut().find(refused) else {
-            return false;
-        };
-        *rule = (
-            "keep",
-            "REVIEW: they look like identifiers, but the schema needs them".to_owned(),
-        );
-        true
-    }
-}
-
-/// Returns true if a problem proposes to remove a constraint.
-fn is_named(constraint: &Constraint, problem: &Problem) -> bool {
-    problem
-        .hint
-        .contains(&format!("remove {} ", constraint.name))
-        || problem
-            .what
-            .ends_with(&format!("unique key {}", constraint.name))
 }

@@ -313,6 +313,7 @@ impl Reference {
                 ),
                 format!("pass `--exclude-table {}`", table.name()),
             )
+            .about(|origin| origin.table = Some(table.index))
         };
         let key = |table: &Table, names: &[String]| {
             let names = if names.is_empty() {

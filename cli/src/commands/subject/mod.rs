@@ -142,7 +142,7 @@ fn warn_of_gaps(context: &Context, ids: &[u64], gaps: &[Problem]) -> Result<(), 
     };
     let mut seen = std::collections::BTreeSet::new();
     let mut gaps = gaps.iter().filter(|gap| seen.insert(&gap.what));
-    gaps.try_for_each(|Problem { what, hint }| {
+    gaps.try_for_each(|Problem { what, hint, .. }| {
         context
             .ui
             .warn(Printable(&format!("{start}, because {what}; {hint}")))

@@ -216,10 +216,15 @@ impl<'a> Layout<'a> {
             }
         }
         if is_fixed {
-            return self.problems.push(Problem::new(
-                format!("cannot rename the labels of {name}: other types or partitions use them"),
-                "keep these labels",
-            ));
+            return self.problems.push(
+                Problem::new(
+                    format!(
+                        "cannot rename the labels of {name}: other types or partitions use them"
+                    ),
+                    "keep these labels",
+                )
+                .about(|origin| origin.enumeration = Some(name.to_owned())),
+            );
         }
         let literals = literals.into_iter();
         self.edits.extend(

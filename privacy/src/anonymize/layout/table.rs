@@ -30,9 +30,9 @@ impl Layout<'_> {
                     ("drop the column", "use the rule `null` or `replace`")
                 };
                 self.problems.push(Problem::new(
-                    format!("{}: cannot {verb}: {reason}", table.label(position)),
+                    format!("cannot {verb}: {reason}"),
                     format!("{hint}; `drop-constraints` removes only checks, indexes and generated values"),
-                ));
+                ).in_column(table, position));
             }
         }
         self.end_columns(table, rules);

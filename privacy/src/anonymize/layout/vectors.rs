@@ -92,7 +92,7 @@ impl<'a> Vectors<'a> {
                     // An import refuses UPDATE outside of a block.
                     sql += &format!("DO {};\n", literal(&update));
                 }
-                Err(problem) => problems.push(problem.at(table.label(column))),
+                Err(problem) => problems.push(problem.in_column(table, column)),
             }
         }
         sql
