@@ -4,7 +4,10 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use connectors::database::Scan;
 
-use super::columns::{ColumnId, Doubt, Search, TenantColumns, is_named_after};
+use super::{
+    columns::{ColumnId, Doubt, Search, TenantColumns, is_named_after},
+    namesakes,
+};
 use crate::{
     PrivacyError, Problem,
     input::{Input, Row},
@@ -42,7 +45,13 @@ impl Search<'_> {
             Some(key) => self.without_keys(input, key, &unexplained)?,
             None => BTreeSet::new(),
         };
-        let rivals = self.rivals(model, key);
+        let mut rivals = self.rivals(model, key);
+        if let Some(key) = key.filter(|_| !unexplained.is_empty()) {
+            let columns = unexplained.difference(&alien).copied();
+            for (id, tables) in namesakes::find(input, schema, key, columns)? {
+                rivals.entry(id).or_insert(tables);
+            }
+        }
         for &id in unexplained.difference(&alien) {
             let (table, column) = (&schema.tables[id.0], id.1);
             let rivals = rivals.get(&self.groups.same_in_first(schema, id));

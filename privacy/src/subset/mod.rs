@@ -7,6 +7,8 @@ mod crossings;
 pub(crate) mod edges;
 pub(crate) mod graph;
 mod homonyms;
+pub(crate) mod namesakes;
+pub(crate) mod objections;
 mod ownership;
 pub(crate) mod paths;
 mod request;

@@ -105,8 +105,10 @@ impl Scope {
         request.map.refuse_open()?;
         let model = Model::new(schema, &request.map)?;
         let mut scope = Self::find(input, schema, &model, map, request)?;
+        scope.check_map(schema, map, request)?;
         let doubts = scope.columns.doubts.values();
         PrivacyError::check(doubts.map(|doubt| doubt.problem.clone()).collect())?;
+        scope.refuse_choices(schema, &model, map)?;
         scope.apply_conventions(input, schema, &model, map)?;
         Ok(scope)
     }

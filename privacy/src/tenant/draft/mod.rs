@@ -67,7 +67,7 @@ pub fn draft(
     drafter.follow_conventions();
     let (trial, origins) = drafter.try_out()?;
     drafter.correct_references(&trial, &origins)?;
-    drafter.propose_reverse_references(&trial);
+    drafter.propose_reverse_references(&trial)?;
     drafter.decide_unlinked()?;
     drafter.find_secrets(&trial)?;
     drafter.suggest_schema(&trial)?;

@@ -5,19 +5,17 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use super::{Drafter, Proposal};
 use crate::{
     PrivacyError,
-    detect::column_name::has_word,
     map::{DeclaredReference, Reference, Role},
-    model::{TableKind, names::words},
+    model::TableKind,
     subset::{
         Scope,
         columns::ColumnId,
+        namesakes,
+        objections::is_choice,
         paths::Path,
         trial::{Trial, Usage},
     },
 };
-
-/// First words in the names of references that only remember a choice, such as `current_team_id`.
-const CHOICES: &str = "current default last active selected previous recent";
 
 impl Drafter<'_, '_> {
     pub(super) fn propose(&mut self, declared: DeclaredReference, reason: String) {
@@ -49,9 +47,41 @@ impl Drafter<'_, '_> {
             !scope.is_own(proposal.resolved[0].child.table)
                 || !scope.is_own(proposal.resolved[0].parents[0].table)
         });
+        self.doubt_namesakes()?;
         self.settle_doubts();
         self.limit_ownership();
-        self.find_scope()
+        self.find_scope()?;
+        (self.scope).check_map(schema, &self.current().0, &self.request)
+    }
+
+    /// Takes back the guesses of tenant columns that can mean another table, so that they stay open.
+    fn doubt_namesakes(&mut self) -> Result<(), PrivacyError> {
+        let Some(key) = self.scope.columns.key else {
+            return Ok(());
+        };
+        let child = |proposal: &Proposal| {
+            let child = &proposal.resolved[0].child;
+            (child.table, child.columns[0])
+        };
+        let columns = (self.proposals.iter().map(child)).filter(|&(table, column)| {
+            self.scope.columns.by_table[table] == Some(column)
+                && self.base.roles[table] == Role::Ordinary
+        });
+        let found = namesakes::find(&mut self.input, self.schema, key, columns)?;
+        if found.is_empty() {
+            return Ok(());
+        }
+        (self.proposals).retain(|proposal| !found.contains_key(&child(proposal)));
+        self.find_scope()?;
+        // Without a guess, a column can look like an ordinary one.
+        let tables = &self.schema.tables;
+        for ((table, column), others) in found {
+            let names = [key.0].into_iter().chain(others);
+            let names = Vec::from_iter(names.map(|table| tables[table].name()));
+            let reason = format!("it can refer to {}", names.join(" or "));
+            self.lines.open.add(&tables[table].label(column), &reason);
+        }
+        Ok(())
     }
 
     fn find_scope(&mut self) -> Result<(), PrivacyError> {
@@ -108,10 +138,15 @@ impl Drafter<'_, '_> {
             is_single(reference) && Some((parent.table, parent.columns[0])) == key
         };
         let mut counts = BTreeMap::<&String, usize>::new();
-        for reference in map.references.iter().filter(|found| names_tenant(found)) {
-            *counts.entry(name(reference)).or_default() += 1;
-        }
         let asked = self.request.tenant.as_ref().map(|tenant| &tenant.column);
+        for reference in map.references.iter().filter(|found| names_tenant(found)) {
+            let child = &reference.child;
+            if Some(name(reference)) == asked
+                || !is_choice(&schema.tables[child.table], child.columns[0])
+            {
+                *counts.entry(name(reference)).or_default() += 1;
+            }
+        }
         let usual = counts
             .iter()
             .max_by_key(|(name, count)| (Some(**name) == asked, **count));
@@ -128,10 +163,6 @@ impl Drafter<'_, '_> {
                 reference.child.columns[0],
             );
             let is_optional = !table.columns[column].domain.is_required;
-            let first = words(name(reference))
-                .into_iter()
-                .next()
-                .unwrap_or_default();
             if !is_single(reference)
                 || Some(name(reference)) == usual
                 || !paths[reference.parents[0].table].is_some_and(Path::has_owners)
@@ -139,8 +170,7 @@ impl Drafter<'_, '_> {
                 None
             } else if names_tenant(reference) && with_usual.contains(&table.index) {
                 Some(format!("{} names the tenant of the row", usual?))
-            } else if is_optional
-                && has_word(CHOICES, &first)
+            } else if is_choice(table, column)
                 && !with_usual.contains(&table.index)
                 && !self.scope.is_own(table.index)
             {
@@ -195,11 +225,15 @@ impl Drafter<'_, '_> {
             .iter()
             .map(Option::is_some)
             .collect();
-        for reference in references
-            .iter()
-            .filter(|found| found.is_constraint && found.is_owned)
-        {
-            is_linked[reference.child.table] |= subset.has_owners(reference.parents[0].table);
+        let mut links = HashMap::<usize, Vec<&Reference>>::new();
+        for reference in references.iter().filter(|found| {
+            found.is_constraint && found.is_owned && subset.has_owners(found.parents[0].table)
+        }) {
+            is_linked[reference.child.table] = true;
+            links
+                .entry(reference.child.table)
+                .or_default()
+                .push(reference);
         }
         let mut evidence = BTreeMap::<usize, (Usage, bool)>::new();
         for (index, origin) in origins.iter().enumerate() {
@@ -236,6 +270,10 @@ impl Drafter<'_, '_> {
                     &label,
                     &format!("it seems to refer to {parent}, but then rows belong to two tenants"),
                 );
+            } else if crosses && let Some(reason) = self.dispute(reference, links.get(&table.index))
+            {
+                self.lines.open.add(&label, &reason);
+                continue;
             } else if !crosses && (dangling <= found || !reference.is_plain()) {
                 continue;
             } else if !is_linked[table.index] && subset.has_owners(reference.parents[0].table) {
@@ -255,6 +293,26 @@ impl Drafter<'_, '_> {
         } else {
             Ok(())
         }
+    }
+
+    /// Describes a guess that leads to other tenants than the foreign keys of its table do, unless they clearly outrank it.
+    ///
+    /// A key to a person can name the author of a comment as well as the owner of a bookmark.
+    fn dispute(&self, guess: &Reference, keys: Option<&Vec<&Reference>>) -> Option<String> {
+        let keys = keys.filter(|_| self.scope.columns.by_table[guess.child.table].is_none())?;
+        let is_person = |key: &&Reference| {
+            (self.model).is(
+                &self.schema.tables[key.parents[0].table],
+                TableKind::Persons,
+            )
+        };
+        (!guess.is_plain() || keys.iter().all(is_person)).then(|| {
+            let keys = Vec::from_iter(keys.iter().map(|key| key.label(self.schema)));
+            format!(
+                "it leads to other tenants than {}; declare the one that does not decide with `owned = false`",
+                keys.join(" and ")
+            )
+        })
     }
 
     /// Excludes the tables that only link tenants to each other, and announces the other references to rows of others.

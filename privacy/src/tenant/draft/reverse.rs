@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 
 use super::Drafter;
 use crate::{
+    PrivacyError,
     detect::column_name::ColumnName,
     map::{DeclaredReference, Reference, Role},
     model::{SecretKind, TableKind, is_lookup, names::names_person},
@@ -15,7 +16,27 @@ use crate::{
 };
 
 impl Drafter<'_, '_> {
-    pub(super) fn propose_reverse_references(&mut self, trial: &Trial) {
+    pub(super) fn propose_reverse_references(&mut self, trial: &Trial) -> Result<(), PrivacyError> {
+        let (count, paths) = (self.proposals.len(), self.paths());
+        if !self.follow_children(trial, true) {
+            return Ok(());
+        }
+        // A detail that refers to one of another parent would bring in that parent, with all of its details.
+        let (wider, _) = self.try_out()?;
+        let is_unchanged = |table: &Table| {
+            !matches!(paths[table.index], Some(Path::Parent(_)))
+                || (wider.subset.count(table) == trial.subset.count(table)
+                    && wider.common.contains(&table.index) == trial.common.contains(&table.index))
+        };
+        if !self.schema.tables.iter().all(is_unchanged) {
+            self.proposals.truncate(count);
+            self.follow_children(trial, false);
+        }
+        Ok(())
+    }
+
+    /// Adds the proposals. With `may_link`, details can refer to other details of their parent. Returns true if some do.
+    fn follow_children(&mut self, trial: &Trial, may_link: bool) -> bool {
         let (schema, (map, _), paths) = (self.schema, self.current(), self.paths());
         let ends = map
             .references
@@ -33,7 +54,9 @@ impl Drafter<'_, '_> {
             })
             .collect();
         let mut taken = self.lines.open.tables(schema);
+        let (mut details, mut has_links) = (BTreeSet::new(), false);
         while let Some((parent, is_common)) = pending.pop() {
+            let (known, start) = (details.len(), pending.len());
             for reference in by_parent[parent]
                 .iter()
                 .map(|&index| &map.references[index])
@@ -49,9 +72,17 @@ impl Drafter<'_, '_> {
                     .filter(|other| other.child != reference.child))
                 .map(|other| other.parents[0].table)
                 .collect();
-                let Some(reason) = self.reason_to_follow(reference, &others, is_common) else {
+                let is_detail = |other: &usize| may_link && details.contains(&(parent, *other));
+                let rest = others
+                    .iter()
+                    .copied()
+                    .filter(|other| !is_detail(other))
+                    .collect();
+                let Some(reason) = self.reason_to_follow(reference, &rest, is_common) else {
                     continue;
                 };
+                has_links |= rest != others;
+                details.insert((parent, table.index));
                 let from = schema.tables[parent].label(reference.parents[0].columns[0]);
                 let mut declared =
                     DeclaredReference::new(from, table.label(reference.child.columns[0]));
@@ -60,7 +91,12 @@ impl Drafter<'_, '_> {
                 taken.insert(table.name());
                 pending.push((table.index, is_common));
             }
+            // The new details can be the other parents of further ones.
+            if details.len() > known {
+                pending.insert(start, (parent, is_common));
+            }
         }
+        has_links
     }
 
     /// Returns the reason why a tenant may have the children of its parents. `others` are the other parents of the children.

@@ -1,5 +1,6 @@
 //! Exports of one tenant.
 
+mod doubts;
 mod draft;
 mod keys;
 mod others;
