@@ -111,14 +111,14 @@ pub(super) fn same_column(table: &Table, column: usize, other: &Table) -> usize 
 
 /// Returns true if the type leaves no room for text.
 pub(super) fn is_typed(domain: &Domain) -> bool {
-    match domain.kind {
+    !matches!(
+        domain.kind,
         ColumnType::Any
-        | ColumnType::Text
-        | ColumnType::Json
-        | ColumnType::Array
-        | ColumnType::Other => false,
-        _ => true,
-    }
+            | ColumnType::Text
+            | ColumnType::Json
+            | ColumnType::Array
+            | ColumnType::Other
+    )
 }
 
 fn add(content: &mut Content, domain: &Domain, text: &str, scope: Scope<'_>) {

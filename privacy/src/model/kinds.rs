@@ -82,19 +82,14 @@ fn by_names(table: &Table) -> Option<(TableKind, String)> {
         )
     };
     let is_plain = words(short_name(table)).len() == 1;
+    let is_telling =
+        || columns().any(|column| describes_person(table, column) || is_password(column));
+    let stands_alone = table.description.keys.foreign.is_empty();
+    let is_account = is_named(table, "user person") && stands_alone && table.primary.len() == 1;
     let (kind, reason) = if is_named(table, GROUPS) {
         (TableKind::Tenants, "its name means organisations")
-    } else if is_named(table, PERSONS)
-        && (is_plain
-            || is_named(table, "user person")
-                && table.description.keys.foreign.is_empty()
-                && table.primary.len() == 1
-            || columns().any(|column| describes_person(table, column) || is_password(column)))
-    {
-        (TableKind::Persons, "its name means persons")
-    } else if is_named(table, STAFF)
-        && table.description.keys.foreign.is_empty()
-        && columns().any(|column| describes_person(table, column) || is_password(column))
+    } else if (is_named(table, PERSONS) && (is_plain || is_account || is_telling()))
+        || (is_named(table, STAFF) && stands_alone && is_telling())
     {
         (TableKind::Persons, "its name means persons")
     } else if !is_named(table, "address") && has(Category::LastName) && has(Category::FirstName) {

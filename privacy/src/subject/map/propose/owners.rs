@@ -128,7 +128,7 @@ impl<'a, 'm> Proposer<'a, 'm> {
             to_person(link)
                 && link.names_owner()
                 && !(has_tenant && link.has_word("owner"))
-                && !(has_outsider && !is_named(link.parent, SERVED))
+                && (!has_outsider || is_named(link.parent, SERVED))
         };
         let names_others = self.doubtful.contains(&table.index)
             || (links.clone()).any(|link| to_person(link) && !link.is_polymorphic);
