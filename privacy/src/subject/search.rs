@@ -38,7 +38,9 @@ pub(super) struct Search<'a> {
     /// True for each table of organisations. Their rows are no person's, even if they have only one member.
     pub(super) is_tenant_table: Vec<bool>,
     pub(super) patterns: Vec<TablePattern>,
-    /// Reasons for which a search can miss rows.
+    /// Names of the tables that the map does not classify. A restore knows none.
+    unclassified: BTreeSet<String>,
+    /// Reasons for which a search can miss rows, besides these tables.
     omissions: Vec<String>,
     pub(super) warnings: Vec<String>,
 }
@@ -61,9 +63,6 @@ impl<'a> Search<'a> {
         let (left, map) = (unclassified(&stored.map, &schema), stored.resolve(&schema)?);
         let mut search = Self::without_tenants(Input::new(database, progress), schema, map);
         search.omissions = search.missing_references(&stored.map)?;
-        search
-            .omissions
-            .extend((!left.is_empty()).then(|| "some tables were not searched".to_owned()));
         search.warnings.extend((!left.is_empty()).then(|| {
             format!(
                 "tables that were not searched, because {} does not classify them: {}",
@@ -71,6 +70,7 @@ impl<'a> Search<'a> {
                 left.join(", ")
             )
         }));
+        search.unclassified.extend(left);
         search.read_tenants(&stored.map, scope)?;
         Ok(search)
     }
@@ -83,6 +83,7 @@ impl<'a> Search<'a> {
             map,
             tenants: Tenants::default(),
             patterns: Vec::new(),
+            unclassified: BTreeSet::new(),
             omissions: Vec::new(),
             warnings: Vec::new(),
         }
@@ -144,7 +145,19 @@ impl<'a> Search<'a> {
     pub(super) fn unsearched(&self, again: &str) -> Vec<Problem> {
         let problem =
             |what| Problem::new(what, format!("run `souverain subject map`, and {again}"));
-        self.omissions.iter().map(problem).collect()
+        let tables = (!self.unclassified.is_empty()).then(|| {
+            Problem::new(
+                "some tables were not searched",
+                format!("run `souverain subject map`, with `--not-personal TABLE`, `--identifier TABLE.COLUMN` or `--reference TABLE.COLUMN=TABLE.COLUMN` for the tables that it cannot classify, and {again}"),
+            )
+        });
+        self.omissions.iter().map(problem).chain(tables).collect()
+    }
+
+    /// Returns true for a reference from a table that the map does not classify.
+    pub(super) fn is_unclassified(&self, reference: usize) -> bool {
+        let table = self.map.links.references[reference].child.table;
+        self.unclassified.contains(self.schema.tables[table].name())
     }
 
     pub(super) fn find(&mut self, mut person: Person) -> Result<Found, PrivacyError> {

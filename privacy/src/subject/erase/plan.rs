@@ -2,6 +2,7 @@
 //!
 //! No remaining row may refer to a deleted one. Such a reference becomes NULL. If it cannot, or if its row is kept or another tenant's, the row that
 //! it refers to is overwritten instead of deleted. So no cascade of the database ever reaches the rows of others.
+//! A reference from a table that the map does not classify stays too: a later erasure needs it to find the row.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -54,7 +55,7 @@ impl Plan {
     ) -> Result<Self, PrivacyError> {
         let (mut plan, today) = (Self::default(), TimeZone::UTC.to_datetime(now).date());
         let mut decisions = by_rules(search, found, today, &mut plan.warnings)?;
-        protect_references(&search.schema, &search.map, found, &mut decisions)?;
+        protect_references(search, found, &mut decisions)?;
         for row in found.parents.iter().chain(found.naming.keys().copied()) {
             decisions.entry(row).or_default();
         }
@@ -268,13 +269,33 @@ fn by_rules(
     Ok(decisions)
 }
 
+/// Returns the person's rows that unclassified tables refer to, and the rows that these belong to.
+fn leading_to_unclassified(search: &Search<'_>, found: &mut Found) -> Result<RowSet, PrivacyError> {
+    let mut rows = RowSet::default();
+    for row in found.own.iter() {
+        let children = neighbours(&mut found.graph.to_children, row)?;
+        let mut references = children.iter().map(|child| child.reference);
+        rows.extend(
+            references
+                .any(|index| search.is_unclassified(index))
+                .then_some(row),
+        );
+    }
+    found
+        .graph
+        .to_parents
+        .spread(&mut rows, |parent| search.map.is_via(parent.reference))?;
+    Ok(rows)
+}
+
 /// Changes the decisions so that no remaining row refers to a deleted one.
 fn protect_references(
-    schema: &Schema,
-    map: &SubjectMap,
+    search: &Search<'_>,
     found: &mut Found,
     decisions: &mut Decisions,
 ) -> Result<(), PrivacyError> {
+    let (schema, map) = (&search.schema, &search.map);
+    let leading = leading_to_unclassified(search, found)?;
     let references = map.links.references.iter();
     let to_unlink: Vec<_> = references
         .map(|reference| columns(schema, map, reference.child.table).to_unlink(reference))
@@ -293,8 +314,10 @@ fn protect_references(
         let mut is_needed = false;
         for child in neighbours(&mut found.graph.to_children, row)? {
             let action = action(decisions, child.row);
-            let is_fixed =
-                to_unlink[child.reference].is_none() || found.foreign.contains(child.row);
+            let is_fixed = to_unlink[child.reference].is_none()
+                || found.foreign.contains(child.row)
+                || search.is_unclassified(child.reference)
+                || (leading.contains(child.row) && map.is_via(child.reference));
             if !found.deleted.contains(child.row)
                 && (action == Some(Action::Keep) || (action != Some(Action::Delete) && is_fixed))
             {

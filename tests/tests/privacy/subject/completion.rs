@@ -321,3 +321,57 @@ fn materialised_views_are_refreshed_in_their_order_or_named() {
         ("joe signed in,again|1\n".to_owned(), vec![])
     );
 }
+
+#[test]
+fn references_from_unclassified_tables_stay_for_the_second_erasure() {
+    let sql = "CREATE TABLE users (id integer PRIMARY KEY, email text);
+        CREATE TABLE orders (id integer PRIMARY KEY, user_id integer REFERENCES users, note text);
+        CREATE TABLE audit (actor integer REFERENCES users, line text);
+        CREATE TABLE parcels (purchase integer REFERENCES orders, line text);
+        INSERT INTO users VALUES (1, 'ivy@shop.test'), (2, 'joe@shop.test'), (3, 'kim@shop.test');
+        INSERT INTO orders VALUES (5, 1, 'ivy'), (6, 2, 'joe');
+        INSERT INTO audit VALUES (3, 'kim signed in'), (2, 'joe signed in'); INSERT INTO parcels VALUES (5, 'to ivy'), (6, 'to joe')";
+    let own = "SELECT email FROM users; SELECT note FROM orders";
+    for engine in [Engine::Postgres, Engine::Sqlite] {
+        let shop = Shop::with_map(engine, sql, USERS);
+        let before = shop.ok("export DB");
+        let erase =
+            || ["ivy", "kim"].map(|who| shop.ok(&format!("subject erase {who}@shop.test --yes")));
+        erase();
+        let left = shop.sql(own);
+        assert!(!left.contains("ivy") && !left.contains("kim"), "{left}");
+        assert_eq!(shop.open_requests(), [1, 2]);
+        let between = shop.ok("export DB");
+        shop.write_map(&format!(
+            "{USERS}personal.audit.via = ['actor']\npersonal.parcels.via = ['purchase']"
+        ));
+        erase();
+        assert!(shop.open_requests().is_empty());
+        // An overwritten row has only its key left, which is too little for a restore.
+        let warned = shop
+            .run(&format!("dump {between} audit"))
+            .succeeded()
+            .stderr;
+        assert!(warned.contains("too little else agrees: 2"), "{warned}");
+        let restored = shop.new_target("restored");
+        shop.ok(&format!("import {before} --into {restored}"));
+        for url in [&shop.url, &restored] {
+            assert_eq!(
+                shop.sql_in(url, &format!("{own}; {LINES}")),
+                "joe@shop.test\njoe\njoe signed in\nto joe\n"
+            );
+        }
+    }
+}
+
+#[test]
+fn hint_names_the_options_that_classify_a_table() {
+    let shop = Shop::with_map(Engine::Sqlite, AUDIT, USERS);
+    let warned = shop
+        .run("subject erase ivy@shop.test --yes")
+        .succeeded()
+        .stderr;
+    for option in ["--not-personal", "--identifier", "--reference"] {
+        assert!(warned.contains(option), "{warned}");
+    }
+}
