@@ -118,6 +118,7 @@ impl Search<'_> {
             }
         };
         for (table, rows) in roots.iter().filter(|(_, rows)| rows.len() > 1) {
+            self.refuse_several_persons(*table, rows)?;
             self.warnings.push(format!(
                 "{} rows of {} have this identifier; if they are different persons, name one as TABLE.COLUMN=VALUE",
                 rows.len(),

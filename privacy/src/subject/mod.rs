@@ -17,6 +17,7 @@ mod found;
 mod identify;
 mod limit;
 mod map;
+mod namesakes;
 mod person;
 mod requests;
 mod search;

@@ -121,7 +121,7 @@ impl Coverage {
                 names.join(", ")
             )),
             printable(&format!(
-                "nothing was written or erased; name the tenant that received the request, as in `{option}`, or pass `--all-tenants`"
+                "nothing was written or erased; name the tenant that received the request, as in `{option}`, or pass `--all-tenants`; if these are not tenants, write `tenant = \"\"` in the map"
             )),
         ))
     }

@@ -99,6 +99,45 @@ fn address_of_two_persons_does_not_link_them() {
 }
 
 #[test]
+fn address_of_clearly_different_persons_stops_a_request() {
+    let shop = Shop::with_map(
+        Engine::Sqlite,
+        "CREATE TABLE members (id integer PRIMARY KEY, email text, first_name text, name text, birth_date text);
+         INSERT INTO members VALUES (1, 'a@x.test', 'Alice', NULL, NULL), (2, 'a@x.test', 'Bob', NULL, NULL),
+           (3, 'b@x.test', 'Kim', NULL, '1980-01-02'), (4, 'b@x.test', 'Kim', NULL, '2008-01-02'),
+           (5, 'c@x.test', NULL, 'Ann Lee', NULL), (6, 'c@x.test', NULL, 'Tom Lee', NULL),
+           (7, 'd@x.test', 'Zoé', 'Zoé Roy', '1980-01-02'), (8, 'd@x.test', 'ZOE', 'Dr Zoe Kay', '2/1/80'), (9, 'd@x.test', 'Z.', '', '')",
+        "personal.members.identifiers = ['email']",
+    );
+    for (who, column) in [("a", "first_name"), ("b", "birth_date"), ("c", "name")] {
+        for command in ["export", "erase --yes"] {
+            shop.run(&format!("subject {command} {who}@x.test"))
+                .failed(1, &format!("members.{column} differs"));
+        }
+    }
+    assert_eq!(shop.ok("subject requests"), "");
+    for who in ["members.id=1", "d@x.test"] {
+        shop.ok(&format!("subject erase {who} --yes"));
+    }
+    assert_eq!(shop.sql("SELECT id FROM members"), "2\n3\n4\n5\n6\n");
+}
+
+#[test]
+fn different_names_in_different_tenants_ask_for_the_tenant() {
+    let shop = Shop::with_map(
+        Engine::Sqlite,
+        "CREATE TABLE stores (id integer PRIMARY KEY); INSERT INTO stores VALUES (1), (2);
+         CREATE TABLE members (id integer PRIMARY KEY, store_id integer REFERENCES stores, email text, first_name text);
+         INSERT INTO members VALUES (1, 1, 'a@x.test', 'Bob'), (2, 2, 'a@x.test', 'Robert')",
+        "tenant = 'stores.id'\nnot-personal = ['stores']\npersonal.members.identifiers = ['email']",
+    );
+    shop.run("subject export a@x.test")
+        .failed(1, "`tenant = \"\"`");
+    let data = shop.export("a@x.test --all-tenants");
+    assert!(data.contains("Bob") && data.contains("Robert"), "{data}");
+}
+
+#[test]
 fn follows_cycles_partitions_and_triggers_of_postgres() {
     let shop = Shop::new(Engine::Postgres);
     shop.sql(
