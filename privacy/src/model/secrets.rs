@@ -9,7 +9,7 @@ use super::{
 use crate::{
     detect::column_name::has_word,
     json::Json,
-    schema::{ColumnType, Table},
+    schema::{Column, ColumnType, Table},
 };
 
 const PASSWORDS: &str =
@@ -17,13 +17,13 @@ const PASSWORDS: &str =
 /// Words, and pairs of words, that name a secret.
 const SECRETS: &str = "secret token apikey salt otp totp hotp cvv cvv2 cvc passcode credential jwt bearer authorization \
     cookie hmac nonce psk dsn encrypted ciphertext mnemonic codechallenge codeverifier securityanswer securitystamp \
-    connectionstring authheader sessiondata sharedkey";
+    connectionstring authheader sessiondata sharedkey magiclink";
 /// Endings of names without separators, such as `accesstoken`.
 const ENDINGS: [&str; 5] = ["token", "secret", "password", "passwort", "kennwort"];
 /// Words before `key` or `code` that make it a secret.
 const KEY_KINDS: &str = "api access secret private priv signing encryption decryption license licence session auth \
     authentication master client consumer app application webhook deploy ssh crypt activation reset recovery backup \
-    verification verify confirmation confirm invite invitation login unlock security mfa 2fa factor time sms magic stream write";
+    verification verify confirmation confirm invite invitation login unlock security mfa 2fa twofa factor time sms magic stream write";
 /// Last words of names such as `token_type`, which only describe a secret.
 const QUALIFIERS: &str = "id ids at on count type kind name status state method algorithm algo alg date time timestamp ts ms \
     expiry expires expiration expire lifetime ttl length len size limit version enabled required used usage attempts \
@@ -41,7 +41,7 @@ const GRANTS: &str =
     "session invitation invite verification confirmation activation reset challenge voucher";
 
 /// Tables whose codes and slugs do so.
-const BEARERS: &str = "card coupon referral share link license licence";
+const BEARERS: &str = "card coupon referral share link grant license licence";
 
 /// Returns true for a column such as `invitations.code`. It is a secret if its values are random, which only they can show.
 pub(crate) fn may_grant_access(table: &Table, column: usize) -> bool {
@@ -94,6 +94,12 @@ pub(super) fn of_column(table: &Table, column: usize) -> Option<(SecretKind, Str
         };
         return Some((kind, format!("the name contains {word:?}")));
     }
+    if own == ["auth"] || is_secret_key(table, &own) {
+        return Some((
+            SecretKind::Other,
+            format!("the name ends with {:?}", own.last()?),
+        ));
+    }
     let of_table = words(short_name(table));
     let is_content = own.last().is_some_and(|last| has_word(CONTENTS, last))
         && !own.iter().any(|word| has_word("public meta user", word));
@@ -106,6 +112,24 @@ pub(super) fn of_column(table: &Table, column: usize) -> Option<(SecretKind, Str
             format!("the name of the table contains {word:?}"),
         )
     })
+}
+
+/// Returns true for the words of a column such as `stripe_sk`. The same ending marks surrogate keys, and texts in Slovak.
+fn is_secret_key(table: &Table, own: &[String]) -> bool {
+    let Some((_, stem)) = own.split_last().filter(|(last, _)| *last == "sk") else {
+        return false;
+    };
+    let has_other_meaning = |(position, column): (usize, &Column)| {
+        let other = words(&column.name);
+        (other == own && table.primary.contains(&position))
+            || other
+                .split_last()
+                .is_some_and(|(last, start)| start == stem && has_word("en cs de", last))
+    };
+    !stem
+        .iter()
+        .any(|word| has_word("name title label text description content body slug", word))
+        && !table.columns.iter().enumerate().any(has_other_meaning)
 }
 
 /// Returns the word or the pair of words that makes a name that of a secret.

@@ -1,6 +1,7 @@
 //! Collects the data of a person, and writes it as JSON, tables for spreadsheets, and a page.
 
 mod files;
+mod in_text;
 mod page;
 mod secrets;
 mod spreadsheet;

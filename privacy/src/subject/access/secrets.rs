@@ -4,6 +4,7 @@ use std::{borrow::Cow, collections::BTreeSet, convert::Infallible};
 
 use connectors::database::Value;
 
+use super::in_text;
 use crate::{
     PrivacyError,
     detect::column_name::has_word,
@@ -12,7 +13,7 @@ use crate::{
     model::{
         Model,
         names::words,
-        secrets::{is_secret_member, may_grant_access, without_secrets},
+        secrets::{self, is_secret_member, may_grant_access},
     },
     schema::{Array, Schema, Table, hstore},
     subject::map::TableRule,
@@ -129,6 +130,12 @@ impl Secrets {
             None => value,
         }))
     }
+}
+
+/// Removes the secret members of JSON, and the secrets in text. Returns `None` if there are none.
+fn without_secrets(text: &str) -> Option<String> {
+    let cleaned = secrets::without_secrets(text);
+    in_text::without_secrets(cleaned.as_deref().unwrap_or(text)).or(cleaned)
 }
 
 /// Removes the secrets from the elements of an array of PostgreSQL. Returns `None` if they have none.

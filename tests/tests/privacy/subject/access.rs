@@ -220,3 +220,77 @@ fn export_has_no_secret_even_if_the_map_hides_none() {
         );
     }
 }
+
+#[test]
+fn export_has_no_secret_in_text_and_keeps_prose() {
+    let prose =
+        "Password: I forgot it again\nThe bearer of this token is a secret: ask Bearer Jones. a=b";
+    let cases = [
+        (prose, prose),
+        (
+            "https://a.test/?next=/cal?token=SECRET&v=2",
+            "https://a.test/?next=/cal?token=&v=2",
+        ),
+        (
+            "email=a&user%5Bpassword%5D=SECRET",
+            "email=a&user%5Bpassword%5D=",
+        ),
+        (
+            "postgres://ivy:SECRET@db.test/a",
+            "postgres://ivy:@db.test/a",
+        ),
+        (
+            "---\n:api_token: SECRET\notp_secret:\n- \n- SECRET\n:theme: dark",
+            "---\n:api_token: \notp_secret:\n:theme: dark",
+        ),
+        (
+            "Authorization: Basic SECRET\nAccept: all",
+            "Authorization: \nAccept: all",
+        ),
+        (
+            r#"a:2:{s:6:"tokens";a:1:{i:0;s:8:"SECRET";";}s:1:"a";i:1;}"#,
+            r#"a:2:{s:6:"tokens";N;s:1:"a";i:1;}"#,
+        ),
+        (
+            r#"a:1:{s:8:"password";s:1:"éSECRET";}"#,
+            r#"a:1:{s:8:"password";N;"#,
+        ),
+        (
+            "(sk_live_SECRET) (ghp_SECRET) (xoxb-1-SECRET) (Bearer SECRET1) (eyJh.eyJz.SECRET)",
+            "() () () (Bearer ) ()",
+        ),
+        (
+            r#"{"url":"https://a.test/?token=SECRET","pw":"SECRET"}"#,
+            r#"{"url":"https://a.test/?token="}"#,
+        ),
+    ];
+    let rows = cases.map(|(text, _)| format!("INSERT INTO notes VALUES (1, '{text}');"));
+    let sql = format!(
+        "CREATE TABLE users (id integer PRIMARY KEY, email text, twofa_key text, pw text, stripe_sk text, auth text, magic_link text, title_sk text);
+         INSERT INTO users VALUES (1, 'ivy@shop.test', 'SECRET', 'SECRET', 'SECRET', 'SECRET', 'SECRET', 'pani');
+         CREATE TABLE login_links (user_id integer REFERENCES users, code text); INSERT INTO login_links VALUES (1, 'SECRET');
+         CREATE TABLE access_grants (user_id integer REFERENCES users, code text); INSERT INTO access_grants VALUES (1, 'SECRET');
+         CREATE TABLE notes (user_id integer REFERENCES users, body text); {}",
+        rows.concat()
+    );
+    let rules = ["login_links", "access_grants", "notes"]
+        .map(|table| format!("personal.{table}.via = ['user_id']\n"));
+    let shop = Shop::with_map(
+        Engine::Sqlite,
+        &sql,
+        &(rules.concat() + "personal.users.identifiers = ['email']"),
+    );
+    let said = shop
+        .run("subject export ivy@shop.test -o out")
+        .succeeded()
+        .stderr;
+    assert!(said.contains("notes.body"), "{said}");
+    let data = read(&shop, "out/data.json");
+    assert!(!data.contains("SECRET") && data.contains("pani"), "{data}");
+    for (_, expected) in cases {
+        assert!(
+            data.contains(&json!(expected).to_string()),
+            "{expected}: {data}"
+        );
+    }
+}
