@@ -1,17 +1,20 @@
 //! Secrets in rows that a tenant gets but does not own, such as the password of a user who is a member of several tenants.
 
+mod checked;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use connectors::database::{Value, ValueKind, sql::Token};
 use data_encoding::HEXLOWER as HEX;
 
+use self::checked::Checks;
 use crate::{
     PrivacyError, Problem,
     input::{Input, Row},
     json::Json,
     map::{Map, Reference},
     model::{Model, SecretKind, TableKind, secrets::without_secrets},
-    schema::{ColumnType, Constraint, ConstraintKind, Domain, Schema, Table},
+    schema::{ColumnType, Constraint, ConstraintKind, Domain, Evaluator, Schema, Table},
     sort::random_key,
     subset::{Subset, columns::is_unique},
 };
@@ -27,6 +30,9 @@ const NULL_TESTS: [&str; 7] = [
     "num_nonnulls",
 ];
 
+/// New values of a row, by column.
+type Changes = BTreeMap<usize, Option<Value<'static>>>;
+
 /// Replacement of a secret.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Blank {
@@ -35,11 +41,18 @@ pub(super) enum Blank {
     Empty,
     /// A random value, because anybody could present a known one as a token.
     Random,
+    /// NULL or a random value, whichever the CHECK constraints accept in each row.
+    Checked,
 }
 
 /// Columns that the map calls secret, by table.
-#[derive(Debug, Default)]
-pub(super) struct Blanks(BTreeMap<usize, Vec<(usize, Blank)>>);
+#[derive(Default)]
+pub(super) struct Blanks {
+    columns: BTreeMap<usize, Vec<(usize, Blank)>>,
+    /// Constraints of the columns with [`Blank::Checked`], by table and column.
+    checks: BTreeMap<(usize, usize), Checks>,
+    evaluator: Option<Evaluator>,
+}
 
 impl Blank {
     /// Returns the replacement that the constraints of a column allow. `keys` are the columns at the ends of references.
@@ -51,15 +64,9 @@ impl Blank {
         column: usize,
     ) -> Option<Self> {
         let domain = &table.columns[column].domain;
-        let checks = schema.constraints(table).filter(|constraint| {
-            matches!(
-                constraint.kind,
-                ConstraintKind::Check | ConstraintKind::Partitioning
-            ) && (schema.mentioned(table, &constraint.expression)).contains(&column)
-        });
-        let of_domains =
-            (domain.named.iter()).filter_map(|name| schema.declarations.constraints.get(name));
-        let checks: Vec<&Constraint> = checks.chain(of_domains.flatten()).collect();
+        let checks: Vec<&Constraint> = checked::constraints(schema, table, column)
+            .map(|(check, _)| check)
+            .collect();
         let accepts_null = |check: &&Constraint| {
             let sees_null = |token: &Token| NULL_TESTS.iter().any(|word| token.is(word));
             matches!(check.kind, ConstraintKind::Check) && !check.expression.iter().any(sees_null)
@@ -74,7 +81,7 @@ impl Blank {
         let is_text = domain.is_text();
         match domain.kind {
             _ if can_be_null && checks.iter().all(accepts_null) => Some(Self::Null),
-            _ if !checks.is_empty() => None,
+            _ if !checks.is_empty() => Checks::new(schema, table, column).map(|_| Self::Checked),
             _ if is_text && is_password && !is_unique(table, &[column]) => Some(Self::Empty),
             ColumnType::Json | ColumnType::Array => Some(Self::Empty),
             ColumnType::Uuid | ColumnType::Binary => Some(Self::Random),
@@ -95,12 +102,10 @@ impl Blank {
             _ if is_json("{") => Value::new(old.kind, "{}"),
             (Self::Empty, ColumnType::Json | ColumnType::Array) => Value::new(old.kind, "{}"),
             (Self::Empty, _) => Value::text(""),
-            (Self::Random, kind)
-                if *kind == ColumnType::Binary || old.kind == ValueKind::Binary =>
-            {
+            (_, kind) if *kind == ColumnType::Binary || old.kind == ValueKind::Binary => {
                 Value::new(old.kind, format!("\\x{}", random()?))
             }
-            (Self::Random, _) => {
+            _ => {
                 let mut text = random()?;
                 text.truncate(domain.len_max.unwrap_or(usize::MAX));
                 Value::text(text)
@@ -129,7 +134,7 @@ impl Blanks {
                     continue;
                 }
                 match Blank::of(schema, model, &keys, table, column) {
-                    Some(blank) => blanks.0.entry(table.index).or_default().push((column, blank)),
+                    Some(blank) => blanks.add(schema, table, column, blank),
                     None => problems.push(map.places.locate("secret", name, Problem::new(
                         format!("cannot blank {}: a key, a CHECK or its type needs the values", table.label(column)),
                         "exclude the table, or take the column out of `secret` if the tenant may have these values",
@@ -138,39 +143,86 @@ impl Blanks {
             }
         }
         PrivacyError::check(problems)?;
-        let mut exposed = BTreeMap::<String, u64>::new();
+        blanks.try_out(input, schema, subset)?;
+        let mut exposed = BTreeMap::<String, (u64, bool)>::new();
         for table in schema.user_tables() {
             for (column, count) in find(input, model, map, schema, subset, table)? {
                 if !blanks.columns(table).iter().any(|(own, _)| *own == column) {
-                    *exposed.entry(table.label(column)).or_default() += count;
+                    let (total, is_fixed) = exposed.entry(table.label(column)).or_default();
+                    *total += count;
+                    *is_fixed |= Blank::of(schema, model, &keys, table, column).is_none();
                 }
             }
         }
-        subset.cautions.extend(exposed.into_iter().map(|(label, count)| {
-            format!("the tenant gets the secrets in {label} of rows that it does not own (rows: {count}); `secret` in a map blanks them, and `--draft` prints such a map")
+        subset.cautions.extend(exposed.into_iter().map(|(label, (count, is_fixed))| {
+            let advice = match is_fixed {
+                true => "a key, a CHECK or its type needs the values, so only excluding the table keeps them out",
+                false => "`secret` in a map blanks them, and `--draft` prints such a map",
+            };
+            format!("the tenant gets the secrets in {label} of rows that it does not own (rows: {count}); {advice}")
         }));
         Ok(blanks)
     }
 
+    fn add(&mut self, schema: &Schema, table: &Table, column: usize, blank: Blank) {
+        self.columns
+            .entry(table.index)
+            .or_default()
+            .push((column, blank));
+        if blank == Blank::Checked {
+            let checks = Checks::new(schema, table, column).expect("they were compiled before");
+            self.checks.insert((table.index, column), checks);
+            self.evaluator
+                .get_or_insert_with(|| Evaluator::new(schema.syntax));
+        }
+    }
+
+    /// Fails before anything is written if a CHECK refuses all replacements in a row.
+    fn try_out(
+        &self,
+        input: &mut Input<'_>,
+        schema: &Schema,
+        subset: &Subset,
+    ) -> Result<(), PrivacyError> {
+        let tables: BTreeSet<usize> = self.checks.keys().map(|(table, _)| *table).collect();
+        for table in tables.into_iter().map(|table| &schema.tables[table]) {
+            let all: Vec<usize> = (0..table.columns.len()).collect();
+            subset.rows(input, table, &all, |row| {
+                match subset.owns_alone(table, row.number) {
+                    true => Ok(()),
+                    false => self.write(row, &mut Vec::new()),
+                }
+            })?;
+        }
+        Ok(())
+    }
+
     pub(super) fn columns(&self, table: &Table) -> &[(usize, Blank)] {
-        self.0.get(&table.index).map_or(&[], Vec::as_slice)
+        self.columns.get(&table.index).map_or(&[], Vec::as_slice)
     }
 
     /// Writes a row without its secrets.
     pub(super) fn write(&self, row: Row<'_>, out: &mut Vec<u8>) -> Result<(), PrivacyError> {
-        let (table, blanks) = (row.table, self.columns(row.table));
+        let (table, mut changed) = (row.table, Changes::new());
+        for &(column, blank) in self.columns(table) {
+            let Some(old) = row.value(column)?.filter(|old| !old.text.is_empty()) else {
+                continue;
+            };
+            let new = match self
+                .checks
+                .get(&(table.index, column))
+                .zip(self.evaluator.as_ref())
+            {
+                Some((checks, evaluator)) => checks.replacement(evaluator, row, &changed, &old)?,
+                None => blank.value(&table.columns[column].domain, &old)?,
+            };
+            changed.insert(column, new);
+        }
         table.codec.begin_row(out);
-        for (position, column) in table.columns.iter().enumerate() {
-            let blank = blanks.iter().find(|(own, _)| *own == position);
-            match (
-                blank,
-                blank.map(|_| row.value(position)).transpose()?.flatten(),
-            ) {
-                (Some((_, blank)), Some(old)) if !old.text.is_empty() => {
-                    let new = blank.value(&column.domain, &old)?;
-                    table.codec.write_value(position, new.as_ref(), out);
-                }
-                _ => table.codec.write_field(position, row.field(position), out),
+        for position in 0..table.columns.len() {
+            match changed.get(&position) {
+                Some(new) => table.codec.write_value(position, new.as_ref(), out),
+                None => table.codec.write_field(position, row.field(position), out),
             }
         }
         table.codec.end_row(out);
