@@ -25,6 +25,8 @@ pub(crate) struct Schemas<'a> {
     pub(crate) of_tables: Vec<String>,
     /// Each schema but `public`, with the names of its tables. Those of frameworks are left out, because any schema can have them.
     tables: BTreeMap<String, BTreeSet<&'a str>>,
+    /// Schemas with the names of their tables that have a foreign key to a table of tenants in another schema.
+    linked: BTreeMap<String, BTreeSet<&'a str>>,
 }
 
 /// Column of the table of tenants that names their schemas.
@@ -53,11 +55,34 @@ impl<'a> Schemas<'a> {
             names.extend((!model.is(table, TableKind::Framework)).then(|| short_name(table)));
         }
         tables.remove("public");
+        let key = model.tenant();
+        let keyed = key.iter().flat_map(|key| schema.columns_named(&key.value));
+        let keyed: BTreeSet<usize> = keyed.map(|(table, _)| table.index).collect();
+        let mut linked = BTreeMap::<String, BTreeSet<&str>>::new();
+        for (table, home) in schema.tables.iter().zip(&of_tables) {
+            let keys = table.description.keys.foreign.iter();
+            let mut parents = keys.flat_map(|key| schema.named(&schema.plain_name(&key.table)));
+            if parents.any(|parent| {
+                of_tables[parent.index] != *home
+                    && (keyed.contains(&parent.index) || model.is(parent, TableKind::Tenants))
+            }) {
+                linked
+                    .entry(home.clone())
+                    .or_default()
+                    .insert(short_name(table));
+            }
+        }
         Self {
             schema,
             of_tables,
             tables,
+            linked,
         }
+    }
+
+    /// Returns the names of all schemas but `public`.
+    pub(crate) fn names(&self) -> impl Iterator<Item = &str> {
+        self.tables.keys().map(String::as_str)
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -91,10 +116,17 @@ impl<'a> Schemas<'a> {
         let tables = || models.iter().filter_map(|name| self.tables.get(*name));
         let known: BTreeSet<&str> = tables().flatten().copied().collect();
         let smallest = tables().map(BTreeSet::len).min().unwrap_or_default();
+        // A table with a key to the tenants serves all of them, if its namesake does without one.
+        let linked = models.iter().filter_map(|name| self.linked.get(*name));
+        let linked: BTreeSet<&str> = linked.flatten().copied().collect();
+        let serves_all = |name: &str| {
+            let mut tables = self.linked.get(name).into_iter().flatten();
+            tables.any(|table| known.contains(table) && !linked.contains(table))
+        };
         let twins = self.tables.iter().filter(|(name, tables)| {
             let common = tables.iter().filter(|name| known.contains(*name)).count();
             !models.contains(name.as_str())
-                && ((common > 0 && common * 2 >= tables.len().max(smallest))
+                && ((common > 0 && common * 2 >= tables.len().max(smallest) && !serves_all(name))
                     || stem(name).is_some_and(|stem| stems.contains(&stem)))
         });
         let mut twins: BTreeSet<String> = twins.map(|(name, _)| name.clone()).collect();

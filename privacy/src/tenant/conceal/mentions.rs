@@ -132,22 +132,3 @@ pub(super) fn words(text: &str) -> Vec<Word> {
     }
     found
 }
-
-/// Returns the values that an expression such as `(tenant_id = 7)` compares a column with, or none if it has an `OR`.
-pub(super) fn compared_values<'a>(
-    tokens: &'a [Token],
-    is_column: &dyn Fn(&str) -> bool,
-) -> Vec<&'a str> {
-    let value = |at: usize| {
-        let mut rest = Cursor(&tokens[at + 1..]);
-        rest.take(") : : text");
-        let value = rest.take("=").then(|| rest.next())??;
-        let is_number = value.text.bytes().all(|byte| byte.is_ascii_digit());
-        (value.kind == TokenKind::Literal || is_number).then_some(value.text.as_str())
-    };
-    let has_alternative = tokens.iter().any(|token| token.is("OR"));
-    (0..tokens.len())
-        .filter(|&at| !has_alternative && is_name(&tokens[at]) && is_column(&tokens[at].text))
-        .filter_map(value)
-        .collect()
-}

@@ -1,9 +1,12 @@
 //! Removes from the schema of a copy what would tell a tenant of the others: their schemas and partitions, and global counts.
 
+mod comparisons;
+mod defaults;
 mod mentions;
 mod partitions;
 mod sequences;
 mod statements;
+mod unused;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -34,6 +37,8 @@ pub(crate) struct Concealment {
 #[derive(Debug, Default)]
 struct Hidden {
     schemas: BTreeSet<String>,
+    /// Those of `schemas` that are only of no use to the tenant. Their names can be ordinary words.
+    unused: BTreeSet<String>,
     /// Partitions, also those that have partitions themselves.
     tables: BTreeSet<String>,
 }
@@ -55,7 +60,11 @@ impl Concealment {
             ..Hidden::default()
         };
         let mut edits = partitions::hide(input, schema, subset, &mut hidden)?;
+        let doubt = partitions::doubt(schema, subset, &hidden);
+        subset.cautions.extend(doubt);
         hidden.add_emptied_schemas(schema, &subset.scope.schemas);
+        unused::warn_of_lost_rows(input, schema, subset)?;
+        unused::hide(schema, model, subset, &mut hidden);
         let removal = statements::remove(schema, &subset.scope, &hidden)?;
         subset.cautions.extend(removal.cautions);
         let statements = schema.script.statements.iter().zip(&removal.is_removed);

@@ -7,7 +7,7 @@ use std::{
 
 use connectors::database::sql::Token;
 
-use super::{Hidden, mentions::compared_values};
+use super::{Hidden, comparisons::compared_values};
 use crate::{
     PrivacyError,
     input::Input,
@@ -92,6 +92,34 @@ pub(super) fn hide(
     Ok(edits)
 }
 
+/// Returns a caution for the empty partitions that stay because an expression computes their key from the tenant column.
+pub(super) fn doubt(schema: &Schema, subset: &Subset, hidden: &Hidden) -> Option<String> {
+    let statements = schema.script.statements.iter();
+    let keys: HashMap<String, &str> = statements.filter_map(partition_key).collect();
+    let is_unclear = |table: &&Table| {
+        let column = subset.scope.columns.by_table[table.index];
+        !hidden.tables.contains(table.own_name())
+            && schema.constraints(table).any(|key| {
+                matches!(key.kind, ConstraintKind::Partitioning)
+                    && (keys.get(&key.name)).is_none_or(|name| table.column(name).is_err())
+                    && column
+                        .is_some_and(|own| schema.mentioned(table, &key.expression).contains(&own))
+            })
+            && subset.count(table) == 0
+    };
+    let names: Vec<&str> = schema
+        .user_tables()
+        .filter(is_unclear)
+        .map(Table::own_name)
+        .collect();
+    (!names.is_empty()).then(|| {
+        format!(
+            "these partitions stay, although they may be those of other tenants: {}",
+            names.join(", ")
+        )
+    })
+}
+
 /// Statement that makes a table a partition.
 struct Attachment<'a> {
     table: String,
@@ -118,8 +146,15 @@ impl<'a> Attachment<'a> {
 fn partition_key(statement: &Statement) -> Option<(String, &str)> {
     let mut cursor = Cursor(&statement.tokens);
     let table = cursor.take("CREATE TABLE").then(|| cursor.name())??;
-    cursor.find("PARTITION BY").then(|| cursor.next())??;
-    Some((table, &cursor.group()?.first()?.text))
+    let method = cursor.find("PARTITION BY").then(|| cursor.next())??;
+    let mut key = Cursor(cursor.group()?);
+    // As text, values have another order, but they stay distinct.
+    if method.is("LIST") && key.take("( (") {
+        let column = key.next()?;
+        let is_cast = key.take(") : : text )") || key.take(") : : character varying )");
+        return is_cast.then_some((table, column.text.as_str()));
+    }
+    Some((table, &key.0.first()?.text))
 }
 
 fn text(tokens: &[Token]) -> String {
@@ -270,7 +305,8 @@ impl<'a> Judge<'a> {
         };
         let checks = self.schema.constraints(table);
         let checks = checks.filter(|constraint| matches!(constraint.kind, ConstraintKind::Check));
-        (checks.flat_map(|check| compared_values(&check.expression, &|name| name == column.name)))
-            .any(|value| column.domain.canonical(value) != column.domain.canonical(own))
+        let is_own = |value: &&str| column.domain.canonical(value) == column.domain.canonical(own);
+        (checks.map(|check| compared_values(&check.expression, &|name| name == column.name)))
+            .any(|values| !values.is_empty() && !values.iter().any(is_own))
     }
 }

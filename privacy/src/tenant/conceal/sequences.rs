@@ -4,6 +4,7 @@ use std::{collections::HashMap, fmt::Write};
 
 use connectors::database::sql::{Token, TokenKind};
 
+use super::defaults::Defaults;
 use crate::{
     PrivacyError,
     input::{Input, Row},
@@ -16,6 +17,8 @@ pub(crate) struct Sequences {
     all: Vec<Sequence>,
     /// For each table, its columns whose values come from a sequence, each with the position of the sequence.
     columns: HashMap<usize, Vec<(usize, usize)>>,
+    /// Number that the default of a column adds to the value of its sequence, by table and column.
+    offsets: HashMap<(usize, usize), i64>,
 }
 
 #[derive(Clone, Debug)]
@@ -52,7 +55,9 @@ impl Sequences {
         let statements = &schema.script.statements;
         let mut options: HashMap<String, Options> =
             statements.iter().filter_map(Options::parse).collect();
-        let (mut users, mut found, mut unused) = (users(schema), Self::default(), Vec::new());
+        let (defaults, mut unclear) = (Defaults::read(schema), Vec::new());
+        let (mut users, mut found, mut unused) =
+            (users(schema, &defaults), Self::default(), Vec::new());
         let scope = &subset.scope;
         for (statement, _) in statements
             .iter()
@@ -79,6 +84,8 @@ impl Sequences {
             let first = if is_own { original } else { options.first() };
             let span = options.start_span.clone().filter(|_| !is_own);
             edits.extend(span.map(|span| Edit::new(span, first.to_string())));
+            let is_unclear = users.iter().any(|user| defaults.unclear.contains(user));
+            unclear.extend((is_unclear && is_called && !is_own).then(|| name.clone()));
             unused.extend((users.is_empty() && is_called && !is_own).then_some(name));
             for (table, column) in users {
                 found
@@ -101,6 +108,13 @@ impl Sequences {
                 unused.join(", ")
             ));
         }
+        if !unclear.is_empty() {
+            subset.cautions.push(format!(
+                "sequences that may repeat values on the copy, because a default computes with them; set them after the import: {}",
+                unclear.join(", ")
+            ));
+        }
+        found.offsets = defaults.offsets;
         found
     }
 
@@ -127,7 +141,11 @@ impl Sequences {
             };
             let domain = &row.table.columns[column].domain;
             let number = match domain.is_number() {
-                true => domain.canonical(&value.text).parse().ok(),
+                true => {
+                    let offset = self.offsets.get(&(row.table.index, column)).unwrap_or(&0);
+                    let number = domain.canonical(&value.text).parse::<i64>().ok();
+                    number.and_then(|number| number.checked_sub(*offset))
+                }
                 false => in_text(),
             };
             let Options {
@@ -269,8 +287,8 @@ fn identity(statement: &Statement) -> Option<(String, String, Cursor<'_>)> {
 }
 
 /// Returns the columns that own each sequence, or have it in their default.
-fn users(schema: &Schema) -> HashMap<String, Vec<(usize, usize)>> {
-    let mut users = HashMap::<String, Vec<_>>::new();
+fn users(schema: &Schema, defaults: &Defaults) -> HashMap<String, Vec<(usize, usize)>> {
+    let mut users = defaults.users.clone();
     let owner = |statement: &Statement| {
         if let Some((table, column, mut options)) = identity(statement) {
             return Some((options.name()?, table, column));
@@ -285,23 +303,6 @@ fn users(schema: &Schema) -> HashMap<String, Vec<(usize, usize)>> {
             .entry(sequence)
             .or_default()
             .extend(columns(schema, &table, &column));
-    }
-    for table in &schema.tables {
-        for (position, column) in table.description.row_columns().enumerate() {
-            let tokens = schema.tokens(column.default.as_deref().unwrap_or_default());
-            for (at, _) in tokens
-                .iter()
-                .enumerate()
-                .filter(|(_, token)| token.is("nextval"))
-            {
-                let name = tokens[at..]
-                    .iter()
-                    .find(|token| token.kind == TokenKind::Literal);
-                if let Some(name) = name.map(|name| schema.plain_name(&name.text)) {
-                    users.entry(name).or_default().push((table.index, position));
-                }
-            }
-        }
     }
     users
 }

@@ -6,7 +6,8 @@ use connectors::database::sql::TokenKind;
 
 use super::{
     Hidden,
-    mentions::{Mentions, compared_values, is_name, words},
+    comparisons::{compared_values, constants},
+    mentions::{Mentions, is_name, words},
 };
 use crate::{
     PrivacyError, Problem,
@@ -50,13 +51,17 @@ pub(super) fn remove(
         .filter(|&at| is_seed[at])
         .for_each(|at| graph.remove(at));
     let names = graph.distinct_names();
-    let is_for_other = for_other_tenant(schema, scope);
+    let tenant = TenantTest::new(schema, scope);
     let mut naming = BTreeSet::new();
     // Objects come after those that they need.
     for at in (0..count).rev() {
         let statement = &graph.statements[at];
         let is_own = scope.own_schema.is_some() && graph.mentions[at].home == scope.own_schema;
-        if graph.is_removed[at] || !(mentions_any(statement, &names) || is_for_other(statement)) {
+        if graph.is_removed[at] {
+            continue;
+        }
+        if !mentions_any(statement, &names) && !tenant.covers_only_others(statement) {
+            naming.extend(tenant.names_others(statement).then(|| graph.title(at)));
             continue;
         }
         if statement.starts_with("COMMENT") || (!is_own && graph.is_dispensable(at)) {
@@ -235,7 +240,8 @@ impl<'a> Dependencies<'a> {
     /// Returns the names of the hidden schemas and partitions that are no ordinary words of the application.
     fn distinct_names(&self) -> HashSet<String> {
         let tables = (self.hidden.tables.iter()).filter_map(|name| name.rsplit('.').next());
-        let all = self.hidden.schemas.iter().map(String::as_str).chain(tables);
+        let schemas = self.hidden.schemas.difference(&self.hidden.unused);
+        let all = schemas.map(String::as_str).chain(tables);
         let mut names: HashSet<String> = (all.filter(|name| name.len() >= DISTINCT_LEN_MIN))
             .map(|name| parts(name).join("_"))
             .collect();
@@ -287,24 +293,55 @@ impl<'a> Dependencies<'a> {
     }
 }
 
-/// Returns a test for a partial index, or a policy of a role, that covers only the rows of another tenant.
-fn for_other_tenant(schema: &Schema, scope: &Scope) -> impl Fn(&Statement) -> bool {
-    let columns = schema.tables.iter().zip(&scope.columns.by_table);
-    let columns = columns.filter_map(|(table, column)| Some((table, (*column)?)));
-    let names: HashSet<&str> = (columns.filter(|(table, column)| table.primary != [*column]))
-        .map(|(table, column)| table.columns[column].name.as_str())
-        .collect();
-    move |statement| {
-        let is_limited = statement.starts_with("CREATE INDEX")
-            || (statement.starts_with("CREATE POLICY") && Cursor(&statement.tokens).find("TO"));
-        let Some(tenant) = scope.tenant.as_ref().filter(|_| is_limited) else {
-            return false;
+/// Finds comparisons of a tenant column with the values of other tenants.
+struct TenantTest<'a> {
+    columns: HashSet<&'a str>,
+    own: &'a str,
+}
+
+impl<'a> TenantTest<'a> {
+    fn new(schema: &'a Schema, scope: &'a Scope) -> Self {
+        let columns = schema.tables.iter().zip(&scope.columns.by_table);
+        let columns = columns.filter_map(|(table, column)| Some((table, (*column)?)));
+        Self {
+            columns: (columns.filter(|(table, column)| table.primary != [*column]))
+                .filter(|(table, _)| {
+                    scope.value_in(table.index) == scope.tenant.as_ref().map(|own| &*own.value)
+                })
+                .map(|(table, column)| table.columns[column].name.as_str())
+                .collect(),
+            own: scope.tenant.as_ref().map_or("", |tenant| &tenant.value),
+        }
+    }
+
+    /// Returns true for a partial index, a simple view or a policy of a role that covers only the rows of other tenants.
+    fn covers_only_others(&self, statement: &Statement) -> bool {
+        let count = |word: &str| {
+            statement
+                .tokens
+                .iter()
+                .filter(|token| token.is(word))
+                .count()
         };
-        let values = compared_values(&statement.tokens, &|name| names.contains(name));
-        !values.is_empty()
+        let is_view = statement.starts_with("CREATE VIEW")
+            || statement.starts_with("CREATE MATERIALIZED VIEW");
+        let mut rest = Cursor(&statement.tokens);
+        let is_limited = statement.starts_with("CREATE INDEX")
+            || (is_view && count("SELECT") == 1 && rest.find("WHERE"))
+            || (statement.starts_with("CREATE POLICY") && rest.find("TO"));
+        let values = compared_values(rest.0, &|name| self.columns.contains(name));
+        is_limited
+            && !values.is_empty()
             && !values
                 .iter()
-                .any(|value| value.eq_ignore_ascii_case(&tenant.value))
+                .any(|value| value.eq_ignore_ascii_case(self.own))
+    }
+
+    fn names_others(&self, statement: &Statement) -> bool {
+        let values = constants(&statement.tokens, &|name| self.columns.contains(name));
+        values
+            .iter()
+            .any(|value| !value.is_empty() && !value.eq_ignore_ascii_case(self.own))
     }
 }
 

@@ -1,5 +1,7 @@
 //! Schemas and partitions for each tenant, and counters.
 
+mod unusual;
+
 use std::fs;
 
 use souverain_tests::{
