@@ -58,6 +58,7 @@ targets! {
     profiles
     rules
     sealed
+    secrets_in_text
     size
     snapshot_walk
     spelling

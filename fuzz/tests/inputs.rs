@@ -68,6 +68,7 @@ tests! {
     profiles
     rules
     sealed
+    secrets_in_text
     size
     snapshot_walk
     spelling

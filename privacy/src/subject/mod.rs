@@ -24,7 +24,7 @@ mod search;
 mod tenants;
 mod traces;
 
-pub use access::{Language, PersonalData, Scope};
+pub use access::{Language, PersonalData, Scope, text_without_secrets};
 pub use erase::{
     Action, CompletedErasure, DatabasePlan, ErasureList, FileAction, PlannedErasure, Step,
 };

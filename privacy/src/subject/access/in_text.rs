@@ -34,7 +34,8 @@ fn pattern(text: &str) -> Regex {
 }
 
 /// Removes the secrets from a text, or from the strings in it if it is JSON. Returns `None` if it has none.
-pub(super) fn without_secrets(text: &str) -> Option<String> {
+#[must_use]
+pub fn without_secrets(text: &str) -> Option<String> {
     let trimmed = text.trim_start();
     if trimmed.starts_with(['{', '[', '"'])
         && let Some(mut json) = Json::parse(trimmed)

@@ -16,6 +16,7 @@ use connectors::{
 use serde::Serialize;
 use snapshot::{progress::Progress, target::TableFormat};
 
+pub use in_text::without_secrets as text_without_secrets;
 pub use page::Language;
 
 use self::{files::Attachment, secrets::Secrets};
