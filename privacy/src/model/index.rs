@@ -30,7 +30,7 @@ pub(super) struct Index<'a> {
     pub(super) columns: Vec<Vec<String>>,
     /// Tables by their [`entity`].
     exact: HashMap<Scoped<'a>, Vec<&'a Table>>,
-    /// The same in all schemas.
+    /// Tables by their [`entity`], in all schemas.
     anywhere: HashMap<String, Vec<&'a Table>>,
     /// Tables by the last words of their names: `user` for `auth_user`.
     endings: HashMap<Scoped<'a>, Vec<&'a Table>>,

@@ -18,7 +18,7 @@ use crate::{
     subset::{Request, Scope, Tenant, row_tenants::RowTenants, schemas::Schemas},
 };
 
-/// One tenant, as the operator names it.
+/// Name of a tenant, as the operator gives it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "lowercase")]
 pub enum TenantName {

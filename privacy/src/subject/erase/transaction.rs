@@ -43,7 +43,7 @@ pub(super) struct Changed {
     pub(super) tenants: BTreeSet<TenantName>,
     pub(super) traces: Traces,
     pub(super) files: Files,
-    /// Those of `files` that a remaining row names.
+    /// Entries of `files` that a remaining row names.
     pub(super) named: BTreeSet<PathBuf>,
     pub(super) views: Vec<View>,
     pub(super) gaps: Vec<Problem>,

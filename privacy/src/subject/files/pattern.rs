@@ -25,7 +25,7 @@ pub(in crate::subject) struct Pattern {
     /// The directory before the first special character as it is written, with its slash.
     start: String,
     rest: String,
-    /// The same directory as an absolute path, and without symbolic links.
+    /// Absolute path of the directory, without symbolic links.
     absolute: OsString,
     root: OsString,
 }
