@@ -56,7 +56,9 @@ pub(crate) fn may_grant_access(table: &Table, column: usize) -> bool {
             _ => false,
         };
     let is_code = own == ["code"] || own == ["slug"];
-    ((is_key || is_code) && is_named(table, GRANTS)) || (is_code && is_named(table, BEARERS))
+    (own == ["uuid"] && is_named(table, "link"))
+        || ((is_key || is_code) && is_named(table, GRANTS))
+        || (is_code && is_named(table, BEARERS))
 }
 
 /// Returns true if the name of a member of JSON, of a header or of a setting suggests a secret.
