@@ -20,6 +20,7 @@ mod select;
 #[cfg(test)]
 mod tests;
 pub(crate) mod trial;
+mod undeclared;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -89,6 +90,7 @@ impl Subset {
         if request.has_tenant() || !request.filters.is_empty() || may_dangle {
             subset.graph = Some(subset.close(input, schema, request)?);
         }
+        subset.refuse_undeclared_pairs(input, schema, request)?;
         Ok(subset)
     }
 

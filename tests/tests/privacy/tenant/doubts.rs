@@ -134,3 +134,19 @@ fn map_that_contradicts_the_tenant_column_fails_with_its_line() {
         assert_eq!(query(&sandbox, made, "SELECT id FROM users"), "1");
     }
 }
+
+#[test]
+fn undeclared_polymorphic_pair_stops_the_export_only_if_it_leads_to_another_tenant() {
+    let sandbox = with_database(&format!(
+        "{ACCOUNTS}
+        CREATE TABLE projects (id INT PRIMARY KEY, account_id INT REFERENCES accounts); INSERT INTO projects VALUES (1, 1), (2, 2);
+        CREATE TABLE comments (author_id INT REFERENCES users, topic_type TEXT, topic_id INT);
+        INSERT INTO comments VALUES (1, 'Project', 1), (2, 'Project', 2), (2, 'Project', 1)"
+    ));
+    let rows = "SELECT count(*) FROM comments";
+    assert_eq!(query(&sandbox, export(&sandbox, FIRST), rows), "1");
+    export(&sandbox, "--tenant account_id=2").failed(
+        2,
+        "comments.topic_id -> projects seems to be a reference, and leads to rows of other tenants: 1",
+    );
+}
