@@ -1,4 +1,4 @@
-//! Conventions of frameworks. `privacy/conventions/README.md` describes their files.
+//! Conventions of frameworks. `docs/conventions.md` describes their files.
 
 use std::{collections::BTreeMap, sync::LazyLock};
 
