@@ -37,7 +37,7 @@ pub(crate) struct Concealment {
 #[derive(Debug, Default)]
 struct Hidden {
     schemas: BTreeSet<String>,
-    /// Those of `schemas` that are only of no use to the tenant. Their names can be ordinary words.
+    /// Schemas that are left out only because the tenant does not use them. Their names can be ordinary words.
     unused: BTreeSet<String>,
     /// Partitions, also those that have partitions themselves.
     tables: BTreeSet<String>,
