@@ -9,7 +9,7 @@ use protocol::{
 use store::{Store, StoreError};
 
 use crate::{
-    blocks::{Blocks, BlocksError},
+    blocks::BlocksError,
     catalog::{self, CatalogError, history},
     contents::ContentsError,
     keys::{
@@ -61,7 +61,7 @@ pub fn kept_capsule(store: &Store, root: &Cid) -> Result<Option<Vec<u8>>, Recipi
 
 /// Returns the recipients of a snapshot, as far as they can be determined.
 pub fn list(store: &Store, root: &Cid) -> Result<CapsuleRecipients, RecipientsError> {
-    let capsule = open::layout(&Blocks::Store(store), root)?.capsule;
+    let capsule = open::layout(store, root)?.capsule;
     let capsule = match capsule {
         Some(capsule) => capsule,
         None => kept_capsule(store, root)?.ok_or(OpenSnapshotError::NoCapsule { root: *root })?,
@@ -84,7 +84,7 @@ pub fn change(
     let _turn = store.keep_turn()?;
     let record = catalog::snapshot(store, root)?;
     let record = record.ok_or(RecipientsError::Unlisted { root: *root })?;
-    let layout = open::layout(&Blocks::Store(store), root)?;
+    let layout = open::layout(store, root)?;
     let kept = match &layout.capsule {
         Some(_) => None,
         None => kept_capsule(store, root)?,

@@ -19,7 +19,6 @@ use zeroize::Zeroizing;
 
 use crate::{
     access::{RecipientsError, kept_capsule},
-    blocks::Blocks,
     catalog::{self, SnapshotRecord, SourceId},
     format1,
     keys::{
@@ -50,10 +49,9 @@ pub fn copy(
 ) -> Result<Cid, RecipientsError> {
     let record = catalog::snapshot(store, root)?;
     let record = record.ok_or(RecipientsError::Unlisted { root: *root })?;
-    let blocks = Blocks::Store(store);
     let kept = kept_capsule(store, root)?;
-    let original = open::open(&blocks, root, identities, kept.clone())?;
-    let capsule = open::layout(&blocks, root)?.capsule.or(kept);
+    let original = open::open(store, root, identities, kept.clone())?;
+    let capsule = open::layout(store, root)?.capsule.or(kept);
     let capsule = capsule.ok_or(OpenSnapshotError::NoCapsule { root: *root })?;
     let kind = original.identities[0].to_public().kind();
     let copy_id = SourceId::new(&[b"copy\0".as_slice(), &root.to_bytes()].concat());
@@ -72,7 +70,7 @@ pub fn copy(
     };
     let mut manifest = copier.manifest(&original, progress)?;
     let key = ContentKey::new(blake3::derive_key("souverain 2 content hashes", &*secret));
-    format1::complete_copy(&blocks, &original, &mut manifest, &key, progress, |plain| {
+    format1::complete_copy(store, &original, &mut manifest, &key, progress, |plain| {
         copier.segment(plain)
     })?;
     let sealed_manifest = copier.sealer.seal(manifest.encode().as_bytes())?;
@@ -145,10 +143,9 @@ impl Copier<'_> {
         identities: &[ClassIdentity],
         progress: &Progress,
     ) -> Result<Vec<ListRef>, RecipientsError> {
-        let blocks = Blocks::Store(self.store);
         let every_part = |_: &Part, _| true;
         read_streams(
-            &blocks,
+            self.store,
             identities,
             &[stream],
             &every_part,

@@ -184,9 +184,8 @@ struct StoredBlocks {
 
 impl StoredBlocks {
     fn of(store: &Store, root: &Cid) -> Result<Self, BlocksError> {
-        let blocks = Blocks::Store(store);
         let mut found = Self::default();
-        walk(root, &mut |cid| blocks.block(cid), &mut |visit| {
+        walk(root, &mut |cid| store.block(cid), &mut |visit| {
             match visit {
                 Visit::Public { path, block } => {
                     found.is_portable |= path == CAPSULE;
@@ -259,7 +258,7 @@ fn problem_of(damage: &Damage) -> Unlisted {
 
 /// Returns true for the root of a published log or of an archive of one.
 fn is_log_folder(store: &Store, root: &Cid) -> Result<bool, BlocksError> {
-    let block = Blocks::Store(store).block(root)?;
+    let block = store.block(root)?;
     let block = block.and_then(|block| block.verify().ok());
     Ok(block.is_some_and(|block| has_entries(&block, &["checkpoint", "tile"])))
 }

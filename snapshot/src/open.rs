@@ -88,7 +88,7 @@ impl OpenSnapshotError {
 }
 
 /// Reads the public files at the root of a snapshot.
-pub fn layout(blocks: &Blocks<'_>, root: &Cid) -> Result<SnapshotFiles, OpenSnapshotError> {
+pub fn layout(blocks: &dyn Blocks, root: &Cid) -> Result<SnapshotFiles, OpenSnapshotError> {
     enum Stop {
         Damage(Damage),
         Blocks(BlocksError),
@@ -111,7 +111,7 @@ pub fn layout(blocks: &Blocks<'_>, root: &Cid) -> Result<SnapshotFiles, OpenSnap
 
 /// Opens a snapshot. `kept_capsule` is the capsule of an erasable snapshot, whose blocks do not contain one.
 pub fn open(
-    blocks: &Blocks<'_>,
+    blocks: &dyn Blocks,
     root: &Cid,
     identities: &Identities,
     kept_capsule: Option<Vec<u8>>,

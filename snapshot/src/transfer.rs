@@ -73,7 +73,7 @@ pub enum Check {
 
 /// Calls `take` for each wanted block of a snapshot, after checking it. Parents come before their children.
 fn for_each_block(
-    blocks: &Blocks<'_>,
+    blocks: &dyn Blocks,
     root: &Cid,
     check: Check,
     progress: &Progress,
@@ -100,15 +100,20 @@ fn for_each_block(
                     cid,
                     reason: reason.to_owned(),
                 };
-                let bytes = match (check, blocks) {
-                    (Check::Checksum, Blocks::Store(store)) => {
+                let checked = match (check, blocks.store()) {
+                    (Check::Checksum, Some(store)) => {
                         let read = store.get_checked(&cid, |_| mem::take(&mut buffer));
                         read.map_err(|error| match error {
                             StoreError::DamagedBlock { .. } => damaged("does not match its CID"),
                             error => error.into(),
                         })?
                     }
-                    _ => {
+                    _ => None,
+                };
+                let bytes = match checked {
+                    Some(bytes) => Some(bytes),
+                    // A block that the store lacks may still arrive.
+                    None => {
                         let block = blocks.block(&cid)?.map(UnverifiedBlock::verify);
                         let block = block.transpose();
                         let block = block.map_err(|_| damaged("does not match its CID"))?;
@@ -142,7 +147,7 @@ fn path_of(object: &Object) -> String {
 /// # Errors
 /// After an error, the written part is useless.
 pub fn export_car(
-    blocks: &Blocks<'_>,
+    blocks: &dyn Blocks,
     root: &Cid,
     out: impl Write,
     name: &Path,
@@ -165,7 +170,7 @@ pub fn export_car(
 /// Calls `take` for each wanted block in the order of a CAR file: the root first, and every block once. Returns the
 /// number of blocks and of their bytes.
 pub fn for_each_unique_block(
-    blocks: &Blocks<'_>,
+    blocks: &dyn Blocks,
     root: &Cid,
     check: Check,
     is_wanted: &dyn Fn(&Cid) -> bool,
@@ -255,7 +260,7 @@ const COMMIT_COST: u64 = 16 << 10;
 /// Fails if a block is missing or damaged, or if the directory is not empty or cannot be written. Leaves no files
 /// behind.
 pub fn export_directory(
-    blocks: &Blocks<'_>,
+    blocks: &dyn Blocks,
     root: &Cid,
     dir: &Path,
     progress: &Progress,

@@ -146,7 +146,7 @@ const QUEUE_LEN: usize = 64;
 /// # Errors
 /// Fails if the store or the file cannot be read. Damage is part of the report.
 pub fn check_blocks(
-    blocks: &Blocks<'_>,
+    blocks: &dyn Blocks,
     root: &Cid,
     sample: Option<&Sample>,
     progress: &Progress,
@@ -231,7 +231,7 @@ pub fn check_blocks(
 }
 
 fn check_object(
-    blocks: &Blocks<'_>,
+    blocks: &dyn Blocks,
     object: &Object,
     progress: &Progress,
 ) -> Result<Result<u64, BlockDamage>, BlocksError> {
@@ -265,7 +265,7 @@ fn check_object(
 /// # Errors
 /// Fails if the store or the file cannot be read. Damage and false statements are part of the report.
 pub fn check_content(
-    blocks: &Blocks<'_>,
+    blocks: &dyn Blocks,
     snapshot: &OpenSnapshot,
     listed_blocks: &ListedBlocks,
     sample: Option<&Sample>,
@@ -298,7 +298,7 @@ pub fn check_content(
 
 /// Decrypts the wanted segments.
 fn check_segments(
-    blocks: &Blocks<'_>,
+    blocks: &dyn Blocks,
     snapshot: &OpenSnapshot,
     listed_blocks: &ListedBlocks,
     is_wanted: &PartFilter<'_>,

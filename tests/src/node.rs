@@ -250,7 +250,7 @@ impl Node {
 
     /// Opens an exported snapshot.
     #[must_use]
-    pub fn open(&self, blocks: &Blocks<'_>, report: &ExportReport) -> OpenSnapshot {
+    pub fn open(&self, blocks: &dyn Blocks, report: &ExportReport) -> OpenSnapshot {
         let root = report.root.expect("a root");
         open(blocks, &root, &self.identities, None).expect("opens")
     }
@@ -273,8 +273,7 @@ pub fn segments(store: &Store, snapshot: &OpenSnapshot) -> BTreeMap<[u8; 32], Ve
         .flat_map(|s| s.lists.iter().chain(&s.index))
         .collect();
     for list in lists {
-        let blocks = Blocks::Store(store);
-        let read = read_list(&blocks, &mut opener, list, &Progress::default());
+        let read = read_list(store, &mut opener, list, &Progress::default());
         for extent in read.expect("reads").expect("undamaged") {
             let segment = extent.segment;
             let block = store.get(&segment.cid()).expect("reads").expect("stored");

@@ -83,11 +83,10 @@ pub fn size(home: &Path) -> u64 {
 /// Checks that all blocks of all listed snapshots are present and undamaged, and returns the roots.
 #[must_use]
 pub fn check_listed(store: &Store) -> Vec<Cid> {
-    let blocks = Blocks::Store(store);
     let mut seen: HashSet<[u8; 32]> = HashSet::new();
     let listed = catalog::snapshots(store).expect("lists");
     for (root, _) in &listed {
-        each_object(&blocks, root, &mut |object| {
+        each_object(store, root, &mut |object| {
             if seen.insert(object.block) {
                 let block = store.get(&object.cid()).expect("reads").expect("is there");
                 check(&object.cid(), &block.bytes).expect("matches its CID");
@@ -99,7 +98,7 @@ pub fn check_listed(store: &Store) -> Vec<Cid> {
 }
 
 /// Walks a snapshot, calls `take` for each encrypted object, and returns the CIDs of its public blocks.
-pub fn each_object(blocks: &Blocks<'_>, root: &Cid, take: &mut dyn FnMut(&Object)) -> Vec<Cid> {
+pub fn each_object(blocks: &dyn Blocks, root: &Cid, take: &mut dyn FnMut(&Object)) -> Vec<Cid> {
     let mut public = Vec::new();
     walk(root, &mut |cid| blocks.block(cid), &mut |visit| {
         match visit {
@@ -132,10 +131,9 @@ pub fn count_unreferenced_blocks(home: &Path) -> BTreeMap<u64, usize> {
         unnamed.remove(&kept.segment.cid());
         unnamed.remove(&raw_cid(&kept.fingerprints));
     }
-    let from = Blocks::Store(&store);
     for (root, _) in catalog::snapshots(&store).expect("lists") {
         let mut named = Vec::new();
-        named.extend(each_object(&from, &root, &mut |_| {}));
+        named.extend(each_object(&store, &root, &mut |_| {}));
         unnamed.retain(|cid| !named.contains(cid));
     }
     let mut by_codec = BTreeMap::new();

@@ -9,7 +9,6 @@ use std::{
 
 use cid::Cid;
 use rusqlite::Connection;
-use snapshot::blocks::Blocks;
 use souverain_tests::{
     packs::{self, BlockLocation},
     program::{CommandOutput, Random, Sandbox, noise, note, tree},
@@ -55,7 +54,7 @@ fn segments(home: &Path, cid: &str) -> Vec<BlockLocation> {
     let store = Store::open(home, "a test").expect("opens");
     let mut named: BTreeSet<Cid> = BTreeSet::new();
     let root: Cid = cid.parse().expect("a CID");
-    packs::each_object(&Blocks::Store(&store), &root, &mut |object| {
+    packs::each_object(&store, &root, &mut |object| {
         named.insert(object.cid());
     });
     for entry in store.scan(Table::Segments) {

@@ -13,7 +13,6 @@ use std::{
 
 use connectors::files::source::{TreeOptions, TreeSource};
 use snapshot::{
-    blocks::Blocks,
     catalog::{self, CatalogError, reuse},
     export::{Destination, ExportError, ExportOptions, ExportReport},
     forget::forget,
@@ -55,15 +54,14 @@ fn export_with(node: &Node, faults: &Arc<Faults>) -> Result<ExportReport, Export
 /// Verifies all listed snapshots, and returns their number.
 fn check_listed(node: &Node) -> usize {
     let store = node.store();
-    let blocks = Blocks::Store(&store);
     let listed = catalog::snapshots(&store).expect("lists");
     for (root, _) in &listed {
         let progress = Progress::default();
-        let (keyless, named) = verify::check_blocks(&blocks, root, None, &progress).expect("reads");
+        let (keyless, named) = verify::check_blocks(&store, root, None, &progress).expect("reads");
         assert_eq!(keyless.damage, []);
-        let snapshot = open(&blocks, root, &node.identities, None).expect("opens");
+        let snapshot = open(&store, root, &node.identities, None).expect("opens");
         let opened =
-            verify::check_content(&blocks, &snapshot, &named, None, &progress).expect("reads");
+            verify::check_content(&store, &snapshot, &named, None, &progress).expect("reads");
         assert_eq!((opened.damage, opened.mismatches), (vec![], vec![]));
         assert_eq!(opened.rows, 20_050);
     }

@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use protocol::{capsule::Mode, keys::KeyKind, seal::Opener};
 use snapshot::{
-    blocks::Blocks,
     isolation,
     keys::{
         Identities, RecipientSet,
@@ -35,7 +34,7 @@ fn isolated_recipients_can_read_neither_deleted_data_nor_other_snapshots() {
     let before = [&all[..], secret].concat();
     let first = node.export(&store, Rows::new(&[("people", &before)]));
     let second = node.export(&store, Rows::new(&[("people", &all)]));
-    let original = node.open(&Blocks::Store(&store), &second);
+    let original = node.open(&store, &second);
     let old_segments = segments(&store, &original);
     assert!(
         contains(&old_segments, secret),
@@ -48,7 +47,7 @@ fn isolated_recipients_can_read_neither_deleted_data_nor_other_snapshots() {
     let progress = Progress::default();
     let copy = isolation::copy(&store, &root, &node.identities, &change, &progress);
     let copy = copy.expect("copies");
-    let opened = open(&Blocks::Store(&store), &copy, &friend.identities, None).expect("opens");
+    let opened = open(&store, &copy, &friend.identities, None).expect("opens");
     let new_segments = segments(&store, &opened);
     assert!(!contains(&new_segments, secret));
     let size = |segments: &BTreeMap<_, Vec<u8>>| segments.values().map(Vec::len).sum::<usize>();
@@ -65,7 +64,7 @@ fn isolated_recipients_can_read_neither_deleted_data_nor_other_snapshots() {
     }
     for other in [&first, &second] {
         let other = other.root.expect("a root");
-        assert!(open(&Blocks::Store(&store), &other, &friend.identities, None).is_err());
+        assert!(open(&store, &other, &friend.identities, None).is_err());
     }
     // The next export continues with the keys from before.
     let next = keys(&store, &owner, &node.identities);

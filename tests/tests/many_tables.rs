@@ -8,7 +8,6 @@ use protocol::{
     manifest::{StreamKind, TableKeys},
 };
 use snapshot::{
-    blocks::Blocks,
     diff::{RowDiff, Table, diff_rows},
     export::ExportReport,
     progress::Progress,
@@ -34,11 +33,11 @@ fn small_tables(count: u64) -> Rows {
 
 /// Reads all tables, compares them with `expected`, and returns the number of encrypted bytes that this needed.
 fn read_all(node: &Node, store: &Store, report: &ExportReport, expected: &Rows) -> u64 {
-    let (blocks, progress) = (Blocks::Store(store), Progress::default());
-    let snapshot = node.open(&blocks, report);
+    let progress = Progress::default();
+    let snapshot = node.open(store, report);
     let streams: Vec<_> = snapshot.manifest.streams.iter().collect();
     let (identities, all) = (&snapshot.identities, &|_: &_, _| true);
-    read_streams(&blocks, identities, &streams, all, &progress, |items| {
+    read_streams(store, identities, &streams, all, &progress, |items| {
         for (name, rows) in &expected.tables {
             let mut content = Vec::new();
             while let Some(Item::Data { bytes, .. }) = items.next_item().expect("reads") {
@@ -111,15 +110,15 @@ fn each_changed_table_reuses_its_old_rows() {
 fn comparing_one_table_after_the_other_decrypts_each_segment_once() {
     let node = Node::new();
     let store = node.store();
-    let (blocks, progress) = (Blocks::Store(&store), Progress::default());
+    let progress = Progress::default();
     let reports = [60, 62].map(|count| node.export(&store, small_tables(count)));
-    let snapshots = reports.each_ref().map(|report| node.open(&blocks, report));
+    let snapshots = reports.each_ref().map(|report| node.open(&store, report));
     for number in 0..TABLES as usize {
         let tables = snapshots.each_ref().map(|snapshot| Table {
             snapshot,
             stream: &snapshot.manifest.streams[number],
         });
-        let diff = diff_rows(&blocks, tables, &progress).expect("compares");
+        let diff = diff_rows(&store, tables, &progress).expect("compares");
         let (added, removed) = (2, 0);
         assert_eq!(diff, RowDiff { added, removed });
     }

@@ -12,7 +12,6 @@ use connectors::files::source::{TreeOptions, TreeSource};
 use proptest::prelude::*;
 use protocol::capsule::Mode;
 use snapshot::{
-    blocks::Blocks,
     export::{Destination, ExportOptions, ExportReport, PurgeDeleted},
     open::OpenSnapshot,
     progress::Progress,
@@ -81,9 +80,8 @@ fn lines(store: &Store, snapshot: &OpenSnapshot) -> BTreeMap<Vec<u8>, usize> {
 
 fn content(store: &Store, snapshot: &OpenSnapshot) -> Vec<u8> {
     let streams: Vec<_> = snapshot.manifest.streams.iter().collect();
-    let blocks = Blocks::Store(store);
     reading::read_streams(
-        &blocks,
+        store,
         &snapshot.identities,
         &streams,
         &|_, _| true,
@@ -134,7 +132,7 @@ fn a_few_changed_rows_cost_a_few_kilobytes() {
         table.append();
         let report = export(&node, &store, table.source(), &options(night));
         assert!(report.bytes_written < 40_000, "night {night}: {report:?}");
-        let snapshot = node.open(&Blocks::Store(&store), &report);
+        let snapshot = node.open(&store, &report);
         assert_eq!(lines(&store, &snapshot), expected(&table));
     }
 }
@@ -156,9 +154,9 @@ fn an_independent_reader_reads_a_snapshot_after_100_nights() {
     let path = |name| node.path(name).to_str().expect("UTF-8").to_owned();
     let (car, identity, out) = (path("snapshot.car"), path("identity.txt"), path("out"));
     let file = fs::File::create(&car).expect("creates");
-    let (blocks, root) = (Blocks::Store(&store), report.root.expect("a root"));
+    let root = report.root.expect("a root");
     let name = Path::new(&car);
-    transfer::export_car(&blocks, &root, file, name, &Progress::default()).expect("writes");
+    transfer::export_car(&store, &root, file, name, &Progress::default()).expect("writes");
     assert_eq!(reader(&[&car, &identity, &out]), (Some(0), String::new()));
     let text = fs::read(node.path("out").join("0-rows.sql")).expect("reads");
     assert_eq!(count_lines(&text), expected(&table));
@@ -171,7 +169,7 @@ fn equal_tables_have_equal_content_hashes_however_they_are_stored() {
     export(&node, &store, table.source(), &options(0));
     table.rows.remove(10_000);
     let content = |report: &ExportReport, store: &Store| {
-        let snapshot = node.open(&Blocks::Store(store), report);
+        let snapshot = node.open(store, report);
         snapshot.manifest.streams[0].meta.content.clone()
     };
     let increment = export(&node, &store, table.source(), &options(1));
@@ -189,8 +187,7 @@ fn unused(store: &Store, snapshot: &OpenSnapshot) -> u64 {
     let mut opener = protocol::seal::Opener::new(&snapshot.identities).expect("opens");
     let mut segments = BTreeMap::new();
     for list in &snapshot.manifest.streams[0].lists {
-        let blocks = Blocks::Store(store);
-        let read = reading::read_list(&blocks, &mut opener, list, &Progress::default());
+        let read = reading::read_list(store, &mut opener, list, &Progress::default());
         for extent in read.expect("reads").expect("undamaged") {
             let len = u64::from(extent.segment.len);
             let left = segments.entry(extent.segment.block).or_insert(len);
@@ -218,7 +215,7 @@ fn deleted_rows_leave_new_snapshots_in_time() {
                 ..options(night)
             };
             let report = export(&node, &store, table.source(), &options);
-            let snapshot = node.open(&Blocks::Store(&store), &report);
+            let snapshot = node.open(&store, &report);
             assert_eq!(lines(&store, &snapshot), expected(&table));
             unused(&store, &snapshot)
         };
@@ -245,10 +242,7 @@ fn reads_only_the_expired_ranges_of_an_unchanged_file() {
             let report =
                 node.try_export_all(Destination::Store(&store), vec![source], &options(night));
             let report = report.expect("exports");
-            (
-                report.bytes_read,
-                node.open(&Blocks::Store(&store), &report),
-            )
+            (report.bytes_read, node.open(&store, &report))
         };
         let file = fs::File::create(&path).expect("creates");
         let write = |bytes: &[u8], at: u64| file.write_all_at(bytes, at).expect("writes");
@@ -342,12 +336,7 @@ fn readable_ids(store: &Store, snapshot: &OpenSnapshot) -> BTreeSet<u64> {
     let mut opener = protocol::seal::Opener::new(&snapshot.identities).expect("opens");
     let mut segments = BTreeSet::new();
     for list in &snapshot.manifest.streams[0].lists {
-        let read = reading::read_list(
-            &Blocks::Store(store),
-            &mut opener,
-            list,
-            &Progress::default(),
-        );
+        let read = reading::read_list(store, &mut opener, list, &Progress::default());
         let extents = read.expect("reads").expect("undamaged");
         segments.extend(extents.iter().map(|extent| extent.segment.cid()));
     }
@@ -374,7 +363,7 @@ proptest! {
             edits.iter().for_each(|edit| table.apply(edit));
             let night = u32::try_from(night).expect("few");
             let report = export(&node, &store, table.source(), &options(night * 120));
-            let snapshot = node.open(&Blocks::Store(&store), &report);
+            let snapshot = node.open(&store, &report);
             prop_assert_eq!(snapshot.manifest.snapshot.mode, Mode::Portable);
             prop_assert_eq!(lines(&store, &snapshot), expected(&table));
             let rows = table.rows.len() as u64;

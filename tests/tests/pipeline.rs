@@ -20,7 +20,7 @@ use snapshot::{
 };
 use souverain_tests::node::{HEAD, Node, Rows, TAIL, first_pack, rows};
 
-fn contents(blocks: &Blocks<'_>, snapshot: &OpenSnapshot) -> Vec<Vec<u8>> {
+fn contents(blocks: &dyn Blocks, snapshot: &OpenSnapshot) -> Vec<Vec<u8>> {
     let streams: Vec<_> = snapshot.manifest.streams.iter().collect();
     reading::read_streams(
         blocks,
@@ -64,8 +64,8 @@ fn restores_streams_and_reuses_their_segments() {
     let (a, b) = (rows(1, 60_000), rows(2, 9));
     let report = node.export(&store, Rows::new(&[("a", &a), ("b", &b), ("empty", b"")]));
     assert_eq!(report.rows, 60_009);
-    let snapshot = node.open(&Blocks::Store(&store), &report);
-    let streams = contents(&Blocks::Store(&store), &snapshot);
+    let snapshot = node.open(&store, &report);
+    let streams = contents(&store, &snapshot);
     assert_eq!(streams, [framed(&a), framed(&b), framed(b"")]);
     let again = node.export(&store, Rows::new(&[("a", &a), ("b", &b), ("empty", b"")]));
     assert_eq!(again.segments_reused, again.segments);
@@ -75,7 +75,7 @@ fn restores_streams_and_reuses_their_segments() {
         again.bytes_written
     );
     let content = |r: &ExportReport| -> Vec<String> {
-        node.open(&Blocks::Store(&store), r)
+        node.open(&store, r)
             .manifest
             .streams
             .iter()
@@ -103,8 +103,8 @@ fn change_encrypts_only_nearby_data_again() {
     after.splice(at..at, rows(9, 200));
     let second = node.export(&store, Rows::new(&[("a", &after)]));
     assert!(second.bytes_written * 3 < first.bytes_written, "{second:?}");
-    let snapshot = node.open(&Blocks::Store(&store), &second);
-    let [restored] = &contents(&Blocks::Store(&store), &snapshot)[..] else {
+    let snapshot = node.open(&store, &second);
+    let [restored] = &contents(&store, &snapshot)[..] else {
         panic!("one stream")
     };
     assert!(restored.starts_with(HEAD) && restored.ends_with(TAIL));
@@ -182,10 +182,7 @@ fn padding_hides_exact_sizes() {
     };
     let report = export_to(&node, Destination::Store(&store), source, &options);
     assert_eq!(
-        contents(
-            &Blocks::Store(&store),
-            &node.open(&Blocks::Store(&store), &report)
-        ),
+        contents(&store, &node.open(&store, &report)),
         [framed(&table)]
     );
 }
@@ -213,7 +210,7 @@ fn restores_from_a_car_without_a_store() {
     let (path, root) = car_of(&node, &table);
     let car = CarFile::open(&path).expect("opens");
     assert_eq!(car.root(), root);
-    let blocks = Blocks::Car(car);
+    let blocks = car;
     let snapshot = open(&blocks, &root, &node.identities, None).expect("opens");
     assert_eq!(contents(&blocks, &snapshot), [framed(&table)]);
     let (mut roots, progress) = (ReceivedRoots::default(), Progress::default());
@@ -235,13 +232,11 @@ fn finds_damage_with_and_without_a_key() {
     );
     let root = report.root.expect("root");
     let check = || {
-        let blocks = Blocks::Store(&store);
         let progress = Progress::default();
-        let (keyless, named) =
-            verify::check_blocks(&blocks, &root, None, &progress).expect("reads");
-        let snapshot = node.open(&Blocks::Store(&store), &report);
+        let (keyless, named) = verify::check_blocks(&store, &root, None, &progress).expect("reads");
+        let snapshot = node.open(&store, &report);
         let opened =
-            verify::check_content(&blocks, &snapshot, &named, None, &progress).expect("reads");
+            verify::check_content(&store, &snapshot, &named, None, &progress).expect("reads");
         (keyless, opened)
     };
     let (keyless, opened) = check();
@@ -298,7 +293,7 @@ fn unreadable_blocks_are_not_reported_as_damaged() {
     reversed(&car, root, &segment_last);
     let without_last_byte = fs::metadata(&segment_last).expect("is there").len() - 1;
     for (path, len) in [(car, 1), (segment_last, without_last_byte)] {
-        let blocks = Blocks::Car(CarFile::open(&path).expect("opens"));
+        let blocks = CarFile::open(&path).expect("opens");
         let snapshot = open(&blocks, &root, &node.identities, None).expect("opens");
         // From here on, reads beyond `len` fail: in one case for all blocks, in the other for the data segment only.
         let file = fs::File::options().write(true).open(&path);

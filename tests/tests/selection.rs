@@ -1,7 +1,7 @@
 //! Data that an export newly leaves out is in no segment of its snapshots.
 
 use protocol::selection::Selection;
-use snapshot::{blocks::Blocks, export::ExportReport};
+use snapshot::export::ExportReport;
 use souverain_tests::node::{Node, Rows, contains, rows, segments};
 use store::Store;
 
@@ -31,7 +31,7 @@ fn newly_excluded_data_is_purged_and_the_rest_is_reused() {
     let node = Node::new();
     let store = node.store();
     let has_secret = |report: &ExportReport| {
-        let snapshot = node.open(&Blocks::Store(&store), report);
+        let snapshot = node.open(&store, report);
         contains(&segments(&store, &snapshot), SECRET)
     };
     let large = rows(1, 60_000);

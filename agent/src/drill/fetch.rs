@@ -126,12 +126,10 @@ fn copy(
     let home = is_home.then(|| Store::open_read(path, "drill"));
     let home = home.transpose()?;
     let _held = home.as_ref().map(|home| home.hold(root));
-    let blocks = match &home {
-        Some(home) => Blocks::Store(home),
-        None if path.is_dir() => {
-            Blocks::Folder(SnapshotFolder::open(path).map_err(BlocksError::from)?)
-        }
-        None => Blocks::Car(CarFile::open(path)?),
+    let blocks: &dyn Blocks = match &home {
+        Some(home) => home,
+        None if path.is_dir() => &SnapshotFolder::open(path).map_err(BlocksError::from)?,
+        None => &CarFile::open(path)?,
     };
     let is_missing = |cid: &Cid| !store.contains(cid).unwrap_or(false);
     let take = |cid: &Cid, block: &[u8]| {
@@ -147,7 +145,7 @@ fn copy(
         }
         Ok(())
     };
-    transfer::for_each_unique_block(&blocks, root, Check::Checksum, &is_missing, progress, take)?;
+    transfer::for_each_unique_block(blocks, root, Check::Checksum, &is_missing, progress, take)?;
     Ok(())
 }
 

@@ -41,7 +41,7 @@ pub(super) struct Compared {
 /// Snapshot whose manifest and path indexes are read.
 #[derive(Clone, Copy)]
 pub(super) struct Expected<'a> {
-    pub(super) blocks: &'a Blocks<'a>,
+    pub(super) blocks: &'a dyn Blocks,
     pub(super) snapshot: &'a OpenSnapshot,
     pub(super) progress: &'a Progress,
 }

@@ -41,7 +41,7 @@ pub use statement::{
 pub use stored::{StoredError, digest, keep, stored};
 
 /// Function that makes a snapshot leave out the rows of erased persons, and returns their number.
-pub type ApplyErasures<'a> = dyn Fn(&Blocks<'_>, &OpenSnapshot) -> Result<u64, DrillError> + 'a;
+pub type ApplyErasures<'a> = dyn Fn(&dyn Blocks, &OpenSnapshot) -> Result<u64, DrillError> + 'a;
 
 /// Everything that a drill may use.
 pub struct Request<'a> {

@@ -55,7 +55,7 @@ pub(super) struct Restored {
 /// Everything that both restores need.
 pub(super) struct Restorer<'a> {
     pub(super) scratch: &'a Scratch,
-    pub(super) blocks: &'a Blocks<'a>,
+    pub(super) blocks: &'a dyn Blocks,
     /// Present if the snapshot has a PostgreSQL source.
     pub(super) server: Option<&'a Server>,
     pub(super) is_trusted: bool,
@@ -224,7 +224,7 @@ impl StockKeys {
     pub(super) fn choose(
         request: &Request<'_>,
         scratch: &Scratch,
-        blocks: &Blocks<'_>,
+        blocks: &dyn Blocks,
         snapshot: &OpenSnapshot,
     ) -> Result<Self, DrillError> {
         let capsule = open::layout(blocks, &snapshot.root)?.capsule;

@@ -51,12 +51,11 @@ pub fn run(request: &Request<'_>) -> Result<Report, DrillError> {
     });
     drop(node);
     if let Some(store) = &store
-        && let blocks = Blocks::Store(store)
-        && let Some(snapshot) = run.decrypt(&blocks)
+        && let Some(snapshot) = run.decrypt(store)
     {
         let locations = request.live.locations(&snapshot.manifest.sources)?;
         request.checks.validate(&snapshot.manifest.sources)?;
-        run.restore_and_compare(&blocks, &snapshot, &locations);
+        run.restore_and_compare(store, &snapshot, &locations);
     }
     run.report.drill.ended = clock::now_text();
     Ok(run.report)
@@ -103,7 +102,7 @@ impl Run<'_> {
         self.phase(phase, |report| scratch.offline(|| work(report)))
     }
 
-    fn decrypt(&mut self, blocks: &Blocks<'_>) -> Option<OpenSnapshot> {
+    fn decrypt(&mut self, blocks: &dyn Blocks) -> Option<OpenSnapshot> {
         let Request {
             root,
             identities,
@@ -138,7 +137,7 @@ impl Run<'_> {
     /// Runs all phases after the decryption. Returns `None` if it leaves out the rest after a failure.
     fn restore_and_compare(
         &mut self,
-        blocks: &Blocks<'_>,
+        blocks: &dyn Blocks,
         snapshot: &OpenSnapshot,
         locations: &[Option<Location>],
     ) -> Option<()> {

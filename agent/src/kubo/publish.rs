@@ -13,7 +13,7 @@ use libp2p_identity::PeerId;
 use network::{links, shared_blocks};
 use protocol::{block::CODEC_RAW, car};
 use snapshot::{
-    blocks::{Blocks, BlocksError},
+    blocks::BlocksError,
     progress::Progress,
     transfer,
     transfer::{Check, TransferError},
@@ -247,9 +247,8 @@ fn write(
         counts[turn] += 1;
         cars[turn].write_checked(cid, bytes).map_err(form_error)
     };
-    let blocks = Blocks::Store(store);
     let written =
-        transfer::for_each_unique_block(&blocks, root, Check::Checksum, is_wanted, progress, take);
+        transfer::for_each_unique_block(store, root, Check::Checksum, is_wanted, progress, take);
     for car in cars {
         let form = car.finish().map_err(form_error)?;
         match &written {

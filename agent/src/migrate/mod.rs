@@ -11,7 +11,7 @@ use std::{sync::atomic::Ordering, thread};
 
 use protocol::manifest::Stream;
 use snapshot::{
-    blocks::{Arriving, Blocks, BlocksError, arrivals::Arrivals},
+    blocks::{Arriving, BlocksError, arrivals::Arrivals},
     import::{self, ImportError, PlannedSource, SourceReport},
     open::OpenSnapshot,
     progress::Progress,
@@ -70,11 +70,11 @@ pub fn pull_and_import(
     thread::scope(|threads| {
         let pulled = threads
             .spawn(|| pull_streams(puller, snapshot, &streams, created, &arrivals, &pulling));
-        let blocks = Blocks::Arriving(Arriving {
+        let blocks = Arriving {
             store,
             arrivals: &arrivals,
             stop: &progress.stop,
-        });
+        };
         let imported = connectors::open_targets(planned)
             .map_err(ImportError::from)
             .and_then(|targets| {

@@ -33,7 +33,7 @@ const QUEUE: usize = 4;
 /// # Errors
 /// A target cannot be read.
 pub fn read_back(
-    blocks: &Blocks<'_>,
+    blocks: &dyn Blocks,
     snapshot: &OpenSnapshot,
     planned: &[PlannedSource<'_>],
     progress: &Progress,
@@ -92,7 +92,7 @@ pub fn omitted(snapshot: &OpenSnapshot, planned: &[PlannedSource<'_>]) -> Vec<Om
 
 /// Returns the content of a stream according to the snapshot, without erased rows.
 fn expected_content(
-    blocks: &Blocks<'_>,
+    blocks: &dyn Blocks,
     snapshot: &OpenSnapshot,
     stream: &Stream,
     progress: &Progress,

@@ -9,7 +9,7 @@ use protocol::{
     seal::Opener,
 };
 use snapshot::{
-    blocks::{Blocks, BlocksError, arrivals::Arrivals},
+    blocks::{BlocksError, arrivals::Arrivals},
     open::OpenSnapshot,
     progress::Progress,
     reading,
@@ -70,12 +70,7 @@ fn open(store: &Store, snapshot: &OpenSnapshot, list: &ListRef) -> Result<Vec<Ci
         root,
         reason: error.to_string(),
     })?;
-    let extents = reading::read_list(
-        &Blocks::Store(store),
-        &mut opener,
-        list,
-        &Progress::default(),
-    );
+    let extents = reading::read_list(store, &mut opener, list, &Progress::default());
     match extents {
         Ok(Ok(extents)) => Ok(segments_of(&extents)),
         Ok(Err(reason)) => Err(PullError::NotSnapshot {

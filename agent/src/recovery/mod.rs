@@ -16,7 +16,6 @@ use cid::Cid;
 use jiff::{SignedDuration, Timestamp};
 use protocol::manifest::Manifest;
 use snapshot::{
-    blocks::Blocks,
     clock,
     home::HomeError,
     keys::Identities,
@@ -257,7 +256,7 @@ impl Source {
         for offer in offers {
             let root = offer.root;
             let fetched = self.fetch(&root, &Scope::Top, store, progress);
-            let opened = open::open(&Blocks::Store(store), &root, identities, None);
+            let opened = open::open(store, &root, identities, None);
             match (fetched, opened) {
                 (Err(error), _) if !is_damage(&error) => return Err(error.into()),
                 (_, Ok(snapshot)) => survey.readable.push(Readable {

@@ -6,7 +6,6 @@ use cid::Cid;
 use jiff::Timestamp;
 use protocol::capsule::Epoch;
 use snapshot::{
-    blocks::Blocks,
     catalog::{self, ListedSnapshot, history},
     export::Coverage,
     keys::keyring::{KeyExposure, Keyring},
@@ -70,7 +69,7 @@ pub(super) fn read(store: &Store, log: &LogFacts) -> Result<Vec<Snapshot>, Audit
             vacant.insert(keyring.exposure(epoch)?);
         }
         // Damage is a finding, not an error.
-        let files = open::layout(&Blocks::Store(store), &listed.root).ok();
+        let files = open::layout(store, &listed.root).ok();
         let script = files.as_ref().map(|files| files.recover_script());
         let capsule = match files {
             Some(files) if files.capsule.is_none() => keyring.capsule_for(epoch)?,

@@ -95,11 +95,11 @@ impl ExportArgs {
         }
         let store = context.open_store_to_read("car export")?;
         let (root, _held) = resolve_and_hold(&self.snapshot, &store)?;
-        refuse_log(&Blocks::Store(&store), &root)?;
+        refuse_log(&store, &root)?;
         if to_stdout {
             let bar = ProgressBar::start(&context.ui, "writing", &context.progress);
             let out = BufWriter::new(io::stdout().lock());
-            let bytes = write_car(&Blocks::Store(&store), &root, out, &self.file, context)?;
+            let bytes = write_car(&store, &root, out, &self.file, context)?;
             drop(bar);
             context.ui.note(format!("{root}  {}", Size(bytes)));
             if self.is_logged {
@@ -155,7 +155,7 @@ fn write_file(
     path: &Path,
 ) -> Result<(), CliError> {
     let bar = ProgressBar::start(&context.ui, "writing", &context.progress);
-    let bytes = write_car(&Blocks::Store(store), root, file.writer(), path, context)?;
+    let bytes = write_car(store, root, file.writer(), path, context)?;
     file.publish()?;
     drop(bar);
     history::record_copy(context, root, &path.display().to_string());
@@ -172,7 +172,7 @@ fn write_file(
 }
 
 fn write_car(
-    blocks: &Blocks<'_>,
+    blocks: &dyn Blocks,
     root: &Cid,
     out: impl Write,
     name: &Path,

@@ -66,16 +66,15 @@ impl Args {
     pub(crate) fn run(self, context: &Context) -> Result<(), CliError> {
         context.describe_with_named_keys(&self.keys);
         let store = context.open_store_to_read("diff")?;
-        let blocks = Blocks::Store(&store);
         let mut opened = Vec::with_capacity(2);
         let mut held = Vec::with_capacity(2);
         for reference in [&self.before, &self.after] {
             let (root, in_use) = resolve_and_hold(reference, &store)?;
             held.push(in_use);
-            opened.push(context.open_snapshot(&blocks, &root, &self.keys)?);
+            opened.push(context.open_snapshot(&store, &root, &self.keys)?);
         }
         let bar = ProgressBar::start(&context.ui, "comparing", &context.progress);
-        let differences = diff::diff(&blocks, &opened[0], &opened[1], &context.progress)?;
+        let differences = diff::diff(&store, &opened[0], &opened[1], &context.progress)?;
         drop(bar);
         context.stop_if_interrupted()?;
         let equal = differences
@@ -89,8 +88,8 @@ impl Args {
             {
                 let sides = [(&opened[0], old), (&opened[1], new)];
                 match old.meta.kind {
-                    StreamKind::Tree => print_files(context, &blocks, diff, sides)?,
-                    StreamKind::Table => print_rows(context, &blocks, diff, sides)?,
+                    StreamKind::Tree => print_files(context, &store, diff, sides)?,
+                    StreamKind::Table => print_rows(context, &store, diff, sides)?,
                     StreamKind::Before | StreamKind::After => {}
                 }
             }
@@ -110,7 +109,7 @@ type Sides<'a> = [(&'a OpenSnapshot, &'a Stream); 2];
 /// Prints the files of a tree that differ.
 fn print_files(
     context: &Context,
-    blocks: &Blocks<'_>,
+    blocks: &dyn Blocks,
     diff: &StreamDiff<'_>,
     sides: Sides<'_>,
 ) -> Result<(), CliError> {
@@ -147,7 +146,7 @@ fn print_files(
 /// Prints how many rows of a table differ.
 fn print_rows(
     context: &Context,
-    blocks: &Blocks<'_>,
+    blocks: &dyn Blocks,
     diff: &StreamDiff<'_>,
     sides: Sides<'_>,
 ) -> Result<(), CliError> {

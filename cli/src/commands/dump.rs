@@ -199,7 +199,7 @@ pub(super) fn begin_log_entry(context: &Context, root: &Cid, target: &str) -> Re
 /// Writes the only selected file or table to standard output, or a workbook with all selected tables.
 pub(super) fn write_selected(
     context: &Context,
-    blocks: &Blocks<'_>,
+    blocks: &dyn Blocks,
     snapshot: &OpenSnapshot,
     sources: &[PlannedSource<'_>],
     selection: &Selection,
@@ -227,7 +227,7 @@ pub(super) fn write_selected(
 
 fn write_file(
     context: &Context,
-    blocks: &Blocks<'_>,
+    blocks: &dyn Blocks,
     snapshot: &OpenSnapshot,
     sources: &[PlannedSource<'_>],
 ) -> Result<(), CliError> {
@@ -256,7 +256,7 @@ fn write_file(
 
 fn write_table(
     context: &Context,
-    blocks: &Blocks<'_>,
+    blocks: &dyn Blocks,
     snapshot: &OpenSnapshot,
     table: &Stream,
     format: Option<TableFormat>,
@@ -283,7 +283,7 @@ fn write_table(
 /// Writes a table in a plain format. This also reads the schema, which has the encoding of the text.
 fn write_plain_table(
     context: &Context,
-    blocks: &Blocks<'_>,
+    blocks: &dyn Blocks,
     snapshot: &OpenSnapshot,
     table: &Stream,
     format: TableFormat,
@@ -301,7 +301,7 @@ fn write_plain_table(
 /// Writes the selected tables of one source in a plain format.
 fn write_plain(
     context: &Context,
-    blocks: &Blocks<'_>,
+    blocks: &dyn Blocks,
     snapshot: &OpenSnapshot,
     planned: &[PlannedSource<'_>],
     format: TableFormat,
@@ -338,7 +338,7 @@ type Output<'a> = dyn FnMut(&[u8]) -> Result<(), TargetError> + 'a;
 
 fn write(
     context: &Context,
-    blocks: &Blocks<'_>,
+    blocks: &dyn Blocks,
     snapshot: &OpenSnapshot,
     excerpt: Excerpt<'_>,
     copy: impl FnOnce(&mut dyn Content, &mut Output<'_>) -> Result<(), TargetError>,

@@ -4,7 +4,6 @@ use jiff::tz::TimeZone;
 use serde::Serialize;
 use snapshot::{
     access,
-    blocks::Blocks,
     catalog::{self, ListedSnapshot},
     contents::{self, FileVersion, PathPattern, Search},
     disk::names::name_text,
@@ -64,7 +63,6 @@ impl<'a> JsonSnapshot<'a> {
 impl Args {
     pub(crate) fn run(self, context: &Context) -> Result<(), CliError> {
         let store = context.open_store_to_read("find")?;
-        let blocks = Blocks::Store(&store);
         let identities = self
             .keys
             .load(context.open_home_if_any()?.as_ref(), &context.ui)?;
@@ -74,7 +72,7 @@ impl Args {
         for (number, listed) in snapshots.iter().enumerate() {
             let _held = store.hold(&listed.root);
             let kept = access::kept_capsule(&store, &listed.root)?;
-            let Ok(snapshot) = open::open(&blocks, &listed.root, &identities, kept) else {
+            let Ok(snapshot) = open::open(&store, &listed.root, &identities, kept) else {
                 unreadable += 1;
                 continue;
             };
@@ -84,7 +82,7 @@ impl Args {
             let locations = ids.map(|id| catalog::source_location(&store, id));
             let locations: Vec<_> = locations.collect::<Result<_, _>>()?;
             let progress = &context.progress;
-            search.add(&blocks, &snapshot, &trees, &locations, number, progress)?;
+            search.add(&store, &snapshot, &trees, &locations, number, progress)?;
             newest = Some(snapshot);
         }
         let (mut lines, versions) = (Lines::new(&context.ui), search.finish());
@@ -104,7 +102,7 @@ impl Args {
             if let Some(snapshot) = &newest {
                 let trees = contents::trees(&import::select(snapshot, &Selection::default())?);
                 let missed =
-                    contents::no_match(&blocks, snapshot, &trees, &self.pattern, &context.progress);
+                    contents::no_match(&store, snapshot, &trees, &self.pattern, &context.progress);
                 if let contents::ContentsError::NoMatch {
                     nearest: Some(name),
                     ..

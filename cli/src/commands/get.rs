@@ -5,7 +5,7 @@ use std::{io::Write, path::PathBuf};
 use cid::Cid;
 use protocol::capsule::Mode;
 use serde::Serialize;
-use snapshot::{access, blocks::Blocks, catalog, transfer};
+use snapshot::{access, catalog, transfer};
 use store::Store;
 
 use crate::{
@@ -45,14 +45,13 @@ impl Args {
     pub(crate) fn run(self, context: &Context) -> Result<(), CliError> {
         let store = context.open_store_to_read("get")?;
         let (root, _held) = resolve_and_hold(&self.snapshot, &store)?;
-        refuse_log(&Blocks::Store(&store), &root)?;
+        refuse_log(&store, &root)?;
         let capsule = match &self.capsule {
             Some(path) => Some(capsule_file(&store, &root, path)?),
             None => None,
         };
         let bar = ProgressBar::start(&context.ui, "writing", &context.progress);
-        let blocks = Blocks::Store(&store);
-        let bytes = transfer::export_directory(&blocks, &root, &self.directory, &context.progress)?;
+        let bytes = transfer::export_directory(&store, &root, &self.directory, &context.progress)?;
         capsule.map_or(Ok(()), OutputFile::publish)?;
         drop(bar);
         let path = self.directory.display().to_string();

@@ -143,7 +143,7 @@ impl RestoreOptions {
     pub(super) fn restore(
         &self,
         context: &Context,
-        blocks: &Blocks<'_>,
+        blocks: &dyn Blocks,
         root: Cid,
         into: &Targets,
         open: impl FnOnce() -> Result<OpenSnapshot, CliError>,
@@ -228,7 +228,7 @@ impl RestoreOptions {
     fn plan<'a>(
         &self,
         context: &Context,
-        blocks: &Blocks<'_>,
+        blocks: &dyn Blocks,
         snapshot: &'a OpenSnapshot,
         into: &Targets,
         selection: &Selection,
@@ -249,7 +249,7 @@ impl RestoreOptions {
     /// Opens the targets, none of which may replace a file that the import reads.
     fn open_targets(
         &self,
-        blocks: &Blocks<'_>,
+        blocks: &dyn Blocks,
         planned: &[PlannedSource<'_>],
     ) -> Result<Vec<Box<dyn Target>>, TargetError> {
         let (mut targets, inputs) = (connectors::open_targets(planned)?, self.inputs(blocks));
@@ -260,11 +260,11 @@ impl RestoreOptions {
     }
 
     /// Returns the canonical paths of the files that the import reads.
-    fn inputs(&self, blocks: &Blocks<'_>) -> Vec<PathBuf> {
+    fn inputs(&self, blocks: &dyn Blocks) -> Vec<PathBuf> {
         let mut inputs = self.keys.files();
         inputs.extend_from_slice(&self.holder);
-        if let Blocks::Car(car) = blocks {
-            inputs.extend(fs::canonicalize(car.path()));
+        if let Some(file) = blocks.file() {
+            inputs.extend(fs::canonicalize(file));
         }
         inputs
     }

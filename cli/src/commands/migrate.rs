@@ -14,7 +14,7 @@ use protocol::{
 };
 use serde::Serialize;
 use snapshot::{
-    blocks::{Blocks, arrivals::Arrivals},
+    blocks::arrivals::Arrivals,
     import::{self, PlannedSource, Selection, SourceReport},
     open::OpenSnapshot,
     target::{ImportOptions, TargetError},
@@ -108,8 +108,7 @@ impl Args {
         let (arrivals, progress) = (Arrivals::default(), &context.progress);
         puller.pull(&Scope::Top, &began, &arrivals, progress)?;
         let store = puller.store()?;
-        let blocks = Blocks::Store(&store);
-        let snapshot = context.open_snapshot(&blocks, &root, &self.keys)?;
+        let snapshot = context.open_snapshot(&*store, &root, &self.keys)?;
         let selection = Selection {
             sources: self.sources.clone(),
             streams: self.streams.clone(),
@@ -127,7 +126,7 @@ impl Args {
         warn_of_gaps(context, &planned, &[])?;
         let trust = &self.trust;
         let (options, deletions) =
-            trust.check(context, &blocks, &root, &snapshot, &planned, self.options())?;
+            trust.check(context, &*store, &root, &snapshot, &planned, self.options())?;
         replace::refuse_deletion_of_inputs(context, &deletions, &self.keys.files())?;
         if self.dry_run {
             print_plan(context, &snapshot, &planned)?;
@@ -143,11 +142,11 @@ impl Args {
         // The search for erased persons needs all tables before the first row is restored.
         let needed = erasures.needed_streams(&snapshot, &planned);
         let early = pull_streams(&puller, &snapshot, &needed, &began, &arrivals, progress)?;
-        erasures.apply(context, &blocks, &snapshot, &planned)?;
+        erasures.apply(context, &*store, &snapshot, &planned)?;
         let mut done = self.migrate(context, &puller, &store, &snapshot, &planned, options)?;
         done.pulled.add(early);
         let bar = ProgressBar::start(&context.ui, "reading back", &Default::default());
-        let streams = migrate::read_back(&blocks, &snapshot, &planned, progress)?;
+        let streams = migrate::read_back(&*store, &snapshot, &planned, progress)?;
         drop(bar);
         let migration = Migration {
             root: root.to_string(),

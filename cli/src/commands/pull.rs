@@ -18,7 +18,7 @@ use protocol::{
 };
 use serde::Serialize;
 use snapshot::{
-    blocks::{Blocks, arrivals::Arrivals},
+    blocks::arrivals::Arrivals,
     import::{self, Selection},
     location,
 };
@@ -194,8 +194,7 @@ impl Args {
         let (arrivals, progress) = (Arrivals::default(), &context.progress);
         let mut report = puller.pull(&Scope::Top, &context.now(), &arrivals, progress)?;
         let store = puller.store()?;
-        let blocks = Blocks::Store(&store);
-        let snapshot = context.open_snapshot(&blocks, &puller.root(), &self.keys)?;
+        let snapshot = context.open_snapshot(&*store, &puller.root(), &self.keys)?;
         let selection = Selection {
             streams: self.streams.clone(),
             ..Selection::default()

@@ -2,7 +2,7 @@
 
 use protocol::manifest::{Column, SourceMeta, Stream, StreamKind};
 use serde::Serialize;
-use snapshot::{blocks::Blocks, catalog, open::OpenSnapshot};
+use snapshot::{catalog, open::OpenSnapshot};
 
 use super::options::{describe, describe_dialect};
 use crate::{
@@ -55,12 +55,12 @@ impl Args {
         let (snapshot, labels) =
             context.with_blocks(&self.input, &self.keys, "show", |blocks, root| {
                 let snapshot = context.open_snapshot(blocks, &root, &self.keys)?;
-                let labels = match blocks {
-                    Blocks::Store(store) => match catalog::snapshot(store, &root)? {
+                let labels = match blocks.store() {
+                    Some(store) => match catalog::snapshot(store, &root)? {
                         Some(record) => SourceLabels::read(store)?.of(&record),
                         None => Vec::new(),
                     },
-                    _ => Vec::new(),
+                    None => Vec::new(),
                 };
                 Ok((snapshot, labels))
             })?;

@@ -1,10 +1,7 @@
 //! Completes and reports what the list of the home says about the snapshots that a command names.
 
 use cid::Cid;
-use snapshot::{
-    blocks::Blocks,
-    catalog::{self, ListedSnapshot},
-};
+use snapshot::catalog::{self, ListedSnapshot};
 use store::Store;
 
 use super::Context;
@@ -38,9 +35,8 @@ impl Context {
         let describe = || -> Result<(), CliError> {
             let identities = keys.load_without_prompt(self.open_home_if_any()?.as_ref())?;
             let store = self.open_store_to_write("describe snapshots")?;
-            let blocks = Blocks::Store(&store);
             for root in roots {
-                if let Ok(snapshot) = snapshot::open::open(&blocks, root, &identities, None) {
+                if let Ok(snapshot) = snapshot::open::open(&store, root, &identities, None) {
                     catalog::describe_imported(&store, root, &snapshot.manifest)?;
                 }
             }

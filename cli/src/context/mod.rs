@@ -29,7 +29,7 @@ use cid::Cid;
 use protocol::log::entry::Action;
 use snapshot::{
     access,
-    blocks::{Arriving, Blocks, CarFile},
+    blocks::{Blocks, CarFile},
     catalog,
     federation::Federation,
     home::{Home, HomeError},
@@ -197,7 +197,7 @@ impl Context {
         input: &SnapshotInput,
         keys: &KeyOptions,
         purpose: &str,
-        f: impl FnOnce(&Blocks<'_>, Cid) -> Result<T, CliError>,
+        f: impl FnOnce(&dyn Blocks, Cid) -> Result<T, CliError>,
     ) -> Result<T, CliError> {
         match self.locate(input)? {
             Located::Snapshot(snapshot) => {
@@ -206,7 +206,7 @@ impl Context {
                 let (root, _held) = resolve_and_hold(snapshot, &store)?;
                 let record = catalog::snapshot(&store, &root)?;
                 let is_partial = record.is_some_and(|record| record.is_partial);
-                f(&Blocks::Store(&store), root).map_err(|error| match is_partial {
+                f(&store, root).map_err(|error| match is_partial {
                     true if error.is_unverified() => error.with_hint(format!(
                         "this home has only some streams of the snapshot; `souverain pull {root}` fetches the rest"
                     )),
@@ -226,8 +226,7 @@ impl Context {
             }
             Located::File(path) => {
                 let car = CarFile::open(path)?;
-                let root = car.root();
-                f(&Blocks::Car(car), root)
+                f(&car, car.root())
             }
         }
     }
@@ -253,7 +252,7 @@ impl Context {
     /// Decrypts a snapshot with the named keys, or with the identity of the home.
     pub(crate) fn open_snapshot(
         &self,
-        blocks: &Blocks<'_>,
+        blocks: &dyn Blocks,
         root: &Cid,
         keys: &KeyOptions,
     ) -> Result<OpenSnapshot, CliError> {
@@ -263,7 +262,7 @@ impl Context {
     /// Decrypts a snapshot as [`Context::open_snapshot`] does. Returns `None` if no key was named, and the home has no identity for it.
     pub(crate) fn open_snapshot_if_possible(
         &self,
-        blocks: &Blocks<'_>,
+        blocks: &dyn Blocks,
         root: &Cid,
         keys: &KeyOptions,
     ) -> Result<Option<OpenSnapshot>, CliError> {
@@ -275,17 +274,15 @@ impl Context {
 
     fn try_open(
         &self,
-        blocks: &Blocks<'_>,
+        blocks: &dyn Blocks,
         root: &Cid,
         keys: &KeyOptions,
     ) -> Result<Result<OpenSnapshot, OpenSnapshotError>, CliError> {
         let home = self.open_home_if_any()?;
         let identities = keys.load(home.as_ref(), &self.ui)?;
-        let kept = match blocks {
-            Blocks::Store(store) | Blocks::Arriving(Arriving { store, .. }) => {
-                access::kept_capsule(store, root)?
-            }
-            Blocks::Car(_) | Blocks::Folder(_) => None,
+        let kept = match blocks.store() {
+            Some(store) => access::kept_capsule(store, root)?,
+            None => None,
         };
         let opened = snapshot::open::open(blocks, root, &identities, kept);
         if let Err(OpenSnapshotError::Layout { .. }) = opened {
@@ -361,7 +358,7 @@ fn new_session() -> Uuid {
 }
 
 /// Fails if a root is that of a published log, which is also a folder, but not a snapshot.
-pub(crate) fn refuse_log(blocks: &Blocks<'_>, root: &Cid) -> Result<(), CliError> {
+pub(crate) fn refuse_log(blocks: &dyn Blocks, root: &Cid) -> Result<(), CliError> {
     match LogFolder::find(blocks, *root)? {
         None => Ok(()),
         Some(_) => Err(

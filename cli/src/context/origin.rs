@@ -40,7 +40,7 @@ impl Context {
         input: &SnapshotInput,
         names: &[String],
         keys: &KeyOptions,
-        erase: impl FnOnce(&Blocks<'_>, &OpenSnapshot, usize) -> Result<(), CliError>,
+        erase: impl FnOnce(&dyn Blocks, &OpenSnapshot, usize) -> Result<(), CliError>,
         f: impl for<'a> FnOnce(Box<dyn Database + 'a>, Vec<StoredTree<'a>>) -> Result<T, CliError>,
     ) -> Result<T, CliError> {
         self.with_blocks(input, keys, "read a snapshot", |blocks, root| {

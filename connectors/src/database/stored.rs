@@ -20,7 +20,7 @@ const SCRIPT_SIZE_MAX: u64 = 128 << 20;
 /// Database or plain table in a snapshot.
 #[derive(Debug)]
 pub struct StoredDatabase<'a> {
-    blocks: &'a Blocks<'a>,
+    blocks: &'a dyn Blocks,
     snapshot: &'a OpenSnapshot,
     progress: Progress,
     description: Description,
@@ -31,7 +31,7 @@ pub struct StoredDatabase<'a> {
 impl<'a> StoredDatabase<'a> {
     /// Reads the schema of the source with this index in the manifest.
     pub fn open(
-        blocks: &'a Blocks<'a>,
+        blocks: &'a dyn Blocks,
         snapshot: &'a OpenSnapshot,
         index: usize,
         progress: &Progress,
@@ -175,11 +175,9 @@ impl Database for StoredDatabase<'_> {
 
 /// Returns the identity of a source in a snapshot. Names are not unique, so only the records of the home can tell that two
 /// snapshots have the same source.
-pub(crate) fn origin(blocks: &Blocks<'_>, snapshot: &OpenSnapshot, index: usize) -> Vec<u8> {
+pub(crate) fn origin(blocks: &dyn Blocks, snapshot: &OpenSnapshot, index: usize) -> Vec<u8> {
     let location = || {
-        let Blocks::Store(store) = blocks else {
-            return None;
-        };
+        let store = blocks.store()?;
         let record = catalog::snapshot(store, &snapshot.root).ok()??;
         catalog::source_location(store, record.source_ids.get(index)?).ok()?
     };

@@ -15,7 +15,7 @@ use crate::database::LARGE_OBJECTS;
 /// Reads each schema as an import does, and returns what an import would refuse. Ignores damage, which other checks report.
 #[must_use]
 pub fn check_schemas(
-    blocks: &Blocks<'_>,
+    blocks: &dyn Blocks,
     snapshot: &OpenSnapshot,
     progress: &Progress,
 ) -> Vec<String> {
@@ -49,7 +49,7 @@ pub fn check_schemas(
 /// # Errors
 /// The stored schema of the source is damaged.
 pub fn encoding(
-    blocks: &Blocks<'_>,
+    blocks: &dyn Blocks,
     snapshot: &OpenSnapshot,
     source: usize,
     progress: &Progress,

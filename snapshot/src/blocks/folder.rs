@@ -108,7 +108,10 @@ impl SnapshotFolder {
     }
 
     /// Reads a block without verifying it. Returns `None` if there is no file for it.
-    pub(crate) fn block(&self, cid: &Cid) -> Result<Option<UnverifiedBlock>, SnapshotFolderError> {
+    pub(super) fn read_block(
+        &self,
+        cid: &Cid,
+    ) -> Result<Option<UnverifiedBlock>, SnapshotFolderError> {
         if let Some(bytes) = self.blocks.get(cid) {
             let (cid, bytes) = (*cid, bytes.clone());
             return Ok(Some(UnverifiedBlock { cid, bytes }));

@@ -5,6 +5,7 @@ pub mod folder;
 
 use std::{
     collections::HashMap,
+    fmt::Debug,
     fs::File,
     io::{self, BufReader},
     os::unix::fs::FileExt,
@@ -25,16 +26,22 @@ use crate::blocks::{
 };
 
 /// Source of blocks, which are looked up by CID.
-#[derive(Debug)]
-pub enum Blocks<'a> {
-    Store(&'a Store),
-    Car(CarFile),
-    /// A directory that `get` wrote.
-    Folder(SnapshotFolder),
-    /// The store, while the blocks are being pulled into it. Reads wait for missing blocks.
-    Arriving(Arriving<'a>),
+pub trait Blocks: Debug + Sync {
+    /// Returns a block without verifying it, or `None` if it is missing.
+    fn block(&self, cid: &Cid) -> Result<Option<UnverifiedBlock>, BlocksError>;
+
+    /// Returns the store that the blocks are in. It also has the records of its snapshots.
+    fn store(&self) -> Option<&Store> {
+        None
+    }
+
+    /// Returns the single file that the blocks are read from, which a restore must not overwrite.
+    fn file(&self) -> Option<&Path> {
+        None
+    }
 }
 
+/// The store, while the blocks are being pulled into it. Reads wait for missing blocks.
 #[derive(Clone, Copy, Debug)]
 pub struct Arriving<'a> {
     pub store: &'a Store,
@@ -68,15 +75,29 @@ pub enum BlocksError {
     NoRoot { path: PathBuf },
 }
 
-impl Blocks<'_> {
-    /// Returns a block without verifying it, or `None` if it is missing.
-    pub fn block(&self, cid: &Cid) -> Result<Option<UnverifiedBlock>, BlocksError> {
-        match self {
-            Self::Store(store) => Ok(store.get(cid)?),
-            Self::Car(car) => car.block(cid),
-            Self::Folder(folder) => Ok(folder.block(cid)?),
-            Self::Arriving(on) => Ok(on.arrivals.wait(on.store, cid, on.stop)?),
-        }
+impl Blocks for Store {
+    fn block(&self, cid: &Cid) -> Result<Option<UnverifiedBlock>, BlocksError> {
+        Ok(self.get(cid)?)
+    }
+
+    fn store(&self) -> Option<&Store> {
+        Some(self)
+    }
+}
+
+impl Blocks for Arriving<'_> {
+    fn block(&self, cid: &Cid) -> Result<Option<UnverifiedBlock>, BlocksError> {
+        Ok(self.arrivals.wait(self.store, cid, self.stop)?)
+    }
+
+    fn store(&self) -> Option<&Store> {
+        Some(self.store)
+    }
+}
+
+impl Blocks for SnapshotFolder {
+    fn block(&self, cid: &Cid) -> Result<Option<UnverifiedBlock>, BlocksError> {
+        Ok(self.read_block(cid)?)
     }
 }
 
@@ -136,10 +157,11 @@ impl CarFile {
     pub fn root(&self) -> Cid {
         self.root
     }
+}
 
-    #[must_use]
-    pub fn path(&self) -> &Path {
-        &self.path
+impl Blocks for CarFile {
+    fn file(&self) -> Option<&Path> {
+        Some(&self.path)
     }
 
     fn block(&self, cid: &Cid) -> Result<Option<UnverifiedBlock>, BlocksError> {

@@ -110,7 +110,7 @@ fn index_of(tree: &Stream) -> Stream {
 
 /// Calls `body` with the entries of a file tree. Segments are read ahead, so that the first entries come early.
 pub(super) fn read_entries<R>(
-    blocks: &Blocks<'_>,
+    blocks: &dyn Blocks,
     snapshot: &OpenSnapshot,
     tree: &Stream,
     progress: &Progress,
@@ -121,7 +121,7 @@ pub(super) fn read_entries<R>(
 
 /// Calls `body` with the entries in a part of the index of a file tree.
 pub(super) fn read_part<R>(
-    blocks: &Blocks<'_>,
+    blocks: &dyn Blocks,
     snapshot: &OpenSnapshot,
     tree: &Stream,
     part: &IndexPart,
@@ -143,7 +143,7 @@ pub(super) fn read_part<R>(
 
 /// Calls `body` with the entries at some places of the index. Their offsets are meaningless if there are several places.
 pub(crate) fn read_lines<R>(
-    blocks: &Blocks<'_>,
+    blocks: &dyn Blocks,
     snapshot: &OpenSnapshot,
     tree: &Stream,
     places: &[Range<u64>],

@@ -71,7 +71,7 @@ impl<'a> Search<'a> {
     /// A path index is damaged, or the user interrupts.
     pub fn add(
         &mut self,
-        blocks: &Blocks<'_>,
+        blocks: &dyn Blocks,
         snapshot: &OpenSnapshot,
         trees: &[Item<'_>],
         locations: &[Option<String>],

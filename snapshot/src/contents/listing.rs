@@ -17,7 +17,7 @@ use crate::{blocks::Blocks, open::OpenSnapshot, progress::Progress};
 /// # Errors
 /// The path index is damaged, or `visit` fails.
 pub fn list_files<E: From<ContentsError>>(
-    blocks: &Blocks<'_>,
+    blocks: &dyn Blocks,
     snapshot: &OpenSnapshot,
     tree: &Item<'_>,
     pattern: Option<&PathPattern>,
@@ -53,7 +53,7 @@ pub fn list_files<E: From<ContentsError>>(
 }
 
 fn list_part<E: From<ContentsError>>(
-    blocks: &Blocks<'_>,
+    blocks: &dyn Blocks,
     snapshot: &OpenSnapshot,
     tree: &Item<'_>,
     part: &IndexPart,

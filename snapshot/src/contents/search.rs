@@ -50,7 +50,7 @@ pub(crate) fn tree_order(a: &[u8], b: &[u8]) -> Ordering {
 
 /// Reads the lists of a stream or its path index, and returns their extents.
 pub(crate) fn placed_parts(
-    blocks: &Blocks<'_>,
+    blocks: &dyn Blocks,
     snapshot: &OpenSnapshot,
     stream: &Stream,
     lists: &[ListRef],
@@ -84,7 +84,7 @@ pub(crate) fn placed_parts(
 
 /// Returns the parts of the path index of a file tree.
 pub(crate) fn index_parts(
-    blocks: &Blocks<'_>,
+    blocks: &dyn Blocks,
     snapshot: &OpenSnapshot,
     tree: &Stream,
     progress: &Progress,
@@ -116,7 +116,7 @@ fn opener(snapshot: &OpenSnapshot) -> Result<Opener<'_>, ContentsError> {
 /// Returns the part of an index that contains a path and everything below it, if the index is sorted. It can also contain
 /// other entries.
 pub(super) fn locate(
-    blocks: &Blocks<'_>,
+    blocks: &dyn Blocks,
     snapshot: &OpenSnapshot,
     tree: &Stream,
     path: &[u8],
@@ -164,7 +164,7 @@ struct FirstPaths<'a> {
     opener: Opener<'a>,
     /// Segments that were opened for a part. A search opens few.
     opened: HashMap<[u8; 32], Vec<u8>>,
-    blocks: &'a Blocks<'a>,
+    blocks: &'a dyn Blocks,
     tree: &'a Stream,
     progress: &'a Progress,
 }

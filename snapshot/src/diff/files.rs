@@ -29,7 +29,7 @@ pub struct Tree<'a> {
 /// # Errors
 /// A path index is damaged, or `visit` fails.
 pub fn diff_files<E: From<ContentsError>>(
-    blocks: &Blocks<'_>,
+    blocks: &dyn Blocks,
     [before, after]: [Tree<'_>; 2],
     progress: &Progress,
     mut visit: impl FnMut(Option<&PathEntry>, Option<&PathEntry>) -> Result<(), E>,

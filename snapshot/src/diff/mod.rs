@@ -53,7 +53,7 @@ pub struct StreamDiff<'a> {
 
 /// Compares two snapshots, stream by stream. Chunks of damaged lists are not counted.
 pub fn diff<'a>(
-    blocks: &Blocks<'_>,
+    blocks: &dyn Blocks,
     before: &'a OpenSnapshot,
     after: &'a OpenSnapshot,
     progress: &Progress,
@@ -114,7 +114,7 @@ pub fn diff<'a>(
 }
 
 fn count_bytes(
-    blocks: &Blocks<'_>,
+    blocks: &dyn Blocks,
     snapshot: &OpenSnapshot,
     stream: Option<&Stream>,
     side: usize,

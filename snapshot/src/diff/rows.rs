@@ -36,7 +36,7 @@ pub struct RowDiff {
 /// # Errors
 /// The data that only one of them has is damaged.
 pub fn diff_rows(
-    blocks: &Blocks<'_>,
+    blocks: &dyn Blocks,
     tables: [Table<'_>; 2],
     progress: &Progress,
 ) -> Result<RowDiff, ImportError> {
@@ -122,7 +122,7 @@ fn unshared(
 }
 
 fn row_hashes(
-    blocks: &Blocks<'_>,
+    blocks: &dyn Blocks,
     table: &Table<'_>,
     ranges: &[Range<u64>],
     is_wanted: impl Fn(&u64) -> bool,

@@ -109,7 +109,7 @@ impl fmt::Debug for DerivedIndexes {
 
 /// Returns the path index of a file tree, or `None` in a snapshot of a later format. The first call reads the whole tree.
 pub(crate) fn path_index(
-    blocks: &Blocks<'_>,
+    blocks: &dyn Blocks,
     snapshot: &OpenSnapshot,
     tree: &Stream,
     progress: &Progress,
@@ -134,7 +134,7 @@ pub(crate) fn path_index(
 /// # Errors
 /// The stream is damaged, or the user interrupts.
 pub fn content_hash(
-    blocks: &Blocks<'_>,
+    blocks: &dyn Blocks,
     snapshot: &OpenSnapshot,
     stream: &Stream,
     key: &ContentKey,
@@ -149,7 +149,7 @@ pub fn content_hash(
 
 /// Returns true if two streams have the same content although their hashes differ, which only format 1 allows.
 pub(crate) fn have_same_content(
-    blocks: &Blocks<'_>,
+    blocks: &dyn Blocks,
     [(before, old), (after, new)]: [(&OpenSnapshot, &Stream); 2],
     progress: &Progress,
 ) -> Result<bool, BlocksError> {
@@ -168,7 +168,7 @@ pub(crate) fn have_same_content(
 
 /// Compares the hashes in a manifest of format 1 with its lists, and describes the false ones. Ignores damaged lists.
 pub(crate) fn false_hashes(
-    blocks: &Blocks<'_>,
+    blocks: &dyn Blocks,
     snapshot: &OpenSnapshot,
     progress: &Progress,
 ) -> Result<Vec<String>, BlocksError> {
@@ -202,7 +202,7 @@ pub(crate) fn false_hashes(
 /// Completes the manifest of a copy of `original`, whose lists have format 2 already: adds `key`, the content hashes and the
 /// path indexes. `seal` stores a segment or a list. Changes nothing if the original has a later format.
 pub(crate) fn complete_copy<E: From<ContentsError>>(
-    blocks: &Blocks<'_>,
+    blocks: &dyn Blocks,
     original: &OpenSnapshot,
     copy: &mut Manifest,
     key: &ContentKey,
@@ -230,7 +230,7 @@ pub(crate) fn complete_copy<E: From<ContentsError>>(
 
 /// Reads a stream, and returns its path index, which is empty unless it is a file tree, and its content hash.
 fn derive(
-    blocks: &Blocks<'_>,
+    blocks: &dyn Blocks,
     snapshot: &OpenSnapshot,
     stream: &Stream,
     key: &ContentKey,

@@ -30,7 +30,7 @@ use crate::{
 /// # Errors
 /// Fails if the import would fail because of the state of a target.
 pub fn check(
-    blocks: &Blocks<'_>,
+    blocks: &dyn Blocks,
     snapshot: &OpenSnapshot,
     planned: &[PlannedSource<'_>],
     targets: Vec<Box<dyn Target>>,
@@ -72,7 +72,7 @@ pub fn check(
 
 fn check_schema(
     target: &mut dyn Target,
-    blocks: &Blocks<'_>,
+    blocks: &dyn Blocks,
     snapshot: &OpenSnapshot,
     stream: &Stream,
     progress: &Progress,
@@ -99,7 +99,7 @@ fn check_schema(
 /// # Errors
 /// Fails if a file and a directory conflict, or the headers are damaged.
 pub fn check_merged_paths(
-    blocks: &Blocks<'_>,
+    blocks: &dyn Blocks,
     snapshot: &OpenSnapshot,
     planned: &[PlannedSource<'_>],
     targets: Vec<Box<dyn Target>>,

@@ -92,7 +92,7 @@ pub fn plan<'a>(
 /// # Errors
 /// See [`plan`] and [`select_files`](contents::select_files).
 pub fn plan_files<'a>(
-    blocks: &Blocks<'_>,
+    blocks: &dyn Blocks,
     snapshot: &'a OpenSnapshot,
     into: &Targets,
     selection: &Selection,

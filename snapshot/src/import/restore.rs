@@ -112,7 +112,7 @@ fn cannot_write(path: &Path, cause: io::Error) -> TargetError {
 /// # Errors
 /// Fails if a target cannot take the data, or if data is damaged and `options` do not allow skipping it.
 pub fn import(
-    blocks: &Blocks<'_>,
+    blocks: &dyn Blocks,
     snapshot: &OpenSnapshot,
     planned: &[PlannedSource<'_>],
     targets: Vec<Box<dyn Target>>,
@@ -221,7 +221,7 @@ fn finish(
 /// # Errors
 /// The content is damaged, or `take` fails.
 pub fn read<R>(
-    blocks: &Blocks<'_>,
+    blocks: &dyn Blocks,
     snapshot: &OpenSnapshot,
     excerpt: Excerpt<'_>,
     progress: &Progress,
@@ -247,7 +247,7 @@ pub(super) fn is_sql(stream: &Stream) -> bool {
 /// No statement may run before all of them are known to be undamaged. The stream is read twice, because it can be
 /// larger than memory (large objects) and plaintext must not be written to temporary files.
 pub(super) fn sql_damage(
-    blocks: &Blocks<'_>,
+    blocks: &dyn Blocks,
     snapshot: &OpenSnapshot,
     stream: &Stream,
     options: ImportOptions,
@@ -266,7 +266,7 @@ pub(super) fn sql_damage(
 
 /// Reads a stream up to its first damage, and returns that damage.
 fn first_damage(
-    blocks: &Blocks<'_>,
+    blocks: &dyn Blocks,
     snapshot: &OpenSnapshot,
     stream: &Stream,
     progress: &Progress,
@@ -290,7 +290,7 @@ fn first_damage(
 
 /// Reads one stream, in addition to the import itself: `progress` only stops it, and does not count its bytes.
 pub(super) fn read_uncounted<R>(
-    blocks: &Blocks<'_>,
+    blocks: &dyn Blocks,
     snapshot: &OpenSnapshot,
     excerpt: Excerpt<'_>,
     wanted: &PartFilter<'_>,

@@ -272,7 +272,7 @@ impl PartReader {
 
 /// Reads streams or excerpts with one decrypting thread per core, and calls `body` with the parts in order.
 pub fn read_streams<'s, R>(
-    blocks: &Blocks<'_>,
+    blocks: &dyn Blocks,
     identities: &[ClassIdentity],
     streams: &[impl Into<Excerpt<'s>> + Copy],
     is_wanted: &PartFilter<'_>,
@@ -321,7 +321,7 @@ pub fn read_streams<'s, R>(
 
 /// Fetches, checks and decrypts a segment. The inner error describes the damage.
 pub(crate) fn open_segment(
-    blocks: &Blocks<'_>,
+    blocks: &dyn Blocks,
     opener: Option<&mut Opener<'_>>,
     segment: &Segment,
     progress: &Progress,
@@ -338,7 +338,7 @@ pub(crate) fn open_segment(
 
 /// Fetches, checks and decrypts one sealed object. The inner error describes the damage.
 fn open_object(
-    blocks: &Blocks<'_>,
+    blocks: &dyn Blocks,
     opener: Option<&mut Opener<'_>>,
     cid: &Cid,
     len: usize,
@@ -362,7 +362,7 @@ fn open_object(
 
 /// Fetches, checks and decrypts a segment list. The inner error describes the damage.
 pub fn read_list(
-    blocks: &Blocks<'_>,
+    blocks: &dyn Blocks,
     opener: &mut Opener<'_>,
     listed: &ListRef,
     progress: &Progress,

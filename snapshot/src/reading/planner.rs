@@ -52,7 +52,7 @@ pub(super) struct Position {
 }
 
 pub(super) struct Planner<'a> {
-    pub(super) blocks: &'a Blocks<'a>,
+    pub(super) blocks: &'a dyn Blocks,
     pub(super) identities: &'a [ClassIdentity],
     pub(super) is_wanted: &'a PartFilter<'a>,
     pub(super) progress: &'a Progress,

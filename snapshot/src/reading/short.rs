@@ -28,7 +28,7 @@ use crate::{
 /// # Errors
 /// The content is damaged, or `take` fails.
 pub fn read_excerpt<R>(
-    blocks: &Blocks<'_>,
+    blocks: &dyn Blocks,
     snapshot: &OpenSnapshot,
     excerpt: Excerpt<'_>,
     progress: &Progress,
@@ -58,7 +58,7 @@ impl fmt::Debug for SharedSegments {
 
 /// Returns `None` for other streams, and after any failure: [`import::read`] then finds and describes its cause.
 fn read_short_table(
-    blocks: &Blocks<'_>,
+    blocks: &dyn Blocks,
     snapshot: &OpenSnapshot,
     excerpt: Excerpt<'_>,
     progress: &Progress,

@@ -17,7 +17,6 @@ use store::{Store, StoreError};
 use self::segments::Rewriter;
 use crate::{
     access::{RecipientsError, kept_capsule},
-    blocks::Blocks,
     catalog::{self, CatalogError, SnapshotRecord, history, summary},
     clock,
     forget::{self, ForgetError},
@@ -220,12 +219,7 @@ fn open_own(
     identities: &Identities,
 ) -> Result<OpenSnapshot, RecipientsError> {
     let capsule = kept_capsule(store, root)?;
-    Ok(open::open(
-        &Blocks::Store(store),
-        root,
-        identities,
-        capsule,
-    )?)
+    Ok(open::open(store, root, identities, capsule)?)
 }
 
 /// Opens a copy with its stored capsule, and checks all segments that are not `verified` yet. Returns `None` if it is damaged.
@@ -237,11 +231,11 @@ fn read_back(
     verified: &mut Sample,
     progress: &Progress,
 ) -> Result<Option<OpenSnapshot>, RecipientsError> {
-    let (blocks, progress) = (Blocks::Store(store), &progress.uncounted());
+    let progress = &progress.uncounted();
     let capsule = Keyring::new(store).capsule_for(epoch)?;
-    let copy = open::open(&blocks, root, identities, capsule)?;
-    let (outer, listed) = verify::check_blocks(&blocks, root, Some(verified), progress)?;
-    let inner = verify::check_content(&blocks, &copy, &listed, Some(verified), progress)?;
+    let copy = open::open(store, root, identities, capsule)?;
+    let (outer, listed) = verify::check_blocks(store, root, Some(verified), progress)?;
+    let inner = verify::check_content(store, &copy, &listed, Some(verified), progress)?;
     // An interrupted verification reports no damage.
     if progress.stop.load(Ordering::Relaxed) {
         return Err(RecipientsError::Interrupted);

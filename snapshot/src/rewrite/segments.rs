@@ -21,7 +21,6 @@ use store::Store;
 
 use crate::{
     access::RecipientsError,
-    blocks::Blocks,
     catalog::{self, SnapshotRecord},
     format1,
     keys::keyring::{ExportKeys, KeyringError},
@@ -129,12 +128,8 @@ impl<'a> Rewriter<'a> {
                 }
             }
         }
-        let (blocks, key, progress) = (
-            Blocks::Store(store),
-            self.content_key.clone(),
-            self.progress,
-        );
-        format1::complete_copy(&blocks, original, &mut manifest, &key, progress, |plain| {
+        let (key, progress) = (self.content_key.clone(), self.progress);
+        format1::complete_copy(store, original, &mut manifest, &key, progress, |plain| {
             let (segment, object) = self.seal(plain)?;
             objects.push(object);
             Ok::<_, RecipientsError>(segment)
@@ -198,8 +193,7 @@ impl<'a> Rewriter<'a> {
         stream: &Stream,
         old: &Segment,
     ) -> Result<CopiedSegment, RecipientsError> {
-        let blocks = Blocks::Store(self.store);
-        let plain = reading::open_segment(&blocks, Some(opener), old, self.progress)?
+        let plain = reading::open_segment(self.store, Some(opener), old, self.progress)?
             .map_err(|reason| damaged(stream, old.cid(), old.len.into(), reason))?;
         let mut ranges = self.used.remove(&old.block).expect("its list was scanned");
         merge(&mut ranges);
@@ -223,8 +217,8 @@ impl<'a> Rewriter<'a> {
         stream: &Stream,
         list: &ListRef,
     ) -> Result<Vec<Extent>, RecipientsError> {
-        let (blocks, progress) = (Blocks::Store(self.store), self.progress.uncounted());
-        reading::read_list(&blocks, opener, list, &progress)?
+        let progress = self.progress.uncounted();
+        reading::read_list(self.store, opener, list, &progress)?
             .map_err(|reason| damaged(stream, list.cid(), list.bytes, reason))
     }
 

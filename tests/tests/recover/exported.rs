@@ -12,7 +12,6 @@ use std::{
 
 use connectors::{SourceOptions, open_source as open};
 use snapshot::{
-    blocks::Blocks,
     export::{Destination, ExportOptions},
     progress::Progress,
     transfer::export_directory,
@@ -42,8 +41,7 @@ fn snapshot(sources: &[&OsStr], padded: bool) -> Node {
     let report = node.try_export_all(Destination::Store(&store), sources, &options);
     let root = report.expect("exports").root.expect("a root");
     let folder = node.path("snapshot");
-    export_directory(&Blocks::Store(&store), &root, &folder, &Progress::default())
-        .expect("written");
+    export_directory(&store, &root, &folder, &Progress::default()).expect("written");
     node
 }
 

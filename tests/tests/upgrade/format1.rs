@@ -49,10 +49,10 @@ impl OldHome {
         let store = Store::open(&self.0.home(), "test").expect("opens");
         let identity = [self.0.path("home/identity.txt")];
         let identities = Identities::load(&identity, None, std::sync::Arc::new(NoPrompt));
-        let (blocks, root) = (Blocks::Store(&store), cid.parse().expect("a CID"));
-        let snapshot = snapshot::open::open(&blocks, &root, &identities.expect("loads"), None);
+        let root = cid.parse().expect("a CID");
+        let snapshot = snapshot::open::open(&store, &root, &identities.expect("loads"), None);
         let snapshot = snapshot.expect("opens");
-        let database = StoredDatabase::open(&blocks, &snapshot, source, &Progress::default());
+        let database = StoredDatabase::open(&store, &snapshot, source, &Progress::default());
         database.expect("reads").description().tables.clone()
     }
 
@@ -284,7 +284,7 @@ fn accepts_folders_that_format_2_would_shard() {
     });
     assert!(matches!(sizes[..], [size] if size > unixfs::DIRECTORY_SIZE_MAX));
     let large = opened();
-    let (root, blocks) = (large.root(), Blocks::Folder(large));
+    let (root, blocks) = (large.root(), large);
     assert!(
         blocks
             .block(&unsharded.expect("builds").cid)

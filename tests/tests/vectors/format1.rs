@@ -7,7 +7,7 @@ use protocol::{
     manifest::{Format, Manifest},
 };
 use snapshot::{
-    blocks::{Blocks, CarFile},
+    blocks::CarFile,
     keys::{Identities, NoPrompt},
     open::open,
     progress::Progress,
@@ -26,7 +26,7 @@ fn text(name: &str) -> String {
 /// Returns the streams of a snapshot, joined as `recover.sh` does, or `None` if a verification finds a fault.
 fn restored(car: &str) -> Option<Vec<u8>> {
     let car = CarFile::open(&vector(car)).expect("a CAR file");
-    let (root, blocks, progress) = (car.root(), Blocks::Car(car), &Progress::default());
+    let (root, blocks, progress) = (car.root(), car, &Progress::default());
     let identities = Identities::load(
         &[vector("identity.txt")],
         None,

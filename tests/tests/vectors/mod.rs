@@ -65,17 +65,17 @@ fn identities() -> Vec<ClassIdentity> {
         .identities()
 }
 
-fn opened_car(path: &Path) -> Result<(Blocks<'static>, OpenSnapshot), String> {
+fn opened_car(path: &Path) -> Result<(CarFile, OpenSnapshot), String> {
     let car = CarFile::open(path).map_err(|err| chain(&err))?;
-    let (root, blocks) = (car.root(), Blocks::Car(car));
+    let root = car.root();
     let mine = Identities::load(
         &[folder().join("identity.txt")],
         None,
         std::sync::Arc::new(NoPrompt),
     )
     .expect("an identity");
-    let snapshot = open(&blocks, &root, &mine, None).map_err(|err| chain(&err))?;
-    Ok((blocks, snapshot))
+    let snapshot = open(&car, &root, &mine, None).map_err(|err| chain(&err))?;
+    Ok((car, snapshot))
 }
 
 /// Checks a snapshot, and returns an error that lists all faults.
@@ -151,7 +151,7 @@ fn snapshot_vector_matches_its_texts() {
 }
 
 /// Compares the lists, the path index and the restored files of the snapshot with the committed ones.
-fn check_files(blocks: &Blocks<'_>, snapshot: &OpenSnapshot) {
+fn check_files(blocks: &dyn Blocks, snapshot: &OpenSnapshot) {
     let mut opener = Opener::new(&snapshot.identities).expect("memory");
     let mut open = |cid, len: u32| {
         let block = blocks.block(&cid).expect("a file").expect("there");

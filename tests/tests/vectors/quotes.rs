@@ -53,12 +53,11 @@ fn quote(name: &str) -> String {
 }
 
 /// Returns the CAR file of the snapshot, and its root block.
-fn root() -> (Blocks<'static>, Vec<u8>) {
+fn root() -> (CarFile, Vec<u8>) {
     let car = CarFile::open(&folder().join("snapshot.car")).expect("a CAR");
     let root = car.root();
-    let blocks = Blocks::Car(car);
-    let block = blocks.block(&root).expect("a file").expect("there");
-    (blocks, block.bytes)
+    let block = car.block(&root).expect("a file").expect("there");
+    (car, block.bytes)
 }
 
 fn directory() -> String {

@@ -13,7 +13,6 @@ use libp2p::Multiaddr;
 use network::sharing::SharingError;
 use secrecy::{ExposeSecret, SecretString};
 use snapshot::{
-    blocks::Blocks,
     keys::secret_file::{self, SecretFileError},
     transfer::{self, Check},
 };
@@ -86,10 +85,15 @@ fn blocks_of(caller: &Caller<'_>, store: &Store, root: &Cid) -> Result<Vec<Cid>,
         found.borrow_mut().push(*cid);
         false
     };
-    let (blocks, progress) = (Blocks::Store(store), caller.progress.uncounted());
-    transfer::for_each_unique_block(&blocks, root, Check::Checksum, &note, &progress, |_, _| {
-        Ok(())
-    })?;
+    let progress = caller.progress.uncounted();
+    transfer::for_each_unique_block(
+        store,
+        root,
+        Check::Checksum,
+        &note,
+        &progress,
+        |_, _| Ok(()),
+    )?;
     Ok(found.into_inner())
 }
 

@@ -90,8 +90,7 @@ pub(super) fn copy(holder: &Packs<'_>, root: &Cid) -> Result<Copied, CopyError> 
 /// Returns the blocks of a snapshot with their sizes, the directories first.
 pub(super) fn blocks_of(store: &Store, root: &Cid) -> Result<Vec<(Cid, u64)>, CopyError> {
     let (mut public, mut objects) = (Vec::new(), Vec::new());
-    let blocks = Blocks::Store(store);
-    walk(root, &mut |cid| Ok(blocks.block(cid)?), &mut |visit| {
+    walk(root, &mut |cid| Ok(store.block(cid)?), &mut |visit| {
         match visit {
             Visit::Public { block, .. } => public.push((*block.cid(), block.bytes().len() as u64)),
             Visit::Object(object) => objects.push((object.cid(), u64::from(object.len))),

@@ -16,7 +16,7 @@ const NODES_MAX: usize = 1 << 18;
 /// A folder of a log, as UnixFS nodes in blocks.
 #[derive(Clone, Copy, Debug)]
 pub struct LogFolder<'a> {
-    blocks: &'a Blocks<'a>,
+    blocks: &'a dyn Blocks,
     root: Cid,
 }
 
@@ -25,7 +25,7 @@ impl<'a> LogFolder<'a> {
     ///
     /// # Errors
     /// The store or the file cannot be read.
-    pub fn find(blocks: &'a Blocks<'a>, root: Cid) -> Result<Option<Self>, BlocksError> {
+    pub fn find(blocks: &'a dyn Blocks, root: Cid) -> Result<Option<Self>, BlocksError> {
         let folder = Self { blocks, root };
         let names = folder.list(&root)?.unwrap_or_default();
         let has = |name: &str| names.iter().any(|entry| entry.name == name);

@@ -202,7 +202,7 @@ impl Args {
             context.log_entry.add_subject(&root);
         }
         let erasures = self.erasures.load(context, &self.keys)?;
-        let apply_erasures = |blocks: &Blocks<'_>, snapshot: &OpenSnapshot| {
+        let apply_erasures = |blocks: &dyn Blocks, snapshot: &OpenSnapshot| {
             let all = import::select(snapshot, &Selection::default())?;
             let applied = erasures.apply(context, blocks, snapshot, &all);
             applied.map_err(|error| DrillError::Erasures(error.to_string()))?;

@@ -108,7 +108,7 @@ impl Erasures {
     pub(crate) fn apply(
         &self,
         context: &Context,
-        blocks: &Blocks<'_>,
+        blocks: &dyn Blocks,
         snapshot: &OpenSnapshot,
         planned: &[PlannedSource<'_>],
     ) -> Result<(), CliError> {
@@ -125,7 +125,7 @@ impl Erasures {
     pub(crate) fn apply_to_origin(
         &self,
         context: &Context,
-        blocks: &Blocks<'_>,
+        blocks: &dyn Blocks,
         snapshot: &OpenSnapshot,
         source: usize,
     ) -> Result<(), CliError> {
@@ -139,7 +139,7 @@ impl Erasures {
     fn apply_to(
         &self,
         context: &Context,
-        blocks: &Blocks<'_>,
+        blocks: &dyn Blocks,
         snapshot: &OpenSnapshot,
         sources: &[usize],
         effect: &str,
@@ -289,7 +289,7 @@ fn read_unless_car(path: &Path) -> Result<Option<Vec<u8>>, CliError> {
 
 fn read_only_file(
     context: &Context,
-    blocks: &Blocks<'_>,
+    blocks: &dyn Blocks,
     snapshot: &OpenSnapshot,
 ) -> Result<Vec<u8>, CliError> {
     let planned = import::select(snapshot, &Selection::default())?;

@@ -28,7 +28,7 @@ impl TrustOptions {
     pub(crate) fn check(
         &self,
         context: &Context,
-        blocks: &Blocks<'_>,
+        blocks: &dyn Blocks,
         root: &Cid,
         snapshot: &OpenSnapshot,
         planned: &[PlannedSource<'_>],

@@ -14,7 +14,7 @@ use agent::{
     recovery::{self, Readable, is_damage, is_future},
 };
 use cid::Cid;
-use snapshot::{blocks::Blocks, disk::staging::StagingDirectory, open};
+use snapshot::{disk::staging::StagingDirectory, open};
 use store::Store;
 
 use super::{Args, Found, OTHER_HOLDER, list};
@@ -64,9 +64,8 @@ impl Args {
                 fetched => drop(fetched?),
             }
             context.progress.reset();
-            let blocks = Blocks::Store(&store);
-            let open = || Ok(open::open(&blocks, &root, &found.identities, None)?);
-            self.restore.restore(context, &blocks, root, &into, open)
+            let open = || Ok(open::open(&store, &root, &found.identities, None)?);
+            self.restore.restore(context, &store, root, &into, open)
         };
         let restored = restore();
         drop(store);

@@ -128,13 +128,12 @@ impl Args {
             let Some(record) = catalog::snapshot(&store, &root)? else {
                 continue;
             };
-            let blocks = Blocks::Store(&store);
             let result = match record.is_partial {
                 true => {
                     partial += 1;
-                    self.verify_partial(context, &blocks, root, &sample, &mut damaged)
+                    self.verify_partial(context, &store, root, &sample, &mut damaged)
                 }
-                false => self.verify_snapshot(context, &blocks, root, &mut sample, &mut damaged),
+                false => self.verify_snapshot(context, &store, root, &mut sample, &mut damaged),
             };
             let is_damaged = result.as_ref().is_err_and(CliError::is_unverified);
             if !is_damaged {
@@ -198,8 +197,8 @@ impl Args {
             FileKind::SnapshotFolder => {
                 let folder = SnapshotFolder::open(path)?;
                 let root = folder.root();
-                let (blocks, mut sample) = (Blocks::Folder(folder), self.sample(context));
-                self.verify_snapshot(context, &blocks, root, &mut sample, &mut Vec::new())?;
+                let mut sample = self.sample(context);
+                self.verify_snapshot(context, &folder, root, &mut sample, &mut Vec::new())?;
                 context.ui.note(
                     "the CID is computed from the files: compare it with the CID that you expect",
                 );
@@ -226,7 +225,7 @@ impl Args {
                 |blocks, root| match LogFolder::find(blocks, root)? {
                     Some(folder) => verify_folder(context, folder, &Requirements::default()),
                     None => {
-                        snapshot = matches!(blocks, Blocks::Store(_)).then_some(root);
+                        snapshot = blocks.store().map(|_| root);
                         let mut sample = self.sample(context);
                         self.verify_snapshot(context, blocks, root, &mut sample, &mut damaged)
                     }
@@ -254,7 +253,7 @@ impl Args {
     fn verify_partial(
         &self,
         context: &Context,
-        blocks: &Blocks<'_>,
+        blocks: &dyn Blocks,
         root: Cid,
         sample: &Sample,
         damaged: &mut Vec<Cid>,
@@ -272,7 +271,7 @@ impl Args {
     fn verify_snapshot(
         &self,
         context: &Context,
-        blocks: &Blocks<'_>,
+        blocks: &dyn Blocks,
         root: Cid,
         sample: &mut Sample,
         damaged: &mut Vec<Cid>,

@@ -35,7 +35,7 @@ const UNIT_SIZE: u64 = 512 << 10;
 /// File tree of a snapshot, or a part of it.
 #[derive(Clone, Debug)]
 pub struct StoredTree<'a> {
-    blocks: &'a Blocks<'a>,
+    blocks: &'a dyn Blocks,
     snapshot: &'a OpenSnapshot,
     tree: &'a Stream,
     progress: Progress,
@@ -46,7 +46,7 @@ pub struct StoredTree<'a> {
 impl<'a> StoredTree<'a> {
     #[must_use]
     pub fn new(
-        blocks: &'a Blocks<'a>,
+        blocks: &'a dyn Blocks,
         snapshot: &'a OpenSnapshot,
         tree: &'a Stream,
         progress: &Progress,

@@ -7,7 +7,7 @@ use jiff::Timestamp;
 use protocol::manifest::{Engine, SourceMeta};
 use serde::{Deserialize, Serialize};
 use snapshot::{
-    blocks::{Arriving, Blocks},
+    blocks::Blocks,
     catalog::{self, CatalogError, SourceId},
     home::Home,
     open::OpenSnapshot,
@@ -127,12 +127,10 @@ pub(super) struct Origin {
 }
 
 impl Origin {
-    pub(super) fn of(blocks: &Blocks<'_>, snapshot: &OpenSnapshot, index: usize) -> Self {
+    pub(super) fn of(blocks: &dyn Blocks, snapshot: &OpenSnapshot, index: usize) -> Self {
         let sources = &snapshot.manifest.sources;
         let location = || {
-            let (Blocks::Store(store) | Blocks::Arriving(Arriving { store, .. })) = blocks else {
-                return None;
-            };
+            let store = blocks.store()?;
             let ids: Vec<SourceId> = catalog::snapshot(store, &snapshot.root).ok()??.source_ids;
             catalog::source_location(store, ids.get(index)?).ok()?
         };

@@ -33,7 +33,7 @@ impl ErasureList {
     /// uncertain whose they are: returns warnings about them.
     pub fn apply(
         &self,
-        blocks: &Blocks<'_>,
+        blocks: &dyn Blocks,
         snapshot: &OpenSnapshot,
         sources: &[usize],
         identities: &Identities,

@@ -120,7 +120,7 @@ impl Nearest {
 /// # Errors
 /// A pattern matches nothing, or a path index is damaged.
 pub fn select_files(
-    blocks: &Blocks<'_>,
+    blocks: &dyn Blocks,
     snapshot: &OpenSnapshot,
     trees: &[Item<'_>],
     patterns: &[PathPattern],
@@ -171,7 +171,7 @@ pub fn select_files(
 
 /// Returns an error that names the file that is most like the pattern.
 pub fn no_match(
-    blocks: &Blocks<'_>,
+    blocks: &dyn Blocks,
     snapshot: &OpenSnapshot,
     trees: &[Item<'_>],
     pattern: &PathPattern,
@@ -193,7 +193,7 @@ pub fn no_match(
 
 /// Adds the files that selected hard links lead to. The path index does not name them, so their headers are read.
 fn add_linked_files(
-    blocks: &Blocks<'_>,
+    blocks: &dyn Blocks,
     snapshot: &OpenSnapshot,
     tree: &Item<'_>,
     found: &mut Found,

@@ -47,7 +47,7 @@ impl Parents {
     /// Returns the places of the directories in the archive.
     pub(super) fn ranges(
         mut self,
-        blocks: &Blocks<'_>,
+        blocks: &dyn Blocks,
         snapshot: &OpenSnapshot,
         tree: &Stream,
         progress: &Progress,

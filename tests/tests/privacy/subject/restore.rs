@@ -3,10 +3,7 @@
 use std::{fs, path::Path, sync::Arc};
 
 use protocol::seal::Opener;
-use snapshot::{
-    blocks::Blocks,
-    keys::{Identities, NoPrompt},
-};
+use snapshot::keys::{Identities, NoPrompt};
 use souverain_tests::{
     packs,
     program::{Sandbox, tree},
@@ -22,10 +19,9 @@ fn snapshot_has_canary(shop: &Shop, cid: &str) -> bool {
     let store = Store::open_read(&home, "a test").expect("opens");
     let identities =
         Identities::load(&[home.join("identity.txt")], None, Arc::new(NoPrompt)).expect("loads");
-    let blocks = Blocks::Store(&store);
-    let snapshot = snapshot::open::open(&blocks, &root, &identities, None).expect("opens");
+    let snapshot = snapshot::open::open(&store, &root, &identities, None).expect("opens");
     let (mut opener, mut found) = (Opener::new(&snapshot.identities).expect("opens"), false);
-    packs::each_object(&blocks, &root, &mut |object| {
+    packs::each_object(&store, &root, &mut |object| {
         let block = store.get(&object.cid()).expect("reads").expect("is stored");
         found |= opener.open_bounded(&block.bytes).is_ok_and(has_canary);
     });

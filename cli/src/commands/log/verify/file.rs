@@ -17,7 +17,7 @@ use protocol::{
     note::{NoteError, VerifierKey},
 };
 use serde::Serialize;
-use snapshot::blocks::{Blocks, CarFile};
+use snapshot::blocks::CarFile;
 
 use super::{
     requirements::{KEY_NOT_CHECKED, Requirements, print_unconfirmed_key, warn_of_revoked_entries},
@@ -106,8 +106,7 @@ pub(in crate::commands) fn verify_path(
     }
     if car::Reader::new(&bytes[..]).is_ok() {
         let car = CarFile::open(path)?;
-        let (root, blocks) = (car.root(), Blocks::Car(car));
-        let folder = LogFolder::find(&blocks, root)?;
+        let folder = LogFolder::find(&car, car.root())?;
         let folder = folder.ok_or_else(|| {
             CliError::failed(format!("{} does not contain a log", path.display()))
                 .with_hint("`souverain verify FILE` verifies snapshots")

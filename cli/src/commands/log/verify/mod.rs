@@ -7,7 +7,6 @@ mod whole_log;
 use std::path::PathBuf;
 
 use agent::log::{LogFolder, LogSource};
-use snapshot::blocks::Blocks;
 
 use self::whole_log::verify_log;
 use super::{
@@ -82,8 +81,7 @@ impl Args {
         if !store.contains(&root)? {
             return Ok(false);
         }
-        let blocks = Blocks::Store(&store);
-        let Some(folder) = LogFolder::find(&blocks, root)? else {
+        let Some(folder) = LogFolder::find(&store, root)? else {
             return Ok(false);
         };
         verify_folder(context, folder, &self.requirements)?;
