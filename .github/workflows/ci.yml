@@ -36,7 +36,6 @@ jobs:
     steps:
       - uses: actions/checkout@v4
         with: { persist-credentials: false }
-      - uses: mamba-org/setup-micromamba@add3a49764cedee8ee24e82dfde87f5bc2914462 # v2.0.7
       - run: tools/run cargo-deny --locked check
 
   tests:
@@ -54,7 +53,6 @@ jobs:
         with: { node-version: 20 }
       - uses: actions/setup-go@v5
         with: { go-version: "1.26", cache: false }
-      - uses: mamba-org/setup-micromamba@add3a49764cedee8ee24e82dfde87f5bc2914462 # v2.0.7
       - run: |
           git config --global --add safe.directory '*'
           rustup component add clippy rustfmt
