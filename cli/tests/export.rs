@@ -3,11 +3,14 @@
 use std::{fs, os::unix::fs::PermissionsExt, process::Stdio};
 
 use souverain_tests::{
-    child,
     loopback::{self, SocketTrap},
+    skip::not_permitted,
 };
 
-use crate::souverain::{CommandOutput, Sandbox, souverain, write_tree};
+use crate::{
+    files::run_unprivileged,
+    souverain::{CommandOutput, Sandbox, souverain, write_tree},
+};
 
 fn sandbox() -> Sandbox {
     let sandbox = Sandbox::new();
@@ -127,15 +130,8 @@ fn unreadable_files_fail_the_export_or_are_skipped() {
     let secret = sandbox.path("tree/secret");
     fs::write(&secret, "x").expect("writes");
     fs::set_permissions(&secret, fs::Permissions::from_mode(0o000)).expect("hides");
-    if fs::read(&secret).is_ok() {
-        return; // Root can read every file.
-    }
-    sandbox
-        .run(&["export", "tree"])
-        .failed(1, "--skip-unreadable");
-    let ran = sandbox
-        .run(&["export", "tree", "--skip-unreadable"])
-        .succeeded();
+    run_unprivileged(&sandbox, &["export", "tree"]).failed(1, "--skip-unreadable");
+    let ran = run_unprivileged(&sandbox, &["export", "tree", "--skip-unreadable"]).succeeded();
     assert!(ran.stderr.contains("Warning: "), "{ran:?}");
 }
 
@@ -192,11 +188,11 @@ fn warns_of_file_attributes_that_are_not_exported() {
     let sandbox = sandbox();
     let links = ["tree/link", "tree/other"].map(|name| sandbox.path(name));
     fs::hard_link(&links[0], &links[1]).expect("links");
-    let attribute = child::command("setfattr")
-        .args(["-n", "trusted.mine", "-v", "1"])
-        .arg(sandbox.path("tree/one.txt"))
-        .output();
-    let has_attribute = attribute.is_ok_and(|output| output.status.success());
+    let (file, flags) = (
+        sandbox.path("tree/one.txt"),
+        rustix::fs::XattrFlags::empty(),
+    );
+    let has_attribute = rustix::fs::setxattr(file, "trusted.mine", b"1", flags).is_ok();
     let ran = sandbox.run(&["export", "tree"]).succeeded();
     for name in ["link", "other"] {
         let warning = format!(
@@ -207,5 +203,7 @@ fn warns_of_file_attributes_that_are_not_exported() {
     if has_attribute {
         let warning = "Warning: ./one.txt has trusted extended attributes, which are left out";
         assert!(ran.stderr.contains(warning), "{ran:?}");
+    } else {
+        not_permitted("set trusted attributes");
     }
 }

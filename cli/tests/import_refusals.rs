@@ -2,11 +2,10 @@
 
 use std::{
     fs,
-    io::{self, Write},
     os::unix::{fs::PermissionsExt, net::UnixListener},
 };
 
-use souverain_tests::{child, loopback};
+use souverain_tests::{child, loopback, skip::not_permitted};
 
 use crate::souverain::{CommandOutput, Sandbox};
 
@@ -19,12 +18,6 @@ fn exported() -> (Sandbox, String) {
     fs::write(sandbox.path("data/sub/b.txt"), "b").expect("writes");
     let cid = sandbox.ok(&["export", "data"]);
     (sandbox, cid)
-}
-
-/// Prints that a part of a test was skipped, because this user lacks the permission.
-fn not_tested(part: &str) {
-    let note = format!("NOT TESTED: this user may not {part}\n");
-    io::stderr().write_all(note.as_bytes()).expect("writes");
 }
 
 fn is_done(sandbox: &Sandbox, program: &str, args: &[&str]) -> bool {
@@ -80,7 +73,7 @@ fn replace_deletes_no_device_socket_or_fifo() {
         refused.push(("device", "is neither a directory nor a regular file"));
         refused.push(("devices", "devices/deep/full is a device"));
     } else {
-        not_tested("make device nodes");
+        not_permitted("make device nodes");
     }
     for (place, reason) in refused {
         let before = fs::symlink_metadata(sandbox.path(place)).expect("exists");
@@ -125,7 +118,7 @@ fn merge_refuses_mount_points_before_it_changes_anything() {
     for place in ["to/a.txt", "to/sub"] {
         for how in [&["--dry-run"][..], &[]] {
             let Some(ran) = merge_with_mount(&sandbox, &cid, place, how) else {
-                not_tested("mount anything");
+                not_permitted("mount anything");
                 return;
             };
             ran.failed(1, "it is on another file system than the target\nHint: ");
@@ -149,7 +142,7 @@ fn merge_refuses_immutable_files_and_directories() {
         ("a", "to/sub", "its directory is append-only"),
     ] {
         if !is_done(&sandbox, "chattr", &[&format!("+{flag}"), place]) {
-            not_tested("make files immutable");
+            not_permitted("make files immutable");
             return;
         }
         let runs = [&args[..], &args[..5]].map(|args| sandbox.run(args));
@@ -171,7 +164,7 @@ fn replace_refuses_an_immutable_target() {
     fs::write(sandbox.path("file"), "old").expect("writes");
     for place in ["full", "file"] {
         if !is_done(&sandbox, "chattr", &["+i", place]) {
-            not_tested("make files immutable");
+            not_permitted("make files immutable");
             return;
         }
         let args = ["import", &cid, "--into", place, "--replace"];
@@ -220,7 +213,7 @@ fn root_restores_setuid_bits_of_its_own_snapshots_only() {
         (file.permissions().mode() & 0o7777, ran.stderr)
     };
     if !rustix::process::geteuid().is_root() {
-        return not_tested("restore setuid bits");
+        return not_permitted("restore setuid bits");
     }
     assert_eq!(restored(&["import", &cid], "own").0, 0o4755);
     let (mode, notes) = restored(&foreign, "foreign");

@@ -3,16 +3,14 @@
 use std::{
     fs,
     net::{Ipv4Addr, SocketAddr},
-    path::{Path, PathBuf},
     process::{Child, Stdio},
-    sync::OnceLock,
     thread,
 };
 
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use crate::{child, federation::wait_until, go, kubo::Kubo, ports};
+use crate::{child, federation::wait_until, kubo::Kubo, ports, tools};
 
 /// User and password of the REST API.
 pub const LOGIN: (&str, &str) = ("souverain", "cluster-s3cret");
@@ -81,7 +79,7 @@ impl Peer {
     fn start(kubo: Kubo, known: Vec<&str>) -> Self {
         let directory = tempfile::tempdir().expect("a temporary directory");
         let command = || {
-            let mut command = child::command(program());
+            let mut command = child::command(tools::go("cluster").join("ipfs-cluster-service"));
             command
                 .env_clear()
                 .env("IPFS_CLUSTER_PATH", directory.path())
@@ -154,11 +152,4 @@ impl Drop for Peer {
         let _ = self.daemon.kill();
         let _ = self.daemon.wait();
     }
-}
-
-/// Returns the path of the program, which is built once.
-fn program() -> &'static Path {
-    const PACKAGE: &str = "github.com/ipfs-cluster/ipfs-cluster/cmd/ipfs-cluster-service";
-    static BUILT: OnceLock<PathBuf> = OnceLock::new();
-    BUILT.get_or_init(|| go::build("cluster", PACKAGE, "cluster-1.1.5/ipfs-cluster-service"))
 }

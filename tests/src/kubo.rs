@@ -7,9 +7,10 @@ use std::{
     sync::{Mutex, OnceLock},
 };
 
+use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::{child, go};
+use crate::{child, tools};
 
 /// Settings that turn off discovery and all connections that the test did not request.
 const CONFINED: &[(&str, &str)] = &[
@@ -33,12 +34,6 @@ const CONFINED: &[(&str, &str)] = &[
 
 /// File name of the RPC socket in the repository.
 const SOCKET: &str = "rpc.sock";
-
-/// Returns the path of the program, which is built once.
-fn program() -> &'static Path {
-    static BUILT: OnceLock<PathBuf> = OnceLock::new();
-    BUILT.get_or_init(|| go::build("kubo", "github.com/ipfs/kubo/cmd/ipfs", "kubo-0.43.0/ipfs"))
-}
 
 /// A running daemon. Dropping it kills the process.
 #[derive(Debug)]
@@ -72,16 +67,31 @@ impl Kubo {
 
     /// Starts a daemon after `prepare` has changed its repository.
     fn start_with(settings: &[(&str, &str)], prepare: impl FnOnce(&Path)) -> Self {
+        // Kubo starts once for each setting, so all nodes copy the settings of the first.
+        static SHARED: OnceLock<Value> = OnceLock::new();
         let repository = tempfile::tempdir().expect("a temporary directory");
         let run = |args: &[&str]| {
             let output = command(repository.path(), args).output().expect("runs");
             assert!(output.status.success(), "{args:?}: {output:?}");
         };
         run(&["init", "--profile=test"]);
+        let file = repository.path().join("config");
+        let read = || -> Value {
+            serde_json::from_slice(&std::fs::read(&file).expect("reads")).expect("JSON")
+        };
+        let confine = || {
+            for (key, value) in CONFINED {
+                run(&["config", "--json", key, value]);
+            }
+            read()
+        };
+        let mut config = SHARED.get_or_init(confine).clone();
+        config["Identity"] = read()["Identity"].take();
+        std::fs::write(&file, config.to_string()).expect("writes");
         let socket = repository.path().join(SOCKET);
         let api = format!("[\"/ip4/127.0.0.1/tcp/0\",\"/unix{}\"]", socket.display());
         let api = ("Addresses.API", api.as_str());
-        for (key, value) in CONFINED.iter().chain([&api]).chain(settings) {
+        for (key, value) in [&api].into_iter().chain(settings) {
             run(&["config", "--json", key, value]);
         }
         prepare(repository.path());
@@ -221,7 +231,7 @@ fn daemon(repository: &Path) -> Child {
 }
 
 fn command(repository: &Path, args: &[&str]) -> Command {
-    let mut command = child::command(program());
+    let mut command = child::command(tools::go("kubo").join("ipfs"));
     command
         .env_clear()
         .env("IPFS_PATH", repository)

@@ -4,31 +4,18 @@ use std::{
     fs,
     io::{BufRead, BufReader, Read},
     net::TcpListener,
-    path::{Path, PathBuf},
+    path::Path,
     process::{Child, ChildStderr, Stdio},
-    sync::OnceLock,
     thread::JoinHandle,
 };
 
 use rusqlite::Connection;
 use tempfile::TempDir;
 
-use crate::{child, go};
+use crate::{child, tools};
 
 /// Root hash of an empty tree, in Base64.
 const EMPTY_ROOT: &str = "47DEQpj8HBSa+/TImW+5JCeuQeRkm5NMpJWZG3hSuFU=";
-
-/// Returns the path of the program, which is built once.
-fn program() -> &'static Path {
-    static BUILT: OnceLock<PathBuf> = OnceLock::new();
-    BUILT.get_or_init(|| {
-        go::build(
-            "litewitness",
-            "filippo.io/torchwood/cmd/litewitness",
-            "litewitness-0.9.0/litewitness",
-        )
-    })
-}
 
 /// A running witness. Dropping it kills the process.
 #[derive(Debug)]
@@ -76,7 +63,7 @@ impl Litewitness {
         let printed = String::from_utf8(printed).expect("UTF-8");
         let fingerprint = printed.split(' ').nth(1).expect("a fingerprint");
         let listen = free_address();
-        let mut witness = child::command(program())
+        let mut witness = child::command(tools::go("litewitness").join("litewitness"))
             .args(["-name", name, "-key", fingerprint, "-listen", &listen])
             .arg("-db")
             .arg(path("witness.db"))

@@ -3,37 +3,40 @@
 use std::{
     fs,
     path::{Path, PathBuf},
-    process::Stdio,
-    sync::{Mutex, PoisonError},
 };
+
+use rustix::fs::{FlockOperation, flock};
 
 use crate::child;
 
 /// Installs packages with these arguments of `pip install`, unless an earlier test did. Returns their directory.
 #[must_use]
 pub fn install(arguments: &[&str]) -> PathBuf {
-    static INSTALLING: Mutex<()> = Mutex::new(());
-    let _installing = INSTALLING.lock().unwrap_or_else(PoisonError::into_inner);
     let test = std::env::current_exe().expect("a running test has a path");
     let target = test.ancestors().nth(3).expect("target/PROFILE/deps/TEST");
     let folder = target.join("tools").join(arguments[0].replace("==", "-"));
+    fs::create_dir_all(&folder).expect("creates");
+    let lock = fs::File::open(&folder).expect("opens");
+    flock(&lock, FlockOperation::LockExclusive).expect("locks");
     // Written last, so that an interrupted installation is repeated.
     let complete = folder.join("complete");
     if !complete.exists() {
         let pip =
             "-m pip install --quiet --upgrade --no-compile --root-user-action ignore --target";
-        let status = child::command("python3")
+        let output = child::command("python3")
             .args(pip.split(' '))
             .arg(&folder)
             .args(arguments)
-            .stdout(Stdio::null())
-            .status();
+            .output()
+            .expect("Python 3 is installed");
         assert!(
-            status.expect("Python 3 is installed").success(),
-            "cannot install {arguments:?}"
+            output.status.success(),
+            "cannot install {arguments:?}: {output:?}"
         );
         fs::write(&complete, "").expect("writes");
     }
+    // A child that another thread is starting may share the descriptor.
+    flock(&lock, FlockOperation::Unlock).expect("unlocks");
     folder
 }
 

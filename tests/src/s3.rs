@@ -10,13 +10,11 @@ use std::{
     os::unix::{fs::OpenOptionsExt, process::CommandExt},
     path::{Path, PathBuf},
     process::{Child, Stdio},
-    sync::OnceLock,
     time::{Duration, Instant},
 };
 
-use crate::{child, ports};
+use crate::{child, ports, tools};
 
-const VERSION: &str = "4.18";
 const START_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Shell script of the guard. SeaweedFS creates sockets in `/tmp`, which are named after its ports.
@@ -65,7 +63,7 @@ impl S3 {
     /// Starts a server without buckets, and waits until it listens.
     #[must_use]
     pub fn start() -> Self {
-        let program = program();
+        let program = tools::installed("weed");
         let directory = tempfile::Builder::new().prefix("s3-").tempdir();
         let directory = directory.expect("a temporary directory").keep();
         write_users(&directory);
@@ -170,30 +168,6 @@ impl Drop for S3 {
         // Waiting closes the standard input of the guard.
         let _ = self.guard.wait();
     }
-}
-
-/// Returns the path of the program, which is installed once.
-fn program() -> &'static Path {
-    static INSTALLED: OnceLock<PathBuf> = OnceLock::new();
-    INSTALLED.get_or_init(|| {
-        let test = std::env::current_exe().expect("a running test has a path");
-        let target = test.ancestors().nth(3).expect("target/PROFILE/deps/TEST");
-        let folder = target.join(format!("tools/seaweedfs-{VERSION}"));
-        // Written last, so that an interrupted installation is repeated.
-        let complete = folder.join("complete");
-        if !complete.exists() {
-            let _ = fs::remove_dir_all(&folder);
-            let output = child::command("micromamba")
-                .args(["create", "--quiet", "--yes", "-c", "conda-forge", "-p"])
-                .arg(&folder)
-                .arg(format!("seaweedfs={VERSION}"))
-                .output()
-                .expect("this test needs micromamba in PATH, to install SeaweedFS");
-            assert!(output.status.success(), "{output:?}");
-            fs::write(&complete, "").expect("writes");
-        }
-        folder.join("bin/weed")
-    })
 }
 
 /// Writes the list of users for the server, and a file of credentials for each user.

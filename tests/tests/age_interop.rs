@@ -6,7 +6,7 @@ use std::{
     io::Write,
     path::{Path, PathBuf},
     process::{Command, Stdio},
-    sync::{Arc, OnceLock},
+    sync::Arc,
 };
 
 use protocol::{
@@ -15,7 +15,7 @@ use protocol::{
     seal::{LEVEL_DEFAULT, Opener, Sealer},
 };
 use snapshot::keys::{Identities, NoPrompt, RecipientSealError, RecipientSet};
-use souverain_tests::child;
+use souverain_tests::{child, tools};
 
 const PIECE: &[u8] = b"1\tone\n2\ttwo\n";
 const PASSPHRASE: &str = "correct horse battery staple";
@@ -25,29 +25,6 @@ fn epoch() -> Epoch {
         class: Mode::Portable.into(),
         number: 1,
     }
-}
-
-/// Returns the directory with the programs of age 1.3.1 and a test plugin.
-fn go_age() -> &'static Path {
-    static BUILT: OnceLock<PathBuf> = OnceLock::new();
-    BUILT.get_or_init(|| {
-        let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join("age-1.3.1");
-        std::fs::create_dir_all(&directory).expect("makes the directory");
-        let status = child::command("go")
-            .current_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("go/age"))
-            .env("GOFLAGS", "-mod=readonly")
-            .args(["build", "-o"])
-            .arg(&directory)
-            .args(
-                ["age", "age-keygen", "age-plugin-batchpass"]
-                    .map(|c| format!("filippo.io/age/cmd/{c}")),
-            )
-            .arg("./age-plugin-probe")
-            .status()
-            .expect("Go, 1.24 or later, is installed");
-        assert!(status.success(), "age 1.3.1 does not build");
-        directory
-    })
 }
 
 /// Runs a program until it ends, and returns its standard output.
@@ -74,7 +51,7 @@ struct Age {
 
 impl Age {
     fn go() -> Self {
-        Self::of(go_age().join("age"))
+        Self::of(tools::go("age").join("age"))
     }
 
     fn of_the_system() -> Self {
@@ -287,7 +264,7 @@ fn plugins_encrypt_and_decrypt() {
     let output = run(
         child::command(std::env::current_exe().expect("this test"))
             .args(["--exact", "age_interop::plugins_encrypt_and_decrypt"])
-            .env("PATH", with_path(go_age()))
+            .env("PATH", with_path(&tools::go("age")))
             .env(AGAIN, "1"),
         b"",
     );

@@ -7,7 +7,6 @@ use protocol::log::{
 };
 use snapshot::keys::log::LogKey;
 use souverain_tests::{
-    child,
     federation::{
         copy, export, federate, origin, own_log_size, replica_size, wait_for_all, wait_for_exit,
         wait_until,
@@ -50,8 +49,8 @@ fn members_prove_each_others_operations_and_auditors_work_offline() {
     b.ok(&["log", "bundle", bundle, "--origin", &origin]);
     // A new network namespace has no network, not even loopback.
     let audit = |file: &str| {
-        let mut command = child::command("unshare");
-        command.args(["-r", "-n"]).arg(program());
+        let mut command = souverain_tests::skip::unshare("-rn");
+        command.arg(program());
         let audited = command
             .args(["log", "verify", file, "--vkey", &vkey])
             .output();

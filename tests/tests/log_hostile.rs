@@ -20,7 +20,6 @@ use protocol::{
 };
 use snapshot::keys::log::{LogKey, WitnessKey, witness_name};
 use souverain_tests::{
-    child,
     federation::{export, federate, origin, peer, replica_size, wait_for_all, wait_until},
     log::{Branch, LogSigner, checkpoint},
     member::RawMember,
@@ -238,8 +237,7 @@ fn writes_fork_proof_against_a_witness_that_cosigns_two_histories() {
             let file = proof["file"].as_str().expect("a file");
             for vkey in &accused {
                 // A new network namespace has no network.
-                let checked = child::command("unshare")
-                    .args(["-r", "-n"])
+                let checked = souverain_tests::skip::unshare("-rn")
                     .arg(program())
                     .args(["log", "fork", file, "--vkey", vkey])
                     .output();

@@ -149,14 +149,11 @@ fn go_verifies_the_signed_statement() {
     let mut args = source.args("migrate", &identity);
     args.extend(["--source", "alone.bin", "--into", "back"]);
     let note = target.run(&args).succeeded().stdout;
-    let manifest = std::path::Path::new(env!("CARGO_MANIFEST_DIR"));
     fs::write(target.path("note"), &note).expect("writes");
-    let output = child::command("go")
-        .current_dir(manifest.join("go/note"))
-        .env("GOFLAGS", "-mod=readonly")
-        .args(["run", ".", target.path("note").to_str().expect("UTF-8")])
+    let output = child::command(souverain_tests::tools::go("note").join("note"))
+        .arg(target.path("note"))
         .output()
-        .expect("Go is installed");
+        .expect("runs");
     assert!(output.status.success(), "{output:?}");
     let verified = String::from_utf8_lossy(&output.stdout);
     assert!(

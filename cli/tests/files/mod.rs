@@ -68,7 +68,7 @@ fn run_with(sandbox: &Sandbox, wrapper: &[&str], args: &[&str]) -> CommandOutput
 }
 
 /// Runs the program so that permissions apply to it, even if the tests run as root.
-fn run_unprivileged(sandbox: &Sandbox, args: &[&str]) -> CommandOutput {
+pub(crate) fn run_unprivileged(sandbox: &Sandbox, args: &[&str]) -> CommandOutput {
     let without_capabilities = ["setpriv", "--bounding-set=-all", "--inh-caps=-all"];
     match rustix::process::geteuid().is_root() {
         true => run_with(sandbox, &without_capabilities, args),

@@ -185,10 +185,11 @@ fn refuses_secrets_that_others_can_read() {
 }
 
 #[test]
+#[expect(clippy::print_stderr, reason = "marks the test as skipped")]
 fn refuses_a_home_or_a_key_of_another_user() {
     let own = rustix::process::geteuid();
     if !own.is_root() {
-        // Only root can change the owner of a file.
+        eprintln!("NOT TESTED: this user may not change the owner of a file");
         let refused = check_private(Path::new("/"), 0o700);
         assert!(matches!(refused, Err(HomeError::Owner { owner: 0, .. })));
         return;

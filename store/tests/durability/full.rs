@@ -65,6 +65,7 @@ fn fills_a_disk() {
 }
 
 #[test]
+#[expect(clippy::print_stderr, reason = "marks the test as skipped")]
 fn reports_and_survives_full_disk() {
     let dir = tempfile::tempdir().unwrap();
     let mount = "mount -t tmpfs -o size=64m none \"$0\"";
@@ -75,7 +76,7 @@ fn reports_and_survives_full_disk() {
         command
     };
     if !name_space("true").status().is_ok_and(|s| s.success()) {
-        // Mounting is not permitted. The injected faults cover the same steps.
+        eprintln!("NOT TESTED: this user may not mount a tmpfs");
         return;
     }
     let mut command = name_space("exec \"$@\"");

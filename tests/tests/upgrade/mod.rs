@@ -13,6 +13,7 @@ use serde_json::Value;
 use souverain_tests::{
     child,
     program::{CommandOutput, Sandbox, program},
+    skip,
 };
 
 /// An unpacked archive of `tests/homes`.
@@ -35,8 +36,8 @@ impl OldHome {
         let is_root = rustix::process::geteuid().is_root();
         // The new mount hides a program that is below /srv.
         let prepare = r#"exec 9< "$1"; mount --bind "$0" /srv; cd /srv; souverain() { /proc/self/fd/9 "$@"; }"#;
-        let output = child::command("unshare")
-            .args([if is_root { "-m" } else { "-rm" }, "sh", "-ec"])
+        let output = skip::unshare(if is_root { "-m" } else { "-rm" })
+            .args(["sh", "-ec"])
             .arg(format!("{prepare}\n{script}"))
             .args([self.0.path(""), program()])
             .env_clear()

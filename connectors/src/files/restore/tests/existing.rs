@@ -174,8 +174,10 @@ fn merging_does_not_replace_a_directory_by_a_file() {
 }
 
 #[test]
+#[expect(clippy::print_stderr, reason = "marks the test as skipped")]
 fn a_merge_that_fails_half_way_is_taken_back() {
     if !is_root() {
+        eprintln!("NOT TESTED: this user may not act as another user");
         return;
     }
     let (_dir, to, tar) = two_trees();
@@ -398,8 +400,10 @@ fn keeps_a_home_in_a_stale_staging_directory() {
 }
 
 #[test]
+#[expect(clippy::print_stderr, reason = "marks the test as skipped")]
 fn refuses_to_replace_files_that_this_user_cannot_delete() {
     if !is_root() {
+        eprintln!("NOT TESTED: this user may not act as another user");
         return;
     }
     let (dir, to, tar) = two_trees();
@@ -418,8 +422,10 @@ fn refuses_to_replace_files_that_this_user_cannot_delete() {
 }
 
 #[test]
+#[expect(clippy::print_stderr, reason = "marks the test as skipped")]
 fn succeeds_and_keeps_the_rest_if_old_data_cannot_be_deleted() {
     if !is_root() {
+        eprintln!("NOT TESTED: this user may not act as another user");
         return;
     }
     let (dir, _, tar) = two_trees();
