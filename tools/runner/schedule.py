@@ -1,0 +1,146 @@
+"""Runs the parts of `tests/run` side by side, so that the processors work while tests wait."""
+
+import json
+import os
+import re
+import subprocess
+import sys
+import time
+import traceback
+from collections.abc import Callable
+from pathlib import Path
+from threading import Thread
+
+from results import DEBIAN, Job, Results
+
+PARTS = ["format", "lints", "dependencies", "docs", "tests", "site", "packages"]
+# With other packages or features, Cargo would compile dependencies a second time. The feature makes chosen writes fail.
+WORKSPACE = ["--workspace", "--features", "souverain-tests/fault", "--locked"]
+PROGRAM = "target/debug/souverain"
+# Compilers take only the time that tests leave, because tests have timeouts.
+IDLE = ["nice", "-n", "19"]
+PROCESSORS = len(os.sched_getaffinity(0))
+
+
+class Run:
+    def __init__(self, parts: list[str], may_install: bool) -> None:
+        self.parts, self.may_install = parts, may_install
+        self.results = Results()
+        self.is_built = False
+        self.suites: list[Job] = []
+
+    def all(self) -> None:
+        self.together(self.build, self.install_and_check_files)
+        self.together(self.test_end_to_end, self.test_the_rest, self.check_rust)
+
+    def build(self) -> None:
+        if not {"tests", "site", "packages"} & set(self.parts):
+            return
+        command = ["cargo", "test", *WORKSPACE, "--no-run", *([] if "tests" in self.parts else ["--test", "cli"])]
+        self.is_built = self.results.prepare(Job("build", command))
+        if self.is_built and "tests" in self.parts:
+            self.suites = test_programs(command)
+
+    def install_and_check_files(self) -> None:
+        if self.may_install:
+            self.results.prepare(Job("Debian packages", [DEBIAN, "install"]))
+        if {"lints", "tests"} & set(self.parts):
+            self.provide_node()
+        if "tests" in self.parts:
+            self.results.prepare(Job("Go programs", ["tests/go/build"]))
+        self.check("format", Job("formatting", ["cargo", "fmt", "--all", "--check"]))
+        self.check("lints", Job("workflow", ["tools/run", "actionlint"]))
+        for linter in ("ruff", "mypy", "eslint", "tsc", "shellcheck"):
+            self.check("lints", Job(linter, ["tools/lint", linter]))
+        self.check("dependencies", Job("dependencies", ["tools/run", "cargo-deny", "--locked", "check", "licenses", "bans", "sources"]))
+
+    def provide_node(self) -> None:
+        """Puts Node 20 into PATH if the system has none or, like Debian 12, an older one."""
+        version = re.match(r"v(\d+)", subprocess.getoutput("command -v npm >/dev/null && node --version"))
+        job = Job("Node", ["tools/run", "--path", "node"])
+        if (not version or int(version[1]) < 20) and self.results.prepare(job):
+            os.environ["PATH"] = f"{Path(job.run()[1].strip()).parent}:{os.environ['PATH']}"
+
+    def test_end_to_end(self) -> None:
+        # These tests often wait for other programs, so more of them run than there are processors.
+        self.test([suite for suite in self.suites if is_end_to_end(suite)], 2 * PROCESSORS)
+
+    def test_the_rest(self) -> None:
+        self.test([suite for suite in self.suites if not is_end_to_end(suite)], PROCESSORS)
+        if self.is_built:
+            self.check("packages", Job("packages", ["tests/packages", PROGRAM]))
+            self.check("site", Job("site", ["docs/site/build", PROGRAM]))
+
+    def check_rust(self) -> None:
+        self.check("lints", Job("clippy", [*IDLE, "cargo", "clippy", "--quiet", *WORKSPACE, "--all-targets", "--", "-D", "warnings"]))
+        # With `--examples`, dependencies have the features that Clippy has checked.
+        document = [*IDLE, "cargo", "doc", "--quiet", *WORKSPACE, "--no-deps", "--lib", "--bins", "--examples"]
+        self.check("docs", Job("documentation", document, variables={"RUSTDOCFLAGS": "-Dwarnings"}))
+        self.check("site", Job("picture of the layout", ["docs/site/pictures", "layout", "--check"]))
+        if self.suites:
+            self.results.suite(Job("examples in the documentation", [*IDLE, "cargo", "test", *WORKSPACE, "--doc", "--no-fail-fast", "--"]))
+
+    def test(self, suites: list[Job], threads: int) -> None:
+        for suite in suites:
+            suite.variables["RUST_TEST_THREADS"] = os.environ.get("RUST_TEST_THREADS", str(threads))
+            self.results.suite(suite)
+
+    def check(self, part: str, job: Job) -> None:
+        if part in self.parts:
+            self.results.check(job)
+
+    def together(self, *sequences: Callable[[], None]) -> None:
+        def guarded(sequence: Callable[[], None]) -> None:
+            try:
+                sequence()
+            except Exception:  # noqa: BLE001
+                self.results.fail(sequence.__name__, traceback.format_exc())
+
+        threads = [Thread(target=guarded, args=[sequence], daemon=True) for sequence in sequences]
+        for thread in threads:
+            thread.start()
+        for thread in threads:
+            thread.join()
+
+
+def test_programs(build: list[str]) -> list[Job]:
+    """Returns the programs that a finished `cargo test --no-run` has built, to be run as Cargo would run them."""
+    suites = []
+    for line in subprocess.check_output([*build, "--quiet", "--message-format=json"], text=True).splitlines():
+        message = json.loads(line)
+        if message.get("executable") and message["profile"]["test"]:
+            folder = Path(message["manifest_path"]).parent
+            name = os.path.relpath(message["target"]["src_path"])
+            suites.append(Job(name, [message["executable"]], folder, {"CARGO_MANIFEST_DIR": str(folder)}))
+    if not any(map(is_end_to_end, suites)):
+        raise RuntimeError("Cargo has not built the end-to-end tests")
+    return sorted(suites, key=lambda suite: suite.name)
+
+
+def is_end_to_end(suite: Job) -> bool:
+    return suite.name == "tests/tests/main.rs"
+
+
+def main(arguments: list[str]) -> int:
+    parts = [argument for argument in arguments if argument != "--no-install"]
+    if not set(parts) <= set(PARTS):
+        print(f"usage: tests/run [--no-install] [{'|'.join(PARTS)}]…", file=sys.stderr)
+        return 2
+    is_ci = os.environ.get("CI", "").lower() not in ("", "false", "0")
+    if is_ci:
+        # Nobody builds a second time.
+        os.environ["CARGO_INCREMENTAL"] = "0"
+    os.environ["CARGO_TERM_COLOR"] = "never"
+    # The harness must capture what each test prints, to show which test was skipped.
+    os.environ.pop("RUST_TEST_NOCAPTURE", None)
+    began = time.monotonic()
+    run = Run(parts or PARTS, may_install="--no-install" not in arguments)
+    run.all()
+    return 0 if run.results.report(time.monotonic() - began, is_ci) else 1
+
+
+if __name__ == "__main__":
+    try:
+        sys.exit(main(sys.argv[1:]))
+    except KeyboardInterrupt:
+        sys.exit(130)
