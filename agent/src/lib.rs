@@ -1,7 +1,6 @@
 //! The agent of a home: its daemon, its audit log, and everything that it does over the network.
 
 pub mod cluster;
-pub mod control;
 pub mod copies;
 pub mod daemon;
 pub mod drill;
@@ -9,7 +8,6 @@ pub mod erasure;
 pub mod holding;
 pub mod http;
 pub mod kubo;
-pub mod lock;
 pub mod log;
 pub mod migrate;
 pub mod pinning;

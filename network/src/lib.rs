@@ -1,10 +1,12 @@
 //! The libp2p node: exchanges blocks with peers, controls access to them, and fetches blocks from gateways.
 
 pub mod buffers;
+pub mod control;
 pub mod cosign_queue;
 pub mod fetch;
 pub mod gateways;
 pub mod links;
+pub mod lock;
 pub mod logs;
 pub mod node;
 pub mod redirects;

@@ -2,7 +2,7 @@
 
 use std::{fs, sync::Arc, time::Duration};
 
-use agent::control::Client;
+use network::control::Client;
 
 use crate::{
     Failure, Service,

@@ -1,8 +1,7 @@
 //! Agent of a home: runs the node and the control socket, and holds the lock that makes it the only one.
 
-use network::logs;
 use std::{
-    io::{self},
+    io,
     os::unix::net::UnixStream,
     sync::Arc,
     time::{Duration, Instant},
@@ -11,6 +10,8 @@ use std::{
 use jiff::Span;
 use libp2p::Multiaddr;
 use network::{
+    lock::{LOCK_TIMEOUT, Lock, StartError, lock_until, threads},
+    logs,
     node::{self, Budgets, NodeOptions},
     shared_blocks::SharedBlocks,
     sharing::SharingError,
@@ -27,9 +28,6 @@ use tokio::{
     task::JoinHandle,
 };
 
-mod periodic;
-mod server;
-
 use self::{
     periodic::Periodic,
     server::{Service, Socket},
@@ -39,7 +37,6 @@ use crate::{
     erasure::answer,
     holding::{AgentParts, HolderThreads, PeerError},
     http::{HttpError, HttpOptions, Server},
-    lock::{LOCK_TIMEOUT, Lock, StartError, lock_until, threads},
     log::{
         LogError, OwnLog, confirm_before_start,
         follower::{self, FollowerThread},
@@ -48,6 +45,9 @@ use crate::{
     },
     repair::scrubber,
 };
+
+mod periodic;
+mod server;
 
 /// Time for a node that stops after a fatal error to notify its peers.
 const FORK_PROOF_DELAY: Duration = Duration::from_secs(1);

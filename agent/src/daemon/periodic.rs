@@ -7,12 +7,12 @@ use std::{
 };
 
 use crossbeam_channel::{RecvTimeoutError, Sender, bounded};
+use network::lock::StartError;
 use snapshot::{home::Home, progress::Progress};
 
 use super::DaemonError;
 use crate::{
     copies::{Caller, CopyError, Environment},
-    lock::StartError,
     log::LogError,
 };
 

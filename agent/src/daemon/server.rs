@@ -1,6 +1,5 @@
 //! Server side of the control socket.
 
-use crate::log::follower::{FollowerCommand, FollowerSender};
 use std::{
     collections::VecDeque,
     fs::Permissions,
@@ -12,17 +11,23 @@ use std::{
         atomic::{AtomicBool, Ordering},
     },
 };
-use store::local_socket::{SocketPath, is_trusted};
 
 use cid::Cid;
 use network::{
+    control::{
+        ACCEPT_RETRY_DELAY, CONNECTIONS_MAX, FailureKind, LINE_TIMEOUT, PROGRESS_INTERVAL,
+        REQUEST_SIZE_MAX, Reply, Request, SOCKET, hold,
+    },
     fetch::GatewayUrl,
     node::{self, Handle, Multiaddr, PeerId},
     redirects::Redirects,
     shared_blocks::{Loan, SharedBlocks},
 };
 use snapshot::{blocks::arrivals::Arrivals, progress::Progress};
-use store::{Store, WaitLimit};
+use store::{
+    Store, WaitLimit,
+    local_socket::{SocketPath, is_trusted},
+};
 use tokio::{
     io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader},
     net::{
@@ -35,12 +40,10 @@ use tokio::{
     time::timeout,
 };
 
-use crate::control::{
-    ACCEPT_RETRY_DELAY, CONNECTIONS_MAX, FailureKind, LINE_TIMEOUT, PROGRESS_INTERVAL,
-    REQUEST_SIZE_MAX, Reply, Request, SOCKET,
+use crate::{
+    log::follower::{FollowerCommand, FollowerSender},
+    pull::{self, NamedSources, PullError, PullReport, Scope},
 };
-use crate::holding::message as hold;
-use crate::pull::{self, NamedSources, PullError, PullReport, Scope};
 
 /// Listening socket. Its file is removed when dropped.
 #[derive(Debug)]

@@ -6,13 +6,14 @@ use std::{
     process::ExitStatus,
 };
 
+use network::lock::StartError;
 use snapshot::{
     blocks::BlocksError, contents::ContentsError, import::ImportError, open::OpenSnapshotError,
     source::SourceError, transfer::TransferError,
 };
 use store::StoreError;
 
-use crate::{copies::CopyError, lock::StartError, migrate::MigrateError, puller::PullerError};
+use crate::{copies::CopyError, migrate::MigrateError, puller::PullerError};
 
 #[derive(Debug, thiserror::Error)]
 pub enum DrillError {

@@ -2,6 +2,7 @@
 
 use std::{sync::atomic::Ordering, time::Instant};
 
+use network::lock::lock;
 use protocol::manifest::{Engine, SourceMeta};
 use snapshot::{
     blocks::Blocks,
@@ -21,7 +22,6 @@ use super::{
     restore::{Restored, Restorer, StockKeys},
     scratch::Scratch,
 };
-use crate::lock::lock;
 
 /// Maximum number of streams that an error names.
 const NAMED_MAX: usize = 10;

@@ -15,6 +15,7 @@ use std::{
 use cid::Cid;
 use data_encoding::HEXLOWER;
 use jiff::{Span, Timestamp, tz::TimeZone};
+use network::control::hold::text;
 use protocol::log::entry::{Action, Outcome};
 use serde::{Deserialize, Serialize};
 use snapshot::{
@@ -25,7 +26,7 @@ use snapshot::{
 };
 use store::{Store, StoreError, WaitLimit, file_lock::try_lock};
 
-use super::{Ledger, PeerError, genesis, message::text, random};
+use super::{Ledger, PeerError, genesis, random};
 use crate::{
     copies::{
         CopyError,

@@ -7,6 +7,7 @@ use std::{
 
 use cid::Cid;
 use network::{
+    control::hold::{Answer, CHECKED_BLOCKS_MAX, Check, Refusal, Request},
     links::short_digest,
     shared_blocks::{SHARED_BLOCKS_MAX, blocks_under},
 };
@@ -18,7 +19,6 @@ use super::{
     blocks::{for_each_block, links_of, range_hash},
     error::refusal,
     link::{Link, Remote},
-    message::{Answer, CHECKED_BLOCKS_MAX, Check, Refusal, Request},
     random,
 };
 use crate::copies::{CopyError, Verdict};

@@ -3,10 +3,13 @@
 use std::path::PathBuf;
 
 use libp2p::PeerId;
+use network::{
+    control::{ControlError, hold::Refusal},
+    lock::StartError,
+};
 use snapshot::{federation::FederationError, home::HomeError, prune::PruneError};
 
-use super::message::Refusal;
-use crate::{control::ControlError, copies::CopyError, lock::StartError, pull::PullError};
+use crate::{copies::CopyError, pull::PullError};
 
 #[derive(Debug, thiserror::Error)]
 pub enum PeerError {
@@ -70,7 +73,7 @@ pub(super) fn from_pull(error: PullError) -> CopyError {
 }
 
 pub(super) fn from_agent(error: ControlError) -> CopyError {
-    use crate::control::FailureKind::Unreachable;
+    use network::control::FailureKind::Unreachable;
     match error {
         ControlError::Interrupted => CopyError::Interrupted,
         ControlError::Failed {

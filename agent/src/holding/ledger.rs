@@ -5,9 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use cid::Cid;
 use jiff::{SignedDuration, Timestamp};
 use libp2p::Multiaddr;
+use network::control::hold::{Refusal, Registration, text};
 use serde::{Deserialize, Serialize};
-
-use super::message::{Refusal, Registration, text};
 
 /// Maximum number of copies of one owner.
 pub(super) const COPIES_MAX: usize = 16 << 10;

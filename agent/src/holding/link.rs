@@ -11,6 +11,11 @@ use cid::Cid;
 use libp2p::{Multiaddr, PeerId};
 use libp2p_identity::Keypair;
 use network::{
+    control::{
+        Client,
+        hold::{Answer, Refusal, Request},
+    },
+    lock::{LOCK_TIMEOUT, Lock, StartError, lock_until, threads},
     node::{self, Budgets, Dht, Handle, Listen, NodeOptions, SwarmKey},
     shared_blocks::{Loan, SharedBlocks},
 };
@@ -26,12 +31,9 @@ use tokio::{
 use super::{
     PeerError,
     error::{from_agent, from_pull},
-    message::{Answer, Refusal, Request},
 };
 use crate::{
-    control::Client,
     copies::CopyError,
-    lock::{LOCK_TIMEOUT, Lock, StartError, lock_until, threads},
     pull::{Destination, NamedSources, PullError, PullReport, Scope, from_sources},
 };
 

@@ -15,7 +15,6 @@ mod check;
 mod error;
 mod ledger;
 mod link;
-pub mod message;
 mod owner;
 mod recovery;
 mod repair;
@@ -30,7 +29,6 @@ pub use self::{
     account::{Account, Terms},
     error::PeerError,
     ledger::{Attempt, HeldCopy, Ledger},
-    message::HeldSnapshot,
     recovery::{LogPart, RecoveredOwner, Recovery},
     repair::repair,
 };
@@ -38,6 +36,7 @@ pub(crate) use self::{
     owner::PeerHolder,
     service::{AgentParts, HolderThreads},
 };
+pub use network::control::hold::HeldSnapshot;
 
 /// Returns the CID of the first entry of a node's log.
 fn genesis(invite: &Invite) -> Cid {

@@ -8,6 +8,10 @@ use std::{
 
 use cid::Cid;
 use libp2p::PeerId;
+use network::control::{
+    Client,
+    hold::{ADDRESSES_MAX, Answer, RECIPIENTS_MAX, Refusal, Registration, Request},
+};
 use protocol::{
     bitswap::Schedule,
     log::{
@@ -28,12 +32,10 @@ use super::{
     error::{from_agent, refusal},
     genesis,
     link::{Link, Remote},
-    message::{ADDRESSES_MAX, Answer, RECIPIENTS_MAX, Refusal, Registration, Request},
     seconds_after,
     service::usable_recipient,
 };
 use crate::{
-    control::Client,
     copies::{Address, Caller, Copied, CopyError, Depth, Holder, Records, Settings, Verdict},
     log::{key_history, open_followed, open_own},
     pull::{PullRequest, Scope},

@@ -3,7 +3,11 @@
 use cid::Cid;
 use libp2p::Multiaddr;
 use memchr::memmem;
-use network::node::{SwarmKey, peer_of};
+use network::{
+    control::hold::{Answer, HeldSnapshot, Owner, Owners, Request, nonce_prefix},
+    lock::StartError,
+    node::{SwarmKey, peer_of},
+};
 use snapshot::{
     federation::{ADDRESSES_MAX, Invite},
     keys::Identities,
@@ -14,9 +18,8 @@ use store::Store;
 use super::{
     PeerError, genesis,
     link::{Remote, TemporaryNode},
-    message::{Answer, HeldSnapshot, Owner, Owners, Request, nonce_prefix},
 };
-use crate::{copies::CopyError, lock::StartError, pull::Scope};
+use crate::{copies::CopyError, pull::Scope};
 
 /// Maximum number of pages of nonces.
 const PAGES_MAX: u32 = 256;

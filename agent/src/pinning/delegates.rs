@@ -3,10 +3,9 @@
 use std::path::Path;
 
 use libp2p::Multiaddr;
-use network::node::peer_of;
+use network::{control::Client, node::peer_of};
 
 use super::PinRequest;
-use crate::control::Client;
 
 /// Number of addresses in one request to the agent, whose size is limited.
 const BATCH_LEN: usize = 128;

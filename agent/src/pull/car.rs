@@ -15,8 +15,8 @@ use snapshot::{catalog, listing, progress::Progress};
 use store::Store;
 
 use super::{
-    COMMIT_COST, COMMIT_EVERY,
-    report::{NODES_MAX, PullError, PullReport},
+    COMMIT_COST, COMMIT_EVERY, PullReport,
+    report::{NODES_MAX, PullError},
 };
 
 /// State of a pull over CARs.

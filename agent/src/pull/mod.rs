@@ -25,13 +25,12 @@ use store::{Store, StoreError};
 mod car;
 mod peers;
 mod report;
-mod scope;
 mod sources;
 
+pub use network::control::pull::{PeerShare, PullReport, PullRequest, Scope};
 use peers::{Peers, Provider};
 use report::NODES_MAX;
-pub use report::{PeerShare, PullError, PullReport};
-pub use scope::{PullRequest, Scope};
+pub use report::PullError;
 pub(crate) use sources::NamedSources;
 use sources::Sources;
 

@@ -12,7 +12,7 @@ use network::{
     node::SessionEvent,
 };
 
-use super::report::{PeerShare, PullError};
+use super::{PeerShare, report::PullError};
 
 /// Timeout without a connection, if there has never been one.
 const UNREACHABLE_TIMEOUT: Duration = Duration::from_secs(5);

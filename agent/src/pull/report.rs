@@ -1,56 +1,15 @@
-//! Result and errors of a pull.
+//! Errors of a pull.
 
 use std::time::Duration;
 
 use cid::Cid;
 use network::{gateways::GatewaysError, node::Stopped};
 use protocol::{bitswap::WantError, car::CarError, unixfs::NodeError};
-use serde::{Deserialize, Serialize};
 use snapshot::transfer::TransferError;
 use store::StoreError;
 
 /// Maximum number of directories and file nodes in a snapshot.
 pub(super) const NODES_MAX: usize = protocol::snapshot::DIRECTORIES_MAX as usize;
-
-/// Result of a pull.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PullReport {
-    /// Number of received blocks.
-    pub blocks: u64,
-    /// Bytes of the received blocks.
-    pub bytes: u64,
-    /// Number of blocks that were already in the store.
-    pub blocks_kept: u64,
-    /// Contribution of each peer and gateway.
-    pub peers: Vec<PeerShare>,
-}
-
-impl PullReport {
-    /// Adds the result of another pull of the same snapshot.
-    pub fn add(&mut self, other: Self) {
-        self.blocks += other.blocks;
-        self.bytes += other.bytes;
-        self.blocks_kept += other.blocks_kept;
-        for share in other.peers {
-            match self.peers.iter_mut().find(|own| own.peer == share.peer) {
-                Some(own) => {
-                    own.blocks += share.blocks;
-                    own.bytes += share.bytes;
-                }
-                None => self.peers.push(share),
-            }
-        }
-    }
-}
-
-/// Contribution of a peer or gateway.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PeerShare {
-    /// Peer id, or URL of a gateway.
-    pub peer: String,
-    pub blocks: u64,
-    pub bytes: u64,
-}
 
 /// Error of a pull. Committed blocks are kept, and not requested again.
 #[derive(Debug, thiserror::Error)]

@@ -8,6 +8,8 @@ use std::{
 use libp2p::{Multiaddr, PeerId};
 use libp2p_identity::Keypair;
 use network::{
+    control::{Client, ControlError},
+    lock::{Lock, StartError, lock, threads},
     node::{self, Budget, Budgets, Dht, Handle, Listen, NodeOptions},
     redirects::Redirects,
     shared_blocks::SharedBlocks,
@@ -16,15 +18,13 @@ use snapshot::{blocks::arrivals::Arrivals, clock, home::Home, progress::Progress
 use store::{Store, StoreError, WaitLimit};
 use tokio::{runtime::Runtime, task::JoinHandle};
 
+use crate::pull::{
+    Destination, NamedSources, PullError, PullReport, PullRequest, Scope, from_sources,
+};
+
 mod streams;
 
 pub use streams::pull_streams;
-
-use crate::{
-    control::{Client, ControlError},
-    lock::{Lock, StartError, lock, threads},
-    pull::{Destination, NamedSources, PullError, PullReport, PullRequest, Scope, from_sources},
-};
 
 /// Pulls one snapshot, completely or in parts.
 #[derive(Debug)]

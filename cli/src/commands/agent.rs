@@ -3,13 +3,15 @@
 use std::{path::PathBuf, str::FromStr};
 
 use agent::{
-    control::Client,
     daemon::Daemon,
     http::{HttpAddress, HttpOptions},
 };
 use clap::ValueEnum;
 use jiff::Span;
-use network::node::{Dht, Listen, Multiaddr, NodeOptions, PeerId, PeerStatus, Status, SwarmKey};
+use network::{
+    control::Client,
+    node::{Dht, Listen, Multiaddr, NodeOptions, PeerId, PeerStatus, Status, SwarmKey},
+};
 use protocol::bitswap::{Rates, Schedule, ScheduleError};
 use serde::Serialize;
 

@@ -6,7 +6,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use agent::{control::Client, log};
+use agent::log;
+use network::control::Client;
 use protocol::log::entry::Action;
 use serde::Serialize;
 use snapshot::home::{Home, relocation::Relocation};

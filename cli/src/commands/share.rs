@@ -2,8 +2,8 @@
 
 use std::{fmt, str::FromStr};
 
-use agent::control::Client;
 use network::{
+    control::Client,
     node::PeerId,
     sharing::{self, Share},
 };

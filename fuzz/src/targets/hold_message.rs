@@ -1,6 +1,6 @@
 //! Messages between owners and holders: a decoded message survives a round trip.
 
-use agent::holding::message::{Answer, Request};
+use network::control::hold::{Answer, Request};
 
 pub(crate) fn run(bytes: &[u8]) {
     if let Some(request) = Request::decode(bytes) {

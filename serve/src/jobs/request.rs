@@ -297,7 +297,7 @@ impl JobRequest {
                 options["rules"] = json!(format!("{}/rules/{rules}.toml", tenant.home.display()))
             }
             // An agent has its own limit.
-            Self::Pull { .. } if agent::control::Client::connect(&tenant.home).is_none() => {
+            Self::Pull { .. } if network::control::Client::connect(&tenant.home).is_none() => {
                 options["limit_download"] = json!(tenant.settings.quota.bandwidth)
             }
             _ => {}

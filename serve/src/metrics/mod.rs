@@ -4,7 +4,8 @@ mod catalogue;
 
 use std::{collections::BTreeMap, sync::atomic::AtomicU64};
 
-use agent::{control::Client, copies::CopyState};
+use agent::copies::CopyState;
+use network::control::Client;
 use prometheus_client::{
     encoding::text,
     metrics::{counter::Counter, family::Family, gauge::Gauge},
@@ -12,7 +13,6 @@ use prometheus_client::{
 };
 use serde::Serialize;
 
-pub use self::catalogue::describe_metrics;
 use self::catalogue::{Kind, Metric};
 use crate::{
     Service, Time,
@@ -27,6 +27,8 @@ use crate::{
     tenants::Tenant,
     tokens::Token,
 };
+
+pub use self::catalogue::describe_metrics;
 
 /// Alert rules for Prometheus, in YAML.
 pub const ALERT_RULES: &str = include_str!("../../monitoring/rules.yml");

@@ -2,11 +2,9 @@
 
 use std::sync::{Arc, Mutex};
 
-use agent::{
-    holding::message::{Answer, Blob, Check, Refusal, Registration, Request},
-    log::{Event, OwnLog, now_ms, open_own},
-};
+use agent::log::{Event, OwnLog, now_ms, open_own};
 use cid::Cid;
+use network::control::hold::{Answer, Blob, Check, Refusal, Registration, Request};
 use protocol::log::entry::Action;
 use snapshot::home::Home;
 use souverain_tests::{federation::origin, packs, program::Sandbox};

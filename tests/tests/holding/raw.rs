@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use agent::holding::message::{Answer, Registration, Request};
 use cid::Cid;
 use network::{
+    control::hold::{Answer, Registration, Request},
     node::{self, Budgets, Dht, Handle, Multiaddr, NodeOptions, PeerId, peer_of},
     shared_blocks::{Loan, SharedBlocks},
 };

@@ -10,13 +10,12 @@ use std::{
 
 use cid::Cid;
 use libp2p::PeerId;
-use network::{node::peer_of, sharing};
+use network::{control::Client, node::peer_of, sharing};
 use protocol::log::entry::Action;
 use store::Store;
 
 use super::{failed, fetch_from_nodes};
 use crate::{
-    control::Client,
     copies::{
         Caller, Copied, CopyError, Depth, Holder, Settings, Verdict,
         settings::{read_json, write_json},

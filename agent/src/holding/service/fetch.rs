@@ -6,6 +6,10 @@ use std::{
 };
 
 use cid::Cid;
+use network::{
+    control::hold::{Answer, Blob, Refusal, Registration},
+    lock::StartError,
+};
 use protocol::{
     log::{
         entry::{Action, UnverifiedEntry},
@@ -20,15 +24,9 @@ use super::{Service, check_recipients, lock, refuse};
 use crate::{
     copies::CopyError,
     holding::{
-        Account, PeerError,
-        blocks::restore,
-        genesis,
-        ledger::COPIES_MAX,
-        link::Remote,
-        message::{Answer, Blob, Refusal, Registration},
+        Account, PeerError, blocks::restore, genesis, ledger::COPIES_MAX, link::Remote,
         seconds_until,
     },
-    lock::StartError,
     log::{Event, LogError, key_history, open_own},
     pull::{PullError, PullReport, Scope},
 };

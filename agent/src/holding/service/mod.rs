@@ -17,6 +17,8 @@ use std::{
 use cid::Cid;
 use libp2p::PeerId;
 use network::{
+    control::hold::{Answer, Check, Refusal, Registration, Request},
+    lock::StartError,
     node::{Handle, peer_of},
     shared_blocks::{Loan, SharedBlocks},
 };
@@ -24,18 +26,12 @@ use snapshot::{clock, federation::Federation, home::Home, progress::Progress};
 use store::{Store, StoreError};
 use tokio::runtime;
 
-pub(super) use self::recover::usable_recipient;
 use self::{fetch::Job, recover::Proof};
 use super::{
-    Account, Ledger, PeerError,
-    blocks::range_hash,
-    error::refusal,
-    message::{Answer, Check, Refusal, Registration, Request},
-    random, seconds_until,
+    Account, Ledger, PeerError, blocks::range_hash, error::refusal, random, seconds_until,
 };
 use crate::{
     copies::{Address, CopyError, Records, Settings},
-    lock::StartError,
     log::{
         Event, OwnLog,
         follower::{FollowerCommand, FollowerSender},
@@ -43,6 +39,8 @@ use crate::{
     },
     pull::PullError,
 };
+
+pub(super) use self::recover::usable_recipient;
 
 /// Interval for looking for released copies whose grace period has ended.
 const RELEASE_INTERVAL: Duration = Duration::from_secs(10 * 60);

@@ -8,6 +8,9 @@ use std::{
 };
 
 use libp2p::{Multiaddr, PeerId, multiaddr::Protocol};
+use network::control::hold::{
+    Answer, Blob, ENTRIES_MAX, HeldSnapshot, NONCES_MAX, Owner, Owners, Refusal, nonce_prefix,
+};
 use protocol::{
     keys::{ClassIdentity, KeyKind},
     log::entry::Action,
@@ -20,13 +23,7 @@ use snapshot::{
 use super::{Service, lock};
 use crate::{
     copies::CopyError,
-    holding::{
-        Account, PeerError, genesis,
-        message::{
-            Answer, Blob, ENTRIES_MAX, HeldSnapshot, NONCES_MAX, Owner, Owners, Refusal,
-            nonce_prefix,
-        },
-    },
+    holding::{Account, PeerError, genesis},
     log::{Event, OwnLog, key_history, now_ms, open_followed, open_own},
 };
 

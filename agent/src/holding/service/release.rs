@@ -1,6 +1,7 @@
 //! Accepts the releases of owners, and deletes the copies after their grace period.
 
 use cid::Cid;
+use network::control::hold::{Answer, Refusal};
 use protocol::log::{
     entry::{Action, Outcome, UnverifiedEntry},
     keys::Validity,
@@ -11,10 +12,7 @@ use store::Store;
 use super::{Service, lock};
 use crate::{
     copies::CopyError,
-    holding::{
-        Account, Ledger, genesis,
-        message::{Answer, Refusal},
-    },
+    holding::{Account, Ledger, genesis},
     log::{Event, key_history, open_followed},
 };
 

@@ -10,6 +10,7 @@ use std::{
 
 use crossbeam_channel::{Receiver, Sender, bounded};
 use network::{
+    lock::{lock_until, threads},
     logs,
     node::{self, Budgets, Dht, Listen, NodeOptions},
     shared_blocks::SharedBlocks,
@@ -19,10 +20,7 @@ use snapshot::home::Home;
 use store::Store;
 use tokio::sync::{oneshot, watch};
 
-use crate::{
-    lock::{lock_until, threads},
-    log::follower::{self, FollowerThread, OwnLogState},
-};
+use crate::log::follower::{self, FollowerThread, OwnLogState};
 
 /// Time limit for further answers after the first one.
 const FURTHER_ANSWERS_TIMEOUT: Duration = Duration::from_millis(500);

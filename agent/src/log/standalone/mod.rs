@@ -12,19 +12,17 @@ use std::{
     time::{Duration, Instant},
 };
 
+use network::control::Client;
 use snapshot::{federation::Federation, home::Home};
 use store::log::LogReader;
 
 use self::members::{Replies, Wanted};
-use crate::{
-    control::Client,
-    log::{
-        Answers, LogError, OwnPolicy, Witness,
-        follower::OwnLogState,
-        key_history, open_own,
-        own::{check_not_lost, copy_detection, rollback_guard},
-        witness_client::cosign_with_timeout,
-    },
+use crate::log::{
+    Answers, LogError, OwnPolicy, Witness,
+    follower::OwnLogState,
+    key_history, open_own,
+    own::{check_not_lost, copy_detection, rollback_guard},
+    witness_client::cosign_with_timeout,
 };
 
 /// Time limit for an answer if the log was copied.

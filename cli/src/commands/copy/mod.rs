@@ -5,24 +5,23 @@ mod holders;
 mod release;
 mod test;
 
-use agent::{
-    control::Client,
-    copies::{Address, Copied, Copier, CopyError, Depth, Due, Records, Settings},
-};
+use agent::copies::{Address, Copied, Copier, CopyError, Depth, Due, Records, Settings};
 use cid::Cid;
 use jiff::Timestamp;
+use network::control::Client;
 use protocol::capsule::Mode;
 use serde::Serialize;
 use snapshot::{catalog, home::Home, name::Name};
 
-pub(super) use self::add::parse_address;
-pub(super) use self::release::{mark_forgotten, release_due, replace_wanted, report_forgotten};
 use crate::{
     context::Context,
     errors::CliError,
     input::SnapshotRef,
     output::{ProgressBar, Size},
 };
+
+pub(super) use self::add::parse_address;
+pub(super) use self::release::{mark_forgotten, release_due, replace_wanted, report_forgotten};
 
 /// Copy snapshots to holders: peers, disks, buckets and IPFS services
 ///

@@ -11,11 +11,9 @@ use std::{
     sync::atomic::Ordering,
 };
 
-use agent::{
-    control::Client,
-    drill::{self, Checks, Drill, DrillError, HomePart, Live, Report, Request},
-};
+use agent::drill::{self, Checks, Drill, DrillError, HomePart, Live, Report, Request};
 use cid::Cid;
+use network::control::Client;
 use protocol::log::entry::Action;
 use snapshot::{
     blocks::Blocks,
@@ -29,7 +27,6 @@ use snapshot::{
 };
 
 use self::home::Known;
-pub(super) use self::report::verify_statement;
 use super::{
     agent::read_swarm_key,
     options::{ErasureOptions, parse_targets},
@@ -40,6 +37,8 @@ use crate::{
     input::{Age, KeyOptions, SnapshotRef, TimeLimit, read_signed},
     output::{OutputFile, ProgressBar},
 };
+
+pub(super) use self::report::verify_statement;
 
 /// Maximum size of a capsule file in bytes.
 const CAPSULE_SIZE_MAX: usize = 16 << 20;

@@ -1,9 +1,7 @@
 //! `souverain log publish`: stores the log as a folder that any IPFS node can fetch.
 
-use agent::{
-    control::Client,
-    log::{self, open_own},
-};
+use agent::log::{self, open_own};
+use network::control::Client;
 use protocol::log::entry::Action;
 use serde::Serialize;
 

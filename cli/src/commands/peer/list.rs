@@ -1,6 +1,7 @@
 //! `souverain peer list`: prints the members of the federation.
 
-use agent::{control::Client, log};
+use agent::log;
+use network::control::Client;
 use serde::Serialize;
 use snapshot::{
     federation::{Federation, Member},

@@ -6,16 +6,17 @@ mod list;
 
 use std::collections::BTreeSet;
 
-use agent::{
-    control::Client,
-    log::{self, OwnLog, now_ms},
-};
+use agent::log::{self, OwnLog, now_ms};
 use clap::ValueEnum;
-use network::{node::Multiaddr, sharing};
+use network::{control::Client, node::Multiaddr, sharing};
 use protocol::log::{entry::Action, keys::ORIGIN_PREFIX};
 use serde::Serialize;
-use snapshot::federation::{ADDRESSES_MAX, Federation, Invite, Member, RECIPIENTS_MAX, Role};
-use snapshot::{home::Home, keys::RecipientSet, name::Name};
+use snapshot::{
+    federation::{ADDRESSES_MAX, Federation, Invite, Member, RECIPIENTS_MAX, Role},
+    home::Home,
+    keys::RecipientSet,
+    name::Name,
+};
 
 use self::{
     hold::HoldOptions,

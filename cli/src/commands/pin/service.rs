@@ -2,12 +2,9 @@
 
 use std::{path::PathBuf, time::Duration};
 
-use agent::{
-    control::Client,
-    pinning::{self, PinRequest, PinStatus, PinningService, Service, ServiceName},
-};
+use agent::pinning::{self, PinRequest, PinStatus, PinningService, Service, ServiceName};
 use cid::Cid;
-use network::{node::peer_of, sharing};
+use network::{control::Client, node::peer_of, sharing};
 use serde::Serialize;
 use snapshot::home::Home;
 use store::Store;

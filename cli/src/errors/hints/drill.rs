@@ -1,6 +1,7 @@
 //! Hints for drills.
 
-use agent::{drill::DrillError, lock::StartError, pull::PullError, puller::PullerError};
+use agent::{drill::DrillError, pull::PullError, puller::PullerError};
+use network::lock::StartError;
 use snapshot::{import::ImportError, open::OpenSnapshotError, target::TargetError};
 
 use crate::errors::advice::{Advice, Explain, NO_HINT, failed, unverified, usage};

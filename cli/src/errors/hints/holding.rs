@@ -1,6 +1,7 @@
 //! Hints for copies between peers.
 
-use agent::holding::{PeerError, message::Refusal};
+use agent::holding::PeerError;
+use network::control::hold::Refusal;
 
 use crate::errors::advice::{Advice, Explain, failed, unverified, usage};
 

@@ -1,14 +1,13 @@
 //! Hints for the agent, its network and pulls.
 
-use agent::{
+use agent::{daemon::DaemonError, http::HttpError, pull::PullError, puller::PullerError};
+use network::{
     control::{ControlError, FailureKind},
-    daemon::DaemonError,
-    http::HttpError,
+    gateways::GatewaysError,
     lock::StartError,
-    pull::PullError,
-    puller::PullerError,
+    node::NodeError,
+    sharing::SharingError,
 };
-use network::{gateways::GatewaysError, node::NodeError, sharing::SharingError};
 use snapshot::federation::{FederationError, InviteError};
 
 use crate::errors::advice::{Advice, Explain, NO_HINT, failed, unverified, usage};

@@ -3,20 +3,25 @@
 use std::{io, time::Duration};
 
 use agent::{
-    control::{ControlError, FailureKind},
     daemon::DaemonError,
     http::HttpError,
     kubo::{EndpointError, KuboError},
-    lock::StartError,
     log::LogError,
     pinning::{PinStatus, PinningError, ServiceError},
     pull::PullError,
     puller::PullerError,
 };
-use network::{gateways::GatewaysError, node::NodeError};
+use network::{
+    control::{ControlError, FailureKind},
+    gateways::GatewaysError,
+    lock::StartError,
+    node::NodeError,
+};
 use protocol::{car::CarError, unixfs};
-use snapshot::federation::FederationError;
-use snapshot::{blocks::BlocksError, keys::secret_file::SecretFileError, transfer::TransferError};
+use snapshot::{
+    blocks::BlocksError, federation::FederationError, keys::secret_file::SecretFileError,
+    transfer::TransferError,
+};
 
 use super::{cid, disk_full, entry, in_use};
 

@@ -1,22 +1,22 @@
 //! Requests to the agent, and its replies.
 
 use cid::Cid;
-use network::{
-    fetch::GatewayUrl,
-    node::{Multiaddr, PeerId, Status},
-    redirects::Redirects,
-};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    holding::message::{self as hold, text},
-    pull::{PullReport, Scope},
+    control::{
+        hold::{self, text},
+        pull::{PullReport, Scope},
+    },
+    fetch::GatewayUrl,
+    node::{Multiaddr, PeerId, Status},
+    redirects::Redirects,
 };
 
 /// Request to the agent.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "ask", rename_all = "kebab-case", deny_unknown_fields)]
-pub(crate) enum Request {
+pub enum Request {
     /// Return the status of the agent.
     Status,
     /// Return the metrics of libp2p.
@@ -60,7 +60,7 @@ pub(crate) enum Request {
 /// Reply of the agent.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "say", content = "what", rename_all = "kebab-case")]
-pub(crate) enum Reply {
+pub enum Reply {
     Status(Box<Status>),
     Metrics(String),
     /// The request was executed.
@@ -100,7 +100,7 @@ pub enum FailureKind {
 
 impl Reply {
     /// Converts an error to a reply.
-    pub(crate) fn failed(error: &dyn std::error::Error, kind: FailureKind) -> Self {
+    pub fn failed(error: &dyn std::error::Error, kind: FailureKind) -> Self {
         let causes = std::iter::successors(error.source(), |error| error.source());
         Self::Failed {
             error: error.to_string(),

@@ -5,26 +5,28 @@
 //! connections and the waiting time.
 
 mod client;
+pub mod hold;
 mod message;
+pub mod pull;
 
 use std::time::Duration;
 
 pub use client::{Client, ControlError};
 pub use message::FailureKind;
-pub(crate) use message::{Reply, Request};
+pub use message::{Reply, Request};
 
 /// Maximum size of a request in bytes.
-pub(crate) const REQUEST_SIZE_MAX: u64 = 64 << 10;
+pub const REQUEST_SIZE_MAX: u64 = 64 << 10;
 /// Maximum size of a reply line in bytes.
 pub(crate) const REPLY_SIZE_MAX: u64 = 1 << 20;
 /// Maximum number of connections.
-pub(crate) const CONNECTIONS_MAX: usize = 64;
+pub const CONNECTIONS_MAX: usize = 64;
 /// Delay before the next connection is accepted after an error.
-pub(crate) const ACCEPT_RETRY_DELAY: Duration = Duration::from_secs(1);
+pub const ACCEPT_RETRY_DELAY: Duration = Duration::from_secs(1);
 /// Timeout for receiving a request, and for sending a reply line.
-pub(crate) const LINE_TIMEOUT: Duration = Duration::from_secs(10);
+pub const LINE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Interval between progress reports.
-pub(crate) const PROGRESS_INTERVAL: Duration = Duration::from_millis(200);
+pub const PROGRESS_INTERVAL: Duration = Duration::from_millis(200);
 
 /// File name of the socket in the home.
-pub(crate) const SOCKET: &str = "agent.sock";
+pub const SOCKET: &str = "agent.sock";

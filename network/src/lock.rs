@@ -9,18 +9,17 @@ use std::{
     time::{Duration, Instant},
 };
 
-use network::node::NodeError;
 use store::{StoreError, file_lock::try_lock};
 use tokio::runtime::{Builder, Runtime};
 
-use crate::control::Client;
+use crate::{control::Client, node::NodeError};
 
 /// Maximum number of threads for blocking work.
 const BLOCKING_THREADS_MAX: usize = 16;
 /// Maximum number of bytes to read from the lock file.
 const LOCK_FILE_SIZE_MAX: u64 = 32;
 /// Time limit for other commands that are the agent of the home.
-pub(crate) const LOCK_TIMEOUT: Duration = Duration::from_secs(5);
+pub const LOCK_TIMEOUT: Duration = Duration::from_secs(5);
 /// Interval for retrying to become the agent of the home while another command is.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
@@ -48,7 +47,7 @@ pub enum StartError {
 }
 
 /// Starts the thread pool of a node.
-pub(crate) fn threads() -> Result<Runtime, StartError> {
+pub fn threads() -> Result<Runtime, StartError> {
     Builder::new_multi_thread()
         .max_blocking_threads(BLOCKING_THREADS_MAX)
         .thread_name("agent")
@@ -59,10 +58,10 @@ pub(crate) fn threads() -> Result<Runtime, StartError> {
 
 /// Lock that makes this process the only agent of a home.
 #[derive(Debug)]
-pub(crate) struct Lock {
+pub struct Lock {
     file: File,
     /// True if the previous agent did not exit cleanly.
-    pub(crate) after_kill: bool,
+    pub after_kill: bool,
 }
 
 impl Drop for Lock {
@@ -73,7 +72,7 @@ impl Drop for Lock {
 }
 
 /// Acquires the agent lock of a home. Fails if another process has it.
-pub(crate) fn lock(home: &Path) -> Result<Lock, StartError> {
+pub fn lock(home: &Path) -> Result<Lock, StartError> {
     let path = home.join("agent.lock");
     let failed = |cause| StartError::Io {
         path: path.clone(),
@@ -98,7 +97,7 @@ pub(crate) fn lock(home: &Path) -> Result<Lock, StartError> {
 ///
 /// # Errors
 /// As [`lock`].
-pub(crate) fn lock_until(home: &Path, deadline: Instant) -> Result<Lock, StartError> {
+pub fn lock_until(home: &Path, deadline: Instant) -> Result<Lock, StartError> {
     loop {
         match lock(home) {
             Err(StartError::Running { .. })

@@ -7,16 +7,18 @@ use std::{
     sync::atomic::Ordering,
     time::Duration,
 };
-use store::local_socket::{SocketPath, is_trusted};
 
 use cid::Cid;
-use network::node::{Multiaddr, PeerId, Status};
 use snapshot::progress::Progress;
+use store::local_socket::{SocketPath, is_trusted};
 
 use super::{FailureKind, LINE_TIMEOUT, REPLY_SIZE_MAX, Reply, Request, SOCKET};
 use crate::{
-    holding::message as hold,
-    pull::{PullReport, PullRequest, Scope},
+    control::{
+        hold,
+        pull::{PullReport, PullRequest, Scope},
+    },
+    node::{Multiaddr, PeerId, Status},
 };
 
 /// Timeout for reading the changed access rights, which can include new snapshots.
@@ -135,7 +137,7 @@ impl Client {
     }
 
     /// Lets the agent send a request to a peer that holds copies. Returns `None` if the answer is malformed.
-    pub(crate) fn ask_holder(
+    pub fn ask_holder(
         mut self,
         peer: PeerId,
         addresses: &[Multiaddr],
@@ -158,14 +160,14 @@ impl Client {
     }
 
     /// Tells the agent to connect to peers. Does not wait for the connections.
-    pub(crate) fn dial(mut self, addresses: &[Multiaddr]) -> Result<(), ControlError> {
+    pub fn dial(mut self, addresses: &[Multiaddr]) -> Result<(), ControlError> {
         let addresses = addresses.to_vec();
         self.ask(&Request::Dial { addresses })?;
         self.done(LINE_TIMEOUT)
     }
 
     /// Tells the agent to let a peer fetch a snapshot for some time.
-    pub(crate) fn lend(mut self, root: Cid, to: PeerId) -> Result<(), ControlError> {
+    pub fn lend(mut self, root: Cid, to: PeerId) -> Result<(), ControlError> {
         self.ask(&Request::Lend { root, to })?;
         self.done(REFRESH_TIMEOUT)
     }

@@ -242,7 +242,7 @@ impl Answer {
 ///
 /// A client returns only nonces after this text. So a holder can neither make it decrypt a capsule, nor pass the nonces of
 /// another holder on to it.
-pub(super) fn nonce_prefix(holder: &PeerId, client: &PeerId) -> String {
+pub fn nonce_prefix(holder: &PeerId, client: &PeerId) -> String {
     format!("souverain/recover/v1\nholder {holder}\nclient {client}\n")
 }
 
@@ -269,16 +269,16 @@ impl From<Blob> for String {
 }
 
 /// Serialization of a value as its text.
-pub(crate) mod text {
+pub mod text {
     use std::{fmt::Display, str::FromStr};
 
     use serde::{Deserialize, Deserializer, Serializer, de::Error};
 
-    pub(crate) fn serialize<S: Serializer>(value: &impl Display, to: S) -> Result<S::Ok, S::Error> {
+    pub fn serialize<S: Serializer>(value: &impl Display, to: S) -> Result<S::Ok, S::Error> {
         to.collect_str(value)
     }
 
-    pub(crate) fn deserialize<'a, D: Deserializer<'a>, T: FromStr>(from: D) -> Result<T, D::Error> {
+    pub fn deserialize<'a, D: Deserializer<'a>, T: FromStr>(from: D) -> Result<T, D::Error> {
         let parsed = String::deserialize(from)?.parse();
         parsed.map_err(|_| D::Error::custom("malformed text"))
     }

@@ -1,8 +1,9 @@
-//! Parameters of a pull: the snapshot, its sources, and the part to pull.
+//! Parameters and result of a pull.
 
 use cid::Cid;
-pub(super) use network::{fetch::GatewayUrl, node::Multiaddr, redirects::Redirects};
 use serde::{Deserialize, Serialize};
+
+use crate::{fetch::GatewayUrl, node::Multiaddr, redirects::Redirects};
 
 /// Snapshot to pull, with its sources.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -32,6 +33,46 @@ pub enum Scope {
 impl Scope {
     /// Maximum number of objects, so that their CIDs fit into one request.
     pub const OBJECTS_MAX: usize = 768;
+}
+
+/// Result of a pull.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PullReport {
+    /// Number of received blocks.
+    pub blocks: u64,
+    /// Bytes of the received blocks.
+    pub bytes: u64,
+    /// Number of blocks that were already in the store.
+    pub blocks_kept: u64,
+    /// Contribution of each peer and gateway.
+    pub peers: Vec<PeerShare>,
+}
+
+impl PullReport {
+    /// Adds the result of another pull of the same snapshot.
+    pub fn add(&mut self, other: Self) {
+        self.blocks += other.blocks;
+        self.bytes += other.bytes;
+        self.blocks_kept += other.blocks_kept;
+        for share in other.peers {
+            match self.peers.iter_mut().find(|own| own.peer == share.peer) {
+                Some(own) => {
+                    own.blocks += share.blocks;
+                    own.bytes += share.bytes;
+                }
+                None => self.peers.push(share),
+            }
+        }
+    }
+}
+
+/// Contribution of a peer or gateway.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PeerShare {
+    /// Peer id, or URL of a gateway.
+    pub peer: String,
+    pub blocks: u64,
+    pub bytes: u64,
 }
 
 /// Serialization of CIDs as text.
