@@ -2,12 +2,12 @@
 
 use std::{io, path::PathBuf};
 
-use agent::log::{LogError, VerifyError};
 use network::sharing::SharingError;
 use snapshot::{
     catalog::CatalogError, home::HomeError, keys::keyring::KeyringError, places::PlacesError,
 };
 use store::StoreError;
+use tlog::{LogError, VerifyError};
 
 #[derive(Debug, thiserror::Error)]
 pub enum AuditError {
@@ -24,7 +24,7 @@ pub enum AuditError {
     #[error(transparent)]
     Log(#[from] LogError),
     #[error(transparent)]
-    Copies(#[from] agent::copies::CopyError),
+    Copies(#[from] holders::copies::CopyError),
     #[error(transparent)]
     Places(#[from] PlacesError),
     #[error("cannot use the log as evidence")]

@@ -1,6 +1,5 @@
 //! Keeps the results of an audit beside its log entry, and finds the last ones.
 
-use agent::log::{self, LogError};
 use cid::Cid;
 use memchr::memmem::Finder;
 use protocol::log::{
@@ -8,6 +7,7 @@ use protocol::log::{
     keys::Validity,
 };
 use snapshot::home::Home;
+use tlog::LogError;
 
 use crate::{AuditError, Report, attachments, output::oscal};
 
@@ -58,10 +58,10 @@ fn parse<T: serde::de::DeserializeOwned>(home: &Home, digest: &Cid) -> Result<T,
 }
 
 fn last_digests(home: &Home, wanted: Option<&Cid>) -> Result<Option<[Cid; 2]>, LogError> {
-    let Some(reader) = log::open_own(home.path())? else {
+    let Some(reader) = tlog::open_own(home.path())? else {
         return Ok(None);
     };
-    let (keys, size) = (log::key_history(&reader)?, reader.head().size);
+    let (keys, size) = (tlog::key_history(&reader)?, reader.head().size);
     // A fast search, so that only a few entries are parsed.
     let finder = Finder::new(Action::AUDIT.as_str()).into_owned();
     for begin in (0..size.div_ceil(BATCH_SIZE as u64))

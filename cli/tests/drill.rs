@@ -2,7 +2,7 @@
 
 use std::{fs, io::Read, os::unix::fs::PermissionsExt, process::Stdio};
 
-use agent::drill::{Phase, Restriction};
+use operations::drill::{Phase, Restriction};
 use serde_json::{Value, json};
 use snapshot::home::Home;
 use souverain_tests::child;
@@ -119,7 +119,7 @@ fn restores_twice_names_differences_and_logs_a_signed_statement() {
         Home::open(&sandbox.home()).expect("opens"),
         digest.parse().expect("a CID"),
     );
-    let stored = agent::drill::stored(&home, &cid)
+    let stored = operations::drill::stored(&home, &cid)
         .expect("is valid")
         .expect("exists");
     assert!(stored.passed() && stored.age_opened_capsule && stored.is_only_from_home());
@@ -159,7 +159,7 @@ fn restores_twice_names_differences_and_logs_a_signed_statement() {
     sandbox
         .run(&["verify", &file])
         .failed(3, "cannot verify the statement");
-    assert!(agent::drill::stored(&home, &cid).is_err());
+    assert!(operations::drill::stored(&home, &cid).is_err());
 }
 
 #[test]

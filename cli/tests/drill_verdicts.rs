@@ -2,11 +2,11 @@
 
 use std::{fs, io::Read, process::Stdio};
 
-use agent::log::clear_details::{ClearDetails, HOLDER};
 use protocol::log::entry::Action;
 use serde_json::json;
 use snapshot::home::Home;
 use souverain_tests::child;
+use tlog::clear_details::{ClearDetails, HOLDER};
 
 use crate::{
     drill::{drill, exported, failure, last_entry, result},
@@ -22,7 +22,7 @@ fn shell(sandbox: &Sandbox, command: &str) -> bool {
 fn logged_holders(sandbox: &Sandbox) -> Option<String> {
     let home = Home::open(&sandbox.home()).expect("opens");
     let details = ClearDetails::read(home.path()).expect("reads");
-    let holders = agent::log::pick_newest(&home, &Action::DRILL, |entry| {
+    let holders = tlog::pick_newest(&home, &Action::DRILL, |entry| {
         Some(details.value(entry, HOLDER).map(|text| text.to_string()))
     });
     holders.expect("reads").expect("an entry")

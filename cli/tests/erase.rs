@@ -157,7 +157,7 @@ fn no_remaining_key_opens_any_copy_under_an_old_cid() {
     assert_eq!([rows(&new[0]), rows(&new[1])], before);
     assert!(sandbox.ok(&["share", &new[1]]).contains("public"));
     let home = snapshot::home::Home::open(&sandbox.home()).expect("opens");
-    assert!(agent::log::has_exported(&home, &new[1].parse().expect("a CID")).expect("reads"));
+    assert!(tlog::has_exported(&home, &new[1].parse().expect("a CID")).expect("reads"));
 
     let new_files: Vec<_> = new.iter().map(|root| get(&sandbox, root, "keys")).collect();
     assert!(

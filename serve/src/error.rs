@@ -5,10 +5,10 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use agent::log::{LogError, ProveError};
 use serde::{Deserialize, Serialize};
 use snapshot::{catalog::CatalogError, home::HomeError};
 use store::StoreError;
+use tlog::{LogError, ProveError};
 use utoipa::ToSchema;
 
 pub(crate) type Result<T, E = ServeError> = std::result::Result<T, E>;
@@ -28,7 +28,7 @@ pub enum ServeError {
     #[error(transparent)]
     Catalog(#[from] CatalogError),
     #[error(transparent)]
-    Copies(#[from] agent::copies::CopyError),
+    Copies(#[from] holders::copies::CopyError),
     #[error(transparent)]
     Audit(#[from] audit::AuditError),
     #[error("cannot use the database of the server")]

@@ -2,9 +2,9 @@
 
 use std::path::Path;
 
-use agent::log::{self, LogError, OwnPolicy};
 use protocol::{log::cosignature, note::UnverifiedNote};
 use snapshot::home::Home;
+use tlog::{LogError, OwnPolicy};
 
 use crate::{
     Time,
@@ -13,7 +13,7 @@ use crate::{
 
 /// Returns the number of entries in the own log, and the time of the newest cosignature under its checkpoint.
 pub(crate) fn size_and_cosignature(home: &Path) -> Result<(u64, Option<Time>)> {
-    let Some(reader) = log::open_own(home)? else {
+    let Some(reader) = tlog::open_own(home)? else {
         return Ok((0, None));
     };
     let policy = OwnPolicy::read_home(home).map_err(LogError::Policy)?;
@@ -33,11 +33,11 @@ pub(crate) fn size_and_cosignature(home: &Path) -> Result<(u64, Option<Time>)> {
 
 /// Fails if the own log is lost, rolled back or forked, or if a followed log is forked.
 pub(crate) fn check(home: &Path) -> Result<()> {
-    match log::open_own(home)? {
-        Some(reader) => log::check_may_sign(home, reader.head().size)?,
-        None => log::check_not_lost(&Home::open(home)?)?,
+    match tlog::open_own(home)? {
+        Some(reader) => tlog::check_may_sign(home, reader.head().size)?,
+        None => tlog::check_not_lost(&Home::open(home)?)?,
     }
-    match log::stored_forks(home)?
+    match tlog::stored_forks(home)?
         .iter()
         .find(|fork| fork.accuses_log)
     {

@@ -11,9 +11,9 @@ use crossbeam_channel::{Receiver, RecvTimeoutError};
 use crate::{
     Failure, Service, Time, agents,
     alerts::{self, Finding, Incident, Kind},
+    copies,
     database::Tables,
     error::Result,
-    holders,
     jobs::{Job, Reason},
     logs,
     snapshots::{self, StoreSummary},
@@ -82,7 +82,7 @@ fn scan(
         let stamps = [
             &tenant.stamps[..],
             &stamps(&tenant.home, &["head", "log/own", "plans"]),
-            &holders::stamps(tenant),
+            &copies::stamps(tenant),
         ]
         .concat();
         let now = Checked {
@@ -137,7 +137,7 @@ fn check_home(
             failure: failure?,
         })
     });
-    let copies = holders::findings(service, tenant);
+    let copies = copies::findings(service, tenant);
     service.database.write(|tables| {
         // The tenant may have been removed during the checks.
         if service.tenants.find(&tenant.name).is_ok() {

@@ -13,9 +13,8 @@ use protocol::log::entry::Outcome;
 use snapshot::home::Home;
 
 use crate::{
-    Service, Time,
+    Service, Time, copies,
     error::{Refusal, Result},
-    holders,
     jobs::{self, Job, JobRequest, JobState, Reason, confine, usage::Usage},
     monitor,
     process::{self, Process},
@@ -171,7 +170,7 @@ fn start(service: &Service, job: &Job) -> Result<()> {
             .flat_map(|root| ["--within".as_ref(), root.as_os_str()]),
     );
     paths.extend([tenant.home.clone(), service.program.path.clone()]);
-    paths.extend(holders::paths(&tenant));
+    paths.extend(copies::paths(&tenant));
     confine::within(&paths, || process.start(command, &job.id, &arguments))
 }
 
@@ -301,7 +300,7 @@ fn resume(tenant: &Tenant, job: &mut Job) -> Result<()> {
         .parse::<uuid::Uuid>()
         .unwrap_or_default()
         .into_bytes();
-    if agent::log::has_entry_of_run(&Home::open(&tenant.home)?, session, |entry| {
+    if tlog::has_entry_of_run(&Home::open(&tenant.home)?, session, |entry| {
         entry.outcome == Outcome::Ok
     })? {
         return refuse("after it had made its change");

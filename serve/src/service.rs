@@ -5,12 +5,12 @@ use std::{
     process::{Command, Stdio},
 };
 
-use agent::log::{self, Event, OwnLog, now_ms};
 use crossbeam_channel::{Receiver, Sender, bounded};
 use protocol::log::entry::Action;
 use serde::{Deserialize, Serialize};
 use snapshot::home::Home;
 use store::Disk;
+use tlog::{Event, OwnLog, now_ms};
 
 use crate::{
     Failure, ServeError,
@@ -185,13 +185,13 @@ impl Service {
             ));
         }
         let home = Home::open(home)?;
-        let has_followers = log::confirm_log(&home)?;
-        log::check_disk_space(&home)?;
+        let has_followers = tlog::confirm_log(&home)?;
+        tlog::check_disk_space(&home)?;
         OwnLog::new(&home, self.program.session).record(now_ms(), events)?;
         if has_followers && !events.is_empty() {
             self.report(
                 "submit new log entries",
-                log::submit_log(&home).map_err(Into::into),
+                tlog::submit_log(&home).map_err(Into::into),
             );
         }
         Ok(())

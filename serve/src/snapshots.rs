@@ -2,18 +2,20 @@
 
 use std::{collections::BTreeMap, fs};
 
-use agent::copies::{CopyState, Records};
+use holders::copies::{CopyState, Records};
 use serde::{Deserialize, Serialize};
-use snapshot::catalog::{self, ListedSnapshot, history, summary};
-use snapshot::clock;
+use snapshot::{
+    catalog::{self, ListedSnapshot, history, summary},
+    clock,
+};
 use store::Store;
 use utoipa::ToSchema;
 
 use crate::{
-    Service, Time,
+    Service, Time, copies,
     database::{Record, Tables},
     error::Result,
-    holders, stores,
+    stores,
     tenants::{Stamp, Tenant},
 };
 
@@ -112,7 +114,7 @@ pub(crate) fn last_good(
 /// Reads the store of a tenant again if it has changed.
 pub(crate) fn refresh(service: &Service, tenant: &Tenant) -> Result<()> {
     let commits = Some(fs::read_to_string(tenant.home.join("head")).unwrap_or_default());
-    let holders = holders::stamps(tenant);
+    let holders = copies::stamps(tenant);
     let last = StoreSummary::of(service.database.read(), tenant)?;
     let known = last.commits;
     if commits == known && holders == last.holders {
@@ -166,7 +168,7 @@ pub(crate) fn made_by(tenant: &Tenant, job: &str) -> Result<Option<Snapshot>> {
 
 /// Returns the size of a store in bytes, and its snapshots.
 fn read(tenant: &Tenant) -> Result<(u64, Vec<Snapshot>)> {
-    let (name, holders) = (tenant.name.clone(), holders::records(tenant));
+    let (name, holders) = (tenant.name.clone(), copies::records(tenant));
     stores::read(tenant, move |store| {
         let snapshots = catalog::listed(store)?
             .into_iter()

@@ -174,8 +174,7 @@ fn connects_only_to_holders_that_are_not_blocked() {
     assert!(trap.accept().is_err());
     agent.stop();
     let copies = snapshot::home::Home::open(&holder.home()).expect("opens");
-    let copies =
-        agent::log::copies(&copies, &[root.parse().expect("a CID")].into()).expect("reads");
+    let copies = tlog::copies(&copies, &[root.parse().expect("a CID")].into()).expect("reads");
     assert!(
         copies
             .iter()

@@ -13,7 +13,7 @@ use souverain_tests::{
 
 const ROOM: &str = "free some disk space";
 /// Origin of log messages about entries that cannot be written: the commands report these themselves.
-const LOG_LINE: &str = " souverain_agent::log::own: ";
+const LOG_LINE: &str = " souverain_tlog::own: ";
 
 fn data(sandbox: &Sandbox) {
     fs::create_dir(sandbox.path("data")).expect("creates");

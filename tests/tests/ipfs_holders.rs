@@ -38,7 +38,7 @@ fn write_secret(sandbox: &Sandbox, text: &str) {
 /// Returns the state of a copy at the holder `h`.
 fn state(sandbox: &Sandbox, root: &str) -> String {
     let name = "h".parse().expect("a name");
-    let records = agent::copies::Records::read(&sandbox.home(), &name).expect("reads");
+    let records = holders::copies::Records::read(&sandbox.home(), &name).expect("reads");
     let copy = records.get(&root.parse().expect("a CID"));
     copy.map_or("None".to_owned(), |copy| {
         format!("{:?}", records.state(copy))

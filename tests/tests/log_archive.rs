@@ -7,10 +7,10 @@ use std::{
     time::{Duration, Instant},
 };
 
-use agent::log::{Event, OwnLog, now_ms};
 use protocol::log::entry::Action;
 use snapshot::home::Home;
 use souverain_tests::{kubo::Kubo, program::Sandbox, running::RunningAgent, web::curl};
+use tlog::{Event, OwnLog, now_ms};
 
 /// Four full bundles, and a partial one.
 const SIZE: u64 = 4 * 256 + 50;

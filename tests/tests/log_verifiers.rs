@@ -3,7 +3,6 @@
 
 use std::{fs, path::Path, time::Instant};
 
-use agent::log::{Event, OwnLog, now_ms};
 use protocol::log::{
     checkpoint::UnverifiedCheckpoint,
     cosignature::CosignerKey,
@@ -19,6 +18,7 @@ use souverain_tests::{
     running::RunningAgent,
     tlog::tlog,
 };
+use tlog::{Event, OwnLog, now_ms};
 
 /// Creates a home, and returns it with the key of its log.
 fn home() -> (Sandbox, LogKey) {

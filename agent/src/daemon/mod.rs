@@ -7,6 +7,12 @@ use std::{
     time::{Duration, Instant},
 };
 
+use holders::{
+    copies::{Environment, background::Background},
+    erasure::answer,
+    holding::{AgentParts, HolderThreads, PeerError},
+    repair::scrubber,
+};
 use jiff::Span;
 use libp2p::Multiaddr;
 use network::{
@@ -22,6 +28,12 @@ use snapshot::{
     home::Home,
 };
 use store::Store;
+use tlog::{
+    LogError, OwnLog, confirm_before_start,
+    follower::{self, FollowerThread},
+    key_history, now_ms, open_own, signing_key,
+    threads::{archiver::Archiver, cosigner::Cosigner, recorder::Recorder},
+};
 use tokio::{
     runtime::Runtime,
     sync::{oneshot, watch},
@@ -32,19 +44,7 @@ use self::{
     periodic::Periodic,
     server::{Service, Socket},
 };
-use crate::{
-    copies::{Environment, background::Background},
-    erasure::answer,
-    holding::{AgentParts, HolderThreads, PeerError},
-    http::{HttpError, HttpOptions, Server},
-    log::{
-        LogError, OwnLog, confirm_before_start,
-        follower::{self, FollowerThread},
-        key_history, now_ms, open_own, signing_key,
-        threads::{archiver::Archiver, cosigner::Cosigner, recorder::Recorder},
-    },
-    repair::scrubber,
-};
+use crate::http::{HttpError, HttpOptions, Server};
 
 mod periodic;
 mod server;

@@ -7,14 +7,12 @@ use std::{
 };
 
 use crossbeam_channel::{RecvTimeoutError, Sender, bounded};
+use holders::copies::{Caller, CopyError, Environment};
 use network::lock::StartError;
 use snapshot::{home::Home, progress::Progress};
+use tlog::LogError;
 
 use super::DaemonError;
-use crate::{
-    copies::{Caller, CopyError, Environment},
-    log::LogError,
-};
 
 /// Minimum time between a failure and the next attempt.
 const RETRY_DELAY: Duration = Duration::from_secs(30);

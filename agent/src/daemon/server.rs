@@ -13,6 +13,7 @@ use std::{
 };
 
 use cid::Cid;
+use holders::pull::{self, NamedSources, PullError, PullReport, Scope};
 use network::{
     control::{
         ACCEPT_RETRY_DELAY, CONNECTIONS_MAX, FailureKind, LINE_TIMEOUT, PROGRESS_INTERVAL,
@@ -28,6 +29,7 @@ use store::{
     Store, WaitLimit,
     local_socket::{SocketPath, is_trusted},
 };
+use tlog::follower::{FollowerCommand, FollowerSender};
 use tokio::{
     io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader},
     net::{
@@ -38,11 +40,6 @@ use tokio::{
     sync::{Semaphore, oneshot},
     task::{AbortHandle, spawn_blocking},
     time::timeout,
-};
-
-use crate::{
-    log::follower::{FollowerCommand, FollowerSender},
-    pull::{self, NamedSources, PullError, PullReport, Scope},
 };
 
 /// Listening socket. Its file is removed when dropped.

@@ -16,6 +16,7 @@ use protocol::{
     log::tile::{TileKind, TilePath},
 };
 use store::{StoreError, log::LogReader};
+use tlog::paths::{followed_dir, own_dir};
 use tokio::{task::spawn_blocking, time::timeout};
 
 use super::{
@@ -24,7 +25,6 @@ use super::{
     quota::Quota,
     responses::{Body, IMMUTABLE, SentBytes, error_response, set, whole},
 };
-use crate::log::paths::{followed_dir, own_dir};
 
 /// Prefix of the paths.
 pub(super) const PREFIX: &str = "/log/";

@@ -21,6 +21,7 @@ use protocol::{
         witness::{MEDIA_TEXT, REQUEST_SIZE_MAX},
     },
 };
+use tlog::cosigned_checkpoints;
 use tokio::{task::spawn_blocking, time::timeout};
 
 use super::{
@@ -29,7 +30,6 @@ use super::{
     quota::Quota,
     responses::{Body, SentBytes, error_response, set, whole},
 };
-use crate::log::cosigned_checkpoints;
 
 /// Prefix of the paths.
 pub(super) const PREFIX: &str = "/witness/";

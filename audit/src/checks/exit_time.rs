@@ -1,6 +1,6 @@
 //! A full recovery fits into 30 days at the rate of the last drill that restored its data.
 
-use agent::drill::HolderShare;
+use tlog::statement::drill::HolderShare;
 
 use super::Check;
 use crate::{

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use agent::drill::Drill;
+use tlog::statement::drill::Drill;
 
 use super::Check;
 use crate::{

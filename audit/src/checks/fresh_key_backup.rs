@@ -1,6 +1,6 @@
 //! A copy of an identity that decrypts the exports was recently tested.
 
-use agent::log::clear_details::abbreviated;
+use tlog::clear_details::abbreviated;
 
 use super::Check;
 use crate::{

@@ -1,7 +1,7 @@
 //! No snapshot is known to be damaged, and a snapshot of each plan or source was recently verified in full. No holder
 //! has failed a copy or a check.
 
-use agent::copies::Records;
+use holders::copies::Records;
 use snapshot::name::Name;
 
 use super::Check;

@@ -5,12 +5,10 @@ use std::{
     path::Path,
 };
 
-use agent::{
-    copies::{Settings, place_of},
-    log::CopyKind,
-};
 use cid::Cid;
+use holders::copies::{Settings, place_of};
 use snapshot::places::{HOME, Place};
+use tlog::CopyKind;
 
 use super::Check;
 use crate::{

@@ -7,10 +7,10 @@ use std::{
     sync::Arc,
 };
 
-use agent::log::clear_details::abbreviated;
 use memchr::memmem;
 use protocol::{capsule::Capsule, keys::ClassIdentity};
 use snapshot::keys::{Identities, NoPrompt};
+use tlog::clear_details::abbreviated;
 use zeroize::Zeroizing;
 
 use super::Check;

@@ -2,8 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use agent::log::CopyKind;
-use agent::log::clear_details::abbreviated;
+use tlog::{CopyKind, clear_details::abbreviated};
 
 use super::Check;
 use crate::{

@@ -5,16 +5,14 @@ use std::{
     path::Path,
 };
 
-use agent::{
-    copies::{Records, Settings},
-    log::{CopyEvent, CopyKind},
-};
 use cid::Cid;
+use holders::copies::{Records, Settings};
 use libp2p_identity::PeerId;
 use network::sharing::{self, Share};
 use protocol::log::keys::Validity;
 use snapshot::name::Name;
 use store::Store;
+use tlog::{CopyEvent, CopyKind};
 
 use super::{
     log::{EntryRef, LogFacts},

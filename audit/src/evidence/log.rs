@@ -2,10 +2,6 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use agent::log::{
-    self, CopyEvent, Depth, LogError, LogSource, OwnPolicy, StoredFork,
-    clear_details::{COVERAGE, ClearDetails, ExportFacts, READERS},
-};
 use cid::Cid;
 use jiff::Timestamp;
 use protocol::log::{
@@ -15,6 +11,10 @@ use protocol::log::{
 };
 use snapshot::{home::Home, progress::Progress};
 use store::log::LogReader;
+use tlog::{
+    CopyEvent, Depth, LogError, LogSource, OwnPolicy, StoredFork,
+    clear_details::{COVERAGE, ClearDetails, ExportFacts, READERS},
+};
 
 use super::copies::Transfers;
 use crate::{
@@ -77,16 +77,16 @@ pub(crate) struct LogFacts {
 
 impl LogFacts {
     pub(super) fn read(home: &Home, progress: &Progress) -> Result<Self, AuditError> {
-        let reader = log::open_own(home.path())?.ok_or(LogError::Missing)?;
-        let keys = log::key_history(&reader)?;
+        let reader = tlog::open_own(home.path())?.ok_or(LogError::Missing)?;
+        let keys = tlog::key_history(&reader)?;
         let source = LogSource::Files(Box::new(reader));
         // The signed root covers every entry, so their own signatures would prove nothing more.
-        let verified = log::verify(&source, Depth::Tree, Some(keys.key()), progress)?;
+        let verified = tlog::verify(&source, Depth::Tree, Some(keys.key()), progress)?;
         let LogSource::Files(reader) = source else {
             unreachable!("the source was made above")
         };
         let details = ClearDetails::read(home.path()).map_err(|cause| AuditError::Read {
-            path: home.path().join(log::clear_details::FILE),
+            path: home.path().join(tlog::clear_details::FILE),
             cause,
         })?;
         let mut facts = Self {
@@ -94,7 +94,7 @@ impl LogFacts {
             size: verified.size,
             root: verified.root,
             recovery_commitment: *keys.commitment(),
-            forks: log::stored_forks(home.path())?,
+            forks: tlog::stored_forks(home.path())?,
             witnessed: witnessed(home, &reader)?,
             ..Self::default()
         };
@@ -158,7 +158,7 @@ impl LogFacts {
         if let Some(root) = first.filter(|_| is_ok && *action == Action::SHARE) {
             self.shared.insert(root, entry);
             // Only a share with everyone names a holder.
-            if fields.commit.contains_key(log::clear_details::HOLDER) {
+            if fields.commit.contains_key(tlog::clear_details::HOLDER) {
                 self.made_public.insert(root, entry);
             }
         }
@@ -237,7 +237,7 @@ fn witnessed(home: &Home, reader: &LogReader) -> Result<Witnessed, LogError> {
     let Some(policy) = policy.filter(|policy| !policy.policy().witnesses().is_empty()) else {
         return Ok(Witnessed::NoPolicy);
     };
-    let time = log::last_quorum_s(home.path(), reader, policy.policy());
+    let time = tlog::last_quorum_s(home.path(), reader, policy.policy());
     let time = time.and_then(|time| Timestamp::from_second(time.cast_signed()).ok());
     Ok(time.map_or(Witnessed::Never, Witnessed::Since))
 }

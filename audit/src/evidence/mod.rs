@@ -7,12 +7,12 @@ pub(crate) mod snapshots;
 
 use std::{collections::BTreeSet, fmt, path::PathBuf};
 
-use agent::copies::Records;
-use agent::drill::{self, Drill};
 use cid::Cid;
+use holders::copies::Records;
 use jiff::Timestamp;
 use snapshot::{federation::Federation, home::Home, places::Places, progress::Progress};
 use store::Store;
+use tlog::statement::{drill::Drill, stored::stored};
 
 use self::{
     copies::{Copies, Sharing},
@@ -61,7 +61,7 @@ pub(crate) struct Evidence<'a> {
     pub(crate) sharing: Sharing,
     pub(crate) copies: Copies,
     /// Holders from `souverain copy add`.
-    pub(crate) holders: Vec<(agent::copies::Settings, Records)>,
+    pub(crate) holders: Vec<(holders::copies::Settings, Records)>,
 }
 
 impl<'a> Evidence<'a> {
@@ -136,7 +136,7 @@ impl<'a> Evidence<'a> {
     }
 
     pub(crate) fn statement_of(&self, logged: &DrillEntry) -> Option<Drill> {
-        drill::stored(self.inputs.home, &logged.statement?).ok()?
+        stored(self.inputs.home, &logged.statement?).ok()?
     }
 
     pub(crate) fn drill_command(&self, root: &Cid) -> String {

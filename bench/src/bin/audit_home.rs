@@ -4,12 +4,12 @@
 
 use std::{env, error::Error, path::Path};
 
-use agent::log::{Event, OwnLog, clear_details::HOLDER, now_ms};
 use protocol::{
     block::{raw_cid, sha256},
     log::entry::Action,
 };
 use snapshot::home::Home;
+use tlog::{Event, OwnLog, clear_details::HOLDER, now_ms};
 
 const PEERS: usize = 98;
 const SESSION: [u8; 16] = *b"\x01\x9b\x7c\x5e\x9d\x08\x7c\xc3\x98\xc4\xdc\x0c\x0c\x07\x39\x8f";

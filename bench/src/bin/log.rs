@@ -14,7 +14,6 @@ use std::{
     time::{Duration, Instant},
 };
 
-use agent::log::{Depth, Event, LogSource, OwnLog, now_ms, open_own, verify};
 use ed25519_dalek::{Signature, Signer, SigningKey};
 use protocol::{
     block::{raw_cid, sha256},
@@ -27,6 +26,7 @@ use snapshot::{
     home::{Home, InitOptions},
     progress::Progress,
 };
+use tlog::{Depth, Event, LogSource, OwnLog, now_ms, open_own, verify};
 
 /// Entries that one checkpoint is signed for, and one sync made.
 const BATCH: usize = 1 << 14;

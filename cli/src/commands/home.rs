@@ -6,7 +6,6 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use agent::log;
 use network::control::Client;
 use protocol::log::entry::Action;
 use serde::Serialize;
@@ -73,7 +72,7 @@ impl MoveArgs {
         let relocation = Relocation::plan(&home, &self.to)?;
         let Relocation { from, to, .. } = &relocation;
         let bar = ProgressBar::start(&context.ui, "moving", &context.progress);
-        let is_linked = relocation.run(&context.progress, || log::confirm_move(from, to))?;
+        let is_linked = relocation.run(&context.progress, || tlog::confirm_move(from, to))?;
         drop(bar);
         shorten_link(context, &home, to)?;
         let printed = print(context, &relocation, "moved", "moved");

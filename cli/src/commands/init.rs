@@ -1,9 +1,9 @@
 //! `souverain init`: creates a home.
 
-use agent::log::{OwnLog, now_ms};
 use serde::Serialize;
 use snapshot::home::{self, Home, InitOptions};
 use store::Store;
+use tlog::{OwnLog, now_ms};
 
 use crate::{context::Context, errors::CliError};
 

@@ -2,11 +2,11 @@
 
 use std::{ffi::OsString, path::PathBuf};
 
-use agent::{
-    migrate::{self, MigrationReport, StatementError},
+use holders::{
     pull::Scope,
     puller::{Puller, pull_streams},
 };
+use operations::migrate::{self, MigrationReport, StatementError};
 use protocol::{
     log::entry::Action,
     migration::{Migrated, Migration},

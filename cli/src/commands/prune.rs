@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use agent::log;
 use cid::Cid;
 use network::sharing;
 use protocol::log::entry::Action;
@@ -181,7 +180,7 @@ pub(super) fn dry_run(
     let other_roots = |store: &Store| {
         let mut roots = shared(store)?;
         roots.retain(|root| !forgetting.contains(root));
-        roots.extend(log::published(store)?);
+        roots.extend(tlog::published(store)?);
         Ok(roots)
     };
     let bar = ProgressBar::start(&context.ui, "checking", &context.progress);
@@ -266,7 +265,7 @@ fn freed(pruned: &Pruned) -> Freed {
 /// Returns the roots of published logs, and of everything else that is shared.
 pub(super) fn other_roots(store: &Store) -> Result<Vec<Cid>, PruneError> {
     let mut roots = shared(store)?;
-    roots.extend(log::published(store)?);
+    roots.extend(tlog::published(store)?);
     Ok(roots)
 }
 

@@ -2,11 +2,11 @@
 
 use std::path::PathBuf;
 
-use agent::{
+use cid::Cid;
+use holders::{
     pull::{PeerShare, PullReport, PullRequest, Scope},
     puller::{Puller, pull_streams},
 };
-use cid::Cid;
 use network::{
     fetch::GatewayUrl,
     node::{Dht, Listen, Multiaddr, NodeOptions},

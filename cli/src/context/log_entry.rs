@@ -5,15 +5,15 @@
 
 use std::{cell::RefCell, error::Error, io, iter, path::Path};
 
-use agent::log::{
-    self, Event, LogError, OwnLog,
-    clear_details::{HOLDER, READERS, abbreviated},
-    now_ms,
-};
 use cid::Cid;
 use privacy::subset::TableCount;
 use protocol::log::entry::{Action, Outcome};
 use snapshot::home::Home;
+use tlog::{
+    Event, LogError, OwnLog,
+    clear_details::{HOLDER, READERS, abbreviated},
+    now_ms,
+};
 use uuid::Uuid;
 
 use super::running_export::{self, RunningExport};
@@ -57,7 +57,7 @@ impl LogEntry {
 
     /// Begins an entry. Fails if other nodes have a newer version of the log: then the command must not run.
     pub(crate) fn begin(&self, home: &Home, action: Action) -> Result<(), CliError> {
-        let has_followers = log::confirm_log(home)?;
+        let has_followers = tlog::confirm_log(home)?;
         self.record_killed_exports(home);
         self.set_pending(home, action, Some(has_followers))
     }
@@ -95,7 +95,7 @@ impl LogEntry {
     fn record_killed_exports(&self, home: &Home) {
         let record = |session: Uuid, action: Action, sources: &str| -> Result<(), LogError> {
             let session = session.into_bytes();
-            if log::has_entry_of_run(home, session, |entry| entry.action == action)? {
+            if tlog::has_entry_of_run(home, session, |entry| entry.action == action)? {
                 return Ok(());
             }
             let error = "the program was killed, or the machine stopped";
@@ -269,7 +269,7 @@ impl LogEntry {
     fn record(&self, pending: &PendingEntry) -> Result<(), LogError> {
         let has_followers = match pending.has_followers {
             Some(has_followers) => has_followers,
-            None => log::confirm_log(&pending.home)?,
+            None => tlog::confirm_log(&pending.home)?,
         };
         let log = OwnLog::new(&pending.home, self.session.into_bytes());
         log.record(now_ms(), std::slice::from_ref(&pending.event))?;
@@ -282,7 +282,7 @@ impl LogEntry {
 
     /// Hands new log entries to witnesses and members. Failures are only warnings, because the entries are durable.
     pub(crate) fn submit(&self, home: &Home) {
-        let problem = match log::submit_log(home) {
+        let problem = match tlog::submit_log(home) {
             Ok(true) => return,
             Ok(false) => "no member or witness could confirm the new log entries; until one does, an older copy of this home can fork the log".to_owned(),
             Err(error) => format!(

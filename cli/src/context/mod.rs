@@ -21,11 +21,8 @@ use std::{
     time::Duration,
 };
 
-use agent::{
-    copies::{Caller, Environment},
-    log::LogFolder,
-};
 use cid::Cid;
+use holders::copies::{Caller, Environment};
 use protocol::log::entry::Action;
 use snapshot::{
     access,
@@ -38,6 +35,7 @@ use snapshot::{
     progress::Progress,
 };
 use store::{InUse, Store, WaitLimit, WaitNotice};
+use tlog::LogFolder;
 use uuid::Uuid;
 
 use self::{home::home_directory, log_entry::LogEntry};

@@ -1,6 +1,5 @@
 //! Opens a snapshot as the source of a new one, and tells own snapshots from those of others.
 
-use agent::log;
 use cid::Cid;
 use connectors::{
     database::{Database, StoredDatabase},
@@ -24,7 +23,7 @@ impl Context {
         let Some(home) = self.open_home_if_any()?.filter(is_by) else {
             return Ok(false);
         };
-        log::has_exported(&home, root).or_else(|error| {
+        tlog::has_exported(&home, root).or_else(|error| {
             let error = CliError::from(error);
             self.ui.warn(format!(
                 "cannot look for the export of this snapshot in the log: {error}"

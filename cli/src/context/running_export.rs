@@ -10,10 +10,10 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use agent::log::LogError;
 use protocol::log::entry::Action;
 use rustix::fs::{FlockOperation, flock};
 use store::file_lock::try_lock;
+use tlog::LogError;
 use uuid::Uuid;
 
 /// Maximum number of bytes of the sources that are read.

@@ -1,9 +1,9 @@
 //! Erasures reach the members of a federation, which answer with receipts.
 
-use agent::log::{Event, OwnLog, now_ms};
 use protocol::log::entry::Action;
 use serde_json::Value;
 use snapshot::home::Home;
+use tlog::{Event, OwnLog, now_ms};
 
 use super::{add_peer, export, listed, objects, outcomes, owner, wait_until};
 use crate::souverain::{Sandbox, running::RunningAgent};

@@ -2,13 +2,13 @@
 
 use std::fs;
 
-use agent::log;
 use protocol::log::entry::UnverifiedEntry;
 
-use super::repair::{make_old, scrub};
 use super::{
     add_peer, assert_restored, blocks, burn, damage, export, files, listed, objects, outcomes,
-    owner, recover, wait_until,
+    owner, recover,
+    repair::{make_old, scrub},
+    wait_until,
 };
 use crate::souverain::{Sandbox, running::RunningAgent};
 
@@ -24,11 +24,11 @@ fn friend(sandbox: &Sandbox, name: &str) -> (Sandbox, RunningAgent) {
 
 /// Returns true if a member has all entries of the log of `sandbox`.
 fn has_log(member: &Sandbox, sandbox: &Sandbox) -> bool {
-    let own = log::open_own(&sandbox.home())
+    let own = tlog::open_own(&sandbox.home())
         .expect("opens")
         .expect("a log");
     let genesis = UnverifiedEntry::parse(&own.entry(0).expect("reads")).expect("an entry");
-    let copy = log::open_followed(&member.home(), &genesis.cid()).expect("opens");
+    let copy = tlog::open_followed(&member.home(), &genesis.cid()).expect("opens");
     copy.is_some_and(|copy| copy.head().root == own.head().root)
 }
 

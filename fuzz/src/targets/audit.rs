@@ -11,7 +11,7 @@ pub(crate) fn run(input: &[u8]) {
             assert!(places.find(holder).is_some(), "{holder:?}");
         }
     }
-    let _ = agent::log::clear_details::ClearDetails::parse(input);
+    let _ = tlog::clear_details::ClearDetails::parse(input);
     let _ = Statement::verify(input);
     let (results, envelope) = text.split_once('\0').unwrap_or(("{}", &text));
     let _ = oscal::verify(results.as_bytes(), envelope.as_bytes());

@@ -1,6 +1,6 @@
 //! Answers of IPFS Cluster: no answer without a pinned peer counts as a copy, and no message can control a terminal.
 
-use agent::cluster::answer::{self, Pin, Replicas};
+use holders::cluster::answer::{self, Pin, Replicas};
 
 const ROOT: &str = "bafybeigdyrzt5sfp7udm7hu76uh7y26nf3efuylqabf3oclgtqy55fbzdi";
 

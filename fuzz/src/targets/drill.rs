@@ -1,6 +1,6 @@
 //! Statements of drills: a parsed statement is encoded to the same text, and its numbers cause no overflow.
 
-use agent::drill::Drill;
+use tlog::statement::drill::Drill;
 
 pub(crate) fn run(bytes: &[u8]) {
     let Ok(text) = std::str::from_utf8(bytes) else {

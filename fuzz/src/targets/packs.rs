@@ -1,6 +1,6 @@
 //! Records and indexes at a directory or bucket: a parsed one is encoded to the same value, and blocks do not overlap.
 
-use agent::copies::packs::format::{Index, Record};
+use holders::copies::packs::format::{Index, Record};
 
 pub(crate) fn run(bytes: &[u8]) {
     if let Some(record) = Record::parse(bytes) {

@@ -1,6 +1,6 @@
 //! Profiles of AWS: a later section is never lost in a valid file, and errors do not repeat the text.
 
-use agent::copies::Profiles;
+use holders::copies::Profiles;
 
 pub(crate) fn run(bytes: &[u8]) {
     let text = String::from_utf8_lossy(bytes);

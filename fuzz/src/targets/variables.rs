@@ -1,6 +1,6 @@
 //! Files with credentials: any value is read again from single quotes, and errors do not repeat the text.
 
-use agent::copies::Assignments;
+use holders::copies::Assignments;
 use secrecy::ExposeSecret;
 
 pub(crate) fn run(bytes: &[u8]) {

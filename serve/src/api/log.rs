@@ -1,8 +1,8 @@
 //! Reads the log of a tenant. Clients decode the entries from their proofs, so that they show only what they have verified.
 
-use agent::log::{self, LogError};
 use axum::Json;
 use serde::Serialize;
+use tlog::LogError;
 use utoipa::ToSchema;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
@@ -57,9 +57,9 @@ async fn read_log(
 ) -> Result<Json<LogPage>> {
     caller
         .run(move |caller, _| {
-            let reader = log::open_own(&caller.tenant(&tenant, Scope::Log)?.home)?
+            let reader = tlog::open_own(&caller.tenant(&tenant, Scope::Log)?.home)?
                 .ok_or(LogError::Missing)?;
-            let (keys, size) = (log::key_history(&reader)?, reader.head().size);
+            let (keys, size) = (tlog::key_history(&reader)?, reader.head().size);
             let end = paging.cursor.as_deref().map_or(Ok(size), str::parse);
             let end = end.map_err(|_| {
                 Refusal::Invalid.with("the cursor is invalid", "pass `next` of the previous page")
@@ -67,7 +67,7 @@ async fn read_log(
             let prove = |seq| {
                 Ok(ProvenEntry {
                     seq,
-                    proof: log::prove(&reader, &keys, seq)?.to_string(),
+                    proof: tlog::prove(&reader, &keys, seq)?.to_string(),
                 })
             };
             let Page { items, next } = paging

@@ -7,12 +7,12 @@ use std::{
     time::{Duration, Instant},
 };
 
-use agent::log::Event;
 use axum::{Json, body::Body, http::header, response::IntoResponse};
 use cid::Cid;
 use protocol::log::entry::Action;
 use serde::Serialize;
 use snapshot::catalog::summary::summary;
+use tlog::Event;
 use tokio::sync::mpsc;
 use utoipa::ToSchema;
 use utoipa_axum::{router::OpenApiRouter, routes};

@@ -4,7 +4,7 @@ mod catalogue;
 
 use std::{collections::BTreeMap, sync::atomic::AtomicU64};
 
-use agent::copies::CopyState;
+use holders::copies::CopyState;
 use network::control::Client;
 use prometheus_client::{
     encoding::text,
@@ -17,8 +17,8 @@ use self::catalogue::{Kind, Metric};
 use crate::{
     Service, Time,
     alerts::{Incident, outbox::ChannelStatus},
+    copies,
     error::Result,
-    holders,
     hosting::PLANS_MAX,
     jobs::{Job, usage::Usage},
     logs,
@@ -232,7 +232,7 @@ impl Metrics {
     fn add_holders(&mut self, tenant: &Tenant) {
         use CopyState::{Copied, Failed, Pending, Unconfirmed};
 
-        for (name, records) in holders::records(tenant) {
+        for (name, records) in copies::records(tenant) {
             for state in [Pending, Copied, Failed, Unconfirmed] {
                 let copies = records.copies().filter(|(_, copy)| !copy.is_forgotten);
                 self.add(

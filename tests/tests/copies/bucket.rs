@@ -2,7 +2,7 @@
 
 use std::{fs, path::Path, sync::LazyLock};
 
-use agent::copies::{Address, Environment, Options, Settings, packs::Finder};
+use holders::copies::{Address, Environment, Options, Settings, packs::Finder};
 use snapshot::{clock, progress::Progress};
 use souverain_tests::{
     federation::wait_until,

@@ -10,8 +10,8 @@ use std::{
     thread,
 };
 
-use agent::copies::{self, Caller, Copier, CopyError, CopyState, Environment, Records, Settings};
 use cid::Cid;
+use holders::copies::{self, Caller, Copier, CopyError, CopyState, Environment, Records, Settings};
 use snapshot::{catalog, home::Home, listing, progress::Progress};
 use souverain_tests::program::{Random, Sandbox};
 use store::Store;

@@ -2,7 +2,7 @@
 
 use std::{fs, os::unix::fs::FileExt, path::PathBuf};
 
-use agent::copies::Options;
+use holders::copies::Options;
 use souverain_tests::{
     child,
     disk::SmallDisk,

@@ -8,7 +8,7 @@ mod providers;
 
 use std::fs;
 
-use agent::{
+use holders::{
     copies::{CopyError, Environment, Options, packs::Finder},
     pull::Scope,
 };

@@ -10,7 +10,7 @@ use std::{
     thread,
 };
 
-use agent::{
+use holders::{
     copies::{Settings, connect},
     holding::repair,
 };

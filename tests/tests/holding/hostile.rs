@@ -2,13 +2,13 @@
 
 use std::sync::{Arc, Mutex};
 
-use agent::log::{Event, OwnLog, now_ms, open_own};
 use cid::Cid;
 use network::control::hold::{Answer, Blob, Check, Refusal, Registration, Request};
 use protocol::log::entry::Action;
 use snapshot::home::Home;
 use souverain_tests::{federation::origin, packs, program::Sandbox};
 use store::Store;
+use tlog::{Event, OwnLog, now_ms, open_own};
 
 use super::{
     Friend, SESSION, cid, copy, entries, export, invite, raw::RawNode, state, with_caller,

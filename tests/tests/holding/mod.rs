@@ -7,12 +7,12 @@ mod records;
 
 use std::{fs, os::unix::fs::FileExt, path::Path, process::Command, sync::Arc};
 
-use agent::{
+use cid::Cid;
+use holders::{
     copies::{Caller, CopyError, Environment},
     holding::{Account, PeerError, Recovery},
     pull::Scope,
 };
-use cid::Cid;
 use serde_json::Value;
 use snapshot::{
     home::Home,
@@ -239,7 +239,7 @@ fn recovered_node_takes_over_the_copies() {
     let log = recovery
         .log(&recovery.owners[0], 0, &progress)
         .expect("answers");
-    let own = agent::log::open_own(&owner.home())
+    let own = tlog::open_own(&owner.home())
         .expect("opens")
         .expect("a log");
     let (_, held) = log.expect("a copy of the log");

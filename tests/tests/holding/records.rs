@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use agent::{copies::CopyError, holding::PeerError, pull::Scope};
+use holders::{copies::CopyError, holding::PeerError, pull::Scope};
 use snapshot::progress::Progress;
 use souverain_tests::{federation::wait_until, program::Sandbox};
 use store::Store;

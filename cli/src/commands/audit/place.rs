@@ -53,7 +53,7 @@ impl Args {
         let turn = store.keep_turn()?;
         let places = Places::read(home.path())?;
         let old = places.iter().find(|place| place.name == self.name);
-        let added = agent::copies::Settings::list(home.path())?;
+        let added = holders::copies::Settings::list(home.path())?;
         let resolve = |name: &String| match added.iter().find(|one| one.name.as_str() == name) {
             Some(holder) if name != snapshot::places::HOME => holder.address.in_log(),
             _ => holder_name(name),

@@ -2,12 +2,12 @@
 
 use std::path::Path;
 
-use agent::copies::{Address, CopyError, Options, Settings};
 use clap::ValueEnum;
+use holders::copies::{Address, CopyError, Options, Settings};
 use protocol::{bitswap::Schedule, log::entry::Action};
 use snapshot::{disk::deletion, home::Home, name::Name};
 
-use super::holders;
+use super::list;
 use crate::{
     commands::options::{StorageOptions, is_s3},
     context::Context,
@@ -86,7 +86,7 @@ impl Args {
         context.log_entry.add_holder(&settings.address.in_log());
         let warnings = settings.add(context.caller(&home))?;
         context.log_entry.record_success()?;
-        holders::print(context, &home, &settings)?;
+        list::print(context, &home, &settings)?;
         for warning in warnings {
             context.ui.warn(warning)?;
         }

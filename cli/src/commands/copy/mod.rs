@@ -1,11 +1,10 @@
 //! `souverain copy`: manages holders, and copies snapshots to them.
 
 mod add;
-mod holders;
+mod list;
 mod release;
 mod test;
 
-use agent::copies::{Address, Copied, Copier, CopyError, Depth, Due, Records, Settings};
 use cid::Cid;
 use jiff::Timestamp;
 use network::control::Client;
@@ -19,6 +18,7 @@ use crate::{
     input::SnapshotRef,
     output::{ProgressBar, Size},
 };
+use holders::copies::{Address, Copied, Copier, CopyError, Depth, Due, Records, Settings};
 
 pub(super) use self::add::parse_address;
 pub(super) use self::release::{mark_forgotten, release_due, replace_wanted, report_forgotten};
@@ -46,8 +46,8 @@ pub(crate) struct Args {
 #[derive(Debug, clap::Subcommand)]
 enum Command {
     Add(add::Args),
-    List(holders::ListArgs),
-    Remove(holders::RemoveArgs),
+    List(list::ListArgs),
+    Remove(list::RemoveArgs),
     Test(test::Args),
 }
 

@@ -2,10 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use agent::copies::{Due, Records, Settings};
 use cid::Cid;
+use holders::copies::{Due, Records, Settings};
 use snapshot::{catalog, clock, home::Home, rewrite::Rewritten};
-
 use store::Store;
 
 use super::{day, is_left_to_agent, open};

@@ -1,6 +1,6 @@
 //! `souverain copy test`.
 
-use agent::copies::{Copier, Depth, Settings};
+use holders::copies::{Copier, Depth, Settings};
 use serde::Serialize;
 use snapshot::name::Name;
 

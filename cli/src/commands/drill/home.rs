@@ -2,13 +2,10 @@
 
 use std::{collections::BTreeSet, path::PathBuf};
 
-use agent::{
-    copies::{Records, Settings},
-    drill::{self, Added, Drill, Holder, HolderNames},
-    log::{self, CopyKind},
-};
 use cid::Cid;
+use holders::copies::{Records, Settings};
 use jiff::{Timestamp, tz::TimeZone};
+use operations::drill::{self, Added, Drill, Holder, HolderNames};
 use protocol::{
     capsule::Mode,
     log::entry::{Action, EntryFields, Outcome},
@@ -23,6 +20,7 @@ use snapshot::{
     retention,
 };
 use store::Store;
+use tlog::CopyKind;
 
 use crate::{errors::CliError, input::Age};
 
@@ -81,7 +79,7 @@ impl<'a> Known<'a> {
                 added: added(home, root)?,
             },
             capsule: access::kept_capsule(&store, root)?.filter(|_| is_erasable),
-            is_own: log::has_exported(home, root)?,
+            is_own: tlog::has_exported(home, root)?,
             locations: locations.collect::<Result<_, _>>()?,
             full_bytes: newest
                 .iter()
@@ -100,7 +98,7 @@ impl<'a> Known<'a> {
             return Err(CliError::usage("there is no home, and no holder was named")
                 .with_hint("pass `--from` with a CAR file, a directory, a gateway or a peer"));
         };
-        let copies = log::copies(home, &BTreeSet::from([*root]))?.into_iter();
+        let copies = tlog::copies(home, &BTreeSet::from([*root]))?.into_iter();
         let files = copies.filter(|copy| copy.kind == CopyKind::Written);
         Ok(self
             .names
@@ -117,7 +115,7 @@ impl<'a> Known<'a> {
             drill.created.is_some() && (drill.tags != record.tags || names.ne(&record.sources))
         };
         // A drill that failed before the decryption names no sources. In doubt, it counts.
-        let last = log::pick_newest(home, &Action::DRILL, |entry: &EntryFields| {
+        let last = tlog::pick_newest(home, &Action::DRILL, |entry: &EntryFields| {
             if entry.outcome == Outcome::Refused || self.unrelated.contains(entry.subject.first()?)
             {
                 return None;

@@ -11,9 +11,9 @@ use std::{
     sync::atomic::Ordering,
 };
 
-use agent::drill::{self, Checks, Drill, DrillError, HomePart, Live, Report, Request};
 use cid::Cid;
 use network::control::Client;
+use operations::drill::{self, Checks, Drill, DrillError, HomePart, Live, Report, Request};
 use protocol::log::entry::Action;
 use snapshot::{
     blocks::Blocks,

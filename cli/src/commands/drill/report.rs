@@ -2,7 +2,7 @@
 
 use std::{path::Path, time::Duration};
 
-use agent::drill::{
+use operations::drill::{
     Change, Comparison, Completeness, Drift, Drill, HolderShare, HomePart, LiveReport, digest,
 };
 use protocol::note::NOTE_SIZE_MAX;

@@ -7,7 +7,6 @@ use std::{
     time::Instant,
 };
 
-use agent::log;
 use connectors::{SourceOptions, files::selection::Patterns};
 use protocol::{capsule::Mode, log::entry::Action};
 use snapshot::{
@@ -22,15 +21,6 @@ use snapshot::{
 };
 use store::Store;
 
-mod car_file;
-mod draft;
-mod one_time;
-mod report;
-mod reread;
-mod tenant;
-
-pub(super) use one_time::OneTimeOptions;
-
 use self::{
     car_file::write_car,
     reread::RereadOptions,
@@ -44,6 +34,15 @@ use crate::{
     input::KeyOptions,
     output::{Printable, ProgressBar},
 };
+
+mod car_file;
+mod draft;
+mod one_time;
+mod report;
+mod reread;
+mod tenant;
+
+pub(super) use one_time::OneTimeOptions;
 
 /// Export data into an encrypted snapshot, and print its CID
 ///
@@ -280,7 +279,7 @@ impl Args {
         if let Some(home) = &home {
             self.begin_log_entry(context, home)?;
             context.log_entry.add_holder_path(file);
-            log::check_disk_space(home)?;
+            tlog::check_disk_space(home)?;
         }
         let recipients = self.encryption.recipients(context, home.as_ref())?;
         context.log_entry.add_readers(recipients.strings());

@@ -2,11 +2,10 @@
 
 use std::time::Instant;
 
-use agent::log::clear_details::{COVERAGE, ExportFacts};
 use cid::Cid;
 use serde::Serialize;
-use snapshot::catalog::SourceId;
-use snapshot::export::ExportReport;
+use snapshot::{catalog::SourceId, export::ExportReport};
+use tlog::clear_details::{COVERAGE, ExportFacts};
 
 use crate::{context::Context, errors::CliError, output::Size};
 

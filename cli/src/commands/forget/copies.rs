@@ -2,15 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use agent::{
-    copies::{Records, Settings},
-    log::{self, CopyKind},
-};
 use cid::Cid;
+use holders::copies::{Records, Settings};
 use network::sharing;
 use serde::Serialize;
 use snapshot::{catalog::history, home::Home};
 use store::Store;
+use tlog::CopyKind;
 
 use crate::{commands::copy::in_seconds, context::Context, errors::CliError};
 
@@ -41,7 +39,7 @@ pub(super) fn find(
         kept_until: None,
     };
     let mut found = BTreeSet::new();
-    for logged in log::copies(home, roots)? {
+    for logged in tlog::copies(home, roots)? {
         let how = match logged.kind {
             CopyKind::Written => "written",
             CopyKind::Pinned => "pinned",

@@ -2,12 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use agent::{
+use cid::Cid;
+use holders::{
     kubo::Kubo,
-    log,
     pinning::{self, PinningService},
 };
-use cid::Cid;
 use protocol::log::entry::Action;
 use serde::Serialize;
 use snapshot::home::Home;
@@ -59,7 +58,7 @@ impl Pins {
             services.push((known.name.to_string(), service, pins));
         }
         Ok(Self {
-            logged: log::pinned(home, roots)?,
+            logged: tlog::pinned(home, roots)?,
             kubo,
             kubo_address: backend.holder().to_owned(),
             services,

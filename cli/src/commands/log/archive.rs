@@ -1,9 +1,9 @@
 //! `souverain log archive`: moves old entries into CAR files.
 
-use agent::log::{self, ArchiveSelection};
 use jiff::Span;
 use protocol::log::entry::Action;
 use serde::Serialize;
+use tlog::ArchiveSelection;
 
 use super::log_option::{LogOption, resolve_origin};
 use crate::{
@@ -55,9 +55,9 @@ impl Args {
                 .as_deref()
                 .map(|origin| resolve_origin(context, origin))
                 .transpose()?,
-            before_ms: log::age_to_time_ms(self.older_than)?,
+            before_ms: tlog::age_to_time_ms(self.older_than)?,
         };
-        let entries = log::archivable_entries(home.path(), selection)?;
+        let entries = tlog::archivable_entries(home.path(), selection)?;
         if self.dry_run {
             let text = format!("{entries} entries would be archived");
             return context
@@ -68,7 +68,7 @@ impl Args {
             context.log_entry.begin(&home, Action::ARCHIVE)?;
         }
         let bar = ProgressBar::start(&context.ui, "archiving", &context.progress);
-        let done = log::archive(home.path(), selection, &context.progress);
+        let done = tlog::archive(home.path(), selection, &context.progress);
         drop(bar);
         let done = done?;
         for archive in &done.archives {

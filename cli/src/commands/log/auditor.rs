@@ -1,9 +1,9 @@
 //! `souverain log auditor`: manages who can decrypt the details of log entries.
 
-use agent::log::{auditors, set_auditors};
 use protocol::log::entry::Action;
 use serde::Serialize;
 use snapshot::{home::Home, keys::RecipientSet};
+use tlog::{auditors, set_auditors};
 
 use crate::{context::Context, errors::CliError};
 

@@ -2,10 +2,10 @@
 
 use std::{io::Write, path::PathBuf};
 
-use agent::log::{self, OwnPolicy};
 use protocol::text;
 use serde::Serialize;
 use snapshot::keys::Identities;
+use tlog::OwnPolicy;
 
 use super::log_option::LogOption;
 use crate::{context::Context, errors::CliError, input::KeyOptions, output::OutputFile};
@@ -59,7 +59,7 @@ struct JsonBundle<'a> {
 impl Args {
     pub(crate) fn run(self, context: &Context) -> Result<(), CliError> {
         let reader = self.log.open(context)?;
-        let keys = log::key_history(&reader)?;
+        let keys = tlog::key_history(&reader)?;
         let home = context.open_home()?;
         let identities: Option<Identities> = match self.disclose.is_empty() {
             true => None,
@@ -70,7 +70,7 @@ impl Args {
             let text = text.map_err(|cause| CliError::cannot_read(path, &cause))?;
             Ok::<_, CliError>(format!("{}\n", text.trim_end_matches('\n')))
         };
-        let inclusions = log::Inclusions {
+        let inclusions = tlog::Inclusions {
             home: self.log.is_own().then(|| home.path()),
             sealed: self.details,
             disclose: identities
@@ -88,7 +88,7 @@ impl Args {
         let size = reader.head().size;
         let to = self.to.unwrap_or(size.saturating_sub(1));
         let mut file = OutputFile::create(&self.file)?;
-        let sealed = log::write_bundle(&reader, self.from..=to, &inclusions, file.writer())?;
+        let sealed = tlog::write_bundle(&reader, self.from..=to, &inclusions, file.writer())?;
         file.writer().flush()?;
         file.publish()?;
         let path = self.file.display().to_string();

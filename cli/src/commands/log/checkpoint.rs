@@ -1,6 +1,5 @@
 //! `souverain log checkpoint`: prints the latest signed checkpoint.
 
-use agent::log;
 use serde::Serialize;
 
 use super::log_option::LogOption;
@@ -23,7 +22,7 @@ struct JsonCheckpoint<'a> {
 impl Args {
     pub(super) fn run(self, context: &Context) -> Result<(), CliError> {
         let reader = self.log.open(context)?;
-        let keys = log::key_history(&reader)?;
+        let keys = tlog::key_history(&reader)?;
         let head = reader.head();
         let note = String::from_utf8_lossy(&head.note);
         let shown = JsonCheckpoint {

@@ -2,13 +2,13 @@
 
 use std::error::Error;
 
-use agent::log::{self, CosignError, OwnPolicy};
 use protocol::log::{
     checkpoint::SignedCheckpoint,
     cosignature,
     policy::{Policy, PolicyWitness},
 };
 use serde::Serialize;
+use tlog::{CosignError, OwnPolicy};
 
 use super::log_option::LogOption;
 use crate::{context::Context, errors::CliError, output::Printable};
@@ -53,15 +53,15 @@ impl Args {
         })?;
         let reader = LogOption::default().open(context)?;
         let (indices, asked): (Vec<_>, Vec<_>) = policy.reachable_witnesses().into_iter().unzip();
-        let (checkpoint, answers) = log::cosign(&reader, &asked)?;
-        log::record_witness_answers(home.path(), &asked, &answers)?;
+        let (checkpoint, answers) = tlog::cosign(&reader, &asked)?;
+        tlog::record_witness_answers(home.path(), &asked, &answers)?;
         let lines = asked.iter().zip(&answers);
         let lines = lines.filter_map(|(witness, answer)| {
             let line = answer.as_ref().ok()?;
             Some((&witness.key, line.clone()))
         });
         let lines: Vec<_> = lines.collect();
-        let kept = log::add_cosignatures(home.path(), &checkpoint, &lines)?;
+        let kept = tlog::add_cosignatures(home.path(), &checkpoint, &lines)?;
         let kept = kept.ok_or_else(|| {
             CliError::failed("the log grew while the witnesses were cosigning it")
                 .with_hint("run the same command again")

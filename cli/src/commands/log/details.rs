@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use agent::log::details::{self, DetailsError, SealedDetails};
 use cid::Cid;
 use protocol::{
     block::Block,
@@ -11,6 +10,7 @@ use protocol::{
 };
 use snapshot::keys::Identities;
 use store::StoreError;
+use tlog::details::{self, DetailsError, SealedDetails};
 
 use crate::{context::Context, errors::CliError, input::KeyOptions};
 

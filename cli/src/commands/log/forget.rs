@@ -1,8 +1,8 @@
 //! `souverain log forget`: deletes the copy of a log that this node no longer follows.
 
-use agent::log::{self, LogRemoval};
 use protocol::log::{entry::Action, keys::origin_of};
 use serde::Serialize;
+use tlog::LogRemoval;
 
 use super::log_option::resolve_origin;
 use crate::{context::Context, errors::CliError};
@@ -37,8 +37,8 @@ impl Args {
         let home = context.open_home()?;
         let genesis = resolve_origin(context, &self.origin)?;
         let origin = origin_of(&genesis);
-        if let Some(own) = log::open_own(home.path())?
-            && *log::key_history(&own)?.origin() == origin
+        if let Some(own) = tlog::open_own(home.path())?
+            && *tlog::key_history(&own)?.origin() == origin
         {
             return Err(CliError::usage("cannot delete this node's own log")
                 .with_hint("`souverain peer list` lists the logs that it follows"));

@@ -2,7 +2,6 @@
 
 use std::path::{Path, PathBuf};
 
-use agent::log;
 use protocol::log::fork::{Evidence, FORK_SIZE_MAX, Signer, UnverifiedFork};
 use serde::Serialize;
 
@@ -97,7 +96,7 @@ impl Args {
 
 fn list(context: &Context) -> Result<(), CliError> {
     let home = context.open_home()?;
-    let forks = log::stored_forks(home.path())?;
+    let forks = tlog::stored_forks(home.path())?;
     if forks.is_empty() {
         context.ui.note("this home has no fork proofs");
     }

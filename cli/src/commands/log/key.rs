@@ -2,8 +2,8 @@
 
 use std::path::PathBuf;
 
-use agent::log::{self, OwnLog, Recorded, now_ms};
 use serde::Serialize;
+use tlog::{OwnLog, Recorded, now_ms};
 
 use crate::{context::Context, errors::CliError, input::secrets};
 
@@ -43,7 +43,7 @@ struct JsonKey {
 impl Command {
     pub(super) fn run(self, context: &Context) -> Result<(), CliError> {
         let home = context.open_home()?;
-        log::confirm_log(&home)?;
+        tlog::confirm_log(&home)?;
         let log = OwnLog::new(&home, context.session.into_bytes());
         match self {
             Self::Rotate(RotateArgs {}) => {

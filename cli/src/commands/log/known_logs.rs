@@ -1,9 +1,9 @@
 //! Finds the keys of logs that this home knows: its own, and those of its federation.
 
-use agent::log::{self, LogError, SourceError};
 use protocol::{log::keys::KeyHistory, note::VerifierKey};
 use snapshot::{federation::Federation, home::Home, name::Name};
 use store::log::LogReader;
+use tlog::{LogError, SourceError};
 
 use super::log_option::parse_origin;
 use crate::{context::Context, errors::CliError};
@@ -25,19 +25,19 @@ pub(super) struct KnownLog {
 pub(super) fn known_log(context: &Context, origin: &str) -> Option<KnownLog> {
     let home = context.open_home_if_any().ok()??;
     let (key, reader) = match own_key(&home).ok().filter(|key| key.name() == origin) {
-        Some(key) => (key, log::open_own(home.path())),
+        Some(key) => (key, tlog::open_own(home.path())),
         None => {
             let federation = Federation::load(home.path()).ok()?;
             let mut keys = federation.members().map(|member| &member.invite.log);
             let key = keys.find(|key| key.name() == origin)?.clone();
             (
                 key,
-                log::open_followed(home.path(), &parse_origin(origin).ok()?),
+                tlog::open_followed(home.path(), &parse_origin(origin).ok()?),
             )
         }
     };
     let copy = reader.ok().flatten().and_then(|reader| {
-        let keys = log::key_history(&reader).ok()?;
+        let keys = tlog::key_history(&reader).ok()?;
         Some((reader, keys))
     });
     Some(KnownLog { key, copy })
@@ -52,9 +52,9 @@ pub(super) fn peer_key(context: &Context, name: &Name) -> Result<VerifierKey, Cl
 
 /// Returns the latest key of the home's own log.
 pub(super) fn own_key(home: &Home) -> Result<VerifierKey, CliError> {
-    let reader = log::open_own(home.path())?;
+    let reader = tlog::open_own(home.path())?;
     let reader = reader.ok_or_else(|| CliError::failed("this home has no log yet"))?;
-    let keys = log::key_history(&reader).map_err(|error| match error {
+    let keys = tlog::key_history(&reader).map_err(|error| match error {
         // Damaged files have the same exit code here as when all entries are verified.
         LogError::Store(cause) => CliError::from(SourceError::from(cause)),
         other => other.into(),

@@ -1,9 +1,9 @@
 //! `--origin`: chooses a log in the home.
 
-use agent::log::{self, SourceError};
 use cid::Cid;
 use protocol::log::keys::{ORIGIN_PREFIX, origin_of};
 use store::log::LogReader;
+use tlog::SourceError;
 
 use crate::{context::Context, errors::CliError};
 
@@ -23,10 +23,10 @@ impl LogOption {
         let home = context.open_home()?;
         let opened = match &self.origin {
             None => {
-                log::check_not_lost(&home)?;
-                log::open_own(home.path())
+                tlog::check_not_lost(&home)?;
+                tlog::open_own(home.path())
             }
-            Some(origin) => log::open_followed(home.path(), &resolve_origin(context, origin)?),
+            Some(origin) => tlog::open_followed(home.path(), &resolve_origin(context, origin)?),
         };
         let opened = opened.map_err(SourceError::from)?;
         opened.ok_or_else(|| match &self.origin {

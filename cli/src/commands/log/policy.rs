@@ -2,9 +2,9 @@
 
 use std::path::PathBuf;
 
-use agent::log::OwnPolicy;
 use protocol::log::entry::Action;
 use serde::Serialize;
+use tlog::OwnPolicy;
 
 use crate::{context::Context, errors::CliError};
 

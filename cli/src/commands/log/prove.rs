@@ -2,7 +2,6 @@
 
 use std::{io::Write, path::PathBuf};
 
-use agent::log;
 use serde::Serialize;
 
 use super::log_option::LogOption;
@@ -58,10 +57,10 @@ impl Args {
             EntryRef::Number(seq) => seq,
             EntryRef::Snapshot(snapshot) => {
                 let cid = snapshot.root(|| context.open_store_to_read("log prove"))?;
-                log::find(&reader, &cid, self.action.as_deref())?
+                tlog::find(&reader, &cid, self.action.as_deref())?
             }
         };
-        let proof = log::prove_entry(&reader, seq)?.to_string();
+        let proof = tlog::prove_entry(&reader, seq)?.to_string();
         let path = self.output.as_ref().map(|path| path.display().to_string());
         if let Some(output) = &self.output {
             let mut file = OutputFile::create(output)?;

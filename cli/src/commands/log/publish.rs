@@ -1,9 +1,9 @@
 //! `souverain log publish`: stores the log as a folder that any IPFS node can fetch.
 
-use agent::log::{self, open_own};
 use network::control::Client;
 use protocol::log::entry::Action;
 use serde::Serialize;
+use tlog::open_own;
 
 use crate::{context::Context, errors::CliError};
 
@@ -31,7 +31,7 @@ impl Args {
             CliError::failed("this home has no log yet")
                 .with_hint("the first operation that changes the home creates the log")
         })?;
-        let published = log::publish(&reader, &store)?;
+        let published = tlog::publish(&reader, &store)?;
         drop(store);
         context.log_entry.add_subject(&published.root);
         context.log_entry.add_detail("with", "public");

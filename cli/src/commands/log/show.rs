@@ -2,7 +2,6 @@
 
 use std::{collections::BTreeMap, ops::Range, path::PathBuf, time::Duration};
 
-use agent::log;
 use cid::Cid;
 use data_encoding::HEXLOWER;
 use protocol::log::entry::{EntryFields, UnverifiedEntry};
@@ -86,7 +85,7 @@ impl Args {
         }
         let mut reader = self.log.open(context)?;
         // Check at least the keys and the checkpoint before printing anything.
-        log::key_history(&reader)?;
+        tlog::key_history(&reader)?;
         let about = match &self.about {
             Some(snapshot) => Some(snapshot.root(|| context.open_store_to_read("log show"))?),
             None => None,
@@ -132,7 +131,7 @@ impl Args {
     ) -> Result<(), CliError> {
         for (index, bytes) in wanted.clone().zip(reader.entries(wanted)?) {
             let entry = UnverifiedEntry::parse(&bytes)
-                .map_err(|reason| log::LogError::Entry { index, reason })?;
+                .map_err(|reason| tlog::LogError::Entry { index, reason })?;
             let fields = entry.fields_unverified();
             if self.is_wanted(fields) && about.is_none_or(|cid| fields.subject.contains(cid)) {
                 let opened = match &mut details {

@@ -2,7 +2,6 @@
 
 use std::{collections::BTreeMap, path::Path};
 
-use agent::log;
 use protocol::log::{
     bundle::TrustedKeys,
     entry::UnverifiedEntry,
@@ -28,7 +27,7 @@ pub(super) fn show_file(
     keys: Option<&KeyOptions>,
 ) -> Result<(), CliError> {
     let bytes = read_signed(path, PROOF_SIZE_MAX)?;
-    match log::is_bundle(&bytes) {
+    match tlog::is_bundle(&bytes) {
         true => show_bundle(context, path, keys),
         false if keys.is_some() => Err(CliError::usage("a proof contains no details")
             .with_hint("`souverain log bundle --details` writes a file with details")),
@@ -37,7 +36,7 @@ pub(super) fn show_file(
 }
 
 fn show_bundle(context: &Context, path: &Path, keys: Option<&KeyOptions>) -> Result<(), CliError> {
-    let (audited, bundle, sealed) = log::verify_bundle(path, TrustedKeys::default())?;
+    let (audited, bundle, sealed) = tlog::verify_bundle(path, TrustedKeys::default())?;
     let reader = keys.map(|keys| DetailsReader::of_bundle(context, keys, sealed));
     let mut reader = reader.transpose()?;
     let mut disclosed: BTreeMap<u64, DetailTexts> = BTreeMap::new();

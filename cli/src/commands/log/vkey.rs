@@ -1,6 +1,5 @@
 //! `souverain log vkey`: prints the public key of a log.
 
-use agent::log;
 use serde::Serialize;
 
 use super::log_option::LogOption;
@@ -22,7 +21,7 @@ struct JsonVkey {
 impl Args {
     pub(super) fn run(self, context: &Context) -> Result<(), CliError> {
         let reader = self.log.open(context)?;
-        let keys = log::key_history(&reader)?;
+        let keys = tlog::key_history(&reader)?;
         let shown = JsonVkey {
             origin: keys.origin().to_string(),
             vkey: keys.key().to_string(),

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use agent::kubo::{Credentials, Endpoint, Kubo};
+use holders::kubo::{Credentials, Endpoint, Kubo};
 use secrecy::SecretString;
 use snapshot::keys::secret_file;
 use zeroize::Zeroizing;

@@ -6,7 +6,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use agent::copies::Settings;
+use holders::copies::Settings;
 use serde::Serialize;
 use snapshot::{
     disk::deletion::{list_objects, needed_file_error},

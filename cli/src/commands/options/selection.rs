@@ -8,12 +8,12 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use agent::copies::{Address, Settings};
 use connectors::{
     files::selection::{FileRules, PathList, Patterns, is_windows_path, slip},
     has_prefix,
     tables::{TablePattern, TableRules},
 };
+use holders::copies::{Address, Settings};
 use protocol::{size, text};
 use snapshot::{export::Coverage, home::Home, import::PlannedSource};
 

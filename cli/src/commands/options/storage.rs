@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use agent::copies::{Address, Cloud, Options, endpoint_in, profile_in, region_in};
+use holders::copies::{Address, Cloud, Options, endpoint_in, profile_in, region_in};
 
 use crate::{context::Context, errors::CliError, input::secrets};
 

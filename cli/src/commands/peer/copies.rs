@@ -2,15 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use agent::{
-    holding::{Account, HeldCopy},
-    log::Event,
-};
 use cid::Cid;
+use holders::holding::{Account, HeldCopy};
 use jiff::{Timestamp, tz::TimeZone};
 use protocol::log::entry::{Action, SUBJECTS_MAX};
 use serde::Serialize;
 use snapshot::clock;
+use tlog::Event;
 
 use super::hold::find_account;
 use crate::{

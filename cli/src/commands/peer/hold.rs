@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use agent::holding::{Account, Terms};
+use holders::holding::{Account, Terms};
 use jiff::Span;
 use network::node::PeerId;
 use serde::Serialize;

@@ -1,6 +1,5 @@
 //! `souverain peer list`: prints the members of the federation.
 
-use agent::log;
 use network::control::Client;
 use serde::Serialize;
 use snapshot::{
@@ -42,7 +41,7 @@ pub(super) fn print_member(
 ) -> Result<(), CliError> {
     let origin = member.invite.origin();
     let genesis = crate::commands::log::parse_origin(origin.as_str())?;
-    let kept = log::open_followed(home.path(), &genesis)?;
+    let kept = tlog::open_followed(home.path(), &genesis)?;
     let peer = member.invite.peer.to_string();
     let status = Client::connect(home.path()).and_then(|agent| agent.status().ok());
     let connected = status.map(|status| status.peers.iter().any(|other| other.peer == peer));
@@ -52,7 +51,7 @@ pub(super) fn print_member(
         name: member.name.as_ref().map(Name::to_string),
         roles: member.roles.iter().map(|role| role.as_str()).collect(),
         entries: kept.map_or(0, |kept| kept.head().size),
-        forked: log::stored_forks(home.path())?
+        forked: tlog::stored_forks(home.path())?
             .iter()
             .any(|fork| fork.accuses_log && fork.origin == origin),
         origin: origin.to_string(),

@@ -6,7 +6,6 @@ mod list;
 
 use std::collections::BTreeSet;
 
-use agent::log::{self, OwnLog, now_ms};
 use clap::ValueEnum;
 use network::{control::Client, node::Multiaddr, sharing};
 use protocol::log::{entry::Action, keys::ORIGIN_PREFIX};
@@ -17,6 +16,7 @@ use snapshot::{
     keys::RecipientSet,
     name::Name,
 };
+use tlog::{OwnLog, now_ms};
 
 use self::{
     hold::HoldOptions,
@@ -316,7 +316,7 @@ fn report_remains(context: &Context, home: &Home, member: &Member) -> Result<(),
             "the peer is still in a group: `souverain group {group} --remove {peer}` ends this"
         ))?;
     }
-    for auditor in log::auditors(home)?.iter().flat_map(RecipientSet::strings) {
+    for auditor in tlog::auditors(home)?.iter().flat_map(RecipientSet::strings) {
         if recipients.iter().any(|recipient| recipient == auditor) {
             ui.warn(format!(
                 "the peer is still an auditor: `souverain log auditor remove {auditor}` ends this"

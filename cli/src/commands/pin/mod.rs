@@ -2,11 +2,11 @@
 
 mod service;
 
-use agent::{
+use cid::Cid;
+use holders::{
     kubo::{Kubo, Published},
     pinning::{PinningService, ServiceName},
 };
-use cid::Cid;
 use protocol::log::entry::Action;
 use serde::Serialize;
 use snapshot::{catalog, home::Home, progress::Progress};

@@ -2,8 +2,8 @@
 
 use std::{path::PathBuf, time::Duration};
 
-use agent::pinning::{self, PinRequest, PinStatus, PinningService, Service, ServiceName};
 use cid::Cid;
+use holders::pinning::{self, PinRequest, PinStatus, PinningService, Service, ServiceName};
 use network::{control::Client, node::peer_of, sharing};
 use serde::Serialize;
 use snapshot::home::Home;

@@ -288,7 +288,7 @@ impl AddArgs {
             self.settings.insert(place.unwrap_or_default(), keyless);
         }
         for name in &self.holders {
-            agent::copies::Settings::find(home.path(), name)?;
+            holders::copies::Settings::find(home.path(), name)?;
         }
         let path = file::path(home.path());
         let lock = home.path().join("plans.lock");

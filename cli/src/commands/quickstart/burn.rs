@@ -5,7 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use agent::copies::{CopyState, Records};
+use holders::copies::{CopyState, Records};
 
 use super::{
     compare::compare_restored,

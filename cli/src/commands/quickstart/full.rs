@@ -5,7 +5,6 @@ use std::{
     time::{Duration, Instant},
 };
 
-use agent::log;
 use store::log::LogReader;
 
 use super::{compare::compare_restored, stage::Stage};
@@ -207,10 +206,10 @@ fn bundle(stage: &mut Stage<'_>, verify: &[&str], vkey: &[&str]) -> Result<(), C
 fn wait_for_replication(stage: &Stage<'_>, origin: &str) -> Result<(), CliError> {
     let genesis = parse_origin(origin)?;
     let size = |reader: Option<LogReader>| reader.map_or(0, |reader| reader.head().size);
-    let all = size(log::open_own(&stage.path("here"))?);
+    let all = size(tlog::open_own(&stage.path("here"))?);
     let deadline = Instant::now() + REPLICATION_TIMEOUT;
     for home in ["there", "beside"] {
-        while size(log::open_followed(&stage.path(home), &genesis)?) < all {
+        while size(tlog::open_followed(&stage.path(home), &genesis)?) < all {
             stage.context().stop_if_interrupted()?;
             if Instant::now() > deadline {
                 return Err(CliError::failed(format!(

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use agent::{
+use holders::{
     copies::{Address, Options, packs::Finder},
     holding::Recovery,
     recovery::Source,

@@ -2,7 +2,7 @@
 
 use std::env;
 
-use agent::{
+use holders::{
     copies::packs::Skipped,
     recovery::{Readable, Source, Survey, is_future},
 };

@@ -7,7 +7,7 @@ mod restore;
 
 use std::{collections::BTreeSet, ffi::OsString, path::PathBuf};
 
-use agent::{
+use holders::{
     copies::packs::Skipped,
     recovery::{Source, Survey},
 };

@@ -2,13 +2,12 @@
 
 use std::path::PathBuf;
 
-use agent::{
+use cid::Cid;
+use holders::{
     copies::{Address, CopyError, Options, Problem, Records, Settings, packs::Finder},
-    log::{OwnLog, Recorded, now_ms, open_own},
     pull::Scope,
     recovery::{self, ConfirmedLog, NewHome, Source, is_damage},
 };
-use cid::Cid;
 use network::node::Multiaddr;
 use protocol::log::entry::Action;
 use serde::Serialize;
@@ -20,6 +19,7 @@ use snapshot::{
     name::Name,
 };
 use store::Store;
+use tlog::{OwnLog, Recorded, now_ms, open_own};
 
 use super::{Args, Found, OTHER_HOLDER, list};
 use crate::{

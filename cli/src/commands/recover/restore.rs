@@ -8,12 +8,13 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use agent::{
+use cid::Cid;
+use cid::Cid;
+use holders::{
     copies::Address,
     pull::Scope,
     recovery::{self, Readable, is_damage, is_future},
 };
-use cid::Cid;
 use snapshot::{disk::staging::StagingDirectory, open};
 use store::Store;
 

@@ -5,7 +5,6 @@ use std::{
     sync::Arc,
 };
 
-use agent::log::{OwnLog, now_ms};
 use protocol::size::{self, SizeError};
 use serde_json::json;
 use serve::{
@@ -13,6 +12,7 @@ use serve::{
     tenants::{Tenant, TenantSettings, databases::Databases},
 };
 use snapshot::home::Home;
+use tlog::{OwnLog, now_ms};
 
 use super::options::Location;
 use crate::{context::Context, errors::CliError, input::is_confirmed, output::Printable};

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use agent::copies::{CopyRecord, CopyState, Due, Records, Settings};
 use cid::Cid;
+use holders::copies::{CopyRecord, CopyState, Due, Records, Settings};
 use jiff::{SignedDuration, Timestamp};
 use serde::Serialize;
 use snapshot::{catalog::SnapshotRecord, clock, home::Home, name::Name};

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use agent::erasure::{self, Unconfirmed};
 use cid::Cid;
+use holders::erasure::{self, Unconfirmed};
 use serde::Serialize;
 use snapshot::home::Home;
 

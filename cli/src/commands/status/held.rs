@@ -1,6 +1,6 @@
 //! Lines of `souverain status` about the copies that this node holds for others.
 
-use agent::holding::{Account, Attempt};
+use holders::holding::{Account, Attempt};
 use jiff::{Timestamp, tz::TimeZone};
 use serde::Serialize;
 use snapshot::home::Home;

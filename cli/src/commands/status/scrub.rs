@@ -1,6 +1,6 @@
 //! Lists damaged snapshots that a holder could repair, and those that the scrubber could not: also old ones and those of others.
 
-use agent::{copies::Settings, repair::unrepaired};
+use holders::{copies::Settings, repair::unrepaired};
 use serde::Serialize;
 use snapshot::{catalog, home::Home};
 

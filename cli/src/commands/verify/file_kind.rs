@@ -2,7 +2,7 @@
 
 use std::{fs::File, io::Read, path::Path};
 
-use agent::{drill, log};
+use operations::drill;
 use protocol::{
     car,
     log::{
@@ -14,8 +14,7 @@ use protocol::{
     note::VerifierKey,
     text,
 };
-use snapshot::federation::Invite;
-use snapshot::{blocks::folder::SnapshotFolder, keys::RecipientSet};
+use snapshot::{blocks::folder::SnapshotFolder, federation::Invite, keys::RecipientSet};
 
 use crate::{errors::CliError, input::secrets};
 
@@ -87,7 +86,7 @@ impl FileKind {
         if car::Reader::new(&start[..]).is_ok() {
             return Ok(match path {
                 path if is_pack(path) => Self::Unverifiable(Unverifiable::Pack),
-                _ if log::is_bundle(&start) => Self::Log,
+                _ if tlog::is_bundle(&start) => Self::Log,
                 _ => Self::Car,
             });
         }

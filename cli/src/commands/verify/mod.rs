@@ -7,7 +7,6 @@ mod statement;
 
 use std::{collections::HashSet, path::Path};
 
-use agent::log::LogFolder;
 use cid::Cid;
 use serde::Serialize;
 use snapshot::{
@@ -15,6 +14,7 @@ use snapshot::{
     catalog,
     verify::{self, BlockReport, ContentReport, Sample},
 };
+use tlog::LogFolder;
 
 use self::{file_kind::FileKind, statement::verify_statement};
 use super::{

@@ -1,11 +1,11 @@
 //! Repairs snapshots from holders, for `verify --repair` and `prune`.
 
-use agent::{
+use cid::Cid;
+use holders::{
     copies::Settings,
     holding::{self, Account},
     repair::{Repair, Repairer, give_up_lost_packs},
 };
-use cid::Cid;
 use serde::Serialize;
 use snapshot::{catalog, home::Home};
 

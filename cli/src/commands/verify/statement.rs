@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use agent::migrate;
+use operations::migrate;
 use protocol::{
     manifest::StreamKind,
     migration::{Migrated, Omitted},

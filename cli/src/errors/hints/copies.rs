@@ -1,6 +1,6 @@
 //! Hints for copies and their holders.
 
-use agent::copies::{AddressError, Cloud, CopyError, StorageError};
+use holders::copies::{AddressError, Cloud, CopyError, StorageError};
 
 use crate::errors::advice::{Advice, Explain, NO_HINT, failed, unverified, usage};
 

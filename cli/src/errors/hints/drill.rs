@@ -1,7 +1,8 @@
 //! Hints for drills.
 
-use agent::{drill::DrillError, pull::PullError, puller::PullerError};
+use holders::{pull::PullError, puller::PullerError};
 use network::lock::StartError;
+use operations::drill::DrillError;
 use snapshot::{import::ImportError, open::OpenSnapshotError, target::TargetError};
 
 use crate::errors::advice::{Advice, Explain, NO_HINT, failed, unverified, usage};

@@ -1,6 +1,6 @@
 //! Hints for copies between peers.
 
-use agent::holding::PeerError;
+use holders::holding::PeerError;
 use network::control::hold::Refusal;
 
 use crate::errors::advice::{Advice, Explain, failed, unverified, usage};

@@ -1,9 +1,5 @@
 //! Hints for the audit log, and for evidence about logs.
 
-use agent::log::{
-    ArchiveLogError, BundleFileError, ForgetError, LogError, PolicyFileError, ProveError,
-    PublishLogError, SourceError, VerifyError, details::DetailsError,
-};
 use protocol::{
     log::{
         bundle::BundleError, checkpoint::CheckpointError, fork::ForkError, policy::PolicyError,
@@ -12,6 +8,10 @@ use protocol::{
     note::NoteError,
 };
 use store::StoreError;
+use tlog::{
+    ArchiveLogError, BundleFileError, ForgetError, LogError, PolicyFileError, ProveError,
+    PublishLogError, SourceError, VerifyError, details::DetailsError,
+};
 
 use crate::errors::advice::{Advice, Explain, LATER_VERSION, NO_HINT, failed, unverified, usage};
 

@@ -1,6 +1,7 @@
 //! Hints for the agent, its network and pulls.
 
-use agent::{daemon::DaemonError, http::HttpError, pull::PullError, puller::PullerError};
+use agent::{daemon::DaemonError, http::HttpError};
+use holders::{pull::PullError, puller::PullerError};
 use network::{
     control::{ControlError, FailureKind},
     gateways::GatewaysError,

@@ -1,6 +1,6 @@
 //! Hints for Kubo nodes and pinning services.
 
-use agent::{
+use holders::{
     cluster::ClusterError,
     copies::IpfsError,
     kubo::{EndpointError, KuboError},

@@ -1,6 +1,6 @@
 //! Hints for the recovery from a holder.
 
-use agent::recovery::RecoveryError;
+use holders::recovery::RecoveryError;
 
 use crate::errors::advice::{Advice, Explain, failed, unverified, usage};
 

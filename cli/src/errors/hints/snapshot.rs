@@ -2,7 +2,7 @@
 
 use std::io;
 
-use agent::migrate::{MigrateError, StatementError};
+use operations::migrate::{MigrateError, StatementError};
 use protocol::{car::CarError, manifest::ManifestError, snapshot::Damage};
 use snapshot::{
     blocks::{BlocksError, folder::SnapshotFolderError},

@@ -2,7 +2,6 @@
 
 use std::path::Path;
 
-use agent::log::{self, LogFolder, LogSource, VerifyError};
 use protocol::{
     car,
     log::{
@@ -101,7 +100,7 @@ pub(in crate::commands) fn verify_path(
         return Err(CliError::usage("`--tree` is for whole logs, not for files"));
     }
     let bytes = read_signed(path, PROOF_SIZE_MAX)?;
-    if log::is_bundle(&bytes) {
+    if tlog::is_bundle(&bytes) {
         return verify_bundle(context, path, requirements);
     }
     if car::Reader::new(&bytes[..]).is_ok() {
@@ -218,7 +217,7 @@ fn verify_bundle(
         vkey: vkey.as_ref(),
         policy: policy.as_ref(),
     };
-    let (audited, bundle, _) = log::verify_bundle(path, trust)?;
+    let (audited, bundle, _) = tlog::verify_bundle(path, trust)?;
     let to = bundle.first + bundle.count - 1;
     let vouched = requirements.vkey.is_some() || is_known(context, audited.vkey.name());
     let revoked = |(_, validity): &&(_, Validity)| *validity != Validity::Valid;

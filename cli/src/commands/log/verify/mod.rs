@@ -6,7 +6,7 @@ mod whole_log;
 
 use std::path::PathBuf;
 
-use agent::log::{LogFolder, LogSource};
+use tlog::{LogFolder, LogSource};
 
 use self::whole_log::verify_log;
 use super::{

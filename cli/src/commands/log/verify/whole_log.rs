@@ -1,9 +1,9 @@
 //! Verifies all entries of a log.
 
-use agent::log::{self, Depth, LogSource};
 use data_encoding::HEXLOWER;
 use protocol::note::VerifierKey;
 use serde::Serialize;
+use tlog::{Depth, LogSource};
 
 use super::requirements::{
     KEY_NOT_CHECKED, Requirements, print_unconfirmed_key, warn_of_revoked_entries,
@@ -38,7 +38,7 @@ pub(super) fn verify_log(
         false => Depth::Entries,
     };
     let bar = ProgressBar::start(&context.ui, "verifying", &context.progress);
-    let verified = log::verify(source, depth, vkey, &context.progress);
+    let verified = tlog::verify(source, depth, vkey, &context.progress);
     drop(bar);
     let verified = verified?;
     let cosigned = requirements.count_cosignatures(verified.checkpoint.clone())?;

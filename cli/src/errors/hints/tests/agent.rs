@@ -2,11 +2,9 @@
 
 use std::{io, time::Duration};
 
-use agent::{
-    daemon::DaemonError,
-    http::HttpError,
+use agent::{daemon::DaemonError, http::HttpError};
+use holders::{
     kubo::{EndpointError, KuboError},
-    log::LogError,
     pinning::{PinStatus, PinningError, ServiceError},
     pull::PullError,
     puller::PullerError,
@@ -22,6 +20,7 @@ use snapshot::{
     blocks::BlocksError, federation::FederationError, keys::secret_file::SecretFileError,
     transfer::TransferError,
 };
+use tlog::LogError;
 
 use super::{cid, disk_full, entry, in_use};
 

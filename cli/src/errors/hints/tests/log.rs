@@ -2,10 +2,6 @@
 
 use std::io;
 
-use agent::log::{
-    self, ArchiveLogError, BundleFileError, ForgetError, LogError, PolicyFileError, ProveError,
-    PublishLogError, VerifyError, details::DetailsError,
-};
 use protocol::{
     car::CarError,
     log::{
@@ -21,9 +17,17 @@ use protocol::{
     note::NoteError,
     seal::OpenError,
 };
-use snapshot::federation::{FederationError, InviteError};
-use snapshot::{blocks::BlocksError, home::HomeError, keys::RecipientError};
+use snapshot::{
+    blocks::BlocksError,
+    federation::{FederationError, InviteError},
+    home::HomeError,
+    keys::RecipientError,
+};
 use store::StoreError;
+use tlog::{
+    ArchiveLogError, BundleFileError, ForgetError, LogError, PolicyFileError, ProveError,
+    PublishLogError, VerifyError, details::DetailsError,
+};
 
 use super::{cid, disk_full, entry, in_use};
 
@@ -140,11 +144,11 @@ fn wrapped_log_errors() -> Vec<String> {
         entry(BundleFileError::Log(empty())),
         entry(BundleFileError::Details(damaged())),
         entry(BundleFileError::Bundle(BundleError::Malformed)),
-        entry(VerifyError::Source(log::SourceError::Store(in_use()))),
-        entry(log::SourceError::Store(in_use())),
-        entry(log::SourceError::Store(StoreError::Damaged { path: "x".into(), what: "it ends too early".into() })),
-        entry(log::SourceError::Blocks(BlocksError::Store(in_use()))),
-        entry(log::SourceError::Io { path: "x".into(), cause: io::ErrorKind::PermissionDenied.into() }),
+        entry(VerifyError::Source(tlog::SourceError::Store(in_use()))),
+        entry(tlog::SourceError::Store(in_use())),
+        entry(tlog::SourceError::Store(StoreError::Damaged { path: "x".into(), what: "it ends too early".into() })),
+        entry(tlog::SourceError::Blocks(BlocksError::Store(in_use()))),
+        entry(tlog::SourceError::Io { path: "x".into(), cause: io::ErrorKind::PermissionDenied.into() }),
         entry(DetailsError::Store(in_use())),
         entry(DetailsError::Recipients(RecipientError::None)),
         entry(DetailsError::Home(HomeError::NotInitialised { path: "x".into() })),

@@ -3,7 +3,8 @@
 use std::io;
 
 use age::{DecryptError, EncryptError};
-use agent::{migrate::MigrateError, pull::PullError, puller::PullerError};
+use holders::{pull::PullError, puller::PullerError};
+use operations::migrate::MigrateError;
 use protocol::{
     capsule::CapsuleError,
     car::CarError,

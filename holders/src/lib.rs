@@ -1,0 +1,12 @@
+//! Everything that keeps or returns copies of snapshots: disks, buckets, peers, Kubo, pinning services and clusters.
+
+pub mod cluster;
+pub mod copies;
+pub mod erasure;
+pub mod holding;
+pub mod kubo;
+pub mod pinning;
+pub mod pull;
+pub mod puller;
+pub mod recovery;
+pub mod repair;

@@ -1,0 +1,4 @@
+//! The use cases of Souverain.
+
+pub mod drill;
+pub mod migrate;

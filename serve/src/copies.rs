@@ -1,0 +1,77 @@
+//! Reads the holders of a home, and the state of their copies.
+
+use std::{fs, path::PathBuf};
+
+use holders::{
+    copies::{Records, Settings},
+    pinning,
+};
+
+use crate::{
+    Failure, Service,
+    alerts::{Finding, Kind},
+    tenants::{self, Stamp, Tenant},
+};
+
+/// Returns values that change whenever the settings or the records of a holder do.
+pub(crate) fn stamps(tenant: &Tenant) -> Vec<Stamp> {
+    let names = Settings::names(&tenant.home).unwrap_or_default();
+    let of = |name| {
+        tenants::stamps(
+            &tenant.home,
+            &[
+                &format!("holders/{name}"),
+                &format!("holders/{name}/copies.json"),
+            ],
+        )
+    };
+    names.iter().flat_map(of).collect()
+}
+
+/// Returns the records of all holders by name. Leaves out unreadable ones, which have their incident.
+pub(crate) fn records(tenant: &Tenant) -> Vec<(String, Records)> {
+    let names = Settings::names(&tenant.home).unwrap_or_default();
+    let read = |name| Some((format!("{name}"), Records::read(&tenant.home, name).ok()?));
+    names.iter().filter_map(read).collect()
+}
+
+/// Returns one finding for each holder at which a copy or a check has failed.
+pub(crate) fn findings(service: &Service, tenant: &Tenant) -> Vec<Finding> {
+    let finding = |subject, failure| Finding {
+        kind: Kind::CopyFailed,
+        subject,
+        failure,
+    };
+    let names = match Settings::names(&tenant.home) {
+        Ok(names) => names,
+        Err(error) => return vec![finding(None, service.explain(&error.into()))],
+    };
+    let check = |name| {
+        let read =
+            Settings::find(&tenant.home, name).and_then(|_| Records::read(&tenant.home, name));
+        let failure = match read {
+            Ok(records) => Failure::new(
+                &records.first_problem().or(records.failed_check())?.reason,
+                format!(
+                    "`souverain copy test {name}` checks the holder, and sends what is missing"
+                ),
+            ),
+            Err(error) => service.explain(&error.into()),
+        };
+        Some(finding(Some(name.to_string()), failure))
+    };
+    names.iter().filter_map(check).collect()
+}
+
+/// Returns the files and directories outside of a home that a job needs for its holders and pinning services. Only the operator
+/// can add these.
+pub(crate) fn paths(tenant: &Tenant) -> Vec<PathBuf> {
+    let names = Settings::names(&tenant.home).unwrap_or_default();
+    let holders = names
+        .iter()
+        .flat_map(|name| Settings::find(&tenant.home, name));
+    let services = pinning::list(&tenant.home).unwrap_or_default();
+    let tokens = services.into_iter().map(|service| service.token_file);
+    let paths = holders.flat_map(|holder| holder.paths()).chain(tokens);
+    paths.flat_map(fs::canonicalize).collect()
+}

@@ -1,0 +1,61 @@
+//! Audit log of a node, with a signed entry for each operation.
+//!
+//! [`OwnLog`] appends to the node's own log. Any process of the home can do so, one at a time. The thread in
+//! `follower` keeps copies of the logs of other nodes. `protocol::log` defines and verifies the entries, and
+//! `store::log` manages the files.
+
+mod archive;
+mod bundle;
+pub mod clear_details;
+mod copies;
+pub mod cosigned_checkpoints;
+pub mod details;
+mod error;
+pub mod follower;
+mod forget;
+mod fork_proofs;
+mod last_cosignatures;
+pub(crate) mod own;
+pub mod paths;
+mod policy;
+mod prove;
+mod publish;
+mod standalone;
+pub mod state;
+pub mod statement;
+pub mod threads;
+mod verify;
+mod witness_client;
+
+pub use archive::{
+    ArchiveLogError, ArchiveReport, ArchiveSelection, age_to_time_ms, archivable_entries, archive,
+};
+pub use bundle::{BundleFileError, Inclusions, is_bundle, verify_bundle, write_bundle};
+pub use copies::{CopyEvent, CopyKind, HOLDER_NAME, LoggedCopy, copies, pinned};
+pub use details::{auditors, set_auditors};
+pub use error::LogError;
+pub use forget::{ForgetError, LogRemoval};
+pub use fork_proofs::{StoredFork, stored_forks};
+pub use last_cosignatures::last_quorum_s;
+pub use own::{
+    Event, OwnLog, Recorded, check_disk_space, check_not_lost,
+    copy_detection::confirm_move,
+    rollback_guard::{check_may_sign, record_witness_answers},
+};
+pub use paths::{open_followed, open_own};
+pub use policy::{OwnPolicy, PolicyFileError, Witness};
+pub use prove::entries_with;
+pub use prove::{
+    ProveError, find, has_entry_of_run, has_exported, pick_newest, prove, prove_entry,
+};
+pub use publish::{PublishLogError, Published, publish, published};
+pub use standalone::confirm_before_start;
+pub use standalone::{confirm_log, submit_log};
+pub use state::key_history;
+pub use state::signing_key;
+pub use verify::{
+    Depth, LogFolder, LogSource, SourceError, Verified, VerifiedArchive, VerifyError, verify,
+};
+pub use witness_client::{Answers, CosignError, add_cosignatures, cosign};
+
+pub use snapshot::clock::now_ms;

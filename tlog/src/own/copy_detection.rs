@@ -1,0 +1,145 @@
+//! Detects a home whose log was copied back from a backup, where nobody can be asked for a later state.
+//!
+//! `HOME/log/own/created` is the creation time of the file `entries`. The program never replaces that file, and no
+//! program can set the time, so a restored copy has another one. The record is durable from the start of the log, and
+//! needs no update, so neither a crash nor a restart of the system looks like a copy.
+
+use std::{
+    fs::{self, Metadata},
+    io,
+    os::unix::fs::MetadataExt,
+    path::{Path, PathBuf},
+    time::SystemTime,
+};
+
+use snapshot::{disk::durable_file, federation::Federation};
+use store::StoreError;
+
+use crate::{LogError, OwnPolicy, paths::own_dir};
+
+/// Checks that the log is where it was begun, or that nobody else can know a later state of it.
+///
+/// # Errors
+/// Returns [`LogError::Copied`] if a member or a witness has to confirm the state of the log first.
+pub(crate) fn check(home: &Path) -> Result<(), LogError> {
+    if !is_copied(home)? || !has_others(home)? {
+        return Ok(());
+    }
+    Err(LogError::Copied)
+}
+
+/// Returns true if the log was copied since its state was last confirmed. Without a record, it counts as confirmed.
+pub(crate) fn is_copied(home: &Path) -> Result<bool, LogError> {
+    let recorded = match fs::read_to_string(record(home)) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(false),
+        recorded => recorded.map_err(|cause| failed(record(home), cause))?,
+    };
+    let created = entries_id(home).map_err(|cause| failed(entries(home), cause))?;
+    Ok(recorded != created)
+}
+
+/// Records that the present files have the latest state of the log.
+pub(crate) fn confirm(home: &Path) {
+    let path = record(home);
+    let confirmed = entries_id(home).and_then(|created| {
+        match fs::read_to_string(&path).is_ok_and(|recorded| recorded == created) {
+            true => Ok(()),
+            false => durable_file::replace(&path, created.as_bytes()),
+        }
+    });
+    if let Err(error) = confirmed {
+        tracing::debug!(%error, "cannot record the creation time of the log");
+    }
+}
+
+/// Records that a log was moved to another disk, and is no copy. A log that was an unconfirmed copy before stays one.
+pub fn confirm_move(from: &Path, to: &Path) {
+    if matches!(is_copied(from), Ok(false)) {
+        confirm(to);
+    }
+}
+
+fn has_others(home: &Path) -> Result<bool, LogError> {
+    let policy = OwnPolicy::read_home(home).map_err(LogError::Policy)?;
+    let has_witness = policy
+        .iter()
+        .flat_map(OwnPolicy::reachable_witnesses)
+        .next()
+        .is_some();
+    Ok(has_witness || Federation::load(home)?.members().next().is_some())
+}
+
+fn record(home: &Path) -> PathBuf {
+    own_dir(home).join("created")
+}
+
+fn entries(home: &Path) -> PathBuf {
+    own_dir(home).join("entries")
+}
+
+/// Returns the line that identifies the present `entries`.
+fn entries_id(home: &Path) -> io::Result<String> {
+    Ok(identity(&fs::metadata(entries(home))?))
+}
+
+/// Uses the inode on file systems that do not store creation times.
+fn identity(file: &Metadata) -> String {
+    let created = file.created().ok();
+    match created.and_then(|time| time.duration_since(SystemTime::UNIX_EPOCH).ok()) {
+        Some(time) => format!("time {}.{:09}\n", time.as_secs(), time.subsec_nanos()),
+        None => format!("inode {}\n", file.ino()),
+    }
+}
+
+fn failed(path: PathBuf, cause: io::Error) -> LogError {
+    let what = "read";
+    LogError::Store(StoreError::Io { what, path, cause })
+}
+
+#[cfg(test)]
+mod tests {
+    use protocol::log::entry::Action;
+    use snapshot::{
+        home::{Home, InitOptions},
+        keys::log::WitnessKey,
+    };
+    use zeroize::Zeroizing;
+
+    use super::*;
+    use crate::{Event, OwnLog, paths::policy_file};
+
+    const SESSION: [u8; 16] = *b"\x01\x9b\x7c\x5e\x9d\x08\x7c\xc3\x98\xc4\xdc\x0c\x0c\x07\x39\x8f";
+
+    #[test]
+    fn copied_log_waits_for_confirmation_of_witnesses() {
+        let directory = tempfile::tempdir().expect("a directory");
+        let path = directory.path().join("home");
+        let home = Home::init(&path, &InitOptions::default()).expect("a home");
+        let record = || OwnLog::new(&home, SESSION).record(5, &[Event::success(Action::EXPORT)]);
+        let copy = || {
+            let copied = own_dir(&path).join("copied");
+            fs::copy(entries(&path), &copied).expect("copies");
+            fs::rename(&copied, entries(&path)).expect("renames");
+        };
+        record().expect("begins the log");
+        copy();
+        record().expect("nobody else knows the log");
+
+        let witness = WitnessKey::new("witness.example", &Zeroizing::new([2; 32])).expect("a key");
+        let policy = format!(
+            "witness w {} https://witness.example\nquorum w\n",
+            witness.key()
+        );
+        fs::write(policy_file(&path), policy).expect("writes");
+        record().expect("the log is where it was");
+        copy();
+        assert!(matches!(record(), Err(LogError::Copied)));
+        confirm(&path);
+        record().expect("a witness confirmed the log");
+        copy();
+        fs::remove_file(super::record(&path)).expect("removes");
+        record().expect("the owner confirmed the log");
+        copy();
+        assert!(matches!(record(), Err(LogError::Copied)));
+    }
+}
