@@ -1,5 +1,5 @@
 //! Independent verifiers read the logs over HTTP: golang.org/x/mod/sumdb, transparency-dev's merkle, Tessera's fsck
-//! and torchwood. `docs/log-operations.md` lists what each of them detects.
+//! and torchwood. `docs/log-storage.md` lists what each of them detects.
 
 use std::{fs, path::Path, time::Instant};
 

@@ -1,4 +1,4 @@
-//! Peers that hold copies for each other. `docs/peers.md` describes the protocol.
+//! Peers that hold copies for each other. `docs/holders.md` describes the protocol.
 //!
 //! The holder has an [`Account`] for each owner, with a store of its own. So no command of the holder sees the copies among its
 //! own snapshots, no owner reaches the blocks of another, and the size of that store is what counts against the quota.

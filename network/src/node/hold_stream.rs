@@ -1,4 +1,4 @@
-//! Requests to peers that hold copies, one on each stream. `docs/peers.md` describes their content.
+//! Requests to peers that hold copies, one on each stream. `docs/holders.md` describes their content.
 //!
 //! The client writes the request and closes its side, and the server does the same with the answer.
 

@@ -1,7 +1,7 @@
 //! The libp2p node. One task owns the swarm, and everything else uses a [`Handle`] to it.
 //!
 //! This module manages connections, their limits and access to them. It knows nothing about the content of
-//! snapshots. `docs/node.md` explains the limits.
+//! snapshots. `docs/network.md` explains the limits.
 
 mod admission;
 mod behaviour;

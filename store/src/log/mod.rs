@@ -1,7 +1,7 @@
 //! Files of a log: its entries, the hashes of its tree, and the checkpoint that covers them.
 //!
 //! Each log has its own directory: the log of this node, and every log that it follows. This module does not
-//! interpret entries or check signatures; see `protocol::log`. `docs/log-operations.md` describes the files, the
+//! interpret entries or check signatures; see `protocol::log`. `docs/log-storage.md` describes the files, the
 //! order of writes, and how far each file is trusted.
 
 mod appending;

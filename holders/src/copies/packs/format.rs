@@ -1,4 +1,4 @@
-//! Files at a directory or bucket: packs of blocks, and a record for each snapshot. `docs/copies.md` describes them.
+//! Files at a directory or bucket: packs of blocks, and a record for each snapshot. `docs/holders.md` describes them.
 
 use std::ops::Range;
 

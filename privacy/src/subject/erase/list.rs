@@ -1,4 +1,4 @@
-//! The list of erasures. `docs/subjects.md` describes its format.
+//! The list of erasures. `docs/format.md` describes its format.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
