@@ -4,25 +4,24 @@
 //! [`commands`]: it reads its arguments, calls the other crates and prints the result. Standard output carries only
 //! results, and standard error everything else.
 //!
-//! Modules depend only on those to their left: `errors`, `output`, `input`, `context`, `commands`.
+//! Modules depend only on those to their left: `output`, `input`, `context`, `commands`.
 
 mod allocator;
 mod commands;
 mod context;
-mod errors;
 mod input;
 mod output;
 
 use std::{path::Path, process::ExitCode};
 
 use clap::{ArgMatches, CommandFactory, FromArgMatches};
+use operations::{Error, error::EXIT_BUG};
 use snapshot::disk::staging::{self, StagingLock};
 
 use crate::{
     commands::Arguments,
     context::Context,
-    errors::{CliError, EXIT_BUG},
-    input::{secrets, usage_error},
+    input::{exposed, usage_error},
     output::{Ui, panic, print_job_event, report_error, start_logging},
 };
 
@@ -44,9 +43,9 @@ fn main() -> ExitCode {
     }
 }
 
-fn run(ui: &Ui) -> Result<(), CliError> {
-    secrets::refuse_keys()?;
-    secrets::refuse_passphrase(std::env::args_os())?;
+fn run(ui: &Ui) -> Result<(), Error> {
+    exposed::refuse_keys()?;
+    exposed::refuse_passphrase(std::env::args_os())?;
     let Some((arguments, _locks)) = parse(ui)? else {
         return Ok(());
     };
@@ -55,25 +54,17 @@ fn run(ui: &Ui) -> Result<(), CliError> {
     let context = Context::new(arguments.global, ui)?;
     print_job_event(&context.ui, "job_started")?;
     // Error level, so that the log filter never drops the session id.
-    let span = tracing::error_span!("run", session = %context.session);
+    let span = tracing::error_span!("run", session = %context.id);
     let _entered = span.enter();
     let is_resumable = arguments.command.is_resumable();
-    let outcome = arguments
-        .command
-        .run(&context)
+    let outcome = context
+        .logged(|| arguments.command.run(&context))
         .map_err(|error| error.interrupted_if(context.interrupted(), is_resumable));
-    if let Err(error) = &outcome
-        && let Err(log_error) = context.log_entry.record_failure(error)
-    {
-        context.ui.warn(format!(
-            "cannot record this failure in the log: {log_error}"
-        ))?;
-    }
     outcome.and_then(|()| print_job_event(&context.ui, "job_done"))
 }
 
 /// Parses the arguments, and locks the files that they name. Returns `None` if help or the version was printed instead.
-fn parse(ui: &Ui) -> Result<Option<(Arguments, Vec<StagingLock>)>, CliError> {
+fn parse(ui: &Ui) -> Result<Option<(Arguments, Vec<StagingLock>)>, Error> {
     let mut command = Arguments::command();
     let parsed = command.try_get_matches_from_mut(std::env::args_os());
     let parsed = parsed.and_then(|mut matches| {

@@ -9,11 +9,11 @@ use std::{
 use snapshot::disk::{deletion::refuse_home, durable_file, staging::StagingDirectory};
 use tempfile::NamedTempFile;
 
-use crate::errors::CliError;
+use crate::Error;
 
 /// New file that is written in a staging directory beside its final path.
 #[derive(Debug)]
-pub(crate) struct OutputFile {
+pub struct OutputFile {
     path: PathBuf,
     file: BufWriter<NamedTempFile>,
     /// Deleted with its content when dropped.
@@ -24,16 +24,16 @@ pub(crate) struct OutputFile {
 
 impl OutputFile {
     /// Creates the file. Fails if the path exists, or is in the home of a node.
-    pub(crate) fn create(path: &Path) -> Result<Self, CliError> {
+    pub fn create(path: &Path) -> Result<Self, Error> {
         Self::new(path, false)
     }
 
     /// Creates the file, which replaces an existing one when it is published.
-    pub(crate) fn replacing(path: &Path) -> Result<Self, CliError> {
+    pub fn replacing(path: &Path) -> Result<Self, Error> {
         Self::new(path, true)
     }
 
-    fn new(path: &Path, replaces: bool) -> Result<Self, CliError> {
+    fn new(path: &Path, replaces: bool) -> Result<Self, Error> {
         refuse_home(path)?;
         if !replaces && path.symlink_metadata().is_ok() {
             return Err(exists(path));
@@ -42,7 +42,7 @@ impl OutputFile {
         if is_missing(directory) {
             let (path, directory) = (path.display(), directory.display());
             let message = format!("cannot write {path}: there is no directory {directory}");
-            return Err(CliError::failed(message).with_hint("create the directory first"));
+            return Err(Error::failed(message).with_hint("create the directory first"));
         }
         let staging = StagingDirectory::create(directory, "file")
             .map_err(|cause| cannot_write(path, &cause))?;
@@ -56,12 +56,12 @@ impl OutputFile {
         })
     }
 
-    pub(crate) fn writer(&mut self) -> &mut (impl Write + Seek) {
+    pub fn writer(&mut self) -> &mut (impl Write + Seek) {
         &mut self.file
     }
 
     /// Syncs the content, so that `publish` does not fail for lack of space.
-    pub(crate) fn sync(&mut self) -> Result<(), CliError> {
+    pub fn sync(&mut self) -> Result<(), Error> {
         self.file
             .flush()
             .and_then(|()| self.file.get_ref().as_file().sync_all())
@@ -69,7 +69,7 @@ impl OutputFile {
     }
 
     /// Syncs the file, and moves it to its final path.
-    pub(crate) fn publish(self) -> Result<(), CliError> {
+    pub fn publish(self) -> Result<(), Error> {
         let Self {
             path,
             file,
@@ -112,13 +112,13 @@ fn is_missing(directory: &Path) -> bool {
     }
 }
 
-fn exists(path: &Path) -> CliError {
-    CliError::failed(format!("{} already exists", path.display()))
+fn exists(path: &Path) -> Error {
+    Error::failed(format!("{} already exists", path.display()))
         .with_hint("pass another path, or delete the file first")
 }
 
-fn cannot_write(path: &Path, cause: &std::io::Error) -> CliError {
-    CliError::failed(format!("cannot write {}", path.display())).with_cause(cause)
+fn cannot_write(path: &Path, cause: &std::io::Error) -> Error {
+    Error::failed(format!("cannot write {}", path.display())).with_cause(cause)
 }
 
 #[cfg(test)]

@@ -1,8 +1,8 @@
 //! Hints for errors of the server, which its API sends too.
 
-use serve::{Refusal, ServeError};
+use operations::error::advice::{Advice, ErrorKind, Explain, failed};
 
-use crate::errors::advice::{Advice, ErrorKind, Explain, failed};
+use crate::{Refusal, ServeError};
 
 impl Explain for ServeError {
     fn advice(&self) -> Advice {
@@ -23,7 +23,7 @@ impl Explain for ServeError {
             Self::Copies(cause) => cause.advice(),
             Self::Audit(error) => error.advice(),
             Self::Database(_) => failed(
-                "check the free space and the permissions of `serve/state.sqlite` in the home",
+                "check the free space and the permissions of `crate/state.sqlite` in the home",
             ),
             Self::File { cause, .. } | Self::System(cause) => cause.advice(),
         }

@@ -11,6 +11,7 @@ pub mod config;
 mod copies;
 mod database;
 mod error;
+mod hints;
 pub mod hosting;
 mod http;
 mod jobs;

@@ -12,15 +12,15 @@ use network::{
     control::Client,
     node::{Dht, Listen, Multiaddr, NodeOptions, PeerId, PeerStatus, Status, SwarmKey},
 };
+use operations::{
+    Error,
+    input::{Age, OrName, listen_address, peer_address, secrets},
+    text::{Printable, Size},
+};
 use protocol::bitswap::{Rates, Schedule, ScheduleError};
 use serde::Serialize;
 
-use crate::{
-    context::{Context, signals},
-    errors::CliError,
-    input::{Age, OrName, listen_address, peer_address, secrets},
-    output::{Printable, Size},
-};
+use crate::context::{Context, signals};
 
 /// Run the node, or print its status
 #[derive(Debug, clap::Subcommand)]
@@ -139,7 +139,7 @@ struct Ready {
 }
 
 impl Command {
-    pub(crate) fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
         match self {
             Self::Run(args) => args.run(context),
             Self::Status(args) => args.run(context),
@@ -148,7 +148,7 @@ impl Command {
 }
 
 impl RunArgs {
-    fn run(self, context: &Context) -> Result<(), CliError> {
+    fn run(self, context: &Context) -> Result<(), Error> {
         let home = context.open_home()?;
         let http = self.http.map(|listen| HttpOptions {
             listen,
@@ -164,7 +164,7 @@ impl RunArgs {
             archive_log,
             scrub,
             context.environment().clone(),
-            context.session.into_bytes(),
+            context.id.into_bytes(),
         )?;
         for address in daemon.addresses() {
             let listening = Listening {
@@ -185,7 +185,7 @@ impl RunArgs {
         Ok(daemon.run(stop)?)
     }
 
-    fn options(self, context: &Context) -> Result<NodeOptions, CliError> {
+    fn options(self, context: &Context) -> Result<NodeOptions, Error> {
         Ok(NodeOptions {
             listen: match self.listen {
                 addresses if addresses.is_empty() => Listen::Loopback,
@@ -207,7 +207,7 @@ impl RunArgs {
                     .limit_upload_to
                     .into_iter()
                     .map(|PeerRate(peer, rate)| Ok((context.peer_id(&peer)?, rate)))
-                    .collect::<Result<_, CliError>>()?,
+                    .collect::<Result<_, Error>>()?,
                 download: self.limit_download,
             },
         })
@@ -215,13 +215,13 @@ impl RunArgs {
 }
 
 /// Reads the key of a private network from a file.
-pub(super) fn read_swarm_key(path: Option<PathBuf>) -> Result<Option<SwarmKey>, CliError> {
+pub(super) fn read_swarm_key(path: Option<PathBuf>) -> Result<Option<SwarmKey>, Error> {
     let Some(path) = path else {
         return Ok(None);
     };
     let path = secrets::require_file("--swarm-key", &path)?;
     SwarmKey::read(path).map(Some).map_err(|cause| {
-        CliError::failed(format!("cannot use the swarm key {}", path.display()))
+        Error::failed(format!("cannot use the swarm key {}", path.display()))
             .with_cause(&cause)
             .with_hint(
                 "pass a file in the format of the swarm.key of Kubo; all nodes of a private \
@@ -231,10 +231,10 @@ pub(super) fn read_swarm_key(path: Option<PathBuf>) -> Result<Option<SwarmKey>, 
 }
 
 impl StatusArgs {
-    fn run(self, context: &Context) -> Result<(), CliError> {
+    fn run(self, context: &Context) -> Result<(), Error> {
         let home = context.open_home()?;
         let Some(client) = Client::connect(home.path()) else {
-            return Err(CliError::failed("no agent is running on this home")
+            return Err(Error::failed("no agent is running on this home")
                 .with_hint("`souverain agent run` starts one"));
         };
         let status = client.status()?;

@@ -8,6 +8,7 @@ use std::{
 
 use cid::Cid;
 use connectors::{SourceOptions, database::Database, files::source::StoredTree};
+use operations::{Error, input::KeyOptions, output_file::OutputFile, text::Printable};
 use privacy::{
     anonymize::{MaskedSource, Plan},
     domain::DomainKey,
@@ -31,12 +32,7 @@ use snapshot::{
 use store::Store;
 
 use super::options::{CsvArgs, EncryptionOptions, ErasureOptions, RowOptions};
-use crate::{
-    context::Context,
-    errors::CliError,
-    input::KeyOptions,
-    output::{OutputFile, Printable, ProgressBar},
-};
+use crate::context::Context;
 
 /// Make a snapshot of a database with its personal data masked, and print its CID
 ///
@@ -97,7 +93,7 @@ struct Draft<'a> {
 }
 
 impl Args {
-    pub(crate) fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
         self.csv.check_input(&self.input)?;
         let request = self.rows.request(Map {
             exclude: self.exclude_tables.clone(),
@@ -143,7 +139,7 @@ impl Args {
             ))?;
         }
         if !self.dry_run {
-            context.ui.note(
+            context.note(
                 if files.is_empty() {
                     report.to_text()
                 } else {
@@ -155,7 +151,7 @@ impl Args {
         files.into_iter().try_for_each(|file| file.write(&report))
     }
 
-    fn draft(&self, context: &Context, given: Map) -> Result<(), CliError> {
+    fn draft(&self, context: &Context, given: Map) -> Result<(), Error> {
         let home = context.open_home_if_any()?;
         let made = self.with_database(context, |database, trees| {
             let mut map = Map::default();
@@ -169,7 +165,7 @@ impl Args {
                 });
             }
             map.extend(given);
-            let _bar = ProgressBar::start(&context.ui, "reading", &context.progress);
+            let _bar = context.step("reading");
             Ok(draft(database, !trees.is_empty(), map, &context.progress)?)
         })?;
         for warning in &made.warnings {
@@ -187,8 +183,8 @@ impl Args {
     fn with_database<T>(
         &self,
         context: &Context,
-        f: impl for<'a> FnOnce(Box<dyn Database + 'a>, Vec<StoredTree<'a>>) -> Result<T, CliError>,
-    ) -> Result<T, CliError> {
+        f: impl for<'a> FnOnce(Box<dyn Database + 'a>, Vec<StoredTree<'a>>) -> Result<T, Error>,
+    ) -> Result<T, Error> {
         let text = self.input.to_string_lossy();
         if connectors::has_prefix(&self.input) || location::may_hold_password(&text) {
             self.erasures.refuse()?;
@@ -210,7 +206,7 @@ impl Args {
         let (mut is_open, keys) = (false, KeyOptions::with_identities(&self.identities));
         let erasures = self.erasures.load(context, &keys)?;
         let result = context.with_stored_database(
-            &text.parse().map_err(CliError::usage)?,
+            &text.parse().map_err(Error::usage)?,
             &self.source_names,
             &keys,
             |blocks, snapshot, source| erasures.apply_to_origin(context, blocks, snapshot, source),
@@ -235,11 +231,12 @@ impl Args {
         context: &Context,
         rules: Rules,
         request: Request,
-    ) -> Result<Report, CliError> {
+    ) -> Result<Report, Error> {
         let in_rules = rules.domain.as_deref().unwrap_or("default").parse::<Name>();
-        let domain = self.domain.clone().map_or(in_rules, Ok).map_err(|error| {
-            CliError::usage("the rules have an invalid `domain`").with_hint(error)
-        })?;
+        let domain =
+            self.domain.clone().map_or(in_rules, Ok).map_err(|error| {
+                Error::usage("the rules have an invalid `domain`").with_hint(error)
+            })?;
         let home = context.open_home()?;
         if !self.dry_run {
             context.log_entry.begin(&home, Action::ANONYMIZE)?;
@@ -255,7 +252,7 @@ impl Args {
                 context,
                 Some(domain).filter(|_| plan.needs_key() && !self.ephemeral),
             )?;
-            let bar = ProgressBar::start(&context.ui, "reading", &context.progress);
+            let bar = context.step("reading");
             let mut source = plan.prepare(&key)?;
             drop(bar);
             source
@@ -273,14 +270,14 @@ impl Args {
         })
     }
 
-    fn open_store(&self, context: &Context) -> Result<Store, CliError> {
+    fn open_store(&self, context: &Context) -> Result<Store, Error> {
         match self.dry_run {
             true => context.open_store_to_read("anonymize"),
             false => context.open_store_to_write("anonymize"),
         }
     }
 
-    fn key(&self, context: &Context, domain: Option<Name>) -> Result<DomainKey, CliError> {
+    fn key(&self, context: &Context, domain: Option<Name>) -> Result<DomainKey, Error> {
         context.log_entry.add_detail(
             "domain",
             domain.as_ref().map_or("(no stored key)", Name::as_str),
@@ -288,9 +285,9 @@ impl Args {
         let mut key = DomainKey::generate(domain.clone())?;
         match domain {
             Some(_) if self.dry_run => drop(key.load(&self.open_store(context)?)?),
-            Some(name) if key.load_or_store(&self.open_store(context)?)? => context
-                .ui
-                .note(format!("created a new key for the pseudonym domain {name}")),
+            Some(name) if key.load_or_store(&self.open_store(context)?)? => {
+                context.note(format!("created a new key for the pseudonym domain {name}"))
+            }
             _ => {}
         }
         Ok(key)
@@ -303,7 +300,7 @@ impl Args {
         home: &Home,
         recipients: &RecipientSet,
         source: &mut MaskedSource<'_>,
-    ) -> Result<Option<Cid>, CliError> {
+    ) -> Result<Option<Cid>, Error> {
         let (store, sources, mode) = (
             self.open_store(context)?,
             source.sources(),
@@ -327,7 +324,7 @@ impl Args {
             true,
         )?;
         context.progress.reset();
-        let _bar = ProgressBar::start(&context.ui, "masking", &context.progress);
+        let _bar = context.step("masking");
         // Pseudonyms are random, so a higher level gains little.
         let options = ExportOptions {
             level: 1,
@@ -356,14 +353,14 @@ struct ReportFile {
 }
 
 impl ReportFile {
-    fn create(path: &Path) -> Result<Self, CliError> {
+    fn create(path: &Path) -> Result<Self, Error> {
         let render: fn(&Report) -> io::Result<String> =
             match path.extension().and_then(|ending| ending.to_str()) {
                 Some("html") => |report| Ok(report.to_html()),
                 Some("json") => |report| Ok(serde_json::to_string_pretty(report)? + "\n"),
                 Some("txt") => |report| Ok(report.to_text()),
                 _ => {
-                    return Err(CliError::usage(format!(
+                    return Err(Error::usage(format!(
                         "cannot tell the format of the report {}",
                         path.display()
                     ))
@@ -376,7 +373,7 @@ impl ReportFile {
         })
     }
 
-    fn write(mut self, report: &Report) -> Result<(), CliError> {
+    fn write(mut self, report: &Report) -> Result<(), Error> {
         self.file
             .writer()
             .write_all((self.render)(report)?.as_bytes())?;

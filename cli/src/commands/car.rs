@@ -7,6 +7,13 @@ use std::{
 };
 
 use cid::Cid;
+use operations::{
+    Error,
+    input::{KeyOptions, SnapshotRef},
+    output_file::OutputFile,
+    session::{refuse_log, resolve_and_hold},
+    text::Size,
+};
 use protocol::{car, log::entry::Action};
 use serde::Serialize;
 use snapshot::{
@@ -19,12 +26,7 @@ use snapshot::{
 use store::Store;
 
 use super::history;
-use crate::{
-    context::{Context, refuse_log, resolve_and_hold},
-    errors::CliError,
-    input::{KeyOptions, SnapshotRef},
-    output::{OutputFile, ProgressBar, Size},
-};
+use crate::context::Context;
 
 /// Size of the read buffer, in bytes.
 const BUFFER_SIZE: usize = 1 << 20;
@@ -79,7 +81,7 @@ struct Imported {
 }
 
 impl Command {
-    pub(crate) fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
         match self {
             Self::Export(args) => args.run(context),
             Self::Import(args) => args.run(context),
@@ -88,7 +90,7 @@ impl Command {
 }
 
 impl ExportArgs {
-    fn run(self, context: &Context) -> Result<(), CliError> {
+    fn run(self, context: &Context) -> Result<(), Error> {
         let to_stdout = self.file == Path::new("-");
         if to_stdout {
             context.ui.require_binary_stdout()?;
@@ -97,11 +99,11 @@ impl ExportArgs {
         let (root, _held) = resolve_and_hold(&self.snapshot, &store)?;
         refuse_log(&store, &root)?;
         if to_stdout {
-            let bar = ProgressBar::start(&context.ui, "writing", &context.progress);
+            let bar = context.step("writing");
             let out = BufWriter::new(io::stdout().lock());
             let bytes = write_car(&store, &root, out, &self.file, context)?;
             drop(bar);
-            context.ui.note(format!("{root}  {}", Size(bytes)));
+            context.note(format!("{root}  {}", Size(bytes)));
             if self.is_logged {
                 return Ok(());
             }
@@ -120,11 +122,11 @@ pub(super) fn replace_copy(
     home: &Home,
     root: &Cid,
     path: &Path,
-) -> Result<(), CliError> {
+) -> Result<(), Error> {
     let store = context.open_store_to_write("run")?;
     let mut copies = copies_in(&store, path)?;
     if path.symlink_metadata().is_ok() {
-        let file = File::open(path).map_err(|cause| CliError::cannot_read(path, &cause))?;
+        let file = File::open(path).map_err(|cause| Error::cannot_read(path, &cause))?;
         let found = car::Reader::new(BufReader::new(file)).ok();
         let found = found.and_then(|car| car.roots().first().map(Cid::to_string));
         copies.retain(|copy| Some(copy) == found.as_ref());
@@ -133,7 +135,7 @@ pub(super) fn replace_copy(
                 "{} is not a copy that an earlier run wrote, and is not replaced",
                 path.display()
             );
-            return Err(CliError::failed(message)
+            return Err(Error::failed(message)
                 .with_hint("choose another path for the copies, or move the file away"));
         }
     }
@@ -153,8 +155,8 @@ fn write_file(
     root: &Cid,
     mut file: OutputFile,
     path: &Path,
-) -> Result<(), CliError> {
-    let bar = ProgressBar::start(&context.ui, "writing", &context.progress);
+) -> Result<(), Error> {
+    let bar = context.step("writing");
     let bytes = write_car(store, root, file.writer(), path, context)?;
     file.publish()?;
     drop(bar);
@@ -177,7 +179,7 @@ fn write_car(
     out: impl Write,
     name: &Path,
     context: &Context,
-) -> Result<u64, CliError> {
+) -> Result<u64, Error> {
     Ok(transfer::export_car(
         blocks,
         root,
@@ -188,9 +190,9 @@ fn write_car(
 }
 
 impl ImportArgs {
-    fn run(self, context: &Context) -> Result<(), CliError> {
+    fn run(self, context: &Context) -> Result<(), Error> {
         let inputs = self.files.iter().map(|file| Ok((file, open(file)?)));
-        let inputs: Vec<_> = inputs.collect::<Result<_, CliError>>()?;
+        let inputs: Vec<_> = inputs.collect::<Result<_, Error>>()?;
         let store = context.open_store_and_log("car import", Action::CAR_IMPORT)?;
         for file in &self.files {
             context
@@ -198,7 +200,7 @@ impl ImportArgs {
                 .add_detail("file", &file.display().to_string());
             context.log_entry.add_holder_path(file);
         }
-        let bar = ProgressBar::start(&context.ui, "reading", &context.progress);
+        let bar = context.step("reading");
         let (mut roots, mut damage) = (ReceivedRoots::default(), None);
         for (file, input) in inputs {
             let found = transfer::read_car(&store, input, &mut roots, &context.progress)?;
@@ -226,7 +228,7 @@ impl ImportArgs {
         let kept_some = !roots.is_empty() || self.files.len() > 1;
         let is_refused = !listed.refused.is_empty() || listed.complete.is_empty();
         let mut unlisted = listed.refused.into_iter().chain(listed.others);
-        let error = match damage.map(CliError::from) {
+        let error = match damage.map(Error::from) {
             Some(error) if kept_some => Some(error.with_more_hints(
                 "the undamaged blocks were imported, and the complete snapshots are listed above",
             )),
@@ -242,9 +244,9 @@ impl ImportArgs {
 }
 
 /// Returns an error for a root that is not listed, or for files without any root.
-fn refusal(unlisted: Option<(Cid, Unlisted)>) -> CliError {
+fn refusal(unlisted: Option<(Cid, Unlisted)>) -> Error {
     let Some((root, reason)) = unlisted else {
-        return CliError::unverified("the files complete no snapshot").with_hint(format!(
+        return Error::unverified("the files complete no snapshot").with_hint(format!(
             "their blocks were imported: now import the other files of the snapshot; {DELETED_LATER}"
         ));
     };
@@ -253,14 +255,14 @@ fn refusal(unlisted: Option<(Cid, Unlisted)>) -> CliError {
         Unlisted::Malformed(_) => format!("snapshot {root} is malformed: {reason}"),
         _ => format!("{root} is not a snapshot: {reason}"),
     };
-    CliError::unverified(error).with_hint(advice(&root, &reason))
+    Error::unverified(error).with_hint(advice(&root, &reason))
 }
 
 /// Warns of received data that no prune keeps.
 fn warn_of_unlisted(
     context: &Context,
     mut unlisted: impl Iterator<Item = (Cid, Unlisted)>,
-) -> Result<(), CliError> {
+) -> Result<(), Error> {
     for (root, reason) in unlisted.by_ref().take(WARNINGS_MAX) {
         let advice = advice(&root, &reason);
         let text = format!("{root} is not listed: {reason}; {advice}");
@@ -285,10 +287,10 @@ fn advice(root: &Cid, reason: &Unlisted) -> String {
     }
 }
 
-fn open(file: &Path) -> Result<Box<dyn Read>, CliError> {
+fn open(file: &Path) -> Result<Box<dyn Read>, Error> {
     if file == Path::new("-") {
         return Ok(Box::new(BufReader::new(io::stdin().lock())));
     }
-    let opened = File::open(file).map_err(|cause| CliError::cannot_read(file, &cause))?;
+    let opened = File::open(file).map_err(|cause| Error::cannot_read(file, &cause))?;
     Ok(Box::new(BufReader::with_capacity(BUFFER_SIZE, opened)))
 }

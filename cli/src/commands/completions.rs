@@ -1,6 +1,8 @@
 //! `souverain completions`: prints shell completions.
 
-use crate::{context::Context, errors::CliError};
+use operations::Error;
+
+use crate::context::Context;
 
 /// Print the completion script of a shell
 #[derive(Debug, clap::Args)]
@@ -16,7 +18,7 @@ pub(crate) struct Args {
 
 impl Args {
     /// Prints the completions of `program`.
-    pub(super) fn run(self, context: &Context, mut program: clap::Command) -> Result<(), CliError> {
+    pub(super) fn run(self, context: &Context, mut program: clap::Command) -> Result<(), Error> {
         let mut script = Vec::new();
         clap_complete::generate(self.shell, &mut program, "souverain", &mut script);
         context.ui.print_raw(&script)

@@ -1,5 +1,11 @@
 //! `souverain diff`: compares two snapshots.
 
+use operations::{
+    Error,
+    input::{KeyOptions, SnapshotRef},
+    session::resolve_and_hold,
+    text::{Printable, Size},
+};
 use protocol::manifest::{Stream, StreamKind};
 use serde::Serialize;
 use snapshot::{
@@ -9,12 +15,7 @@ use snapshot::{
     open::OpenSnapshot,
 };
 
-use crate::{
-    context::{Context, resolve_and_hold},
-    errors::CliError,
-    input::{KeyOptions, SnapshotRef},
-    output::{Lines, Printable, ProgressBar, Size},
-};
+use crate::{context::Context, output::Lines};
 
 /// Print the streams, files and rows that differ between two snapshots
 ///
@@ -63,7 +64,7 @@ struct JsonDifference<'a> {
 }
 
 impl Args {
-    pub(crate) fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
         context.describe_with_named_keys(&self.keys);
         let store = context.open_store_to_read("diff")?;
         let mut opened = Vec::with_capacity(2);
@@ -73,7 +74,7 @@ impl Args {
             held.push(in_use);
             opened.push(context.open_snapshot(&store, &root, &self.keys)?);
         }
-        let bar = ProgressBar::start(&context.ui, "comparing", &context.progress);
+        let bar = context.step("comparing");
         let differences = diff::diff(&store, &opened[0], &opened[1], &context.progress)?;
         drop(bar);
         context.stop_if_interrupted()?;
@@ -95,7 +96,7 @@ impl Args {
             }
         }
         let count = differences.len();
-        context.ui.note(match equal == count {
+        context.note(match equal == count {
             true => format!("All {count} streams are the same."),
             false => format!("{equal} of {count} streams are the same."),
         });
@@ -112,7 +113,7 @@ fn print_files(
     blocks: &dyn Blocks,
     diff: &StreamDiff<'_>,
     sides: Sides<'_>,
-) -> Result<(), CliError> {
+) -> Result<(), Error> {
     let trees = sides.map(|(snapshot, stream)| Tree { snapshot, stream });
     let mut lines = Lines::new(&context.ui);
     let progress = &context.progress;
@@ -149,7 +150,7 @@ fn print_rows(
     blocks: &dyn Blocks,
     diff: &StreamDiff<'_>,
     sides: Sides<'_>,
-) -> Result<(), CliError> {
+) -> Result<(), Error> {
     let tables = sides.map(|(snapshot, stream)| Table { snapshot, stream });
     let RowDiff { added, removed } = diff::diff_rows(blocks, tables, &context.progress)?;
     let rows = JsonRows {
@@ -173,7 +174,7 @@ fn sign(change: StreamChange) -> (char, &'static str) {
     }
 }
 
-fn print(context: &Context, diff: &StreamDiff<'_>) -> Result<(), CliError> {
+fn print(context: &Context, diff: &StreamDiff<'_>) -> Result<(), Error> {
     let (sign, change) = sign(diff.change);
     let difference = JsonDifference {
         source: &diff.source,

@@ -4,6 +4,11 @@ use std::io::{self, IsTerminal, Write};
 
 use cid::Cid;
 use connectors::plain::TableTarget;
+use operations::{
+    Error,
+    input::{KeyOptions, SnapshotInput, path_pattern},
+    text::Printable,
+};
 use protocol::{
     log::entry::Action,
     manifest::{Stream, StreamKind},
@@ -19,12 +24,7 @@ use snapshot::{
 };
 
 use super::options::{ErasureOptions, FormatArg, warn_of_gaps};
-use crate::{
-    context::Context,
-    errors::CliError,
-    input::{KeyOptions, SnapshotInput, path_pattern},
-    output::Printable,
-};
+use crate::context::Context;
 
 /// Write one file or table of a snapshot to standard output
 ///
@@ -56,13 +56,11 @@ pub(crate) struct Args {
 }
 
 impl Args {
-    pub(crate) fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
         if self.item.is_none() && self.format != Some(FormatArg::Xlsx) {
-            return Err(
-                CliError::usage("this format takes only one table").with_hint(
-                    "name a table (see `souverain ls`), or write all with `--format xlsx`",
-                ),
-            );
+            return Err(Error::usage("this format takes only one table").with_hint(
+                "name a table (see `souverain ls`), or write all with `--format xlsx`",
+            ));
         }
         context.with_blocks(&self.input, &self.keys, "dump", |blocks, root| {
             begin_log_entry(context, &root, "standard output")?;
@@ -123,7 +121,7 @@ fn find_table<'a>(
     snapshot: &OpenSnapshot,
     tables: &'a [Item<'a>],
     name: &str,
-) -> Result<Option<&'a Item<'a>>, CliError> {
+) -> Result<Option<&'a Item<'a>>, Error> {
     let is_named = |table: &&Item<'_>| {
         let meta = &table.stream.meta;
         let source = &snapshot.manifest.sources[meta.source as usize].name;
@@ -142,7 +140,7 @@ fn find_table<'a>(
         ref several => {
             let names: Vec<_> = several.iter().map(|table| table.name.as_str()).collect();
             let message = format!("{} tables have the name {name}", names.len());
-            Err(CliError::failed(message).with_hint(format!("choose one: {}", names.join(", "))))
+            Err(Error::failed(message).with_hint(format!("choose one: {}", names.join(", "))))
         }
     }
 }
@@ -150,16 +148,14 @@ fn find_table<'a>(
 /// Returns the source whose tables become a workbook.
 fn only_source_with_tables<'p, 's>(
     sources: &'p [PlannedSource<'s>],
-) -> Result<&'p PlannedSource<'s>, CliError> {
+) -> Result<&'p PlannedSource<'s>, Error> {
     let has_tables = |part: &&PlannedSource<'_>| {
         let mut streams = part.streams.iter();
         streams.any(|stream| stream.meta.kind == StreamKind::Table)
     };
     match sources.iter().filter(has_tables).collect::<Vec<_>>()[..] {
-        [] => Err(
-            CliError::failed("cannot write a workbook: there is no table")
-                .with_hint("`souverain ls` lists the contents of the snapshot"),
-        ),
+        [] => Err(Error::failed("cannot write a workbook: there is no table")
+            .with_hint("`souverain ls` lists the contents of the snapshot")),
         [source] => Ok(source),
         ref several => {
             let names: Vec<_> = several.iter().map(|part| &*part.source.name).collect();
@@ -171,7 +167,7 @@ fn only_source_with_tables<'p, 's>(
                 "choose one with `--source`: {}",
                 Printable(&names.join(", "))
             );
-            Err(CliError::usage(message).with_hint(hint))
+            Err(Error::usage(message).with_hint(hint))
         }
     }
 }
@@ -184,7 +180,7 @@ pub(super) fn print_cautions(context: &Context, cautions: &[String]) {
 }
 
 /// Begins the log entry of a restore.
-pub(super) fn begin_log_entry(context: &Context, root: &Cid, target: &str) -> Result<(), CliError> {
+pub(super) fn begin_log_entry(context: &Context, root: &Cid, target: &str) -> Result<(), Error> {
     if let Some(home) = context.open_home_if_any()? {
         // A restore must work even if others have to confirm the log first.
         context
@@ -203,7 +199,7 @@ pub(super) fn write_selected(
     snapshot: &OpenSnapshot,
     sources: &[PlannedSource<'_>],
     selection: &Selection,
-) -> Result<(), CliError> {
+) -> Result<(), Error> {
     if sources.iter().any(|part| part.files.is_some()) {
         return write_file(context, blocks, snapshot, sources);
     }
@@ -219,7 +215,7 @@ pub(super) fn write_selected(
     match streams.filter(is_wanted).collect::<Vec<_>>()[..] {
         [&table] => write_table(context, blocks, snapshot, table, selection.format),
         _ => Err(
-            CliError::usage("only one file or table can be written to standard output")
+            Error::usage("only one file or table can be written to standard output")
                 .with_hint("choose one with `--path PATH` or `--stream TABLE`"),
         ),
     }
@@ -230,14 +226,14 @@ fn write_file(
     blocks: &dyn Blocks,
     snapshot: &OpenSnapshot,
     sources: &[PlannedSource<'_>],
-) -> Result<(), CliError> {
+) -> Result<(), Error> {
     let files: Vec<_> = sources.iter().flat_map(|part| &part.files).collect();
     let count: u64 = files.iter().map(|files| files.count).sum();
     let file = match files[..] {
         [file] if count == 1 => file,
         _ => {
             let message = format!("cannot write {count} files to standard output");
-            return Err(CliError::failed(message)
+            return Err(Error::failed(message)
                 .with_hint("`souverain ls` lists them; `souverain import --path` restores them"));
         }
     };
@@ -246,7 +242,7 @@ fn write_file(
             "cannot write a {} to standard output",
             super::ls::kind(file.kind).1
         );
-        return Err(CliError::failed(message).with_hint("`souverain import --path` restores it"));
+        return Err(Error::failed(message).with_hint("`souverain import --path` restores it"));
     }
     let excerpt = file.excerpt();
     write(context, blocks, snapshot, excerpt, |content, out| {
@@ -260,7 +256,7 @@ fn write_table(
     snapshot: &OpenSnapshot,
     table: &Stream,
     format: Option<TableFormat>,
-) -> Result<(), CliError> {
+) -> Result<(), Error> {
     if let Some(format) = format {
         return write_plain_table(context, blocks, snapshot, table, format);
     }
@@ -287,7 +283,7 @@ fn write_plain_table(
     snapshot: &OpenSnapshot,
     table: &Stream,
     format: TableFormat,
-) -> Result<(), CliError> {
+) -> Result<(), Error> {
     let source = &snapshot.manifest.sources[table.meta.source as usize];
     let selection = Selection {
         sources: vec![source.name.clone()],
@@ -305,11 +301,11 @@ fn write_plain(
     snapshot: &OpenSnapshot,
     planned: &[PlannedSource<'_>],
     format: TableFormat,
-) -> Result<(), CliError> {
+) -> Result<(), Error> {
     refuse_json(context)?;
     if format == TableFormat::Xlsx && io::stdout().is_terminal() {
         return Err(
-            CliError::usage("cannot write a workbook to the terminal: it is binary")
+            Error::usage("cannot write a workbook to the terminal: it is binary")
                 .with_hint("redirect the output: add `> FILE.xlsx`"),
         );
     }
@@ -324,10 +320,10 @@ fn write_plain(
 }
 
 /// Refuses `--json`: standard output is for the data.
-fn refuse_json(context: &Context) -> Result<(), CliError> {
+fn refuse_json(context: &Context) -> Result<(), Error> {
     match context.ui.is_json() {
         true => Err(
-            CliError::usage("cannot write both JSON and data to standard output")
+            Error::usage("cannot write both JSON and data to standard output")
                 .with_hint("leave out `--json`"),
         ),
         false => Ok(()),
@@ -342,7 +338,7 @@ fn write(
     snapshot: &OpenSnapshot,
     excerpt: Excerpt<'_>,
     copy: impl FnOnce(&mut dyn Content, &mut Output<'_>) -> Result<(), TargetError>,
-) -> Result<(), CliError> {
+) -> Result<(), Error> {
     refuse_json(context)?;
     let mut stdout = io::stdout().lock();
     let mut out = |bytes: &[u8]| {

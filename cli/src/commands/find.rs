@@ -1,6 +1,11 @@
 //! `souverain find`: searches all snapshots for files.
 
 use jiff::tz::TimeZone;
+use operations::{
+    Error,
+    input::{KeyOptions, path_pattern},
+    text::{Printable, Size, file_time, iso_time, local_time, short_cid},
+};
 use serde::Serialize;
 use snapshot::{
     access,
@@ -11,12 +16,7 @@ use snapshot::{
     open,
 };
 
-use crate::{
-    context::Context,
-    errors::CliError,
-    input::{KeyOptions, path_pattern},
-    output::{Lines, Printable, Size, file_time, iso_time, local_time, short_cid},
-};
+use crate::{context::Context, output::Lines};
 
 /// Search all snapshots for files, and list the versions of each
 ///
@@ -61,11 +61,11 @@ impl<'a> JsonSnapshot<'a> {
 }
 
 impl Args {
-    pub(crate) fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
         let store = context.open_store_to_read("find")?;
         let identities = self
             .keys
-            .load(context.open_home_if_any()?.as_ref(), &context.ui)?;
+            .load(context.open_home_if_any()?.as_ref(), &context.reporter)?;
         let snapshots = catalog::listed(&store)?;
         let (mut search, mut unreadable) = (Search::new(&self.pattern), 0);
         let mut newest = None;
@@ -114,7 +114,7 @@ impl Args {
                     );
                 }
             }
-            return Err(CliError::failed(message).with_hint(hint));
+            return Err(Error::failed(message).with_hint(hint));
         }
         Ok(())
     }
@@ -124,7 +124,7 @@ fn print(
     lines: &mut Lines<'_>,
     version: &FileVersion,
     snapshots: &[ListedSnapshot],
-) -> Result<(), CliError> {
+) -> Result<(), Error> {
     let (name, entry) = (name_text(&version.name), &version.entry);
     // The root of the only tree has no name.
     let name = if name.is_empty() { ".".into() } else { name };

@@ -3,17 +3,18 @@
 use std::{io::Write, path::PathBuf};
 
 use cid::Cid;
+use operations::{
+    Error,
+    input::SnapshotRef,
+    output_file::OutputFile,
+    session::{refuse_log, resolve_and_hold},
+};
 use protocol::capsule::Mode;
 use serde::Serialize;
 use snapshot::{access, catalog, transfer};
 use store::Store;
 
-use crate::{
-    context::{Context, refuse_log, resolve_and_hold},
-    errors::CliError,
-    input::SnapshotRef,
-    output::{OutputFile, ProgressBar},
-};
+use crate::context::Context;
 
 /// Write the encrypted files of a snapshot, RECOVER.md and recover.sh to a directory
 ///
@@ -42,7 +43,7 @@ struct JsonFolder {
 }
 
 impl Args {
-    pub(crate) fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
         let store = context.open_store_to_read("get")?;
         let (root, _held) = resolve_and_hold(&self.snapshot, &store)?;
         refuse_log(&store, &root)?;
@@ -50,7 +51,7 @@ impl Args {
             Some(path) => Some(capsule_file(&store, &root, path)?),
             None => None,
         };
-        let bar = ProgressBar::start(&context.ui, "writing", &context.progress);
+        let bar = context.step("writing");
         let bytes = transfer::export_directory(&store, &root, &self.directory, &context.progress)?;
         capsule.map_or(Ok(()), OutputFile::publish)?;
         drop(bar);
@@ -69,13 +70,13 @@ impl Args {
 }
 
 /// Creates the file for the capsule of an erasable snapshot.
-fn capsule_file(store: &Store, root: &Cid, path: &std::path::Path) -> Result<OutputFile, CliError> {
+fn capsule_file(store: &Store, root: &Cid, path: &std::path::Path) -> Result<OutputFile, Error> {
     let erasable =
         catalog::snapshot(store, root)?.is_some_and(|record| record.mode == Mode::Erasable);
     let kept = access::kept_capsule(store, root)?.filter(|_| erasable);
     let Some(capsule) = kept else {
         return Err(
-            CliError::failed(format!("this home has no capsule for {root}")).with_hint(
+            Error::failed(format!("this home has no capsule for {root}")).with_hint(
                 "leave out `--capsule` for a portable snapshot, whose folder contains its \
                  capsule; the capsule of an erasable snapshot is only in the home that \
                  exported it",
@@ -85,7 +86,7 @@ fn capsule_file(store: &Store, root: &Cid, path: &std::path::Path) -> Result<Out
     let mut file = OutputFile::create(path)?;
     let written = file.writer().write_all(&capsule);
     written.map_err(|cause| {
-        CliError::failed(format!("cannot write {}", path.display())).with_cause(&cause)
+        Error::failed(format!("cannot write {}", path.display())).with_cause(&cause)
     })?;
     Ok(file)
 }

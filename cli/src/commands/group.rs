@@ -3,6 +3,7 @@
 use std::{collections::BTreeSet, str::FromStr};
 
 use network::{node::PeerId, sharing};
+use operations::{Error, input::OrName};
 use protocol::log::entry::Action;
 use serde::Serialize;
 use snapshot::name::Name;
@@ -11,7 +12,7 @@ use super::{
     peer::lock_names,
     share::{parse_peer_id, refresh_agent},
 };
-use crate::{context::Context, errors::CliError, input::OrName};
+use crate::context::Context;
 
 /// List or change groups of peers to share snapshots with
 ///
@@ -78,7 +79,7 @@ impl Group {
 }
 
 impl Args {
-    pub(crate) fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
         let Some(name) = &self.group else {
             return list(context);
         };
@@ -88,7 +89,7 @@ impl Args {
             false => Some(lock_names(context, &context.open_home()?)?),
         };
         if context.find_peer(name.as_str())?.is_some() {
-            return Err(CliError::usage(format!("{name} is the name of a peer"))
+            return Err(Error::usage(format!("{name} is the name of a peer"))
                 .with_hint("choose another name: peers and groups share one set of names"));
         }
         let store = if is_read_only {
@@ -124,7 +125,7 @@ impl Args {
         }
         let group = Group::new(name, &peers);
         if peers.is_empty() && !context.ui.is_json() {
-            context.ui.note("the group has no peers");
+            context.note("the group has no peers");
             return Ok(());
         }
         let lines: Vec<String> = group.peers.iter().map(|peer| context.label(peer)).collect();
@@ -132,7 +133,7 @@ impl Args {
     }
 }
 
-fn list(context: &Context) -> Result<(), CliError> {
+fn list(context: &Context) -> Result<(), Error> {
     let store = context.open_store_to_read("group")?;
     for (name, peers) in sharing::groups(&store)? {
         let group = Group::new(&name, &peers);

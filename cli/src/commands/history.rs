@@ -3,13 +3,14 @@
 use std::{os::unix::fs::MetadataExt, sync::Arc, time::Duration};
 
 use cid::Cid;
+use operations::Error;
 use snapshot::catalog::{
     self,
     history::{self, Copy, History, Verification},
 };
 use store::{Store, WaitLimit, WaitNotice};
 
-use crate::{context::Context, errors::CliError};
+use crate::context::Context;
 
 /// Maximum time to wait for other commands that write to the home.
 const WAIT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -63,7 +64,7 @@ fn try_record(
     context: &Context,
     roots: &[Cid],
     change: impl Fn(usize, &mut History),
-) -> Result<(), CliError> {
+) -> Result<(), Error> {
     let home = context.open_home()?;
     // Files that another user writes could make the home unusable for its owner.
     let owner = home.path().metadata()?.uid();

@@ -7,15 +7,12 @@ use std::{
 };
 
 use network::control::Client;
+use operations::{Error, text::Size};
 use protocol::log::entry::Action;
 use serde::Serialize;
 use snapshot::home::{Home, relocation::Relocation};
 
-use crate::{
-    context::Context,
-    errors::CliError,
-    output::{ProgressBar, Size},
-};
+use crate::context::Context;
 
 /// Move the home to another directory or disk
 #[derive(Debug, clap::Subcommand)]
@@ -46,19 +43,19 @@ struct Moved {
 }
 
 impl Command {
-    pub(crate) fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
         let Self::Move(args) = self;
         args.run(context)
     }
 }
 
 impl MoveArgs {
-    fn run(self, context: &Context) -> Result<(), CliError> {
+    fn run(self, context: &Context) -> Result<(), Error> {
         // Without a trailing slash, which would hide that the path is a link.
         let home: PathBuf = context.home()?.components().collect();
         if Client::connect(&home).is_some() {
             return Err(
-                CliError::failed("cannot move the home while its agent is running")
+                Error::failed("cannot move the home while its agent is running")
                     .with_hint("stop `souverain agent run`, and start it again after the move"),
             );
         }
@@ -71,16 +68,14 @@ impl MoveArgs {
         drop(relocation);
         let relocation = Relocation::plan(&home, &self.to)?;
         let Relocation { from, to, .. } = &relocation;
-        let bar = ProgressBar::start(&context.ui, "moving", &context.progress);
+        let bar = context.step("moving");
         let is_linked = relocation.run(&context.progress, || tlog::confirm_move(from, to))?;
         drop(bar);
         shorten_link(context, &home, to)?;
         let printed = print(context, &relocation, "moved", "moved");
         let (old, new) = (from.display().to_string(), to.display().to_string());
         match is_linked {
-            true => context
-                .ui
-                .note(format!("{old} is now a link to the new directory")),
+            true => context.note(format!("{old} is now a link to the new directory")),
             false => context.ui.warn(format!(
                 "{old} cannot become a link, and keeps all files that differ from the new ones. Run `souverain --home {new} verify --all` before you delete them. Pass `--home {new}` from now on, also in timers"
             ))?,
@@ -96,7 +91,7 @@ impl MoveArgs {
 }
 
 /// Points the link of an earlier move at the new directory, so that the disk in between can be removed.
-fn shorten_link(context: &Context, home: &Path, to: &Path) -> Result<(), CliError> {
+fn shorten_link(context: &Context, home: &Path, to: &Path) -> Result<(), Error> {
     if fs::read_link(home).is_ok_and(|target| target != to)
         && let Err(error) = fs::remove_file(home).and_then(|()| symlink(to, home))
     {
@@ -108,12 +103,7 @@ fn shorten_link(context: &Context, home: &Path, to: &Path) -> Result<(), CliErro
     Ok(())
 }
 
-fn print(
-    context: &Context,
-    relocation: &Relocation,
-    kind: &str,
-    verb: &str,
-) -> Result<(), CliError> {
+fn print(context: &Context, relocation: &Relocation, kind: &str, verb: &str) -> Result<(), Error> {
     let moved = Moved {
         from: relocation.from.display().to_string(),
         to: relocation.to.display().to_string(),

@@ -4,6 +4,11 @@ use std::{collections::BTreeSet, ffi::OsString, fs, path::PathBuf};
 
 use cid::Cid;
 use connectors::files::restore::UNFIT;
+use operations::{
+    Error,
+    input::{KeyOptions, SnapshotInput, path_pattern},
+    text::{Printable, Size},
+};
 use protocol::manifest::{Engine, StreamKind};
 use serde::Serialize;
 use snapshot::{
@@ -22,12 +27,7 @@ use super::{
         warn_of_gaps, warn_of_parts,
     },
 };
-use crate::{
-    context::Context,
-    errors::CliError,
-    input::{KeyOptions, SnapshotInput, path_pattern},
-    output::{Printable, ProgressBar, Size},
-};
+use crate::context::Context;
 
 /// Restore a snapshot, or some of its streams, into a target
 ///
@@ -119,7 +119,7 @@ struct WouldRestore<'a> {
 }
 
 impl Args {
-    pub(crate) fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
         let into = parse_targets(context, &self.into)?;
         context.with_blocks(&self.input, &self.options.keys, "import", |blocks, root| {
             let open = || context.open_snapshot(blocks, &root, &self.options.keys);
@@ -146,8 +146,8 @@ impl RestoreOptions {
         blocks: &dyn Blocks,
         root: Cid,
         into: &Targets,
-        open: impl FnOnce() -> Result<OpenSnapshot, CliError>,
-    ) -> Result<(), CliError> {
+        open: impl FnOnce() -> Result<OpenSnapshot, Error>,
+    ) -> Result<(), Error> {
         if !self.dry_run {
             begin_log_entry(context, &root, &into.to_string())?;
         }
@@ -201,7 +201,7 @@ impl RestoreOptions {
             return replace::print_deletions(context, &deletions);
         }
         self.replace.confirm(context, &deletions)?;
-        let bar = ProgressBar::start(&context.ui, "restoring", &context.progress);
+        let bar = context.step("restoring");
         let targets = self.open_targets(blocks, &planned)?;
         let progress = &context.progress;
         let reports = import::import(blocks, &snapshot, &planned, targets, options, progress)?;
@@ -232,7 +232,7 @@ impl RestoreOptions {
         snapshot: &'a OpenSnapshot,
         into: &Targets,
         selection: &Selection,
-    ) -> Result<Vec<PlannedSource<'a>>, CliError> {
+    ) -> Result<Vec<PlannedSource<'a>>, Error> {
         let (paths, progress) = (&self.paths, &context.progress);
         let sources = match paths.is_empty() && into.locations() != ["-"] {
             true => import::plan(snapshot, into, selection)?,
@@ -271,7 +271,7 @@ impl RestoreOptions {
 }
 
 /// Fails if the selected files include a hard link without its first file: a merge would replace that file too.
-fn refuse_linked_files(planned: &[PlannedSource<'_>]) -> Result<(), CliError> {
+fn refuse_linked_files(planned: &[PlannedSource<'_>]) -> Result<(), Error> {
     let mut files = planned.iter().flat_map(|part| &part.files);
     let Some(linked) = files.find_map(|files| files.linked_file.as_ref()) else {
         return Ok(());
@@ -280,7 +280,7 @@ fn refuse_linked_files(planned: &[PlannedSource<'_>]) -> Result<(), CliError> {
         "`--path` selects a hard link to {}, which `--merge` would replace too",
         Printable(linked.trim_start_matches("./"))
     );
-    Err(CliError::failed(message).with_hint(
+    Err(Error::failed(message).with_hint(
         "write only the content with `souverain dump`, or select that file too; nothing was changed",
     ))
 }
@@ -290,7 +290,7 @@ pub(super) fn print_plan(
     context: &Context,
     snapshot: &OpenSnapshot,
     planned: &[PlannedSource<'_>],
-) -> Result<(), CliError> {
+) -> Result<(), Error> {
     for part in planned {
         let target = location::redact(&part.target.to_string_lossy());
         for stream in part.excerpts().into_iter().map(|excerpt| excerpt.stream) {
@@ -332,8 +332,8 @@ fn schema_prefix(kind: StreamKind) -> &'static str {
 pub(super) fn print_restored(
     context: &Context,
     reports: &[SourceReport],
-    print: impl Fn(&str, &Restored<'_>, String) -> Result<(), CliError>,
-) -> Result<(), CliError> {
+    print: impl Fn(&str, &Restored<'_>, String) -> Result<(), Error>,
+) -> Result<(), Error> {
     let mut skipped = 0;
     for source in reports {
         for stream in &source.streams {
@@ -371,7 +371,7 @@ pub(super) fn print_restored(
                 // A note about SQLite asks for a `REINDEX`, which `--quiet` must not hide.
                 match source.engine == Engine::SQLITE {
                     true => context.ui.warn(Printable(note))?,
-                    false => context.ui.note(Printable(note)),
+                    false => context.note(Printable(note)),
                 }
             }
             for reason in &stream.skipped {
@@ -396,12 +396,12 @@ pub(super) fn print_restored(
     let mut reasons = streams.flat_map(|stream| &stream.skipped);
     if reasons.all(|reason| reason.contains(UNFIT)) {
         let message = format!("entries that are renamed or left out: {skipped}");
-        return Err(CliError::unverified(message).with_hint(
+        return Err(Error::unverified(message).with_hint(
             "the content of all files is restored, and the snapshot is undamaged; for an exact \
              copy, restore to a Linux file system such as ext4",
         ));
     }
-    Err(CliError::unverified(match skipped {
+    Err(Error::unverified(match skipped {
         1 => "1 part was left out".to_owned(),
         _ => format!("{skipped} parts were left out"),
     })

@@ -1,11 +1,12 @@
 //! `souverain init`: creates a home.
 
+use operations::Error;
 use serde::Serialize;
 use snapshot::home::{self, Home, InitOptions};
 use store::Store;
 use tlog::{OwnLog, now_ms};
 
-use crate::{context::Context, errors::CliError};
+use crate::context::Context;
 
 /// Create a home: a node key, an age identity and an empty store
 ///
@@ -38,7 +39,7 @@ struct JsonHome<'a> {
 }
 
 impl Args {
-    pub(crate) fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
         let options = InitOptions {
             recipients_only: self.to,
             post_quantum: self.post_quantum,
@@ -48,7 +49,7 @@ impl Args {
         if let Some(outer) = path.ancestors().skip(1).find(|path| home::is_home(path)) {
             let (path, outer) = (path.display(), outer.display());
             return Err(
-                CliError::failed(format!("{path} would be inside the home {outer}")).with_hint(
+                Error::failed(format!("{path} would be inside the home {outer}")).with_hint(
                     format!(
                         "use that home with `--home {outer}`, or choose a directory outside of it"
                     ),
@@ -60,7 +61,7 @@ impl Args {
         let recipients = home.default_recipients()?;
         let recipients: Vec<&str> = recipients.strings().collect();
         let peer = home.peer_id().to_string();
-        let log = OwnLog::new(&home, context.session.into_bytes()).record(now_ms(), &[])?;
+        let log = OwnLog::new(&home, context.id.into_bytes()).record(now_ms(), &[])?;
         let log = log.vkey.to_string();
         let identity = home.identity_path().map(|path| path.display().to_string());
         let created = JsonHome {
@@ -77,15 +78,15 @@ impl Args {
             .ui
             .print_result("init", &created, lines.join("\n"))?;
         match identity {
-            Some(path) => context.ui.note(format!(
+            Some(path) => context.note(format!(
                 "Your identity is in {path}.\nNothing else can decrypt your snapshots: keep \
                  a copy of it offline, on paper or a USB stick."
             )),
-            None => context.ui.note(
+            None => context.note(
                 "This node has no identity: it can export to the recipients above, but not decrypt.",
             ),
         }
-        context.ui.note(format!(
+        context.note(format!(
             "The recovery key of your log is {}: move it offline too.",
             home.log_recovery_path(1).display()
         ));

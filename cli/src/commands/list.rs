@@ -3,18 +3,18 @@
 use std::io::{self, IsTerminal};
 
 use jiff::{SignedDuration, Timestamp, tz::TimeZone};
+use operations::{
+    Error,
+    input::{Since, SourceRef},
+    text::{Printable, Size, SourceLabels, local_time, short_cid, tag_list},
+};
 use serde::Serialize;
 use snapshot::{
     catalog::{self, ListedSnapshot},
     clock,
 };
 
-use crate::{
-    context::Context,
-    errors::CliError,
-    input::{Since, SourceRef},
-    output::{Printable, Size, SourceLabels, local_time, short_cid, tag_list},
-};
+use crate::context::Context;
 
 /// List the snapshots in this home, oldest first
 ///
@@ -61,7 +61,7 @@ struct JsonSnapshot<'a> {
 }
 
 impl Args {
-    pub(crate) fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
         let store = context.open_store_to_read("list")?;
         let labels = SourceLabels::read(&store)?;
         let (now, zone) = (clock::now(), TimeZone::system());

@@ -1,5 +1,10 @@
 //! `souverain ls`: lists the files and tables of a snapshot.
 
+use operations::{
+    Error,
+    input::{KeyOptions, SnapshotInput, path_pattern},
+    text::{Printable, Size, file_time, iso_time},
+};
 use protocol::{
     manifest::StreamMeta,
     paths::{PathEntry, PathKind},
@@ -11,12 +16,7 @@ use snapshot::{
     import::{self, Selection},
 };
 
-use crate::{
-    context::Context,
-    errors::CliError,
-    input::{KeyOptions, SnapshotInput, path_pattern},
-    output::{Lines, Printable, Size, file_time, iso_time},
-};
+use crate::{context::Context, output::Lines};
 
 /// List the files and tables of a snapshot
 ///
@@ -55,7 +55,7 @@ struct JsonTable<'a> {
 }
 
 impl Args {
-    pub(crate) fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
         context.with_blocks(&self.input, &self.keys, "ls", |blocks, root| {
             let snapshot = context.open_snapshot(blocks, &root, &self.keys)?;
             let selection = Selection {
@@ -95,7 +95,7 @@ impl Args {
     }
 }
 
-fn print_file(lines: &mut Lines<'_>, name: &[u8], entry: &PathEntry) -> Result<(), CliError> {
+fn print_file(lines: &mut Lines<'_>, name: &[u8], entry: &PathEntry) -> Result<(), Error> {
     let name = name_text(name);
     // The root of the only tree has no name.
     let name = match &*name {
@@ -128,7 +128,7 @@ fn print_file(lines: &mut Lines<'_>, name: &[u8], entry: &PathEntry) -> Result<(
     )
 }
 
-fn print_table(lines: &mut Lines<'_>, name: &str, meta: &StreamMeta) -> Result<(), CliError> {
+fn print_table(lines: &mut Lines<'_>, name: &str, meta: &StreamMeta) -> Result<(), Error> {
     let table = JsonTable {
         name,
         rows: meta.rows.unwrap_or_default(),

@@ -2,7 +2,9 @@
 
 use std::{fs, path::PathBuf};
 
-use crate::{context::Context, errors::CliError};
+use operations::Error;
+
+use crate::context::Context;
 
 /// Print the manual page, or write the pages of all commands to a directory
 #[derive(Debug, clap::Args)]
@@ -17,10 +19,10 @@ pub(crate) struct Args {
 
 impl Args {
     /// Prints or writes the manual of `program`.
-    pub(super) fn run(self, context: &Context, program: clap::Command) -> Result<(), CliError> {
+    pub(super) fn run(self, context: &Context, program: clap::Command) -> Result<(), Error> {
         if let Some(directory) = self.directory {
             let failed = || {
-                CliError::failed(format!(
+                Error::failed(format!(
                     "cannot write manual pages to {}",
                     directory.display()
                 ))

@@ -6,7 +6,13 @@ use holders::{
     pull::Scope,
     puller::{Puller, pull_streams},
 };
-use operations::migrate::{self, MigrationReport, StatementError};
+use operations::{
+    Error,
+    input::{KeyOptions, SnapshotRef},
+    migrate::{self, MigrationReport, StatementError},
+    output_file::OutputFile,
+    text::{Printable, Size},
+};
 use protocol::{
     log::entry::Action,
     migration::{Migrated, Migration},
@@ -29,12 +35,7 @@ use super::{
     },
     pull::PullSources,
 };
-use crate::{
-    context::Context,
-    errors::CliError,
-    input::{KeyOptions, SnapshotRef},
-    output::{OutputFile, Printable, ProgressBar, Size},
-};
+use crate::{context::Context, output::ProgressBar};
 
 /// Fetch and restore a snapshot, compare the result, and sign a statement
 ///
@@ -92,7 +93,7 @@ struct JsonResult<'a> {
 }
 
 impl Args {
-    pub(crate) fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
         let into = parse_targets(context, &self.into)?;
         context.examine_name(&self.snapshot, &self.keys)?;
         let root = context.root_to_fetch(&self.snapshot)?;
@@ -180,7 +181,7 @@ impl Args {
     }
 
     /// Reads the lists of erasures, after fetching those that have a CID.
-    fn fetch_erasures(&self, context: &Context) -> Result<Erasures, CliError> {
+    fn fetch_erasures(&self, context: &Context) -> Result<Erasures, Error> {
         for root in self.erasures.roots() {
             let puller = self.pull_sources.puller(context, root)?;
             puller.pull(
@@ -211,7 +212,7 @@ impl Args {
         snapshot: &OpenSnapshot,
         planned: &[PlannedSource<'_>],
         options: ImportOptions,
-    ) -> Result<MigrationReport, CliError> {
+    ) -> Result<MigrationReport, Error> {
         let (created, progress) = (context.now(), &context.progress);
         let bar = ProgressBar::start(&context.ui, "migrating", progress);
         let arrivals = Arrivals::default();
@@ -240,7 +241,7 @@ impl Args {
         migration: &Migration,
         statement: &str,
         out: Option<OutputFile>,
-    ) -> Result<(), CliError> {
+    ) -> Result<(), Error> {
         let ui = &context.ui;
         let restored = print_restored(context, &done.sources, |kind, restored, text| {
             if ui.is_json() {
@@ -284,7 +285,7 @@ impl Args {
         }
         restored?;
         if let Some(first) = data.first() {
-            return Err(CliError::unverified(format!(
+            return Err(Error::unverified(format!(
                 "{} of {} restored streams differ from the snapshot; the first is {}",
                 data.len(),
                 migration.streams.len(),

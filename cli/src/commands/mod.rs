@@ -43,11 +43,9 @@ mod subject;
 mod verify;
 
 use clap::{CommandFactory, Parser, Subcommand};
+use operations::Error;
 
-use crate::{
-    context::{Context, GlobalOptions},
-    errors::CliError,
-};
+use crate::context::{Context, GlobalOptions};
 
 /// Encrypted, verifiable, portable exports of your data, without a central server.
 ///
@@ -143,7 +141,7 @@ impl Command {
         matches!(self, Self::Serve(_))
     }
 
-    pub(crate) fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
         let program = || {
             serve::program(context, |words| {
                 check_arguments(words).map_err(serve::failure)
@@ -197,12 +195,12 @@ impl Command {
 }
 
 /// Checks the arguments of a job before it waits in the queue.
-fn check_arguments(words: &[String]) -> Result<(), CliError> {
+fn check_arguments(words: &[String]) -> Result<(), Error> {
     let parsed = Arguments::command()
         .no_binary_name(true)
         .try_get_matches_from(words);
     parsed.map(drop).map_err(|error| {
-        CliError::usage(plan::first_paragraph(&error)).with_hint(format!(
+        Error::usage(plan::first_paragraph(&error)).with_hint(format!(
             "`souverain help {}` describes the options",
             words[0]
         ))

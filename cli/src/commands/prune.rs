@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use cid::Cid;
 use network::sharing;
+use operations::{Error, input::Percentage, text::Size};
 use protocol::log::entry::Action;
 use serde::Serialize;
 use snapshot::{
@@ -14,12 +15,7 @@ use snapshot::{
 use store::{COPY_SPACE_MIN, Store};
 
 use super::{forget::keys, verify::repair::repair_snapshots};
-use crate::{
-    context::Context,
-    errors::CliError,
-    input::Percentage,
-    output::{ProgressBar, Size},
-};
+use crate::context::Context;
 
 /// Free the disk space of forgotten snapshots
 ///
@@ -80,7 +76,7 @@ struct Freed {
 }
 
 impl Args {
-    pub(crate) fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
         let home = context.open_home()?;
         let settings = Settings {
             max_unused: self.max_unused,
@@ -98,7 +94,7 @@ impl Args {
 }
 
 /// Prunes a home, and prints the number of freed bytes.
-pub(super) fn run(context: &Context, home: &Home, settings: Settings) -> Result<(), CliError> {
+pub(super) fn run(context: &Context, home: &Home, settings: Settings) -> Result<(), Error> {
     context.log_entry.begin(home, Action::PRUNE)?;
     let mut store = context.open_store_to_write("prune")?;
     let erased = forget::finish_erasing(&store)?;
@@ -122,7 +118,7 @@ pub(super) fn run(context: &Context, home: &Home, settings: Settings) -> Result<
     if pruned.lacks_space == 0 {
         return Ok(());
     }
-    Err(CliError::failed(format!(
+    Err(Error::failed(format!(
         "the disk is too full to free {} more",
         Size(pruned.lacks_space)
     ))
@@ -138,10 +134,10 @@ fn prune_and_repair(
     home: &Home,
     mut store: Store,
     settings: Settings,
-) -> Result<Pruned, CliError> {
+) -> Result<Pruned, Error> {
     let (mut tried, mut freed, mut blocks) = (BTreeSet::new(), 0, 0);
     loop {
-        let bar = ProgressBar::start(&context.ui, "pruning", &context.progress);
+        let bar = context.step("pruning");
         let result = prune::prune(&store, settings.options(), &other_roots, &context.progress);
         drop(bar);
         let mut roots = Vec::new();
@@ -175,7 +171,7 @@ pub(super) fn dry_run(
     store: &Store,
     settings: Settings,
     forgetting: &BTreeSet<Cid>,
-) -> Result<(), CliError> {
+) -> Result<(), Error> {
     // Forgotten snapshots are no longer shared.
     let other_roots = |store: &Store| {
         let mut roots = shared(store)?;
@@ -183,7 +179,7 @@ pub(super) fn dry_run(
         roots.extend(tlog::published(store)?);
         Ok(roots)
     };
-    let bar = ProgressBar::start(&context.ui, "checking", &context.progress);
+    let bar = context.step("checking");
     let pruned = prune::dry_run(
         store,
         settings.options(),
@@ -212,21 +208,21 @@ fn explain_rest(
     pruned: &Pruned,
     settings: Settings,
     forgetting: &BTreeSet<Cid>,
-) -> Result<(), CliError> {
+) -> Result<(), Error> {
     if pruned.in_use > 0 {
-        context.ui.note(format!(
+        context.note(format!(
             "{} of other data stay while running commands use them; run `souverain prune` again later",
             Size(pruned.in_use)
         ));
     }
     if pruned.leftovers > 0 {
-        context.ui.note(format!(
+        context.note(format!(
             "{} of interrupted exports and pulls stay for 7 days, so that these can continue; `souverain prune --leftovers` frees them",
             Size(pruned.leftovers)
         ));
     }
     if pruned.tolerated > 0 {
-        context.ui.note(format!(
+        context.note(format!(
             "{} stay unused, because up to {} of the files may be; this can include forgotten data, which can still be \
              decrypted; `souverain prune --max-unused 0%` deletes it, but copies more data",
             Size(pruned.tolerated),

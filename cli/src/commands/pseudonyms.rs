@@ -1,11 +1,12 @@
 //! `souverain pseudonyms`: lists pseudonym domains, and destroys their keys.
 
+use operations::Error;
 use privacy::domain;
 use protocol::log::entry::Action;
 use serde::Serialize;
 use snapshot::name::Name;
 
-use crate::{context::Context, errors::CliError, input::is_confirmed};
+use crate::{context::Context, output::is_confirmed};
 
 /// List the pseudonym domains of `souverain anonymize`, or destroy the key of one
 #[derive(Debug, clap::Subcommand)]
@@ -40,7 +41,7 @@ struct Domain<'a> {
 }
 
 impl Command {
-    pub(crate) fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
         let names = domain::list(&context.open_store_to_read("list pseudonym domains")?)?;
         match self {
             Self::List => names.iter().try_for_each(|name| {
@@ -53,7 +54,7 @@ impl Command {
                 )
             }),
             Self::Destroy(args) if names.contains(&args.name) => args.run(context),
-            Self::Destroy(args) => Err(CliError::failed(format!(
+            Self::Destroy(args) => Err(Error::failed(format!(
                 "this home has no pseudonym domain {}",
                 args.name
             ))
@@ -63,7 +64,7 @@ impl Command {
 }
 
 impl DestroyArgs {
-    fn run(self, context: &Context) -> Result<(), CliError> {
+    fn run(self, context: &Context) -> Result<(), Error> {
         let (object, key) = (
             Domain {
                 domain: self.name.as_str(),
@@ -79,7 +80,7 @@ impl DestroyArgs {
         }
         let effect = format!("destroys {key}, so that later copies get other pseudonyms");
         if !self.yes && !is_confirmed(&context.ui, &effect, "destroy") {
-            return Err(CliError::failed("not confirmed; nothing was destroyed")
+            return Err(Error::failed("not confirmed; nothing was destroyed")
                 .with_hint(format!("`--yes` {effect}")));
         }
         let store = context.open_store_and_log("destroy a key", Action::ERASE)?;

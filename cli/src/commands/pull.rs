@@ -12,6 +12,11 @@ use network::{
     node::{Dht, Listen, Multiaddr, NodeOptions},
     redirects::Redirects,
 };
+use operations::{
+    Error,
+    input::{KeyOptions, OrName, SnapshotRef, peer_address},
+    text::Size,
+};
 use protocol::{
     bitswap::{Rates, Schedule},
     log::entry::Action,
@@ -25,13 +30,7 @@ use snapshot::{
 use store::Store;
 
 use super::agent::read_swarm_key;
-use crate::{
-    commands::options::KuboOptions,
-    context::Context,
-    errors::CliError,
-    input::{KeyOptions, OrName, SnapshotRef, peer_address},
-    output::{ProgressBar, Size},
-};
+use crate::{commands::options::KuboOptions, context::Context};
 
 /// Fetch a snapshot from peers, gateways or Kubo into this home
 ///
@@ -82,7 +81,7 @@ impl PullSources {
     }
 
     /// Starts a node for the pull, or connects to the running agent.
-    pub(super) fn puller(&self, context: &Context, root: Cid) -> Result<Puller, CliError> {
+    pub(super) fn puller(&self, context: &Context, root: Cid) -> Result<Puller, Error> {
         let home = context.open_home()?;
         let peers = context.peer_addresses(&self.peer)?;
         for peer in &peers {
@@ -114,14 +113,14 @@ impl PullSources {
         };
         let puller = Puller::start(&home, &options, wanted, &context.wait_limit())?;
         if puller.uses_agent() && self.swarm_key.is_some() {
-            return Err(CliError::usage(
+            return Err(Error::usage(
                 "cannot use `--swarm-key` while an agent is running on this home: it fetches \
                  the snapshot in its own network",
             )
             .with_hint("leave out `--swarm-key`, or stop the agent"));
         }
         if puller.uses_agent() && self.is_limited() {
-            return Err(CliError::usage(
+            return Err(Error::usage(
                 "cannot use `--limit-download` while an agent is running on this home: it \
                  fetches the snapshot with its own limit",
             )
@@ -149,7 +148,7 @@ struct Pulled {
 }
 
 impl Args {
-    pub(crate) fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
         let root = context.root_to_fetch(&self.snapshot)?;
         context
             .log_entry
@@ -157,7 +156,7 @@ impl Args {
         context.log_entry.add_subject(&root);
         if let Some(kubo) = self.backend.connect(context)? {
             if self.sources.is_named() || self.sources.is_limited() || !self.streams.is_empty() {
-                return Err(CliError::usage(
+                return Err(Error::usage(
                     "cannot combine `--backend kubo=URL`, which fetches the whole snapshot \
                      from Kubo, with other sources, limits or streams",
                 )
@@ -169,14 +168,14 @@ impl Args {
             context.log_entry.add_holder(self.backend.holder());
             let home = context.open_home()?;
             let (store, _) = Store::open_salvaging(home.path(), "pull", &context.wait_limit())?;
-            let bar = ProgressBar::start(&context.ui, "pulling", &context.progress);
+            let bar = context.step("pulling");
             let report = kubo.fetch(&store, &root, &context.now(), &context.progress)?;
             drop((bar, store));
             context.describe_imported(&[root], &self.keys);
             return print_report(context, &root, report);
         }
         let puller = self.sources.puller(context, root)?;
-        let bar = ProgressBar::start(&context.ui, "pulling", &context.progress);
+        let bar = context.step("pulling");
         let report = if self.streams.is_empty() {
             let (arrivals, progress) = (Arrivals::default(), &context.progress);
             puller.pull(&Scope::Whole, &context.now(), &arrivals, progress)?
@@ -190,7 +189,7 @@ impl Args {
     }
 
     /// Pulls the description of the snapshot, and then only the streams of `--stream`. Lists the snapshot as partial.
-    fn pull_streams(&self, context: &Context, puller: &Puller) -> Result<PullReport, CliError> {
+    fn pull_streams(&self, context: &Context, puller: &Puller) -> Result<PullReport, Error> {
         let (arrivals, progress) = (Arrivals::default(), &context.progress);
         let mut report = puller.pull(&Scope::Top, &context.now(), &arrivals, progress)?;
         let store = puller.store()?;
@@ -221,11 +220,11 @@ pub(super) fn add_holders(context: &Context, report: &PullReport) {
     }
 }
 
-fn print_report(context: &Context, root: &Cid, report: PullReport) -> Result<(), CliError> {
+fn print_report(context: &Context, root: &Cid, report: PullReport) -> Result<(), Error> {
     context
         .log_entry
         .add_detail("blocks", &report.blocks.to_string());
-    context.ui.note(summarize(context, &report));
+    context.note(summarize(context, &report));
     let pulled = Pulled {
         cid: root.to_string(),
         blocks: report.blocks,

@@ -7,12 +7,13 @@ use network::{
     node::PeerId,
     sharing::{self, Share},
 };
+use operations::{Error, input::SnapshotRef};
 use protocol::log::entry::Action;
 use serde::Serialize;
 use snapshot::name::Name;
 use store::Store;
 
-use crate::{context::Context, errors::CliError, input::SnapshotRef};
+use crate::context::Context;
 
 /// Show or change who can fetch a snapshot
 ///
@@ -76,7 +77,7 @@ pub(super) fn parse_peer_id(text: &str) -> Option<PeerId> {
 }
 
 /// Tells the running agent, if there is one, that access rights have changed.
-pub(super) fn refresh_agent(context: &Context) -> Result<(), CliError> {
+pub(super) fn refresh_agent(context: &Context) -> Result<(), Error> {
     let home = context.home()?;
     if let Some(Err(error)) = Client::connect(&home).map(Client::refresh) {
         context.ui.warn(format!(
@@ -95,9 +96,9 @@ struct Shared {
 }
 
 impl Args {
-    pub(crate) fn run(mut self, context: &Context) -> Result<(), CliError> {
+    pub(crate) fn run(mut self, context: &Context) -> Result<(), Error> {
         if self.with.contains(&Grantee::All) {
-            return Err(CliError::usage("`all` is only for `--without`")
+            return Err(Error::usage("`all` is only for `--without`")
                 .with_hint("pass `--with public` to give access to everyone"));
         }
         for grantee in self.with.iter_mut().chain(&mut self.without) {
@@ -146,7 +147,7 @@ impl Args {
             lines.insert(0, "public".to_owned());
         }
         if lines.is_empty() && !context.ui.is_json() {
-            context.ui.note("not shared");
+            context.note("not shared");
             return Ok(());
         }
         context.ui.print_result("share", &shared, lines.join("\n"))
@@ -165,7 +166,7 @@ impl Args {
     }
 
     /// Refuses groups that do not exist: their names are probably misspelt.
-    fn check_groups(&self, store: &Store, share: &Share) -> Result<(), CliError> {
+    fn check_groups(&self, store: &Store, share: &Share) -> Result<(), Error> {
         let groups = sharing::groups(store)?;
         // A share can still name a group that was deleted.
         let is_shared = |grantee: &Grantee| matches!(grantee, Grantee::Group(group) if share.groups.contains(group));
@@ -174,7 +175,7 @@ impl Args {
             if let Grantee::Group(group) = grantee
                 && !groups.contains_key(group)
             {
-                return Err(CliError::usage(format!(
+                return Err(Error::usage(format!(
                     "there is no group {group}, and no peer has this name"
                 ))
                 .with_hint(format!(

@@ -1,16 +1,16 @@
 //! `souverain show`: prints the content of a snapshot.
 
+use operations::{
+    Error,
+    input::{KeyOptions, SnapshotInput},
+    text::{Printable, Size, SourceLabels},
+};
 use protocol::manifest::{Column, SourceMeta, Stream, StreamKind};
 use serde::Serialize;
 use snapshot::{catalog, open::OpenSnapshot};
 
 use super::options::{describe, describe_dialect};
-use crate::{
-    context::Context,
-    errors::CliError,
-    input::{KeyOptions, SnapshotInput},
-    output::{Printable, Size, SourceLabels},
-};
+use crate::context::Context;
 
 /// Print the sources and streams of a snapshot
 #[derive(Debug, clap::Args)]
@@ -51,7 +51,7 @@ struct JsonStream<'a> {
 }
 
 impl Args {
-    pub(crate) fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
         let (snapshot, labels) =
             context.with_blocks(&self.input, &self.keys, "show", |blocks, root| {
                 let snapshot = context.open_snapshot(blocks, &root, &self.keys)?;
@@ -69,7 +69,7 @@ impl Args {
 }
 
 /// Prints a snapshot. `labels` name its sources, if this home has exported it.
-fn show(context: &Context, snapshot: &OpenSnapshot, labels: &[String]) -> Result<(), CliError> {
+fn show(context: &Context, snapshot: &OpenSnapshot, labels: &[String]) -> Result<(), Error> {
     let manifest = &snapshot.manifest;
     let meta = &manifest.snapshot;
     let shown = JsonSnapshot {
@@ -143,7 +143,7 @@ fn format_source(source: &SourceMeta, name: &str) -> String {
     out
 }
 
-fn show_stream(context: &Context, stream: &Stream) -> Result<(), CliError> {
+fn show_stream(context: &Context, stream: &Stream) -> Result<(), Error> {
     let meta = &stream.meta;
     let extents = stream
         .lists

@@ -2,15 +2,15 @@
 
 use std::collections::BTreeMap;
 
+use operations::{
+    Error,
+    text::{Printable, Size, SourceLabels},
+};
 use serde::Serialize;
 use snapshot::prune::stats::stats;
 
 use super::prune::other_roots;
-use crate::{
-    context::Context,
-    errors::CliError,
-    output::{Printable, Size, SourceLabels},
-};
+use crate::context::Context;
 
 /// Print how much disk space the snapshots of this home take
 ///
@@ -41,7 +41,7 @@ struct OfSnapshot<'a> {
 }
 
 impl Args {
-    pub(crate) fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
         let store = context.open_store_to_read("stats")?;
         let stats = stats(&store, &other_roots)?;
         for (root, directory) in &stats.incomplete {

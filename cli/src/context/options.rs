@@ -2,7 +2,9 @@
 
 use std::path::PathBuf;
 
-use crate::{input::TimeLimit, output::OutputOptions};
+use operations::input::TimeLimit;
+
+use crate::output::OutputOptions;
 
 #[derive(Clone, Debug, clap::Args)]
 #[command(next_help_heading = "Global options")]

@@ -11,16 +11,15 @@ use signal_hook::{
     flag, low_level,
 };
 
-/// Makes the first SIGINT, SIGTERM or SIGHUP set `stop` and the returned flag. `stop` can also be set for other reasons.
-pub(crate) fn install(stop: &Arc<AtomicBool>) -> io::Result<Arc<AtomicBool>> {
-    let interrupted = Arc::new(AtomicBool::new(false));
+/// Makes the first SIGINT, SIGTERM or SIGHUP set both flags. `stop` can also be set for other reasons.
+pub(crate) fn install(interrupted: &Arc<AtomicBool>, stop: &Arc<AtomicBool>) -> io::Result<()> {
     for signal in [SIGINT, SIGTERM, SIGHUP] {
         // The order matters: at the first signal, the flag must still be unset when this handler checks it.
         flag::register_conditional_default(signal, interrupted.clone())?;
         flag::register(signal, interrupted.clone())?;
         flag::register(signal, stop.clone())?;
     }
-    Ok(interrupted)
+    Ok(())
 }
 
 /// Returns a stream that becomes readable at the first signal.

@@ -1,12 +1,9 @@
 //! Converts errors of the argument parser.
 
 use clap::error::{ContextKind, ContextValue, ErrorKind};
+use operations::{Error, error::redact};
 
-use crate::{
-    errors::{CliError, redact},
-    input::secrets::hide_passphrase,
-    output::Ui,
-};
+use crate::{input::exposed::hide_passphrase, output::Ui};
 
 /// Commands of other backup programs, with the command of this one.
 const FOREIGN_COMMANDS: [(&str, &str); 4] = [
@@ -17,10 +14,10 @@ const FOREIGN_COMMANDS: [(&str, &str); 4] = [
 ];
 
 /// Converts an error of the argument parser, and removes secrets from it.
-pub(crate) fn usage_error(mut error: clap::Error, ui: &Ui) -> CliError {
+pub(crate) fn usage_error(mut error: clap::Error, ui: &Ui) -> Error {
     hide_passphrase(&mut error);
     if let Some((given, command)) = foreign_command(&error) {
-        return CliError::usage(format!("there is no command `{given}`")).with_hint(format!(
+        return Error::usage(format!("there is no command `{given}`")).with_hint(format!(
             "use `souverain {command}`; `souverain {command} --help` explains it"
         ));
     }
@@ -49,7 +46,7 @@ fn is_unnamed_target(error: &clap::Error) -> bool {
         && error.render().to_string().contains("--into <TARGET>")
 }
 
-fn convert(error: &clap::Error, ui: &Ui) -> CliError {
+fn convert(error: &clap::Error, ui: &Ui) -> Error {
     if ui.is_json() {
         // Redact before changing whitespace: a password can contain some.
         return from_text(&redact(error.render().to_string()));
@@ -58,18 +55,18 @@ fn convert(error: &clap::Error, ui: &Ui) -> CliError {
     let text = error.render().to_string();
     // Remove clap's own label: the error report adds one.
     let text = text.trim_end();
-    CliError::usage(text.strip_prefix("error: ").unwrap_or(text))
+    Error::usage(text.strip_prefix("error: ").unwrap_or(text))
 }
 
 /// Splits the text of clap for scripts: the error in one line, and the advice as a hint.
-fn from_text(text: &str) -> CliError {
+fn from_text(text: &str) -> Error {
     let line = |paragraph: &str| {
         let words: Vec<_> = paragraph.split_whitespace().collect();
         words.join(" ")
     };
     let mut paragraphs = text.trim().split("\n\n").map(line);
     let first = paragraphs.next().unwrap_or_default();
-    let error = CliError::usage(first.strip_prefix("error: ").unwrap_or(&first));
+    let error = Error::usage(first.strip_prefix("error: ").unwrap_or(&first));
     let advice: Vec<_> = paragraphs
         .map(|advice| advice.strip_prefix("tip: ").unwrap_or(&advice).to_owned())
         .collect();

@@ -2,10 +2,10 @@
 
 use std::io::{self, Write};
 
+use operations::{Error, error::redact};
 use tracing_subscriber::{EnvFilter, fmt::MakeWriter};
 
 use super::{options::OutputOptions, ui::Ui};
-use crate::errors::{CliError, redact};
 
 /// Default filter: warnings, except those of:
 /// - the DHT, which warns if the node has no peers
@@ -18,10 +18,10 @@ pub(crate) fn start_logging(
     ui: &Ui,
     options: &OutputOptions,
     is_server: bool,
-) -> Result<(), CliError> {
+) -> Result<(), Error> {
     let filter = match (std::env::var("SOUVERAIN_LOG"), options.verbose) {
         (Ok(filter), 0) if !filter.is_empty() => EnvFilter::try_new(&filter).map_err(|cause| {
-            CliError::usage("SOUVERAIN_LOG is not a valid log filter")
+            Error::usage("SOUVERAIN_LOG is not a valid log filter")
                 .with_cause(&cause)
                 .with_hint("try `SOUVERAIN_LOG=info` or `SOUVERAIN_LOG=souverain_agent=debug`")
         })?,

@@ -2,10 +2,10 @@
 
 use std::fmt::Display;
 
+use operations::{Error, text::printable_lines};
 use serde::Serialize;
 
-use super::{text::printable_lines, ui::Ui};
-use crate::errors::CliError;
+use super::ui::Ui;
 
 #[derive(Serialize)]
 struct JsonError<'a> {
@@ -16,7 +16,7 @@ struct JsonError<'a> {
 }
 
 /// Prints an error to standard error, or with `--json` to standard output.
-pub(crate) fn report_error(ui: &Ui, error: &CliError) {
+pub(crate) fn report_error(ui: &Ui, error: &Error) {
     if error.is_broken_pipe() {
         return;
     }
@@ -35,7 +35,7 @@ pub(crate) fn report_error(ui: &Ui, error: &CliError) {
 }
 
 /// Escapes control characters: errors quote files, peers and other programs, which must not control the terminal.
-fn text(ui: &Ui, error: &CliError) -> String {
+fn text(ui: &Ui, error: &Error) -> String {
     let line = |label: &dyn Display, text: &str| format!("{label} {}\n", printable_lines(text));
     let mut out = line(&ui.red("Error:"), error.message());
     match error.causes() {
@@ -68,14 +68,14 @@ mod tests {
     #[test]
     fn prints_error_causes_and_hint() {
         let ui = Ui::plain();
-        let one = CliError::failed("cannot read")
+        let one = Error::failed("cannot read")
             .with_cause(&Inner)
             .with_hint("try again");
         assert_eq!(
             text(&ui, &one),
             "Error: cannot read\nCaused by: no identity matches\nHint: try again\n"
         );
-        let two = CliError::failed("cannot read").with_cause(&Outer(Inner));
+        let two = Error::failed("cannot read").with_cause(&Outer(Inner));
         assert_eq!(
             text(&ui, &two),
             "Error: cannot read\nCaused by:\n  1: cannot open entry 41\n  2: no identity matches\n"
@@ -84,7 +84,7 @@ mod tests {
 
     #[test]
     fn escapes_control_characters_except_newlines_and_tabs() {
-        let error = CliError::failed("a\u{1b}[2J\n\tb")
+        let error = Error::failed("a\u{1b}[2J\n\tb")
             .with_cause(&std::io::Error::other("c\r"))
             .with_hint("d\u{9b}");
         assert_eq!(
@@ -95,7 +95,7 @@ mod tests {
 
     #[test]
     fn prints_a_bug_with_its_source_location() {
-        let bug = CliError::bug("cli/src/x.rs:7", Some("a local invariant"));
+        let bug = Error::bug("cli/src/x.rs:7", Some("a local invariant"));
         assert_eq!(bug.exit_code(), 255);
         let text = text(&Ui::plain(), &bug);
         assert!(

@@ -2,15 +2,15 @@
 
 use std::time::{Duration, Instant};
 
+use operations::Error;
 use serde_json::json;
 
 use super::ui::Ui;
-use crate::errors::CliError;
 
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Prints `job_started` or `job_done`, with the id of the process.
-pub(crate) fn print_job_event(ui: &Ui, kind: &str) -> Result<(), CliError> {
+pub(crate) fn print_job_event(ui: &Ui, kind: &str) -> Result<(), Error> {
     match ui.is_job() {
         true => ui.print_object(kind, &json!({ "pid": std::process::id() })),
         false => Ok(()),

@@ -2,10 +2,10 @@
 
 use std::fmt;
 
+use operations::Error;
 use serde::Serialize;
 
 use super::Ui;
-use crate::errors::CliError;
 
 /// Size in bytes at which collected lines are printed.
 const BUFFER_SIZE: usize = 32 << 10;
@@ -28,7 +28,7 @@ impl<'a> Lines<'a> {
         kind: &str,
         body: &T,
         text: impl fmt::Display,
-    ) -> Result<(), CliError> {
+    ) -> Result<(), Error> {
         self.ui.write_result(&mut self.bytes, kind, body, text)?;
         match self.bytes.len() >= BUFFER_SIZE {
             true => self.flush(),
@@ -36,11 +36,11 @@ impl<'a> Lines<'a> {
         }
     }
 
-    pub(crate) fn finish(mut self) -> Result<(), CliError> {
+    pub(crate) fn finish(mut self) -> Result<(), Error> {
         self.flush()
     }
 
-    fn flush(&mut self) -> Result<(), CliError> {
+    fn flush(&mut self) -> Result<(), Error> {
         self.ui.print_raw(&self.bytes)?;
         self.bytes.clear();
         Ok(())

@@ -2,8 +2,9 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use operations::Error;
+
 use super::{error_report::report_error, ui::Ui};
-use crate::errors::CliError;
 
 static HAPPENED: AtomicBool = AtomicBool::new(false);
 
@@ -20,7 +21,7 @@ pub(crate) fn install_hook(ui: &Ui) {
         );
         // Print only constant texts: a formatted one can contain secrets.
         let message = panic.payload().downcast_ref::<&'static str>();
-        report_error(&ui, &CliError::bug(&location, message.copied()));
+        report_error(&ui, &Error::bug(&location, message.copied()));
     }));
 }
 

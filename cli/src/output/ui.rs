@@ -4,20 +4,22 @@ use std::{
     ffi::OsString,
     fmt,
     io::{self, IsTerminal, Write},
-    sync::{Arc, Mutex, MutexGuard},
+    sync::Arc,
 };
 
 use indicatif::MultiProgress;
+use operations::{Error, Observer, Reporter, Step, Warning, text::printable_lines};
 use serde::Serialize;
+use snapshot::{keys::Prompt, progress::Progress};
+use zeroize::Zeroizing;
 
-use super::{options::OutputOptions, text::printable_lines};
-use crate::errors::CliError;
+use super::{ProgressBar, options::OutputOptions, terminal_prompt};
 
 /// Version of the JSON objects, printed as `v`.
 const JSON_VERSION: u8 = 1;
 
 /// Output settings. Cheap to clone.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub(crate) struct Ui {
     json: bool,
     job: bool,
@@ -25,16 +27,7 @@ pub(crate) struct Ui {
     color: bool,
     progress: bool,
     bars: MultiProgress,
-    warnings: Arc<Mutex<Warnings>>,
-}
-
-/// Warnings so far, shared by all copies of the settings.
-#[derive(Debug, Default)]
-struct Warnings {
-    /// Parts of warnings that the user accepts.
-    accepted: Vec<String>,
-    /// Number of other warnings.
-    others: u64,
+    reporter: Option<Reporter>,
 }
 
 #[derive(Serialize)]
@@ -47,8 +40,9 @@ struct Object<'a, T> {
 }
 
 #[derive(Serialize)]
-struct Warning<'a> {
+struct WarningObject<'a> {
     warning: &'a str,
+    code: &'a str,
 }
 
 impl Ui {
@@ -66,7 +60,7 @@ impl Ui {
             color: color && stderr_is_terminal(),
             progress: false,
             bars: MultiProgress::new(),
-            warnings: Arc::default(),
+            reporter: None,
         }
     }
 
@@ -115,16 +109,16 @@ impl Ui {
     }
 
     /// Fails if standard output is not suitable for a binary file: with `--json`, or on a terminal.
-    pub(crate) fn require_binary_stdout(&self) -> Result<(), CliError> {
+    pub(crate) fn require_binary_stdout(&self) -> Result<(), Error> {
         if self.json {
-            return Err(CliError::usage(
-                "cannot write both JSON and a CAR file to standard output",
-            )
-            .with_hint("pass the path of a new file instead of `-`"));
+            return Err(
+                Error::usage("cannot write both JSON and a CAR file to standard output")
+                    .with_hint("pass the path of a new file instead of `-`"),
+            );
         }
         if io::stdout().is_terminal() {
             return Err(
-                CliError::usage("cannot write a CAR file to the terminal: it is binary").with_hint(
+                Error::usage("cannot write a CAR file to the terminal: it is binary").with_hint(
                     "pass the path of a new file instead of `-`, or redirect the output",
                 ),
             );
@@ -146,7 +140,7 @@ impl Ui {
         kind: &str,
         body: &T,
         text: impl fmt::Display,
-    ) -> Result<(), CliError> {
+    ) -> Result<(), Error> {
         let mut bytes = Vec::new();
         self.write_result(&mut bytes, kind, body, text)?;
         self.print_raw(&bytes)
@@ -159,7 +153,7 @@ impl Ui {
         kind: &str,
         body: &T,
         text: impl fmt::Display,
-    ) -> Result<(), CliError> {
+    ) -> Result<(), Error> {
         match self.json {
             true => write_object(out, kind, body),
             false => Ok(writeln!(out, "{text}")?),
@@ -167,14 +161,14 @@ impl Ui {
     }
 
     /// Prints one JSON object per line.
-    pub(crate) fn print_object<T: Serialize>(&self, kind: &str, body: &T) -> Result<(), CliError> {
+    pub(crate) fn print_object<T: Serialize>(&self, kind: &str, body: &T) -> Result<(), Error> {
         let mut line = Vec::new();
         write_object(&mut line, kind, body)?;
         self.print_raw(&line)
     }
 
     /// Prints bytes to standard output as they are.
-    pub(crate) fn print_raw(&self, bytes: &[u8]) -> Result<(), CliError> {
+    pub(crate) fn print_raw(&self, bytes: &[u8]) -> Result<(), Error> {
         self.bars.suspend(|| {
             let mut out = io::stdout().lock();
             out.write_all(bytes)?;
@@ -191,45 +185,24 @@ impl Ui {
         }
     }
 
-    /// Prints a warning about a problem that does not stop the command.
-    pub(crate) fn warn(&self, text: impl fmt::Display) -> Result<(), CliError> {
-        let text = text.to_string();
-        if self.is_accepted(&text) {
-            self.note(format!("accepted warning: {text}"));
-            return Ok(());
+    /// Returns these settings with a way for commands to warn through the session.
+    pub(crate) fn with_reporter(self, reporter: Reporter) -> Self {
+        Self {
+            reporter: Some(reporter),
+            ..self
         }
-        self.caution(text)
     }
 
-    /// Prints a warning that means no lost data, and so does not make a plan fail.
-    pub(crate) fn caution(&self, text: impl fmt::Display) -> Result<(), CliError> {
-        let text = text.to_string();
-        if self.json {
-            return self.print_object("warning", &Warning { warning: &text });
-        }
-        let line = format!("{} {}\n", self.yellow("Warning:"), printable_lines(&text));
-        Ok(self.write_stderr(line.as_bytes())?)
+    pub(crate) fn warn(&self, text: impl fmt::Display) -> Result<(), Error> {
+        self.reporter
+            .as_ref()
+            .map_or(Ok(()), |to| to.warn("other", text))
     }
 
-    /// Accepts all warnings that contain one of these texts.
-    pub(crate) fn accept_warnings(&self, texts: &[String]) {
-        self.warnings().accepted.extend_from_slice(texts);
-    }
-
-    /// Returns the number of warnings that were not accepted.
-    pub(crate) fn unaccepted_warnings(&self) -> u64 {
-        self.warnings().others
-    }
-
-    fn is_accepted(&self, warning: &str) -> bool {
-        let mut warnings = self.warnings();
-        let is_accepted = warnings.accepted.iter().any(|text| warning.contains(text));
-        warnings.others += u64::from(!is_accepted);
-        is_accepted
-    }
-
-    fn warnings(&self) -> MutexGuard<'_, Warnings> {
-        self.warnings.lock().expect("no panic while it is held")
+    pub(crate) fn caution(&self, text: impl fmt::Display) -> Result<(), Error> {
+        self.reporter
+            .as_ref()
+            .map_or(Ok(()), |to| to.caution("other", text))
     }
 
     /// Writes to standard error without damaging the progress bars.
@@ -262,7 +235,39 @@ impl Ui {
     }
 }
 
-fn write_object<T: Serialize>(out: &mut Vec<u8>, kind: &str, body: &T) -> Result<(), CliError> {
+impl Observer for Ui {
+    fn warning(&self, Warning { code, text, .. }: &Warning) -> Result<(), Error> {
+        if self.json {
+            return self.print_object(
+                "warning",
+                &WarningObject {
+                    warning: text,
+                    code,
+                },
+            );
+        }
+        let line = format!("{} {}\n", self.yellow("Warning:"), printable_lines(text));
+        Ok(self.write_stderr(line.as_bytes())?)
+    }
+
+    fn note(&self, text: &str) {
+        self.note(text);
+    }
+
+    fn step(&self, name: &'static str, progress: &Progress) -> Step {
+        Box::new(ProgressBar::start(self, name, progress))
+    }
+
+    fn prompt(&self) -> Arc<dyn Prompt> {
+        terminal_prompt(self)
+    }
+
+    fn passphrase(&self, question: &str) -> io::Result<Zeroizing<String>> {
+        rpassword::prompt_password(question).map(Zeroizing::new)
+    }
+}
+
+fn write_object<T: Serialize>(out: &mut Vec<u8>, kind: &str, body: &T) -> Result<(), Error> {
     let object = Object {
         v: JSON_VERSION,
         kind,

@@ -2,13 +2,13 @@
 
 use std::{error::Error, io};
 
-pub(super) const LATER_VERSION: &str = "use a later version of souverain";
-pub(super) const MAKE_ROOM: &str = "free some disk space and run the same command again";
-pub(super) const OTHER_COPY: &str = "`souverain verify --all --repair` repairs a home from its holders; otherwise, get an undamaged copy of the snapshot";
+pub const LATER_VERSION: &str = "use a later version of souverain";
+pub const MAKE_ROOM: &str = "free some disk space and run the same command again";
+pub const OTHER_COPY: &str = "`souverain verify --all --repair` repairs a home from its holders; otherwise, get an undamaged copy of the snapshot";
 
 /// Kind of an error. It decides the exit code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum ErrorKind {
+pub enum ErrorKind {
     Failed,
     Usage,
     /// Data does not match its CID, hash or signature.
@@ -21,13 +21,13 @@ pub(crate) enum ErrorKind {
 
 /// Kind and hint of an error.
 #[derive(Debug)]
-pub(crate) struct Advice {
-    pub(super) kind: ErrorKind,
-    pub(super) hint: Option<String>,
+pub struct Advice {
+    pub kind: ErrorKind,
+    pub hint: Option<String>,
 }
 
-/// Error that can become a [`CliError`](super::CliError).
-pub(crate) trait Explain: Error {
+/// Error that can become a [`Error`](super::Error).
+pub trait Explain: Error {
     /// Returns the kind and hint of this error, or of the cause that explains it.
     fn advice(&self) -> Advice {
         NO_HINT
@@ -35,20 +35,20 @@ pub(crate) trait Explain: Error {
 }
 
 /// Advice for a failure whose message says everything.
-pub(super) const NO_HINT: Advice = Advice {
+pub const NO_HINT: Advice = Advice {
     kind: ErrorKind::Failed,
     hint: None,
 };
 
-pub(super) fn failed(hint: impl Into<String>) -> Advice {
+pub fn failed(hint: impl Into<String>) -> Advice {
     advice(ErrorKind::Failed, hint)
 }
 
-pub(super) fn usage(hint: impl Into<String>) -> Advice {
+pub fn usage(hint: impl Into<String>) -> Advice {
     advice(ErrorKind::Usage, hint)
 }
 
-pub(super) fn unverified(hint: impl Into<String>) -> Advice {
+pub fn unverified(hint: impl Into<String>) -> Advice {
     advice(ErrorKind::Unverified, hint)
 }
 

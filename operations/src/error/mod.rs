@@ -1,9 +1,9 @@
-//! Errors as printed for people and scripts, with their exit codes and hints.
+//! Errors for people and scripts, with their exit codes and hints.
 
-mod advice;
-mod cli_error;
+pub mod advice;
 mod hints;
 mod redaction;
+mod value;
 
-pub(crate) use cli_error::{CliError, EXIT_BUG};
-pub(crate) use redaction::redact;
+pub use redaction::redact;
+pub use value::{EXIT_BUG, Error};

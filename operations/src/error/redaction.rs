@@ -5,7 +5,7 @@ use std::{path::Path, sync::LazyLock};
 use snapshot::location;
 
 /// Replaces the program's arguments that may hold a password, as [`location::redact`] does, wherever a text repeats them.
-pub(crate) fn redact(text: String) -> String {
+pub fn redact(text: String) -> String {
     static REPLACEMENTS: LazyLock<Vec<(String, String)>> = LazyLock::new(|| {
         let arguments = std::env::args_os().skip(1);
         arguments

@@ -6,10 +6,10 @@ use jiff::Span;
 
 /// Age of at least one hour.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Age(pub(crate) Span);
+pub struct Age(pub Span);
 
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum AgeError {
+pub enum AgeError {
     #[error("the unit is missing: write `{0}d` for days")]
     NoUnit(String),
     /// In other backup programs, `m` means months.

@@ -7,21 +7,21 @@ use snapshot::{
     keys::{Identities, NoPrompt, Passphrase, Prompt},
 };
 
-use super::{passphrase, secrets, terminal::terminal_prompt};
-use crate::{errors::CliError, output::Ui};
+use super::{passphrase, secrets};
+use crate::{Error, Reporter};
 
 #[derive(Clone, Debug, Default, clap::Args)]
-pub(crate) struct KeyOptions {
+pub struct KeyOptions {
     /// Decrypt with the identities in this file, in addition to the home's own; can be repeated
     #[arg(long = "identity", short = 'i', value_name = "FILE")]
-    identities: Vec<PathBuf>,
+    pub identities: Vec<PathBuf>,
     /// Decrypt with the passphrase in the first line of this file (or set SOUVERAIN_PASSPHRASE)
     #[arg(long, value_name = "FILE")]
-    passphrase_file: Option<PathBuf>,
+    pub passphrase_file: Option<PathBuf>,
 }
 
 impl KeyOptions {
-    pub(crate) fn with_identities(files: &[PathBuf]) -> Self {
+    pub fn with_identities(files: &[PathBuf]) -> Self {
         Self {
             identities: files.to_vec(),
             passphrase_file: None,
@@ -29,55 +29,55 @@ impl KeyOptions {
     }
 
     /// Returns true if the options or the environment name a key.
-    pub(crate) fn is_any_given(&self) -> bool {
+    pub fn is_any_given(&self) -> bool {
         !self.identities.is_empty()
             || self.passphrase_file.is_some()
             || std::env::var_os(passphrase::VARIABLE).is_some()
     }
 
     /// Returns false if a named file is a pipe, which gives its secret only once.
-    pub(crate) fn can_be_read_again(&self) -> bool {
+    pub fn can_be_read_again(&self) -> bool {
         let mut files = self.identities.iter().chain(&self.passphrase_file);
         files.all(|file| file.is_file())
     }
 
-    pub(crate) fn identity_files(&self) -> &[PathBuf] {
+    pub fn identity_files(&self) -> &[PathBuf] {
         &self.identities
     }
 
     /// Returns the canonical paths of the named files that exist.
-    pub(crate) fn files(&self) -> Vec<PathBuf> {
+    pub fn files(&self) -> Vec<PathBuf> {
         let files = self.identities.iter().chain(&self.passphrase_file);
         files.flat_map(fs::canonicalize).collect()
     }
 
     /// Loads the named keys, and the identity of the home if it has one.
-    pub(crate) fn load(&self, home: Option<&Home>, ui: &Ui) -> Result<Identities, CliError> {
-        self.load_with(home, self.given_passphrase()?, terminal_prompt(ui))
+    pub fn load(&self, home: Option<&Home>, reporter: &Reporter) -> Result<Identities, Error> {
+        self.load_with(home, self.given_passphrase()?, reporter.prompt())
     }
 
     /// Loads the same keys as [`KeyOptions::load`], and also returns the passphrase. Asks for it if none is given.
-    pub(crate) fn load_with_passphrase(
+    pub fn load_with_passphrase(
         &self,
         home: Option<&Home>,
-        ui: &Ui,
-    ) -> Result<(Identities, Passphrase), CliError> {
+        reporter: &Reporter,
+    ) -> Result<(Identities, Passphrase), Error> {
         let passphrase = match self.given_passphrase()? {
             Some(given) => given,
-            None => passphrase::ask("Passphrase of the snapshots: ")?
+            None => passphrase::ask(reporter, "Passphrase of the snapshots: ")?
                 .as_str()
                 .into(),
         };
-        let identities = self.load_with(home, Some(passphrase.clone()), terminal_prompt(ui))?;
+        let identities = self.load_with(home, Some(passphrase.clone()), reporter.prompt())?;
         Ok((identities, passphrase))
     }
 
     /// Loads the same keys as [`KeyOptions::load`], but fails instead of asking for a passphrase.
-    pub(crate) fn load_without_prompt(&self, home: Option<&Home>) -> Result<Identities, CliError> {
+    pub fn load_without_prompt(&self, home: Option<&Home>) -> Result<Identities, Error> {
         self.load_with(home, self.given_passphrase()?, Arc::new(NoPrompt))
     }
 
-    fn given_passphrase(&self) -> Result<Option<Passphrase>, CliError> {
+    fn given_passphrase(&self) -> Result<Option<Passphrase>, Error> {
         passphrase::read_without_prompt(self.passphrase_file.as_deref())
     }
 
@@ -86,7 +86,7 @@ impl KeyOptions {
         home: Option<&Home>,
         passphrase: Option<Passphrase>,
         prompt: Arc<dyn Prompt>,
-    ) -> Result<Identities, CliError> {
+    ) -> Result<Identities, Error> {
         for file in &self.identities {
             secrets::require_file("--identity", file)?;
         }

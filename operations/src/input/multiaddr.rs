@@ -5,12 +5,12 @@ use network::node::Multiaddr;
 use super::OrName;
 
 /// Parses an address to listen on.
-pub(crate) fn listen_address(text: &str) -> Result<Multiaddr, String> {
+pub fn listen_address(text: &str) -> Result<Multiaddr, String> {
     parse(text, "/ip4/127.0.0.1/tcp/4001")
 }
 
 /// Parses the address or the name of a peer.
-pub(crate) fn peer_address(text: &str) -> Result<OrName<Multiaddr>, String> {
+pub fn peer_address(text: &str) -> Result<OrName<Multiaddr>, String> {
     OrName::new(text, parse(text, "/ip4/127.0.0.1/tcp/4001/p2p/PEER"))
 }
 

@@ -1,10 +1,7 @@
 //! Finds the name that the user probably meant.
 
 /// Returns the known name that differs least from `given`, if it is similar enough for a typing error.
-pub(crate) fn nearest<'a>(
-    given: &str,
-    known: impl IntoIterator<Item = &'a str>,
-) -> Option<&'a str> {
+pub fn nearest<'a>(given: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     let with_distance = known.into_iter().map(|name| (distance(given, name), name));
     let (distance, name) = with_distance.min()?;
     (distance <= given.chars().count().div_ceil(3)).then_some(name)

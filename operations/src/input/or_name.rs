@@ -6,14 +6,14 @@ use snapshot::name::Name;
 
 /// A peer id, an address or a key; or the name of the peer that has it.
 #[derive(Clone, Debug)]
-pub(crate) enum OrName<T> {
+pub enum OrName<T> {
     Value(T),
     Name(Name),
 }
 
 impl<T> OrName<T> {
     /// Returns the value that was parsed from `text`, or else `text` as a name, or else the error of the value.
-    pub(crate) fn new<E>(text: &str, parsed: Result<T, E>) -> Result<Self, E> {
+    pub fn new<E>(text: &str, parsed: Result<T, E>) -> Result<Self, E> {
         let name = |error| text.parse().map(Self::Name).map_err(|_| error);
         parsed.map(Self::Value).or_else(name)
     }

@@ -1,4 +1,4 @@
-//! Reads passphrases from the environment, a file or the terminal, and never from arguments.
+//! Reads passphrases from the environment, a file or the user, and never from arguments.
 
 use std::{fs::File, io::Read, path::Path};
 
@@ -7,7 +7,7 @@ use snapshot::keys::Passphrase;
 use zeroize::Zeroizing;
 
 use super::secrets;
-use crate::errors::CliError;
+use crate::{Error, Reporter};
 
 /// Maximum length of a passphrase, in bytes.
 const PASSPHRASE_LEN_MAX: usize = 4096;
@@ -21,23 +21,20 @@ const DOCUMENTS: [(&[u8], &str); 4] = [
     (b"%PDF-", "a PDF document"),
 ];
 
-pub(crate) const VARIABLE: &str = "SOUVERAIN_PASSPHRASE";
+pub const VARIABLE: &str = "SOUVERAIN_PASSPHRASE";
 
-/// Returns a new passphrase, from the file, the environment, or the terminal, where the user types it twice.
-pub(crate) fn choose(
-    file: Option<&Path>,
-    warn: impl FnOnce(String) -> Result<(), CliError>,
-) -> Result<Passphrase, CliError> {
+/// Returns a new passphrase, from the file, the environment, or the user, who types it twice.
+pub fn choose(file: Option<&Path>, reporter: &Reporter) -> Result<Passphrase, Error> {
     let given = match file {
-        Some(path) => Some(new_from_file(path, warn)?),
+        Some(path) => Some(new_from_file(path, reporter)?),
         None => read_without_prompt(None)?,
     };
     let chosen = match given {
         Some(found) => found,
         None => {
-            let first = ask("New passphrase: ")?;
-            if *first != *ask("Repeat the passphrase: ")? {
-                return Err(CliError::failed("the two passphrases differ"));
+            let first = ask(reporter, "New passphrase: ")?;
+            if *first != *ask(reporter, "Repeat the passphrase: ")? {
+                return Err(Error::failed("the two passphrases differ"));
             }
             first.as_str().into()
         }
@@ -50,16 +47,13 @@ pub(crate) fn choose(
 }
 
 /// Reads a passphrase to encrypt with. Decryption has none of these checks, because earlier snapshots must open.
-fn new_from_file(
-    path: &Path,
-    warn: impl FnOnce(String) -> Result<(), CliError>,
-) -> Result<Passphrase, CliError> {
+fn new_from_file(path: &Path, reporter: &Reporter) -> Result<Passphrase, Error> {
     let path = secrets::require_file("--passphrase-file", path)?;
     let bytes = read_start(path)?;
     refuse_document(&bytes)?;
     let passphrase = first_line(path, &bytes)?;
     if let Some(doubt) = doubt(&bytes, passphrase.typed().expose_secret()) {
-        warn(format!(
+        reporter.caution("passphrase-encoding", format!(
             "the file of `--passphrase-file` {doubt}, so the passphrase may not work if you type it; \
              keep this file for this snapshot, and save a copy as UTF-8 for the next"
         ))?;
@@ -67,12 +61,12 @@ fn new_from_file(
     Ok(passphrase)
 }
 
-fn refuse_document(bytes: &[u8]) -> Result<(), CliError> {
+fn refuse_document(bytes: &[u8]) -> Result<(), Error> {
     let Some((_, kind)) = DOCUMENTS.iter().find(|(start, _)| bytes.starts_with(start)) else {
         return Ok(());
     };
     let message = format!("the passphrase file is {kind}, whose first line anybody can guess");
-    Err(CliError::failed(message)
+    Err(Error::failed(message)
         .with_hint("save it as plain text; keep the old file if it has encrypted snapshots"))
 }
 
@@ -88,7 +82,7 @@ fn doubt(file: &[u8], typed: &str) -> Option<&'static str> {
 }
 
 /// Returns the passphrase in the file or the environment, if any, without asking the user.
-pub(crate) fn read_without_prompt(file: Option<&Path>) -> Result<Option<Passphrase>, CliError> {
+pub fn read_without_prompt(file: Option<&Path>) -> Result<Option<Passphrase>, Error> {
     if let Some(path) = file {
         let path = secrets::require_file("--passphrase-file", path)?;
         return require_nonempty(first_line(path, &read_start(path)?)?).map(Some);
@@ -97,16 +91,16 @@ pub(crate) fn read_without_prompt(file: Option<&Path>) -> Result<Option<Passphra
         Ok(text) => require_nonempty(Zeroizing::new(text).as_str().into()).map(Some),
         Err(std::env::VarError::NotPresent) => Ok(None),
         Err(std::env::VarError::NotUnicode(_)) => {
-            Err(CliError::failed(format!("{VARIABLE} is not UTF-8")))
+            Err(Error::failed(format!("{VARIABLE} is not UTF-8")))
         }
     }
 }
 
-fn unreadable(path: &Path) -> CliError {
-    CliError::failed(format!("cannot read a passphrase from {}", path.display()))
+fn unreadable(path: &Path) -> Error {
+    Error::failed(format!("cannot read a passphrase from {}", path.display()))
 }
 
-fn read_start(path: &Path) -> Result<Zeroizing<Vec<u8>>, CliError> {
+fn read_start(path: &Path) -> Result<Zeroizing<Vec<u8>>, Error> {
     let mut bytes = Zeroizing::new(Vec::with_capacity(START_LEN + 1));
     File::open(path)
         .and_then(|file| file.take(START_LEN as u64).read_to_end(&mut bytes))
@@ -122,7 +116,7 @@ fn read_start(path: &Path) -> Result<Zeroizing<Vec<u8>>, CliError> {
     Ok(bytes)
 }
 
-fn first_line(path: &Path, bytes: &[u8]) -> Result<Passphrase, CliError> {
+fn first_line(path: &Path, bytes: &[u8]) -> Result<Passphrase, Error> {
     let failed = || unreadable(path);
     let passphrase = Passphrase::of_file(bytes).map_err(|cause| failed().with_cause(&cause))?;
     if passphrase.typed().expose_secret().len() > PASSPHRASE_LEN_MAX {
@@ -133,26 +127,23 @@ fn first_line(path: &Path, bytes: &[u8]) -> Result<Passphrase, CliError> {
     Ok(passphrase)
 }
 
-/// Asks on the terminal, without showing the input.
-pub(super) fn ask(prompt: &str) -> Result<Zeroizing<String>, CliError> {
-    rpassword::prompt_password(prompt)
-        .map(Zeroizing::new)
-        .map_err(|cause| {
-            CliError::failed("cannot ask for the passphrase without a terminal")
-                .with_cause(&cause)
-                .with_hint(format!("set {VARIABLE} or pass `--passphrase-file FILE`"))
-        })
+pub(super) fn ask(reporter: &Reporter, question: &str) -> Result<Zeroizing<String>, Error> {
+    reporter.observer().passphrase(question).map_err(|cause| {
+        Error::failed("cannot ask for the passphrase without a terminal")
+            .with_cause(&cause)
+            .with_hint(format!("set {VARIABLE} or pass `--passphrase-file FILE`"))
+    })
 }
 
-fn require_nonempty(passphrase: Passphrase) -> Result<Passphrase, CliError> {
+fn require_nonempty(passphrase: Passphrase) -> Result<Passphrase, Error> {
     match passphrase.is_nothing() {
         true => Err(empty()),
         false => Ok(passphrase),
     }
 }
 
-fn empty() -> CliError {
-    CliError::failed("the passphrase is empty")
+fn empty() -> Error {
+    Error::failed("the passphrase is empty")
 }
 
 #[cfg(test)]
@@ -161,10 +152,10 @@ mod tests {
 
     use super::*;
 
-    fn from_file(content: &[u8]) -> Result<String, CliError> {
+    fn from_file(content: &[u8]) -> Result<String, Error> {
         let mut file = tempfile::NamedTempFile::new().expect("a temporary file");
         file.write_all(content).expect("writes");
-        choose(Some(file.path()), |_| Ok(()))
+        choose(Some(file.path()), &Reporter::new(crate::Silent))
             .map(|secret| secret.typed().expose_secret().to_owned())
     }
 

@@ -4,6 +4,6 @@ use clap::builder::{OsStringValueParser, TypedValueParser};
 use snapshot::contents::PathPattern;
 
 /// Returns a parser that also accepts names that are not UTF-8.
-pub(crate) fn path_pattern() -> impl TypedValueParser<Value = PathPattern> {
+pub fn path_pattern() -> impl TypedValueParser<Value = PathPattern> {
     OsStringValueParser::new().try_map(|given| PathPattern::new(&given))
 }

@@ -4,14 +4,14 @@ use std::{fmt, str::FromStr};
 
 /// Percentage up to 100%. Above 0%, unless it was parsed with [`Percentage::parse_or_zero`].
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(crate) struct Percentage {
+pub struct Percentage {
     /// At most 1.
-    pub(crate) fraction: f64,
+    pub fraction: f64,
 }
 
 impl Percentage {
     /// Parses a percentage that can also be 0%.
-    pub(crate) fn parse_or_zero(text: &str) -> Result<Self, &'static str> {
+    pub fn parse_or_zero(text: &str) -> Result<Self, &'static str> {
         match text.parse() {
             Ok(percentage) => Ok(percentage),
             Err(_) if percent_in(text) == Some(0.0) => Ok(Self { fraction: 0.0 }),
@@ -29,7 +29,7 @@ impl fmt::Display for Percentage {
 
 #[derive(Debug, thiserror::Error)]
 #[error("not a percentage above 0% and up to 100%, such as 5%")]
-pub(crate) struct PercentageError;
+pub struct PercentageError;
 
 impl FromStr for Percentage {
     type Err = PercentageError;

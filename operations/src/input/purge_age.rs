@@ -9,10 +9,10 @@ use super::age::{Age, AgeError};
 
 /// Time after which deleted data must not be in new snapshots.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct PurgeAge(pub(crate) PurgeDeleted);
+pub struct PurgeAge(pub PurgeDeleted);
 
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum PurgeAgeError {
+pub enum PurgeAgeError {
     #[error(transparent)]
     Unit(AgeError),
     #[error("neither `now` nor a number of days, such as 30d")]

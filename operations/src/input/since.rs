@@ -7,7 +7,7 @@ use jiff::{Timestamp, civil::Date, tz::TimeZone};
 use super::{Age, age::AgeError};
 
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Since {
+pub enum Since {
     /// Midnight of this day.
     Date(Date),
     Age(Age),
@@ -15,7 +15,7 @@ pub(crate) enum Since {
 
 impl Since {
     /// Returns the start of the period. An age beyond the range of the calendar includes everything.
-    pub(crate) fn time(&self, now: Timestamp, zone: &TimeZone) -> Timestamp {
+    pub fn time(&self, now: Timestamp, zone: &TimeZone) -> Timestamp {
         let start = match self {
             Self::Date(date) => date.to_zoned(zone.clone()),
             Self::Age(age) => now.to_zoned(zone.clone()).checked_sub(age.0),
@@ -25,7 +25,7 @@ impl Since {
 }
 
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum SinceError {
+pub enum SinceError {
     #[error("not a date in the order year, month, day, such as 2026-05-16")]
     Date,
     #[error(transparent)]

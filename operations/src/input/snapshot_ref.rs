@@ -13,10 +13,10 @@ use snapshot::catalog::{self, ListedSnapshot};
 use store::Store;
 
 use super::source_ref::SourceRef;
-use crate::errors::CliError;
+use crate::Error;
 
 /// Start of the CIDs of all snapshots, which an abbreviated CID can leave out.
-pub(crate) const CID_START: &str = "bafybei";
+pub const CID_START: &str = "bafybei";
 /// Minimum length of an abbreviated CID.
 const PREFIX_LEN_MIN: usize = 8;
 /// Length of the full CID of a snapshot, in Base32.
@@ -25,7 +25,7 @@ const LATEST: &str = "latest";
 
 /// Name of a snapshot in this home.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum SnapshotRef {
+pub enum SnapshotRef {
     Cid(Cid),
     /// `latest`, `latest:SOURCE` or `latest~N`.
     Latest {
@@ -43,12 +43,12 @@ impl SnapshotRef {
     ///
     /// # Errors
     /// No snapshot in the store matches, or the name is ambiguous.
-    pub(crate) fn resolve(&self, store: &Store) -> Result<Cid, CliError> {
+    pub fn resolve(&self, store: &Store) -> Result<Cid, Error> {
         self.find(store)?.ok_or_else(|| self.unknown())
     }
 
     /// Returns the root CID of the only snapshot with this name. Fails if several snapshots have the tag.
-    pub(crate) fn resolve_unique(&self, store: &Store) -> Result<Cid, CliError> {
+    pub fn resolve_unique(&self, store: &Store) -> Result<Cid, Error> {
         let Self::Name(name) = self else {
             return self.resolve(store);
         };
@@ -57,13 +57,13 @@ impl SnapshotRef {
         if tagged > 1 {
             let message = format!("{tagged} snapshots have the tag {name}");
             let hint = format!("pass their CIDs, which `souverain list --tag {name}` prints");
-            return Err(CliError::failed(message).with_hint(hint));
+            return Err(Error::failed(message).with_hint(hint));
         }
         self.resolve(store)
     }
 
     /// Returns the root CID, or `None` if no snapshot in the store matches.
-    fn find(&self, store: &Store) -> Result<Option<Cid>, CliError> {
+    fn find(&self, store: &Store) -> Result<Option<Cid>, Error> {
         match self {
             Self::Cid(root) => Ok(store.contains(root)?.then_some(*root)),
             Self::Latest { source, skipped } => latest(store, source.as_deref(), *skipped),
@@ -71,34 +71,31 @@ impl SnapshotRef {
         }
     }
 
-    fn unknown(&self) -> CliError {
+    fn unknown(&self) -> Error {
         let list = "`souverain list` lists the snapshots in this home";
         match self {
-            Self::Cid(root) => CliError::failed(format!("{root} is not in this home")).with_hint(
+            Self::Cid(root) => Error::failed(format!("{root} is not in this home")).with_hint(
                 "`souverain list` lists its snapshots; `souverain pull` and `souverain car import` add more",
             ),
             Self::Latest { .. } => {
-                CliError::failed(format!("this home has no snapshot {self}")).with_hint(list)
+                Error::failed(format!("this home has no snapshot {self}")).with_hint(list)
             }
             Self::Name(text) if text.starts_with(CID_START) && text.len() >= CID_LEN => {
-                CliError::failed(format!("{text} is not a valid CID"))
+                Error::failed(format!("{text} is not a valid CID"))
                     .with_hint("check it for a typing error")
             }
             Self::Name(prefix) if prefix.starts_with(CID_START) => {
                 let message = format!("no snapshot in this home begins with {prefix}");
-                CliError::failed(message).with_hint(list)
+                Error::failed(message).with_hint(list)
             }
             // The name may be a passphrase, so the error must not repeat it.
-            Self::Name(_) => CliError::usage("no snapshot in this home has this CID or tag")
+            Self::Name(_) => Error::usage("no snapshot in this home has this CID or tag")
                 .with_hint(list),
         }
     }
 
     /// Returns the CID of a snapshot that need not be in this home. Other names work only for snapshots in `store`.
-    pub(crate) fn root(
-        &self,
-        store: impl FnOnce() -> Result<Store, CliError>,
-    ) -> Result<Cid, CliError> {
+    pub fn root(&self, store: impl FnOnce() -> Result<Store, Error>) -> Result<Cid, Error> {
         match self {
             Self::Cid(root) => Ok(*root),
             name => name.resolve(&store()?),
@@ -109,11 +106,11 @@ impl SnapshotRef {
     ///
     /// # Errors
     /// Another name than a full CID was given.
-    pub(crate) fn full_cid(&self) -> Result<Cid, CliError> {
+    pub fn full_cid(&self) -> Result<Cid, Error> {
         match self {
             Self::Cid(root) => Ok(*root),
             Self::Name(text) if text.len() >= CID_LEN => Err(self.unknown()),
-            Self::Name(_) | Self::Latest { .. } => Err(CliError::usage(
+            Self::Name(_) | Self::Latest { .. } => Err(Error::usage(
                 "an abbreviated CID works only for snapshots that are already in this home",
             )
             .with_hint(
@@ -141,7 +138,7 @@ fn tagged<'a>(
 }
 
 /// Finds a snapshot by its tag or the start of its CID.
-fn named(name: &str, snapshots: &[ListedSnapshot]) -> Result<Option<Cid>, CliError> {
+fn named(name: &str, snapshots: &[ListedSnapshot]) -> Result<Option<Cid>, Error> {
     let begins = |root: &Cid| {
         let root = root.to_string();
         let rest = root.strip_prefix(CID_START).unwrap_or(&root);
@@ -159,13 +156,13 @@ fn named(name: &str, snapshots: &[ListedSnapshot]) -> Result<Option<Cid>, CliErr
         0 | 1 => Ok(found.first().copied()),
         several => {
             let message = format!("{several} snapshots in this home begin with {name}");
-            Err(CliError::failed(message).with_hint("pass more characters of the CID"))
+            Err(Error::failed(message).with_hint("pass more characters of the CID"))
         }
     }
 }
 
 /// Finds the snapshot that was added last, or one of those before it. Copies with other recipients count as one.
-fn latest(store: &Store, source: Option<&str>, skipped: usize) -> Result<Option<Cid>, CliError> {
+fn latest(store: &Store, source: Option<&str>, skipped: usize) -> Result<Option<Cid>, Error> {
     let mut snapshots = catalog::listed(store)?;
     if let Some(source) = source {
         let source = SourceRef::find(source, store, &snapshots)?;
@@ -177,7 +174,7 @@ fn latest(store: &Store, source: Option<&str>, skipped: usize) -> Result<Option<
 }
 
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum SnapshotRefError {
+pub enum SnapshotRefError {
     #[error(
         "neither a CID, the first {PREFIX_LEN_MIN} or more characters of one, a tag nor `latest`"
     )]
@@ -224,7 +221,7 @@ fn parse_latest(text: &str) -> Option<SnapshotRef> {
 }
 
 /// Parses a tag for a new snapshot. Refuses tags that look like other names of snapshots.
-pub(crate) fn new_tag(text: &str) -> Result<String, &'static str> {
+pub fn new_tag(text: &str) -> Result<String, &'static str> {
     if text.starts_with(LATEST) || text.starts_with(CID_START) {
         return Err("`latest` and `bafybei` begin other names of snapshots");
     }
@@ -263,14 +260,14 @@ fn version_1(cid: Cid) -> Cid {
 
 /// Argument that names a snapshot in the home, or a file.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct SnapshotInput {
+pub struct SnapshotInput {
     snapshot: Option<SnapshotRef>,
     path: PathBuf,
 }
 
 /// The meaning of a [`SnapshotInput`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Located<'a> {
+pub enum Located<'a> {
     Snapshot(&'a SnapshotRef),
     /// The file may not exist.
     File(&'a Path),
@@ -279,10 +276,10 @@ pub(crate) enum Located<'a> {
 impl SnapshotInput {
     /// Decides what the argument names. If it fits both a snapshot and a file, the snapshot wins. `store` opens the store,
     /// or returns `None` if there is no home.
-    pub(crate) fn locate(
+    pub fn locate(
         &self,
-        store: impl FnOnce() -> Result<Option<Store>, CliError>,
-    ) -> Result<Located<'_>, CliError> {
+        store: impl FnOnce() -> Result<Option<Store>, Error>,
+    ) -> Result<Located<'_>, Error> {
         let file = Located::File(&self.path);
         let Some(snapshot) = &self.snapshot else {
             return Ok(file);
@@ -303,7 +300,7 @@ impl SnapshotInput {
 
 #[derive(Debug, thiserror::Error)]
 #[error("neither a CID nor a file")]
-pub(crate) struct SnapshotInputError;
+pub struct SnapshotInputError;
 
 impl FromStr for SnapshotInput {
     type Err = SnapshotInputError;

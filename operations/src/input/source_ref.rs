@@ -6,10 +6,10 @@ use connectors::database::Location;
 use snapshot::catalog::{self, ListedSnapshot, SnapshotRecord, SourceId};
 use store::Store;
 
-use crate::errors::CliError;
+use crate::Error;
 
 /// A source, given by its name or location.
-pub(crate) struct SourceRef<'a> {
+pub struct SourceRef<'a> {
     name: &'a str,
     ids: BTreeSet<SourceId>,
 }
@@ -19,11 +19,7 @@ impl<'a> SourceRef<'a> {
     ///
     /// # Errors
     /// Several sources have the name.
-    pub(crate) fn find(
-        name: &'a str,
-        store: &Store,
-        snapshots: &[ListedSnapshot],
-    ) -> Result<Self, CliError> {
+    pub fn find(name: &'a str, store: &Store, snapshots: &[ListedSnapshot]) -> Result<Self, Error> {
         let is_path = name.contains('/') || connectors::has_prefix(name.as_ref());
         let path = is_path.then(|| connectors::source_path(name)).flatten();
         let address = is_path.then(|| Location::parse(name).ok()).flatten();
@@ -49,13 +45,13 @@ impl<'a> SourceRef<'a> {
         if ids.len() > 1 {
             let message = format!("{} sources have the name {name}", ids.len());
             let hint = format!("pass the location of one: {}", locations.join(", "));
-            return Err(CliError::failed(message).with_hint(hint));
+            return Err(Error::failed(message).with_hint(hint));
         }
         Ok(Self { name, ids })
     }
 
     /// Returns true if a snapshot contains the source.
-    pub(crate) fn is_in(&self, record: &SnapshotRecord) -> bool {
+    pub fn is_in(&self, record: &SnapshotRecord) -> bool {
         // The home does not know where the data of a received snapshot was.
         let has_name =
             || record.source_ids.is_empty() && record.sources.iter().any(|own| own == self.name);

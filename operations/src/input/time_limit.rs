@@ -6,11 +6,11 @@ use jiff::SignedDuration;
 
 /// Time limit with a unit, or a number of seconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct TimeLimit(pub(crate) Duration);
+pub struct TimeLimit(pub Duration);
 
 #[derive(Debug, thiserror::Error)]
 #[error("not a time, such as 30s, 10m or 2h")]
-pub(crate) struct TimeLimitError;
+pub struct TimeLimitError;
 
 impl FromStr for TimeLimit {
     type Err = TimeLimitError;

@@ -4,20 +4,16 @@ use cid::Cid;
 use snapshot::catalog::{self, ListedSnapshot};
 use store::Store;
 
-use super::Context;
+use super::Session;
 use crate::{
-    errors::CliError,
+    Error,
     input::{KeyOptions, SnapshotRef},
 };
 
-impl Context {
+impl Session {
     /// Makes a name such as `latest` follow the exports that only `keys` decrypt, and warns if it stands for a snapshot that may
     /// lack data. The caller reports a name that stands for none.
-    pub(crate) fn examine_name(
-        &self,
-        name: &SnapshotRef,
-        keys: &KeyOptions,
-    ) -> Result<(), CliError> {
+    pub fn examine_name(&self, name: &SnapshotRef, keys: &KeyOptions) -> Result<(), Error> {
         if matches!(name, SnapshotRef::Cid(_)) {
             return Ok(());
         }
@@ -31,8 +27,8 @@ impl Context {
 
     /// Records when and from what snapshots of other nodes were exported, as far as a key decrypts them without a question to
     /// the user. Otherwise, the home knows only when they arrived.
-    pub(crate) fn describe_imported(&self, roots: &[Cid], keys: &KeyOptions) {
-        let describe = || -> Result<(), CliError> {
+    pub fn describe_imported(&self, roots: &[Cid], keys: &KeyOptions) {
+        let describe = || -> Result<(), Error> {
             let identities = keys.load_without_prompt(self.open_home_if_any()?.as_ref())?;
             let store = self.open_store_to_write("describe snapshots")?;
             for root in roots {
@@ -48,7 +44,7 @@ impl Context {
     }
 
     /// Reads the times of the snapshots that only the named keys decrypt, so that `latest` does not follow their arrival.
-    pub(crate) fn describe_with_named_keys(&self, keys: &KeyOptions) {
+    pub fn describe_with_named_keys(&self, keys: &KeyOptions) {
         if !keys.is_any_given() || !keys.can_be_read_again() {
             return;
         }
@@ -65,7 +61,7 @@ impl Context {
     }
 
     /// Warns if a name such as `latest` stands for a snapshot that may lack data, and an earlier one does not.
-    pub(crate) fn warn_of_lacking_data(&self, store: &Store, root: &Cid) -> Result<(), CliError> {
+    pub fn warn_of_lacking_data(&self, store: &Store, root: &Cid) -> Result<(), Error> {
         let listed = catalog::listed(store)?;
         let mut earlier = listed.iter().rev().skip_while(|one| one.root != *root);
         let Some(named) = earlier.next().filter(|named| named.lacks_data()) else {
@@ -79,7 +75,7 @@ impl Context {
                 || is_recovered(one) && one.record.sources == named.record.sources
         };
         match earlier.find(|one| one.is_good() && has_same_sources(one)) {
-            Some(good) => self.ui.caution(format!(
+            Some(good) => self.caution("may-lack-data", format!(
                 "{root} may lack data: a source was empty, much smaller than before, or partly missing. The last good snapshot is {}",
                 good.root
             )),

@@ -14,21 +14,21 @@ use rustix::{
 };
 use store::file_lock::try_lock;
 
-use super::Context;
-use crate::errors::CliError;
+use super::Session;
+use crate::Error;
 
 /// Interval between attempts to take a lock.
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
-impl Context {
+impl Session {
     /// Locks a file, until the returned one is closed. Waits as long as the options allow. `other` names the command that
     /// may hold the lock.
-    pub(crate) fn lock(&self, path: &Path, other: &str) -> Result<File, CliError> {
+    pub fn lock(&self, path: &Path, other: &str) -> Result<File, Error> {
         self.wait_for(path, other, || try_lock(path))
     }
 
     /// Keeps `home move` from moving a home until this command ends. Waits for a running move.
-    pub(super) fn use_home(&self, home: &Path) -> Result<(), CliError> {
+    pub(super) fn use_home(&self, home: &Path) -> Result<(), Error> {
         let lock = || try_lock_directory(home, FlockOperation::NonBlockingLockShared);
         // Opening the home reports a missing directory, and a file system without locks only prevents moves.
         if self.used_home.get().is_none() && lock().is_ok() {
@@ -39,7 +39,7 @@ impl Context {
     }
 
     /// Waits until no other command uses a home, and keeps them away until the returned directory is closed.
-    pub(crate) fn lock_home(&self, home: &Path) -> Result<File, CliError> {
+    pub fn lock_home(&self, home: &Path) -> Result<File, Error> {
         let lock = || try_lock_directory(home, FlockOperation::NonBlockingLockExclusive);
         self.wait_for(home, "another command that uses this home", lock)
     }
@@ -49,24 +49,24 @@ impl Context {
         path: &Path,
         other: &str,
         try_lock: impl Fn() -> io::Result<(File, bool)>,
-    ) -> Result<File, CliError> {
+    ) -> Result<File, Error> {
         let began = Instant::now();
         let limit = self.wait_limit().time;
         let mut is_waiting = false;
         loop {
             let (file, is_locked) = try_lock().map_err(|cause| {
-                CliError::failed(format!("cannot lock {}", path.display())).with_cause(&cause)
+                Error::failed(format!("cannot lock {}", path.display())).with_cause(&cause)
             })?;
             if is_locked {
                 return Ok(file);
             }
             self.stop_if_interrupted()?;
             if limit.is_some_and(|limit| began.elapsed() >= limit) {
-                return Err(CliError::failed(format!("{other} has not ended"))
+                return Err(Error::failed(format!("{other} has not ended"))
                     .with_hint("nothing was changed; wait until it ends"));
             }
             if !is_waiting {
-                self.ui.note(format!("waiting for {other}"));
+                self.note(format!("waiting for {other}"));
                 is_waiting = true;
             }
             thread::sleep(RETRY_INTERVAL);

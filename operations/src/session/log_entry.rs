@@ -1,9 +1,9 @@
 //! Records one log entry for each command that changes or transfers data.
 //!
 //! A command calls `begin` before it does anything, and `record_success` or `record_printed` when it is done. If it ends
-//! without that call, `main` records a failure.
+//! without that call, `Session::logged` records a failure.
 
-use std::{cell::RefCell, error::Error, io, iter, path::Path};
+use std::{cell::RefCell, error::Error as StdError, io, iter, path::Path};
 
 use cid::Cid;
 use privacy::subset::TableCount;
@@ -17,10 +17,7 @@ use tlog::{
 use uuid::Uuid;
 
 use super::running_export::{self, RunningExport};
-use crate::{
-    errors::{CliError, redact},
-    output::Ui,
-};
+use crate::{Error, Reporter, error::redact};
 
 /// Maximum size of a detail, in bytes. Longer ones are truncated.
 const TEXT_SIZE_MAX: usize = 4096;
@@ -28,11 +25,11 @@ const TEXT_SIZE_MAX: usize = 4096;
 const PARTS_MAX: usize = 15;
 
 /// The log entry of the running command.
-pub(crate) struct LogEntry {
+pub struct LogEntry {
     session: Uuid,
     /// Id of the token that started this command as a job.
     actor: Option<String>,
-    ui: Ui,
+    reporter: Reporter,
     pending: RefCell<Option<PendingEntry>>,
 }
 
@@ -46,17 +43,17 @@ struct PendingEntry {
 }
 
 impl LogEntry {
-    pub(crate) fn new(session: Uuid, actor: Option<String>, ui: Ui) -> Self {
+    pub fn new(session: Uuid, actor: Option<String>, reporter: Reporter) -> Self {
         Self {
             session,
             actor,
-            ui,
+            reporter,
             pending: RefCell::new(None),
         }
     }
 
     /// Begins an entry. Fails if other nodes have a newer version of the log: then the command must not run.
-    pub(crate) fn begin(&self, home: &Home, action: Action) -> Result<(), CliError> {
+    pub fn begin(&self, home: &Home, action: Action) -> Result<(), Error> {
         let has_followers = tlog::confirm_log(home)?;
         self.record_killed_exports(home);
         self.set_pending(home, action, Some(has_followers))
@@ -64,11 +61,7 @@ impl LogEntry {
 
     /// Begins an entry for a command that must run in any case. Other nodes are asked for a newer version of the log only when
     /// the entry is recorded.
-    pub(crate) fn begin_with_late_check(
-        &self,
-        home: &Home,
-        action: Action,
-    ) -> Result<(), CliError> {
+    pub fn begin_with_late_check(&self, home: &Home, action: Action) -> Result<(), Error> {
         self.set_pending(home, action, None)
     }
 
@@ -77,7 +70,7 @@ impl LogEntry {
         home: &Home,
         action: Action,
         has_followers: Option<bool>,
-    ) -> Result<(), CliError> {
+    ) -> Result<(), Error> {
         let pending = PendingEntry {
             running_export: RunningExport::begin(home.path(), self.session, &action),
             home: Home::open(home.path())?,
@@ -105,7 +98,7 @@ impl LogEntry {
                 ..Event::success(action)
             };
             OwnLog::new(home, session).record(now_ms(), &[event])?;
-            self.ui
+            self.reporter
                 .note("an earlier export was killed; the log now has an entry for it");
             Ok(())
         };
@@ -115,7 +108,7 @@ impl LogEntry {
     }
 
     /// Adds a CID that the operation is about.
-    pub(crate) fn add_subject(&self, cid: &Cid) {
+    pub fn add_subject(&self, cid: &Cid) {
         if let Some(pending) = &mut *self.pending.borrow_mut() {
             let subject = &mut pending.event.subject;
             if subject.len() <= PARTS_MAX && !subject.contains(cid) {
@@ -126,7 +119,7 @@ impl LogEntry {
 
     /// Adds a detail, which can be personal: the log contains only a salted hash of it, and the text is stored encrypted.
     /// Passwords from the arguments are removed.
-    pub(crate) fn add_detail(&self, name: &'static str, value: &str) {
+    pub fn add_detail(&self, name: &'static str, value: &str) {
         let value = &redact(value.to_owned());
         if let Some(pending) = &mut *self.pending.borrow_mut() {
             if name == "source"
@@ -146,19 +139,19 @@ impl LogEntry {
     }
 
     /// Names a holder that gets, gives or drops a copy of the subjects. The audit finds it there.
-    pub(crate) fn add_holder(&self, holder: &str) {
+    pub fn add_holder(&self, holder: &str) {
         self.add_detail(HOLDER, &holder.replace('\n', " "));
     }
 
     /// Names recipients for the audit.
-    pub(crate) fn add_readers<'a>(&self, recipients: impl IntoIterator<Item = &'a str>) {
+    pub fn add_readers<'a>(&self, recipients: impl IntoIterator<Item = &'a str>) {
         for recipient in recipients {
             self.add_detail(READERS, abbreviated(recipient));
         }
     }
 
     /// Names a file or directory as a holder, or standard input or output for `-`.
-    pub(crate) fn add_holder_path(&self, path: &Path) {
+    pub fn add_holder_path(&self, path: &Path) {
         if path == Path::new("-") {
             return self.add_holder("pipe");
         }
@@ -174,7 +167,7 @@ impl LogEntry {
     }
 
     /// Adds the number of rows of each table. Hundreds of tables need several details.
-    pub(crate) fn add_counts(&self, counts: &[TableCount]) {
+    pub fn add_counts(&self, counts: &[TableCount]) {
         let mut lines = counts
             .iter()
             .map(|count| format!("{} {}\n", count.table, count.rows))
@@ -192,7 +185,7 @@ impl LogEntry {
     }
 
     /// Records success. Later errors of the command are not recorded.
-    pub(crate) fn record_success(&self) -> Result<(), CliError> {
+    pub fn record_success(&self) -> Result<(), Error> {
         match self.pending.take() {
             Some(pending) => self.record(&pending).map_err(explain_missing_entry),
             None => Ok(()),
@@ -201,13 +194,13 @@ impl LogEntry {
 
     /// Records success after the result was printed, even if printing failed. So the user has the result even if the log
     /// cannot be written.
-    pub(crate) fn record_printed(&self, printed: Result<(), CliError>) -> Result<(), CliError> {
+    pub fn record_printed(&self, printed: Result<(), Error>) -> Result<(), Error> {
         self.record_success()?;
         printed
     }
 
     /// Records an operation as done before its result is published. If that fails, the caller must not publish it.
-    pub(crate) fn record_before_publishing(&self) -> Result<(), CliError> {
+    pub fn record_before_publishing(&self) -> Result<(), Error> {
         match self.pending.take() {
             Some(pending) => Ok(self.record(&pending)?),
             None => Ok(()),
@@ -215,42 +208,45 @@ impl LogEntry {
     }
 
     /// Records that a restore is done. If the log cannot have an entry now, this only warns: the data is restored.
-    pub(crate) fn record_restore(&self) -> Result<(), CliError> {
+    pub fn record_restore(&self) -> Result<(), Error> {
         self.record_or_warn("the data is restored")
     }
 
     /// Records that a snapshot was written to a file or folder. If the log cannot have an entry now, this only warns: the
     /// copy may be the rescue from a failing disk.
-    pub(crate) fn record_copy(&self, home: &Home, root: &Cid, path: &Path) -> Result<(), CliError> {
+    pub fn record_copy(&self, home: &Home, root: &Cid, path: &Path) -> Result<(), Error> {
         self.begin_with_late_check(home, Action::COPY)?;
         self.add_subject(root);
         self.add_holder_path(path);
         self.record_or_warn("the copy is complete")
     }
 
-    fn record_or_warn(&self, done: &str) -> Result<(), CliError> {
+    fn record_or_warn(&self, done: &str) -> Result<(), Error> {
         match self
             .pending
             .take()
             .map_or(Ok(()), |pending| self.record(&pending))
         {
-            Err(error) if is_unwritable(&error) || is_unconfirmed(&error) => self.ui.warn(format!(
-                "{done}, but the log has no entry for it: {}",
-                CliError::from(error)
-            )),
+            Err(error) if is_unwritable(&error) || is_unconfirmed(&error) => self.reporter.warn(
+                "not-logged",
+                format!(
+                    "{done}, but the log has no entry for it: {}",
+                    Error::from(error)
+                ),
+            ),
             recorded => recorded.map_err(explain_missing_entry),
         }
     }
 
     /// Makes the failure of this command count as a refusal, although it is no error of usage.
-    pub(crate) fn mark_refused(&self) {
+    pub fn mark_refused(&self) {
         if let Some(pending) = &mut *self.pending.borrow_mut() {
             pending.event.outcome = Outcome::Refused;
         }
     }
 
     /// Records a failure, unless the entry was already recorded.
-    pub(crate) fn record_failure(&self, error: &CliError) -> Result<(), CliError> {
+    pub fn record_failure(&self, error: &Error) -> Result<(), Error> {
         self.add_detail("error", &error.to_string());
         match self.pending.take() {
             Some(mut pending) => {
@@ -281,29 +277,29 @@ impl LogEntry {
     }
 
     /// Hands new log entries to witnesses and members. Failures are only warnings, because the entries are durable.
-    pub(crate) fn submit(&self, home: &Home) {
+    pub fn submit(&self, home: &Home) {
         let problem = match tlog::submit_log(home) {
             Ok(true) => return,
             Ok(false) => "no member or witness could confirm the new log entries; until one does, an older copy of this home can fork the log".to_owned(),
             Err(error) => format!(
                 "cannot submit the new log entries to members and witnesses: {}",
-                CliError::from(error)
+                Error::from(error)
             ),
         };
         // The command still succeeds if the warning cannot be printed.
-        let _ = self.ui.warn(problem);
+        let _ = self.reporter.warn("log-unconfirmed", problem);
     }
 }
 
-fn explain_missing_entry(error: LogError) -> CliError {
-    CliError::from(error)
+fn explain_missing_entry(error: LogError) -> Error {
+    Error::from(error)
         .with_more_hints("the command itself succeeded, but the log has no entry for it")
 }
 
 /// Returns true if a file of the home could not be written because its disk is full or read-only, or for lack of
 /// permission.
 fn is_unwritable(error: &LogError) -> bool {
-    let causes = iter::successors(Some(error as &dyn Error), |&error| error.source());
+    let causes = iter::successors(Some(error as &dyn StdError), |&error| error.source());
     causes
         .filter_map(|cause| cause.downcast_ref::<io::Error>())
         .any(store::is_unwritable)

@@ -1,17 +1,15 @@
-//! Everything that a command needs: the home, the store, the output, the log entry and the flag that stops it.
+//! Everything that a use case needs: the home, the store, the observer, the log entry and the flag that stops it.
 
-mod home;
 mod listed;
 mod lock;
 mod log_entry;
 mod names;
-mod options;
 mod origin;
 mod running_export;
-pub(crate) mod signals;
 
 use std::{
     cell::OnceCell,
+    fmt,
     fs::File,
     path::PathBuf,
     sync::{
@@ -38,79 +36,136 @@ use store::{InUse, Store, WaitLimit, WaitNotice};
 use tlog::LogFolder;
 use uuid::Uuid;
 
-use self::{home::home_directory, log_entry::LogEntry};
 use crate::{
-    errors::CliError,
+    Error, Observer, Reporter, Step,
     input::{KeyOptions, Located, SnapshotInput, SnapshotRef},
-    output::{Printable, Ui},
+    text::Printable,
 };
 
-pub(crate) use options::GlobalOptions;
+pub use self::log_entry::LogEntry;
 
-pub(crate) struct Context {
-    home_option: Option<PathBuf>,
+/// Use of a home by one program, for one use case at a time.
+pub struct Session {
+    home: Option<PathBuf>,
     /// Directory of the home, with a shared lock.
     used_home: OnceCell<File>,
     /// Members whose names the output shows.
     labelled: OnceCell<Federation>,
     environment: OnceCell<Environment>,
-    /// Id of the token that started this command as a job.
     actor: Option<String>,
-    /// Maximum time to wait for other writers.
     wait_time: Option<Duration>,
-    /// Id of this run, in all log entries and snapshots that it creates.
-    pub(crate) session: Uuid,
-    pub(crate) log_entry: LogEntry,
-    pub(crate) progress: Progress,
+    /// Id of this session, in all log entries and snapshots that it creates.
+    pub id: Uuid,
+    pub log_entry: LogEntry,
+    pub progress: Progress,
     interrupted: Arc<AtomicBool>,
-    pub(crate) ui: Ui,
+    pub reporter: Reporter,
 }
 
-impl Context {
-    /// Creates the context of a command, and installs the signal handlers that interrupt it.
-    pub(crate) fn new(options: GlobalOptions, ui: Ui) -> Result<Self, CliError> {
-        let session = options.output.job.unwrap_or_else(new_session);
+/// Settings of a session.
+#[derive(Clone, Debug, Default)]
+pub struct SessionOptions {
+    /// Directory of the home. Without it, everything fails that looks for a home.
+    pub home: Option<PathBuf>,
+    /// Id of the session. By default, it is new.
+    pub id: Option<Uuid>,
+    /// Id of the token that started this session as a job.
+    pub actor: Option<String>,
+    /// Maximum time to wait for other writers. By default, there is no limit.
+    pub wait_time: Option<Duration>,
+    /// Directories outside of which this whole process reads no sources. By default, there is no limit.
+    pub within: Vec<PathBuf>,
+}
+
+impl Session {
+    /// Begins to use the home in a directory, which need not exist yet. Waits while the home is being moved.
+    pub fn open(
+        home: impl Into<PathBuf>,
+        observer: impl Observer + 'static,
+    ) -> Result<Self, Error> {
+        let home = home.into();
+        let options = SessionOptions {
+            home: Some(home.clone()),
+            ..SessionOptions::default()
+        };
+        let session = Self::new(options, observer);
+        session.use_home(&home)?;
+        Ok(session)
+    }
+
+    /// Creates a session that touches its home only when a use case needs it.
+    pub fn new(options: SessionOptions, observer: impl Observer + 'static) -> Self {
+        let id = options.id.unwrap_or_else(new_id);
         if !options.within.is_empty() {
             connectors::roots::limit_to(options.within);
         }
-        let progress = Progress::default();
-        Ok(Self {
-            home_option: options.home,
+        let reporter = Reporter::new(observer);
+        Self {
+            home: options.home,
             used_home: OnceCell::new(),
             labelled: OnceCell::new(),
             environment: OnceCell::new(),
             actor: options.actor.clone(),
-            wait_time: match options.wait {
-                _ if options.no_wait => Some(Duration::ZERO),
-                // Zero is for pinning services: the command does not wait for them.
-                limit => limit.map(|limit| limit.0).filter(|time| !time.is_zero()),
-            },
-            session,
-            log_entry: LogEntry::new(session, options.actor, ui.clone()),
-            interrupted: signals::install(&progress.stop)?,
-            progress,
-            ui,
-        })
+            wait_time: options.wait_time,
+            id,
+            log_entry: LogEntry::new(id, options.actor, reporter.clone()),
+            interrupted: Arc::default(),
+            progress: Progress::default(),
+            reporter,
+        }
     }
 
     /// Returns the path of the home, which may not exist.
-    pub(crate) fn home(&self) -> Result<PathBuf, CliError> {
-        home_directory(self.home_option.clone())
+    pub fn home(&self) -> Result<PathBuf, Error> {
+        self.home.clone().ok_or_else(|| {
+            Error::usage("cannot find the home of the node: HOME is not set")
+                .with_hint("pass `--home DIR` or set SOUVERAIN_HOME")
+        })
     }
 
-    /// Returns true if the command finds the home without an option or a variable of its own.
-    pub(crate) fn is_default_home(&self) -> bool {
-        self.home_option.is_none() && std::env::var_os("SOUVERAIN_HOME").is_none()
+    /// Reports a warning that makes a plan fail, unless the plan accepts it.
+    pub fn warn(&self, code: &'static str, text: impl fmt::Display) -> Result<(), Error> {
+        self.reporter.warn(code, text)
     }
 
-    pub(crate) fn open_home(&self) -> Result<Home, CliError> {
+    /// Reports a warning that means no lost data.
+    pub fn caution(&self, code: &'static str, text: impl fmt::Display) -> Result<(), Error> {
+        self.reporter.caution(code, text)
+    }
+
+    pub fn note(&self, text: impl fmt::Display) {
+        self.reporter.note(text);
+    }
+
+    /// Begins a long step, which ends when the result is dropped.
+    #[must_use]
+    pub fn step(&self, name: &'static str) -> Step {
+        self.reporter.observer().step(name, &self.progress)
+    }
+
+    /// Calls `work`. If it fails after it began a log entry, records the failure.
+    pub fn logged<T>(&self, work: impl FnOnce() -> Result<T, Error>) -> Result<T, Error> {
+        let outcome = work();
+        if let Err(error) = &outcome {
+            let error = error.clone().interrupted_if(&self.interrupted, false);
+            if let Err(cause) = self.log_entry.record_failure(&error) {
+                self.warn(
+                    "not-logged",
+                    format!("cannot record this failure in the log: {cause}"),
+                )?;
+            }
+        }
+        outcome
+    }
+
+    pub fn open_home(&self) -> Result<Home, Error> {
         let home = self.home()?;
         self.use_home(&home)?;
         Ok(Home::open(&home)?)
     }
 
     /// Opens the home. Returns `None` if there is none, for commands that can also work with CAR files only.
-    pub(crate) fn open_home_if_any(&self) -> Result<Option<Home>, CliError> {
+    pub fn open_home_if_any(&self) -> Result<Option<Home>, Error> {
         let home = self.home()?;
         self.use_home(&home)?;
         match Home::open(&home) {
@@ -121,7 +176,7 @@ impl Context {
     }
 
     /// Returns the variables with credentials for holders.
-    pub(crate) fn environment(&self) -> &Environment {
+    pub fn environment(&self) -> &Environment {
         self.environment.get_or_init(|| {
             let variables = std::env::vars_os().filter_map(|(name, value)| {
                 Some((name.into_string().ok()?, value.into_string().ok()?.into()))
@@ -131,10 +186,10 @@ impl Context {
     }
 
     /// Returns this command as a user of the holders of a home.
-    pub(crate) fn caller<'a>(&'a self, home: &'a Home) -> Caller<'a> {
+    pub fn caller<'a>(&'a self, home: &'a Home) -> Caller<'a> {
         Caller {
             home,
-            session: self.session.into_bytes(),
+            session: self.id.into_bytes(),
             actor: self.actor.as_deref(),
             environment: self.environment(),
             progress: &self.progress,
@@ -142,18 +197,18 @@ impl Context {
     }
 
     /// Opens the store for reading. Another process can write to it meanwhile.
-    pub(crate) fn open_store_to_read(&self, purpose: &str) -> Result<Store, CliError> {
+    pub fn open_store_to_read(&self, purpose: &str) -> Result<Store, Error> {
         let home = self.open_home()?;
         Ok(Store::open_read(home.path(), purpose)?)
     }
 
     /// Returns the limit of waiting for other processes that write to the store: the time of `--wait`, or until the user
     /// interrupts.
-    pub(crate) fn wait_limit(&self) -> WaitLimit {
-        let ui = self.ui.clone();
+    pub fn wait_limit(&self) -> WaitLimit {
+        let reporter = self.reporter.clone();
         let notify = move |pid: u32, purpose: &str| {
             let purpose = Printable(purpose);
-            ui.note(format!(
+            reporter.note(format!(
                 "waiting for process {pid} ({purpose}), which writes to this home"
             ));
         };
@@ -165,7 +220,7 @@ impl Context {
     }
 
     /// Opens the store for writing. Takes turns with other processes that write.
-    pub(crate) fn open_store_to_write(&self, purpose: &str) -> Result<Store, CliError> {
+    pub fn open_store_to_write(&self, purpose: &str) -> Result<Store, Error> {
         let home = self.open_home()?;
         Ok(Store::open_within(
             home.path(),
@@ -175,11 +230,7 @@ impl Context {
     }
 
     /// Opens the store for writing, and begins a log entry for `action`.
-    pub(crate) fn open_store_and_log(
-        &self,
-        purpose: &str,
-        action: Action,
-    ) -> Result<Store, CliError> {
+    pub fn open_store_and_log(&self, purpose: &str, action: Action) -> Result<Store, Error> {
         let home = self.open_home()?;
         self.log_entry.begin(&home, action)?;
         Ok(Store::open_within(
@@ -190,13 +241,13 @@ impl Context {
     }
 
     /// Calls `f` with the blocks and the root of a snapshot.
-    pub(crate) fn with_blocks<T>(
+    pub fn with_blocks<T>(
         &self,
         input: &SnapshotInput,
         keys: &KeyOptions,
         purpose: &str,
-        f: impl FnOnce(&dyn Blocks, Cid) -> Result<T, CliError>,
-    ) -> Result<T, CliError> {
+        f: impl FnOnce(&dyn Blocks, Cid) -> Result<T, Error>,
+    ) -> Result<T, Error> {
         match self.locate(input)? {
             Located::Snapshot(snapshot) => {
                 self.examine_name(snapshot, keys)?;
@@ -217,7 +268,7 @@ impl Context {
                     true => "the snapshot argument",
                     false => &path,
                 };
-                let error = CliError::failed(format!(
+                let error = Error::failed(format!(
                     "{given} is neither a snapshot nor an existing file"
                 ));
                 Err(error.with_hint("`souverain list` lists the snapshots in this home"))
@@ -230,7 +281,7 @@ impl Context {
     }
 
     /// Returns the root of a snapshot that may not be in this home yet. Names work only for listed snapshots.
-    pub(crate) fn root_to_fetch(&self, snapshot: &SnapshotRef) -> Result<Cid, CliError> {
+    pub fn root_to_fetch(&self, snapshot: &SnapshotRef) -> Result<Cid, Error> {
         snapshot.full_cid().or_else(|not_a_cid| {
             let store = self.open_store_to_read("look up a name");
             store
@@ -240,7 +291,7 @@ impl Context {
     }
 
     /// Decides whether an argument names a snapshot or a file.
-    pub(crate) fn locate<'a>(&self, input: &'a SnapshotInput) -> Result<Located<'a>, CliError> {
+    pub fn locate<'a>(&self, input: &'a SnapshotInput) -> Result<Located<'a>, Error> {
         input.locate(|| match self.open_home_if_any()? {
             Some(home) => Ok(Some(Store::open_read(home.path(), "look up a name")?)),
             None => Ok(None),
@@ -248,22 +299,22 @@ impl Context {
     }
 
     /// Decrypts a snapshot with the named keys, or with the identity of the home.
-    pub(crate) fn open_snapshot(
+    pub fn open_snapshot(
         &self,
         blocks: &dyn Blocks,
         root: &Cid,
         keys: &KeyOptions,
-    ) -> Result<OpenSnapshot, CliError> {
+    ) -> Result<OpenSnapshot, Error> {
         Ok(self.try_open(blocks, root, keys)??)
     }
 
-    /// Decrypts a snapshot as [`Context::open_snapshot`] does. Returns `None` if no key was named, and the home has no identity for it.
-    pub(crate) fn open_snapshot_if_possible(
+    /// Decrypts a snapshot as [`Session::open_snapshot`] does. Returns `None` if no key was named, and the home has no identity for it.
+    pub fn open_snapshot_if_possible(
         &self,
         blocks: &dyn Blocks,
         root: &Cid,
         keys: &KeyOptions,
-    ) -> Result<Option<OpenSnapshot>, CliError> {
+    ) -> Result<Option<OpenSnapshot>, Error> {
         match self.try_open(blocks, root, keys)? {
             Err(error) if error.is_identity_missing() && !keys.is_any_given() => Ok(None),
             opened => Ok(Some(opened?)),
@@ -275,9 +326,9 @@ impl Context {
         blocks: &dyn Blocks,
         root: &Cid,
         keys: &KeyOptions,
-    ) -> Result<Result<OpenSnapshot, OpenSnapshotError>, CliError> {
+    ) -> Result<Result<OpenSnapshot, OpenSnapshotError>, Error> {
         let home = self.open_home_if_any()?;
-        let identities = keys.load(home.as_ref(), &self.ui)?;
+        let identities = keys.load(home.as_ref(), &self.reporter)?;
         let kept = match blocks.store() {
             Some(store) => access::kept_capsule(store, root)?,
             None => None,
@@ -290,40 +341,41 @@ impl Context {
     }
 
     /// Returns true if there is any key to try, named or in the home.
-    pub(crate) fn has_key(&self, keys: &KeyOptions) -> Result<bool, CliError> {
+    pub fn has_key(&self, keys: &KeyOptions) -> Result<bool, Error> {
         let home = self.open_home_if_any()?;
         Ok(keys.is_any_given() || home.is_some_and(|home| home.identity_path().is_some()))
     }
 
-    /// Returns the flag that the first signal sets.
-    pub(crate) fn interrupted(&self) -> &AtomicBool {
+    /// Returns the flag that interrupts the use case. Set `progress.stop` too.
+    pub fn interrupted(&self) -> &Arc<AtomicBool> {
         &self.interrupted
     }
 
     /// Fails if the user asked to stop.
-    pub(crate) fn stop_if_interrupted(&self) -> Result<(), CliError> {
+    pub fn stop_if_interrupted(&self) -> Result<(), Error> {
         if self.interrupted.load(Ordering::Relaxed) {
-            return Err(CliError::failed("interrupted"));
+            return Err(Error::failed("interrupted"));
         }
         Ok(())
     }
 
     /// Returns the current time in UTC, as in RFC 3339.
-    pub(crate) fn now(&self) -> String {
+    pub fn now(&self) -> String {
         snapshot::clock::now_text()
     }
 
     /// Returns a seed that nobody can predict: the session id has 74 random bits.
-    pub(crate) fn random_seed(&self) -> [u8; 32] {
+    pub fn random_seed(&self) -> [u8; 32] {
         let mut seed = [0; 32];
-        seed[..16].copy_from_slice(self.session.as_bytes());
+        seed[..16].copy_from_slice(self.id.as_bytes());
         seed
     }
 
     /// Warns if a URL in the arguments contains a password.
-    pub(crate) fn warn_of_password(&self, url: &str) -> Result<(), CliError> {
+    pub fn warn_of_password(&self, url: &str) -> Result<(), Error> {
         if location::has_password(url) {
-            self.ui.warn(
+            self.warn(
+                "password-in-arguments",
                 "every user of this machine can read the password in the arguments; \
                  use PGPASSFILE or PGPASSWORD",
             )?;
@@ -334,33 +386,33 @@ impl Context {
 
 /// Returns the root of a snapshot to read. No prune deletes its blocks until the second value is dropped, unless the home
 /// is not writable.
-pub(crate) fn resolve_and_hold(
+pub fn resolve_and_hold(
     snapshot: &SnapshotRef,
     store: &Store,
-) -> Result<(Cid, Option<InUse>), CliError> {
+) -> Result<(Cid, Option<InUse>), Error> {
     let root = snapshot.resolve(store)?;
     let was_listed = catalog::snapshot(store, &root)?.is_some();
     let held = store.hold(&root);
     // A prune may have begun to delete it before it was held.
     if was_listed && catalog::snapshot(store, &root)?.is_none() {
-        return Err(CliError::failed(format!("{root} was just forgotten")));
+        return Err(Error::failed(format!("{root} was just forgotten")));
     }
     Ok((root, held))
 }
 
 /// Creates a session id from the time and 74 random bits.
-fn new_session() -> Uuid {
+fn new_id() -> Uuid {
     let now = snapshot::clock::now().as_duration().unsigned_abs();
     let time = uuid::Timestamp::from_unix(uuid::NoContext, now.as_secs(), now.subsec_nanos());
     Uuid::new_v7(time)
 }
 
 /// Fails if a root is that of a published log, which is also a folder, but not a snapshot.
-pub(crate) fn refuse_log(blocks: &dyn Blocks, root: &Cid) -> Result<(), CliError> {
+pub fn refuse_log(blocks: &dyn Blocks, root: &Cid) -> Result<(), Error> {
     match LogFolder::find(blocks, *root)? {
         None => Ok(()),
         Some(_) => Err(
-            CliError::failed(format!("{root} is a published log, not a snapshot")).with_hint(
+            Error::failed(format!("{root} is a published log, not a snapshot")).with_hint(
                 "`souverain verify CID` verifies it, and `souverain log bundle FILE` writes entries of a log to a file",
             ),
         ),

@@ -9,16 +9,16 @@ use snapshot::{
     name::Name,
 };
 
-use super::Context;
+use super::Session;
 use crate::{
-    errors::CliError,
+    Error,
     input::{OrName, nearest},
-    output::Printable,
+    text::Printable,
 };
 
-impl Context {
+impl Session {
     /// Returns the invite of the peer with a name.
-    pub(crate) fn named_peer(&self, name: &Name) -> Result<Invite, CliError> {
+    pub fn named_peer(&self, name: &Name) -> Result<Invite, Error> {
         let federation = self.federation()?;
         if let Some(member) = federation.by_name(name) {
             return Ok(member.invite.clone());
@@ -26,7 +26,7 @@ impl Context {
         let names = federation
             .members()
             .filter_map(|member| member.name.as_ref());
-        let error = CliError::usage(format!("no peer has the name {name}"));
+        let error = Error::usage(format!("no peer has the name {name}"));
         Err(match nearest(name.as_str(), names.map(Name::as_str)) {
             Some(meant) => error.with_hint(format!("did you mean `{meant}`?")),
             None => error.with_hint("pass the whole id, address or key, or name the peer with `souverain peer add INVITE --name NAME`"),
@@ -34,7 +34,7 @@ impl Context {
     }
 
     /// Returns the invite of a peer if `text` is its name.
-    pub(crate) fn find_peer(&self, text: &str) -> Result<Option<Invite>, CliError> {
+    pub fn find_peer(&self, text: &str) -> Result<Option<Invite>, Error> {
         let Ok(name) = text.parse() else {
             return Ok(None);
         };
@@ -44,7 +44,7 @@ impl Context {
             .map(|member| member.invite.clone()))
     }
 
-    pub(crate) fn peer_id(&self, given: &OrName<PeerId>) -> Result<PeerId, CliError> {
+    pub fn peer_id(&self, given: &OrName<PeerId>) -> Result<PeerId, Error> {
         match given {
             OrName::Value(peer) => Ok(*peer),
             OrName::Name(name) => Ok(self.named_peer(name)?.peer),
@@ -52,10 +52,7 @@ impl Context {
     }
 
     /// Replaces each name with all addresses of its peer.
-    pub(crate) fn peer_addresses(
-        &self,
-        given: &[OrName<Multiaddr>],
-    ) -> Result<Vec<Multiaddr>, CliError> {
+    pub fn peer_addresses(&self, given: &[OrName<Multiaddr>]) -> Result<Vec<Multiaddr>, Error> {
         let mut addresses = Vec::new();
         for peer in given {
             match peer {
@@ -67,18 +64,18 @@ impl Context {
     }
 
     /// Parses recipients, files of recipients, and names of peers.
-    pub(crate) fn recipients(&self, given: &[String]) -> Result<RecipientSet, CliError> {
+    pub fn recipients(&self, given: &[String]) -> Result<RecipientSet, Error> {
         let mut recipients = Vec::new();
         for text in given {
             match self.find_peer(text)? {
                 None => recipients.push(text.clone()),
                 // A wrong guess would let somebody else decrypt the data.
                 Some(_) if Path::new(text).is_file() => {
-                    return Err(CliError::usage(format!("{text} is the name of both a peer and a file"))
+                    return Err(Error::usage(format!("{text} is the name of both a peer and a file"))
                         .with_hint(format!("write ./{text} for the file; for the peer, run the command in another directory")));
                 }
                 Some(peer) if peer.recipients.is_empty() => {
-                    return Err(CliError::usage(format!(
+                    return Err(Error::usage(format!(
                         "the invite of {text} contains no recipient"
                     ))
                     .with_hint("ask its owner for a public key, and pass that key"));
@@ -90,7 +87,7 @@ impl Context {
     }
 
     /// Formats a peer id, an origin or a recipient. Puts the name of its peer first, if it has one: `lyon (12D3…)`.
-    pub(crate) fn label(&self, id: &str) -> String {
+    pub fn label(&self, id: &str) -> String {
         let federation = self
             .labelled
             .get_or_init(|| self.federation().unwrap_or_default());
@@ -111,7 +108,7 @@ impl Context {
     }
 
     /// Returns an empty federation if there is no home.
-    fn federation(&self) -> Result<Federation, CliError> {
+    fn federation(&self) -> Result<Federation, Error> {
         match self.open_home_if_any()? {
             Some(home) => Ok(Federation::load(home.path())?),
             None => Ok(Federation::default()),

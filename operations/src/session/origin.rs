@@ -8,40 +8,41 @@ use connectors::{
 use protocol::manifest::{Engine, StreamKind};
 use snapshot::{blocks::Blocks, home::Home, open::OpenSnapshot};
 
-use super::Context;
+use super::Session;
 use crate::{
-    errors::CliError,
+    Error,
     input::{KeyOptions, SnapshotInput},
-    output::Printable,
+    text::Printable,
 };
 
-impl Context {
+impl Session {
     /// Returns true if the home's own log says that it exported the snapshot.
-    pub(crate) fn is_own(&self, root: &Cid, snapshot: &OpenSnapshot) -> Result<bool, CliError> {
+    pub fn is_own(&self, root: &Cid, snapshot: &OpenSnapshot) -> Result<bool, Error> {
         let is_by = |home: &Home| snapshot.manifest.snapshot.node == home.peer_id().to_string();
         // Do not search the log for snapshots of others: it can be long.
         let Some(home) = self.open_home_if_any()?.filter(is_by) else {
             return Ok(false);
         };
         tlog::has_exported(&home, root).or_else(|error| {
-            let error = CliError::from(error);
-            self.ui.warn(format!(
-                "cannot look for the export of this snapshot in the log: {error}"
-            ))?;
+            let error = Error::from(error);
+            self.warn(
+                "log-unreadable",
+                format!("cannot look for the export of this snapshot in the log: {error}"),
+            )?;
             Ok(false)
         })
     }
 
     /// Calls `f` with the only database of a snapshot, and with its trees. If there are `names`, only these sources count.
     /// Before that, `erase` gets the snapshot and the index of the database.
-    pub(crate) fn with_stored_database<T>(
+    pub fn with_stored_database<T>(
         &self,
         input: &SnapshotInput,
         names: &[String],
         keys: &KeyOptions,
-        erase: impl FnOnce(&dyn Blocks, &OpenSnapshot, usize) -> Result<(), CliError>,
-        f: impl for<'a> FnOnce(Box<dyn Database + 'a>, Vec<StoredTree<'a>>) -> Result<T, CliError>,
-    ) -> Result<T, CliError> {
+        erase: impl FnOnce(&dyn Blocks, &OpenSnapshot, usize) -> Result<(), Error>,
+        f: impl for<'a> FnOnce(Box<dyn Database + 'a>, Vec<StoredTree<'a>>) -> Result<T, Error>,
+    ) -> Result<T, Error> {
         self.with_blocks(input, keys, "read a snapshot", |blocks, root| {
             self.log_entry.add_detail("source", &root.to_string());
             let snapshot = self.open_snapshot(blocks, &root, keys)?;
@@ -57,7 +58,7 @@ impl Context {
             );
             if let Some(name) = names.iter().find(|name| !known.contains(&name.as_str())) {
                 return Err(
-                    CliError::usage(format!("the snapshot has no source {name:?}")).with_hint(hint),
+                    Error::usage(format!("the snapshot has no source {name:?}")).with_hint(hint)
                 );
             }
             let is_chosen = |index: usize| names.is_empty() || names.contains(&sources[index].name);
@@ -65,7 +66,7 @@ impl Context {
                 .filter(|&index| is_chosen(index) && sources[index].engine != Engine::TREE)
                 .collect();
             let [index] = databases[..] else {
-                return Err(CliError::usage(format!(
+                return Err(Error::usage(format!(
                     "cannot read rows from {} databases",
                     databases.len()
                 ))

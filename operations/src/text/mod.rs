@@ -1,11 +1,17 @@
 //! Formats values for people.
 
+mod source_labels;
+mod time;
+
 use std::{collections::BTreeSet, fmt};
 
 use cid::Cid;
 
+pub use source_labels::SourceLabels;
+pub use time::{file_time, iso_time, local_time};
+
 /// Shows untrusted text with its control characters escaped, so that it cannot control the terminal.
-pub(crate) struct Printable<'a>(pub(crate) &'a str);
+pub struct Printable<'a>(pub &'a str);
 
 impl fmt::Display for Printable<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -21,7 +27,7 @@ impl fmt::Display for Printable<'_> {
 }
 
 /// Returns a text like [`Printable`], but keeps its newlines and tabs.
-pub(super) fn printable_lines(text: &str) -> String {
+pub fn printable_lines(text: &str) -> String {
     let escape = |part: &str| {
         let content = part.trim_end_matches(['\n', '\t']);
         format!("{}{}", Printable(content), &part[content.len()..])
@@ -34,7 +40,7 @@ fn is_bidi_control(c: char) -> bool {
 }
 
 /// Returns the tags of a snapshot, such as `tags: a, b`, or `None` if it has none.
-pub(crate) fn tag_list(tags: &[String]) -> Option<String> {
+pub fn tag_list(tags: &[String]) -> Option<String> {
     match tags.is_empty() {
         true => None,
         false => Some(format!("tags: {}", Printable(&tags.join(", ")))),
@@ -42,7 +48,7 @@ pub(crate) fn tag_list(tags: &[String]) -> Option<String> {
 }
 
 /// Formats a size in bytes with a unit, such as `4.84 KiB`.
-pub(crate) struct Size(pub(crate) u64);
+pub struct Size(pub u64);
 
 impl fmt::Display for Size {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -57,14 +63,14 @@ const SHORT_CID_LEN: usize = 16;
 const NAMED_MAX: usize = 3;
 
 /// Returns the start of a CID.
-pub(crate) fn short_cid(root: &Cid) -> String {
+pub fn short_cid(root: &Cid) -> String {
     let mut name = root.to_string();
     name.truncate(SHORT_CID_LEN);
     name
 }
 
 /// Names a few snapshots by the start of their CIDs, and counts the others.
-pub(crate) fn short_cids(roots: &BTreeSet<Cid>) -> String {
+pub fn short_cids(roots: &BTreeSet<Cid>) -> String {
     let names = roots.iter().take(NAMED_MAX).map(short_cid);
     let names = names.collect::<Vec<_>>().join(", ");
     match roots.len().saturating_sub(NAMED_MAX) {

@@ -6,12 +6,12 @@ use snapshot::catalog::{self, CatalogError, SnapshotRecord, SourceId};
 use store::Store;
 
 /// Locations of the sources that share a name with another source of the listed snapshots.
-pub(crate) struct SourceLabels {
+pub struct SourceLabels {
     locations: BTreeMap<SourceId, String>,
 }
 
 impl SourceLabels {
-    pub(crate) fn read(store: &Store) -> Result<Self, CatalogError> {
+    pub fn read(store: &Store) -> Result<Self, CatalogError> {
         let mut named: BTreeMap<String, BTreeSet<SourceId>> = BTreeMap::new();
         for (_, record) in catalog::snapshots(store)? {
             for (name, id) in record.sources.into_iter().zip(record.source_ids) {
@@ -28,7 +28,7 @@ impl SourceLabels {
     }
 
     /// Returns the names of the sources of a snapshot. Names that are not unique are followed by the path or address.
-    pub(crate) fn of(&self, record: &SnapshotRecord) -> Vec<String> {
+    pub fn of(&self, record: &SnapshotRecord) -> Vec<String> {
         let names = record.sources.iter().enumerate();
         let names = names.map(|(place, name)| {
             let id = record.source_ids.get(place);

@@ -3,13 +3,13 @@
 use jiff::{Timestamp, tz::TimeZone};
 
 /// Formats a time without seconds, such as `2026-12-24 18:00`.
-pub(crate) fn local_time(time: Timestamp, zone: &TimeZone) -> String {
+pub fn local_time(time: Timestamp, zone: &TimeZone) -> String {
     let time = time.to_zoned(zone.clone());
     time.strftime("%Y-%m-%d %H:%M").to_string()
 }
 
 /// Formats the time of a file, in seconds since 1970. Times beyond the calendar are printed as numbers.
-pub(crate) fn file_time(seconds: i64) -> String {
+pub fn file_time(seconds: i64) -> String {
     match Timestamp::from_second(seconds) {
         Ok(time) => local_time(time, &TimeZone::system()),
         Err(_) => seconds.to_string(),
@@ -17,7 +17,7 @@ pub(crate) fn file_time(seconds: i64) -> String {
 }
 
 /// Formats the time of a file for scripts: RFC 3339 in UTC.
-pub(crate) fn iso_time(seconds: i64, nanos: u32) -> String {
+pub fn iso_time(seconds: i64, nanos: u32) -> String {
     let time = Timestamp::from_second(seconds).and_then(|time| {
         let fraction = jiff::SignedDuration::new(0, i32::try_from(nanos).unwrap_or_default());
         time.checked_add(fraction)

@@ -2,6 +2,7 @@
 
 use std::{fs, os::unix::fs::MetadataExt, path::PathBuf, slice};
 
+use operations::{Error, input::KeyOptions};
 use protocol::{keys::ClassIdentity, log::entry::Action};
 use serde::Serialize;
 use snapshot::{
@@ -10,7 +11,7 @@ use snapshot::{
 };
 use zeroize::Zeroizing;
 
-use crate::{context::Context, errors::CliError, input::KeyOptions};
+use crate::context::Context;
 
 /// Test a copy of the identity, and record the test in the log
 ///
@@ -29,13 +30,13 @@ struct JsonBackup<'a> {
 }
 
 impl Args {
-    pub(super) fn run(self, context: &Context, home: &Home) -> Result<(), CliError> {
+    pub(super) fn run(self, context: &Context, home: &Home) -> Result<(), Error> {
         if self.file.ends_with("OFFLINE_COPY") {
-            return Err(CliError::usage("OFFLINE_COPY stands for a path of your own")
+            return Err(Error::usage("OFFLINE_COPY stands for a path of your own")
                 .with_hint("delete the file OFFLINE_COPY if you made one, and run the commands again with a path on an offline medium"));
         }
-        let copy =
-            KeyOptions::with_identities(slice::from_ref(&self.file)).load(None, &context.ui)?;
+        let copy = KeyOptions::with_identities(slice::from_ref(&self.file))
+            .load(None, &context.reporter)?;
         self.refuse_original(home)?;
         context.log_entry.begin(home, Action::IDENTITY_BACKUP)?;
         let (all, mut opened) = (home.default_recipients()?, Vec::new());
@@ -50,11 +51,11 @@ impl Args {
         }
         let file = self.file.display();
         if opened.is_empty() {
-            return Err(CliError::unverified(format!("{file} does not decrypt the exports of this home"))
+            return Err(Error::unverified(format!("{file} does not decrypt the exports of this home"))
                 .with_hint("the copy must belong to a recipient in recipients.txt in the home; keep the original until a copy passes"));
         }
         if !self.has_all_keys(home, &copy)? {
-            return Err(CliError::unverified(format!(
+            return Err(Error::unverified(format!(
                 "{file} lacks a key that the identity in the home has"
             ))
             .with_hint(
@@ -78,7 +79,7 @@ impl Args {
         )
     }
 
-    fn refuse_original(&self, home: &Home) -> Result<(), CliError> {
+    fn refuse_original(&self, home: &Home) -> Result<(), Error> {
         let inode = |path: &PathBuf| path.metadata().ok().map(|file| (file.dev(), file.ino()));
         let is_link = home
             .identity_path()
@@ -89,7 +90,7 @@ impl Args {
                 .canonicalize()?
                 .starts_with(home.path().canonicalize()?)
         {
-            return Err(CliError::usage(format!(
+            return Err(Error::usage(format!(
                 "{} is no backup: it is in the home, or a link to its identity",
                 self.file.display()
             ))
@@ -99,14 +100,14 @@ impl Args {
     }
 
     /// Returns true if the copy can replace the identity of the home, which the user may delete next.
-    fn has_all_keys(&self, home: &Home, copy: &Identities) -> Result<bool, CliError> {
+    fn has_all_keys(&self, home: &Home, copy: &Identities) -> Result<bool, Error> {
         let Some(path) = home.identity_path() else {
             return Ok(true);
         };
         let read = |path: &PathBuf| {
             fs::read(path)
                 .map(Zeroizing::new)
-                .map_err(|cause| CliError::cannot_read(path, &cause))
+                .map_err(|cause| Error::cannot_read(path, &cause))
         };
         let original = read(&path)?;
         if self.file.is_file() && original == read(&self.file)? {

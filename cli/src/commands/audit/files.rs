@@ -11,9 +11,8 @@ use audit::{
     output::{html, oscal, page::Page},
     text::Language,
 };
+use operations::{Error, output_file::OutputFile};
 use snapshot::home::Home;
-
-use crate::{errors::CliError, output::OutputFile};
 
 const RESULTS_START: &str = "{\n  \"assessment-results\": {";
 const ENVELOPE_START: &str = "{\n  \"payload\": \"";
@@ -25,16 +24,16 @@ pub(super) struct ReportFiles {
 }
 
 impl ReportFiles {
-    pub(super) fn create(results: Option<&Path>, report: Option<&Path>) -> Result<Self, CliError> {
+    pub(super) fn create(results: Option<&Path>, report: Option<&Path>) -> Result<Self, Error> {
         let absolute = |path: &Path| std::path::absolute(path).ok();
         let mut taken = results
             .into_iter()
             .flat_map(|path| [path.to_owned(), oscal::envelope_path(path)]);
         if taken.any(|path| report.is_some_and(|report| absolute(report) == absolute(&path))) {
-            return Err(CliError::usage("`--oscal` and `--html` name the same file")
+            return Err(Error::usage("`--oscal` and `--html` name the same file")
                 .with_hint("pass two paths"));
         }
-        let oscal = results.map(|path| -> Result<_, CliError> {
+        let oscal = results.map(|path| -> Result<_, Error> {
             let (results, envelope) = (
                 create(path, RESULTS_START)?,
                 create(&oscal::envelope_path(path), ENVELOPE_START)?,
@@ -52,7 +51,7 @@ impl ReportFiles {
         home: &Home,
         audit: &RecordedAudit,
         language: Language,
-    ) -> Result<(), CliError> {
+    ) -> Result<(), Error> {
         let (mut name, mut files) = (None, Vec::new());
         if let Some((path, results_file, envelope_file)) = self.oscal {
             let results = audit.oscal(home)?;
@@ -81,9 +80,9 @@ impl ReportFiles {
 }
 
 /// Creates a file that replaces an existing one only if that begins with `start`.
-fn create(path: &Path, start: &str) -> Result<OutputFile, CliError> {
+fn create(path: &Path, start: &str) -> Result<OutputFile, Error> {
     if path == Path::new("-") {
-        return Err(CliError::usage("cannot write a report to standard output")
+        return Err(Error::usage("cannot write a report to standard output")
             .with_hint("pass the path of a file, or use `--json`"));
     }
     let mut found = vec![0; start.len()];

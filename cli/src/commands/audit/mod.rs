@@ -10,13 +10,14 @@ use std::{env, path::PathBuf};
 
 use audit::{Inputs, RecordedAudit, Report, Status, envelope, quote, text::Language};
 use cid::Cid;
+use operations::Error;
 use protocol::log::entry::Action;
 use serde::Serialize;
 use snapshot::{clock, home::Home};
 
 use self::files::ReportFiles;
 use super::{plan, run::LastRun};
-use crate::{context::Context, errors::CliError};
+use crate::context::Context;
 
 /// Directories below HOME in which people usually keep identities.
 const KEY_DIRECTORIES: [&str; 5] = ["", ".ssh", ".age", ".config/age", ".config/sops/age"];
@@ -93,7 +94,7 @@ struct JsonKey {
 }
 
 impl Args {
-    pub(crate) fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
         // The commands in a report must work in any directory.
         let home = Home::open(&std::path::absolute(context.open_home()?.path())?)?;
         match self.command {
@@ -107,8 +108,7 @@ impl Args {
                 let pem = envelope::public_key_pem(&home.peer_id());
                 let key = JsonKey {
                     peer: home.peer_id().to_string(),
-                    pem: pem
-                        .ok_or_else(|| CliError::failed("the node key is not an Ed25519 key"))?,
+                    pem: pem.ok_or_else(|| Error::failed("the node key is not an Ed25519 key"))?,
                 };
                 context.ui.print_result("audit_key", &key, &key.pem)
             }
@@ -117,7 +117,7 @@ impl Args {
 }
 
 impl Output {
-    fn audit(&self, context: &Context, home: &Home) -> Result<(), CliError> {
+    fn audit(&self, context: &Context, home: &Home) -> Result<(), Error> {
         // First, so that a wrong path does not leave an audit without its files.
         let files = ReportFiles::create(self.oscal.as_deref(), self.html.as_deref())?;
         let report = audit::audit(&inputs(context, home)?)?;
@@ -140,14 +140,14 @@ impl Output {
             1 => "1 check fails".to_owned(),
             count => format!("{count} checks fail"),
         };
-        Err(CliError::failed(message)
+        Err(Error::failed(message)
             .with_hint("each failure names its fix; replace the words in capitals there"))
     }
 
-    fn show(&self, context: &Context, home: &Home, digest: Option<&Cid>) -> Result<(), CliError> {
+    fn show(&self, context: &Context, home: &Home, digest: Option<&Cid>) -> Result<(), Error> {
         let audit = RecordedAudit::find(home, digest)?;
         let audit = audit.ok_or_else(|| {
-            CliError::failed("the log has no such audit").with_hint("`souverain log show --action audit` lists the audits, and `souverain audit` makes one")
+            Error::failed("the log has no such audit").with_hint("`souverain log show --action audit` lists the audits, and `souverain audit` makes one")
         })?;
         ReportFiles::create(self.oscal.as_deref(), self.html.as_deref())?.publish(
             home,
@@ -177,7 +177,7 @@ impl LanguageOption {
 }
 
 /// Stores the results, and adds their log entry. Signed results that the log does not name must not exist.
-fn record(context: &Context, home: &Home, report: Report) -> Result<RecordedAudit, CliError> {
+fn record(context: &Context, home: &Home, report: Report) -> Result<RecordedAudit, Error> {
     context
         .log_entry
         .begin_with_late_check(home, Action::AUDIT)?;
@@ -189,7 +189,7 @@ fn record(context: &Context, home: &Home, report: Report) -> Result<RecordedAudi
     Ok(audit)
 }
 
-fn inputs<'a>(context: &Context, home: &'a Home) -> Result<Inputs<'a>, CliError> {
+fn inputs<'a>(context: &Context, home: &'a Home) -> Result<Inputs<'a>, Error> {
     let plans = plan::read(home.path())?.into_iter().map(|plan| {
         Ok(audit::Plan {
             max_age: plan.max_age.map(|age| age.0.into()),
@@ -206,7 +206,7 @@ fn inputs<'a>(context: &Context, home: &'a Home) -> Result<Inputs<'a>, CliError>
     Ok(Inputs {
         home,
         now: clock::now(),
-        plans: plans.collect::<Result<_, CliError>>()?,
+        plans: plans.collect::<Result<_, Error>>()?,
         key_directories: directories
             .filter(|directory| directory.is_dir() && directory != home.path())
             .collect(),

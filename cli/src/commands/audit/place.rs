@@ -1,5 +1,6 @@
 //! `souverain audit place`: declares where holders are.
 
+use operations::{Error, text::Printable};
 use protocol::log::entry::Action;
 use serde::Serialize;
 use snapshot::{
@@ -7,7 +8,7 @@ use snapshot::{
     places::{Country, Place, Places},
 };
 
-use crate::{context::Context, errors::CliError, output::Printable};
+use crate::context::Context;
 
 /// Declare the operator and the country of a holder, in places.toml
 ///
@@ -47,7 +48,7 @@ struct JsonPlace<'a> {
 }
 
 impl Args {
-    pub(super) fn run(self, context: &Context, home: &Home) -> Result<(), CliError> {
+    pub(super) fn run(self, context: &Context, home: &Home) -> Result<(), Error> {
         // The turn keeps two commands from replacing the file at once.
         let store = context.open_store_and_log("audit place", Action::CONFIG)?;
         let turn = store.keep_turn()?;

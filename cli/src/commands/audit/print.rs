@@ -7,9 +7,10 @@ use audit::{
     output::page::{self, Block},
     text::{Language, Message},
 };
+use operations::{Error, text::Printable};
 use serde::Serialize;
 
-use crate::{context::Context, errors::CliError, output::Printable};
+use crate::context::Context;
 
 /// Length of the longest name of a status, and of a fact.
 const COLUMN_WIDTH: usize = 16;
@@ -59,7 +60,7 @@ pub(super) fn audit(
     context: &Context,
     audit: &RecordedAudit,
     language: Language,
-) -> Result<(), CliError> {
+) -> Result<(), Error> {
     let report = &audit.report;
     findings(context, report, language)?;
     let changes = report.changes.iter().map(|change| JsonChange {
@@ -89,7 +90,7 @@ pub(super) fn findings(
     context: &Context,
     report: &Report,
     language: Language,
-) -> Result<(), CliError> {
+) -> Result<(), Error> {
     for status in [
         Status::Pass,
         Status::Stated,

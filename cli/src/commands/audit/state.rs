@@ -7,17 +7,13 @@ use audit::{
     statement::{Claim, QUESTIONS, Statement},
 };
 use clap::builder::PossibleValuesParser;
+use operations::{Error, input::nearest, text::Printable};
 use protocol::log::entry::Action;
 use serde::Serialize;
 use snapshot::{federation::Federation, home::Home, places};
 
 use super::{LanguageOption, inputs, place::holder_name};
-use crate::{
-    context::Context,
-    errors::CliError,
-    input::{nearest, terminal_prompt},
-    output::Printable,
-};
+use crate::context::Context;
 
 /// Maximum length of a name or an answer, in characters.
 const TEXT_LEN_MAX: usize = 2000;
@@ -63,7 +59,7 @@ struct JsonStatement<'a> {
 }
 
 impl AnswerArgs {
-    pub(super) fn run(self, context: &Context, home: &Home) -> Result<(), CliError> {
+    pub(super) fn run(self, context: &Context, home: &Home) -> Result<(), Error> {
         if let (Some(question), Some(answer), Some(by)) =
             (self.question.clone(), self.answer, &self.by)
         {
@@ -71,7 +67,7 @@ impl AnswerArgs {
         }
         if !io::stdin().is_terminal() {
             return Err(
-                CliError::usage("cannot ask questions without a terminal").with_hint(format!(
+                Error::usage("cannot ask questions without a terminal").with_hint(format!(
                     "pass `QUESTION --by NAME --answer TEXT`; the questions are {}",
                     QUESTIONS.join(", ")
                 )),
@@ -81,20 +77,18 @@ impl AnswerArgs {
             .question
             .map_or_else(|| unanswered(context, home), |question| Ok(vec![question]))?;
         if questions.is_empty() {
-            context
-                .ui
-                .note("all questions have valid answers; name a question to answer it again");
+            context.note("all questions have valid answers; name a question to answer it again");
             return Ok(());
         }
-        let (language, prompt) = (self.language.get(), terminal_prompt(&context.ui));
+        let (language, prompt) = (self.language.get(), context.reporter.prompt());
         let ask = |key: &str| {
             prompt
                 .text(&language.say(key))
                 .filter(|answer| !answer.trim().is_empty())
-                .map(|answer| parse_text(&answer).map_err(CliError::usage))
+                .map(|answer| parse_text(&answer).map_err(Error::usage))
         };
         let by = self.by.map(Ok).or_else(|| ask("question.name"));
-        let by = by.ok_or_else(|| CliError::usage("a statement needs the name of a person"))??;
+        let by = by.ok_or_else(|| Error::usage("a statement needs the name of a person"))??;
         for question in questions {
             prompt.message(&language.say(&format!("question.{question}")));
             let answer = ask("question.answer");
@@ -108,7 +102,7 @@ impl AnswerArgs {
 }
 
 impl DeletedArgs {
-    pub(super) fn run(self, context: &Context, home: &Home) -> Result<(), CliError> {
+    pub(super) fn run(self, context: &Context, home: &Home) -> Result<(), Error> {
         let holder = places::canonical(&holder_name(&self.holder), &Federation::load(home.path())?);
         let known = audit::holders(&inputs(context, home)?)?;
         if holder.is_empty()
@@ -116,7 +110,7 @@ impl DeletedArgs {
                 .iter()
                 .any(|known| std::path::Path::new(known).starts_with(&holder))
         {
-            let error = CliError::usage(format!(
+            let error = Error::usage(format!(
                 "the log names no copy at {}",
                 Printable(&self.holder)
             ));
@@ -129,7 +123,7 @@ impl DeletedArgs {
     }
 }
 
-fn unanswered(context: &Context, home: &Home) -> Result<Vec<String>, CliError> {
+fn unanswered(context: &Context, home: &Home) -> Result<Vec<String>, Error> {
     let report = audit::audit(&inputs(context, home)?)?;
     let open = report
         .with_status(Status::NotChecked)
@@ -137,7 +131,7 @@ fn unanswered(context: &Context, home: &Home) -> Result<Vec<String>, CliError> {
     Ok(open.map(str::to_owned).collect())
 }
 
-fn record(context: &Context, home: &Home, claim: Claim, by: &str) -> Result<(), CliError> {
+fn record(context: &Context, home: &Home, claim: Claim, by: &str) -> Result<(), Error> {
     context.log_entry.begin(home, Action::AUDIT_STATE)?;
     let text = match &claim {
         Claim::Answer { question, .. } => {

@@ -4,6 +4,7 @@ use std::path::Path;
 
 use clap::ValueEnum;
 use holders::copies::{Address, CopyError, Options, Settings};
+use operations::{Error, input::Age};
 use protocol::{bitswap::Schedule, log::entry::Action};
 use snapshot::{disk::deletion, home::Home, name::Name};
 
@@ -11,8 +12,6 @@ use super::list;
 use crate::{
     commands::options::{StorageOptions, is_s3},
     context::Context,
-    errors::CliError,
-    input::Age,
 };
 
 /// Add a holder, after testing the access to it
@@ -69,7 +68,7 @@ fn rate(text: &str) -> Result<String, String> {
 }
 
 impl Args {
-    pub(super) fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(super) fn run(self, context: &Context) -> Result<(), Error> {
         let home = context.open_home()?;
         let address = self.address(context)?;
         let _lock = context.lock(
@@ -100,11 +99,11 @@ impl Args {
         explain(context, &settings)
     }
 
-    fn address(&self, context: &Context) -> Result<Address, CliError> {
+    fn address(&self, context: &Context) -> Result<Address, Error> {
         let text = &self.address;
         if let Some(peer) = text.strip_prefix("peer:") {
             let invite = context.find_peer(peer)?.ok_or_else(|| {
-                CliError::usage(format!("{text} is not a member of the federation"))
+                Error::usage(format!("{text} is not a member of the federation"))
                     .with_hint("`souverain peer add INVITE --name NAME` adds a member")
             })?;
             return Ok(Address::Peer(invite.peer));
@@ -113,7 +112,7 @@ impl Args {
     }
 
     /// Returns the options that the holder has already.
-    fn earlier(&self, home: &Home, address: &Address) -> Result<Option<Options>, CliError> {
+    fn earlier(&self, home: &Home, address: &Address) -> Result<Option<Options>, Error> {
         let endpoint = &self.storage.endpoint;
         let mut options = None;
         for other in Settings::list(home.path())? {
@@ -124,7 +123,7 @@ impl Args {
                 (true, false) => return Err(CopyError::Exists(other.name).into()),
                 // Each of them would delete files of the other one.
                 (false, true) => {
-                    return Err(CliError::usage(format!(
+                    return Err(Error::usage(format!(
                         "the holder {} has the same address",
                         other.name
                     ))
@@ -144,14 +143,14 @@ impl Args {
         context: &Context,
         address: &Address,
         earlier: Option<Options>,
-    ) -> Result<Options, CliError> {
+    ) -> Result<Options, Error> {
         let is_bucket = matches!(address, Address::Bucket(_));
         let has_credentials =
             is_bucket || matches!(address, Address::Kubo(_) | Address::Cluster(_));
         if (!is_bucket && (self.storage.endpoint.is_some() || self.storage.region.is_some()))
             || (!has_credentials && self.storage.credentials.is_some())
         {
-            return Err(CliError::usage("an option does not apply to this kind of holder").with_hint("`--endpoint` and `--region` are for buckets, and `--credentials` also for Kubo and clusters"));
+            return Err(Error::usage("an option does not apply to this kind of holder").with_hint("`--endpoint` and `--region` are for buckets, and `--credentials` also for Kubo and clusters"));
         }
         let earlier = earlier.unwrap_or_else(|| Options {
             gets_every_export: matches!(address, Address::Peer(_)),
@@ -175,7 +174,7 @@ impl Args {
 }
 
 /// Parses the address of a holder, in which a path can be relative.
-pub(in crate::commands) fn parse_address(text: &str) -> Result<Address, CliError> {
+pub(in crate::commands) fn parse_address(text: &str) -> Result<Address, Error> {
     let has_scheme = text
         .split('/')
         .next()
@@ -185,25 +184,25 @@ pub(in crate::commands) fn parse_address(text: &str) -> Result<Address, CliError
     }
     let path = Path::new(text);
     deletion::refuse_home(path).map_err(|_| {
-        CliError::usage(format!("{} is in the home of a node", path.display()))
+        Error::usage(format!("{} is in the home of a node", path.display()))
             .with_hint("choose a directory on another disk")
     })?;
     let resolved =
         std::path::absolute(path).and_then(|path| snapshot::disk::parents::resolve(&path));
     Ok(Address::Directory(resolved.map_err(|cause| {
-        CliError::cannot_read(path, &cause).with_hint("pass the path of a directory")
+        Error::cannot_read(path, &cause).with_hint("pass the path of a directory")
     })?))
 }
 
 /// Says what protects the copies, and how snapshots get to the holder.
-fn explain(context: &Context, settings: &Settings) -> Result<(), CliError> {
+fn explain(context: &Context, settings: &Settings) -> Result<(), Error> {
     let Settings {
         name,
         address,
         options,
     } = settings;
     match (is_s3(address), options.keep_at_least) {
-        (true, None) => context.ui.note(
+        (true, None) => context.note(
             "whoever has these credentials can delete the copies; `--keep-at-least 30d` locks them",
         ),
         (false, Some(_)) if !matches!(address, Address::Peer(_)) => {
@@ -211,7 +210,7 @@ fn explain(context: &Context, settings: &Settings) -> Result<(), CliError> {
         }
         _ => {}
     }
-    context.ui.note(match options.gets_every_export {
+    context.note(match options.gets_every_export {
         true => format!("a running agent, or `souverain run`, copies every export to {name}"),
         false => format!("`souverain copy latest --to {name}` copies a snapshot, and `souverain plan add … --copy-to {name}` each new one"),
     });

@@ -1,10 +1,11 @@
 //! `souverain copy list` and `souverain copy remove`.
 
 use holders::copies::{Address, CopyError, CopyState, Records, Settings};
+use operations::{Error, text::Printable};
 use serde::Serialize;
 use snapshot::{home::Home, name::Name};
 
-use crate::{context::Context, errors::CliError, output::Printable};
+use crate::context::Context;
 
 /// Print the holders, and how many copies each has
 #[derive(Debug, clap::Args)]
@@ -41,13 +42,11 @@ struct JsonRemoved<'a> {
 }
 
 impl ListArgs {
-    pub(super) fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(super) fn run(self, context: &Context) -> Result<(), Error> {
         let home = context.open_home()?;
         let holders = Settings::list(home.path())?;
         if holders.is_empty() {
-            context
-                .ui
-                .note("this home has no holders; `souverain copy add` adds one");
+            context.note("this home has no holders; `souverain copy add` adds one");
         }
         holders
             .iter()
@@ -56,7 +55,7 @@ impl ListArgs {
 }
 
 impl RemoveArgs {
-    pub(super) fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(super) fn run(self, context: &Context) -> Result<(), Error> {
         let home = context.open_home()?;
         let name = &self.name;
         match Settings::find(home.path(), name) {
@@ -69,12 +68,12 @@ impl RemoveArgs {
         context
             .ui
             .print_result("holder_removed", &json, format!("{name}  removed"))?;
-        context.ui.note("its copies stay where they are; a plan that names it fails until you change plans.toml");
+        context.note("its copies stay where they are; a plan that names it fails until you change plans.toml");
         Ok(())
     }
 }
 
-pub(super) fn print(context: &Context, home: &Home, settings: &Settings) -> Result<(), CliError> {
+pub(super) fn print(context: &Context, home: &Home, settings: &Settings) -> Result<(), Error> {
     let records = Records::read(home.path(), &settings.name)?;
     let is_copied = |copy| records.state(copy) == CopyState::Copied;
     let options = &settings.options;

@@ -6,19 +6,15 @@ mod release;
 mod test;
 
 use cid::Cid;
+use holders::copies::{Address, Copied, Copier, CopyError, Depth, Due, Records, Settings};
 use jiff::Timestamp;
 use network::control::Client;
+use operations::{Error, input::SnapshotRef, text::Size};
 use protocol::capsule::Mode;
 use serde::Serialize;
 use snapshot::{catalog, home::Home, name::Name};
 
-use crate::{
-    context::Context,
-    errors::CliError,
-    input::SnapshotRef,
-    output::{ProgressBar, Size},
-};
-use holders::copies::{Address, Copied, Copier, CopyError, Depth, Due, Records, Settings};
+use crate::context::Context;
 
 pub(super) use self::add::parse_address;
 pub(super) use self::release::{mark_forgotten, release_due, replace_wanted, report_forgotten};
@@ -72,11 +68,11 @@ struct JsonCopied<'a> {
 }
 
 impl Args {
-    pub(crate) fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
         match self.command {
             None => self.send.run(context),
             Some(_) if !self.send.holders.is_empty() => {
-                Err(CliError::usage("`--to` needs a snapshot")
+                Err(Error::usage("`--to` needs a snapshot")
                     .with_hint("if a tag has the name of a command, pass the CID"))
             }
             Some(Command::Add(args)) => args.run(context),
@@ -88,7 +84,7 @@ impl Args {
 }
 
 impl SendArgs {
-    fn run(self, context: &Context) -> Result<(), CliError> {
+    fn run(self, context: &Context) -> Result<(), Error> {
         let home = context.open_home()?;
         let holders = self.holders(&home).collect::<Result<Vec<_>, _>>()?;
         let store = context.open_store_to_read("copy")?;
@@ -97,7 +93,7 @@ impl SendArgs {
             let root = snapshot.resolve(&store)?;
             if catalog::snapshot(&store, &root)?.is_some_and(|record| record.mode == Mode::Erasable)
             {
-                context.ui.note(format!("{root} is erasable: its keys stay in this home, and no copy can be decrypted without them"));
+                context.note(format!("{root} is erasable: its keys stay in this home, and no copy can be decrypted without them"));
             }
             roots.push(root);
         }
@@ -118,7 +114,7 @@ impl SendArgs {
 }
 
 /// Returns the holders that get every export.
-pub(super) fn automatic_holders(home: &Home) -> Result<Vec<Settings>, CliError> {
+pub(super) fn automatic_holders(home: &Home) -> Result<Vec<Settings>, Error> {
     let mut holders = Settings::list(home.path())?;
     holders.retain(|settings| settings.options.gets_every_export);
     Ok(holders)
@@ -132,7 +128,7 @@ pub(super) fn run_in_plan(
     root: &Cid,
     holders: &[Settings],
     must_wait: bool,
-) -> Result<bool, CliError> {
+) -> Result<bool, Error> {
     for settings in holders {
         Records::update(home.path(), &settings.name, |records| {
             records.want(root);
@@ -146,7 +142,7 @@ pub(super) fn run_in_plan(
             .is_some();
         if !must_wait && !has_failed && is_left_to_agent(home, settings) {
             is_queued = true;
-            context.ui.note(format!(
+            context.note(format!(
                 "the agent copies the snapshot to {}; `souverain status` shows the result",
                 settings.name
             ));
@@ -176,8 +172,8 @@ fn is_left_to_agent(home: &Home, settings: &Settings) -> bool {
 fn for_each_holder(
     context: &Context,
     holders: &[Settings],
-    mut work: impl FnMut(&Settings) -> Result<(), CliError>,
-) -> Result<(), CliError> {
+    mut work: impl FnMut(&Settings) -> Result<(), Error>,
+) -> Result<(), Error> {
     let mut first = None;
     for settings in holders {
         context.stop_if_interrupted()?;
@@ -193,9 +189,9 @@ fn open<'a>(
     context: &'a Context,
     home: &'a Home,
     settings: &Settings,
-) -> Result<Copier<'a>, CliError> {
+) -> Result<Copier<'a>, Error> {
     let notify = || {
-        context.ui.note(format!(
+        context.note(format!(
             "waiting until the agent or another command stops using {}",
             settings.name
         ))
@@ -208,7 +204,7 @@ fn send_wanted(
     context: &Context,
     copier: &mut Copier<'_>,
     settings: &Settings,
-) -> Result<(), CliError> {
+) -> Result<(), Error> {
     copier
         .due()?
         .copies
@@ -221,9 +217,9 @@ fn send(
     copier: &mut Copier<'_>,
     settings: &Settings,
     root: &Cid,
-) -> Result<(), CliError> {
+) -> Result<(), Error> {
     context.progress.reset();
-    let bar = ProgressBar::start(&context.ui, "copying", &context.progress);
+    let bar = context.step("copying");
     let copied = copier.copy(root);
     drop(bar);
     let name = &settings.name;
@@ -233,7 +229,7 @@ fn send(
         kept_until,
         receipt,
     } = copied
-        .map_err(|error| CliError::from(error).within(format!("cannot copy {root} to {name}")))?;
+        .map_err(|error| Error::from(error).within(format!("cannot copy {root} to {name}")))?;
     let kept = kept_until.map(|until| format!(", kept until {}", day(until)));
     let text = format!(
         "{root}  copied to {name}: {} sent{}",

@@ -4,18 +4,19 @@ use std::collections::BTreeSet;
 
 use cid::Cid;
 use holders::copies::{Due, Records, Settings};
+use operations::Error;
 use snapshot::{catalog, clock, home::Home, rewrite::Rewritten};
 use store::Store;
 
 use super::{day, is_left_to_agent, open};
-use crate::{context::Context, errors::CliError};
+use crate::context::Context;
 
 /// Says which copies go with these snapshots, and when.
 pub(in crate::commands) fn report_forgotten(
     context: &Context,
     home: &Home,
     roots: &BTreeSet<Cid>,
-) -> Result<(), CliError> {
+) -> Result<(), Error> {
     for settings in Settings::list(home.path())? {
         let records = Records::read(home.path(), &settings.name)?;
         let copies: Vec<_> = roots
@@ -38,7 +39,7 @@ pub(in crate::commands) fn report_forgotten(
             false => "; it has no others",
         };
         if !copies.is_empty() {
-            context.ui.note(format!(
+            context.note(format!(
                 "forgetting also deletes the copies at {} ({}){}{rest}",
                 settings.name,
                 copies.len(),
@@ -54,7 +55,7 @@ pub(in crate::commands) fn mark_forgotten(
     home: &Home,
     store: &Store,
     roots: &[Cid],
-) -> Result<(), CliError> {
+) -> Result<(), Error> {
     let listed = catalog::listed(store)?;
     for name in Settings::names(home.path())? {
         Records::update(home.path(), &name, |records| {
@@ -75,7 +76,7 @@ pub(in crate::commands) fn mark_forgotten(
 pub(in crate::commands) fn replace_wanted(
     home: &Home,
     rewritten: &[Rewritten],
-) -> Result<(), CliError> {
+) -> Result<(), Error> {
     for name in Settings::names(home.path())? {
         Records::update(home.path(), &name, |records| {
             for snapshot in rewritten {
@@ -93,21 +94,21 @@ pub(in crate::commands) fn release_due(
     context: &Context,
     home: &Home,
     dry_run: bool,
-) -> Result<(), CliError> {
+) -> Result<(), Error> {
     for settings in Settings::list(home.path())? {
         let name = &settings.name;
         let Due {
             releases, withheld, ..
         } = Due::find(home.path(), &settings)?;
         if withheld > 0 {
-            context.ui.note(format!(
+            context.note(format!(
                 "copies of forgotten snapshots stay at {name} ({withheld}): the clock may be wrong, so their minimum time may not \
                  be over. Once it is right, export again with `--accept-gap`"
             ));
         }
         let due = releases.len();
         if due > 0 && dry_run {
-            context.ui.note(format!(
+            context.note(format!(
                 "this also deletes copies of forgotten snapshots at {name} ({due})"
             ));
         }
@@ -115,25 +116,25 @@ pub(in crate::commands) fn release_due(
             continue;
         }
         let mut released = 0;
-        let mut release = || -> Result<(), CliError> {
+        let mut release = || -> Result<(), Error> {
             let mut copier = open(context, home, &settings)?;
             for root in copier.due()?.releases {
                 released += usize::from(copier.release(&root)?);
             }
             // No data is lost, so these must not fail a plan.
             for warning in copier.take_warnings() {
-                context.ui.note(format!("{name}: {warning}"));
+                context.note(format!("{name}: {warning}"));
             }
             Ok(())
         };
         if let Err(error) = release() {
             context.stop_if_interrupted()?;
-            context.ui.note(format!(
+            context.note(format!(
                 "cannot release the copies at {name} now; `souverain prune` tries again: {error}"
             ));
         }
         if released > 0 {
-            context.ui.note(format!(
+            context.note(format!(
                 "released copies of forgotten snapshots at {name} ({released})"
             ));
         }

@@ -1,15 +1,12 @@
 //! `souverain copy test`.
 
 use holders::copies::{Copier, Depth, Settings};
+use operations::{Error, text::Printable};
 use serde::Serialize;
 use snapshot::name::Name;
 
 use super::{for_each_holder, open, send_wanted};
-use crate::{
-    context::Context,
-    errors::CliError,
-    output::{Printable, ProgressBar},
-};
+use crate::context::Context;
 
 /// Check the copies at holders now, and send again what is missing or damaged
 ///
@@ -39,7 +36,7 @@ struct JsonFailed<'a> {
 }
 
 impl Args {
-    pub(super) fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(super) fn run(self, context: &Context) -> Result<(), Error> {
         let home = context.open_home()?;
         let holders = match self.names.as_slice() {
             [] => Settings::list(home.path())?,
@@ -49,7 +46,7 @@ impl Args {
                 .collect::<Result<_, _>>()?,
         };
         if holders.is_empty() {
-            return Err(CliError::failed("this home has no holders")
+            return Err(Error::failed("this home has no holders")
                 .with_hint("`souverain copy add` adds one"));
         }
         let depth = if self.all { Depth::All } else { Depth::Sample };
@@ -59,14 +56,14 @@ impl Args {
             let is_intact = check(context, &mut copier, settings, depth)?;
             let warnings = copier
                 .test()
-                .map_err(|error| CliError::from(error).within(format!("cannot use {name}")))?;
+                .map_err(|error| Error::from(error).within(format!("cannot use {name}")))?;
             for warning in warnings {
                 context.ui.warn(format!("{name}: {warning}"))?;
             }
             send_wanted(context, &mut copier, settings)?;
             match is_intact {
                 true => Ok(()),
-                false => Err(CliError::unverified(format!(
+                false => Err(Error::unverified(format!(
                     "{name} had lost or damaged copies; they are complete again"
                 ))
                 .with_hint(format!(
@@ -83,15 +80,14 @@ pub(super) fn check(
     copier: &mut Copier<'_>,
     settings: &Settings,
     depth: Depth,
-) -> Result<bool, CliError> {
+) -> Result<bool, Error> {
     let name = &settings.name;
     context.progress.reset();
-    let bar = ProgressBar::start(&context.ui, "checking", &context.progress);
+    let bar = context.step("checking");
     let checked = copier.check(depth);
     drop(bar);
-    let checked = checked.map_err(|error| {
-        CliError::from(error).within(format!("cannot check the copies at {name}"))
-    })?;
+    let checked = checked
+        .map_err(|error| Error::from(error).within(format!("cannot check the copies at {name}")))?;
     let failed = checked.failed.iter().map(|(root, reason)| JsonFailed {
         cid: root.to_string(),
         reason,

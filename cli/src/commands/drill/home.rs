@@ -5,7 +5,11 @@ use std::{collections::BTreeSet, path::PathBuf};
 use cid::Cid;
 use holders::copies::{Records, Settings};
 use jiff::{Timestamp, tz::TimeZone};
-use operations::drill::{self, Added, Drill, Holder, HolderNames};
+use operations::{
+    Error,
+    drill::{self, Added, Drill, Holder, HolderNames},
+    input::Age,
+};
 use protocol::{
     capsule::Mode,
     log::entry::{Action, EntryFields, Outcome},
@@ -21,8 +25,6 @@ use snapshot::{
 };
 use store::Store;
 use tlog::CopyKind;
-
-use crate::{errors::CliError, input::Age};
 
 /// Knowledge of a home, which is empty if there is none.
 #[derive(Default)]
@@ -43,7 +45,7 @@ pub(super) struct Known<'a> {
 }
 
 impl<'a> Known<'a> {
-    pub(super) fn read(home: Option<&'a Home>, root: &Cid) -> Result<Self, CliError> {
+    pub(super) fn read(home: Option<&'a Home>, root: &Cid) -> Result<Self, Error> {
         let Some(home) = home else {
             return Ok(Self::default());
         };
@@ -89,13 +91,13 @@ impl<'a> Known<'a> {
     }
 
     /// Returns the named holders, or else all that the home knows.
-    pub(super) fn holders(&self, named: &[String], root: &Cid) -> Result<Vec<Holder>, CliError> {
+    pub(super) fn holders(&self, named: &[String], root: &Cid) -> Result<Vec<Holder>, Error> {
         if !named.is_empty() {
             let holders = named.iter().map(|name| self.names.resolve(name, root));
             return Ok(holders.collect::<Result<Vec<_>, _>>()?.concat());
         }
         let Some(home) = self.home else {
-            return Err(CliError::usage("there is no home, and no holder was named")
+            return Err(Error::usage("there is no home, and no holder was named")
                 .with_hint("pass `--from` with a CAR file, a directory, a gateway or a peer"));
         };
         let copies = tlog::copies(home, &BTreeSet::from([*root]))?.into_iter();
@@ -106,7 +108,7 @@ impl<'a> Known<'a> {
     }
 
     /// Returns the last drill of a snapshot with the same sources and tags, if it has passed and is not older than `age`.
-    pub(super) fn recent_drill(&self, age: Age) -> Result<Option<Drill>, CliError> {
+    pub(super) fn recent_drill(&self, age: Age) -> Result<Option<Drill>, Error> {
         let Some((home, record)) = self.home.zip(self.record.as_ref()) else {
             return Ok(None);
         };
@@ -140,7 +142,7 @@ impl<'a> Known<'a> {
     }
 }
 
-fn added(home: &Home, root: &Cid) -> Result<Vec<Added>, CliError> {
+fn added(home: &Home, root: &Cid) -> Result<Vec<Added>, Error> {
     let describe = |(settings, records): (Settings, Records)| Added {
         name: settings.name,
         address: settings.address,

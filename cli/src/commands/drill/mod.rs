@@ -13,7 +13,12 @@ use std::{
 
 use cid::Cid;
 use network::control::Client;
-use operations::drill::{self, Checks, Drill, DrillError, HomePart, Live, Report, Request};
+use operations::{
+    Error,
+    drill::{self, Checks, Drill, DrillError, HomePart, Live, Report, Request},
+    input::{Age, KeyOptions, SnapshotRef, TimeLimit, read_signed},
+    output_file::OutputFile,
+};
 use protocol::log::entry::Action;
 use snapshot::{
     blocks::Blocks,
@@ -31,12 +36,7 @@ use super::{
     agent::read_swarm_key,
     options::{ErasureOptions, parse_targets},
 };
-use crate::{
-    context::Context,
-    errors::CliError,
-    input::{Age, KeyOptions, SnapshotRef, TimeLimit, read_signed},
-    output::{OutputFile, ProgressBar},
-};
+use crate::{context::Context, output::ProgressBar};
 
 pub(super) use self::report::verify_statement;
 
@@ -123,13 +123,13 @@ impl Args {
         mut self,
         context: &Context,
         sources: &[String],
-    ) -> Result<(), CliError> {
+    ) -> Result<(), Error> {
         self.differences = 0;
         self.plan_sources = Some(sources.to_vec());
         self.run(context)
     }
 
-    pub(crate) fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
         context.examine_name(&self.snapshot, &self.keys)?;
         let root = self.snapshot.root(|| context.open_store_to_read("drill"))?;
         let home = context.open_home_if_any()?;
@@ -153,7 +153,7 @@ impl Args {
             .drill(context, root, &known)
             .map_err(|error| refuse(context, error))?;
         log_holders(context, &known, &drill);
-        let mut errors = errors.into_iter().map(|(_, error)| CliError::from(error));
+        let mut errors = errors.into_iter().map(|(_, error)| Error::from(error));
         let first = match errors.next() {
             Some(_) if context.interrupted().load(Ordering::Relaxed) => {
                 return Err(refuse(context, DrillError::Interrupted.into()));
@@ -188,7 +188,7 @@ impl Args {
     }
 
     /// Begins the log entry, and runs the drill.
-    fn drill(&self, context: &Context, root: Cid, known: &Known<'_>) -> Result<Report, CliError> {
+    fn drill(&self, context: &Context, root: Cid, known: &Known<'_>) -> Result<Report, Error> {
         self.check_node(known)?;
         let blocked = known.names.block(&self.block)?;
         let mut holders = known.holders(&self.from, &root)?;
@@ -248,12 +248,12 @@ impl Args {
         context: &Context,
         known: &Known<'_>,
         is_home_blocked: bool,
-    ) -> Result<Keys, CliError> {
+    ) -> Result<Keys, Error> {
         let usable = known.home.filter(|_| !is_home_blocked);
         let own_identity = usable.filter(|_| !self.keys.is_any_given());
         let own_identity_file = own_identity.and_then(Home::identity_path);
         if !self.keys.is_any_given() && own_identity_file.is_none() {
-            return Err(CliError::usage("the drill has no key").with_hint("pass `--identity FILE`; in a plan, set `identity` in its table `drill` in plans.toml, or remove that table"));
+            return Err(Error::usage("the drill has no key").with_hint("pass `--identity FILE`; in a plan, set `identity` in its table `drill` in plans.toml, or remove that table"));
         }
         let mut identity_files = self.keys.files();
         identity_files.extend(
@@ -275,7 +275,7 @@ impl Args {
             .map(|path| read_signed(path, CAPSULE_SIZE_MAX));
         let used = from_home.into_iter().filter(|(_, is_used)| *is_used);
         Ok(Keys {
-            identities: self.keys.load(own_identity, &context.ui)?,
+            identities: self.keys.load(own_identity, &context.reporter)?,
             identity_files,
             capsule: capsule.transpose()?.or(own_capsule),
             from_home: used.map(|(part, _)| part).collect(),
@@ -283,19 +283,19 @@ impl Args {
     }
 
     /// Fails if `--as-node` is not possible.
-    fn check_node(&self, known: &Known<'_>) -> Result<(), CliError> {
+    fn check_node(&self, known: &Known<'_>) -> Result<(), Error> {
         match known.home {
-            None if self.as_node => Err(CliError::usage("cannot use `--as-node` without a home")
+            None if self.as_node => Err(Error::usage("cannot use `--as-node` without a home")
                 .with_hint("`souverain init` creates one, and prints its peer id")),
             Some(home) if self.as_node && Client::connect(home.path()).is_some() => Err(
-                CliError::usage("cannot use `--as-node` while the agent of this home runs")
+                Error::usage("cannot use `--as-node` while the agent of this home runs")
                     .with_hint("leave out `--as-node`, or stop the agent"),
             ),
             _ => Ok(()),
         }
     }
 
-    fn live(&self, context: &Context, known: &Known<'_>) -> Result<Live, CliError> {
+    fn live(&self, context: &Context, known: &Known<'_>) -> Result<Live, Error> {
         let named = (!self.against.is_empty()).then(|| parse_targets(context, &self.against));
         Ok(Live {
             named: named.transpose()?,
@@ -315,7 +315,7 @@ impl Args {
     }
 
     /// No restore writes into a home, and the jobs of `souverain serve` have their temporary directory in one.
-    fn scratch(&self) -> Result<PathBuf, CliError> {
+    fn scratch(&self) -> Result<PathBuf, Error> {
         let usual = Some(std::env::temp_dir()).filter(|path| refuse_home(path).is_ok());
         let scratch = self.scratch.clone().or(usual).unwrap_or("/var/tmp".into());
         refuse_home(&scratch)?;
@@ -324,7 +324,7 @@ impl Args {
 }
 
 /// Ends a drill that says nothing about the snapshot. It has no statement, and the audit ignores its log entry.
-fn refuse(context: &Context, error: CliError) -> CliError {
+fn refuse(context: &Context, error: Error) -> Error {
     context.log_entry.mark_refused();
     error
 }
@@ -346,7 +346,7 @@ fn log_holders(context: &Context, known: &Known<'_>, drill: &Drill) {
 }
 
 /// Keeps the statement in the home, and names it in the log entry. `main` records the entry of a failed drill.
-fn keep(context: &Context, home: &Home, drill: &Drill, note: &str) -> Result<PathBuf, CliError> {
+fn keep(context: &Context, home: &Home, drill: &Drill, note: &str) -> Result<PathBuf, Error> {
     let path = drill::keep(home, note)?;
     context
         .log_entry

@@ -2,18 +2,18 @@
 
 use std::{path::Path, time::Duration};
 
-use operations::drill::{
-    Change, Comparison, Completeness, Drift, Drill, HolderShare, HomePart, LiveReport, digest,
+use operations::{
+    Error,
+    drill::{
+        Change, Comparison, Completeness, Drift, Drill, HolderShare, HomePart, LiveReport, digest,
+    },
+    input::read_signed,
+    text::{Printable, Size},
 };
 use protocol::note::NOTE_SIZE_MAX;
 use serde::Serialize;
 
-use crate::{
-    context::Context,
-    errors::CliError,
-    input::read_signed,
-    output::{Printable, Size},
-};
+use crate::context::Context;
 
 /// The statement, with the numbers that follow from it.
 #[derive(Serialize)]
@@ -53,7 +53,7 @@ pub(super) fn print(
     live: &[LiveReport],
     note: &str,
     file: Option<&Path>,
-) -> Result<(), CliError> {
+) -> Result<(), Error> {
     let mut lines = describe(context, drill);
     for report in live {
         for stream in report.streams.iter().flatten() {
@@ -89,7 +89,7 @@ pub(super) fn print(
         .print_result("drill", &json(drill, note), lines.join("\n"))
 }
 
-pub(super) fn print_not_due(context: &Context, last: &Drill) -> Result<(), CliError> {
+pub(super) fn print_not_due(context: &Context, last: &Drill) -> Result<(), Error> {
     let (last_cid, last_began) = (&*last.root, &*last.began);
     let text = format!("no drill is due: {last_cid} passed one at {last_began}");
     let result = JsonNotDue {
@@ -108,19 +108,16 @@ pub(super) fn note_unreached(context: &Context, live: &[LiveReport]) {
                 "cannot compare with the live source {}: {reason}; `--against` names another one",
                 report.location
             );
-            context.ui.note(Printable(&text));
+            context.note(Printable(&text));
         }
     }
 }
 
 /// Verifies the statement in a file, and prints its content.
-pub(in crate::commands) fn verify_statement(
-    context: &Context,
-    path: &Path,
-) -> Result<(), CliError> {
+pub(in crate::commands) fn verify_statement(context: &Context, path: &Path) -> Result<(), Error> {
     let note = read_signed(path, NOTE_SIZE_MAX)?;
     let drill = Drill::verify(&note).map_err(|cause| {
-        CliError::unverified(format!("cannot verify the statement {}", path.display()))
+        Error::unverified(format!("cannot verify the statement {}", path.display()))
             .with_cause(&cause)
             .with_hint("get the original statement, as `souverain drill` wrote it")
     })?;
@@ -137,7 +134,7 @@ pub(in crate::commands) fn verify_statement(
         .print_result("drill", &json(&drill, &note), lines.join("\n"))?;
     match drill.passed() {
         true => Ok(()),
-        false => Err(CliError::unverified(
+        false => Err(Error::unverified(
             "the signature is valid, but the statement says that the drill failed",
         )),
     }

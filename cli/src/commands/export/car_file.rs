@@ -6,17 +6,18 @@ use std::{
     time::Instant,
 };
 
+use operations::{Error, output_file::OutputFile};
 use protocol::{block::Block, car};
 use snapshot::export::{Destination, ExportReport};
 
 use super::report;
-use crate::{context::Context, errors::CliError, output::OutputFile};
+use crate::context::Context;
 
 pub(super) fn write_car(
     context: &Context,
     file: &Path,
-    export: impl FnOnce(Destination<'_>) -> Result<ExportReport, CliError>,
-) -> Result<(), CliError> {
+    export: impl FnOnce(Destination<'_>) -> Result<ExportReport, Error>,
+) -> Result<(), Error> {
     let started = Instant::now();
     if file == Path::new("-") {
         context.ui.require_binary_stdout()?;
@@ -31,7 +32,7 @@ pub(super) fn write_car(
             let printed = context.ui.write_stderr(line.as_bytes());
             context
                 .log_entry
-                .record_printed(printed.map_err(CliError::from))?;
+                .record_printed(printed.map_err(Error::from))?;
         }
         report::print_summary(context, &report, started);
         return Ok(());

@@ -9,14 +9,11 @@ use std::{
 };
 
 use connectors::SourceOptions;
+use operations::{Error, text::Printable};
 use serde::Serialize;
 
 use super::tenant::TenantOptions;
-use crate::{
-    context::Context,
-    errors::CliError,
-    output::{Printable, ProgressBar},
-};
+use crate::context::Context;
 
 #[derive(Serialize)]
 struct Draft<'a> {
@@ -29,13 +26,13 @@ impl TenantOptions {
         context: &Context,
         given: &[OsString],
         options: &SourceOptions,
-    ) -> Result<(), CliError> {
+    ) -> Result<(), Error> {
         if let Some(path) = self.rows.map_file() {
             check_map_file(context, path)?;
         }
         let draft = self.with_database(context, given, options, |database, _| {
             let (request, file) = self.request(context, &*database, options)?;
-            let _bar = ProgressBar::start(&context.ui, "reading", &context.progress);
+            let _bar = context.step("reading");
             Ok(privacy::tenant::draft(
                 database,
                 request,
@@ -50,7 +47,7 @@ impl TenantOptions {
 }
 
 /// Refuses to print into the given map: the shell has emptied it, and the draft would lack its decisions.
-fn check_map_file(context: &Context, path: &Path) -> Result<(), CliError> {
+fn check_map_file(context: &Context, path: &Path) -> Result<(), Error> {
     let Some(map) = fs::metadata(path).ok().filter(fs::Metadata::is_file) else {
         return Ok(());
     };
@@ -64,7 +61,7 @@ fn check_map_file(context: &Context, path: &Path) -> Result<(), CliError> {
             ),
             _ => format!("cannot add the draft to {name}: it would have its keys twice"),
         };
-        return Err(CliError::usage(error)
+        return Err(Error::usage(error)
             .with_hint("print the draft to another file, or leave out `--map` for a new map"));
     }
     match map.len() {

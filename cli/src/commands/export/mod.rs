@@ -8,6 +8,7 @@ use std::{
 };
 
 use connectors::{SourceOptions, files::selection::Patterns};
+use operations::{Error, input::KeyOptions, text::Printable};
 use protocol::{capsule::Mode, log::entry::Action};
 use snapshot::{
     catalog::{self, SourceId, series},
@@ -30,9 +31,6 @@ use super::pin;
 use crate::{
     commands::options::{CsvArgs, EncryptionOptions, KuboOptions, Selection, last_erasures},
     context::Context,
-    errors::CliError,
-    input::KeyOptions,
-    output::{Printable, ProgressBar},
 };
 
 mod car_file;
@@ -121,7 +119,7 @@ impl Args {
             && !self.sources.iter().any(|source| source == "-")
     }
 
-    pub(crate) fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
         for source in &self.sources {
             context.warn_of_password(&source.to_string_lossy())?;
         }
@@ -137,13 +135,13 @@ impl Args {
     }
 
     /// Checks that the sources can be opened, and the recipients read.
-    pub(super) fn check(&self, context: &Context, home: &Home) -> Result<(), CliError> {
+    pub(super) fn check(&self, context: &Context, home: &Home) -> Result<(), Error> {
         self.check_selection()?;
         self.encryption.recipients(context, Some(home))?;
         self.with_sources(context, Some(home), |_, _| Ok(()))
     }
 
-    fn check_selection(&self) -> Result<(), CliError> {
+    fn check_selection(&self) -> Result<(), Error> {
         self.csv.check(&self.sources)?;
         // The sources of a tenant can come from `--from` and `--files`.
         match self.tenant.rows.has_tenant() {
@@ -157,7 +155,7 @@ impl Args {
         &self,
         context: &Context,
         size_update: SizeUpdate,
-    ) -> Result<ExportReport, CliError> {
+    ) -> Result<ExportReport, Error> {
         self.check_selection()?;
         let home = context.open_home()?;
         if !self.dry_run {
@@ -184,7 +182,7 @@ impl Args {
         if size_update == SizeUpdate::Now && self.one_time.accepts_sizes(&report) {
             series::accept_sizes(&store, &report.sizes)?;
         }
-        let in_home = |error: CliError| {
+        let in_home = |error: Error| {
             error.with_more_hints(&format!(
                 "the snapshot is stored in this home; run `souverain pin add {root} …` to pin it"
             ))
@@ -204,9 +202,7 @@ impl Args {
             let request = pinned.map_err(in_home)?;
             context.log_entry.record_success()?;
             self.service.print_request(context, &request, None)?;
-            context
-                .ui
-                .note(format!("status of the pinning request: {}", request.status));
+            context.note(format!("status of the pinning request: {}", request.status));
         }
         Ok(report)
     }
@@ -217,7 +213,7 @@ impl Args {
         home: &Home,
         recipients: &RecipientSet,
         sources: OpenSources<'_>,
-    ) -> Result<(Store, ExportReport), CliError> {
+    ) -> Result<(Store, ExportReport), Error> {
         let identities = load_own_identities(context, home)?;
         let store = match self.dry_run {
             true => Store::open_read(home.path(), "export")?,
@@ -251,7 +247,7 @@ impl Args {
     }
 
     /// Begins the log entry of the export.
-    fn begin_log_entry(&self, context: &Context, home: &Home) -> Result<(), CliError> {
+    fn begin_log_entry(&self, context: &Context, home: &Home) -> Result<(), Error> {
         context.log_entry.begin(home, Action::EXPORT)?;
         for source in &self.sources {
             let source = location::redact(&source.to_string_lossy());
@@ -261,10 +257,10 @@ impl Args {
     }
 
     /// Exports to a CAR file. This needs no store, and with named recipients also no home.
-    fn to_car(&self, context: &Context, file: &Path) -> Result<(), CliError> {
+    fn to_car(&self, context: &Context, file: &Path) -> Result<(), Error> {
         self.check_selection()?;
         if self.encryption.mode() == Mode::Erasable {
-            return Err(CliError::usage(
+            return Err(Error::usage(
                 "cannot export an erasable snapshot directly to a CAR file",
             )
             .with_hint(
@@ -312,7 +308,7 @@ impl Args {
         keys: &ExportKeys,
         secrets: &ClassSecrets,
         destination: Destination<'_>,
-    ) -> Result<ExportReport, CliError> {
+    ) -> Result<ExportReport, Error> {
         let snapshot = self.encryption.snapshot(context, home);
         let full_read = FullRead::of(&sources, secrets);
         let options = ExportOptions {
@@ -346,7 +342,7 @@ impl Args {
         if let Some(total) = hints.sum() {
             context.progress.bytes_total.store(total, Ordering::Relaxed);
         }
-        let bar = ProgressBar::start(&context.ui, "exporting", &context.progress);
+        let bar = context.step("exporting");
         let progress = &context.progress;
         let report = export::export(
             sources,
@@ -378,8 +374,8 @@ impl Args {
         &self,
         context: &Context,
         home: Option<&Home>,
-        f: impl FnOnce(OpenSources<'_>, &Patterns) -> Result<T, CliError>,
-    ) -> Result<T, CliError> {
+        f: impl FnOnce(OpenSources<'_>, &Patterns) -> Result<T, Error>,
+    ) -> Result<T, Error> {
         let options = self.source_options(home)?;
         self.tenant
             .with_sources(context, &self.sources, &options, |sources| {
@@ -387,7 +383,7 @@ impl Args {
             })
     }
 
-    fn source_options(&self, home: Option<&Home>) -> Result<SourceOptions, CliError> {
+    fn source_options(&self, home: Option<&Home>) -> Result<SourceOptions, Error> {
         Ok(SourceOptions {
             // An export of the home into itself would never end, and would give away its keys.
             home: home.map(|home| home.path().to_owned()),
@@ -404,11 +400,11 @@ impl Args {
 
 /// Returns the identities of the home. They decrypt earlier capsules, so that more data can be reused; an export also works
 /// without them.
-fn load_own_identities(context: &Context, home: &Home) -> Result<Option<Identities>, CliError> {
+fn load_own_identities(context: &Context, home: &Home) -> Result<Option<Identities>, Error> {
     if home.identity_path().is_none() {
         return Ok(None);
     }
-    match KeyOptions::default().load(Some(home), &context.ui) {
+    match KeyOptions::default().load(Some(home), &context.reporter) {
         Ok(identities) => Ok(Some(identities)),
         Err(error) => {
             context.ui.warn(format!(

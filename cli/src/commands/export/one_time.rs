@@ -1,13 +1,14 @@
 //! Options of an export that `souverain run` also has, for a single run of a plan.
 
 use cid::Cid;
+use operations::{Error, input::PurgeAge, text::Printable};
 use snapshot::{
     catalog::circumstances,
     export::{ExportReport, PurgeDeleted},
 };
 use store::Store;
 
-use crate::{context::Context, errors::CliError, input::PurgeAge, output::Printable};
+use crate::context::Context;
 
 #[derive(Clone, Copy, Debug, clap::Args)]
 pub(in crate::commands) struct OneTimeOptions {
@@ -50,7 +51,7 @@ impl OneTimeOptions {
     }
 
     /// Records what these options accept of a new snapshot. Durable on return.
-    pub(super) fn record_accepted(self, store: &Store, root: &Cid) -> Result<(), CliError> {
+    pub(super) fn record_accepted(self, store: &Store, root: &Cid) -> Result<(), Error> {
         if self.accept_smaller {
             circumstances::set_lacks_data(store, root, false)?;
         }
@@ -65,11 +66,11 @@ impl OneTimeOptions {
         self,
         context: &Context,
         report: &ExportReport,
-    ) -> Result<(), CliError> {
+    ) -> Result<(), Error> {
         for warning in &report.shrinkage {
             let warning = Printable(warning);
             match self.accept_smaller {
-                true => context.ui.note(format!("accepted: {warning}")),
+                true => context.note(format!("accepted: {warning}")),
                 false => context.ui.warn(format!(
                     "{warning}; if this is correct, repeat the command with `--accept-smaller`"
                 ))?,

@@ -3,11 +3,12 @@
 use std::time::Instant;
 
 use cid::Cid;
+use operations::{Error, text::Size};
 use serde::Serialize;
 use snapshot::{catalog::SourceId, export::ExportReport};
 use tlog::clear_details::{COVERAGE, ExportFacts};
 
-use crate::{context::Context, errors::CliError, output::Size};
+use crate::context::Context;
 
 #[derive(Serialize)]
 struct Exported {
@@ -27,7 +28,7 @@ pub(super) fn print(
     context: &Context,
     report: &ExportReport,
     started: Instant,
-) -> Result<(), CliError> {
+) -> Result<(), Error> {
     let exported = Exported {
         cid: report.root.map(|root| root.to_string()),
         bytes: report.bytes,
@@ -52,7 +53,7 @@ pub(super) fn print(
 pub(super) fn print_summary(context: &Context, report: &ExportReport, started: Instant) {
     let seconds = started.elapsed().as_secs_f64();
     let text = format!("{} in {seconds:.2} s", summarize(report));
-    context.ui.note(text);
+    context.note(text);
 }
 
 /// Adds the result of an export to its entry in the log.

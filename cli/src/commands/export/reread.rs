@@ -1,12 +1,11 @@
 //! Options that decide which files an export reads although their times are unchanged.
 
 use jiff::{Timestamp, tz::TimeZone};
+use operations::{Error, input::Age};
 use snapshot::{
     clock,
     export::{Destination, FullRead},
 };
-
-use crate::{errors::CliError, input::Age};
 
 #[derive(Clone, Copy, Debug, clap::Args)]
 pub(super) struct RereadOptions {
@@ -24,7 +23,7 @@ impl RereadOptions {
         self,
         full_read: &FullRead,
         destination: &Destination<'_>,
-    ) -> Result<bool, CliError> {
+    ) -> Result<bool, Error> {
         let (Some(age), Destination::Store(store) | Destination::DryRun(Some(store))) =
             (self.reread_every, destination)
         else {

@@ -3,6 +3,11 @@
 use std::{collections::BTreeSet, ffi::OsString, path::PathBuf};
 
 use connectors::{SourceOptions, database::Database, files::source::StoredTree, has_prefix};
+use operations::{
+    Error,
+    input::{KeyOptions, SnapshotInput},
+    text::Printable,
+};
 use privacy::{
     map::{DeclaredReference, Map},
     report,
@@ -15,9 +20,6 @@ use snapshot::source::Source;
 use crate::{
     commands::options::{ErasureOptions, RowOptions},
     context::Context,
-    errors::CliError,
-    input::{KeyOptions, SnapshotInput},
-    output::{Printable, ProgressBar},
 };
 
 #[derive(Debug, clap::Args)]
@@ -65,12 +67,12 @@ impl TenantOptions {
         context: &Context,
         given: &[OsString],
         options: &SourceOptions,
-        f: impl FnOnce(OpenSources<'_>) -> Result<T, CliError>,
-    ) -> Result<T, CliError> {
+        f: impl FnOnce(OpenSources<'_>) -> Result<T, Error>,
+    ) -> Result<T, Error> {
         if !self.rows.has_tenant() {
             self.erasures.refuse()?;
             if self.rows.describes_references() || !self.references.is_empty() {
-                return Err(CliError::usage(
+                return Err(Error::usage(
                     "a map, references and `--foreign-rows` have no effect without a tenant",
                 )
                 .with_hint("add `--tenant COLUMN=VALUE`"));
@@ -96,10 +98,8 @@ impl TenantOptions {
             let trees = match &self.from {
                 None => live?,
                 Some(_) if stored.is_empty() && !self.files.is_empty() => {
-                    return Err(
-                        CliError::usage("cannot select files: the snapshot has none")
-                            .with_hint("leave out `--files`"),
-                    );
+                    return Err(Error::usage("cannot select files: the snapshot has none")
+                        .with_hint("leave out `--files`"));
                 }
                 Some(_) => (stored.into_iter().map(|tree| Tree::Stored(Box::new(tree)))).collect(),
             };
@@ -113,8 +113,8 @@ impl TenantOptions {
         context: &Context,
         given: &[OsString],
         options: &SourceOptions,
-        f: impl for<'a> FnOnce(Box<dyn Database + 'a>, Vec<StoredTree<'a>>) -> Result<T, CliError>,
-    ) -> Result<T, CliError> {
+        f: impl for<'a> FnOnce(Box<dyn Database + 'a>, Vec<StoredTree<'a>>) -> Result<T, Error>,
+    ) -> Result<T, Error> {
         if let Some(snapshot) = &self.from {
             let keys = KeyOptions::with_identities(&self.identities);
             let erasures = self.erasures.load(context, &keys)?;
@@ -132,7 +132,7 @@ impl TenantOptions {
         let databases: Vec<&OsString> = given.iter().filter(|source| has_prefix(source)).collect();
         let [database] = databases[..] else {
             return Err(
-                CliError::usage("an export of a tenant needs exactly one database")
+                Error::usage("an export of a tenant needs exactly one database")
                     .with_hint("name it as postgres://… or sqlite:PATH, or pass `--from CID`"),
             );
         };
@@ -148,7 +148,7 @@ impl TenantOptions {
         context: &Context,
         database: &dyn Database,
         options: &SourceOptions,
-    ) -> Result<(Request, Option<PathBuf>), CliError> {
+    ) -> Result<(Request, Option<PathBuf>), Error> {
         let mut file = self.rows.map_file().map(PathBuf::from);
         let mut map = Map::default();
         if let Some(home) = context.open_home_if_any()?.filter(|_| file.is_none())
@@ -166,11 +166,11 @@ impl TenantOptions {
     }
 
     /// Returns the directories among the sources or, if there are none, those with which the patterns begin.
-    fn live_trees(&self, directories: Vec<&OsString>) -> Result<Vec<Tree<'static>>, CliError> {
+    fn live_trees(&self, directories: Vec<&OsString>) -> Result<Vec<Tree<'static>>, Error> {
         if !directories.is_empty() && self.files.is_empty() {
             let name = (self.rows.tenant.as_ref()).map_or("schema", |tenant| &tenant.column);
             return Err(
-                CliError::usage("cannot tell which files belong to the tenant").with_hint(format!(
+                Error::usage("cannot tell which files belong to the tenant").with_hint(format!(
                     "add a pattern, such as `--files 'uploads/{{{name}}}/**'`"
                 )),
             );
@@ -191,9 +191,9 @@ impl TenantOptions {
         database: Box<dyn Database + 'a>,
         trees: &[Tree<'a>],
         options: &SourceOptions,
-    ) -> Result<OpenSources<'a>, CliError> {
+    ) -> Result<OpenSources<'a>, Error> {
         let (request, _) = self.request(context, &*database, options)?;
-        let bar = ProgressBar::start(&context.ui, "selecting rows", &context.progress);
+        let bar = context.step("selecting rows");
         let mut source = TenantSource::select(database, request, &context.progress)?;
         let mut sources = source.select_files(trees, &self.files, options)?;
         drop(bar);
@@ -211,7 +211,7 @@ impl TenantOptions {
 }
 
 /// Prints the selected rows of each table, and the reason.
-pub(super) fn print_counts(context: &Context, counts: &[TableCount]) -> Result<(), CliError> {
+pub(super) fn print_counts(context: &Context, counts: &[TableCount]) -> Result<(), Error> {
     match context.ui.is_json() || counts.is_empty() {
         true => counts
             .iter()

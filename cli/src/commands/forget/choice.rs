@@ -4,6 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cid::Cid;
 use jiff::tz::TimeZone;
+use operations::{
+    Error,
+    input::SnapshotRef,
+    text::{Printable, SourceLabels},
+};
 use snapshot::{
     catalog::{self, ListedSnapshot, circumstances},
     clock, forget,
@@ -12,12 +17,7 @@ use snapshot::{
 use store::Store;
 
 use super::{Args, doubts, report::Decision};
-use crate::{
-    context::Context,
-    errors::CliError,
-    input::SnapshotRef,
-    output::{Printable, SourceLabels},
-};
+use crate::context::Context;
 
 impl Args {
     /// Returns the decisions. `plan` is the name of the running plan, if there is one.
@@ -27,7 +27,7 @@ impl Args {
         store: &Store,
         labels: &SourceLabels,
         plan: Option<&str>,
-    ) -> Result<Vec<Decision>, CliError> {
+    ) -> Result<Vec<Decision>, Error> {
         let mut listed = catalog::listed(store)?;
         if !self.snapshots.is_empty() {
             return self.named(context, store, &listed, &newest(&listed, labels));
@@ -73,13 +73,13 @@ impl Args {
         store: &Store,
         snapshots: &[ListedSnapshot],
         newest: &BTreeMap<usize, String>,
-    ) -> Result<Vec<Decision>, CliError> {
+    ) -> Result<Vec<Decision>, Error> {
         let roots = self.snapshots.iter().map(|named| resolve(named, store));
         let roots = roots.collect::<Result<BTreeSet<Cid>, _>>()?;
         for root in &roots {
             if !forget::is_forgettable(store, root)? {
                 return Err(
-                    CliError::failed(format!("{root} is not the CID of a snapshot"))
+                    Error::failed(format!("{root} is not the CID of a snapshot"))
                         .with_hint("`souverain list` lists the snapshots; nothing was forgotten"),
                 );
             }
@@ -106,7 +106,7 @@ impl Args {
                     None => "newest snapshot",
                 };
                 return Err(
-                    CliError::failed(format!("{root} is the {newest_of} of {source}"))
+                    Error::failed(format!("{root} is the {newest_of} of {source}"))
                         .with_hint("add `--all` to forget it anyway; nothing was forgotten"),
                 );
             }
@@ -138,7 +138,7 @@ fn newest(snapshots: &[ListedSnapshot], labels: &SourceLabels) -> BTreeMap<usize
 }
 
 /// Also finds a snapshot whose blocks were pruned, if its keys still exist.
-fn resolve(named: &SnapshotRef, store: &Store) -> Result<Cid, CliError> {
+fn resolve(named: &SnapshotRef, store: &Store) -> Result<Cid, Error> {
     named.resolve_unique(store).or_else(|unknown| {
         let mut readable = catalog::unerased(store)?.into_iter().map(|(root, _)| root);
         let found = readable.find(|root| *named == SnapshotRef::Cid(*root));

@@ -5,12 +5,13 @@ use std::collections::BTreeSet;
 use cid::Cid;
 use holders::copies::{Records, Settings};
 use network::sharing;
+use operations::Error;
 use serde::Serialize;
 use snapshot::{catalog::history, home::Home};
 use store::Store;
 use tlog::CopyKind;
 
-use crate::{commands::copy::in_seconds, context::Context, errors::CliError};
+use crate::{commands::copy::in_seconds, context::Context};
 
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub(super) struct OutsideCopy {
@@ -30,7 +31,7 @@ pub(super) fn find(
     home: &Home,
     store: &Store,
     roots: &BTreeSet<Cid>,
-) -> Result<BTreeSet<OutsideCopy>, CliError> {
+) -> Result<BTreeSet<OutsideCopy>, Error> {
     let copy = |root: &Cid, how, holder| OutsideCopy {
         root: *root,
         cid: root.to_string(),
@@ -80,7 +81,7 @@ pub(super) fn find(
     Ok(found)
 }
 
-pub(super) fn print(context: &Context, copies: &BTreeSet<OutsideCopy>) -> Result<(), CliError> {
+pub(super) fn print(context: &Context, copies: &BTreeSet<OutsideCopy>) -> Result<(), Error> {
     for copy in copies {
         let holder = copy.holder.as_deref().map(|holder| context.label(holder));
         let holder = holder.unwrap_or_else(|| "a place that `souverain log show` names".to_owned());

@@ -1,5 +1,9 @@
 //! Says why the rules of `souverain forget` keep more than usual, and how to end that.
 
+use operations::{
+    Error,
+    text::{Printable, SourceLabels},
+};
 use snapshot::{
     catalog::ListedSnapshot,
     clock,
@@ -7,12 +11,7 @@ use snapshot::{
 };
 
 use super::{report::Decision, snapshots};
-use crate::{
-    commands::copy::day,
-    context::Context,
-    errors::CliError,
-    output::{Printable, SourceLabels},
-};
+use crate::{commands::copy::day, context::Context};
 
 /// Warns of each group of sources whose snapshots all stay because the clock may be wrong. `command` accepts the dates.
 pub(super) fn warn_of_clock(
@@ -21,7 +20,7 @@ pub(super) fn warn_of_clock(
     listed: &[ListedSnapshot],
     labels: &SourceLabels,
     command: &str,
-) -> Result<(), CliError> {
+) -> Result<(), Error> {
     for (newest, doubt) in rules.doubts(listed, clock::now()) {
         let sources = labels.of(&newest.record).join(", ");
         let end = match doubt {
@@ -46,7 +45,7 @@ pub(super) fn note_lacking_data(context: &Context, decisions: &[Decision]) {
         .filter(|decision| decision.lacks_data && !decision.reasons.is_empty());
     let count = lacking.count();
     if count > 0 {
-        context.ui.note(format!(
+        context.note(format!(
             "the rules do not count {} that may lack data; if a source has really become smaller, export it with `--accept-smaller`",
             snapshots(count)
         ));

@@ -4,6 +4,10 @@ use std::collections::BTreeSet;
 
 use cid::Cid;
 use network::sharing::{self, Share};
+use operations::{
+    Error,
+    text::{Size, short_cids},
+};
 use protocol::log::entry::{Action, SUBJECTS_MAX};
 use serde::Serialize;
 use snapshot::{
@@ -17,9 +21,7 @@ use super::{Args, copies, keys, pins::Pins, report::Report, snapshots};
 use crate::{
     commands::{copy, share},
     context::Context,
-    errors::CliError,
-    input::is_confirmed,
-    output::{ProgressBar, Size, short_cids},
+    output::is_confirmed,
 };
 
 #[derive(Serialize)]
@@ -36,7 +38,7 @@ impl Args {
         home: &Home,
         report: &Report,
         roots: &BTreeSet<Cid>,
-    ) -> Result<(), CliError> {
+    ) -> Result<(), Error> {
         let store = Store::open_read(home.path(), "forget")?;
         let erasure = KeyErasure::plan(&store, roots, self.snapshots.is_empty())?;
         let staying = erasure.staying();
@@ -49,7 +51,7 @@ impl Args {
         report.print(context)?;
         copies::print(context, &copies)?;
         if unreadable.is_empty() {
-            context.ui.note("this home has no keys of these snapshots");
+            context.note("this home has no keys of these snapshots");
             return Ok(());
         }
         let effect = effect(&erasure, &staying);
@@ -57,13 +59,11 @@ impl Args {
             for root in &staying {
                 print_rewritten(context, root, None)?;
             }
-            context
-                .ui
-                .note(format!("this {effect}; nothing was changed"));
+            context.note(format!("this {effect}; nothing was changed"));
             return Ok(());
         }
         if !self.yes && !is_confirmed(&context.ui, &effect, "erase") {
-            return Err(CliError::failed(format!("this {effect}"))
+            return Err(Error::failed(format!("this {effect}"))
                 .with_hint("add `--yes` to erase without a question; nothing was forgotten"));
         }
         let (store, rewritten) = self.rewrite(context, home, &erasure, has_passphrase)?;
@@ -82,7 +82,7 @@ impl Args {
                 "only this home has the snapshots with new CIDs: copy or pin them again, and let peers pull them",
             )?;
         }
-        context.ui.note("also destroy backups of the home, and capsules from `souverain get --capsule`: they contain the old keys");
+        context.note("also destroy backups of the home, and capsules from `souverain get --capsule`: they contain the old keys");
         Ok(())
     }
 
@@ -93,18 +93,19 @@ impl Args {
         home: &Home,
         erasure: &KeyErasure,
         has_passphrase: bool,
-    ) -> Result<(Store, Vec<Rewritten>), CliError> {
+    ) -> Result<(Store, Vec<Rewritten>), Error> {
         let (identities, passphrase) = match has_passphrase {
             true => {
-                let (identities, passphrase) =
-                    self.keys.load_with_passphrase(Some(home), &context.ui)?;
+                let (identities, passphrase) = self
+                    .keys
+                    .load_with_passphrase(Some(home), &context.reporter)?;
                 (identities, Some(passphrase))
             }
-            false => (self.keys.load(Some(home), &context.ui)?, None),
+            false => (self.keys.load(Some(home), &context.reporter)?, None),
         };
         context.log_entry.begin(home, Action::ERASE)?;
         let store = context.open_store_to_write("forget")?;
-        let _bar = ProgressBar::start(&context.ui, "encrypting again", &context.progress);
+        let _bar = context.step("encrypting again");
         let rewritten =
             erasure.rewrite(&store, &identities, passphrase.as_ref(), &context.progress)?;
         // Record this first: after a kill, a listed snapshot without an entry would not count as the home's own.
@@ -126,7 +127,7 @@ fn replace(
     erasure: &KeyErasure,
     rewritten: &[Rewritten],
     roots: &BTreeSet<Cid>,
-) -> Result<Vec<Cid>, CliError> {
+) -> Result<Vec<Cid>, Error> {
     context.stop_if_interrupted()?;
     context.log_entry.begin(home, Action::FORGET)?;
     let mut forgotten = Vec::from_iter(roots.iter().copied());
@@ -177,7 +178,7 @@ fn effect(erasure: &KeyErasure, staying: &BTreeSet<Cid>) -> String {
     }
 }
 
-fn print_rewritten(context: &Context, old: &Cid, new: Option<&Cid>) -> Result<(), CliError> {
+fn print_rewritten(context: &Context, old: &Cid, new: Option<&Cid>) -> Result<(), Error> {
     let json = JsonRewritten {
         cid: new.map(ToString::to_string),
         before: old.to_string(),
@@ -194,7 +195,7 @@ fn print_rewritten(context: &Context, old: &Cid, new: Option<&Cid>) -> Result<()
     }
 }
 
-fn has_passphrase(store: &Store, roots: &BTreeSet<Cid>) -> Result<bool, CliError> {
+fn has_passphrase(store: &Store, roots: &BTreeSet<Cid>) -> Result<bool, Error> {
     for root in roots {
         if access::list(store, root)?.stanzas == ["scrypt"] {
             return Ok(true);
@@ -209,7 +210,7 @@ fn warn_of_isolated_copies(
     store: &Store,
     roots: &BTreeSet<Cid>,
     unreadable: &BTreeSet<Cid>,
-) -> Result<(), CliError> {
+) -> Result<(), Error> {
     let listed = catalog::listed(store)?;
     for copies in listed.chunk_by(catalog::ListedSnapshot::has_same_data) {
         let Some(erased) = copies.iter().find(|copy| roots.contains(&copy.root)) else {

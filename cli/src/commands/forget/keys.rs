@@ -3,11 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cid::Cid;
+use operations::{Error, text::short_cids};
 use protocol::log::entry::{Action, SUBJECTS_MAX};
 use serde::Serialize;
 use snapshot::{forget::KeyEffects, home::Home};
 
-use crate::{commands::status, context::Context, errors::CliError, output::short_cids};
+use crate::{commands::status, context::Context};
 
 #[derive(Serialize)]
 struct Erased {
@@ -24,7 +25,7 @@ pub(super) fn destroyed_keys(effects: &KeyEffects) -> Option<String> {
 }
 
 /// Warns of the keys that would be destroyed.
-pub(super) fn warn_of_destruction(context: &Context, effects: &KeyEffects) -> Result<(), CliError> {
+pub(super) fn warn_of_destruction(context: &Context, effects: &KeyEffects) -> Result<(), Error> {
     let Some(keys) = destroyed_keys(effects) else {
         return Ok(());
     };
@@ -40,7 +41,7 @@ pub(super) fn report_kept_keys(
     context: &Context,
     effects: &KeyEffects,
     has_rules: bool,
-) -> Result<(), CliError> {
+) -> Result<(), Error> {
     let mut kept_for: BTreeMap<&BTreeSet<Cid>, BTreeSet<Cid>> = BTreeMap::new();
     for (root, needing) in &effects.kept {
         kept_for.entry(needing).or_default().insert(*root);
@@ -57,7 +58,7 @@ pub(super) fn report_kept_keys(
             ),
         };
         match has_rules {
-            true => context.ui.note(text),
+            true => context.note(text),
             false => context.ui.warn(text)?,
         }
     }
@@ -69,7 +70,7 @@ pub(in crate::commands) fn report_erased(
     context: &Context,
     home: &Home,
     erased: &[Cid],
-) -> Result<(), CliError> {
+) -> Result<(), Error> {
     for some in erased.chunks(SUBJECTS_MAX) {
         context.log_entry.begin(home, Action::ERASE)?;
         some.iter()
@@ -86,7 +87,7 @@ pub(in crate::commands) fn report_erased(
         context.ui.print_object("keys_destroyed", &erased)?;
     } else {
         for cid in &erased.cids {
-            context.ui.note(format!(
+            context.note(format!(
                 "destroyed the keys of {cid}: no copy of it can be decrypted any more"
             ));
         }

@@ -17,6 +17,11 @@ use std::{
 
 use cid::Cid;
 use network::sharing::{self, Share};
+use operations::{
+    Error,
+    input::{CID_START, KeyOptions, SnapshotRef},
+    text::SourceLabels,
+};
 use protocol::log::entry::{Action, SUBJECTS_MAX};
 use snapshot::{
     catalog::{self, circumstances},
@@ -29,19 +34,14 @@ use self::{
     pins::Pins,
     report::{Copies, Decision, Report},
 };
-pub(super) use self::{report::snapshots, rules::RuleArgs};
 use super::{
     copy,
     prune::{self, Settings},
     share,
 };
-use crate::{
-    commands::options::KuboOptions,
-    context::Context,
-    errors::CliError,
-    input::{CID_START, KeyOptions, SnapshotRef, terminal_prompt},
-    output::{SourceLabels, stderr_is_terminal},
-};
+use crate::{commands::options::KuboOptions, context::Context, output::stderr_is_terminal};
+
+pub(super) use self::{report::snapshots, rules::RuleArgs};
 
 /// Remove snapshots from this home, by name or by rules
 ///
@@ -101,14 +101,14 @@ impl Args {
         !self.rules.rules(None).is_empty()
     }
 
-    pub(crate) fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
         self.run_in_plan(context, None)
     }
 
     /// Runs the command, as a stage of the plan with this name if there is one.
-    pub(super) fn run_in_plan(self, context: &Context, plan: Option<&str>) -> Result<(), CliError> {
+    pub(super) fn run_in_plan(self, context: &Context, plan: Option<&str>) -> Result<(), Error> {
         if self.snapshots.is_empty() && !self.has_rules() {
-            return Err(CliError::usage("no CID and no rule was passed")
+            return Err(Error::usage("no CID and no rule was passed")
                 .with_hint("name snapshots to forget, or pass a rule for those to keep, such as `--keep-last 3`"));
         }
         let home = context.open_home()?;
@@ -160,7 +160,7 @@ impl Args {
     }
 
     /// Keeps later commands from doubting the dates that the user has accepted.
-    fn record_accepted_gap(&self, context: &Context) -> Result<(), CliError> {
+    fn record_accepted_gap(&self, context: &Context) -> Result<(), Error> {
         if self.accept_gap {
             let rules = self.rules.rules(self.tag.as_ref());
             let store = context.open_store_to_write("forget")?;
@@ -176,14 +176,14 @@ impl Args {
         store: &Store,
         report: &Report,
         roots: &BTreeSet<Cid>,
-    ) -> Result<(), CliError> {
+    ) -> Result<(), Error> {
         let effects = forget::key_effects(store, roots)?;
         report.print(context)?;
-        context.ui.note(report.totals("keeps", "forgets"));
+        context.note(report.totals("keeps", "forgets"));
         keys::warn_of_destruction(context, &effects)?;
         keys::report_kept_keys(context, &effects, self.snapshots.is_empty())?;
         self.print_freed(context, store, roots)?;
-        context.ui.note("nothing was changed");
+        context.note("nothing was changed");
         Ok(())
     }
 
@@ -195,7 +195,7 @@ impl Args {
         mut report: Report,
         roots: &BTreeSet<Cid>,
         effects: &KeyEffects,
-    ) -> Result<(), CliError> {
+    ) -> Result<(), Error> {
         let mut is_shown = false;
         if !roots.is_empty() {
             keys::report_kept_keys(context, effects, self.snapshots.is_empty())?;
@@ -212,10 +212,10 @@ impl Args {
         if !is_shown {
             report.print(context)?;
         }
-        context.ui.note(report.totals("kept", "forgot"));
+        context.note(report.totals("kept", "forgot"));
         if !roots.is_empty() && !self.prune {
             let note = "their data still takes disk space, and can be decrypted; `souverain prune` deletes it";
-            context.ui.note(note);
+            context.note(note);
         }
         Ok(())
     }
@@ -226,7 +226,7 @@ impl Args {
         context: &Context,
         store: &Store,
         roots: &BTreeSet<Cid>,
-    ) -> Result<(), CliError> {
+    ) -> Result<(), Error> {
         if context.ui.is_quiet() {
             return Ok(());
         }
@@ -250,7 +250,7 @@ impl Args {
         report: &Report,
         count: usize,
         effects: &KeyEffects,
-    ) -> Result<bool, CliError> {
+    ) -> Result<bool, Error> {
         if self.yes {
             return Ok(false);
         }
@@ -261,7 +261,7 @@ impl Args {
                 format!(" and destroy {keys}, so that no copy could be decrypted any more")
             });
             let message = format!("this would forget {what}{}", keys.unwrap_or_default());
-            return Err(CliError::failed(message)
+            return Err(Error::failed(message)
                 .with_hint("add `--yes` to forget without a question, or `--dry-run` to list the snapshots; nothing was forgotten"));
         }
         let keys = keys.map(|keys| {
@@ -269,9 +269,13 @@ impl Args {
         });
         let question = format!("This forgets {what}.{} Continue?", keys.unwrap_or_default());
         report.show_plan(context)?;
-        match terminal_prompt(&context.ui).confirm(&question, "forget", Some("cancel")) {
+        match context
+            .reporter
+            .prompt()
+            .confirm(&question, "forget", Some("cancel"))
+        {
             Some(true) => Ok(io::stdout().is_terminal() && !context.ui.is_json()),
-            _ => Err(CliError::failed("cancelled; nothing was forgotten")),
+            _ => Err(Error::failed("cancelled; nothing was forgotten")),
         }
     }
 
@@ -281,7 +285,7 @@ impl Args {
         home: &Home,
         pins: &Pins,
         roots: &BTreeSet<Cid>,
-    ) -> Result<(), CliError> {
+    ) -> Result<(), Error> {
         let mut was_shared = false;
         // A log entry names a limited number of snapshots.
         let roots: Vec<Cid> = roots.iter().copied().collect();
@@ -328,7 +332,7 @@ impl Args {
 }
 
 /// Destroys and reports the keys that a killed `forget` has left.
-fn finish_erasing(context: &Context, home: &Home) -> Result<(), CliError> {
+fn finish_erasing(context: &Context, home: &Home) -> Result<(), Error> {
     let store = Store::open_read(home.path(), "forget")?;
     if !forget::has_keys_to_destroy(&store)? {
         return Ok(());
@@ -363,14 +367,14 @@ fn parse_snapshot(text: &str) -> Result<SnapshotRef, String> {
 }
 
 /// Keeps other `forget` commands from running until the returned file is closed. Waits for a running one.
-fn lock(context: &Context, home: &Home) -> Result<File, CliError> {
+fn lock(context: &Context, home: &Home) -> Result<File, Error> {
     context.lock(
         &home.path().join("forget.lock"),
         "another `souverain forget`",
     )
 }
 
-fn forgotten_since_prune(home: &Home) -> Result<BTreeSet<Cid>, CliError> {
+fn forgotten_since_prune(home: &Home) -> Result<BTreeSet<Cid>, Error> {
     let store = Store::open_read(home.path(), "forget")?;
     let forgotten = catalog::forgotten(&store)?.into_iter();
     Ok(forgotten.map(|(root, _)| root).collect())

@@ -7,11 +7,12 @@ use holders::{
     kubo::Kubo,
     pinning::{self, PinningService},
 };
+use operations::Error;
 use protocol::log::entry::Action;
 use serde::Serialize;
 use snapshot::home::Home;
 
-use crate::{commands::options::KuboOptions, context::Context, errors::CliError};
+use crate::{commands::options::KuboOptions, context::Context};
 
 /// Snapshots that other systems hold for this home.
 pub(super) struct Pins {
@@ -36,7 +37,7 @@ impl Pins {
         backend: &KuboOptions,
         unpin: bool,
         roots: &BTreeSet<Cid>,
-    ) -> Result<Self, CliError> {
+    ) -> Result<Self, Error> {
         let peer = home.peer_id();
         let kubo = match backend.connect(context)? {
             Some(kubo) => {
@@ -87,7 +88,7 @@ impl Pins {
         context: &Context,
         home: &Home,
         roots: &[Cid],
-    ) -> Result<Vec<Cid>, CliError> {
+    ) -> Result<Vec<Cid>, Error> {
         let peer = home.peer_id();
         let mut unpinned = BTreeSet::new();
         if roots.iter().any(|root| !self.places(root).is_empty()) {
@@ -119,9 +120,9 @@ impl Pins {
     }
 }
 
-fn print_unpinned(context: &Context, root: &Cid, from: Vec<String>) -> Result<(), CliError> {
+fn print_unpinned(context: &Context, root: &Cid, from: Vec<String>) -> Result<(), Error> {
     let text = format!("unpinned {root} from {}", from.join(", "));
-    context.ui.note(text);
+    context.note(text);
     let cid = root.to_string();
     match context.ui.is_json() {
         true => context.ui.print_object("unpinned", &Unpinned { cid, from }),

@@ -3,14 +3,14 @@
 use std::collections::BTreeSet;
 
 use cid::Cid;
+use operations::{
+    Error,
+    text::{Printable, SourceLabels, tag_list},
+};
 use serde::Serialize;
 use snapshot::{catalog::SnapshotRecord, retention::Reason};
 
-use crate::{
-    context::Context,
-    errors::CliError,
-    output::{Printable, SourceLabels, tag_list},
-};
+use crate::context::Context;
 
 /// A snapshot, with the reasons to keep it. It is forgotten if there are none.
 pub(super) struct Decision {
@@ -89,7 +89,7 @@ impl Report {
     }
 
     /// Prints all lines to standard output. With `--quiet`, prints only the CIDs of forgotten snapshots.
-    pub(super) fn print(&self, context: &Context) -> Result<(), CliError> {
+    pub(super) fn print(&self, context: &Context) -> Result<(), Error> {
         for Line { json, text, .. } in &self.lines {
             match context.ui.is_quiet() {
                 true if json.keep => {}
@@ -101,7 +101,7 @@ impl Report {
     }
 
     /// Writes all lines to standard error, before a question.
-    pub(super) fn show_plan(&self, context: &Context) -> Result<(), CliError> {
+    pub(super) fn show_plan(&self, context: &Context) -> Result<(), Error> {
         for line in &self.lines {
             let line = format!("{}\n", line.text);
             context.ui.write_stderr(line.as_bytes())?;

@@ -2,12 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use operations::{Error, input::Age, text::Printable};
 use snapshot::{
     catalog::ListedSnapshot,
     retention::{Period, Rules},
 };
-
-use crate::{errors::CliError, input::Age, output::Printable};
 
 /// Number of existing tags that an error names.
 const NAMED_TAGS_MAX: usize = 10;
@@ -48,7 +47,7 @@ fn count() -> clap::builder::RangedI64ValueParser<u32> {
 
 impl RuleArgs {
     /// Fails if no snapshot has one of the tags to keep, because a typing error would forget the tagged snapshots.
-    pub(super) fn refuse_unknown_tags(&self, snapshots: &[ListedSnapshot]) -> Result<(), CliError> {
+    pub(super) fn refuse_unknown_tags(&self, snapshots: &[ListedSnapshot]) -> Result<(), Error> {
         let tags = snapshots.iter().flat_map(|snapshot| &snapshot.record.tags);
         let tags: BTreeSet<&String> = tags.collect();
         let Some(unknown) = self.keep_tag.iter().find(|tag| !tags.contains(tag)) else {
@@ -72,7 +71,7 @@ impl RuleArgs {
             }
         };
         let message = format!("no snapshot has the tag {}", Printable(unknown));
-        Err(CliError::failed(message).with_hint(Printable(&hint)))
+        Err(Error::failed(message).with_hint(Printable(&hint)))
     }
 
     /// Returns the rules for all snapshots, or for those with a tag.

@@ -1,16 +1,13 @@
 //! `souverain log archive`: moves old entries into CAR files.
 
 use jiff::Span;
+use operations::{Error, text::Size};
 use protocol::log::entry::Action;
 use serde::Serialize;
 use tlog::ArchiveSelection;
 
 use super::log_option::{LogOption, resolve_origin};
-use crate::{
-    context::Context,
-    errors::CliError,
-    output::{ProgressBar, Size},
-};
+use crate::context::Context;
 
 /// Move old log entries into CAR files
 ///
@@ -46,7 +43,7 @@ struct JsonPlan {
 }
 
 impl Args {
-    pub(super) fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(super) fn run(self, context: &Context) -> Result<(), Error> {
         let home = context.open_home()?;
         let selection = ArchiveSelection {
             followed: self
@@ -67,7 +64,7 @@ impl Args {
         if entries > 0 {
             context.log_entry.begin(&home, Action::ARCHIVE)?;
         }
-        let bar = ProgressBar::start(&context.ui, "archiving", &context.progress);
+        let bar = context.step("archiving");
         let done = tlog::archive(home.path(), selection, &context.progress);
         drop(bar);
         let done = done?;
@@ -90,12 +87,12 @@ impl Args {
             let text = format!("{}  {}", shown.cid, shown.path);
             context.ui.print_result("archive", &shown, text)?;
         }
-        context.ui.note(match done.archives.is_empty() {
+        context.note(match done.archives.is_empty() {
             true => "no entries are old enough to archive".to_owned(),
             false => format!("freed {} in the log file", Size(done.freed)),
         });
         if done.left > 0 {
-            context.ui.note(format!(
+            context.note(format!(
                 "{} more entries are old enough; run the same command again",
                 done.left
             ));

@@ -1,11 +1,12 @@
 //! `souverain log auditor`: manages who can decrypt the details of log entries.
 
+use operations::Error;
 use protocol::log::entry::Action;
 use serde::Serialize;
 use snapshot::{home::Home, keys::RecipientSet};
 use tlog::{auditors, set_auditors};
 
-use crate::{context::Context, errors::CliError};
+use crate::context::Context;
 
 /// Manage auditors, who can decrypt the details of future log entries
 #[derive(Debug, clap::Subcommand)]
@@ -38,7 +39,7 @@ struct Auditor<'a> {
 }
 
 impl Command {
-    pub(super) fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(super) fn run(self, context: &Context) -> Result<(), Error> {
         match self {
             Self::List(ListArgs {}) => print(context),
             Self::Add(args) => args.change(context, add_auditors),
@@ -51,8 +52,8 @@ impl ChangeArgs {
     fn change(
         &self,
         context: &Context,
-        change: impl FnOnce(&Home, &RecipientSet) -> Result<(), CliError>,
-    ) -> Result<(), CliError> {
+        change: impl FnOnce(&Home, &RecipientSet) -> Result<(), Error>,
+    ) -> Result<(), Error> {
         let home = context.open_home()?;
         let recipients = context.recipients(&self.recipients)?;
         context.log_entry.begin(&home, Action::AUDITOR)?;
@@ -66,7 +67,7 @@ impl ChangeArgs {
 }
 
 /// Encrypts the details of future entries also to these recipients.
-pub(in crate::commands) fn add_auditors(home: &Home, added: &RecipientSet) -> Result<(), CliError> {
+pub(in crate::commands) fn add_auditors(home: &Home, added: &RecipientSet) -> Result<(), Error> {
     let all = match auditors(home)? {
         Some(current) => current.union(added)?,
         None => added.clone(),
@@ -78,7 +79,7 @@ pub(in crate::commands) fn add_auditors(home: &Home, added: &RecipientSet) -> Re
 pub(in crate::commands) fn remove_auditors(
     home: &Home,
     removed: &RecipientSet,
-) -> Result<(), CliError> {
+) -> Result<(), Error> {
     let current = auditors(home)?;
     let removed: Vec<&str> = removed.strings().collect();
     let remaining = current.iter().flat_map(RecipientSet::strings);
@@ -92,12 +93,10 @@ pub(in crate::commands) fn remove_auditors(
     Ok(set_auditors(home, remaining.as_ref())?)
 }
 
-fn print(context: &Context) -> Result<(), CliError> {
+fn print(context: &Context) -> Result<(), Error> {
     let home = context.open_home()?;
     let Some(auditors) = auditors(&home)? else {
-        context
-            .ui
-            .note("there are no auditors: only the owner can decrypt details");
+        context.note("there are no auditors: only the owner can decrypt details");
         return Ok(());
     };
     for recipient in auditors.strings() {

@@ -2,13 +2,14 @@
 
 use std::{io::Write, path::PathBuf};
 
+use operations::{Error, input::KeyOptions, output_file::OutputFile};
 use protocol::text;
 use serde::Serialize;
 use snapshot::keys::Identities;
 use tlog::OwnPolicy;
 
 use super::log_option::LogOption;
-use crate::{context::Context, errors::CliError, input::KeyOptions, output::OutputFile};
+use crate::context::Context;
 
 /// Write log entries and their proofs to a file, for an auditor
 ///
@@ -57,18 +58,18 @@ struct JsonBundle<'a> {
 }
 
 impl Args {
-    pub(crate) fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
         let reader = self.log.open(context)?;
         let keys = tlog::key_history(&reader)?;
         let home = context.open_home()?;
         let identities: Option<Identities> = match self.disclose.is_empty() {
             true => None,
-            false => Some(self.keys.load(Some(&home), &context.ui)?),
+            false => Some(self.keys.load(Some(&home), &context.reporter)?),
         };
         let read = |path: &PathBuf| {
             let text = std::fs::read(path).and_then(|bytes| Ok(text::decode(&bytes)?));
-            let text = text.map_err(|cause| CliError::cannot_read(path, &cause))?;
-            Ok::<_, CliError>(format!("{}\n", text.trim_end_matches('\n')))
+            let text = text.map_err(|cause| Error::cannot_read(path, &cause))?;
+            Ok::<_, Error>(format!("{}\n", text.trim_end_matches('\n')))
         };
         let inclusions = tlog::Inclusions {
             home: self.log.is_own().then(|| home.path()),

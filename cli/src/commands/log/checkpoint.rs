@@ -1,9 +1,10 @@
 //! `souverain log checkpoint`: prints the latest signed checkpoint.
 
+use operations::Error;
 use serde::Serialize;
 
 use super::log_option::LogOption;
-use crate::{context::Context, errors::CliError};
+use crate::context::Context;
 
 /// Print the latest signed checkpoint
 #[derive(Debug, clap::Args)]
@@ -20,7 +21,7 @@ struct JsonCheckpoint<'a> {
 }
 
 impl Args {
-    pub(super) fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(super) fn run(self, context: &Context) -> Result<(), Error> {
         let reader = self.log.open(context)?;
         let keys = tlog::key_history(&reader)?;
         let head = reader.head();

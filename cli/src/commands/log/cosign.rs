@@ -1,7 +1,8 @@
 //! `souverain log cosign`: requests cosignatures from the witnesses in the policy of the home.
 
-use std::error::Error;
+use std::error::Error as _;
 
+use operations::{Error, text::Printable};
 use protocol::log::{
     checkpoint::SignedCheckpoint,
     cosignature,
@@ -11,7 +12,7 @@ use serde::Serialize;
 use tlog::{CosignError, OwnPolicy};
 
 use super::log_option::LogOption;
-use crate::{context::Context, errors::CliError, output::Printable};
+use crate::context::Context;
 
 const NO_QUORUM: &str = "check that the witnesses are running, and that they have the key that `souverain log vkey` prints; then run the same command \
                          again";
@@ -43,11 +44,11 @@ struct JsonCosigned<'a> {
 }
 
 impl Args {
-    pub(super) fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(super) fn run(self, context: &Context) -> Result<(), Error> {
         let Self {} = self;
         let home = context.open_home()?;
         let policy = OwnPolicy::read_home(home.path())?.ok_or_else(|| {
-            CliError::failed("this home has no witness policy").with_hint(
+            Error::failed("this home has no witness policy").with_hint(
                 "`souverain log policy FILE` sets one, in the format of c2sp.org/tlog-policy",
             )
         })?;
@@ -63,7 +64,7 @@ impl Args {
         let lines: Vec<_> = lines.collect();
         let kept = tlog::add_cosignatures(home.path(), &checkpoint, &lines)?;
         let kept = kept.ok_or_else(|| {
-            CliError::failed("the log grew while the witnesses were cosigning it")
+            Error::failed("the log grew while the witnesses were cosigning it")
                 .with_hint("run the same command again")
         })?;
         let witnesses = policy.policy().witnesses();
@@ -89,10 +90,10 @@ impl Args {
 }
 
 /// Returns the error for a witness that knows a longer or a different log.
-fn conflict_with_witness(witness: &PolicyWitness, error: &CosignError) -> CliError {
+fn conflict_with_witness(witness: &PolicyWitness, error: &CosignError) -> Error {
     let name = String::from_utf8_lossy(&witness.name);
     let name = Printable(&name);
-    CliError::unverified(format!(
+    Error::unverified(format!(
         "the log differs from the one that the witness {name} cosigned before"
     ))
     .with_cause(error)
@@ -110,13 +111,13 @@ fn check_quorum(
     policy: &Policy,
     checkpoint: &SignedCheckpoint,
     hint: &'static str,
-) -> Result<(), CliError> {
+) -> Result<(), Error> {
     let witnesses = policy.witnesses();
     let has = |index: usize| cosignature::verify(checkpoint.note(), &witnesses[index].key).is_ok();
     let count = (0..witnesses.len()).filter(|index| has(*index)).count();
     let size = checkpoint.checkpoint().size();
     if !policy.is_quorum(has) {
-        return Err(CliError::unverified(format!(
+        return Err(Error::unverified(format!(
             "not enough cosignatures for the policy: {count} witnesses cosigned the \
              checkpoint of {size} entries"
         ))
@@ -136,7 +137,7 @@ fn print_answer(
     context: &Context,
     witness: &PolicyWitness,
     error: Option<&CosignError>,
-) -> Result<(), CliError> {
+) -> Result<(), Error> {
     let name = String::from_utf8_lossy(&witness.name);
     let error_text = error.map(|error| {
         let causes = std::iter::successors(error.source(), |&cause| cause.source());

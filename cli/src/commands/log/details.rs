@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use cid::Cid;
+use operations::{Error, input::KeyOptions};
 use protocol::{
     block::Block,
     log::{detail::OpenDetailsError, entry::EntryFields},
@@ -12,7 +13,7 @@ use snapshot::keys::Identities;
 use store::StoreError;
 use tlog::details::{self, DetailsError, SealedDetails};
 
-use crate::{context::Context, errors::CliError, input::KeyOptions};
+use crate::context::Context;
 
 pub(super) type DetailTexts = BTreeMap<String, String>;
 
@@ -52,12 +53,12 @@ enum Unavailable {
 }
 
 impl<'a> DetailsReader<'a> {
-    pub(super) fn of_home(context: &'a Context, keys: &KeyOptions) -> Result<Self, CliError> {
+    pub(super) fn of_home(context: &'a Context, keys: &KeyOptions) -> Result<Self, Error> {
         let home = context.open_home()?;
         Ok(Self {
             context,
             sealed: Sealed::Home(Box::new(SealedDetails::open(home.path())?)),
-            identities: keys.load(Some(&home), &context.ui)?,
+            identities: keys.load(Some(&home), &context.reporter)?,
             warned: Vec::new(),
         })
     }
@@ -67,19 +68,19 @@ impl<'a> DetailsReader<'a> {
         context: &'a Context,
         keys: &KeyOptions,
         sealed: Vec<Block>,
-    ) -> Result<Self, CliError> {
+    ) -> Result<Self, Error> {
         let home = context.open_home_if_any()?;
         let blocks = sealed.into_iter().map(|block| (*block.cid(), block));
         Ok(Self {
             context,
             sealed: Sealed::Bundle(blocks.collect()),
-            identities: keys.load(home.as_ref(), &context.ui)?,
+            identities: keys.load(home.as_ref(), &context.reporter)?,
             warned: Vec::new(),
         })
     }
 
     /// Returns the details of an entry, or `None` if it has none or they cannot be shown.
-    pub(super) fn read(&mut self, entry: &EntryFields) -> Result<Option<DetailTexts>, CliError> {
+    pub(super) fn read(&mut self, entry: &EntryFields) -> Result<Option<DetailTexts>, Error> {
         let Some(cid) = &entry.sealed else {
             return Ok(None);
         };
@@ -105,16 +106,15 @@ impl<'a> DetailsReader<'a> {
     }
 
     /// Fails if details were damaged.
-    pub(super) fn finish(self) -> Result<(), CliError> {
+    pub(super) fn finish(self) -> Result<(), Error> {
         if !self.warned.contains(&Unavailable::Damaged) {
             return Ok(());
         }
         Err(
-            CliError::unverified("the details of some entries are damaged or unreadable")
-                .with_hint(
-                    "restore the folder `log/details` from a backup of the home, or ask an \
+            Error::unverified("the details of some entries are damaged or unreadable").with_hint(
+                "restore the folder `log/details` from a backup of the home, or ask an \
                      auditor who has the details",
-                ),
+            ),
         )
     }
 }

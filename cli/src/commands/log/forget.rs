@@ -1,11 +1,12 @@
 //! `souverain log forget`: deletes the copy of a log that this node no longer follows.
 
+use operations::Error;
 use protocol::log::{entry::Action, keys::origin_of};
 use serde::Serialize;
 use tlog::LogRemoval;
 
 use super::log_option::resolve_origin;
-use crate::{context::Context, errors::CliError};
+use crate::context::Context;
 
 /// Delete the copy of a log that this node no longer follows
 ///
@@ -33,14 +34,14 @@ struct JsonLog {
 }
 
 impl Args {
-    pub(super) fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(super) fn run(self, context: &Context) -> Result<(), Error> {
         let home = context.open_home()?;
         let genesis = resolve_origin(context, &self.origin)?;
         let origin = origin_of(&genesis);
         if let Some(own) = tlog::open_own(home.path())?
             && *tlog::key_history(&own)?.origin() == origin
         {
-            return Err(CliError::usage("cannot delete this node's own log")
+            return Err(Error::usage("cannot delete this node's own log")
                 .with_hint("`souverain peer list` lists the logs that it follows"));
         }
         let found = LogRemoval::find(home.path(), &genesis)?;

@@ -2,15 +2,15 @@
 
 use std::path::{Path, PathBuf};
 
+use operations::{
+    Error,
+    input::{OrName, read_signed},
+};
 use protocol::log::fork::{Evidence, FORK_SIZE_MAX, Signer, UnverifiedFork};
 use serde::Serialize;
 
 use super::known_logs::peer_key;
-use crate::{
-    context::Context,
-    errors::CliError,
-    input::{OrName, read_signed},
-};
+use crate::context::Context;
 
 /// Print the fork proofs in this home, or verify one
 ///
@@ -45,18 +45,14 @@ struct JsonFork {
 }
 
 impl Args {
-    pub(crate) fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
         match &self.file {
             Some(file) => self.verify(context, file),
             None => list(context),
         }
     }
 
-    pub(in crate::commands) fn verify(
-        &self,
-        context: &Context,
-        path: &Path,
-    ) -> Result<(), CliError> {
+    pub(in crate::commands) fn verify(&self, context: &Context, path: &Path) -> Result<(), Error> {
         let text = read_signed(path, FORK_SIZE_MAX)?;
         let fork = UnverifiedFork::parse(&text)?;
         let signers = fork.signers_unverified().clone();
@@ -94,11 +90,11 @@ impl Args {
     }
 }
 
-fn list(context: &Context) -> Result<(), CliError> {
+fn list(context: &Context) -> Result<(), Error> {
     let home = context.open_home()?;
     let forks = tlog::stored_forks(home.path())?;
     if forks.is_empty() {
-        context.ui.note("this home has no fork proofs");
+        context.note("this home has no fork proofs");
     }
     for fork in &forks {
         let unverified = fork.fork.evidence_unverified();

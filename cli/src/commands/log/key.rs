@@ -2,10 +2,11 @@
 
 use std::path::PathBuf;
 
+use operations::{Error, input::secrets};
 use serde::Serialize;
 use tlog::{OwnLog, Recorded, now_ms};
 
-use crate::{context::Context, errors::CliError, input::secrets};
+use crate::context::Context;
 
 /// Replace the key of the log, also if it was lost or stolen
 #[derive(Debug, clap::Subcommand)]
@@ -41,10 +42,10 @@ struct JsonKey {
 }
 
 impl Command {
-    pub(super) fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(super) fn run(self, context: &Context) -> Result<(), Error> {
         let home = context.open_home()?;
         tlog::confirm_log(&home)?;
-        let log = OwnLog::new(&home, context.session.into_bytes());
+        let log = OwnLog::new(&home, context.id.into_bytes());
         match self {
             Self::Rotate(RotateArgs {}) => {
                 let recorded = log.rotate(now_ms())?;
@@ -59,7 +60,7 @@ impl Command {
                 context.log_entry.submit(&home);
                 print_key(context, &recorded)?;
                 let recovery_key = home.log_recovery_path(recorded.epoch);
-                context.ui.note(format!(
+                context.note(format!(
                     "the new recovery key is {}: move it offline",
                     recovery_key.display()
                 ));
@@ -69,7 +70,7 @@ impl Command {
     }
 }
 
-fn print_key(context: &Context, recorded: &Recorded) -> Result<(), CliError> {
+fn print_key(context: &Context, recorded: &Recorded) -> Result<(), Error> {
     let key = JsonKey {
         vkey: recorded.vkey.to_string(),
         seq: recorded.first,

@@ -1,12 +1,13 @@
 //! Finds the keys of logs that this home knows: its own, and those of its federation.
 
+use operations::Error;
 use protocol::{log::keys::KeyHistory, note::VerifierKey};
 use snapshot::{federation::Federation, home::Home, name::Name};
 use store::log::LogReader;
 use tlog::{LogError, SourceError};
 
 use super::log_option::parse_origin;
-use crate::{context::Context, errors::CliError};
+use crate::context::Context;
 
 /// Returns true if a log is the home's own, or that of a member of its federation.
 pub(super) fn is_known(context: &Context, origin: &str) -> bool {
@@ -44,24 +45,24 @@ pub(super) fn known_log(context: &Context, origin: &str) -> Option<KnownLog> {
 }
 
 /// Returns the latest known key of the log of a named peer.
-pub(super) fn peer_key(context: &Context, name: &Name) -> Result<VerifierKey, CliError> {
+pub(super) fn peer_key(context: &Context, name: &Name) -> Result<VerifierKey, Error> {
     let invited = context.named_peer(name)?.log;
     let copy = known_log(context, invited.name()).and_then(|known| known.copy);
     Ok(copy.map_or(invited, |(_, keys)| keys.key().clone()))
 }
 
 /// Returns the latest key of the home's own log.
-pub(super) fn own_key(home: &Home) -> Result<VerifierKey, CliError> {
+pub(super) fn own_key(home: &Home) -> Result<VerifierKey, Error> {
     let reader = tlog::open_own(home.path())?;
-    let reader = reader.ok_or_else(|| CliError::failed("this home has no log yet"))?;
+    let reader = reader.ok_or_else(|| Error::failed("this home has no log yet"))?;
     let keys = tlog::key_history(&reader).map_err(|error| match error {
         // Damaged files have the same exit code here as when all entries are verified.
-        LogError::Store(cause) => CliError::from(SourceError::from(cause)),
+        LogError::Store(cause) => Error::from(SourceError::from(cause)),
         other => other.into(),
     })?;
     let ours = home.log_key(keys.epoch())?;
     if ours.public() != *keys.key().public() {
-        return Err(CliError::unverified(
+        return Err(Error::unverified(
             "the log in this home was not signed with the log key in this home",
         ));
     }

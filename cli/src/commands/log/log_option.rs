@@ -1,11 +1,12 @@
 //! `--origin`: chooses a log in the home.
 
 use cid::Cid;
+use operations::Error;
 use protocol::log::keys::{ORIGIN_PREFIX, origin_of};
 use store::log::LogReader;
 use tlog::SourceError;
 
-use crate::{context::Context, errors::CliError};
+use crate::context::Context;
 
 #[derive(Clone, Debug, Default, clap::Args)]
 pub(super) struct LogOption {
@@ -19,7 +20,7 @@ impl LogOption {
         self.origin.is_none()
     }
 
-    pub(super) fn open(&self, context: &Context) -> Result<LogReader, CliError> {
+    pub(super) fn open(&self, context: &Context) -> Result<LogReader, Error> {
         let home = context.open_home()?;
         let opened = match &self.origin {
             None => {
@@ -30,28 +31,28 @@ impl LogOption {
         };
         let opened = opened.map_err(SourceError::from)?;
         opened.ok_or_else(|| match &self.origin {
-            None => CliError::failed("this home has no log yet")
+            None => Error::failed("this home has no log yet")
                 .with_hint("the first operation that changes the home creates the log"),
-            Some(origin) => CliError::failed(format!("this home has no log of {origin}")),
+            Some(origin) => Error::failed(format!("this home has no log of {origin}")),
         })
     }
 }
 
 /// Returns the CID of the first entry of a log, given its origin or the name of its peer.
-pub(super) fn resolve_origin(context: &Context, given: &str) -> Result<Cid, CliError> {
+pub(super) fn resolve_origin(context: &Context, given: &str) -> Result<Cid, Error> {
     let peer = context.find_peer(given)?;
     parse_origin(peer.as_ref().map_or(given, |peer| peer.log.name()))
 }
 
 /// Returns the CID of the first entry, which the origin of a log contains.
-pub(crate) fn parse_origin(origin: &str) -> Result<Cid, CliError> {
+pub(crate) fn parse_origin(origin: &str) -> Result<Cid, Error> {
     let cid = origin.strip_prefix(ORIGIN_PREFIX).unwrap_or(origin);
     let cid = cid.parse().ok().filter(|cid: &Cid| {
         let full = origin_of(cid);
         full.as_str() == origin || cid.to_string() == origin
     });
     cid.ok_or_else(|| {
-        CliError::usage(format!("{origin} is not the origin of a log")).with_hint(format!(
+        Error::usage(format!("{origin} is not the origin of a log")).with_hint(format!(
             "an origin is {ORIGIN_PREFIX}CID, as `souverain log vkey` begins with; `souverain peer list` lists names and origins"
         ))
     })

@@ -19,7 +19,9 @@ mod show_file;
 pub(super) mod verify;
 mod vkey;
 
-use crate::{context::Context, errors::CliError};
+use operations::Error;
+
+use crate::context::Context;
 
 pub(super) use log_option::parse_origin;
 
@@ -45,7 +47,7 @@ pub(crate) enum Command {
 }
 
 impl Command {
-    pub(crate) fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
         match self {
             Self::Show(args) => args.run(context),
             Self::Verify(args) => args.run(context),

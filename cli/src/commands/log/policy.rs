@@ -2,11 +2,12 @@
 
 use std::path::PathBuf;
 
+use operations::Error;
 use protocol::log::entry::Action;
 use serde::Serialize;
 use tlog::OwnPolicy;
 
-use crate::{context::Context, errors::CliError};
+use crate::context::Context;
 
 /// Print or set the witness policy of the log
 ///
@@ -37,13 +38,13 @@ struct JsonWitness {
 }
 
 impl Args {
-    pub(super) fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(super) fn run(self, context: &Context) -> Result<(), Error> {
         let home = context.open_home()?;
         let Some(file) = &self.file else {
             return match OwnPolicy::read_home(home.path())? {
                 Some(policy) => print(context, &policy),
                 None => {
-                    context.ui.note(
+                    context.note(
                         "this home has no witness policy; `souverain log policy FILE` sets one",
                     );
                     Ok(())
@@ -61,7 +62,7 @@ impl Args {
     }
 }
 
-fn print(context: &Context, policy: &OwnPolicy) -> Result<(), CliError> {
+fn print(context: &Context, policy: &OwnPolicy) -> Result<(), Error> {
     if !context.ui.is_json() {
         return context.ui.print_raw(policy.text().as_bytes());
     }

@@ -2,10 +2,11 @@
 
 use std::{io::Write, path::PathBuf};
 
+use operations::{Error, input::SnapshotRef, output_file::OutputFile};
 use serde::Serialize;
 
 use super::log_option::LogOption;
-use crate::{context::Context, errors::CliError, input::SnapshotRef, output::OutputFile};
+use crate::context::Context;
 
 /// Write a proof that an entry is in the log
 ///
@@ -51,7 +52,7 @@ struct JsonProof<'a> {
 }
 
 impl Args {
-    pub(crate) fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
         let reader = self.log.open(context)?;
         let seq = match self.entry {
             EntryRef::Number(seq) => seq,

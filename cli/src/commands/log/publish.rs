@@ -1,11 +1,12 @@
 //! `souverain log publish`: stores the log as a folder that any IPFS node can fetch.
 
 use network::control::Client;
+use operations::Error;
 use protocol::log::entry::Action;
 use serde::Serialize;
 use tlog::open_own;
 
-use crate::{context::Context, errors::CliError};
+use crate::context::Context;
 
 /// Publish the log as a public folder, and print its CID
 ///
@@ -23,12 +24,12 @@ struct JsonLog {
 }
 
 impl Args {
-    pub(super) fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(super) fn run(self, context: &Context) -> Result<(), Error> {
         let Self {} = self;
         let store = context.open_store_and_log("log publish", Action::SHARE)?;
         let home = context.home()?;
         let reader = open_own(&home)?.ok_or_else(|| {
-            CliError::failed("this home has no log yet")
+            Error::failed("this home has no log yet")
                 .with_hint("the first operation that changes the home creates the log")
         })?;
         let published = tlog::publish(&reader, &store)?;
@@ -46,7 +47,7 @@ impl Args {
             size: published.size,
             new_blocks: published.new_blocks,
         };
-        context.ui.note(format!(
+        context.note(format!(
             "{} entries, {} new blocks",
             shown.size, shown.new_blocks
         ));

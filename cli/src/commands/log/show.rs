@@ -4,6 +4,11 @@ use std::{collections::BTreeMap, ops::Range, path::PathBuf, time::Duration};
 
 use cid::Cid;
 use data_encoding::HEXLOWER;
+use operations::{
+    Error,
+    input::{KeyOptions, SnapshotRef},
+    text::Printable,
+};
 use protocol::log::entry::{EntryFields, UnverifiedEntry};
 use serde::Serialize;
 use store::log::LogReader;
@@ -13,12 +18,7 @@ use super::{
     log_option::LogOption,
     show_file::show_file,
 };
-use crate::{
-    context::Context,
-    errors::CliError,
-    input::{KeyOptions, SnapshotRef},
-    output::Printable,
-};
+use crate::context::Context;
 
 /// Number of entries that are read at once.
 const BATCH_LEN: u64 = 256;
@@ -79,7 +79,7 @@ struct JsonEntry<'a> {
 }
 
 impl Args {
-    pub(crate) fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
         if let Some(file) = &self.file {
             return show_file(context, file, self.details.then_some(&self.keys));
         }
@@ -128,7 +128,7 @@ impl Args {
         mut details: Option<&mut DetailsReader<'_>>,
         about: Option<&Cid>,
         wanted: Range<u64>,
-    ) -> Result<(), CliError> {
+    ) -> Result<(), Error> {
         for (index, bytes) in wanted.clone().zip(reader.entries(wanted)?) {
             let entry = UnverifiedEntry::parse(&bytes)
                 .map_err(|reason| tlog::LogError::Entry { index, reason })?;
@@ -164,7 +164,7 @@ pub(super) fn print_entry(
     fields: &EntryFields,
     details: Option<DetailTexts>,
     cid: String,
-) -> Result<(), CliError> {
+) -> Result<(), Error> {
     let time = i64::try_from(fields.time_ms).ok();
     let time = time.and_then(|ms| jiff::Timestamp::from_millisecond(ms).ok());
     let time = time.map_or_else(

@@ -2,6 +2,10 @@
 
 use std::{collections::BTreeMap, path::Path};
 
+use operations::{
+    Error,
+    input::{KeyOptions, read_signed},
+};
 use protocol::log::{
     bundle::TrustedKeys,
     entry::UnverifiedEntry,
@@ -14,28 +18,24 @@ use super::{
     show::print_entry,
     verify::warn_of_revoked_entries,
 };
-use crate::{
-    context::Context,
-    errors::CliError,
-    input::{KeyOptions, read_signed},
-};
+use crate::context::Context;
 
 /// Prints the entries in a file of `log prove` or `log bundle`. With `keys`, also decrypts the details in a bundle.
 pub(super) fn show_file(
     context: &Context,
     path: &Path,
     keys: Option<&KeyOptions>,
-) -> Result<(), CliError> {
+) -> Result<(), Error> {
     let bytes = read_signed(path, PROOF_SIZE_MAX)?;
     match tlog::is_bundle(&bytes) {
         true => show_bundle(context, path, keys),
-        false if keys.is_some() => Err(CliError::usage("a proof contains no details")
+        false if keys.is_some() => Err(Error::usage("a proof contains no details")
             .with_hint("`souverain log bundle --details` writes a file with details")),
         false => show_proof(context, &UnverifiedProof::parse(&bytes)?),
     }
 }
 
-fn show_bundle(context: &Context, path: &Path, keys: Option<&KeyOptions>) -> Result<(), CliError> {
+fn show_bundle(context: &Context, path: &Path, keys: Option<&KeyOptions>) -> Result<(), Error> {
     let (audited, bundle, sealed) = tlog::verify_bundle(path, TrustedKeys::default())?;
     let reader = keys.map(|keys| DetailsReader::of_bundle(context, keys, sealed));
     let mut reader = reader.transpose()?;
@@ -59,12 +59,12 @@ fn show_bundle(context: &Context, path: &Path, keys: Option<&KeyOptions>) -> Res
     warn_of_revoked_entries(context, revoked)?;
     let origin = context.label(audited.vkey.name());
     if audited.forks.contains(&Blame::Log) {
-        return Err(CliError::unverified(format!(
+        return Err(Error::unverified(format!(
             "the log {origin} is forked: it signed two different histories"
         ))
         .with_hint("trust none of its entries; the fork proof is in the bundle"));
     }
-    context.ui.note(format!(
+    context.note(format!(
         "proven: the log {origin} signed these {} entries. Not proven: who has its key, that others see the same entries, and \
          that they are true. `souverain log verify FILE --vkey KEY --policy FILE` checks the key and the witnesses",
         bundle.count
@@ -72,17 +72,17 @@ fn show_bundle(context: &Context, path: &Path, keys: Option<&KeyOptions>) -> Res
     reader.map_or(Ok(()), DetailsReader::finish)
 }
 
-fn show_proof(context: &Context, proof: &UnverifiedProof) -> Result<(), CliError> {
+fn show_proof(context: &Context, proof: &UnverifiedProof) -> Result<(), Error> {
     let entry = proof.extra_unverified().map(<[u8]>::to_vec);
     let entry = entry.and_then(|bytes| UnverifiedEntry::parse(&bytes).ok());
     let entry = entry.ok_or_else(|| {
-        CliError::failed("the proof contains no entry that this program can read")
+        Error::failed("the proof contains no entry that this program can read")
             .with_hint("`souverain log verify FILE --vkey KEY` checks the proof")
     })?;
     let cid = entry.cid().to_string();
     print_entry(context, entry.fields_unverified(), None, cid)?;
     let checkpoint = proof.checkpoint_unverified().checkpoint_unverified();
-    context.ui.note(format!(
+    context.note(format!(
         "not proven yet: `souverain log verify FILE --vkey KEY`, with the key of the log {}, proves that this log contains the \
          entry. Nothing proves that the entry is true",
         context.label(checkpoint.origin().as_str())

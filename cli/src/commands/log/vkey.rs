@@ -1,9 +1,10 @@
 //! `souverain log vkey`: prints the public key of a log.
 
+use operations::Error;
 use serde::Serialize;
 
 use super::log_option::LogOption;
-use crate::{context::Context, errors::CliError};
+use crate::context::Context;
 
 /// Print the public key that verifies the log
 #[derive(Debug, clap::Args)]
@@ -19,7 +20,7 @@ struct JsonVkey {
 }
 
 impl Args {
-    pub(super) fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(super) fn run(self, context: &Context) -> Result<(), Error> {
         let reader = self.log.open(context)?;
         let keys = tlog::key_history(&reader)?;
         let shown = JsonVkey {

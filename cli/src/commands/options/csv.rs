@@ -6,11 +6,12 @@ use connectors::{
     csv::{CsvOptions, Doubt, Finding, Findings, HeaderVerdict, Separator, judge_header},
     database::Database,
 };
+use operations::{Error, text::Printable};
 use privacy::detect::names_a_person;
 use protocol::{dialect::Dialect, manifest::Engine, text::Encoding};
 use serde::Serialize;
 
-use crate::{context::Context, errors::CliError, output::Printable};
+use crate::context::Context;
 
 #[derive(Debug, clap::Args)]
 #[command(next_help_heading = "CSV files")]
@@ -66,7 +67,7 @@ impl CsvArgs {
     }
 
     /// Refuses options that would have no effect on the input of `anonymize`, for which `--header` also applies to a snapshot.
-    pub(crate) fn check_input(&self, input: &OsString) -> Result<(), CliError> {
+    pub(crate) fn check_input(&self, input: &OsString) -> Result<(), Error> {
         let only_header = CsvOptions {
             header: Some(true),
             ..CsvOptions::default()
@@ -78,17 +79,17 @@ impl CsvArgs {
     }
 
     /// Refuses options that would have no effect on these sources.
-    pub(crate) fn check(&self, sources: &[OsString]) -> Result<(), CliError> {
+    pub(crate) fn check(&self, sources: &[OsString]) -> Result<(), Error> {
         let is_csv = |source: &OsString| connectors::engine_of(source) == Some(Engine::CSV);
         if self.options() == CsvOptions::default() || sources.iter().any(is_csv) {
             return Ok(());
         }
-        Err(CliError::usage("cannot use options for CSV files: no source is one")
+        Err(Error::usage("cannot use options for CSV files: no source is one")
             .with_hint("write the file as `csv:FILE`; other files are exported unchanged, or read without options"))
     }
 
     /// Says how each file was read, and warns of doubts. They lose no data, so they do not fail a plan.
-    pub(crate) fn report(&self, context: &Context) -> Result<(), CliError> {
+    pub(crate) fn report(&self, context: &Context) -> Result<(), Error> {
         for (
             path,
             Finding {
@@ -108,9 +109,7 @@ impl CsvArgs {
                 };
                 context.ui.print_result("dialect", &object, "")?;
             } else if dialect != Dialect::default() {
-                context
-                    .ui
-                    .note(format!("{shown}: {}", describe_dialect(&dialect)));
+                context.note(format!("{shown}: {}", describe_dialect(&dialect)));
             }
             for doubt in doubts {
                 context.ui.caution(format!("{shown}: {doubt}"))?;
@@ -120,7 +119,7 @@ impl CsvArgs {
     }
 
     /// Refuses a file whose first row or title may have become the names of its columns, because no rule masks names.
-    pub(crate) fn require_real_header(&self, database: &dyn Database) -> Result<(), CliError> {
+    pub(crate) fn require_real_header(&self, database: &dyn Database) -> Result<(), Error> {
         let doubts = self
             .findings
             .all()
@@ -151,7 +150,7 @@ impl CsvArgs {
             let problem = format!(
                 "{line} looks like {kind}, and would stay in clear as the names of the columns"
             );
-            return Err(CliError::failed(format!(
+            return Err(Error::failed(format!(
                 "cannot mask {}: {problem}",
                 Printable(&database.description().source.name)
             ))
@@ -161,7 +160,7 @@ impl CsvArgs {
     }
 
     /// Refuses the table of a CSV file whose first row has become the names of its columns, unless the user passes `--header`.
-    pub(crate) fn require_real_names(&self, database: &mut dyn Database) -> Result<(), CliError> {
+    pub(crate) fn require_real_names(&self, database: &mut dyn Database) -> Result<(), Error> {
         if self.header {
             return Ok(());
         }
@@ -176,7 +175,7 @@ impl CsvArgs {
             HeaderVerdict::Unclear | HeaderVerdict::Names => return Ok(()),
         };
         let name = Printable(&database.description().source.name);
-        Err(CliError::failed(format!("cannot mask {name}: {problem}, and the copy would show that"))
+        Err(Error::failed(format!("cannot mask {name}: {problem}, and the copy would show that"))
             .with_hint("if the first line is a row, mask or export the file again with `--no-header`; otherwise pass `--header`"))
     }
 }

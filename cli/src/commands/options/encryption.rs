@@ -2,14 +2,14 @@
 
 use std::path::PathBuf;
 
+use operations::{
+    Error,
+    input::{new_tag, passphrase},
+};
 use protocol::{capsule::Mode, keys::KeyKind, manifest::SnapshotMeta};
 use snapshot::{home::Home, keys::RecipientSet};
 
-use crate::{
-    context::Context,
-    errors::CliError,
-    input::{new_tag, passphrase, terminal_prompt},
-};
+use crate::context::Context;
 
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct EncryptionOptions {
@@ -63,11 +63,9 @@ impl EncryptionOptions {
         &self,
         context: &Context,
         home: Option<&Home>,
-    ) -> Result<RecipientSet, CliError> {
+    ) -> Result<RecipientSet, Error> {
         if self.is_for_passphrase() {
-            let chosen = passphrase::choose(self.passphrase_file.as_deref(), |text| {
-                context.ui.caution(text)
-            })?;
+            let chosen = passphrase::choose(self.passphrase_file.as_deref(), &context.reporter)?;
             return Ok(RecipientSet::passphrase(chosen));
         }
         let own = home.map(Home::default_recipients).transpose()?;
@@ -78,9 +76,9 @@ impl EncryptionOptions {
         let all = match (own, named) {
             (Some(own), Some(named)) => own.union(&named)?,
             (Some(one), None) | (None, Some(one)) => one,
-            (None, None) => return Err(CliError::usage("cannot export without a recipient")),
+            (None, None) => return Err(Error::usage("cannot export without a recipient")),
         };
-        Ok(all.with_prompt(terminal_prompt(&context.ui)))
+        Ok(all.with_prompt(context.reporter.prompt()))
     }
 
     pub(crate) fn kind(&self, recipients: &RecipientSet) -> KeyKind {
@@ -103,7 +101,7 @@ impl EncryptionOptions {
             mode: self.mode(),
             node: home.map_or_else(|| "none".to_owned(), |home| home.peer_id().to_string()),
             program: concat!("souverain ", env!("CARGO_PKG_VERSION")).to_owned(),
-            session: context.session.to_string(),
+            session: context.id.to_string(),
         }
     }
 }

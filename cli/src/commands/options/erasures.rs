@@ -3,6 +3,11 @@
 use std::{fs::File, io::Read, path::Path};
 
 use cid::Cid;
+use operations::{
+    Error,
+    input::{KeyOptions, Located, SnapshotInput},
+    text::Printable,
+};
 use privacy::subject::{ErasureList, lost_erasures};
 use protocol::manifest::{Engine, Stream};
 use snapshot::{
@@ -15,12 +20,7 @@ use snapshot::{
     target::TargetError,
 };
 
-use crate::{
-    context::Context,
-    errors::CliError,
-    input::{KeyOptions, Located, SnapshotInput},
-    output::{Printable, ProgressBar},
-};
+use crate::{context::Context, output::ProgressBar};
 
 #[derive(Clone, Debug, Default, clap::Args)]
 pub(crate) struct ErasureOptions {
@@ -43,7 +43,7 @@ pub(crate) struct Erasures {
 
 impl ErasureOptions {
     /// Reads the list of the home, and those of `--erasures`.
-    pub(crate) fn load(&self, context: &Context, keys: &KeyOptions) -> Result<Erasures, CliError> {
+    pub(crate) fn load(&self, context: &Context, keys: &KeyOptions) -> Result<Erasures, Error> {
         let mut list = match context.open_home_if_any()? {
             _ if self.ignore_erasures => {
                 context.log_entry.add_detail("erasures", "ignored");
@@ -64,10 +64,10 @@ impl ErasureOptions {
     }
 
     /// Fails if there is an option, although the command reads no snapshot.
-    pub(crate) fn refuse(&self) -> Result<(), CliError> {
+    pub(crate) fn refuse(&self) -> Result<(), Error> {
         match self.ignore_erasures || !self.lists.is_empty() {
             true => Err(
-                CliError::usage("erasures only apply to the rows of a snapshot")
+                Error::usage("erasures only apply to the rows of a snapshot")
                     .with_hint("leave out `--erasures` and `--ignore-erasures`"),
             ),
             false => Ok(()),
@@ -111,7 +111,7 @@ impl Erasures {
         blocks: &dyn Blocks,
         snapshot: &OpenSnapshot,
         planned: &[PlannedSource<'_>],
-    ) -> Result<(), CliError> {
+    ) -> Result<(), Error> {
         self.apply_to(
             context,
             blocks,
@@ -128,7 +128,7 @@ impl Erasures {
         blocks: &dyn Blocks,
         snapshot: &OpenSnapshot,
         source: usize,
-    ) -> Result<(), CliError> {
+    ) -> Result<(), Error> {
         let sources =
             Some(source).filter(|&source| is_database(&snapshot.manifest.sources[source].engine));
         let effect = "are copied too, and their erasures will not apply to the new snapshot";
@@ -143,7 +143,7 @@ impl Erasures {
         snapshot: &OpenSnapshot,
         sources: &[usize],
         effect: &str,
-    ) -> Result<(), CliError> {
+    ) -> Result<(), Error> {
         if sources.is_empty() || self.is_ignored {
             return Ok(());
         }
@@ -168,8 +168,8 @@ impl Erasures {
             }
             _ => return Ok(()),
         };
-        let search = || -> Result<_, CliError> {
-            let identities = self.keys.load(home.as_ref(), &context.ui)?;
+        let search = || -> Result<_, Error> {
+            let identities = self.keys.load(home.as_ref(), &context.reporter)?;
             let _bar = ProgressBar::start(
                 &context.ui,
                 "searching for erased persons",
@@ -194,14 +194,14 @@ pub(crate) fn warn_of_lost_erasures(
     context: &Context,
     home: &Home,
     list: &ErasureList,
-) -> Result<(), CliError> {
+) -> Result<(), Error> {
     let problem = match lost_erasures(home, list) {
         Ok(None) => return Ok(()),
         Ok(Some(problem)) => problem,
         Err(error) => {
             return context.ui.warn(format!(
                 "cannot check that the list of erasures is complete: {}",
-                CliError::from(error)
+                Error::from(error)
             ));
         }
     };
@@ -215,7 +215,7 @@ pub(crate) fn last_erasures(
     context: &Context,
     home: Option<&Home>,
     sources: &[Box<dyn Source + '_>],
-) -> Result<Vec<Option<i64>>, CliError> {
+) -> Result<Vec<Option<i64>>, Error> {
     match home.map(ErasureList::of_home).transpose() {
         Ok(list) => {
             let list = list.flatten().unwrap_or_default();
@@ -228,7 +228,7 @@ pub(crate) fn last_erasures(
         Err(error) => {
             context.ui.warn(format!(
                 "cannot read the erasures, so less data is reused: {}",
-                CliError::from(error)
+                Error::from(error)
             ))?;
             Ok(vec![Some(clock::now().as_millisecond()); sources.len()])
         }
@@ -255,7 +255,7 @@ pub(crate) fn read_list(
     context: &Context,
     input: &SnapshotInput,
     keys: &KeyOptions,
-) -> Result<ErasureList, CliError> {
+) -> Result<ErasureList, Error> {
     let bytes = match context.locate(input)? {
         Located::File(path) => read_unless_car(path)?,
         Located::Snapshot(_) => None,
@@ -273,7 +273,7 @@ pub(crate) fn read_list(
     ErasureList::parse_file(&bytes).ok_or_else(not_a_list)
 }
 
-fn read_unless_car(path: &Path) -> Result<Option<Vec<u8>>, CliError> {
+fn read_unless_car(path: &Path) -> Result<Option<Vec<u8>>, Error> {
     if path.extension().is_some_and(|extension| extension == "car") {
         return Ok(None);
     }
@@ -281,7 +281,7 @@ fn read_unless_car(path: &Path) -> Result<Option<Vec<u8>>, CliError> {
     let read =
         File::open(path).and_then(|file| file.take(ErasureList::SIZE_MAX).read_to_end(&mut bytes));
     read.map_err(|cause| {
-        CliError::cannot_read(path, &cause)
+        Error::cannot_read(path, &cause)
             .with_hint("`souverain subject erasures FILE` writes the list")
     })?;
     Ok(Some(bytes))
@@ -291,7 +291,7 @@ fn read_only_file(
     context: &Context,
     blocks: &dyn Blocks,
     snapshot: &OpenSnapshot,
-) -> Result<Vec<u8>, CliError> {
+) -> Result<Vec<u8>, Error> {
     let planned = import::select(snapshot, &Selection::default())?;
     let tree = match &planned[..] {
         [part] if part.source.engine == Engine::TREE => part.streams.first(),
@@ -315,7 +315,7 @@ fn read_only_file(
     Ok(bytes)
 }
 
-fn not_a_list() -> CliError {
-    CliError::unverified("the list of erasures is damaged, or is no such list")
+fn not_a_list() -> Error {
+    Error::unverified("the list of erasures is damaged, or is no such list")
         .with_hint("`souverain subject erasures FILE` writes the list; a snapshot of it must contain nothing else")
 }

@@ -2,12 +2,13 @@
 
 use std::path::Path;
 
+use operations::{Error, text::Printable};
 use snapshot::{
     contents::PathPattern,
     import::{Gap, PlannedSource, may_have_unnamed_copies, only_copies},
 };
 
-use crate::{context::Context, errors::CliError, output::Printable};
+use crate::context::Context;
 
 /// Maximum number of gaps to print for each source.
 const SHOWN_MAX: usize = 20;
@@ -17,7 +18,7 @@ pub(crate) fn warn_of_gaps(
     context: &Context,
     sources: &[PlannedSource<'_>],
     patterns: &[PathPattern],
-) -> Result<(), CliError> {
+) -> Result<(), Error> {
     for source in sources.iter().map(|part| part.source) {
         let is_selected = |path: Vec<u8>| {
             let named = [source.name.as_bytes(), b"/", &path].concat();
@@ -40,7 +41,7 @@ pub(crate) fn warn_of_gaps(
 }
 
 /// Fails if replacing the targets would delete a file that the export could not read.
-pub(super) fn refuse_only_copies(planned: &[PlannedSource<'_>]) -> Result<(), CliError> {
+pub(super) fn refuse_only_copies(planned: &[PlannedSource<'_>]) -> Result<(), Error> {
     let mut found =
         (planned.iter()).flat_map(|part| only_copies(part.source, Path::new(&part.target)));
     let Some(first) = found.next() else {
@@ -54,13 +55,13 @@ pub(super) fn refuse_only_copies(planned: &[PlannedSource<'_>]) -> Result<(), Cl
     let message = format!(
         "`--replace` would delete {first}{others}, which the snapshot lacks: the export could not read it"
     );
-    Err(CliError::failed(message).with_hint(
+    Err(Error::failed(message).with_hint(
         "nothing was changed; move such files out of the target, or keep them with `souverain import --merge`; \
          `souverain show` lists them",
     ))
 }
 
-fn refuse_unnamed_copies(planned: &[PlannedSource<'_>]) -> Result<(), CliError> {
+fn refuse_unnamed_copies(planned: &[PlannedSource<'_>]) -> Result<(), Error> {
     let is_unsafe =
         |part: &&PlannedSource<'_>| may_have_unnamed_copies(part.source, Path::new(&part.target));
     let Some(part) = planned.iter().find(is_unsafe) else {
@@ -70,7 +71,7 @@ fn refuse_unnamed_copies(planned: &[PlannedSource<'_>]) -> Result<(), CliError> 
         "`--replace` may delete files that the snapshot lacks: the export of {} could not read more files than it names",
         Printable(&part.source.name)
     );
-    Err(CliError::failed(message).with_hint(
+    Err(Error::failed(message).with_hint(
         "nothing was changed; restore into a new directory, or use `souverain import --merge`",
     ))
 }

@@ -3,11 +3,12 @@
 use std::path::PathBuf;
 
 use holders::kubo::{Credentials, Endpoint, Kubo};
+use operations::{Error, input::secrets};
 use secrecy::SecretString;
 use snapshot::keys::secret_file;
 use zeroize::Zeroizing;
 
-use crate::{context::Context, errors::CliError, input::secrets};
+use crate::context::Context;
 
 /// Environment variable with the Kubo API credentials.
 const VARIABLE: &str = "SOUVERAIN_KUBO_AUTH";
@@ -46,7 +47,7 @@ impl KuboOptions {
     }
 
     /// Connects to the Kubo node. Returns `None` for `embedded`.
-    pub(crate) fn connect(&self, context: &Context) -> Result<Option<Kubo>, CliError> {
+    pub(crate) fn connect(&self, context: &Context) -> Result<Option<Kubo>, Error> {
         let Some(endpoint) = self.endpoint()? else {
             return Ok(None);
         };
@@ -60,20 +61,18 @@ impl KuboOptions {
         Ok(Some(Kubo::connect(&endpoint, credentials, stop)?))
     }
 
-    fn endpoint(&self) -> Result<Option<Endpoint>, CliError> {
+    fn endpoint(&self) -> Result<Option<Endpoint>, Error> {
         if self.backend == "embedded" {
             return Ok(None);
         }
         let Some(address) = self.backend.strip_prefix("kubo=") else {
-            return Err(
-                CliError::usage("`--backend` takes `embedded` or `kubo=URL`")
-                    .with_hint("for example `--backend kubo=http://127.0.0.1:5001`"),
-            );
+            return Err(Error::usage("`--backend` takes `embedded` or `kubo=URL`")
+                .with_hint("for example `--backend kubo=http://127.0.0.1:5001`"));
         };
         Ok(Some(address.parse()?))
     }
 
-    fn credentials(&self) -> Result<Option<Credentials>, CliError> {
+    fn credentials(&self) -> Result<Option<Credentials>, Error> {
         let (from, secret) = match (&self.kubo_auth, std::env::var(VARIABLE)) {
             (Some(path), _) => {
                 let path = secrets::require_file("--kubo-auth", path)?;
@@ -85,11 +84,11 @@ impl KuboOptions {
             }
             (None, Err(std::env::VarError::NotPresent)) => return Ok(None),
             (None, Err(std::env::VarError::NotUnicode(_))) => {
-                return Err(CliError::failed(format!("{VARIABLE} is not UTF-8")).with_hint(FORM));
+                return Err(Error::failed(format!("{VARIABLE} is not UTF-8")).with_hint(FORM));
             }
         };
         let credentials = Credentials::parse(&secret).map_err(|cause| {
-            CliError::failed(format!("cannot use the Kubo credentials in {from}"))
+            Error::failed(format!("cannot use the Kubo credentials in {from}"))
                 .with_cause(&cause)
                 .with_hint(FORM)
         })?;

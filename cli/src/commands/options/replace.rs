@@ -7,18 +7,17 @@ use std::{
 };
 
 use holders::copies::Settings;
+use operations::{
+    Error,
+    text::{Printable, Size},
+};
 use serde::Serialize;
 use snapshot::{
     disk::deletion::{list_objects, needed_file_error},
     target::{Deletion, Existing},
 };
 
-use crate::{
-    context::Context,
-    errors::CliError,
-    input::terminal_prompt,
-    output::{Printable, Size, stderr_is_terminal},
-};
+use crate::{context::Context, output::stderr_is_terminal};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct ReplaceOptions {
@@ -50,11 +49,7 @@ impl ReplaceOptions {
     }
 
     /// Fails unless there is nothing to delete, or the user agrees to delete it. With `--yes`, prints what is deleted.
-    pub(crate) fn confirm(
-        &self,
-        context: &Context,
-        deletions: &[Deletion],
-    ) -> Result<(), CliError> {
+    pub(crate) fn confirm(&self, context: &Context, deletions: &[Deletion]) -> Result<(), Error> {
         if deletions.is_empty() {
             return Ok(());
         }
@@ -64,20 +59,24 @@ impl ReplaceOptions {
             return context.ui.warn(format!("This deletes {lost}"));
         }
         if !(io::stdin().is_terminal() && stderr_is_terminal()) {
-            return Err(CliError::failed(format!("`--replace` would delete {lost}"))
+            return Err(Error::failed(format!("`--replace` would delete {lost}"))
                 .with_hint("add `--yes` to delete this data, or choose an empty target"));
         }
         let question = format!("This deletes {lost}. Continue?");
-        match terminal_prompt(&context.ui).confirm(&question, "delete", Some("cancel")) {
+        match context
+            .reporter
+            .prompt()
+            .confirm(&question, "delete", Some("cancel"))
+        {
             Some(true) => Ok(()),
-            _ => Err(CliError::failed("cancelled; nothing was deleted")
+            _ => Err(Error::failed("cancelled; nothing was deleted")
                 .with_hint("choose an empty target to keep this data")),
         }
     }
 }
 
 /// Prints the data that an import would delete.
-pub(crate) fn print_deletions(context: &Context, deletions: &[Deletion]) -> Result<(), CliError> {
+pub(crate) fn print_deletions(context: &Context, deletions: &[Deletion]) -> Result<(), Error> {
     for deletion in deletions {
         let object = WouldDelete {
             target: &deletion.target,
@@ -98,7 +97,7 @@ pub(crate) fn refuse_deletion_of_inputs(
     context: &Context,
     deletions: &[Deletion],
     inputs: &[PathBuf],
-) -> Result<(), CliError> {
+) -> Result<(), Error> {
     let user_home = env::var_os("HOME").and_then(|home| fs::canonicalize(home).ok());
     // A restore must also work without a home, or with a damaged one.
     let holders = context

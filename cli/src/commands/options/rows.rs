@@ -2,12 +2,11 @@
 
 use std::path::{Path, PathBuf};
 
+use operations::Error;
 use privacy::{
     map::Map,
     subset::{ForeignRows, Request, Tenant},
 };
-
-use crate::errors::CliError;
 
 #[derive(Clone, Debug, clap::Args)]
 #[command(group(clap::ArgGroup::new("any_tenant").multiple(true)))]
@@ -54,7 +53,7 @@ impl RowOptions {
     }
 
     /// Returns the request, whose map extends `map`.
-    pub(crate) fn request(&self, mut map: Map) -> Result<Request, CliError> {
+    pub(crate) fn request(&self, mut map: Map) -> Result<Request, Error> {
         map.shared.extend_from_slice(&self.shared);
         if let Some(path) = &self.map {
             map.extend(Map::read(path)?);

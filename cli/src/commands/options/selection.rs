@@ -14,10 +14,11 @@ use connectors::{
     tables::{TablePattern, TableRules},
 };
 use holders::copies::{Address, Settings};
+use operations::{Error, text::Printable};
 use protocol::{size, text};
 use snapshot::{export::Coverage, home::Home, import::PlannedSource};
 
-use crate::{context::Context, errors::CliError, output::Printable};
+use crate::context::Context;
 
 const WINDOWS_PATH: &str =
     "it looks like a Windows path; write it with `/`, relative to the source";
@@ -54,23 +55,23 @@ pub(crate) struct Selection {
 
 impl Selection {
     /// Refuses options that would have no effect on these sources.
-    pub(crate) fn check(&self, sources: &[OsString]) -> Result<(), CliError> {
+    pub(crate) fn check(&self, sources: &[OsString]) -> Result<(), Error> {
         let chooses_tables = !self.tables.is_empty() || !self.exclude_tables.is_empty();
         if chooses_tables && !sources.iter().any(|source| has_prefix(source)) {
             return Err(
-                CliError::usage("cannot choose tables: no source is a database")
+                Error::usage("cannot choose tables: no source is a database")
                     .with_hint("write a SQLite database as `sqlite:PATH`"),
             );
         }
         if self.chooses_files() && sources.iter().all(|source| has_prefix(source)) {
             return Err(
-                CliError::usage("cannot choose files: no source is a directory")
+                Error::usage("cannot choose files: no source is a directory")
                     .with_hint("`--table` and `--exclude-table` choose tables"),
             );
         }
         if self.files_from.is_some() && sources.len() > 1 {
             return Err(
-                CliError::usage("cannot use `--files-from` with several sources")
+                Error::usage("cannot use `--files-from` with several sources")
                     .with_hint("export them one by one: the paths are relative to the source"),
             );
         }
@@ -87,7 +88,7 @@ impl Selection {
     }
 
     /// Returns the rules for files, and reads the files that contain some. The rules leave out the copies of `home`.
-    pub(crate) fn files(&self, home: Option<&Home>) -> Result<FileRules, CliError> {
+    pub(crate) fn files(&self, home: Option<&Home>) -> Result<FileRules, Error> {
         let mut patterns = Vec::new();
         for path in &self.exclude_from {
             patterns.extend(read_patterns(path)?);
@@ -95,7 +96,7 @@ impl Selection {
         patterns.extend(self.exclude.iter().cloned());
         check_memory(&patterns)?;
         let exclude = Patterns::new(patterns).map_err(|cause| {
-            let error = CliError::usage(&cause).with_cause(&cause);
+            let error = Error::usage(&cause).with_cause(&cause);
             match is_windows_path(&cause.pattern) {
                 true => error.with_hint(WINDOWS_PATH),
                 false => error,
@@ -117,7 +118,7 @@ impl Selection {
         &self,
         context: &Context,
         patterns: &Patterns,
-    ) -> Result<(), CliError> {
+    ) -> Result<(), Error> {
         for pattern in patterns.unused() {
             let reason = slip(&pattern).or(is_windows_path(&pattern).then_some(WINDOWS_PATH));
             let cause = reason.map_or(String::new(), |reason| format!(": {reason}"));
@@ -154,20 +155,20 @@ fn holder_folders(home: &Home) -> Vec<PathBuf> {
     names.into_iter().filter_map(folder).collect()
 }
 
-fn read_patterns(path: &Path) -> Result<Vec<String>, CliError> {
+fn read_patterns(path: &Path) -> Result<Vec<String>, Error> {
     // The class in `Icon[CR]`, a pattern for macOS, is no line end. No path contains a zero.
     const CLASS: [&str; 2] = ["[\r]", "[\0]"];
     let mut bytes = read(path)?;
     if let Ok(text) = std::str::from_utf8(&bytes) {
         bytes = text.replace(CLASS[0], CLASS[1]).into();
     }
-    let text = text::decode(&bytes).map_err(|cause| CliError::cannot_read(path, &cause.into()))?;
+    let text = text::decode(&bytes).map_err(|cause| Error::cannot_read(path, &cause.into()))?;
     let lines = text.lines().map(|line| line.replace(CLASS[1], CLASS[0]));
     Ok(lines.collect())
 }
 
 /// Reads a file, or standard input for `-`.
-fn read_list(path: &Path) -> Result<Vec<u8>, CliError> {
+fn read_list(path: &Path) -> Result<Vec<u8>, Error> {
     if path != Path::new("-") {
         return read(path);
     }
@@ -177,7 +178,7 @@ fn read_list(path: &Path) -> Result<Vec<u8>, CliError> {
 }
 
 /// Refuses more patterns than the memory of the process can hold.
-fn check_memory(patterns: &[String]) -> Result<(), CliError> {
+fn check_memory(patterns: &[String]) -> Result<(), Error> {
     use connectors::database::memory;
     /// Memory in bytes for a pattern with a wildcard, which becomes a regular expression, and for another one.
     const SIZES: (u64, u64) = (32 << 10, 4 << 10);
@@ -187,13 +188,13 @@ fn check_memory(patterns: &[String]) -> Result<(), CliError> {
     };
     memory::check(patterns.iter().map(size).sum()).map_err(|cause| {
         let count = patterns.len();
-        CliError::failed(format!("cannot use a list of {count} patterns: {cause}"))
+        Error::failed(format!("cannot use a list of {count} patterns: {cause}"))
             .with_hint(memory::HINT)
     })
 }
 
-fn read(path: &Path) -> Result<Vec<u8>, CliError> {
-    fs::read(path).map_err(|cause| CliError::cannot_read(path, &cause))
+fn read(path: &Path) -> Result<Vec<u8>, Error> {
+    fs::read(path).map_err(|cause| Error::cannot_read(path, &cause))
 }
 
 /// Formats the rules by which an export chose a part of a source, such as `only table a; without table b`. Returns `None` if
@@ -214,10 +215,7 @@ pub(crate) fn describe(selection: &protocol::selection::Selection) -> Option<Str
 
 /// Warns about each source of which the snapshot contains only a part, and about the consequences that the export noticed,
 /// such as missing foreign keys.
-pub(crate) fn warn_of_parts(
-    context: &Context,
-    planned: &[PlannedSource<'_>],
-) -> Result<(), CliError> {
+pub(crate) fn warn_of_parts(context: &Context, planned: &[PlannedSource<'_>]) -> Result<(), Error> {
     for source in planned.iter().map(|part| part.source) {
         if let Some(rules) = describe(&source.selection) {
             let (name, rules) = (Printable(&source.name), Printable(&rules));

@@ -3,8 +3,9 @@
 use std::path::PathBuf;
 
 use holders::copies::{Address, Cloud, Options, endpoint_in, profile_in, region_in};
+use operations::{Error, input::secrets};
 
-use crate::{context::Context, errors::CliError, input::secrets};
+use crate::context::Context;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct StorageOptions {
@@ -21,7 +22,7 @@ pub(crate) struct StorageOptions {
 
 impl StorageOptions {
     /// Returns `earlier` with the options that the user has passed.
-    pub(crate) fn apply_to(&self, earlier: Options) -> Result<Options, CliError> {
+    pub(crate) fn apply_to(&self, earlier: Options) -> Result<Options, Error> {
         let credentials = match &self.credentials {
             Some(path) => Some(std::path::absolute(secrets::require_file(
                 "--credentials",

@@ -2,12 +2,13 @@
 
 use std::{ffi::OsString, path::Path};
 
+use operations::Error;
 use snapshot::import::Targets;
 
-use crate::{context::Context, errors::CliError};
+use crate::context::Context;
 
 /// Parses the values of `--into`, and warns of passwords in them.
-pub(crate) fn parse_targets(context: &Context, into: &[OsString]) -> Result<Targets, CliError> {
+pub(crate) fn parse_targets(context: &Context, into: &[OsString]) -> Result<Targets, Error> {
     let targets = Targets::parse(into)?;
     for given in targets.locations() {
         context.warn_of_password(&given.to_string_lossy())?;
@@ -18,10 +19,8 @@ pub(crate) fn parse_targets(context: &Context, into: &[OsString]) -> Result<Targ
         .iter()
         .any(|target| Path::new(target).starts_with("~"))
     {
-        return Err(
-            CliError::usage("the shell has not expanded `~` in a target")
-                .with_hint("write $HOME instead of `~`"),
-        );
+        return Err(Error::usage("the shell has not expanded `~` in a target")
+            .with_hint("write $HOME instead of `~`"));
     }
     Ok(targets)
 }

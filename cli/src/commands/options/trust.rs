@@ -1,17 +1,17 @@
 //! `--trust-snapshot`: allows imports that a malicious snapshot could abuse.
 
 use cid::Cid;
+use operations::Error;
 use protocol::manifest::Engine;
 use snapshot::{
     blocks::Blocks,
     import::{self, ImportError, PlannedSource},
     open::OpenSnapshot,
-    target::Deletion,
-    target::{Existing, ImportOptions, TargetError},
+    target::{Deletion, Existing, ImportOptions, TargetError},
 };
 
 use super::gaps::refuse_only_copies;
-use crate::{context::Context, errors::CliError};
+use crate::context::Context;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct TrustOptions {
@@ -33,7 +33,7 @@ impl TrustOptions {
         snapshot: &OpenSnapshot,
         planned: &[PlannedSource<'_>],
         options: ImportOptions,
-    ) -> Result<(ImportOptions, Vec<Deletion>), CliError> {
+    ) -> Result<(ImportOptions, Vec<Deletion>), Error> {
         if options.existing == Existing::Replace {
             refuse_only_copies(planned)?;
         }

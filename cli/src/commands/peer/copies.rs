@@ -5,18 +5,17 @@ use std::collections::BTreeSet;
 use cid::Cid;
 use holders::holding::{Account, HeldCopy};
 use jiff::{Timestamp, tz::TimeZone};
+use operations::{
+    Error,
+    text::{Size, local_time},
+};
 use protocol::log::entry::{Action, SUBJECTS_MAX};
 use serde::Serialize;
 use snapshot::clock;
 use tlog::Event;
 
 use super::hold::find_account;
-use crate::{
-    context::Context,
-    errors::CliError,
-    input::is_confirmed,
-    output::{Size, local_time},
-};
+use crate::{context::Context, output::is_confirmed};
 
 /// Print the copies that this node holds for others
 #[derive(Debug, clap::Args)]
@@ -77,7 +76,7 @@ struct JsonUnfrozen {
 }
 
 impl ListArgs {
-    pub(super) fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(super) fn run(self, context: &Context) -> Result<(), Error> {
         let home = context.open_home()?;
         let accounts = match &self.owner {
             Some(owner) => vec![find_account(&home, owner)?],
@@ -91,14 +90,14 @@ impl ListArgs {
             }
         }
         if is_empty {
-            context.ui.note("no copies are held");
+            context.note("no copies are held");
         }
         Ok(())
     }
 }
 
 impl DropArgs {
-    pub(super) fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(super) fn run(self, context: &Context) -> Result<(), Error> {
         let home = context.open_home()?;
         let account = find_account(&home, &self.owner)?;
         let (ledger, owner) = (account.ledger()?, account.label());
@@ -108,7 +107,7 @@ impl DropArgs {
             .find(|root| ledger.find(root).is_none())
         {
             return Err(
-                CliError::failed(format!("this node does not hold {root} for {owner}"))
+                Error::failed(format!("this node does not hold {root} for {owner}"))
                     .with_hint(format!("`souverain peer copies {owner}` lists the copies")),
             );
         }
@@ -124,13 +123,11 @@ impl DropArgs {
             early.count()
         );
         if self.dry_run {
-            context
-                .ui
-                .note(format!("without `--dry-run`, this {effect}"));
+            context.note(format!("without `--dry-run`, this {effect}"));
             return Ok(());
         }
         if !self.yes && !is_confirmed(&context.ui, &effect, "delete") {
-            return Err(CliError::usage(format!("not confirmed: this {effect}"))
+            return Err(Error::usage(format!("not confirmed: this {effect}"))
                 .with_hint("nothing was changed; pass `--yes` to delete them for good"));
         }
         let roots: Vec<Cid> = copies.iter().map(|copy| copy.root).collect();
@@ -162,7 +159,7 @@ impl DropArgs {
 }
 
 impl UnfreezeArgs {
-    pub(super) fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(super) fn run(self, context: &Context) -> Result<(), Error> {
         let home = context.open_home()?;
         let account = find_account(&home, &self.owner)?;
         let owner = account.label();
@@ -180,7 +177,7 @@ impl UnfreezeArgs {
     }
 }
 
-fn print_copy(context: &Context, account: &Account, copy: &HeldCopy) -> Result<(), CliError> {
+fn print_copy(context: &Context, account: &Account, copy: &HeldCopy) -> Result<(), Error> {
     let shown = JsonCopy {
         owner: account.label(),
         cid: copy.root.to_string(),

@@ -5,6 +5,11 @@ use std::fmt;
 use holders::holding::{Account, Terms};
 use jiff::Span;
 use network::node::PeerId;
+use operations::{
+    Error,
+    input::Age,
+    text::{Printable, Size},
+};
 use serde::Serialize;
 use snapshot::{
     federation::{Federation, Invite, Member},
@@ -12,12 +17,7 @@ use snapshot::{
     name::Name,
 };
 
-use crate::{
-    context::Context,
-    errors::CliError,
-    input::Age,
-    output::{Printable, Size},
-};
+use crate::context::Context;
 
 const KEEP_DAYS_DEFAULT: i64 = 30;
 
@@ -47,22 +47,18 @@ pub(in crate::commands) struct JsonHold {
 
 impl HoldOptions {
     /// Returns the account that the node of an invite has or takes over. Fails if the options do not fit it.
-    pub(super) fn account(
-        &self,
-        home: &Home,
-        invite: &Invite,
-    ) -> Result<Option<Account>, CliError> {
+    pub(super) fn account(&self, home: &Home, invite: &Invite) -> Result<Option<Account>, Error> {
         let own = account_of(home, &invite.peer)?;
         let Some(replaced) = &self.replaces else {
             if own.is_none() && self.hold.is_none() && self.keep_at_least.is_some() {
-                return Err(CliError::usage("this node holds no copies for the peer")
+                return Err(Error::usage("this node holds no copies for the peer")
                     .with_hint("pass `--hold SIZE` too"));
             }
             return Ok(own);
         };
         let replaced = find_account(home, replaced)?;
         if own.is_some_and(|own| own.store_directory() != replaced.store_directory()) {
-            return Err(CliError::usage("the new node already has a quota of its own")
+            return Err(Error::usage("the new node already has a quota of its own")
                 .with_hint("leave out `--replaces`; `souverain peer drop PEER` deletes the old copies when nobody needs them"));
         }
         Ok(Some(replaced))
@@ -86,7 +82,7 @@ impl HoldOptions {
         home: &Home,
         account: Option<Account>,
         member: &Member,
-    ) -> Result<(), CliError> {
+    ) -> Result<(), Error> {
         let earlier = account.as_ref().map(|account| &account.terms);
         let Some(quota) = self.hold.or(earlier.map(|terms| terms.quota)) else {
             return Ok(());
@@ -108,7 +104,7 @@ impl HoldOptions {
             Some(mut account) => account.set_terms(terms)?,
             None => {
                 Account::create(home.path(), terms)?;
-                context.ui.note("copies arrive once their owner has added this node with `souverain peer add` and `souverain copy add`");
+                context.note("copies arrive once their owner has added this node with `souverain peer add` and `souverain copy add`");
             }
         }
         Ok(())
@@ -117,8 +113,8 @@ impl HoldOptions {
 
 impl JsonHold {
     /// Also returns the error if the account is damaged.
-    pub(in crate::commands) fn of(account: &Account) -> (Self, Option<CliError>) {
-        let used = account.used().map_err(CliError::from);
+    pub(in crate::commands) fn of(account: &Account) -> (Self, Option<Error>) {
+        let used = account.used().map_err(Error::from);
         let hold = Self {
             snapshots: account.roots().ok().map(|roots| roots.len()),
             used_bytes: used.as_ref().ok().copied(),
@@ -145,13 +141,13 @@ impl fmt::Display for JsonHold {
     }
 }
 
-pub(super) fn account_of(home: &Home, peer: &PeerId) -> Result<Option<Account>, CliError> {
+pub(super) fn account_of(home: &Home, peer: &PeerId) -> Result<Option<Account>, Error> {
     let mut accounts = Account::list(home.path())?.into_iter();
     Ok(accounts.find(|account| account.terms.owner.peer == *peer))
 }
 
 /// Finds an account by the name or the peer id of its owner, who need not be a member any more.
-pub(super) fn find_account(home: &Home, word: &str) -> Result<Account, CliError> {
+pub(super) fn find_account(home: &Home, word: &str) -> Result<Account, Error> {
     let mut accounts = Account::list(home.path())?;
     accounts.retain(|Account { terms, .. }| {
         terms.name.as_deref() == Some(word) || terms.owner.peer.to_string() == word
@@ -159,12 +155,10 @@ pub(super) fn find_account(home: &Home, word: &str) -> Result<Account, CliError>
     let word = Printable(word);
     match (accounts.pop(), accounts.is_empty()) {
         (Some(account), true) => Ok(account),
-        (Some(_), false) => Err(
-            CliError::usage(format!("several owners had the name {word}"))
-                .with_hint("pass the peer id, which `souverain status --json` prints"),
-        ),
+        (Some(_), false) => Err(Error::usage(format!("several owners had the name {word}"))
+            .with_hint("pass the peer id, which `souverain status --json` prints")),
         (None, _) => Err(
-            CliError::usage(format!("this node holds no copies for {word}"))
+            Error::usage(format!("this node holds no copies for {word}"))
                 .with_hint("`souverain peer copies` lists the held copies and their owners"),
         ),
     }

@@ -1,6 +1,7 @@
 //! `souverain peer list`: prints the members of the federation.
 
 use network::control::Client;
+use operations::Error;
 use serde::Serialize;
 use snapshot::{
     federation::{Federation, Member},
@@ -9,7 +10,7 @@ use snapshot::{
 };
 
 use super::hold::{self, JsonHold};
-use crate::{context::Context, errors::CliError};
+use crate::context::Context;
 
 #[derive(Serialize)]
 struct JsonMember {
@@ -24,21 +25,17 @@ struct JsonMember {
     hold: Option<JsonHold>,
 }
 
-pub(super) fn list(context: &Context) -> Result<(), CliError> {
+pub(super) fn list(context: &Context) -> Result<(), Error> {
     let home = context.open_home()?;
     let federation = Federation::load(home.path())?;
     let mut members = federation.members().peekable();
     if members.peek().is_none() {
-        context.ui.note("the federation has no members");
+        context.note("the federation has no members");
     }
     members.try_for_each(|member| print_member(context, &home, member))
 }
 
-pub(super) fn print_member(
-    context: &Context,
-    home: &Home,
-    member: &Member,
-) -> Result<(), CliError> {
+pub(super) fn print_member(context: &Context, home: &Home, member: &Member) -> Result<(), Error> {
     let origin = member.invite.origin();
     let genesis = crate::commands::log::parse_origin(origin.as_str())?;
     let kept = tlog::open_followed(home.path(), &genesis)?;

@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 
 use clap::ValueEnum;
 use network::{control::Client, node::Multiaddr, sharing};
+use operations::{Error, input::listen_address, text::Printable};
 use protocol::log::{entry::Action, keys::ORIGIN_PREFIX};
 use serde::Serialize;
 use snapshot::{
@@ -23,7 +24,7 @@ use self::{
     list::{list, print_member},
 };
 use super::log::auditor::{add_auditors, remove_auditors};
-use crate::{context::Context, errors::CliError, input::listen_address, output::Printable};
+use crate::context::Context;
 
 /// Manage the federation: nodes that follow each other's logs
 #[derive(Debug, clap::Subcommand)]
@@ -99,7 +100,7 @@ struct JsonInvite {
 }
 
 impl Command {
-    pub(crate) fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
         match self {
             Self::Invite(args) => args.run(context),
             Self::Add(args) => args.run(context),
@@ -113,7 +114,7 @@ impl Command {
 }
 
 impl InviteArgs {
-    fn run(self, context: &Context) -> Result<(), CliError> {
+    fn run(self, context: &Context) -> Result<(), Error> {
         let home = context.open_home()?;
         let peer = home.peer_id();
         let addresses = match self.address.is_empty() {
@@ -124,14 +125,14 @@ impl InviteArgs {
             .into_iter()
             .map(|address| address.with_p2p(peer))
             .collect::<Result<_, _>>()
-            .map_err(|address| CliError::usage(format!("{address} belongs to another peer")))?;
+            .map_err(|address| Error::usage(format!("{address} belongs to another peer")))?;
         addresses.truncate(ADDRESSES_MAX);
         let recipients = home.default_recipients()?;
         let recipients = recipients.strings().filter(|one| one.starts_with("age1"));
         let invite = Invite {
             peer,
             addresses,
-            log: OwnLog::new(&home, context.session.into_bytes()).vkey(now_ms())?,
+            log: OwnLog::new(&home, context.id.into_bytes()).vkey(now_ms())?,
             witness: Some(home.witness_key()?.key().clone()),
             recipients: recipients.take(RECIPIENTS_MAX).map(str::to_owned).collect(),
         };
@@ -143,9 +144,9 @@ impl InviteArgs {
 }
 
 /// Returns the addresses of the running agent. Leaves out loopback addresses if there are others.
-fn agent_addresses(home: &Home) -> Result<Vec<Multiaddr>, CliError> {
+fn agent_addresses(home: &Home) -> Result<Vec<Multiaddr>, Error> {
     let Some(agent) = Client::connect(home.path()) else {
-        return Err(CliError::failed(
+        return Err(Error::failed(
             "cannot find the addresses of this node: no agent is running on this home",
         )
         .with_hint("start one with `souverain agent run`, or pass `--address MULTIADDR`"));
@@ -162,26 +163,24 @@ fn agent_addresses(home: &Home) -> Result<Vec<Multiaddr>, CliError> {
 }
 
 impl AddArgs {
-    fn run(self, context: &Context) -> Result<(), CliError> {
+    fn run(self, context: &Context) -> Result<(), Error> {
         let home = context.open_home()?;
         let invite: Invite = self.invite.join(" ").parse()?;
         if invite.peer == home.peer_id() {
-            return Err(
-                CliError::usage("cannot add this node to its own federation")
-                    .with_hint("pass what `souverain peer invite` printed on the other node"),
-            );
+            return Err(Error::usage("cannot add this node to its own federation")
+                .with_hint("pass what `souverain peer invite` printed on the other node"));
         }
         let mut roles: BTreeSet<Role> = self.role.iter().map(|role| (*role).into()).collect();
         // Every member has a log.
         roles.insert(Role::Tenant);
         if roles.contains(&Role::Witness) && invite.witness.is_none() {
-            return Err(CliError::usage(
+            return Err(Error::usage(
                 "cannot add the peer as a witness: the invite contains no key for cosignatures",
             )
             .with_hint("ask for an invite from a later version of souverain"));
         }
         if roles.contains(&Role::Auditor) && invite.recipients.is_empty() {
-            return Err(CliError::usage(
+            return Err(Error::usage(
                 "cannot add the peer as an auditor: the invite contains no recipient",
             )
             .with_hint(
@@ -216,10 +215,10 @@ impl AddArgs {
         context: &Context,
         federation: &Federation,
         invite: &Invite,
-    ) -> Result<Option<Name>, CliError> {
+    ) -> Result<Option<Name>, Error> {
         if let Some(name) = &self.name {
             if sharing::groups(&context.open_store_to_read("peer add")?)?.contains_key(name) {
-                return Err(CliError::usage(format!("a group has the name {name}"))
+                return Err(Error::usage(format!("a group has the name {name}"))
                     .with_hint("choose another name: peers and groups share one set of names"));
             }
             return Ok(Some(name.clone()));
@@ -236,7 +235,7 @@ impl AddArgs {
         if (known.peer, &known.log, &known.recipients)
             != (invite.peer, &invite.log, &invite.recipients)
         {
-            return Err(CliError::failed(format!(
+            return Err(Error::failed(format!(
                 "the invite names the log of {name}, but has other keys"
             ))
             .with_hint(format!(
@@ -256,7 +255,7 @@ fn peer_name(text: &str) -> Result<Name, String> {
 }
 
 /// Keeps other commands from changing members and groups, until the returned file is closed.
-pub(super) fn lock_names(context: &Context, home: &Home) -> Result<std::fs::File, CliError> {
+pub(super) fn lock_names(context: &Context, home: &Home) -> Result<std::fs::File, Error> {
     context.lock(
         &home.path().join("names.lock"),
         "another command that changes peers or groups",
@@ -264,13 +263,13 @@ pub(super) fn lock_names(context: &Context, home: &Home) -> Result<std::fs::File
 }
 
 impl RemoveArgs {
-    fn run(self, context: &Context) -> Result<(), CliError> {
+    fn run(self, context: &Context) -> Result<(), Error> {
         let home = context.open_home()?;
         let _lock = lock_names(context, &home)?;
         let mut federation = Federation::load(home.path())?;
         let members: Vec<Member> = federation.named(&self.member).cloned().collect();
         if members.is_empty() {
-            return Err(CliError::failed(format!(
+            return Err(Error::failed(format!(
                 "{} is not a member of the federation",
                 Printable(&self.member)
             ))
@@ -297,7 +296,7 @@ impl RemoveArgs {
 }
 
 /// Says what a removed member still has, with the ids that now replace its name.
-fn report_remains(context: &Context, home: &Home, member: &Member) -> Result<(), CliError> {
+fn report_remains(context: &Context, home: &Home, member: &Member) -> Result<(), Error> {
     let Invite {
         peer, recipients, ..
     } = &member.invite;
@@ -339,7 +338,7 @@ pub(super) fn begin_log_entry(
     context: &Context,
     home: &Home,
     member: &Member,
-) -> Result<(), CliError> {
+) -> Result<(), Error> {
     context.log_entry.begin(home, Action::FEDERATION)?;
     let origin = member.invite.log.name();
     if let Some(Ok(genesis)) = origin.strip_prefix(ORIGIN_PREFIX).map(str::parse) {
@@ -349,7 +348,7 @@ pub(super) fn begin_log_entry(
     Ok(())
 }
 
-fn notify_agent(context: &Context, home: &Home) -> Result<(), CliError> {
+fn notify_agent(context: &Context, home: &Home) -> Result<(), Error> {
     if let Some(Err(error)) = Client::connect(home.path()).map(Client::federation_changed) {
         context.ui.warn(format!(
             "the running agent has not applied the change yet: {error}"

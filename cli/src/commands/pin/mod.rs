@@ -7,6 +7,7 @@ use holders::{
     kubo::{Kubo, Published},
     pinning::{PinningService, ServiceName},
 };
+use operations::{Error, input::SnapshotRef, text::Size};
 use protocol::log::entry::Action;
 use serde::Serialize;
 use snapshot::{catalog, home::Home, progress::Progress};
@@ -18,9 +19,7 @@ use crate::{
         options::{KuboOptions, without_embedded},
     },
     context::Context,
-    errors::CliError,
-    input::SnapshotRef,
-    output::{ProgressBar, Size},
+    output::ProgressBar,
 };
 
 pub(super) use service::PinServiceArgs;
@@ -115,7 +114,7 @@ impl Command {
         matches!(self, Self::Add(_))
     }
 
-    pub(crate) fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
         match self {
             Self::Add(args) => args.run(context),
             Self::List(args) => args.run(context),
@@ -126,7 +125,7 @@ impl Command {
 }
 
 impl AddArgs {
-    pub(super) fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(super) fn run(self, context: &Context) -> Result<(), Error> {
         let home = context.open_home()?;
         let store = Store::open_read(home.path(), "pin add")?;
         let root = self.snapshot.resolve(&store)?;
@@ -153,16 +152,14 @@ impl AddArgs {
             let request = self.service.pin(context, &home, &store, service, &root)?;
             context.log_entry.record_success()?;
             self.service.print_request(context, &request, text.take())?;
-            context
-                .ui
-                .note(format!("status of the pinning request: {}", request.status));
+            context.note(format!("status of the pinning request: {}", request.status));
         }
         Ok(())
     }
 }
 
 impl ListArgs {
-    fn run(self, context: &Context) -> Result<(), CliError> {
+    fn run(self, context: &Context) -> Result<(), Error> {
         let home = context.open_home()?;
         let store = Store::open_read(home.path(), "pin list")?;
         let kubo = match self.location.holder(context, &home)? {
@@ -192,7 +189,7 @@ impl ListArgs {
 }
 
 impl RemoveArgs {
-    fn run(self, context: &Context) -> Result<(), CliError> {
+    fn run(self, context: &Context) -> Result<(), Error> {
         let home = context.open_home()?;
         let root = self
             .snapshot
@@ -218,7 +215,7 @@ impl RemoveArgs {
 }
 
 impl PinLocation {
-    fn holder(&self, context: &Context, home: &Home) -> Result<Holder, CliError> {
+    fn holder(&self, context: &Context, home: &Home) -> Result<Holder, Error> {
         if let Some(name) = &self.pin_service {
             let stop = context.progress.stop.clone();
             let service = PinningService::open(home.path(), name, stop)?;
@@ -230,8 +227,8 @@ impl PinLocation {
     }
 }
 
-fn missing_location() -> CliError {
-    CliError::usage("choose where the snapshot is pinned")
+fn missing_location() -> Error {
+    Error::usage("choose where the snapshot is pinned")
         .with_hint("pass `--backend kubo=URL` or `--pin-service NAME`")
 }
 
@@ -242,7 +239,7 @@ pub(super) fn publish(
     home: &Home,
     store: &Store,
     root: &Cid,
-) -> Result<Published, CliError> {
+) -> Result<Published, Error> {
     let progress = Progress {
         stop: context.progress.stop.clone(),
         ..Progress::default()
@@ -261,7 +258,7 @@ pub(super) fn print_published(
     root: &Cid,
     published: &Published,
     text: Option<&str>,
-) -> Result<(), CliError> {
+) -> Result<(), Error> {
     let pinned = JsonPinned {
         cid: root.to_string(),
         backend: backend.backend(),
@@ -274,7 +271,7 @@ pub(super) fn print_published(
             .ui
             .print_result("pinned", &pinned, text.unwrap_or_default())?;
     }
-    context.ui.note(match published.was_pinned {
+    context.note(match published.was_pinned {
         true => "already pinned in Kubo".to_owned(),
         false => format!(
             "sent {} in {} blocks to Kubo, and pinned the snapshot",

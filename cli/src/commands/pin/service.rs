@@ -5,17 +5,16 @@ use std::{path::PathBuf, time::Duration};
 use cid::Cid;
 use holders::pinning::{self, PinRequest, PinStatus, PinningService, Service, ServiceName};
 use network::{control::Client, node::peer_of, sharing};
+use operations::{
+    Error,
+    input::{TimeLimit, secrets},
+    text::Printable,
+};
 use serde::Serialize;
 use snapshot::home::Home;
 use store::Store;
 
-use crate::{
-    commands::history,
-    context::Context,
-    errors::CliError,
-    input::{TimeLimit, secrets},
-    output::Printable,
-};
+use crate::{commands::history, context::Context};
 
 /// Default time to wait for a pinning service.
 const SERVICE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -85,7 +84,7 @@ struct JsonRequest<'a> {
 }
 
 impl Command {
-    pub(crate) fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
         let home = context.open_home()?;
         match self {
             Self::Add(args) => {
@@ -129,7 +128,7 @@ impl PinServiceArgs {
         &self,
         context: &Context,
         home: &Home,
-    ) -> Result<Option<PinningService>, CliError> {
+    ) -> Result<Option<PinningService>, Error> {
         let Some(name) = &self.pin_service else {
             return Ok(None);
         };
@@ -146,7 +145,7 @@ impl PinServiceArgs {
         store: &Store,
         service: &PinningService,
         root: &Cid,
-    ) -> Result<PinRequest, CliError> {
+    ) -> Result<PinRequest, Error> {
         let status = Client::connect(home.path())
             .map(Client::status)
             .transpose()?;
@@ -192,7 +191,7 @@ impl PinServiceArgs {
         context: &Context,
         request: &PinRequest,
         text: Option<&str>,
-    ) -> Result<(), CliError> {
+    ) -> Result<(), Error> {
         match &self.pin_service {
             Some(name) => print_request(context, name, request, text),
             None => Ok(()),
@@ -205,7 +204,7 @@ pub(super) fn print_request(
     service: &ServiceName,
     request: &PinRequest,
     text: Option<&str>,
-) -> Result<(), CliError> {
+) -> Result<(), Error> {
     let body = JsonRequest {
         cid: request.cid.to_string(),
         service: service.to_string(),

@@ -8,6 +8,11 @@ use std::{
 use clap::{
     Arg, ArgMatches, Args, Command, FromArgMatches, builder::Resettable, parser::ValueSource,
 };
+use operations::{
+    Error,
+    input::{Age, Percentage},
+    text::Printable,
+};
 use serde::Serialize;
 use snapshot::disk::durable_file;
 
@@ -18,9 +23,6 @@ use super::{
 use crate::{
     commands::{export, forget},
     context::Context,
-    errors::CliError,
-    input::{Age, Percentage},
-    output::Printable,
 };
 
 /// Settings that are not options of another command.
@@ -278,7 +280,7 @@ fn quoted(text: &str) -> String {
 }
 
 impl AddArgs {
-    pub(super) fn run(mut self, context: &Context) -> Result<(), CliError> {
+    pub(super) fn run(mut self, context: &Context) -> Result<(), Error> {
         let home = context.open_home()?;
         if home.identity_path().is_none() {
             // Otherwise each run would warn that the home has no key.
@@ -298,7 +300,7 @@ impl AddArgs {
         if plans.iter().any(|plan| plan.name == self.name) {
             let message = format!("there is already a plan {}", self.name);
             let hint = format!("choose another name, or edit {}", path.display());
-            return Err(CliError::failed(message).with_hint(hint));
+            return Err(Error::failed(message).with_hint(hint));
         }
         let text = self.text();
         let separator = match before.trim_end() {
@@ -312,7 +314,7 @@ impl AddArgs {
             // The file can be a link into a repository of settings.
             let path = path.canonicalize().unwrap_or_else(|_| path.clone());
             durable_file::replace(&path, after.as_bytes()).map_err(|cause| {
-                CliError::failed(format!("cannot write {}", path.display())).with_cause(&cause)
+                Error::failed(format!("cannot write {}", path.display())).with_cause(&cause)
             })?;
         }
         self.warn_of_missing_sources(context)?;
@@ -326,7 +328,7 @@ impl AddArgs {
         context
             .ui
             .print_result("plan_added", &added, text.trim_end())?;
-        context.ui.note(match self.dry_run {
+        context.note(match self.dry_run {
             true => "nothing was changed".to_owned(),
             false
                 if self
@@ -348,7 +350,7 @@ impl AddArgs {
         Ok(())
     }
 
-    fn warn_of_lasting_consent(&self, context: &Context) -> Result<(), CliError> {
+    fn warn_of_lasting_consent(&self, context: &Context) -> Result<(), Error> {
         let guards = [
             (
                 "accept-smaller",
@@ -370,7 +372,7 @@ impl AddArgs {
         Ok(())
     }
 
-    fn warn_of_missing_sources(&self, context: &Context) -> Result<(), CliError> {
+    fn warn_of_missing_sources(&self, context: &Context) -> Result<(), Error> {
         let sources = self.settings.iter().filter(|s| s.key == "sources");
         for source in sources.flat_map(|setting| &setting.values) {
             if let Some((_, path)) = split_source(source)
@@ -402,7 +404,7 @@ impl AddArgs {
 }
 
 /// Checks the new text of the file. An error is about the arguments, so it does not name a line.
-fn check(path: &Path, after: &str, added: &str) -> Result<(), CliError> {
+fn check(path: &Path, after: &str, added: &str) -> Result<(), Error> {
     file::parse(path, after).map(|_| ()).map_err(|error| {
         let hint = error.hint().map(str::to_owned);
         // An error of the added part alone has a short message.

@@ -7,6 +7,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use operations::{Error, input::nearest, text::Printable};
 use privacy::map::DeclaredReference;
 use protocol::manifest::is_tag;
 use serde::{Deserialize, de::IntoDeserializer};
@@ -18,7 +19,6 @@ use super::{
     split_source,
     stage::{Stage, is_flag, is_path},
 };
-use crate::{errors::CliError, input::nearest, output::Printable};
 
 /// Maximum size of the file in bytes.
 const SIZE_MAX: usize = 1 << 20;
@@ -45,16 +45,16 @@ pub(super) fn path(home: &Path) -> PathBuf {
 }
 
 /// Returns the text of the file, or an empty one if there is no file.
-pub(super) fn text(path: &Path) -> Result<String, CliError> {
+pub(super) fn text(path: &Path) -> Result<String, Error> {
     match File::open(path).and_then(|file| protocol::text::read(file, SIZE_MAX)) {
         Ok(text) => Ok(text.to_string()),
         Err(cause) if cause.kind() == io::ErrorKind::NotFound => Ok(String::new()),
-        Err(cause) => Err(CliError::cannot_read(path, &cause)),
+        Err(cause) => Err(Error::cannot_read(path, &cause)),
     }
 }
 
 /// Returns the plans in the text of a file, in their order.
-pub(super) fn parse(path: &Path, text: &str) -> Result<Vec<Plan>, CliError> {
+pub(super) fn parse(path: &Path, text: &str) -> Result<Vec<Plan>, Error> {
     let lines = Lines { path, text };
     let document = Document::parse(text).map_err(|error| {
         let message = error.message().lines().collect::<Vec<_>>().join(", ");
@@ -112,9 +112,9 @@ impl Lines<'_> {
         before.unwrap_or_default().matches('\n').count() + 1
     }
 
-    fn error(&self, span: Option<Range<usize>>, message: impl std::fmt::Display) -> CliError {
+    fn error(&self, span: Option<Range<usize>>, message: impl std::fmt::Display) -> Error {
         let (path, line) = (self.path.display(), self.number(span));
-        CliError::usage(format!("{path}, line {line}: {message}"))
+        Error::usage(format!("{path}, line {line}: {message}"))
     }
 
     fn plan(
@@ -122,7 +122,7 @@ impl Lines<'_> {
         name: &str,
         span: Option<Range<usize>>,
         table: &dyn TableLike,
-    ) -> Result<Plan, CliError> {
+    ) -> Result<Plan, Error> {
         let mut plan = Plan::new(name);
         for (key, item) in table.iter() {
             let span = table.key(key).and_then(Key::span);
@@ -181,7 +181,7 @@ impl Lines<'_> {
         plan.check().map_err(|(line, message)| {
             let path = self.path.display();
             let line = line.unwrap_or_else(|| self.number(span));
-            CliError::usage(format!("{path}, line {line}: {message}"))
+            Error::usage(format!("{path}, line {line}: {message}"))
         })?;
         Ok(plan)
     }
@@ -196,15 +196,15 @@ struct Entry<'a> {
 }
 
 impl Entry<'_> {
-    fn error(&self, message: impl std::fmt::Display) -> CliError {
+    fn error(&self, message: impl std::fmt::Display) -> Error {
         self.lines.error(self.span.clone(), message)
     }
 
-    fn expected(&self, what: &str) -> CliError {
+    fn expected(&self, what: &str) -> Error {
         self.error(format!("`{}` must be {what}", self.key))
     }
 
-    fn unknown<'a>(&self, known: impl Iterator<Item = &'a str>) -> CliError {
+    fn unknown<'a>(&self, known: impl Iterator<Item = &'a str>) -> Error {
         let error = self.error(format!("unknown key `{}`", Printable(self.key)));
         if is_secret_name(self.key) {
             return error.with_hint(SECRET_HINT);
@@ -217,7 +217,7 @@ impl Entry<'_> {
     }
 
     /// Returns a value as text, as a command line would contain it.
-    fn plain(&self, value: &Value) -> Result<String, CliError> {
+    fn plain(&self, value: &Value) -> Result<String, Error> {
         let text = match value {
             Value::String(text) => text.value().clone(),
             Value::Integer(number) => number.value().to_string(),
@@ -231,20 +231,20 @@ impl Entry<'_> {
         }
     }
 
-    fn text(&self) -> Result<String, CliError> {
+    fn text(&self) -> Result<String, Error> {
         let value = self.item.as_value();
         self.plain(value.ok_or_else(|| self.expected("a text"))?)
     }
 
     /// Returns the texts of a list. A single text is a list of one.
-    fn texts(&self) -> Result<Vec<String>, CliError> {
+    fn texts(&self) -> Result<Vec<String>, Error> {
         match self.item.as_array() {
             Some(values) => values.iter().map(|value| self.plain(value)).collect(),
             None => Ok(vec![self.text()?]),
         }
     }
 
-    fn parsed<T: std::str::FromStr<Err: std::fmt::Display>>(&self) -> Result<T, CliError> {
+    fn parsed<T: std::str::FromStr<Err: std::fmt::Display>>(&self) -> Result<T, Error> {
         let text = self.text()?;
         text.parse().map_err(|error| {
             self.error(format!(
@@ -255,15 +255,15 @@ impl Entry<'_> {
         })
     }
 
-    fn check_schedule(&self, cron: &str, zone: Option<&str>) -> Result<(), CliError> {
-        let checked = serve::schedule::Schedule::new(cron, zone).map_err(CliError::from);
+    fn check_schedule(&self, cron: &str, zone: Option<&str>) -> Result<(), Error> {
+        let checked = serve::schedule::Schedule::new(cron, zone).map_err(Error::from);
         checked.map(drop).map_err(|error| {
             self.error(&error)
                 .with_hint(error.hint().unwrap_or_default())
         })
     }
 
-    fn references(&self) -> Result<Vec<DeclaredReference>, CliError> {
+    fn references(&self) -> Result<Vec<DeclaredReference>, Error> {
         let tables = self
             .item
             .clone()
@@ -275,13 +275,13 @@ impl Entry<'_> {
         })
     }
 
-    fn absolute_path(&self) -> Result<PathBuf, CliError> {
+    fn absolute_path(&self) -> Result<PathBuf, Error> {
         let text = self.text()?;
         self.require_absolute(&text)?;
         Ok(PathBuf::from(text))
     }
 
-    fn sources(&self) -> Result<Vec<String>, CliError> {
+    fn sources(&self) -> Result<Vec<String>, Error> {
         let sources = self.texts()?;
         for source in &sources {
             if source == "-" {
@@ -298,7 +298,7 @@ impl Entry<'_> {
         Ok(sources)
     }
 
-    fn require_absolute(&self, path: &str) -> Result<(), CliError> {
+    fn require_absolute(&self, path: &str) -> Result<(), Error> {
         if Path::new(path).is_absolute() {
             return Ok(());
         }
@@ -309,7 +309,7 @@ impl Entry<'_> {
     }
 
     /// Returns the options in the table of a stage.
-    fn settings(&self, stage: Stage) -> Result<Vec<Setting>, CliError> {
+    fn settings(&self, stage: Stage) -> Result<Vec<Setting>, Error> {
         let Some(table) = self.item.as_table_like() else {
             let name = stage.name();
             return Err(self.expected(&format!("a table of options of `souverain {name}`")));

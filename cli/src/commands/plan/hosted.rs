@@ -2,16 +2,16 @@
 
 use std::path::Path;
 
+use operations::Error;
 use serve::tenants::databases::HostedHome;
 
 use crate::{
     commands::serve::{failure, warn_of},
     context::Context,
-    errors::CliError,
 };
 
 /// Fails if the plan in `text` would give a hosted tenant a whole shared database, and does not say so.
-pub(super) fn admit(home: &Path, text: &str) -> Result<(), CliError> {
+pub(super) fn admit(home: &Path, text: &str) -> Result<(), Error> {
     find(home)?.map_or(Ok(()), |hosted| Ok(hosted.admit(text)?))
 }
 
@@ -20,7 +20,7 @@ pub(super) fn warn<'a>(
     context: &Context,
     home: &Path,
     plans: impl IntoIterator<Item = &'a String>,
-) -> Result<(), CliError> {
+) -> Result<(), Error> {
     let Some(hosted) = find(home)? else {
         return Ok(());
     };
@@ -30,6 +30,6 @@ pub(super) fn warn<'a>(
     )
 }
 
-fn find(home: &Path) -> Result<Option<HostedHome>, CliError> {
+fn find(home: &Path) -> Result<Option<HostedHome>, Error> {
     Ok(HostedHome::find(home, |error| failure(error.into()))?)
 }

@@ -10,9 +10,10 @@ mod timer;
 
 use std::path::Path;
 
+use operations::{Error, input::nearest, text::Printable};
 use serde::Serialize;
 
-use crate::{context::Context, errors::CliError, input::nearest, output::Printable};
+use crate::context::Context;
 
 pub(super) use {
     settings::{Plan, first_paragraph},
@@ -48,7 +49,7 @@ struct JsonPlan<'a> {
 }
 
 impl Command {
-    pub(crate) fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
         match self {
             Self::Add(args) => args.run(context),
             Self::List(ListArgs {}) => {
@@ -64,7 +65,7 @@ impl Command {
 }
 
 impl CheckArgs {
-    fn run(self, context: &Context) -> Result<(), CliError> {
+    fn run(self, context: &Context) -> Result<(), Error> {
         let home = context.open_home()?;
         let plans = match self.names.as_slice() {
             [] => read(home.path())?,
@@ -87,7 +88,7 @@ impl CheckArgs {
     }
 }
 
-fn print_plan(context: &Context, kind: &str, plan: &Plan, text: &str) -> Result<(), CliError> {
+fn print_plan(context: &Context, kind: &str, plan: &Plan, text: &str) -> Result<(), Error> {
     let printed = JsonPlan {
         plan: &plan.name,
         sources: &plan.sources,
@@ -109,24 +110,24 @@ fn split_source(source: &str) -> Option<(&str, &str)> {
 }
 
 /// Returns the plans of a home, in the order of the file.
-pub(super) fn read(home: &Path) -> Result<Vec<Plan>, CliError> {
+pub(super) fn read(home: &Path) -> Result<Vec<Plan>, Error> {
     let path = file::path(home);
     file::parse(&path, &file::text(&path)?)
 }
 
 /// Checks a text before it becomes the file of a home.
-pub(super) fn check_text(text: &str) -> Result<(), CliError> {
+pub(super) fn check_text(text: &str) -> Result<(), Error> {
     file::parse(&file::path(Path::new("")), text).map(drop)
 }
 
 /// Returns the plan with this name.
-pub(super) fn find(home: &Path, name: &str) -> Result<Plan, CliError> {
+pub(super) fn find(home: &Path, name: &str) -> Result<Plan, Error> {
     let mut plans = read(home)?;
     if let Some(place) = plans.iter().position(|plan| plan.name == name) {
         return Ok(plans.swap_remove(place));
     }
     let known: Vec<&str> = plans.iter().map(|plan| plan.name.as_str()).collect();
-    let error = CliError::failed(format!("there is no plan {}", Printable(name)));
+    let error = Error::failed(format!("there is no plan {}", Printable(name)));
     Err(
         match (nearest(name, known.iter().copied()), known.as_slice()) {
             (Some(meant), _) => error.with_hint(format!("did you mean `{meant}`?")),

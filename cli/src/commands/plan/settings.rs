@@ -8,15 +8,15 @@ use clap::{
 };
 use connectors::files::selection::HOLDER_WARNING;
 use jiff::Span;
+use operations::{
+    Error,
+    input::{Age, TimeLimit},
+};
 use privacy::map::DeclaredReference;
 use serve::schedule::Schedule;
 
 use super::stage::Stage;
-use crate::{
-    commands::export,
-    errors::CliError,
-    input::{Age, TimeLimit},
-};
+use crate::commands::export;
 
 /// Default time limit of the commands before and after a run.
 const HOOK_TIMEOUT: TimeLimit = TimeLimit(Duration::from_secs(600));
@@ -136,13 +136,13 @@ impl Plan {
         &self,
         stage: Stage,
         more: &[&str],
-    ) -> Result<A, CliError> {
+    ) -> Result<A, Error> {
         let parsed = stage.parse(self.all_arguments(stage, more));
-        parsed.map_err(|error| CliError::usage(first_paragraph(&error)))
+        parsed.map_err(|error| Error::usage(first_paragraph(&error)))
     }
 
     /// Returns the arguments of the export, with the references of the plan.
-    pub(in crate::commands) fn export(&self, more: &[&str]) -> Result<export::Args, CliError> {
+    pub(in crate::commands) fn export(&self, more: &[&str]) -> Result<export::Args, Error> {
         let mut export: export::Args = self.arguments(Stage::Export, more)?;
         export.tenant.references.clone_from(&self.references);
         Ok(export)

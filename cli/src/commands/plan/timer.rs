@@ -7,10 +7,11 @@ use std::{
 };
 
 use jiff::civil::Time;
+use operations::{Error, text::Printable};
 use serde::Serialize;
 use snapshot::disk::durable_file;
 
-use crate::{context::Context, errors::CliError, output::Printable};
+use crate::context::Context;
 
 /// First line of the files that this command writes, before the home. It never changes other files.
 const MARK: &str = "# Written by `souverain plan timer` for the home ";
@@ -66,10 +67,10 @@ struct Units {
 }
 
 impl TimerArgs {
-    pub(super) fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(super) fn run(self, context: &Context) -> Result<(), Error> {
         let home = context.open_home()?;
         let home = fs::canonicalize(home.path())
-            .map_err(|cause| CliError::cannot_read(home.path(), &cause))?;
+            .map_err(|cause| Error::cannot_read(home.path(), &cause))?;
         let units = Units {
             name: format!("souverain-{}", self.name),
             directory: unit_directory()?,
@@ -81,7 +82,7 @@ impl TimerArgs {
         let plan = super::find(&units.home, &self.name)?;
         let at = self.at.expect("the argument parser requires it");
         let program = env::current_exe()
-            .map_err(|cause| CliError::failed("cannot find this program").with_cause(&cause))?;
+            .map_err(|cause| Error::failed("cannot find this program").with_cause(&cause))?;
         let words = [
             &program,
             Path::new("--home"),
@@ -91,7 +92,7 @@ impl TimerArgs {
         ];
         let words: Option<Vec<&str>> = words.iter().map(|word| word.to_str()).collect();
         let Some(words) = words.filter(|words| !words.concat().contains(char::is_control)) else {
-            return Err(CliError::failed(
+            return Err(Error::failed(
                 "the path of the home or of this program cannot be in a timer: it is not plain UTF-8",
             ));
         };
@@ -100,7 +101,7 @@ impl TimerArgs {
         }
         let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_".contains(&byte);
         if !self.name.bytes().all(is_allowed) {
-            return Err(CliError::failed(format!(
+            return Err(Error::failed(format!(
                 "systemd accepts no timer with the name {}",
                 Printable(&self.name)
             ))
@@ -113,7 +114,7 @@ impl TimerArgs {
                     .ui
                     .print_raw(format!("# {}\n{text}\n", path.display()).as_bytes())?;
             }
-            context.ui.note("nothing was changed");
+            context.note("nothing was changed");
             return Ok(());
         }
         units.refuse_foreign()?;
@@ -143,14 +144,14 @@ impl TimerArgs {
         );
         context.ui.print_result("timer", &installed, text)?;
         if !lingers() {
-            context.ui.note(
+            context.note(
                 "the timer runs only while you are logged in; `loginctl enable-linger` lets it run at any time",
             );
         }
         Ok(())
     }
 
-    fn print_cron_line(&self, context: &Context, at: Time, words: &[&str]) -> Result<(), CliError> {
+    fn print_cron_line(&self, context: &Context, at: Time, words: &[&str]) -> Result<(), Error> {
         let words: Vec<String> = words.iter().map(|word| shell_quoted(word)).collect();
         // Cron treats `%` as the end of the command, even in quotes. It mails what is left of the output: warnings and errors.
         let command = words.join(" ").replace('%', "\\%");
@@ -165,17 +166,15 @@ impl TimerArgs {
             cron: Some(&line),
         };
         context.ui.print_result("timer", &printed, &line)?;
-        context
-            .ui
-            .note("add this line with `crontab -e`; nothing was changed");
+        context.note("add this line with `crontab -e`; nothing was changed");
         Ok(())
     }
 
-    fn remove(&self, context: &Context, units: &Units) -> Result<(), CliError> {
+    fn remove(&self, context: &Context, units: &Units) -> Result<(), Error> {
         let paths = units.paths();
         if !paths.iter().any(|path| path.exists()) {
             let message = format!("the plan {} has no timer", Printable(&self.name));
-            return Err(CliError::failed(message).with_hint(format!(
+            return Err(Error::failed(message).with_hint(format!(
                 "there is no {}; `crontab -e` edits the lines of cron",
                 paths[1].display()
             )));
@@ -249,11 +248,11 @@ impl Units {
     }
 
     /// Fails if one of the files exists, and was not written by this command for this home.
-    fn refuse_foreign(&self) -> Result<(), CliError> {
+    fn refuse_foreign(&self) -> Result<(), Error> {
         for path in self.paths() {
             let text = match fs::read_to_string(&path) {
                 Err(cause) if cause.kind() == std::io::ErrorKind::NotFound => continue,
-                read => read.map_err(|cause| CliError::cannot_read(&path, &cause))?,
+                read => read.map_err(|cause| Error::cannot_read(&path, &cause))?,
             };
             let first = text.lines().next().unwrap_or_default();
             // The old path of a moved home is a link to it.
@@ -263,15 +262,15 @@ impl Units {
             }
             let path = path.display();
             return Err(match first.strip_prefix(MARK) {
-                Some(home) => CliError::failed(format!("{path} belongs to another home"))
-                    .with_hint(format!(
+                Some(home) => {
+                    Error::failed(format!("{path} belongs to another home")).with_hint(format!(
                         "its home is {}; choose another name for the plan, or pass `--cron`",
                         Printable(home)
-                    )),
-                None => CliError::failed(format!("{path} was not written by this program"))
-                    .with_hint(
-                        "rename or delete it, choose another name for the plan, or pass `--cron`",
-                    ),
+                    ))
+                }
+                None => Error::failed(format!("{path} was not written by this program")).with_hint(
+                    "rename or delete it, choose another name for the plan, or pass `--cron`",
+                ),
             });
         }
         Ok(())
@@ -279,7 +278,7 @@ impl Units {
 }
 
 /// Fails if replacing a unit with `new` would delete a line that the user has added.
-fn refuse_edited(path: &Path, new: &str) -> Result<(), CliError> {
+fn refuse_edited(path: &Path, new: &str) -> Result<(), Error> {
     let old = fs::read_to_string(path).unwrap_or_default();
     let varies = |line: &str| {
         [MARK, "ExecStart=", "OnCalendar="]
@@ -288,13 +287,13 @@ fn refuse_edited(path: &Path, new: &str) -> Result<(), CliError> {
     };
     match old.lines().position(|line| !varies(line) && !new.lines().any(|kept| kept == line)) {
         None => Ok(()),
-        Some(index) => Err(CliError::failed(format!("cannot replace {}: line {} was edited", path.display(), index + 1))
+        Some(index) => Err(Error::failed(format!("cannot replace {}: line {} was edited", path.display(), index + 1))
             .with_hint("move your settings to a file of their own, with `systemctl --user edit`; nothing was changed")),
     }
 }
 
 /// Returns the directory for units of the current user.
-fn unit_directory() -> Result<PathBuf, CliError> {
+fn unit_directory() -> Result<PathBuf, Error> {
     let absolute = |name| {
         env::var_os(name)
             .map(PathBuf::from)
@@ -302,7 +301,7 @@ fn unit_directory() -> Result<PathBuf, CliError> {
     };
     let config = absolute("XDG_CONFIG_HOME").or_else(|| Some(absolute("HOME")?.join(".config")));
     let config = config.ok_or_else(|| {
-        CliError::usage("cannot find the directory for timers: HOME is not set")
+        Error::usage("cannot find the directory for timers: HOME is not set")
             .with_hint("set HOME, or pass `--cron`")
     })?;
     Ok(config.join("systemd/user"))
@@ -319,20 +318,20 @@ fn has_systemd() -> bool {
     command.status().is_ok_and(|status| status.success())
 }
 
-fn systemctl(arguments: &[&str]) -> Result<(), CliError> {
+fn systemctl(arguments: &[&str]) -> Result<(), Error> {
     let command = format!("systemctl --user {}", arguments.join(" "));
     let output = Command::new("systemctl")
         .arg("--user")
         .args(arguments)
         .stdin(Stdio::null())
         .output()
-        .map_err(|cause| CliError::failed(format!("cannot run `{command}`")).with_cause(&cause))?;
+        .map_err(|cause| Error::failed(format!("cannot run `{command}`")).with_cause(&cause))?;
     if output.status.success() {
         return Ok(());
     }
     let said = String::from_utf8_lossy(&output.stderr);
     let message = format!("`{command}` failed: {}", Printable(said.trim()));
-    Err(CliError::failed(message).with_hint("`--cron` prints a line for cron instead"))
+    Err(Error::failed(message).with_hint("`--cron` prints a line for cron instead"))
 }
 
 /// Returns true if systemd starts the timers of this user without a login.
@@ -359,8 +358,8 @@ pub(in crate::commands) fn shell_quoted(word: &str) -> String {
     }
 }
 
-fn cannot_write(path: &Path, cause: &std::io::Error) -> CliError {
-    CliError::failed(format!("cannot write {}", path.display())).with_cause(cause)
+fn cannot_write(path: &Path, cause: &std::io::Error) -> Error {
+    Error::failed(format!("cannot write {}", path.display())).with_cause(cause)
 }
 
 #[cfg(test)]

@@ -6,19 +6,19 @@ use std::{
 };
 
 use holders::copies::{CopyState, Records};
+use operations::Error;
 
 use super::{
     compare::compare_restored,
     short::{json, sum, text},
     stage::Stage,
 };
-use crate::errors::CliError;
 
 /// Maximum time for the copy. Usually it takes about a second.
 const COPY_TIMEOUT: Duration = Duration::from_secs(60);
 const COPY_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-pub(super) fn run(stage: &mut Stage<'_>) -> Result<(), CliError> {
+pub(super) fn run(stage: &mut Stage<'_>) -> Result<(), Error> {
     let office = |args: &[&'static str]| [&["--home", "office"], args].concat();
     stage.souverain(&office(&["init"]))?;
     let owner = stage.start_agent("office", &[])?;
@@ -67,7 +67,7 @@ pub(super) fn run(stage: &mut Stage<'_>) -> Result<(), CliError> {
 }
 
 /// Waits until the agent has recorded the receipt of the holder.
-fn wait_for_copy(stage: &mut Stage<'_>, snapshot: &str) -> Result<(), CliError> {
+fn wait_for_copy(stage: &mut Stage<'_>, snapshot: &str) -> Result<(), Error> {
     let (started, name) = (Instant::now(), "friend".parse().expect("a valid name"));
     while started.elapsed() < COPY_TIMEOUT {
         stage.context().stop_if_interrupted()?;
@@ -80,6 +80,6 @@ fn wait_for_copy(stage: &mut Stage<'_>, snapshot: &str) -> Result<(), CliError> 
         }
         thread::sleep(COPY_POLL_INTERVAL);
     }
-    Err(CliError::failed("the copy did not reach the home `there` in time")
+    Err(Error::failed("the copy did not reach the home `there` in time")
         .with_hint("run `souverain -vv quickstart --keep DIR`, then `souverain --home office status` in DIR"))
 }

@@ -1,14 +1,14 @@
 //! Compares restored sample data with the original.
 
 use connectors::{files, sqlite};
+use operations::Error;
 
 use super::stage::Stage;
-use crate::errors::CliError;
 
 /// Checks that a directory equals `data/`: rows, schema, files, modes, times and links.
 ///
 /// Returns a report for people.
-pub(super) fn compare_restored(stage: &Stage<'_>, restored: &str) -> Result<String, CliError> {
+pub(super) fn compare_restored(stage: &Stage<'_>, restored: &str) -> Result<String, Error> {
     let source = sqlite::compare::content_hash(&stage.path("data/shop.sqlite"))?;
     let copy = sqlite::compare::content_hash(&stage.path(restored).join("shop.sqlite"))?;
     let differing = files::compare::compare(
@@ -22,7 +22,7 @@ pub(super) fn compare_restored(stage: &Stage<'_>, restored: &str) -> Result<Stri
         differing.len()
     );
     if source != copy || !differing.is_empty() {
-        return Err(CliError::unverified(format!(
+        return Err(Error::unverified(format!(
             "the restored data differs from the original:\n{report}"
         )));
     }

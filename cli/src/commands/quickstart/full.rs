@@ -5,16 +5,17 @@ use std::{
     time::{Duration, Instant},
 };
 
+use operations::Error;
 use store::log::LogReader;
 
 use super::{compare::compare_restored, stage::Stage};
-use crate::{commands::log::parse_origin, errors::CliError};
+use crate::commands::log::parse_origin;
 
 /// Maximum time for log entries to reach the other nodes. Usually they take far less than a second.
 const REPLICATION_TIMEOUT: Duration = Duration::from_secs(60);
 const REPLICATION_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-pub(super) fn run(stage: &mut Stage<'_>) -> Result<(), CliError> {
+pub(super) fn run(stage: &mut Stage<'_>) -> Result<(), Error> {
     let cid = export(stage)?;
     let title = "Start the agent of the first node; it listens only on this machine";
     let here = stage.start_agent("here", &["--http", "0"])?;
@@ -60,14 +61,14 @@ pub(super) fn run(stage: &mut Stage<'_>) -> Result<(), CliError> {
 }
 
 /// Runs this program as one step, and returns its standard output.
-fn step(stage: &mut Stage<'_>, title: &str, args: &[&str]) -> Result<String, CliError> {
+fn step(stage: &mut Stage<'_>, title: &str, args: &[&str]) -> Result<String, Error> {
     let output = stage.souverain(args)?;
     stage.print_step(title, &output)?;
     Ok(output)
 }
 
 /// Exports, verifies and shares the sample data. Returns the CID of the snapshot.
-fn export(stage: &mut Stage<'_>) -> Result<String, CliError> {
+fn export(stage: &mut Stage<'_>) -> Result<String, Error> {
     step(
         stage,
         "Create the first node: its keys and an empty store",
@@ -99,7 +100,7 @@ fn export(stage: &mut Stage<'_>) -> Result<String, CliError> {
 }
 
 /// Makes one node follow the log of another.
-fn add_peer(stage: &mut Stage<'_>, home: &str, other: &str) -> Result<(), CliError> {
+fn add_peer(stage: &mut Stage<'_>, home: &str, other: &str) -> Result<(), Error> {
     let output = stage.add_peer(home, other, &[])?;
     let title = match (home, other) {
         ("here", "there") => "Add the second node to the federation of the first",
@@ -111,7 +112,7 @@ fn add_peer(stage: &mut Stage<'_>, home: &str, other: &str) -> Result<(), CliErr
 }
 
 /// Copies the snapshot to the second node and restores it there, with a signed statement.
-fn migrate(stage: &mut Stage<'_>, cid: &str, address: &str) -> Result<(), CliError> {
+fn migrate(stage: &mut Stage<'_>, cid: &str, address: &str) -> Result<(), Error> {
     let peer = ["--home", "there", "migrate", cid, "--peer", address];
     let into = ["--identity", "here/identity.txt", "--into", "restored"];
     let statement = ["--statement", "statement.txt"];
@@ -134,7 +135,7 @@ fn migrate(stage: &mut Stage<'_>, cid: &str, address: &str) -> Result<(), CliErr
 }
 
 /// Proves the export to others, with the audit log of the first node.
-fn audit(stage: &mut Stage<'_>, cid: &str, http: &str) -> Result<(), CliError> {
+fn audit(stage: &mut Stage<'_>, cid: &str, http: &str) -> Result<(), Error> {
     let vkey = step(
         stage,
         "Print the public key of the first node's audit log, which has a signed entry for \
@@ -180,7 +181,7 @@ fn audit(stage: &mut Stage<'_>, cid: &str, http: &str) -> Result<(), CliError> {
 }
 
 /// Exports the log of the first node as a file, and shows that a changed file is refused.
-fn bundle(stage: &mut Stage<'_>, verify: &[&str], vkey: &[&str]) -> Result<(), CliError> {
+fn bundle(stage: &mut Stage<'_>, verify: &[&str], vkey: &[&str]) -> Result<(), Error> {
     step(
         stage,
         "Write the log to a file, for an auditor",
@@ -203,7 +204,7 @@ fn bundle(stage: &mut Stage<'_>, verify: &[&str], vkey: &[&str]) -> Result<(), C
 }
 
 /// Waits until both other nodes have the whole log of the first.
-fn wait_for_replication(stage: &Stage<'_>, origin: &str) -> Result<(), CliError> {
+fn wait_for_replication(stage: &Stage<'_>, origin: &str) -> Result<(), Error> {
     let genesis = parse_origin(origin)?;
     let size = |reader: Option<LogReader>| reader.map_or(0, |reader| reader.head().size);
     let all = size(tlog::open_own(&stage.path("here"))?);
@@ -212,7 +213,7 @@ fn wait_for_replication(stage: &Stage<'_>, origin: &str) -> Result<(), CliError>
         while size(tlog::open_followed(&stage.path(home), &genesis)?) < all {
             stage.context().stop_if_interrupted()?;
             if Instant::now() > deadline {
-                return Err(CliError::failed(format!(
+                return Err(Error::failed(format!(
                     "the log of the first node did not reach the home `{home}` in time"
                 )));
             }

@@ -12,9 +12,10 @@ mod stage;
 
 use std::path::PathBuf;
 
-use stage::Stage;
+use operations::Error;
 
-use crate::{context::Context, errors::CliError};
+use crate::context::Context;
+use stage::Stage;
 
 /// Run a demo with sample data: encrypt, verify, copy, restore, prove, recover, audit
 ///
@@ -31,11 +32,11 @@ pub(crate) struct Args {
 }
 
 impl Args {
-    pub(crate) fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
         let (directory, temporary) = match self.keep {
             Some(directory) => {
                 std::fs::create_dir(&directory).map_err(|cause| {
-                    CliError::failed(format!("cannot create {}", directory.display()))
+                    Error::failed(format!("cannot create {}", directory.display()))
                         .with_cause(&cause)
                         .with_hint("pass the path of a new directory")
                 })?;

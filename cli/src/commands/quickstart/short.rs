@@ -1,5 +1,6 @@
 //! Short demo: encrypts, verifies, copies, restores, proves, recovers and audits one snapshot. Then it loses a home.
 
+use operations::{Error, text::Size};
 use serde_json::Value;
 
 use super::{
@@ -7,7 +8,6 @@ use super::{
     compare::compare_restored,
     stage::{Stage, shown},
 };
-use crate::{errors::CliError, output::Size};
 
 /// Files that `recover.sh` writes for the sample data.
 const RECOVERED: [&str; 2] = ["recovered/0-files.tar", "recovered/1-shop.sql"];
@@ -24,7 +24,7 @@ const NAMES: &str =
     "SNAPSHOT stands for the CID that `export` prints, ADDRESS for the address of an agent,
 and LOG_KEY for the public key of the log.";
 
-pub(super) fn run(stage: &mut Stage<'_>) -> Result<(), CliError> {
+pub(super) fn run(stage: &mut Stage<'_>) -> Result<(), Error> {
     stage.print_text(NAMES)?;
     let created = json(stage, &["--home", "here", "init"])?;
     let log_key = text(&created, "log");
@@ -42,7 +42,7 @@ pub(super) fn run(stage: &mut Stage<'_>) -> Result<(), CliError> {
 }
 
 /// Returns the CID of the snapshot.
-fn encrypt(stage: &mut Stage<'_>) -> Result<String, CliError> {
+fn encrypt(stage: &mut Stage<'_>) -> Result<String, Error> {
     let sources = ["data/files", "sqlite:data/shop.sqlite"];
     let exported = json(
         stage,
@@ -57,14 +57,14 @@ fn encrypt(stage: &mut Stage<'_>) -> Result<String, CliError> {
     Ok(text(&exported, "cid"))
 }
 
-fn verify(stage: &mut Stage<'_>, snapshot: &str) -> Result<(), CliError> {
+fn verify(stage: &mut Stage<'_>, snapshot: &str) -> Result<(), Error> {
     let args = ["--home", "here", "verify", snapshot, "--keyless"];
     let verified = json(stage, &args)?;
     let result = format!("the snapshot is undamaged: {}", blocks(&verified));
     stage.print_summary("Verify the snapshot; this needs no key", &result)
 }
 
-fn copy(stage: &mut Stage<'_>, snapshot: &str) -> Result<(), CliError> {
+fn copy(stage: &mut Stage<'_>, snapshot: &str) -> Result<(), Error> {
     let share = ["--home", "here", "share", snapshot, "--with", "public"];
     stage.souverain(&share)?;
     let here = stage.start_agent("here", &[])?;
@@ -80,7 +80,7 @@ fn copy(stage: &mut Stage<'_>, snapshot: &str) -> Result<(), CliError> {
     stage.print_summary("Copy the snapshot to another node", &result)
 }
 
-fn restore(stage: &mut Stage<'_>, snapshot: &str) -> Result<(), CliError> {
+fn restore(stage: &mut Stage<'_>, snapshot: &str) -> Result<(), Error> {
     let from = ["--home", "there", "import", snapshot];
     let into = ["--identity", "here/identity.txt", "--into", "restored"];
     let restored = json(stage, &[&from[..], &into].concat())?;
@@ -93,7 +93,7 @@ fn restore(stage: &mut Stage<'_>, snapshot: &str) -> Result<(), CliError> {
     stage.print_summary("Restore the data from the copy, with your key", &result)
 }
 
-fn prove(stage: &mut Stage<'_>, snapshot: &str, log_key: &str) -> Result<(), CliError> {
+fn prove(stage: &mut Stage<'_>, snapshot: &str, log_key: &str) -> Result<(), Error> {
     let prove = ["--home", "here", "log", "prove", snapshot];
     stage.souverain(&[&prove[..], &["--action", "export", "-o", "proof.txt"]].concat())?;
     let verify = ["--home", "nowhere", "log", "verify", "proof.txt"];
@@ -105,7 +105,7 @@ fn prove(stage: &mut Stage<'_>, snapshot: &str, log_key: &str) -> Result<(), Cli
     stage.print_summary("Prove the export, from the signed audit log", &result)
 }
 
-fn recover(stage: &mut Stage<'_>, snapshot: &str) -> Result<(), CliError> {
+fn recover(stage: &mut Stage<'_>, snapshot: &str) -> Result<(), Error> {
     stage.souverain(&["--home", "there", "get", snapshot, "folder"])?;
     if stage.recover()?.is_none() {
         return Ok(());
@@ -121,7 +121,7 @@ fn recover(stage: &mut Stage<'_>, snapshot: &str) -> Result<(), CliError> {
     stage.print_summary("Recover the data without this program", &result)
 }
 
-fn audit(stage: &mut Stage<'_>) -> Result<(), CliError> {
+fn audit(stage: &mut Stage<'_>) -> Result<(), Error> {
     let audit = ["--home", "here", "audit"];
     let args = [&audit[..], &["--html", "audit.html"]].concat();
     let command = stage.command(&[&args[..], &["--json"]].concat());
@@ -160,15 +160,14 @@ fn audit(stage: &mut Stage<'_>) -> Result<(), CliError> {
 /// Runs this program with `--json`, and returns the objects that it prints.
 ///
 /// The step shows the command without `--json`, as a user would type it.
-pub(super) fn json(stage: &mut Stage<'_>, args: &[&str]) -> Result<Vec<Value>, CliError> {
+pub(super) fn json(stage: &mut Stage<'_>, args: &[&str]) -> Result<Vec<Value>, Error> {
     let command = stage.command(&[args, &["--json"]].concat());
     objects(&stage.run(&shown(args), command)?)
 }
 
-fn objects(output: &str) -> Result<Vec<Value>, CliError> {
+fn objects(output: &str) -> Result<Vec<Value>, Error> {
     let objects: Result<_, _> = output.lines().map(serde_json::from_str).collect();
-    objects
-        .map_err(|cause| CliError::failed("cannot read the output of a command").with_cause(&cause))
+    objects.map_err(|cause| Error::failed("cannot read the output of a command").with_cause(&cause))
 }
 
 pub(super) fn text(objects: &[Value], field: &str) -> String {

@@ -7,10 +7,11 @@ use std::{
     time::{Duration, Instant},
 };
 
+use operations::Error;
 use serde::Serialize;
 
 use super::running_agent::RunningAgent;
-use crate::{context::Context, errors::CliError};
+use crate::context::Context;
 
 /// Names of the tools that `recover.sh` needs besides `sh`.
 const RECOVERY_TOOLS: [&str; 2] = ["age", "zstd"];
@@ -40,7 +41,7 @@ struct Step<'a> {
 }
 
 impl<'a> Stage<'a> {
-    pub(super) fn new(context: &'a Context, directory: PathBuf) -> Result<Self, CliError> {
+    pub(super) fn new(context: &'a Context, directory: PathBuf) -> Result<Self, Error> {
         Ok(Self {
             context,
             directory,
@@ -61,7 +62,7 @@ impl<'a> Stage<'a> {
     }
 
     /// Prints a text for people. With `--json`, prints nothing.
-    pub(super) fn print_text(&self, text: &str) -> Result<(), CliError> {
+    pub(super) fn print_text(&self, text: &str) -> Result<(), Error> {
         if self.context.ui.is_json() {
             return Ok(());
         }
@@ -69,7 +70,7 @@ impl<'a> Stage<'a> {
     }
 
     /// Prints a step with the whole output of its commands.
-    pub(super) fn print_step(&mut self, title: &str, output: &str) -> Result<(), CliError> {
+    pub(super) fn print_step(&mut self, title: &str, output: &str) -> Result<(), Error> {
         let seconds = self.time.as_secs_f64();
         let time = format!("({seconds:.2} s)\n");
         self.print(title, output, |commands| {
@@ -83,7 +84,7 @@ impl<'a> Stage<'a> {
     }
 
     /// Prints a step with its result in one line. With `--json`, commands keep their long values.
-    pub(super) fn print_summary(&mut self, title: &str, result: &str) -> Result<(), CliError> {
+    pub(super) fn print_summary(&mut self, title: &str, result: &str) -> Result<(), Error> {
         let result_line = format!("{result} ({:.1} s)", self.time.as_secs_f64());
         let names = self.names.clone();
         self.print(title, result, |commands| {
@@ -101,7 +102,7 @@ impl<'a> Stage<'a> {
         title: &str,
         output: &str,
         text: impl FnOnce(&str) -> String,
-    ) -> Result<(), CliError> {
+    ) -> Result<(), Error> {
         self.steps += 1;
         let command = std::mem::take(&mut self.commands).join("\n");
         let step = Step {
@@ -116,7 +117,7 @@ impl<'a> Stage<'a> {
     }
 
     /// Runs this program, and returns its standard output.
-    pub(super) fn souverain(&mut self, args: &[&str]) -> Result<String, CliError> {
+    pub(super) fn souverain(&mut self, args: &[&str]) -> Result<String, Error> {
         self.run(&shown(args), self.command(args))
     }
 
@@ -132,12 +133,12 @@ impl<'a> Stage<'a> {
         command
             .current_dir(&self.directory)
             .env_remove("SOUVERAIN_HOME")
-            .env_remove(crate::input::passphrase::VARIABLE)
+            .env_remove(operations::input::passphrase::VARIABLE)
             .stdin(Stdio::null());
     }
 
     /// Runs a command that must succeed, and returns its standard output.
-    pub(super) fn run(&mut self, shown: &str, command: Command) -> Result<String, CliError> {
+    pub(super) fn run(&mut self, shown: &str, command: Command) -> Result<String, Error> {
         let output = self.output(shown, command)?;
         if !output.status.success() {
             self.context.ui.write_stderr(&output.stderr)?;
@@ -147,11 +148,7 @@ impl<'a> Stage<'a> {
     }
 
     /// Runs a command that must exit with code 1, and returns its standard output.
-    pub(super) fn run_failing(
-        &mut self,
-        shown: &str,
-        command: Command,
-    ) -> Result<String, CliError> {
+    pub(super) fn run_failing(&mut self, shown: &str, command: Command) -> Result<String, Error> {
         let output = self.output(shown, command)?;
         let stdout = String::from_utf8_lossy(&output.stdout).into_owned();
         match output.status.code() == Some(1) && stdout.lines().count() > 1 {
@@ -161,7 +158,7 @@ impl<'a> Stage<'a> {
     }
 
     /// Runs this program, which must exit with code 3 (not verified), and returns its error message.
-    pub(super) fn run_rejected(&mut self, args: &[&str]) -> Result<String, CliError> {
+    pub(super) fn run_rejected(&mut self, args: &[&str]) -> Result<String, Error> {
         let output = self.output(&shown(args), self.command(args))?;
         if output.status.code() != Some(3) {
             return Err(self.unexpected(&shown(args), &output));
@@ -169,7 +166,7 @@ impl<'a> Stage<'a> {
         Ok(String::from_utf8_lossy(&output.stderr).into_owned())
     }
 
-    fn output(&mut self, shown: &str, mut command: Command) -> Result<Output, CliError> {
+    fn output(&mut self, shown: &str, mut command: Command) -> Result<Output, Error> {
         let started = Instant::now();
         let output = command.output()?;
         self.context.stop_if_interrupted()?;
@@ -183,9 +180,9 @@ impl<'a> Stage<'a> {
         self.time += started.elapsed();
     }
 
-    fn unexpected(&self, shown: &str, output: &Output) -> CliError {
+    fn unexpected(&self, shown: &str, output: &Output) -> Error {
         let step = self.steps + 1;
-        CliError::failed(format!(
+        Error::failed(format!(
             "step {step} failed with {}: {shown}",
             output.status
         ))
@@ -193,17 +190,13 @@ impl<'a> Stage<'a> {
     }
 
     /// Starts the agent of a home, and waits until it is ready.
-    pub(super) fn start_agent(
-        &mut self,
-        home: &str,
-        more: &[&str],
-    ) -> Result<RunningAgent, CliError> {
+    pub(super) fn start_agent(&mut self, home: &str, more: &[&str]) -> Result<RunningAgent, Error> {
         let started = Instant::now();
         let args = [&["--home", home, "agent", "run"], more].concat();
         let running = RunningAgent::start(self.command(&args))?;
         self.record(&shown(&args), started);
         if running.address().is_none() {
-            return Err(CliError::failed(format!(
+            return Err(Error::failed(format!(
                 "the agent of the home `{home}` did not start"
             )));
         }
@@ -216,7 +209,7 @@ impl<'a> Stage<'a> {
         home: &str,
         other: &str,
         more: &[&str],
-    ) -> Result<String, CliError> {
+    ) -> Result<String, Error> {
         let invite = self
             .command(&["--home", other, "peer", "invite"])
             .output()?;
@@ -232,7 +225,7 @@ impl<'a> Stage<'a> {
     /// Recovers the snapshot in `folder/` into `recovered/`, without this program.
     ///
     /// Returns `None` if a tool is missing, after telling the user which tools to install.
-    pub(super) fn recover(&mut self) -> Result<Option<String>, CliError> {
+    pub(super) fn recover(&mut self) -> Result<Option<String>, Error> {
         if !RECOVERY_TOOLS.iter().all(|tool| is_installed(tool)) {
             self.print_text(&format!(
                 "\nSkipped: recovery without this program needs age and zstd. \

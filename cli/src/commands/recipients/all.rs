@@ -4,6 +4,7 @@ use std::{collections::BTreeSet, ffi::OsString};
 
 use cid::Cid;
 use network::sharing;
+use operations::{Error, input::KeyOptions};
 use protocol::log::entry::{Action, SUBJECTS_MAX};
 use snapshot::{
     access,
@@ -20,8 +21,6 @@ use crate::{
         plan::Stage,
     },
     context::Context,
-    errors::CliError,
-    input::{KeyOptions, terminal_prompt},
 };
 
 /// Snapshot whose recipients must change.
@@ -41,10 +40,10 @@ pub(super) fn change(
     action: &Action,
     recipients: &[String],
     keys: &KeyOptions,
-) -> Result<(), CliError> {
+) -> Result<(), Error> {
     let given = strings(&context.recipients(recipients)?);
     let home = context.open_home()?;
-    let identities = keys.load(Some(&home), &context.ui)?;
+    let identities = keys.load(Some(&home), &context.reporter)?;
     let is_removal = *action == Action::RECIPIENTS_REMOVE;
     let store = context.open_store_to_read("recipients")?;
     let (mut outdated, mut unknown) = (Vec::new(), 0);
@@ -61,9 +60,7 @@ pub(super) fn change(
         context.stop_if_interrupted()?;
         change_some(context, &home, action, some, &identities, &mut old)?;
     }
-    context
-        .ui
-        .note(format!("changed {}", snapshots(outdated.len())));
+    context.note(format!("changed {}", snapshots(outdated.len())));
     if unknown > 0 {
         context.ui.warn(format!(
             "the recipients of {} cannot change: another home exported it, or only a passphrase decrypts it",
@@ -81,17 +78,17 @@ pub(super) fn change(
     let mut arguments: Vec<OsString> = old.iter().map(|root| root.to_string().into()).collect();
     arguments.push("--yes".into());
     let forget: Result<forget::Args, _> = Stage::Forget.parse(arguments);
-    forget.map_err(CliError::failed)?.run(context)
+    forget.map_err(Error::failed)?.run(context)
 }
 
 /// Fails if no identity could decrypt a changed snapshot: its old version is forgotten, so its data would be lost.
-fn refuse_lockout(outdated: &[Outdated], identities: &Identities) -> Result<(), CliError> {
+fn refuse_lockout(outdated: &[Outdated], identities: &Identities) -> Result<(), Error> {
     let targets: BTreeSet<&BTreeSet<String>> = outdated.iter().map(|one| &one.target).collect();
     for target in targets {
         let target: Vec<&String> = target.iter().collect();
         if target.is_empty() || !RecipientSet::parse(&target)?.includes_any_of(identities)? {
             let message = "this home could no longer decrypt its snapshots";
-            return Err(CliError::failed(message).with_hint(
+            return Err(Error::failed(message).with_hint(
                 "add another recipient first, whose identity this home has or `--identity` names; nothing was changed",
             ));
         }
@@ -110,7 +107,7 @@ fn find_outdated(
     given: &BTreeSet<String>,
     is_removal: bool,
     outdated: &mut Vec<Outdated>,
-) -> Result<usize, CliError> {
+) -> Result<usize, Error> {
     let mut known = Vec::new();
     // The home knows the recipients of the snapshots that it exported.
     for copy in copies.iter().filter(|copy| copy.record.epoch > 0) {
@@ -147,7 +144,7 @@ fn change_some(
     outdated: &[Outdated],
     identities: &Identities,
     old: &mut Vec<Cid>,
-) -> Result<(), CliError> {
+) -> Result<(), Error> {
     context.log_entry.begin(home, action.clone())?;
     let recipients = outdated.iter().flat_map(|outdated| &outdated.recipients);
     for recipient in recipients.collect::<BTreeSet<_>>() {
@@ -161,7 +158,7 @@ fn change_some(
         ..
     } in outdated
     {
-        let set = RecipientSet::parse(recipients)?.with_prompt(terminal_prompt(&context.ui));
+        let set = RecipientSet::parse(recipients)?.with_prompt(context.reporter.prompt());
         let change = match *action == Action::RECIPIENTS_REMOVE {
             true => Change::Remove(set),
             false => Change::Add(set),
@@ -188,7 +185,7 @@ fn change_some(
 }
 
 /// Gives the new version of a snapshot the access rights and the known damage of the old one, which is forgotten next.
-fn replace(store: &Store, old: &Cid, new: &Cid) -> Result<(), CliError> {
+fn replace(store: &Store, old: &Cid, new: &Cid) -> Result<(), Error> {
     let _turn = store.keep_turn()?;
     history::copy_verification(store, old, new)?;
     store.commit()?;

@@ -3,6 +3,11 @@
 mod all;
 
 use cid::Cid;
+use operations::{
+    Error,
+    input::{KeyOptions, SnapshotRef},
+    text::Printable,
+};
 use protocol::log::entry::Action;
 use serde::Serialize;
 use snapshot::{
@@ -12,12 +17,7 @@ use snapshot::{
 };
 use store::Store;
 
-use crate::{
-    context::Context,
-    errors::CliError,
-    input::{KeyOptions, SnapshotRef, terminal_prompt},
-    output::{Printable, ProgressBar},
-};
+use crate::context::Context;
 
 /// List or change who can decrypt a snapshot
 #[derive(Debug, clap::Subcommand)]
@@ -82,7 +82,7 @@ struct Changed {
 }
 
 impl Command {
-    pub(crate) fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
         match self {
             Self::List(args) => args.run(context),
             Self::Add(args) => args.run(context),
@@ -98,7 +98,7 @@ impl Command {
 }
 
 impl ListArgs {
-    fn run(self, context: &Context) -> Result<(), CliError> {
+    fn run(self, context: &Context) -> Result<(), Error> {
         let store = context.open_store_to_read("recipients list")?;
         let root = self.snapshot.resolve(&store)?;
         let found = access::list(&store, &root)?;
@@ -132,13 +132,13 @@ impl ListArgs {
 }
 
 impl AddArgs {
-    fn run(self, context: &Context) -> Result<(), CliError> {
+    fn run(self, context: &Context) -> Result<(), Error> {
         let action = Action::RECIPIENTS_ADD;
         if self.isolate {
             return self
                 .change
                 .run(context, action, |store, root, identities, more| {
-                    let _bar = ProgressBar::start(&context.ui, "copying", &context.progress);
+                    let _bar = context.step("copying");
                     let _held = store.hold(root);
                     let change = Change::Add(more);
                     isolation::copy(store, root, identities, &change, &context.progress)
@@ -161,19 +161,19 @@ impl ChangeArgs {
         context: &Context,
         action: Action,
         change: impl FnOnce(&Store, &Cid, &Identities, RecipientSet) -> Result<Cid, RecipientsError>,
-    ) -> Result<(), CliError> {
+    ) -> Result<(), Error> {
         let Some(snapshot) = &self.snapshot else {
             return all::change(context, &action, &self.all, &self.keys);
         };
         let set = context
             .recipients(&self.recipients)?
-            .with_prompt(terminal_prompt(&context.ui));
+            .with_prompt(context.reporter.prompt());
         let home = context.open_home()?;
         context.log_entry.begin(&home, action)?;
         for recipient in set.strings() {
             context.log_entry.add_detail("recipient", recipient);
         }
-        let identities = self.keys.load(Some(&home), &context.ui)?;
+        let identities = self.keys.load(Some(&home), &context.reporter)?;
         let store = context.open_store_to_write("recipients")?;
         let root = snapshot.resolve(&store)?;
         context.log_entry.add_subject(&root);

@@ -8,12 +8,12 @@ use holders::{
     recovery::Source,
 };
 use network::node::Multiaddr;
+use operations::Error;
 use snapshot::{federation::Invite, keys::Identities};
 
 use crate::{
     commands::{agent::read_swarm_key, copy, options::StorageOptions},
     context::Context,
-    errors::CliError,
 };
 
 #[derive(Debug, clap::Args)]
@@ -37,11 +37,7 @@ impl FromOptions {
         addresses.ok().filter(|_| !Path::new(&self.from).is_dir())
     }
 
-    pub(super) fn open(
-        &self,
-        context: &Context,
-        identities: &Identities,
-    ) -> Result<Source, CliError> {
+    pub(super) fn open(&self, context: &Context, identities: &Identities) -> Result<Source, Error> {
         Ok(match self.peer() {
             Some(addresses) => {
                 Source::Peer(Box::new(self.open_peer(context, &addresses, identities)?))
@@ -64,7 +60,7 @@ impl FromOptions {
         context: &Context,
         addresses: &[Multiaddr],
         identities: &Identities,
-    ) -> Result<Recovery, CliError> {
+    ) -> Result<Recovery, Error> {
         let private = read_swarm_key(self.swarm_key.clone())?;
         Ok(Recovery::open(
             addresses,
@@ -75,9 +71,9 @@ impl FromOptions {
     }
 
     /// Returns the address and the options of a directory or bucket.
-    pub(super) fn storage(&self, context: &Context) -> Result<(Address, Options), CliError> {
+    pub(super) fn storage(&self, context: &Context) -> Result<(Address, Options), Error> {
         let unsupported = || {
-            CliError::usage("`--from` names no directory, bucket or address of a peer").with_hint(
+            Error::usage("`--from` names no directory, bucket or address of a peer").with_hint(
                 "write a path with a slash, s3://BUCKET/PREFIX, gs://…, az://…, or /ip4/…/p2p/PEER; `souverain pull CID` fetches from IPFS",
             )
         };

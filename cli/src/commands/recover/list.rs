@@ -6,14 +6,16 @@ use holders::{
     copies::packs::Skipped,
     recovery::{Readable, Source, Survey, is_future},
 };
+use operations::{
+    Error,
+    text::{Printable, Size, tag_list},
+};
 use serde::Serialize;
 
 use super::Args;
 use crate::{
     commands::{forget::snapshots, plan::shell_quoted},
     context::Context,
-    errors::CliError,
-    output::{Printable, Size, tag_list},
 };
 
 #[derive(Serialize)]
@@ -47,7 +49,7 @@ struct JsonSkipped<'a> {
 }
 
 impl Args {
-    pub(super) fn list(&self, context: &Context) -> Result<(), CliError> {
+    pub(super) fn list(&self, context: &Context) -> Result<(), Error> {
         let found = self.find(context)?;
         for snapshot in &found.survey.readable {
             print(context, snapshot)?;
@@ -59,7 +61,7 @@ impl Args {
         let command = words.fold("souverain".to_owned(), |line, word| {
             format!("{line} {word}")
         });
-        context.ui.note(format!(
+        context.note(format!(
             "To restore the latest snapshot (or add the CID of another one):\n  {command} --into DIR\n\
              To continue with all of them in a new home:\n  {command} --new-home"
         ));
@@ -67,7 +69,7 @@ impl Args {
     }
 }
 
-pub(super) fn print(context: &Context, snapshot: &Readable) -> Result<(), CliError> {
+pub(super) fn print(context: &Context, snapshot: &Readable) -> Result<(), Error> {
     let meta = &snapshot.manifest.snapshot;
     let json = JsonSnapshot {
         cid: snapshot.offer.root.to_string(),
@@ -103,7 +105,7 @@ pub(super) fn print(context: &Context, snapshot: &Readable) -> Result<(), CliErr
 pub(super) fn report_skipped(
     context: &Context,
     source: &mut Source,
-) -> Result<Vec<Skipped>, CliError> {
+) -> Result<Vec<Skipped>, Error> {
     let skipped = source.take_skipped();
     for one in &skipped {
         context.ui.warn(one)?;
@@ -116,7 +118,7 @@ pub(super) fn explain_others(
     context: &Context,
     survey: &Survey,
     skipped: &[Skipped],
-) -> Result<(), CliError> {
+) -> Result<(), Error> {
     if context.ui.is_json() {
         let damaged = survey.damaged.iter();
         let others = JsonOthers {
@@ -132,12 +134,12 @@ pub(super) fn explain_others(
     }
     if survey.foreign > 0 {
         let foreign = snapshots(survey.foreign);
-        context.ui.note(format!(
+        context.note(format!(
             "this identity cannot decrypt {foreign} for other recipients"
         ));
     }
     if survey.erasable > 0 {
-        context.ui.note(format!(
+        context.note(format!(
             "the keys of {} stayed in the old home, as they do in erasable mode",
             snapshots(survey.erasable)
         ));
@@ -159,7 +161,7 @@ pub(super) fn explain_others(
         .iter()
         .filter(|one| one.time() < one.created)
     {
-        context.ui.note(format!(
+        context.note(format!(
             "{} is dated after its arrival at the holder, so it counts as made at {:.0}",
             snapshot.offer.root,
             snapshot.time()

@@ -11,17 +11,13 @@ use holders::{
     copies::packs::Skipped,
     recovery::{Source, Survey},
 };
+use operations::{Error, input::SnapshotRef, text::Printable};
 use snapshot::keys::Identities;
 use store::Store;
 
 use self::{from::FromOptions, new_home::NewHomeOptions};
 use super::import::RestoreOptions;
-use crate::{
-    context::Context,
-    errors::CliError,
-    input::SnapshotRef,
-    output::{Printable, ProgressBar},
-};
+use crate::context::Context;
 
 const OTHER_HOLDER: &str =
     "run the same command with `--from` another holder, which then sends only what is missing";
@@ -69,12 +65,12 @@ struct Found {
 
 impl Found {
     /// Returns the node whose copies were found. Fails if there are several: anyone who can write to the holder can add one.
-    fn owner(&self) -> Result<&str, CliError> {
+    fn owner(&self) -> Result<&str, Error> {
         let readable = self.survey.readable.iter();
         let owners: BTreeSet<&str> = readable.map(|one| one.offer.owner.as_str()).collect();
         match Vec::from_iter(owners)[..] {
             [owner] => Ok(owner),
-            ref owners => Err(CliError::failed(format!(
+            ref owners => Err(Error::failed(format!(
                 "the holder has snapshots of {} nodes for this identity",
                 owners.len()
             ))
@@ -87,9 +83,9 @@ impl Found {
 }
 
 impl Args {
-    pub(crate) fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
         if !self.restore.keys.is_any_given() {
-            return Err(CliError::usage("no identity was passed")
+            return Err(Error::usage("no identity was passed")
                 .with_hint("pass your copy of the lost home's identity: `-i identity.txt`"));
         }
         if !self.into.is_empty() {
@@ -97,7 +93,7 @@ impl Args {
         }
         if self.restore.is_any_given() {
             return Err(
-                CliError::usage("an option for restoring needs a target").with_hint(
+                Error::usage("an option for restoring needs a target").with_hint(
                     "pass `--into TARGET`; without it and `--new-home`, nothing is written",
                 ),
             );
@@ -109,8 +105,8 @@ impl Args {
     }
 
     /// Connects to the holder, and reads its manifests. Fails if the identities decrypt none.
-    fn find(&self, context: &Context) -> Result<Found, CliError> {
-        let identities = self.restore.keys.load(None, &context.ui)?;
+    fn find(&self, context: &Context) -> Result<Found, Error> {
+        let identities = self.restore.keys.load(None, &context.reporter)?;
         let mut source = self.from.open(context, &identities)?;
         let only = match &self.snapshot {
             Some(SnapshotRef::Cid(root)) => Some(root),
@@ -120,7 +116,7 @@ impl Args {
         offers.retain(|offer| self.node.as_ref().is_none_or(|node| offer.owner == *node));
         let directory = tempfile::Builder::new().prefix("souverain-").tempdir()?;
         let manifests = Store::open(directory.path(), "recover")?;
-        let bar = ProgressBar::start(&context.ui, "listing", &context.progress);
+        let bar = context.step("listing");
         let survey = source.survey(offers, &identities, &manifests, &context.progress);
         drop(bar);
         context.progress.reset();
@@ -140,11 +136,11 @@ impl Args {
     }
 }
 
-fn nothing_found(survey: &Survey, skipped: &[Skipped], source: &Source) -> CliError {
+fn nothing_found(survey: &Survey, skipped: &[Skipped], source: &Source) -> Error {
     if !survey.damaged.is_empty() {
         let cause = skipped.iter().find(|one| !one.file.is_empty());
         let cause = cause.map(|cause| format!(": {cause}")).unwrap_or_default();
-        return CliError::unverified(format!(
+        return Error::unverified(format!(
             "the holder has no undamaged snapshot for this identity{cause}"
         ))
         .with_hint(OTHER_HOLDER);
@@ -155,15 +151,15 @@ fn nothing_found(survey: &Survey, skipped: &[Skipped], source: &Source) -> CliEr
         .find(is_gap)
         .filter(|_| survey.foreign + survey.erasable == 0)
     {
-        return CliError::failed(format!("cannot tell whether the holder has snapshots: {gap}")).with_hint(
+        return Error::failed(format!("cannot tell whether the holder has snapshots: {gap}")).with_hint(
             "use credentials or a user with this permission, and pass the whole address of `souverain copy add`, with its prefix",
         );
     }
     match survey.foreign + survey.erasable {
-            0 => CliError::failed("found no snapshot at the holder").with_hint(
+            0 => Error::failed("found no snapshot at the holder").with_hint(
                 "pass the whole address of `souverain copy add`, with its prefix; without a CID and `--node`, this command lists all snapshots; if only the records are lost, `souverain car import FOLDER/packs/*.car` reads the packs",
             ),
-            _ => CliError::failed("this identity decrypts no snapshot at the holder")
+            _ => Error::failed("this identity decrypts no snapshot at the holder")
                 .with_hint("pass the identity of a recipient of the snapshots"),
         }
 }

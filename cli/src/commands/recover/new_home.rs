@@ -9,6 +9,7 @@ use holders::{
     recovery::{self, ConfirmedLog, NewHome, Source, is_damage},
 };
 use network::node::Multiaddr;
+use operations::{Error, input::secrets};
 use protocol::log::entry::Action;
 use serde::Serialize;
 use snapshot::{
@@ -25,8 +26,6 @@ use super::{Args, Found, OTHER_HOLDER, list};
 use crate::{
     commands::{forget::snapshots, peer},
     context::Context,
-    errors::CliError,
-    input::secrets,
     output::ProgressBar,
 };
 
@@ -62,11 +61,11 @@ struct JsonHome<'a> {
 }
 
 impl Args {
-    pub(super) fn make_home(&self, context: &Context) -> Result<(), CliError> {
+    pub(super) fn make_home(&self, context: &Context) -> Result<(), Error> {
         if let Some(key) = &self.home.recovery_key {
             secrets::require_file("--recovery-key", key)?;
             if self.from.peer().is_none() {
-                return Err(CliError::usage("only peers have a copy of the log").with_hint(
+                return Err(Error::usage("only peers have a copy of the log").with_hint(
                     "pass the address of a peer with `--from`, or leave out `--recovery-key` to begin a new log",
                 ));
             }
@@ -84,7 +83,7 @@ impl Args {
             "another `souverain recover`",
         )?;
         let (store, _) = Store::open_salvaging(home.path(), "recover", &context.wait_limit())?;
-        let session = context.session.into_bytes();
+        let session = context.id.into_bytes();
         let log = match &self.home.recovery_key {
             Some(key) => recovery::continue_log(&home, session, confirmed, key)?,
             None => OwnLog::new(&home, session).record(now_ms(), &[])?,
@@ -114,14 +113,14 @@ impl Args {
             return Ok(new.finish()?);
         }
         Err(
-            CliError::unverified(format!("cannot recover {}", snapshots(lost.len()))).with_hint(
+            Error::unverified(format!("cannot recover {}", snapshots(lost.len()))).with_hint(
                 format!("the home has all others; before its first export, {OTHER_HOLDER}"),
             ),
         )
     }
 
     /// Returns the settings of the holder in the new home.
-    fn holder(&self, context: &Context, source: &Source) -> Result<Settings, CliError> {
+    fn holder(&self, context: &Context, source: &Source) -> Result<Settings, Error> {
         let (address, options) = match source {
             Source::Packs(_) => self.from.storage(context)?,
             Source::Peer(peer) => {
@@ -148,7 +147,7 @@ impl Args {
                 });
             }
             if other.name == name {
-                let error = CliError::from(CopyError::Exists(name));
+                let error = Error::from(CopyError::Exists(name));
                 return Err(error.with_hint("give this holder another name, with `--name NAME`"));
             }
         }
@@ -166,7 +165,7 @@ impl Args {
         new: &NewHome,
         found: &Found,
         owner: &str,
-    ) -> Result<Option<ConfirmedLog>, CliError> {
+    ) -> Result<Option<ConfirmedLog>, Error> {
         let (Some(key), Source::Peer(first)) = (&self.home.recovery_key, &found.source) else {
             return Ok(None);
         };
@@ -201,7 +200,7 @@ impl Args {
         holder: &Settings,
         count: usize,
         lost: &[Cid],
-    ) -> Result<(), CliError> {
+    ) -> Result<(), Error> {
         let recipients = home.default_recipients()?;
         let json = JsonHome {
             home: home.path().display().to_string(),
@@ -226,32 +225,30 @@ impl Args {
         context
             .ui
             .print_result("recovered", &json, lines.join("\n"))?;
-        context
-            .ui
-            .note(match (json.log_continued, &holder.address) {
-                (true, _) => "The old log continues, with a new key.",
-                (false, Address::Peer(_)) => {
-                    "This home has begun a new log, because `--recovery-key` was not passed."
-                }
-                (false, _) => {
-                    "This home has begun a new log, because directories and buckets hold no log."
-                }
-            });
+        context.note(match (json.log_continued, &holder.address) {
+            (true, _) => "The old log continues, with a new key.",
+            (false, Address::Peer(_)) => {
+                "This home has begun a new log, because `--recovery-key` was not passed."
+            }
+            (false, _) => {
+                "This home has begun a new log, because directories and buckets hold no log."
+            }
+        });
         let key = home.log_recovery_path(log.epoch);
-        context.ui.note(format!(
+        context.note(format!(
             "Its new recovery key is {}: move it offline.",
             key.display()
         ));
         if matches!(holder.address, Address::Peer(_)) {
-            context.ui.note("For new copies, send `souverain peer invite` to the holder, who runs `souverain peer add INVITE --replaces NAME`.");
+            context.note("For new copies, send `souverain peer invite` to the holder, who runs `souverain peer add INVITE --replaces NAME`.");
         }
-        context.ui.note("Add your plans again, and set `--keep-at-least` again with `souverain copy add`: no settings are taken from a holder.");
+        context.note("Add your plans again, and set `--keep-at-least` again with `souverain copy add`: no settings are taken from a holder.");
         Ok(())
     }
 }
 
 /// Fetches and lists all readable snapshots. Returns those whose copies are damaged.
-fn fetch_all(context: &Context, found: &mut Found, store: &Store) -> Result<Vec<Cid>, CliError> {
+fn fetch_all(context: &Context, found: &mut Found, store: &Store) -> Result<Vec<Cid>, Error> {
     let mut damaged: Vec<Cid> = found
         .survey
         .damaged
@@ -297,7 +294,7 @@ fn add_holder(
     holder: &mut Settings,
     owner: &str,
     damaged: &[Cid],
-) -> Result<(), CliError> {
+) -> Result<(), Error> {
     match &mut found.source {
         Source::Packs(finder) => finder.adopt(home.path(), holder, owner)?,
         Source::Peer(_) => holder.save(home.path())?,
@@ -325,7 +322,7 @@ fn add_holder(
 }
 
 /// Adds the peer to the federation. This comes last: from now on, each log entry waits for its answer.
-fn add_member(context: &Context, home: &Home, name: &Name, invite: Invite) -> Result<(), CliError> {
+fn add_member(context: &Context, home: &Home, name: &Name, invite: Invite) -> Result<(), Error> {
     let member = Member {
         roles: [Role::Tenant].into(),
         name: Some(name.clone()),

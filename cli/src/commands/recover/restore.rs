@@ -9,29 +9,23 @@ use std::{
 };
 
 use cid::Cid;
-use cid::Cid;
 use holders::{
     copies::Address,
     pull::Scope,
     recovery::{self, Readable, is_damage, is_future},
 };
+use operations::{Error, input::SnapshotRef, text::Printable};
 use snapshot::{disk::staging::StagingDirectory, open};
 use store::Store;
 
 use super::{Args, Found, OTHER_HOLDER, list};
-use crate::{
-    commands::options::parse_targets,
-    context::Context,
-    errors::CliError,
-    input::SnapshotRef,
-    output::{Printable, ProgressBar},
-};
+use crate::{commands::options::parse_targets, context::Context};
 
 const NAME_A_CID: &str =
     "name the snapshot by its CID; without `--into`, this command lists the snapshots";
 
 impl Args {
-    pub(super) fn restore(mut self, context: &Context) -> Result<(), CliError> {
+    pub(super) fn restore(mut self, context: &Context) -> Result<(), Error> {
         let into = parse_targets(context, &self.into)?;
         connectors::check_target_names(&into)?;
         let mut found = self.find(context)?;
@@ -48,8 +42,8 @@ impl Args {
         let cache = self.cache_for(&root)?;
         let _lock = context.lock(&cache.join("recover.lock"), "another `souverain recover`")?;
         let (store, _) = Store::open_salvaging(&cache, "recover", &context.wait_limit())?;
-        let mut restore = || -> Result<(), CliError> {
-            let bar = ProgressBar::start(&context.ui, "fetching", &context.progress);
+        let mut restore = || -> Result<(), Error> {
+            let bar = context.step("fetching");
             let fetched = found
                 .source
                 .fetch(&root, &Scope::Whole, &store, &context.progress);
@@ -58,7 +52,7 @@ impl Args {
             match fetched {
                 Err(error) if is_damage(&error) && self.restore.skip_damaged => {}
                 Err(error) if is_damage(&error) => {
-                    return Err(CliError::from(error).with_hint(format!(
+                    return Err(Error::from(error).with_hint(format!(
                         "{OTHER_HOLDER}; or add `--skip-damaged` to restore everything else"
                     )));
                 }
@@ -72,7 +66,7 @@ impl Args {
         drop(store);
         if restored.is_err() || self.restore.dry_run {
             let cache = cache.display();
-            context.ui.note(format!(
+            context.note(format!(
                 "the fetched blocks stay in {cache}, for the next run"
             ));
         } else if let Err(error) = remove(&cache) {
@@ -84,7 +78,7 @@ impl Args {
     }
 
     /// Finds the snapshot that the user has named. Does not guess if a wrong guess could go unnoticed.
-    fn choose<'a>(&self, context: &Context, found: &'a Found) -> Result<&'a Readable, CliError> {
+    fn choose<'a>(&self, context: &Context, found: &'a Found) -> Result<&'a Readable, Error> {
         let readable: Vec<_> = found.survey.readable.iter().collect();
         recovery::list(&found.manifests, &readable)?;
         let name = self.snapshot.clone().unwrap_or(SnapshotRef::Latest {
@@ -92,7 +86,7 @@ impl Args {
             skipped: 0,
         });
         let root = name.resolve(&found.manifests).map_err(|_| {
-            CliError::failed("the holder has no snapshot with this name, or several")
+            Error::failed("the holder has no snapshot with this name, or several")
                 .with_hint(NAME_A_CID)
         })?;
         let chosen = readable.iter().rev().find(|one| one.offer.root == root);
@@ -107,7 +101,7 @@ impl Args {
         }
         if let Some((doubt, hint)) = self.doubt(found, chosen) {
             let error = format!("cannot tell which snapshot is the latest: {doubt}");
-            return Err(CliError::failed(error).with_hint(hint));
+            return Err(Error::failed(error).with_hint(hint));
         }
         found.owner()?;
         context.warn_of_lacking_data(&found.manifests, &root)?;
@@ -157,7 +151,7 @@ impl Args {
     }
 
     /// Creates the directory for the blocks of a snapshot. Its name lets the next run find it, also with another holder.
-    fn cache_for(&self, root: &Cid) -> Result<PathBuf, CliError> {
+    fn cache_for(&self, root: &Cid) -> Result<PathBuf, Error> {
         let absolute = |name| {
             env::var_os(name)
                 .map(PathBuf::from)
@@ -169,13 +163,13 @@ impl Args {
             .clone()
             .or(default.map(|cache| cache.join("souverain")));
         let cache = cache.ok_or_else(|| {
-            CliError::usage("cannot find a cache directory: HOME is not set")
+            Error::usage("cannot find a cache directory: HOME is not set")
                 .with_hint("pass `--cache DIR`")
         })?;
         let path = cache.join(format!("recover-{root}"));
         let created = DirBuilder::new().recursive(true).mode(0o700).create(&path);
         created.map_err(|cause| {
-            CliError::failed(format!("cannot create {}", path.display()))
+            Error::failed(format!("cannot create {}", path.display()))
                 .with_cause(&cause)
                 .with_hint("pass `--cache DIR`, on a disk with room for the snapshot")
         })?;

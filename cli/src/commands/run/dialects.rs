@@ -3,19 +3,14 @@
 use std::{collections::BTreeMap, fs, path::Path};
 
 use connectors::csv::{Finding, Findings};
+use operations::{Error, text::Printable};
 use protocol::dialect::Dialect;
 use snapshot::disk::durable_file;
 
-use crate::{
-    commands::options::describe_dialect, context::Context, errors::CliError, output::Printable,
-};
+use crate::{commands::options::describe_dialect, context::Context};
 
 /// Compares the dialects of an export with those in the file `record`, and then puts them there.
-pub(super) fn compare(
-    context: &Context,
-    record: &Path,
-    findings: &Findings,
-) -> Result<(), CliError> {
+pub(super) fn compare(context: &Context, record: &Path, findings: &Findings) -> Result<(), Error> {
     // Without a readable record, there is nothing to compare with.
     let last = fs::read(record)
         .ok()
@@ -41,7 +36,7 @@ pub(super) fn compare(
     }
     let json = serde_json::to_vec(&now).expect("plain structures serialize");
     durable_file::replace(record, &json).map_err(|cause| {
-        CliError::failed(format!("cannot write {}", record.display())).with_cause(&cause)
+        Error::failed(format!("cannot write {}", record.display())).with_cause(&cause)
     })
 }
 

@@ -8,9 +8,10 @@ use std::{
     time::{Duration, Instant},
 };
 
+use operations::{Error, input::TimeLimit};
 use rustix::process::{Pid, Signal, kill_process_group};
 
-use crate::{context::Context, errors::CliError, input::TimeLimit};
+use crate::context::Context;
 
 /// Interval for checking whether the command has ended.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -34,7 +35,7 @@ impl Hook<'_> {
         context: &Context,
         variables: &[(&str, String)],
         interruptible: bool,
-    ) -> Result<(), CliError> {
+    ) -> Result<(), Error> {
         let key = self.key;
         let mut child = Command::new("sh")
             .args(["-c", self.command])
@@ -45,7 +46,7 @@ impl Hook<'_> {
             .process_group(0)
             .spawn()
             .map_err(|cause| {
-                CliError::failed(format!("cannot run the command `{key}` of the plan"))
+                Error::failed(format!("cannot run the command `{key}` of the plan"))
                     .with_cause(&cause)
             })?;
         let deadline = Instant::now() + self.timeout.0;
@@ -63,19 +64,20 @@ impl Hook<'_> {
                 let message = format!(
                     "the command `{key}` of the plan took longer than {limit}, and was stopped"
                 );
-                return Err(CliError::failed(message)
-                    .with_hint("`hook-timeout` in plans.toml sets the limit"));
+                return Err(
+                    Error::failed(message).with_hint("`hook-timeout` in plans.toml sets the limit")
+                );
             }
             thread::sleep(POLL_INTERVAL);
         }
     }
 
-    fn check(&self, status: ExitStatus) -> Result<(), CliError> {
+    fn check(&self, status: ExitStatus) -> Result<(), Error> {
         if status.success() {
             return Ok(());
         }
         let message = format!("the command `{}` of the plan failed: {status}", self.key);
-        Err(CliError::failed(message))
+        Err(Error::failed(message))
     }
 }
 

@@ -10,6 +10,7 @@ mod state;
 use std::time::Instant;
 
 use cid::Cid;
+use operations::{Error, input::TimeLimit, text::Printable};
 use protocol::log::entry::Action;
 use serde::Serialize;
 use snapshot::{
@@ -18,7 +19,6 @@ use snapshot::{
     home::Home,
 };
 
-pub(super) use self::state::LastRun;
 use self::{hook::Hook, state::PlanLock};
 use super::{
     car, copy, drill,
@@ -27,7 +27,9 @@ use super::{
     plan::{self, Plan, Stage},
     verify,
 };
-use crate::{context::Context, errors::CliError, input::TimeLimit, output::Printable};
+use crate::context::Context;
+
+pub(super) use self::state::LastRun;
 
 /// Run a plan: export, verify, copy the snapshot, drill, and forget old ones
 ///
@@ -68,7 +70,7 @@ struct FinishedStage {
 }
 
 impl Args {
-    pub(crate) fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
         let home = context.open_home()?;
         let plan = plan::find(home.path(), &self.name)?;
         if self.dry_run {
@@ -76,11 +78,11 @@ impl Args {
         }
         // Otherwise one run could forget the snapshot that the other one still verifies or copies.
         let lock = PlanLock::take(context, home.path(), &plan.name)?;
-        context.ui.accept_warnings(&plan.accepted_warnings());
+        context.reporter.accept_warnings(&plan.accepted_warnings());
         if home.identity_path().is_none() {
             // Taking the identity offline must not break the plans.
             context
-                .ui
+                .reporter
                 .accept_warnings(&["no key in this home can decrypt the snapshot".to_owned()]);
         }
         let mut run = Run {
@@ -99,7 +101,7 @@ impl Args {
     }
 }
 
-fn dry_run(context: &Context, plan: &Plan, one_time: OneTimeOptions) -> Result<(), CliError> {
+fn dry_run(context: &Context, plan: &Plan, one_time: OneTimeOptions) -> Result<(), Error> {
     let mut export = plan.export(&["--dry-run"])?;
     export.one_time = one_time.or(export.one_time);
     let accepts_gap = export.one_time.accept_gap;
@@ -115,12 +117,12 @@ fn dry_run(context: &Context, plan: &Plan, one_time: OneTimeOptions) -> Result<(
 
 /// Records whether the new snapshot of a plan can take the place of older ones. After a warning that the plan does not accept,
 /// the sizes to compare with stay, so that every run fails until the user accepts that a source is much smaller.
-fn assess(context: &Context, plan: &Plan, report: &ExportReport) -> Result<(), CliError> {
+fn assess(context: &Context, plan: &Plan, report: &ExportReport) -> Result<(), Error> {
     let Some(root) = &report.root else {
         return Ok(());
     };
     let store = context.open_store_to_write("run")?;
-    if context.ui.unaccepted_warnings() == 0 {
+    if context.reporter.unaccepted_warnings() == 0 {
         circumstances::set_lacks_data(&store, root, false)?;
         series::accept_sizes(&store, &report.sizes)?;
     } else if report.coverage.left_out > 0 {
@@ -141,7 +143,7 @@ struct Run<'a> {
     exported: Option<ExportReport>,
     stages: Vec<FinishedStage>,
     /// First error.
-    error: Option<CliError>,
+    error: Option<Error>,
 }
 
 impl Run<'_> {
@@ -237,7 +239,7 @@ impl Run<'_> {
     }
 
     /// Runs one stage. Returns true if it succeeded.
-    fn stage(&mut self, stage: &'static str, work: impl FnOnce() -> Result<(), CliError>) -> bool {
+    fn stage(&mut self, stage: &'static str, work: impl FnOnce() -> Result<(), Error>) -> bool {
         let context = self.context;
         let began = Instant::now();
         context.progress.reset();
@@ -259,7 +261,7 @@ impl Run<'_> {
     }
 
     /// Keeps the first error, and prints others as warnings.
-    fn add_error(&mut self, error: CliError) {
+    fn add_error(&mut self, error: Error) {
         match self.error {
             None => self.error = Some(error),
             // The run fails anyway, also if the warning cannot be printed.
@@ -272,13 +274,13 @@ impl Run<'_> {
     }
 
     fn is_clean(&self) -> bool {
-        self.error.is_none() && self.context.ui.unaccepted_warnings() == 0
+        self.error.is_none() && self.context.reporter.unaccepted_warnings() == 0
     }
 
     /// Runs the last command, adds the run to the log, and prints the summary.
-    fn finish(mut self) -> Result<(), CliError> {
+    fn finish(mut self) -> Result<(), Error> {
         let (context, plan) = (self.context, self.plan);
-        let warnings = context.ui.unaccepted_warnings();
+        let warnings = context.reporter.unaccepted_warnings();
         if self.error.is_none() && warnings > 0 {
             self.error = Some(self.unaccepted(warnings));
         }
@@ -314,7 +316,7 @@ impl Run<'_> {
     }
 
     /// Returns the error of a run that gave warnings.
-    fn unaccepted(&self, warnings: u64) -> CliError {
+    fn unaccepted(&self, warnings: u64) -> Error {
         let name = &self.plan.name;
         let count = match warnings {
             1 => "1 warning".to_owned(),
@@ -337,7 +339,7 @@ impl Run<'_> {
             (false, true) => "; the old CAR file was kept",
             (false, false) => "",
         };
-        CliError::failed(format!("the plan {name} does not accept {count}"))
+        Error::failed(format!("the plan {name} does not accept {count}"))
             .with_hint(format!("{solution}{kept}"))
     }
 
@@ -358,7 +360,7 @@ impl Run<'_> {
     }
 
     /// Adds an entry for the whole run to the log. Each stage has its own entry before.
-    fn record(&self) -> Result<(), CliError> {
+    fn record(&self) -> Result<(), Error> {
         let entry = &self.context.log_entry;
         entry.begin_with_late_check(self.home, Action::RUN)?;
         entry.add_detail("plan", &self.plan.name);
@@ -374,7 +376,7 @@ impl Run<'_> {
         }
     }
 
-    fn print_summary(&self, warnings: u64) -> Result<(), CliError> {
+    fn print_summary(&self, warnings: u64) -> Result<(), Error> {
         let summary = Summary {
             plan: &self.plan.name,
             ok: self.error.is_none(),

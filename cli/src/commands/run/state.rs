@@ -10,11 +10,12 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use operations::Error;
 use serde::{Deserialize, Serialize};
 use snapshot::disk::durable_file;
 use store::file_lock::try_lock;
 
-use crate::{context::Context, errors::CliError};
+use crate::context::Context;
 
 /// Result of the last run of a plan.
 #[derive(Debug, Serialize, Deserialize)]
@@ -30,7 +31,7 @@ pub(in crate::commands) struct LastRun {
 
 impl LastRun {
     /// Returns the result of the last run that ended or was killed.
-    pub(in crate::commands) fn read(home: &Path, plan: &str) -> Result<Option<Self>, CliError> {
+    pub(in crate::commands) fn read(home: &Path, plan: &str) -> Result<Option<Self>, Error> {
         if let Some(time) = killed_run(&path(home, plan, "lock")) {
             let error = Some("the run was killed".to_owned());
             return Ok(Some(Self {
@@ -45,7 +46,7 @@ impl LastRun {
             read => read,
         };
         let parsed = read.and_then(|text| Ok(serde_json::from_slice(&text)?));
-        parsed.map_err(|cause| CliError::cannot_read(&path, &cause))
+        parsed.map_err(|cause| Error::cannot_read(&path, &cause))
     }
 }
 
@@ -69,10 +70,10 @@ pub(super) struct PlanLock {
 
 impl PlanLock {
     /// Locks a plan. Waits for another run as long as the options allow.
-    pub(super) fn take(context: &Context, home: &Path, plan: &str) -> Result<Self, CliError> {
+    pub(super) fn take(context: &Context, home: &Path, plan: &str) -> Result<Self, Error> {
         let path = path(home, plan, "lock");
         let cannot_lock = |cause: io::Error| {
-            CliError::failed(format!("cannot lock {}", path.display())).with_cause(&cause)
+            Error::failed(format!("cannot lock {}", path.display())).with_cause(&cause)
         };
         let directory = home.join("plans");
         if !directory.is_dir() {
@@ -93,14 +94,13 @@ impl PlanLock {
     }
 
     /// Records the result of the run.
-    pub(super) fn record(&self, result: &LastRun) -> Result<(), CliError> {
+    pub(super) fn record(&self, result: &LastRun) -> Result<(), Error> {
         let text = serde_json::to_vec(result).expect("plain structures serialize");
         let written = durable_file::replace(&self.result, &text);
         written
             .and_then(|()| self.file.set_len(0))
             .map_err(|cause| {
-                CliError::failed(format!("cannot write {}", self.result.display()))
-                    .with_cause(&cause)
+                Error::failed(format!("cannot write {}", self.result.display())).with_cause(&cause)
             })
     }
 }

@@ -1,10 +1,11 @@
 //! `souverain alert`: tests the channels for alerts.
 
+use operations::Error;
 use serde_json::json;
 use serve::{Program, alerts};
 
 use super::options::Location;
-use crate::{context::Context, errors::CliError};
+use crate::context::Context;
 
 /// Test the alerts of `souverain serve`
 #[derive(Debug, clap::Subcommand)]
@@ -23,11 +24,7 @@ pub(crate) struct TestArgs {
 }
 
 impl Command {
-    pub(in crate::commands) fn run(
-        self,
-        context: &Context,
-        program: Program,
-    ) -> Result<(), CliError> {
+    pub(in crate::commands) fn run(self, context: &Context, program: Program) -> Result<(), Error> {
         let Self::Test(TestArgs { channel, location }) = self;
         let service = location.open(context, program)?;
         let names: Vec<_> = service
@@ -37,7 +34,7 @@ impl Command {
             .filter(|name| channel.as_ref().is_none_or(|wanted| wanted == *name))
             .collect();
         let mut last_error = names.is_empty().then(|| {
-            CliError::failed("there is no channel to test")
+            Error::failed("there is no channel to test")
                 .with_hint("a channel is a table [alerts.NAME] in serve.toml: see docs/serve.md")
         });
         for name in names {

@@ -8,12 +8,13 @@ use std::{
     path::PathBuf,
 };
 
+use operations::Error;
 use serde_json::json;
 use serve::Program;
 use snapshot::disk::durable_file;
 
 use super::options::ServerOptions;
-use crate::{commands::plan::unit_quoted, context::Context, errors::CliError};
+use crate::{commands::plan::unit_quoted, context::Context};
 
 /// Start of the first line of a unit. The hash of the other lines follows, so that edits are never overwritten.
 const MARK: &str =
@@ -43,7 +44,7 @@ pub(super) struct Args {
 }
 
 impl Args {
-    pub(super) fn run(self, context: &Context, program: Program) -> Result<(), CliError> {
+    pub(super) fn run(self, context: &Context, program: Program) -> Result<(), Error> {
         let (path, text) = (
             std::path::absolute(&self.unit)?,
             with_mark(&self.text(context, program)?),
@@ -59,7 +60,7 @@ impl Args {
                     .split_once('\n')
                     .is_some_and(|(_, rest)| with_mark(rest) == old) => {}
             _ => {
-                return Err(CliError::failed(format!(
+                return Err(Error::failed(format!(
                     "{} was edited, or not written by this program",
                     path.display()
                 ))
@@ -69,14 +70,14 @@ impl Args {
         durable_file::replace(&path, text.as_bytes())
             .and_then(|()| fs::set_permissions(&path, Permissions::from_mode(0o644)))
             .map_err(|cause| {
-                CliError::failed(format!("cannot write {}", path.display()))
+                Error::failed(format!("cannot write {}", path.display()))
                     .with_cause(&cause)
                     .with_hint("run this command as root, with `--home DIR`")
             })?;
         context
             .ui
             .print_result("installed", &object, path.display())?;
-        context.ui.note(format!(
+        context.note(format!(
             "`systemctl daemon-reload && systemctl enable --now {}` starts the server",
             path.display()
         ));
@@ -84,10 +85,10 @@ impl Args {
     }
 
     /// Writes nothing to the home, because root would own the new files.
-    fn text(&self, context: &Context, program: Program) -> Result<String, CliError> {
+    fn text(&self, context: &Context, program: Program) -> Result<String, Error> {
         let resolve = |path: &PathBuf| {
             path.canonicalize()
-                .map_err(|cause| CliError::cannot_read(path, &cause))
+                .map_err(|cause| Error::cannot_read(path, &cause))
         };
         let home = resolve(&context.home()?)?;
         let owner = home.metadata()?;
@@ -108,7 +109,7 @@ impl Args {
                 .is_ok_and(|found| found.uid() == owner.uid())
         }) {
             let directory = directory.display();
-            return Err(CliError::failed(format!(
+            return Err(Error::failed(format!(
                 "{directory} is missing, or has another owner than the home"
             ))
             .with_hint(format!(
@@ -159,7 +160,7 @@ fn with_mark(text: &str) -> String {
     )
 }
 
-fn quoted(words: &[impl AsRef<OsStr>]) -> Result<String, CliError> {
+fn quoted(words: &[impl AsRef<OsStr>]) -> Result<String, Error> {
     let words = words.iter().map(|word| {
         word.as_ref()
             .to_str()
@@ -168,6 +169,6 @@ fn quoted(words: &[impl AsRef<OsStr>]) -> Result<String, CliError> {
     });
     Ok(words
         .collect::<Option<Vec<_>>>()
-        .ok_or_else(|| CliError::usage("a path cannot be in a unit: it is not plain UTF-8"))?
+        .ok_or_else(|| Error::usage("a path cannot be in a unit: it is not plain UTF-8"))?
         .join(" "))
 }

@@ -8,17 +8,18 @@ pub(super) mod token;
 
 use std::collections::BTreeSet;
 
+use operations::{Error, text::Printable};
 use secrecy::ExposeSecret;
 use serde_json::json;
 use serve::{Failure, Program, Server, tenants::databases::Databases, tokens};
 
 use self::options::{Location, ServerOptions};
-pub(super) use self::options::{failure, program};
 use crate::{
     context::{Context, signals},
-    errors::CliError,
-    output::{Printable, stderr_is_terminal},
+    output::stderr_is_terminal,
 };
+
+pub(super) use self::options::{failure, program};
 
 /// Run the API, the schedules, the alerts and the console
 ///
@@ -64,7 +65,7 @@ enum ShippedFile {
 }
 
 impl Args {
-    pub(super) fn run(self, context: &Context, program: Program) -> Result<(), CliError> {
+    pub(super) fn run(self, context: &Context, program: Program) -> Result<(), Error> {
         match self.command {
             None => serve(context, program, &self.options),
             Some(Command::Login) => {
@@ -90,14 +91,14 @@ impl Args {
     }
 }
 
-fn serve(context: &Context, program: Program, options: &ServerOptions) -> Result<(), CliError> {
+fn serve(context: &Context, program: Program, options: &ServerOptions) -> Result<(), Error> {
     let stop = signals::pipe()?;
     options.location.create_home_for_tenants(context)?;
     let service = options.open(context, program)?;
     if service.config.tenants.is_none()
         && let Some(directory) = service.tenants_directory()
     {
-        context.ui.note(format!(
+        context.note(format!(
             "serving the tenants in {}, as before",
             directory.display()
         ));
@@ -110,7 +111,7 @@ fn serve(context: &Context, program: Program, options: &ServerOptions) -> Result
     )?;
     // Elsewhere, the link would end up in a log.
     if stderr_is_terminal() {
-        context.ui.note(format!(
+        context.note(format!(
             "Open the console: {}",
             tokens::login_link(&server.service)?.expose_secret()
         ));
@@ -126,7 +127,7 @@ fn serve(context: &Context, program: Program, options: &ServerOptions) -> Result
 pub(super) fn warn_of(
     context: &Context,
     warnings: impl IntoIterator<Item = Failure>,
-) -> Result<(), CliError> {
+) -> Result<(), Error> {
     let lines = warnings.into_iter().map(|warning| match warning.hint {
         Some(hint) => format!("{}; {hint}", warning.error),
         None => warning.error,
@@ -137,7 +138,7 @@ pub(super) fn warn_of(
         .try_for_each(|line| context.ui.warn(Printable(line)))
 }
 
-fn check(context: &Context, program: Program, options: &ServerOptions) -> Result<(), CliError> {
+fn check(context: &Context, program: Program, options: &ServerOptions) -> Result<(), Error> {
     let service = options.open(context, program)?;
     let problems = serve::check(&service)?;
     let (tenants, databases) = (service.tenants.all()?, Databases::of(&service.tenants)?);
@@ -160,7 +161,7 @@ fn check(context: &Context, program: Program, options: &ServerOptions) -> Result
     }
     if !problems.is_empty() {
         return Err(
-            CliError::failed(format!("tenants with problems: {}", problems.len()))
+            Error::failed(format!("tenants with problems: {}", problems.len()))
                 .with_hint("correct the files in their homes; other tenants are not affected"),
         );
     }

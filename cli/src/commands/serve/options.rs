@@ -6,10 +6,11 @@ use std::{
     path::{self, PathBuf},
 };
 
+use operations::Error;
 use serve::{Failure, Program, Service, config::Config};
 use snapshot::home::{Home, InitOptions};
 
-use crate::{commands::plan, context::Context, errors::CliError};
+use crate::{commands::plan, context::Context};
 
 #[derive(Debug, Default, clap::Args)]
 pub(crate) struct Location {
@@ -74,7 +75,7 @@ pub(super) struct ServerOptions {
 }
 
 impl Location {
-    pub(super) fn open(&self, context: &Context, program: Program) -> Result<Service, CliError> {
+    pub(super) fn open(&self, context: &Context, program: Program) -> Result<Service, Error> {
         Ok(Service::open(
             &context.open_home()?,
             self.config(context)?,
@@ -83,11 +84,11 @@ impl Location {
     }
 
     /// Creates the home of a server for tenants, which needs one only for its tokens and its own log.
-    pub(super) fn create_home_for_tenants(&self, context: &Context) -> Result<(), CliError> {
+    pub(super) fn create_home_for_tenants(&self, context: &Context) -> Result<(), Error> {
         if self.config(context)?.tenants.is_some() && context.open_home_if_any()?.is_none() {
             let home = Home::init(&context.home()?, &InitOptions::default())?;
             drop(store::Store::open(home.path(), "init")?);
-            context.ui.note(format!(
+            context.note(format!(
                 "created the home {} for the tokens and the log of the server",
                 home.path().display()
             ));
@@ -95,11 +96,11 @@ impl Location {
         Ok(())
     }
 
-    pub(super) fn config(&self, context: &Context) -> Result<Config, CliError> {
+    pub(super) fn config(&self, context: &Context) -> Result<Config, Error> {
         let path = match &self.config {
             Some(path) => path
                 .canonicalize()
-                .map_err(|cause| CliError::cannot_read(path, &cause))?,
+                .map_err(|cause| Error::cannot_read(path, &cause))?,
             None => context.home()?.join("serve.toml"),
         };
         let mut config = Config::read(&path)?;
@@ -109,7 +110,7 @@ impl Location {
 }
 
 impl ServerOptions {
-    pub(super) fn open(&self, context: &Context, program: Program) -> Result<Service, CliError> {
+    pub(super) fn open(&self, context: &Context, program: Program) -> Result<Service, Error> {
         let mut config = self.location.config(context)?;
         config.listen = self.listen.clone().unwrap_or(config.listen);
         config.hosts = Some(self.host.clone())
@@ -122,7 +123,7 @@ impl ServerOptions {
     }
 
     /// Returns the options for a command in another directory.
-    pub(super) fn arguments(&self) -> Result<Vec<OsString>, CliError> {
+    pub(super) fn arguments(&self) -> Result<Vec<OsString>, Error> {
         let mut arguments = Vec::new();
         for (name, path) in [
             ("--config", &self.location.config),
@@ -149,17 +150,17 @@ impl ServerOptions {
 pub(in crate::commands) fn program(
     context: &Context,
     check_arguments: fn(&[String]) -> Result<(), Failure>,
-) -> Result<Program, CliError> {
+) -> Result<Program, Error> {
     Ok(Program {
         path: std::env::current_exe()?,
-        session: context.session.into_bytes(),
+        session: context.id.into_bytes(),
         check_plans: |text| plan::check_text(text).map_err(failure),
         check_arguments,
         explain: |error| failure(error.into()),
     })
 }
 
-pub(in crate::commands) fn failure(error: CliError) -> Failure {
+pub(in crate::commands) fn failure(error: Error) -> Failure {
     Failure {
         error: error.to_string(),
         hint: error.hint().map(str::to_owned),

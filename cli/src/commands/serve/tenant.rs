@@ -5,6 +5,7 @@ use std::{
     sync::Arc,
 };
 
+use operations::{Error, text::Printable};
 use protocol::size::{self, SizeError};
 use serde_json::json;
 use serve::{
@@ -15,7 +16,7 @@ use snapshot::home::Home;
 use tlog::{OwnLog, now_ms};
 
 use super::options::Location;
-use crate::{context::Context, errors::CliError, input::is_confirmed, output::Printable};
+use crate::{context::Context, output::is_confirmed};
 
 /// Manage the tenants of `souverain serve`, with or without a running server
 #[derive(Debug, clap::Subcommand)]
@@ -107,7 +108,7 @@ struct Changes {
     max_jobs: Option<u32>,
     /// Stop jobs after this time [default: 12h]
     #[arg(long, value_name = "TIME")]
-    max_time: Option<crate::input::TimeLimit>,
+    max_time: Option<operations::input::TimeLimit>,
     /// Limit downloads, pulls and the agent, in bytes per second, such as 10MiB or `unlimited`
     #[arg(long, value_name = "RATE", value_parser = |text: &str| parse_limit(text, size::parse_rate))]
     max_bandwidth: Option<Limit>,
@@ -121,7 +122,7 @@ fn parse_limit(text: &str, parse: fn(&str) -> Result<u64, SizeError>) -> Result<
 }
 
 impl Changes {
-    fn apply(self, mut settings: TenantSettings) -> Result<TenantSettings, CliError> {
+    fn apply(self, mut settings: TenantSettings) -> Result<TenantSettings, Error> {
         for root in self.root {
             settings.roots.push(
                 path::absolute(root)?
@@ -149,11 +150,7 @@ impl Changes {
 }
 
 impl Command {
-    pub(in crate::commands) fn run(
-        self,
-        context: &Context,
-        program: Program,
-    ) -> Result<(), CliError> {
+    pub(in crate::commands) fn run(self, context: &Context, program: Program) -> Result<(), Error> {
         match self {
             Self::Add(args) => args.run(context, program),
             Self::List(location) => location
@@ -187,8 +184,8 @@ impl Named {
         &self,
         context: &Context,
         program: Program,
-        change: impl FnOnce(TenantSettings) -> Result<TenantSettings, CliError>,
-    ) -> Result<(), CliError> {
+        change: impl FnOnce(TenantSettings) -> Result<TenantSettings, Error>,
+    ) -> Result<(), Error> {
         let service = self.location.open(context, program)?;
         let tenant = service.tenants.find(&self.name)?;
         hosting::set_tenant(&service, None, &tenant, |old| change(old?))?;
@@ -199,7 +196,7 @@ impl Named {
 }
 
 impl AddArgs {
-    fn run(self, context: &Context, program: Program) -> Result<(), CliError> {
+    fn run(self, context: &Context, program: Program) -> Result<(), Error> {
         let Named { name, location } = self.named;
         location.create_home_for_tenants(context)?;
         let service = location.open(context, program)?;
@@ -214,16 +211,14 @@ impl AddArgs {
         warn(context, &service, &tenant)?;
         print(context, &tenant)?;
         let vkey =
-            OwnLog::new(&Home::open(&tenant.home)?, context.session.into_bytes()).vkey(now_ms())?;
-        context
-            .ui
-            .note(format!("Give the tenant the key of its log: {vkey}"));
+            OwnLog::new(&Home::open(&tenant.home)?, context.id.into_bytes()).vkey(now_ms())?;
+        context.note(format!("Give the tenant the key of its log: {vkey}"));
         Ok(())
     }
 }
 
 impl RemoveArgs {
-    fn run(&self, context: &Context, service: &Service) -> Result<(), CliError> {
+    fn run(&self, context: &Context, service: &Service) -> Result<(), Error> {
         let tenant = service.tenants.find(&self.named.name)?;
         let print = |kind, verb, path: PathBuf| {
             let (name, path) = (&tenant.name, path.display().to_string());
@@ -242,7 +237,7 @@ impl RemoveArgs {
             tenant.name
         );
         if !self.yes && !is_confirmed(&context.ui, &effect, "remove") {
-            return Err(CliError::failed("not confirmed; nothing was changed")
+            return Err(Error::failed("not confirmed; nothing was changed")
                 .with_hint(format!("`--yes` {effect}")));
         }
         print(
@@ -254,7 +249,7 @@ impl RemoveArgs {
 }
 
 /// Warns of the new settings of a tenant.
-fn warn(context: &Context, service: &Service, tenant: &Tenant) -> Result<(), CliError> {
+fn warn(context: &Context, service: &Service, tenant: &Tenant) -> Result<(), Error> {
     warn_of_doubts(context, &service.tenants.all()?, tenant)?;
     let databases = Databases::of(&service.tenants)?;
     super::warn_of(
@@ -267,7 +262,7 @@ pub(super) fn warn_of_doubts(
     context: &Context,
     all: &[Arc<Tenant>],
     tenant: &Tenant,
-) -> Result<(), CliError> {
+) -> Result<(), Error> {
     tenant.doubts(all).iter().try_for_each(|doubt| {
         context
             .ui
@@ -275,7 +270,7 @@ pub(super) fn warn_of_doubts(
     })
 }
 
-fn withdraw(mut settings: TenantSettings, rights: &[String]) -> Result<TenantSettings, CliError> {
+fn withdraw(mut settings: TenantSettings, rights: &[String]) -> Result<TenantSettings, Error> {
     for right in rights {
         let path = path::absolute(right)?;
         if settings
@@ -286,7 +281,7 @@ fn withdraw(mut settings: TenantSettings, rights: &[String]) -> Result<TenantSet
             == 0
         {
             return Err(
-                CliError::usage(format!("the tenant has no root or URL {right}"))
+                Error::usage(format!("the tenant has no root or URL {right}"))
                     .with_hint("`souverain tenant list` prints them"),
             );
         }
@@ -305,7 +300,7 @@ fn print(
         problem,
         ..
     }: &Tenant,
-) -> Result<(), CliError> {
+) -> Result<(), Error> {
     let object = json!({ "name": name, "home": home.display().to_string(), "write_only": !has_identity, "plans": plans.len(), "settings": settings, "problem": problem });
     let (state, keys) = (
         if settings.suspended {
@@ -324,14 +319,14 @@ fn print(
         settings
             .quota
             .bytes
-            .map(|bytes| format!("quota: {}", crate::output::Size(bytes))),
+            .map(|bytes| format!("quota: {}", operations::text::Size(bytes))),
     );
     parts.extend(settings.quota.jobs.map(|jobs| format!("jobs: {jobs}")));
     parts.extend(
         settings
             .quota
             .bandwidth
-            .map(|rate| format!("bandwidth: {}/s", crate::output::Size(rate))),
+            .map(|rate| format!("bandwidth: {}/s", operations::text::Size(rate))),
     );
     parts.extend(settings.roots.iter().chain(&settings.urls).cloned());
     parts.extend(

@@ -1,5 +1,6 @@
 //! `souverain token`: manages the tokens of the API.
 
+use operations::Error;
 use secrecy::ExposeSecret;
 use serve::{
     Program,
@@ -7,7 +8,7 @@ use serve::{
 };
 
 use super::options::Location;
-use crate::{context::Context, errors::CliError};
+use crate::context::Context;
 
 /// Manage the tokens for the API of `souverain serve`
 #[derive(Debug, clap::Subcommand)]
@@ -52,11 +53,7 @@ pub(crate) struct CreateArgs {
 }
 
 impl Command {
-    pub(in crate::commands) fn run(
-        self,
-        context: &Context,
-        program: Program,
-    ) -> Result<(), CliError> {
+    pub(in crate::commands) fn run(self, context: &Context, program: Program) -> Result<(), Error> {
         match self {
             Self::Create(CreateArgs {
                 scope,
@@ -77,7 +74,7 @@ impl Command {
                 context
                     .ui
                     .print_result("token_created", &new, new.secret.expose_secret())?;
-                context.ui.note(format!(
+                context.note(format!(
                     "{} expires at {}; its secret is shown only once",
                     new.token.id, new.token.expires
                 ));

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use cid::Cid;
 use holders::copies::{CopyRecord, CopyState, Due, Records, Settings};
 use jiff::{SignedDuration, Timestamp};
+use operations::{Error, text::Printable};
 use serde::Serialize;
 use snapshot::{catalog::SnapshotRecord, clock, home::Home, name::Name};
 
@@ -12,8 +13,6 @@ use super::event;
 use crate::{
     commands::copy::{day, in_seconds},
     context::Context,
-    errors::CliError,
-    output::Printable,
 };
 
 /// Time after which a copy that is still not complete counts as a problem.
@@ -45,7 +44,7 @@ struct JsonCopy<'a> {
 }
 
 impl Copies {
-    pub(super) fn read(home: &Home, listed: &[(Cid, SnapshotRecord)]) -> Result<Self, CliError> {
+    pub(super) fn read(home: &Home, listed: &[(Cid, SnapshotRecord)]) -> Result<Self, Error> {
         let mut all: BTreeMap<Cid, Vec<HeldCopy>> = BTreeMap::new();
         for settings in Settings::list(home.path())? {
             let mut records = Records::read(home.path(), &settings.name)?;
@@ -91,7 +90,7 @@ impl Copies {
         context: &Context,
         listed: &[(Cid, SnapshotRecord)],
         plans: &[String],
-    ) -> Result<Option<CliError>, CliError> {
+    ) -> Result<Option<Error>, Error> {
         let mut first = None;
         for (root, snapshot) in listed {
             let copies = self.0.remove(root).unwrap_or_default();
@@ -112,15 +111,15 @@ impl Copies {
 }
 
 impl HeldCopy {
-    fn error(&self, root: &Cid) -> Option<CliError> {
+    fn error(&self, root: &Cid) -> Option<Error> {
         let (name, problem) = (&self.holder, self.problem.as_ref()?);
-        let error = CliError::failed(format!("{name} has no confirmed copy of {root}: {problem}"));
+        let error = Error::failed(format!("{name} has no confirmed copy of {root}: {problem}"));
         Some(error.with_hint(format!(
             "`souverain copy test {name}` checks its copies now, and sends what is missing"
         )))
     }
 
-    fn print(&self, context: &Context, root: &Cid, forgotten: bool) -> Result<(), CliError> {
+    fn print(&self, context: &Context, root: &Cid, forgotten: bool) -> Result<(), Error> {
         let json = JsonCopy {
             cid: root.to_string(),
             holder: self.holder.as_str(),

@@ -4,14 +4,14 @@ use std::collections::BTreeSet;
 
 use cid::Cid;
 use holders::erasure::{self, Unconfirmed};
+use operations::{
+    Error,
+    text::{iso_time, short_cids},
+};
 use serde::Serialize;
 use snapshot::home::Home;
 
-use crate::{
-    context::Context,
-    errors::CliError,
-    output::{iso_time, short_cids},
-};
+use crate::context::Context;
 
 #[derive(Serialize)]
 struct JsonUnconfirmed<'a> {
@@ -26,7 +26,7 @@ struct JsonUnconfirmed<'a> {
 }
 
 /// Prints one line for each member from which a receipt is missing.
-pub(in crate::commands) fn print(context: &Context, home: &Home) -> Result<(), CliError> {
+pub(in crate::commands) fn print(context: &Context, home: &Home) -> Result<(), Error> {
     let unconfirmed = erasure::unconfirmed(home.path())?;
     let is_alike = |a: &Unconfirmed, b: &Unconfirmed| a.member == b.member;
     for erasures in unconfirmed.chunk_by(is_alike) {

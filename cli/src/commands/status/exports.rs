@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use cid::Cid;
 use jiff::Timestamp;
+use operations::Error;
 use snapshot::{
     catalog::{
         self, ListedSnapshot,
@@ -15,7 +16,7 @@ use snapshot::{
 use store::Store;
 
 use super::copies::Copies;
-use crate::{commands::copy::in_seconds, errors::CliError};
+use crate::commands::copy::in_seconds;
 
 /// Snapshot that this home has exported.
 pub(super) struct Export {
@@ -40,7 +41,7 @@ pub(super) struct LastTimes {
 
 impl Export {
     /// Returns the exports of the home, oldest first.
-    pub(super) fn all(store: &Store, copies: &Copies) -> Result<Vec<Self>, CliError> {
+    pub(super) fn all(store: &Store, copies: &Copies) -> Result<Vec<Self>, Error> {
         let (listed, now) = (catalog::listed(store)?, clock::now());
         let misdated = retention::misdated(&listed, now);
         // Only a rule that reads dates doubts a short gap.

@@ -2,12 +2,11 @@
 
 use holders::holding::{Account, Attempt};
 use jiff::{Timestamp, tz::TimeZone};
+use operations::{Error, text::local_time};
 use serde::Serialize;
 use snapshot::home::Home;
 
-use crate::{
-    commands::peer::hold::JsonHold, context::Context, errors::CliError, output::local_time,
-};
+use crate::{commands::peer::hold::JsonHold, context::Context};
 
 #[derive(Serialize)]
 struct JsonHeld {
@@ -31,7 +30,7 @@ struct JsonUnreadable {
 }
 
 /// Prints one line for each owner. Returns the error for the first damaged or frozen account.
-pub(super) fn print(context: &Context, home: &Home) -> Result<Option<CliError>, CliError> {
+pub(super) fn print(context: &Context, home: &Home) -> Result<Option<Error>, Error> {
     let mut problem = None;
     for account in Account::list(home.path())? {
         let ledger = account.ledger().unwrap_or_default();
@@ -54,7 +53,7 @@ pub(super) fn print(context: &Context, home: &Home) -> Result<Option<CliError>, 
                 "  FROZEN: attempt to release {root} too early, at {time}"
             ));
             problem.get_or_insert_with(|| {
-                CliError::failed(format!("{owner} tried to release a copy before its minimum time"))
+                Error::failed(format!("{owner} tried to release a copy before its minimum time"))
                     .with_hint(format!(
                         "all its copies stay; ask its owner whether the node was taken over, and if it is safe, run `souverain peer unfreeze {owner}`"
                     ))
@@ -74,7 +73,7 @@ pub(super) fn print(context: &Context, home: &Home) -> Result<Option<CliError>, 
         context.ui.print_result("held", &held, text)?;
     }
     for error in Account::unreadable(home.path())? {
-        let error = CliError::from(error);
+        let error = Error::from(error);
         let json = JsonUnreadable {
             ok: false,
             damage: error.to_string(),

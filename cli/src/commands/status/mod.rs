@@ -9,6 +9,11 @@ mod scrub;
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::{Timestamp, tz::TimeZone};
+use operations::{
+    Error,
+    input::Age,
+    text::{Printable, Size, SourceLabels},
+};
 use serde::Serialize;
 use snapshot::{
     catalog::{self, SourceId},
@@ -26,12 +31,7 @@ use super::{
     plan::{self, Plan},
     run::LastRun,
 };
-use crate::{
-    context::Context,
-    errors::CliError,
-    input::Age,
-    output::{Printable, Size, SourceLabels},
-};
+use crate::context::Context;
 
 /// Print when each plan and source was last exported, verified and copied
 ///
@@ -94,7 +94,7 @@ struct JsonDisk {
 }
 
 impl Args {
-    pub(crate) fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
         let home = context.open_home()?;
         let listed = catalog::snapshots(&context.open_store_to_read("status")?)?;
         let copies = Copies::read(&home, &listed)?;
@@ -132,7 +132,7 @@ impl Args {
             let more = failing.len() - 1;
             message.push_str(&format!(" ({more} more with problems are listed above)"));
         }
-        Err(CliError::failed(message).with_hint(match &first.plan {
+        Err(Error::failed(message).with_hint(match &first.plan {
             _ if matches!(problem, Problem::Damaged) && held_error.is_some() => {
                 "`souverain verify --all --repair` fetches the damaged blocks from holders"
                     .to_owned()
@@ -147,7 +147,7 @@ impl Args {
         }))
     }
 
-    fn subjects(&self, context: &Context, copies: &Copies) -> Result<Vec<Subject>, CliError> {
+    fn subjects(&self, context: &Context, copies: &Copies) -> Result<Vec<Subject>, Error> {
         let home = context.open_home()?;
         let plans = match self.plans.as_slice() {
             [] => plan::read(home.path())?,
@@ -261,7 +261,7 @@ impl Subject {
         problems
     }
 
-    fn print(&self, context: &Context, problems: &[Problem<'_>]) -> Result<(), CliError> {
+    fn print(&self, context: &Context, problems: &[Problem<'_>]) -> Result<(), Error> {
         let LastTimes {
             export,
             verified,

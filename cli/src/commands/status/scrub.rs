@@ -1,10 +1,11 @@
 //! Lists damaged snapshots that a holder could repair, and those that the scrubber could not: also old ones and those of others.
 
 use holders::{copies::Settings, repair::unrepaired};
+use operations::Error;
 use serde::Serialize;
 use snapshot::{catalog, home::Home};
 
-use crate::{context::Context, errors::CliError};
+use crate::context::Context;
 
 #[derive(Serialize)]
 struct JsonDamaged {
@@ -14,7 +15,7 @@ struct JsonDamaged {
 }
 
 /// Prints one line for each damaged snapshot, and returns the reason for the exit code 1.
-pub(super) fn print(context: &Context, home: &Home) -> Result<Option<CliError>, CliError> {
+pub(super) fn print(context: &Context, home: &Home) -> Result<Option<Error>, Error> {
     let mut damaged = unrepaired(home.path())?;
     if !Settings::names(home.path())?.is_empty() {
         let listed = catalog::listed(&context.open_store_to_read("status")?)?;
@@ -36,7 +37,7 @@ pub(super) fn print(context: &Context, home: &Home) -> Result<Option<CliError>, 
             .print_result("damaged", &JsonDamaged { cid, held }, text)?;
     }
     Ok(damaged.first().map(|(root, _)| {
-        CliError::failed(format!("{root} is damaged"))
+        Error::failed(format!("{root} is damaged"))
             .with_hint("`souverain verify --all --repair` fetches the damaged blocks from holders, and shows errors")
     }))
 }

@@ -1,5 +1,6 @@
 //! `souverain subject erase`: erases one person from the databases, and from later restores.
 
+use operations::{Error, input::KeyOptions, text::Printable};
 use privacy::subject::{Action, CompletedErasure, DatabasePlan, FileAction, PlannedErasure, Step};
 use protocol::log::entry;
 use serde::Serialize;
@@ -8,9 +9,7 @@ use snapshot::home::Home;
 use super::{PersonOptions, log_requests, rows, warn_of_gaps};
 use crate::{
     context::Context,
-    errors::CliError,
-    input::{KeyOptions, is_confirmed},
-    output::{Printable, ProgressBar},
+    output::{ProgressBar, is_confirmed},
 };
 
 /// Erase the data of one person, also from restores of older snapshots
@@ -70,11 +69,11 @@ struct Erased<'a> {
 }
 
 impl Args {
-    pub(super) fn run(self, context: &Context, home: &Home) -> Result<(), CliError> {
+    pub(super) fn run(self, context: &Context, home: &Home) -> Result<(), Error> {
         let (maps, tenants, ui) = (self.person.maps(home)?, self.person.tenants(), &context.ui);
         // Only an earlier erasure of the same person needs an identity.
         let identities = match self.keys.is_any_given() {
-            true => Some(self.keys.load(Some(home), ui)?),
+            true => Some(self.keys.load(Some(home), &context.reporter)?),
             false => self.keys.load_without_prompt(Some(home)).ok(),
         };
         let inquiry = self.person.inquiry(&maps, &tenants);
@@ -99,7 +98,7 @@ impl Args {
         }
         let effect = "erases the person for ever, also from restores of older snapshots";
         if !self.yes && !is_confirmed(ui, effect, "erase") {
-            return Err(CliError::failed("nothing was erased")
+            return Err(Error::failed("nothing was erased")
                 .with_hint("add `--yes` to make these changes without a question"));
         }
         context
@@ -115,7 +114,7 @@ impl Args {
     }
 }
 
-fn print_plan(context: &Context, plan: &DatabasePlan) -> Result<(), CliError> {
+fn print_plan(context: &Context, plan: &DatabasePlan) -> Result<(), Error> {
     if !context.ui.is_json() && !is_empty(plan) {
         context
             .ui
@@ -160,7 +159,7 @@ fn print_plan(context: &Context, plan: &DatabasePlan) -> Result<(), CliError> {
         .try_for_each(|warning| context.ui.warn(Printable(warning)))
 }
 
-fn print_views_and_files(context: &Context, plan: &DatabasePlan) -> Result<(), CliError> {
+fn print_views_and_files(context: &Context, plan: &DatabasePlan) -> Result<(), Error> {
     let (ui, database) = (&context.ui, &*plan.database);
     for view in &plan.views {
         let text = format!("  refresh   materialised view {view}");
@@ -195,7 +194,7 @@ fn is_empty(plan: &DatabasePlan) -> bool {
     plan.steps.is_empty() && plan.views.is_empty() && plan.files.is_empty()
 }
 
-fn print_result(context: &Context, erasure: &CompletedErasure) -> Result<(), CliError> {
+fn print_result(context: &Context, erasure: &CompletedErasure) -> Result<(), Error> {
     let (done, requests) = (&erasure.plans, &erasure.requests);
     warn_of_gaps(context, requests, &erasure.gaps)?;
     let files = done.iter().flat_map(|plan| &plan.files);
@@ -248,6 +247,6 @@ fn print_result(context: &Context, erasure: &CompletedErasure) -> Result<(), Cli
     context
         .ui
         .print_result("subject_erased", &erased, format!("erased: {counts}"))?;
-    context.ui.note("keep a new copy of the list of erasures outside this home: `souverain subject erasures FILE`");
+    context.note("keep a new copy of the list of erasures outside this home: `souverain subject erasures FILE`");
     Ok(())
 }

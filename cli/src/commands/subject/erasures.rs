@@ -5,18 +5,17 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use operations::{
+    Error,
+    input::{KeyOptions, SnapshotInput},
+    output_file::OutputFile,
+};
 use privacy::subject::ErasureList;
 use protocol::log::entry::Action;
 use serde::Serialize;
 use snapshot::home::Home;
 
-use crate::{
-    commands::options::read_list,
-    context::Context,
-    errors::CliError,
-    input::{KeyOptions, SnapshotInput},
-    output::OutputFile,
-};
+use crate::{commands::options::read_list, context::Context};
 
 /// Copy the encrypted list of erasures to a file, or add a list to this home
 ///
@@ -43,7 +42,7 @@ struct Listed {
 }
 
 impl Args {
-    pub(super) fn run(self, context: &Context, home: &Home) -> Result<(), CliError> {
+    pub(super) fn run(self, context: &Context, home: &Home) -> Result<(), Error> {
         let mut list = ErasureList::of_home(home)?.unwrap_or_default();
         if !self.add.is_empty() {
             context.log_entry.begin(home, Action::CONFIG)?;

@@ -5,19 +5,14 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use operations::{Error, input::passphrase, output_file::OutputFile, text::Printable};
 use privacy::subject::{Language, PersonalData, Register, Scope};
 use protocol::log::entry::Action;
 use serde::Serialize;
 use snapshot::{disk::deletion::refuse_home, home::Home, keys::RecipientSet};
 
 use super::{PersonOptions, log_requests, rows, warn_of_gaps};
-use crate::{
-    commands::dump::print_cautions,
-    context::Context,
-    errors::CliError,
-    input::{passphrase, terminal_prompt},
-    output::{OutputFile, Printable, ProgressBar},
-};
+use crate::{commands::dump::print_cautions, context::Context};
 
 /// Export the data of one person, and print the path of the result
 ///
@@ -82,7 +77,7 @@ struct Exported<'a> {
 }
 
 impl Args {
-    pub(super) fn run(self, context: &Context, home: &Home) -> Result<(), CliError> {
+    pub(super) fn run(self, context: &Context, home: &Home) -> Result<(), Error> {
         let (maps, who, recipients) = (
             self.person.maps(home)?,
             &self.person.who,
@@ -95,7 +90,7 @@ impl Args {
         };
         let tenants = self.person.tenants();
         context.log_entry.begin(home, Action::SUBJECT_EXPORT)?;
-        let bar = ProgressBar::start(&context.ui, "searching", &context.progress);
+        let bar = context.step("searching");
         let mut data = PersonalData::collect(
             self.person.inquiry(&maps, &tenants),
             scope,
@@ -106,7 +101,7 @@ impl Args {
             .iter()
             .try_for_each(|warning| context.ui.warn(Printable(warning)))?;
         if !data.is_known {
-            return Err(CliError::failed("no database has a row of this person").with_hint(
+            return Err(Error::failed("no database has a row of this person").with_hint(
                 "check the spelling and the maps; if you hold no data, tell the person, and run `souverain subject requests close ID`",
             ));
         }
@@ -142,11 +137,11 @@ impl Args {
             .record_printed(print(context, &data, &exported))
     }
 
-    fn recipients(&self, context: &Context) -> Result<Option<RecipientSet>, CliError> {
+    fn recipients(&self, context: &Context) -> Result<Option<RecipientSet>, Error> {
         Ok(if self.passphrase || self.passphrase_file.is_some() {
             Some(RecipientSet::passphrase(passphrase::choose(
                 self.passphrase_file.as_deref(),
-                |text| context.ui.caution(text),
+                &context.reporter,
             )?))
         } else if self.to.is_empty() {
             None
@@ -154,7 +149,7 @@ impl Args {
             Some(
                 context
                     .recipients(&self.to)?
-                    .with_prompt(terminal_prompt(&context.ui)),
+                    .with_prompt(context.reporter.prompt()),
             )
         })
     }
@@ -165,7 +160,7 @@ fn write(
     language: Language,
     recipients: Option<&RecipientSet>,
     path: &Path,
-) -> Result<(), CliError> {
+) -> Result<(), Error> {
     if let Some(recipients) = recipients {
         let mut file = OutputFile::create(path)?;
         file.writer()
@@ -174,15 +169,13 @@ fn write(
     }
     refuse_home(path)?;
     if path.symlink_metadata().is_ok() {
-        return Err(
-            CliError::failed(format!("{} already exists", path.display()))
-                .with_hint("pass another path with `--output`"),
-        );
+        return Err(Error::failed(format!("{} already exists", path.display()))
+            .with_hint("pass another path with `--output`"));
     }
     Ok(data.write_directory(language, path)?)
 }
 
-fn print(context: &Context, data: &PersonalData, exported: &Exported<'_>) -> Result<(), CliError> {
+fn print(context: &Context, data: &PersonalData, exported: &Exported<'_>) -> Result<(), Error> {
     let ui = &context.ui;
     for (database, table, count) in data.counts() {
         match ui.is_json() {

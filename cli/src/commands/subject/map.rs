@@ -2,12 +2,13 @@
 
 use std::path::Path;
 
+use operations::{Error, text::Printable};
 use privacy::subject::{Decisions, StoredMap};
 use protocol::log::entry::Action;
 use serde::Serialize;
 use snapshot::{home::Home, location};
 
-use crate::{context::Context, errors::CliError, output::Printable};
+use crate::context::Context;
 
 /// Create or complete the map of a database's personal data, and print its path
 ///
@@ -45,7 +46,7 @@ struct Mapped<'a> {
 }
 
 impl Args {
-    pub(super) fn run(self, context: &Context, home: &Home) -> Result<(), CliError> {
+    pub(super) fn run(self, context: &Context, home: &Home) -> Result<(), Error> {
         context.warn_of_password(&self.database)?;
         context.log_entry.begin(home, Action::CONFIG)?;
         context
@@ -63,7 +64,7 @@ impl Args {
                 true => context
                     .ui
                     .print_object("classified", &Classified { table, rule })?,
-                false => context.ui.note(Printable(&format!("{table}: {rule}"))),
+                false => context.note(Printable(&format!("{table}: {rule}"))),
             }
         }
         let tenant = update
@@ -76,7 +77,7 @@ impl Args {
                 .iter()
                 .map(|doubt| format!("unclear reference {doubt}")),
         ) {
-            context.ui.note(Printable(&line));
+            context.note(Printable(&line));
         }
         if !update.unclassified.is_empty() {
             context.ui.warn(format!(

@@ -7,6 +7,7 @@ mod map;
 mod requests;
 
 use connectors::database::Location;
+use operations::{Error, text::Printable};
 use privacy::{
     Problem,
     subject::{Inquiry, StoredMap, TenantName, TenantScope, Who},
@@ -14,7 +15,7 @@ use privacy::{
 };
 use snapshot::{home::Home, location};
 
-use crate::{context::Context, errors::CliError, output::Printable};
+use crate::context::Context;
 
 /// Find, export and erase the data of one person
 ///
@@ -29,7 +30,7 @@ pub(crate) enum Command {
 }
 
 impl Command {
-    pub(crate) fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
         let home = &context.open_home()?;
         match self {
             Self::Map(args) => args.run(context, home),
@@ -95,9 +96,9 @@ impl PersonOptions {
     }
 
     /// Returns the maps of the databases to search, at least one.
-    fn maps(&self, home: &Home) -> Result<Vec<StoredMap>, CliError> {
+    fn maps(&self, home: &Home) -> Result<Vec<StoredMap>, Error> {
         let missing = |what: String, database: &str| {
-            CliError::failed(what).with_hint(format!(
+            Error::failed(what).with_hint(format!(
                 "run `souverain subject map {database}`, and check the map"
             ))
         };
@@ -133,7 +134,7 @@ fn rows(count: u64) -> String {
 }
 
 /// Warns that requests stay open, once for each reason.
-fn warn_of_gaps(context: &Context, ids: &[u64], gaps: &[Problem]) -> Result<(), CliError> {
+fn warn_of_gaps(context: &Context, ids: &[u64], gaps: &[Problem]) -> Result<(), Error> {
     let ids: Vec<String> = ids.iter().map(u64::to_string).collect();
     let start = match &ids[..] {
         [] => "the request would stay open".to_owned(),

@@ -1,16 +1,14 @@
 //! `souverain subject requests`: the register of requests and their due dates.
 
 use jiff::{Timestamp, civil::Date, tz::TimeZone};
+use operations::{Error, input::KeyOptions, text::Printable};
 use privacy::subject::{self, ErasureList, Register, Request, RequestKind, TenantName, Who};
 use protocol::log::entry::Action;
 use serde::Serialize;
 use snapshot::{clock, home::Home, keys::Identities};
 
 use super::{TenantOptions, log_requests};
-use crate::{
-    commands::options::warn_of_lost_erasures, context::Context, errors::CliError,
-    input::KeyOptions, output::Printable,
-};
+use crate::{commands::options::warn_of_lost_erasures, context::Context};
 
 /// List, register and close the requests of persons
 ///
@@ -87,7 +85,7 @@ struct JsonRequest {
 }
 
 impl Args {
-    pub(super) fn run(self, context: &Context, home: &Home) -> Result<(), CliError> {
+    pub(super) fn run(self, context: &Context, home: &Home) -> Result<(), Error> {
         let Some(command) = self.command else {
             return self.list(context, home);
         };
@@ -114,7 +112,7 @@ impl Args {
             .record_printed(print(context, &request, None))
     }
 
-    fn list(&self, context: &Context, home: &Home) -> Result<(), CliError> {
+    fn list(&self, context: &Context, home: &Home) -> Result<(), Error> {
         let requests = subject::requests_unchecked(home)?;
         warn_of_lost_erasures(
             context,
@@ -123,12 +121,12 @@ impl Args {
         )?;
         let identities = match self.keys.is_any_given() {
             _ if !requests.iter().any(Request::has_encrypted_text) => None,
-            true => Some(self.keys.load(Some(home), &context.ui)?),
+            true => Some(self.keys.load(Some(home), &context.reporter)?),
             // The list is useful without names too.
             false => self.keys.load_without_prompt(Some(home)).ok(),
         };
         if requests.is_empty() {
-            context.ui.note("there are no requests");
+            context.note("there are no requests");
         }
         requests
             .iter()
@@ -146,7 +144,7 @@ impl From<KindArg> for RequestKind {
     }
 }
 
-fn arrival(day: Option<Date>) -> Result<Timestamp, CliError> {
+fn arrival(day: Option<Date>) -> Result<Timestamp, Error> {
     let now = clock::now();
     let Some(day) = day else { return Ok(now) };
     let is_past = day <= TimeZone::system().to_datetime(now).date();
@@ -155,7 +153,7 @@ fn arrival(day: Option<Date>) -> Result<Timestamp, CliError> {
         .ok()
         .filter(|_| is_past);
     start.ok_or_else(|| {
-        CliError::usage(format!("{day} is in the future"))
+        Error::usage(format!("{day} is in the future"))
             .with_hint("pass the day on which the request arrived")
     })
 }
@@ -164,7 +162,7 @@ fn print(
     context: &Context,
     request: &Request,
     identities: Option<&Identities>,
-) -> Result<(), CliError> {
+) -> Result<(), Error> {
     let who = identities.and_then(|identities| request.who(identities));
     let reason = identities.and_then(|identities| request.reason(identities));
     let day = |time: Timestamp| time.strftime("%Y-%m-%d").to_string();

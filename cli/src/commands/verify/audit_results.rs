@@ -6,9 +6,10 @@ use audit::{
     output::oscal,
     statement::{Claim, Statement},
 };
+use operations::{Error, input::read_signed, text::Printable};
 use serde::Serialize;
 
-use crate::{context::Context, errors::CliError, input::read_signed, output::Printable};
+use crate::context::Context;
 
 const RESULTS_SIZE_MAX: usize = 64 << 20;
 const ENVELOPE_SIZE_MAX: usize = 64 << 10;
@@ -28,9 +29,9 @@ struct JsonStatement<'a> {
     statement: &'a Statement,
 }
 
-pub(super) fn verify_results(context: &Context, path: &Path) -> Result<(), CliError> {
+pub(super) fn verify_results(context: &Context, path: &Path) -> Result<(), Error> {
     let envelope = oscal::envelope_path(path);
-    let unverified = || CliError::unverified(format!("cannot verify the audit {}", path.display()));
+    let unverified = || Error::unverified(format!("cannot verify the audit {}", path.display()));
     if !envelope.is_file() {
         return Err(unverified().with_hint(format!(
             "put its signature beside it, as {}",
@@ -60,19 +61,19 @@ pub(super) fn verify_results(context: &Context, path: &Path) -> Result<(), CliEr
         results.digest
     );
     context.ui.print_result("audit_results", &results, text)?;
-    context.ui.note("compare the signer with the peer id that you expect; on that node, `souverain log prove DIGEST` proves the log entry");
+    context.note("compare the signer with the peer id that you expect; on that node, `souverain log prove DIGEST` proves the log entry");
     Ok(())
 }
 
 /// Verifies the statement of a person, or the results beside their envelope.
-pub(super) fn verify_envelope(context: &Context, path: &Path) -> Result<(), CliError> {
+pub(super) fn verify_envelope(context: &Context, path: &Path) -> Result<(), Error> {
     let results = path.with_extension("");
     if oscal::envelope_path(&results) == path && results.is_file() {
         return verify_results(context, &results);
     }
     let (signer, statement) = Statement::verify(&read_signed(path, ENVELOPE_SIZE_MAX)?)
         .ok_or_else(|| {
-            CliError::unverified(format!(
+            Error::unverified(format!(
                 "{} is not a statement with a valid signature",
                 path.display()
             ))

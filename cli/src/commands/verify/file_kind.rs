@@ -2,7 +2,7 @@
 
 use std::{fs::File, io::Read, path::Path};
 
-use operations::drill;
+use operations::{Error, drill, input::secrets};
 use protocol::{
     car,
     log::{
@@ -15,8 +15,6 @@ use protocol::{
     text,
 };
 use snapshot::{blocks::folder::SnapshotFolder, federation::Invite, keys::RecipientSet};
-
-use crate::{errors::CliError, input::secrets};
 
 /// First lines of age files, in binary and as text.
 const AGE_HEADERS: [&[u8]; 2] = [
@@ -75,14 +73,14 @@ pub(super) enum Unverifiable {
 
 impl FileKind {
     /// Recognises a file or folder by its first bytes, or by the names in it.
-    pub(super) fn of(path: &Path) -> Result<Self, CliError> {
+    pub(super) fn of(path: &Path) -> Result<Self, Error> {
         if path.is_dir() {
             return Ok(Self::of_folder(path));
         }
         let mut start = Vec::new();
         File::open(path)
             .and_then(|file| file.take(PROOF_SIZE_MAX as u64).read_to_end(&mut start))
-            .map_err(|cause| CliError::cannot_read(path, &cause))?;
+            .map_err(|cause| Error::cannot_read(path, &cause))?;
         if car::Reader::new(&start[..]).is_ok() {
             return Ok(match path {
                 path if is_pack(path) => Self::Unverifiable(Unverifiable::Pack),
@@ -162,7 +160,7 @@ impl FileKind {
 
 impl Unverifiable {
     /// Explains why a file cannot be checked, and which command uses it.
-    pub(super) fn error(self, path: &Path) -> CliError {
+    pub(super) fn error(self, path: &Path) -> Error {
         let (what, hint) = match self {
             Self::Home => (
                 "the home of a node",
@@ -223,8 +221,8 @@ impl Unverifiable {
         let message = format!("cannot verify {}: it is {what}", path.display());
         let error = match self {
             // It may be the rest of a damaged file.
-            Self::Text => CliError::unverified(message),
-            _ => CliError::failed(message),
+            Self::Text => Error::unverified(message),
+            _ => Error::failed(message),
         };
         error.with_hint(hint)
     }

@@ -8,6 +8,11 @@ mod statement;
 use std::{collections::HashSet, path::Path};
 
 use cid::Cid;
+use operations::{
+    Error,
+    input::{KeyOptions, Located, Percentage, SnapshotInput},
+    text::{Printable, Size},
+};
 use serde::Serialize;
 use snapshot::{
     blocks::{Blocks, folder::SnapshotFolder},
@@ -25,12 +30,7 @@ use super::{
         verify::{Requirements, verify_folder, verify_path},
     },
 };
-use crate::{
-    context::Context,
-    errors::CliError,
-    input::{KeyOptions, Located, Percentage, SnapshotInput},
-    output::{Printable, ProgressBar, Size},
-};
+use crate::context::Context;
 
 /// Verify a snapshot, or any other file that this program wrote
 ///
@@ -100,14 +100,14 @@ struct JsonProblem<'a> {
 }
 
 impl Args {
-    pub(crate) fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
         match self.repair {
             true => self.verify_and_repair(context),
             false => self.verify(context),
         }
     }
 
-    fn verify(&self, context: &Context) -> Result<(), CliError> {
+    fn verify(&self, context: &Context) -> Result<(), Error> {
         let Some(input) = &self.input else {
             return self.verify_all(context);
         };
@@ -118,7 +118,7 @@ impl Args {
     }
 
     /// Checks all snapshots in the home, and continues after damaged ones.
-    fn verify_all(&self, context: &Context) -> Result<(), CliError> {
+    fn verify_all(&self, context: &Context) -> Result<(), Error> {
         let mut sample = self.sample(context);
         let store = context.open_store_to_read("verify")?;
         let (mut damaged, mut verified, mut partial) = (Vec::new(), Vec::new(), 0);
@@ -135,7 +135,7 @@ impl Args {
                 }
                 false => self.verify_snapshot(context, &store, root, &mut sample, &mut damaged),
             };
-            let is_damaged = result.as_ref().is_err_and(CliError::is_unverified);
+            let is_damaged = result.as_ref().is_err_and(Error::is_unverified);
             if !is_damaged {
                 result?;
             }
@@ -161,11 +161,11 @@ impl Args {
         let damaged = verified.iter().filter(|result| result.is_damaged);
         match damaged.count() {
             0 => {
-                context.ui.note(format!("verified {}", snapshots(total)));
+                context.note(format!("verified {}", snapshots(total)));
                 Ok(())
             }
             count => Err(
-                CliError::unverified(format!("{count} of {total} snapshots are damaged"))
+                Error::unverified(format!("{count} of {total} snapshots are damaged"))
                     .with_hint(REPAIR),
             ),
         }
@@ -191,7 +191,7 @@ impl Args {
         context: &Context,
         input: &SnapshotInput,
         path: &Path,
-    ) -> Result<(), CliError> {
+    ) -> Result<(), Error> {
         match FileKind::of(path)? {
             FileKind::Car => self.verify_blocks(context, input),
             FileKind::SnapshotFolder => {
@@ -199,7 +199,7 @@ impl Args {
                 let root = folder.root();
                 let mut sample = self.sample(context);
                 self.verify_snapshot(context, &folder, root, &mut sample, &mut Vec::new())?;
-                context.ui.note(
+                context.note(
                     "the CID is computed from the files: compare it with the CID that you expect",
                 );
                 Ok(())
@@ -215,7 +215,7 @@ impl Args {
     }
 
     /// Checks a snapshot or log in the home or in a CAR file.
-    fn verify_blocks(&self, context: &Context, input: &SnapshotInput) -> Result<(), CliError> {
+    fn verify_blocks(&self, context: &Context, input: &SnapshotInput) -> Result<(), Error> {
         let (mut damaged, mut snapshot) = (Vec::new(), None);
         let verified =
             context.with_blocks(
@@ -235,7 +235,7 @@ impl Args {
             if !damaged.is_empty() {
                 record_damage(context, &damaged)?;
             }
-            let is_damaged = verified.as_ref().is_err_and(CliError::is_unverified);
+            let is_damaged = verified.as_ref().is_err_and(Error::is_unverified);
             if is_damaged || verified.is_ok() {
                 let result = Verified {
                     root,
@@ -257,8 +257,8 @@ impl Args {
         root: Cid,
         sample: &Sample,
         damaged: &mut Vec<Cid>,
-    ) -> Result<(), CliError> {
-        let bar = ProgressBar::start(&context.ui, "verifying", &context.progress);
+    ) -> Result<(), Error> {
+        let bar = context.step("verifying");
         let (mut report, _) = verify::check_blocks(blocks, &root, Some(sample), &context.progress)?;
         context.stop_if_interrupted()?;
         drop(bar);
@@ -275,16 +275,16 @@ impl Args {
         root: Cid,
         sample: &mut Sample,
         damaged: &mut Vec<Cid>,
-    ) -> Result<(), CliError> {
+    ) -> Result<(), Error> {
         let can_open = !self.keyless && context.has_key(&self.keys)?;
-        let bar = ProgressBar::start(&context.ui, "verifying", &context.progress);
+        let bar = context.step("verifying");
         let (keyless, named) =
             verify::check_blocks(blocks, &root, Some(sample), &context.progress)?;
         context.stop_if_interrupted()?;
         damaged.extend(keyless.damage.iter().map(|damage| damage.cid));
         print_damaged_blocks(context, &keyless)?;
         let opened = if can_open {
-            let opening = || -> Result<Option<ContentReport>, CliError> {
+            let opening = || -> Result<Option<ContentReport>, Error> {
                 let Some(snapshot) =
                     context.open_snapshot_if_possible(blocks, &root, &self.keys)?
                 else {
@@ -343,7 +343,7 @@ impl Args {
         root: Cid,
         keyless: &BlockReport,
         opened: Option<ContentReport>,
-    ) -> Result<(), CliError> {
+    ) -> Result<(), Error> {
         if let Some(opened) = &opened {
             print_damaged_streams(context, opened)?;
         }
@@ -382,7 +382,7 @@ impl Args {
         if verified.ok {
             return Ok(());
         }
-        Err(CliError::unverified(match damaged {
+        Err(Error::unverified(match damaged {
             1 => format!("{root} is damaged: 1 problem found"),
             _ => format!("{root} is damaged: {damaged} problems found"),
         })
@@ -391,8 +391,8 @@ impl Args {
 }
 
 /// Records damaged blocks in the home, so that exports do not reuse them.
-fn record_damage(context: &Context, damaged: &[Cid]) -> Result<(), CliError> {
-    let note = || -> Result<(), CliError> {
+fn record_damage(context: &Context, damaged: &[Cid]) -> Result<(), Error> {
+    let note = || -> Result<(), Error> {
         let store = context.open_store_to_write("verify")?;
         for cid in damaged {
             catalog::set_damaged(&store, cid)?;
@@ -418,7 +418,7 @@ fn count_problems(keyless: &BlockReport, opened: Option<&ContentReport>) -> usiz
     blocks.len() + contradictions
 }
 
-fn print_damaged_blocks(context: &Context, report: &BlockReport) -> Result<(), CliError> {
+fn print_damaged_blocks(context: &Context, report: &BlockReport) -> Result<(), Error> {
     for damage in &report.damage {
         let problem = JsonProblem {
             stream: None,
@@ -438,7 +438,7 @@ fn print_damaged_blocks(context: &Context, report: &BlockReport) -> Result<(), C
     Ok(())
 }
 
-fn print_damaged_streams(context: &Context, report: &ContentReport) -> Result<(), CliError> {
+fn print_damaged_streams(context: &Context, report: &ContentReport) -> Result<(), Error> {
     for damage in &report.damage {
         let problem = JsonProblem {
             stream: Some(&damage.stream),

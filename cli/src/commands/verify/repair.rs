@@ -6,11 +6,12 @@ use holders::{
     holding::{self, Account},
     repair::{Repair, Repairer, give_up_lost_packs},
 };
+use operations::{Error, input::Located};
 use serde::Serialize;
 use snapshot::{catalog, home::Home};
 
 use super::Args;
-use crate::{context::Context, errors::CliError, input::Located, output::ProgressBar};
+use crate::context::Context;
 
 const UNREPAIRED: &str = "if you have another copy, add its holder with `souverain copy add`, or import it with `souverain car import`; \
      to restore everything that is undamaged, use `souverain import … --skip-damaged`";
@@ -25,7 +26,7 @@ struct JsonRepair<'a> {
 
 impl Args {
     /// Verifies snapshots. If that fails, repairs them and verifies them again.
-    pub(super) fn verify_and_repair(&self, context: &Context) -> Result<(), CliError> {
+    pub(super) fn verify_and_repair(&self, context: &Context) -> Result<(), Error> {
         let home = context.open_home()?;
         // Without a holder, the better remedy is to put the file back.
         if !Settings::names(home.path())?.is_empty() {
@@ -56,7 +57,7 @@ impl Args {
         held
     }
 
-    fn roots_to_repair(&self, context: &Context) -> Result<Vec<Cid>, CliError> {
+    fn roots_to_repair(&self, context: &Context) -> Result<Vec<Cid>, Error> {
         let store = || context.open_store_to_read("verify");
         let listed = catalog::snapshots(&store()?)?.into_iter();
         let listed: Vec<Cid> = listed.map(|(root, _)| root).collect();
@@ -70,7 +71,7 @@ impl Args {
         match root.filter(|root| listed.contains(root)) {
             Some(root) => Ok(vec![root]),
             None => Err(
-                CliError::usage("only snapshots in this home can be repaired").with_hint(
+                Error::usage("only snapshots in this home can be repaired").with_hint(
                     "`souverain list` lists them; `souverain car import` adds those in a file",
                 ),
             ),
@@ -83,16 +84,16 @@ pub(in crate::commands) fn repair_snapshots(
     context: &Context,
     home: &Home,
     roots: &[Cid],
-) -> Result<bool, CliError> {
+) -> Result<bool, Error> {
     if Settings::names(home.path())?.is_empty() {
-        context.ui.note("this home has no holder to repair from");
+        context.note("this home has no holder to repair from");
         return Ok(false);
     }
     let mut repairer = Repairer::new(context.caller(home), context.wait_limit());
     let mut has_repaired = false;
     for root in roots {
         context.progress.reset();
-        let bar = ProgressBar::start(&context.ui, "repairing", &context.progress);
+        let bar = context.step("repairing");
         let repair = repairer.repair(root)?;
         drop(bar);
         if let Some(repair) = repair {
@@ -104,7 +105,7 @@ pub(in crate::commands) fn repair_snapshots(
 }
 
 /// Verifies and repairs the copies that this node holds for peers.
-fn repair_held(context: &Context, home: &Home) -> Result<(), CliError> {
+fn repair_held(context: &Context, home: &Home) -> Result<(), Error> {
     let mut result = Ok(());
     for account in Account::list(home.path())? {
         let roots = account.roots().unwrap_or_else(|error| {
@@ -117,9 +118,9 @@ fn repair_held(context: &Context, home: &Home) -> Result<(), CliError> {
                 Ok(0) => {}
                 Ok(blocks) => print_repaired(context, &root, blocks, Vec::new(), true)?,
                 Err(error) => {
-                    let error = CliError::from(error);
+                    let error = Error::from(error);
                     context.ui.warn(format!("cannot repair {root}: {error}"))?;
-                    result = Err(CliError::unverified(
+                    result = Err(Error::unverified(
                         "a copy that this node holds for a peer is damaged",
                     )
                     .with_hint("run the same command again when its owner is online"));
@@ -130,9 +131,9 @@ fn repair_held(context: &Context, home: &Home) -> Result<(), CliError> {
     result
 }
 
-fn print(context: &Context, root: &Cid, repair: Repair) -> Result<(), CliError> {
+fn print(context: &Context, root: &Cid, repair: Repair) -> Result<(), Error> {
     for (holder, error) in repair.failures {
-        let error = CliError::from(error);
+        let error = Error::from(error);
         context
             .ui
             .warn(format!("cannot repair {root} from {holder}: {error}"))?;
@@ -148,7 +149,7 @@ fn print_repaired(
     blocks: u64,
     holders: Vec<&str>,
     ok: bool,
-) -> Result<(), CliError> {
+) -> Result<(), Error> {
     let outcome = if ok { "repaired" } else { "still damaged" };
     let unit = if blocks == 1 { "block" } else { "blocks" };
     let mut text = format!("{outcome}: {root}, fetched {blocks} {unit}");

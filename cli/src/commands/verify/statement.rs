@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use operations::migrate;
+use operations::{Error, input::read_signed, migrate, text::Printable};
 use protocol::{
     manifest::StreamKind,
     migration::{Migrated, Omitted},
@@ -10,7 +10,7 @@ use protocol::{
 };
 use serde::Serialize;
 
-use crate::{context::Context, errors::CliError, input::read_signed, output::Printable};
+use crate::context::Context;
 
 #[derive(Serialize)]
 struct JsonStatement {
@@ -36,10 +36,10 @@ fn describe(stream: &Omitted) -> String {
 }
 
 /// Verifies the statement in a file, and prints its content.
-pub(super) fn verify_statement(context: &Context, path: &Path) -> Result<(), CliError> {
+pub(super) fn verify_statement(context: &Context, path: &Path) -> Result<(), Error> {
     let note = read_signed(path, NOTE_SIZE_MAX)?;
     let migration = migrate::verify(&note).map_err(|cause| {
-        CliError::unverified(format!("cannot verify the statement {}", path.display()))
+        Error::unverified(format!("cannot verify the statement {}", path.display()))
             .with_cause(&cause)
             .with_hint("get the original statement, as `souverain migrate` wrote it")
     })?;
@@ -104,7 +104,7 @@ pub(super) fn verify_statement(context: &Context, path: &Path) -> Result<(), Cli
     if statement.differing.is_empty() {
         return Ok(());
     }
-    Err(CliError::unverified(
+    Err(Error::unverified(
         "the signature is valid, but the statement says that the restored data differs from \
          the snapshot",
     ))

@@ -2,7 +2,7 @@
 
 use holders::copies::{AddressError, Cloud, CopyError, StorageError};
 
-use crate::errors::advice::{Advice, Explain, NO_HINT, failed, unverified, usage};
+use crate::error::advice::{Advice, Explain, NO_HINT, failed, unverified, usage};
 
 impl Explain for CopyError {
     fn advice(&self) -> Advice {

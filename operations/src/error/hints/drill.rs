@@ -2,10 +2,12 @@
 
 use holders::{pull::PullError, puller::PullerError};
 use network::lock::StartError;
-use operations::drill::DrillError;
 use snapshot::{import::ImportError, open::OpenSnapshotError, target::TargetError};
 
-use crate::errors::advice::{Advice, Explain, NO_HINT, failed, unverified, usage};
+use crate::{
+    drill::DrillError,
+    error::advice::{Advice, Explain, NO_HINT, failed, unverified, usage},
+};
 
 const SCRATCH: &str = "a drill needs about four times the size of the data; `--scratch DIR` chooses another directory";
 

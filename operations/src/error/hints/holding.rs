@@ -3,7 +3,7 @@
 use holders::holding::PeerError;
 use network::control::hold::Refusal;
 
-use crate::errors::advice::{Advice, Explain, failed, unverified, usage};
+use crate::error::advice::{Advice, Explain, failed, unverified, usage};
 
 impl Explain for PeerError {
     fn advice(&self) -> Advice {

@@ -15,7 +15,7 @@ use snapshot::{
     rewrite::RewriteError,
 };
 
-use crate::errors::advice::{
+use crate::error::advice::{
     Advice, Explain, LATER_VERSION, NO_HINT, OTHER_COPY, failed, unverified, usage,
 };
 

@@ -13,7 +13,7 @@ use tlog::{
     PublishLogError, SourceError, VerifyError, details::DetailsError,
 };
 
-use crate::errors::advice::{Advice, Explain, LATER_VERSION, NO_HINT, failed, unverified, usage};
+use crate::error::advice::{Advice, Explain, LATER_VERSION, NO_HINT, failed, unverified, usage};
 
 const DAMAGED_EVIDENCE: &str = "the file is damaged or was changed: ask for another copy";
 const DAMAGED_COPY: &str = "this copy is damaged or was changed: check another copy, and keep this one until you know the cause";

@@ -14,7 +14,6 @@ mod network;
 mod pinning;
 mod privacy;
 mod recovery;
-mod serve;
 mod snapshot;
 #[cfg(test)]
 mod tests;

@@ -1,6 +1,5 @@
 //! Hints for the agent, its network and pulls.
 
-use agent::{daemon::DaemonError, http::HttpError};
 use holders::{pull::PullError, puller::PullerError};
 use network::{
     control::{ControlError, FailureKind},
@@ -11,7 +10,7 @@ use network::{
 };
 use snapshot::federation::{FederationError, InviteError};
 
-use crate::errors::advice::{Advice, Explain, NO_HINT, failed, unverified, usage};
+use crate::error::advice::{Advice, Explain, NO_HINT, failed, unverified, usage};
 
 const NOT_SHARED: &str = "on the node that has the snapshot, run `souverain share CID --with PEER`; `souverain agent status` \
      prints the PEER of this node. A gateway serves only snapshots that are shared with `public`";
@@ -19,20 +18,6 @@ const NOT_THERE: &str =
     "check that the other node runs and listens at this address: `souverain agent status` there";
 const OTHER_CID: &str =
     "ask the creator of the snapshot for its CID; `souverain list` prints it there";
-
-impl Explain for DaemonError {
-    fn advice(&self) -> Advice {
-        match self {
-            Self::Start(cause) => cause.advice(),
-            Self::Log(cause) => cause.advice(),
-            Self::Http(cause) => cause.advice(),
-            Self::Sharing(cause) => cause.advice(),
-            Self::Federation(cause) => cause.advice(),
-            Self::Holder(cause) => cause.advice(),
-            Self::Ended => NO_HINT,
-        }
-    }
-}
 
 impl Explain for StartError {
     fn advice(&self) -> Advice {
@@ -63,12 +48,6 @@ impl Explain for NodeError {
             Self::Resolver(cause) | Self::Mdns(cause) => cause.advice(),
             Self::Noise(_) | Self::Tls(_) | Self::Random => NO_HINT,
         }
-    }
-}
-
-impl Explain for HttpError {
-    fn advice(&self) -> Advice {
-        failed("choose an address of this machine and a free port, such as 127.0.0.1:0")
     }
 }
 

@@ -7,7 +7,7 @@ use holders::{
     pinning::{PinningError, ServiceError},
 };
 
-use crate::errors::advice::{Advice, Explain, NO_HINT, failed, unverified, usage};
+use crate::error::advice::{Advice, Explain, NO_HINT, failed, unverified, usage};
 
 const KUBO_ADDRESS: &str = "pass the address of its RPC API, which `ipfs config Addresses.API` prints: `--backend kubo=http://127.0.0.1:5001`";
 const SERVICE_URL: &str =

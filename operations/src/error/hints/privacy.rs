@@ -2,7 +2,7 @@
 
 use privacy::PrivacyError;
 
-use crate::errors::advice::{Advice, Explain, NO_HINT, failed, unverified, usage};
+use crate::error::advice::{Advice, Explain, NO_HINT, failed, unverified, usage};
 
 /// Maximum number of different hints for a list of problems.
 const HINTS_MAX: usize = 6;

@@ -2,7 +2,7 @@
 
 use holders::recovery::RecoveryError;
 
-use crate::errors::advice::{Advice, Explain, failed, unverified, usage};
+use crate::error::advice::{Advice, Explain, failed, unverified, usage};
 
 const NEW_LOG: &str = "without `--recovery-key`, the new home begins a new log";
 

@@ -2,7 +2,6 @@
 
 use std::io;
 
-use operations::migrate::{MigrateError, StatementError};
 use protocol::{car::CarError, manifest::ManifestError, snapshot::Damage};
 use snapshot::{
     blocks::{BlocksError, folder::SnapshotFolderError},
@@ -20,10 +19,11 @@ use snapshot::{
 use store::{COPY_SPACE_MIN, StoreError};
 
 use crate::{
-    errors::advice::{
+    error::advice::{
         Advice, Explain, LATER_VERSION, MAKE_ROOM, NO_HINT, OTHER_COPY, failed, unverified, usage,
     },
-    output::{Printable, Size},
+    migrate::{MigrateError, StatementError},
+    text::{Printable, Size},
 };
 
 const SOURCES: &str = "a SOURCE is a directory or file, `sqlite:PATH`, `postgres://USER@HOST/DATABASE`, `csv:FILE`, `jsonl:FILE` or `json:FILE`";

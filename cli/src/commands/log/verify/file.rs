@@ -2,6 +2,11 @@
 
 use std::path::Path;
 
+use operations::{
+    Error,
+    input::{OrName, read_signed},
+    text::Printable,
+};
 use protocol::{
     car,
     log::{
@@ -17,6 +22,7 @@ use protocol::{
 };
 use serde::Serialize;
 use snapshot::blocks::CarFile;
+use tlog::{LogFolder, LogSource, VerifyError};
 
 use super::{
     requirements::{KEY_NOT_CHECKED, Requirements, print_unconfirmed_key, warn_of_revoked_entries},
@@ -25,9 +31,6 @@ use super::{
 use crate::{
     commands::log::known_logs::{is_known, known_log},
     context::Context,
-    errors::CliError,
-    input::{OrName, read_signed},
-    output::Printable,
 };
 
 #[derive(Serialize)]
@@ -86,7 +89,7 @@ pub(in crate::commands) fn verify_path(
     context: &Context,
     path: &Path,
     requirements: &Requirements,
-) -> Result<(), CliError> {
+) -> Result<(), Error> {
     if path.is_dir() {
         let source = LogSource::folder(path)?;
         return verify_log(
@@ -97,7 +100,7 @@ pub(in crate::commands) fn verify_path(
         );
     }
     if requirements.tree {
-        return Err(CliError::usage("`--tree` is for whole logs, not for files"));
+        return Err(Error::usage("`--tree` is for whole logs, not for files"));
     }
     let bytes = read_signed(path, PROOF_SIZE_MAX)?;
     if tlog::is_bundle(&bytes) {
@@ -107,7 +110,7 @@ pub(in crate::commands) fn verify_path(
         let car = CarFile::open(path)?;
         let folder = LogFolder::find(&car, car.root())?;
         let folder = folder.ok_or_else(|| {
-            CliError::failed(format!("{} does not contain a log", path.display()))
+            Error::failed(format!("{} does not contain a log", path.display()))
                 .with_hint("`souverain verify FILE` verifies snapshots")
         })?;
         return verify_folder(context, folder, requirements);
@@ -125,7 +128,7 @@ pub(in crate::commands) fn verify_folder(
     context: &Context,
     folder: LogFolder<'_>,
     requirements: &Requirements,
-) -> Result<(), CliError> {
+) -> Result<(), Error> {
     if folder.is_archive()? {
         return verify_archive(context, folder, requirements);
     }
@@ -143,9 +146,9 @@ fn verify_archive(
     context: &Context,
     folder: LogFolder<'_>,
     requirements: &Requirements,
-) -> Result<(), CliError> {
+) -> Result<(), Error> {
     if requirements.vkey.is_some() || requirements.policy.is_some() {
-        return Err(CliError::usage(
+        return Err(Error::usage(
             "cannot verify an archive with a key or a policy: it contains no signatures of its log",
         )
         .with_hint(
@@ -154,7 +157,7 @@ fn verify_archive(
     }
     let log_of = |origin: &str| {
         let copy = known_log(context, origin).and_then(|known| known.copy);
-        Ok::<_, CliError>(copy.map(|(reader, _)| reader))
+        Ok::<_, Error>(copy.map(|(reader, _)| reader))
     };
     let verified = folder.verify_archive(log_of)?;
     let shown = Archive {
@@ -180,7 +183,7 @@ fn verify_checkpoint(
     context: &Context,
     checkpoint: UnverifiedCheckpoint,
     requirements: &Requirements,
-) -> Result<(), CliError> {
+) -> Result<(), Error> {
     let vkey = choose_key(context, &checkpoint, requirements)?;
     let signed = checkpoint.verify(&vkey).map_err(|error| match error {
         CheckpointError::Note(NoteError::Unsigned(origin)) => {
@@ -206,11 +209,7 @@ fn verify_checkpoint(
     context.ui.print_result("checkpoint", &shown, text)
 }
 
-fn verify_bundle(
-    context: &Context,
-    path: &Path,
-    requirements: &Requirements,
-) -> Result<(), CliError> {
+fn verify_bundle(context: &Context, path: &Path, requirements: &Requirements) -> Result<(), Error> {
     let policy = requirements.read_policy()?;
     let vkey = requirements.key(context)?;
     let trust = TrustedKeys {
@@ -242,7 +241,7 @@ fn verify_bundle(
             .collect(),
     };
     if audited.forks.contains(&Blame::Log) {
-        return Err(CliError::unverified(format!(
+        return Err(Error::unverified(format!(
             "the log {} is forked: it signed two different histories",
             shown.origin
         ))
@@ -278,16 +277,16 @@ fn verify_proof(
     context: &Context,
     proof: UnverifiedProof,
     requirements: &Requirements,
-) -> Result<(), CliError> {
+) -> Result<(), Error> {
     let vkey = choose_key(context, proof.checkpoint_unverified(), requirements)?;
     let seq = proof.index_unverified();
     let entry = proof.extra_unverified().map(<[u8]>::to_vec);
     let entry = entry.ok_or_else(|| {
-        CliError::unverified("cannot verify the proof: it does not contain its entry")
+        Error::unverified("cannot verify the proof: it does not contain its entry")
     })?;
     let checkpoint = proof
         .verify(&leaf_hash(&entry), &vkey)
-        .map_err(|error: ProofError| CliError::from(error))?;
+        .map_err(|error: ProofError| Error::from(error))?;
     requirements.count_cosignatures(checkpoint.clone())?;
     // The logs of other programs can have entries in other formats. They are proven too, but not printed.
     let parsed = UnverifiedEntry::parse(&entry).ok();
@@ -326,7 +325,7 @@ fn choose_key(
     context: &Context,
     checkpoint: &UnverifiedCheckpoint,
     requirements: &Requirements,
-) -> Result<VerifierKey, CliError> {
+) -> Result<VerifierKey, Error> {
     let origin = checkpoint.checkpoint_unverified().origin().as_str();
     // The name of a peer stands for every key that its log has had.
     let is_name = matches!(requirements.vkey, Some(OrName::Name(_)));
@@ -336,7 +335,7 @@ fn choose_key(
         return Ok(vkey);
     }
     let known = known_log(context, origin).ok_or_else(|| {
-        CliError::usage(format!(
+        Error::usage(format!(
             "cannot verify the file: the key of its log {} is unknown",
             Printable(origin)
         ))

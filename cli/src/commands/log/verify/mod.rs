@@ -6,6 +6,7 @@ mod whole_log;
 
 use std::path::PathBuf;
 
+use operations::{Error, input::SnapshotRef};
 use tlog::{LogFolder, LogSource};
 
 use self::whole_log::verify_log;
@@ -13,7 +14,7 @@ use super::{
     known_logs::own_key,
     log_option::{LogOption, resolve_origin},
 };
-use crate::{context::Context, errors::CliError, input::SnapshotRef};
+use crate::context::Context;
 
 pub(super) use self::requirements::warn_of_revoked_entries;
 pub(in crate::commands) use self::{
@@ -42,7 +43,7 @@ pub(crate) struct Args {
 }
 
 impl Args {
-    pub(super) fn run(self, context: &Context) -> Result<(), CliError> {
+    pub(super) fn run(self, context: &Context) -> Result<(), Error> {
         let Some(what) = &self.what else {
             return self.verify_own(context);
         };
@@ -59,7 +60,7 @@ impl Args {
             return Ok(());
         }
         resolve_origin(context, what).map_err(|_| {
-            CliError::failed(format!("cannot find a log named {what}")).with_hint(
+            Error::failed(format!("cannot find a log named {what}")).with_hint(
                 "pass an origin (souverain/CID) that this home follows, the CID of a \
                  published log in this home, a file, a folder or a URL",
             )
@@ -72,7 +73,7 @@ impl Args {
     }
 
     /// Verifies a log that `log publish` put into the store. Returns false if the store has no such log.
-    fn verify_published(&self, context: &Context, what: &str) -> Result<bool, CliError> {
+    fn verify_published(&self, context: &Context, what: &str) -> Result<bool, Error> {
         let (Ok(SnapshotRef::Cid(root)), Some(_)) = (what.parse(), context.open_home_if_any()?)
         else {
             return Ok(false);
@@ -89,7 +90,7 @@ impl Args {
     }
 
     /// Verifies the home's own log with the key of the home.
-    fn verify_own(&self, context: &Context) -> Result<(), CliError> {
+    fn verify_own(&self, context: &Context) -> Result<(), Error> {
         let reader = LogOption::default().open(context)?;
         let vkey = match self.requirements.key(context)? {
             Some(vkey) => vkey,

@@ -2,12 +2,13 @@
 
 use std::path::PathBuf;
 
+use operations::{Error, input::OrName};
 use protocol::{
     log::{checkpoint::SignedCheckpoint, policy::Policy},
     note::VerifierKey,
 };
 
-use crate::{context::Context, errors::CliError, input::OrName};
+use crate::context::Context;
 
 /// Printed if the log is verified with a key that nothing confirms.
 pub(super) const KEY_NOT_CHECKED: &str = "consistent; key not checked";
@@ -27,7 +28,7 @@ pub(in crate::commands) struct Requirements {
 
 impl Requirements {
     /// Returns the required key. A name stands for the key in the invite of its peer.
-    pub(super) fn key(&self, context: &Context) -> Result<Option<VerifierKey>, CliError> {
+    pub(super) fn key(&self, context: &Context) -> Result<Option<VerifierKey>, Error> {
         Ok(match &self.vkey {
             None => None,
             Some(OrName::Value(key)) => Some(key.clone()),
@@ -35,11 +36,11 @@ impl Requirements {
         })
     }
 
-    pub(super) fn read_policy(&self) -> Result<Option<Policy>, CliError> {
+    pub(super) fn read_policy(&self) -> Result<Option<Policy>, Error> {
         let Some(path) = &self.policy else {
             return Ok(None);
         };
-        let text = std::fs::read(path).map_err(|cause| CliError::cannot_read(path, &cause))?;
+        let text = std::fs::read(path).map_err(|cause| Error::cannot_read(path, &cause))?;
         Ok(Some(Policy::parse(&protocol::text::as_written(&text))?))
     }
 
@@ -48,7 +49,7 @@ impl Requirements {
     pub(super) fn count_cosignatures(
         &self,
         checkpoint: SignedCheckpoint,
-    ) -> Result<Option<usize>, CliError> {
+    ) -> Result<Option<usize>, Error> {
         let Some(policy) = self.read_policy()? else {
             return Ok(None);
         };
@@ -60,7 +61,7 @@ impl Requirements {
 pub(in crate::commands::log) fn warn_of_revoked_entries(
     context: &Context,
     count: u64,
-) -> Result<(), CliError> {
+) -> Result<(), Error> {
     if count == 0 {
         return Ok(());
     }
@@ -71,7 +72,7 @@ pub(in crate::commands::log) fn warn_of_revoked_entries(
 
 /// Prints the key that was used although nothing confirms it.
 pub(super) fn print_unconfirmed_key(context: &Context, vkey: &str) {
-    context.ui.note(format!(
+    context.note(format!(
         "signed with {vkey}\nTo check that this is the key of the log, get the key from a \
          source that you trust, and pass it with `souverain log verify … --vkey KEY`"
     ));

@@ -1,6 +1,7 @@
 //! Verifies all entries of a log.
 
 use data_encoding::HEXLOWER;
+use operations::Error;
 use protocol::note::VerifierKey;
 use serde::Serialize;
 use tlog::{Depth, LogSource};
@@ -8,9 +9,7 @@ use tlog::{Depth, LogSource};
 use super::requirements::{
     KEY_NOT_CHECKED, Requirements, print_unconfirmed_key, warn_of_revoked_entries,
 };
-use crate::{
-    commands::log::known_logs::is_known, context::Context, errors::CliError, output::ProgressBar,
-};
+use crate::{commands::log::known_logs::is_known, context::Context};
 
 #[derive(Serialize)]
 struct VerifiedLog {
@@ -32,12 +31,12 @@ pub(super) fn verify_log(
     source: &LogSource<'_>,
     vkey: Option<&VerifierKey>,
     requirements: &Requirements,
-) -> Result<(), CliError> {
+) -> Result<(), Error> {
     let depth = match requirements.tree {
         true => Depth::Tree,
         false => Depth::Entries,
     };
-    let bar = ProgressBar::start(&context.ui, "verifying", &context.progress);
+    let bar = context.step("verifying");
     let verified = tlog::verify(source, depth, vkey, &context.progress);
     drop(bar);
     let verified = verified?;

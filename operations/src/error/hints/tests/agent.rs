@@ -2,7 +2,6 @@
 
 use std::{io, time::Duration};
 
-use agent::{daemon::DaemonError, http::HttpError};
 use holders::{
     kubo::{EndpointError, KuboError},
     pinning::{PinStatus, PinningError, ServiceError},
@@ -16,11 +15,7 @@ use network::{
     node::NodeError,
 };
 use protocol::{car::CarError, unixfs};
-use snapshot::{
-    blocks::BlocksError, federation::FederationError, keys::secret_file::SecretFileError,
-    transfer::TransferError,
-};
-use tlog::LogError;
+use snapshot::{blocks::BlocksError, keys::secret_file::SecretFileError, transfer::TransferError};
 
 use super::{cid, disk_full, entry, in_use};
 
@@ -41,7 +36,6 @@ fn network() -> Vec<String> {
         entry(NodeError::NoPeerId { address: address() }),
         entry(NodeError::Clock { address: address() }),
         entry(NodeError::ListenTimeout { address: address() }),
-        entry(HttpError { address: ([127, 0, 0, 1], 1).into(), cause: io::ErrorKind::AddrInUse.into() }),
         entry(PullError::Unreachable { why: vec!["x: refused".into()] }),
         entry(PullError::Missing { cid }),
         entry(PullError::NoProvider { root: cid }),
@@ -110,13 +104,9 @@ fn pins() -> Vec<String> {
 fn wrapped_agent_errors() -> Vec<String> {
     let clock = || NodeError::Clock { address: "/ip4/127.0.0.1/tcp/1".parse().expect("an address") };
     let missing = || PullError::Missing { cid: cid() };
-    let http = HttpError { address: ([127, 0, 0, 1], 1).into(), cause: io::ErrorKind::AddrInUse.into() };
     vec![
         entry(StartError::Node(clock())),
         entry(StartError::Store(in_use())),
-        entry(DaemonError::Http(http)),
-        entry(DaemonError::Log(LogError::Empty)),
-        entry(DaemonError::Federation(FederationError::Full)),
         entry(PullerError::Start(StartError::Running { pid: 1 })),
         entry(PullerError::Pull(missing())),
         entry(PullerError::Agent(ControlError::Unexpected)),

@@ -1,5 +1,5 @@
 //! Compares the kind and hint of every documented failure with `expected.txt`.
-//! `BLESS=1 cargo test -p souverain --bin souverain hints` updates that file.
+//! `BLESS=1 cargo test -p souverain-crate hints` updates that file.
 
 mod agent;
 mod log;
@@ -11,7 +11,7 @@ use cid::Cid;
 use protocol::snapshot::{Damage, DamageReason};
 use store::StoreError;
 
-use crate::errors::advice::{Advice, Explain};
+use crate::error::advice::{Advice, Explain};
 
 /// Maximum length of the values of an error in `expected.txt`, in characters.
 const VALUES_LEN_MAX: usize = 78;
@@ -23,7 +23,7 @@ fn documented_failures_have_the_committed_hints() {
         .join("\n");
     let file = concat!(
         env!("CARGO_MANIFEST_DIR"),
-        "/src/errors/hints/tests/expected.txt"
+        "/src/error/hints/tests/expected.txt"
     );
     if std::env::var_os("BLESS").is_some() {
         fs::write(file, &found).expect("writes");

@@ -4,7 +4,6 @@ use std::io;
 
 use age::{DecryptError, EncryptError};
 use holders::{pull::PullError, puller::PullerError};
-use operations::migrate::MigrateError;
 use protocol::{
     capsule::CapsuleError,
     car::CarError,
@@ -31,6 +30,7 @@ use snapshot::{
 use store::StoreError;
 
 use super::{cid, damage, disk_full, entry, in_use};
+use crate::migrate::MigrateError;
 
 /// Returns each failure with its advice.
 pub(super) fn table() -> Vec<String> {

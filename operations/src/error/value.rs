@@ -1,9 +1,9 @@
-//! Error of a command: a message, its causes and a hint.
+//! Error of a use case: a message, its causes and a hint.
 //!
-//! Every error that implements [`Explain`] converts to a [`CliError`], with its exit code and hint.
+//! Every error that implements [`Explain`] converts to a [`Error`], with its exit code and hint.
 
 use std::{
-    error::Error,
+    error::Error as StdError,
     fmt, io,
     path::Path,
     sync::atomic::{AtomicBool, Ordering},
@@ -18,21 +18,21 @@ const EXIT_FAILED: u8 = 1;
 const EXIT_USAGE: u8 = 2;
 /// Data does not match its CID, hash or signature.
 const EXIT_UNVERIFIED: u8 = 3;
-pub(crate) const EXIT_BUG: u8 = 255;
+pub const EXIT_BUG: u8 = 255;
 
 /// Maximum number of printed causes.
 const CAUSES_MAX: usize = 16;
 
-/// Error of a command, with secrets removed from all texts.
-#[derive(Debug)]
-pub(crate) struct CliError {
+/// Error of a use case, with secrets removed from all texts.
+#[derive(Clone, Debug)]
+pub struct Error {
     kind: ErrorKind,
     message: String,
     causes: Vec<String>,
     hint: Option<String>,
 }
 
-impl CliError {
+impl Error {
     fn new(kind: ErrorKind, message: impl fmt::Display) -> Self {
         Self {
             kind,
@@ -43,22 +43,22 @@ impl CliError {
     }
 
     /// Creates an error of the operation or of its environment.
-    pub(crate) fn failed(message: impl fmt::Display) -> Self {
+    pub fn failed(message: impl fmt::Display) -> Self {
         Self::new(ErrorKind::Failed, message)
     }
 
     /// Creates an error of the command line.
-    pub(crate) fn usage(message: impl fmt::Display) -> Self {
+    pub fn usage(message: impl fmt::Display) -> Self {
         Self::new(ErrorKind::Usage, message)
     }
 
     /// Creates an error of data that does not match its CID, hash or signature.
-    pub(crate) fn unverified(message: impl fmt::Display) -> Self {
+    pub fn unverified(message: impl fmt::Display) -> Self {
         Self::new(ErrorKind::Unverified, message)
     }
 
     /// Creates an error for a panic at `location`, a file and line of the source code.
-    pub(crate) fn bug(location: &str, panic_message: Option<&str>) -> Self {
+    pub fn bug(location: &str, panic_message: Option<&str>) -> Self {
         let message = format!("this is a bug in souverain, at {location}");
         let mut error = Self::new(ErrorKind::Bug, message);
         error.causes.extend(panic_message.map(str::to_owned));
@@ -69,12 +69,12 @@ impl CliError {
     }
 
     /// Creates an error for a file that cannot be read.
-    pub(crate) fn cannot_read(path: &Path, cause: &io::Error) -> Self {
+    pub fn cannot_read(path: &Path, cause: &io::Error) -> Self {
         Self::failed(format!("cannot read {}", path.display())).with_cause(cause)
     }
 
     /// Adds an error and all its sources as causes.
-    pub(crate) fn with_cause(mut self, cause: &(dyn Error + 'static)) -> Self {
+    pub fn with_cause(mut self, cause: &(dyn StdError + 'static)) -> Self {
         let chain = std::iter::successors(Some(cause), |&error| error.source());
         for error in chain.take(CAUSES_MAX) {
             let text = redact(error.to_string());
@@ -87,20 +87,20 @@ impl CliError {
     }
 
     /// Puts a message in front of the error, which becomes its first cause.
-    pub(crate) fn within(mut self, message: impl fmt::Display) -> Self {
+    pub fn within(mut self, message: impl fmt::Display) -> Self {
         let cause = std::mem::replace(&mut self.message, redact(message.to_string()));
         self.causes.insert(0, cause);
         self
     }
 
     /// Sets the hint.
-    pub(crate) fn with_hint(mut self, hint: impl fmt::Display) -> Self {
+    pub fn with_hint(mut self, hint: impl fmt::Display) -> Self {
         self.hint = Some(redact(hint.to_string()));
         self
     }
 
     /// Appends to the hint.
-    pub(crate) fn with_more_hints(mut self, more: &str) -> Self {
+    pub fn with_more_hints(mut self, more: &str) -> Self {
         self.hint = Some(match self.hint.take() {
             Some(hint) => format!("{hint}; {more}"),
             None => more.to_owned(),
@@ -110,7 +110,7 @@ impl CliError {
 
     /// Converts a failure to an interruption if the user asked to stop. `is_resumable` is true if the next run can continue
     /// this one.
-    pub(crate) fn interrupted_if(self, interrupted: &AtomicBool, is_resumable: bool) -> Self {
+    pub fn interrupted_if(self, interrupted: &AtomicBool, is_resumable: bool) -> Self {
         if self.kind != ErrorKind::Failed || !interrupted.load(Ordering::Relaxed) {
             return self;
         }
@@ -121,37 +121,37 @@ impl CliError {
         })
     }
 
-    pub(crate) fn message(&self) -> &str {
+    pub fn message(&self) -> &str {
         &self.message
     }
 
-    pub(crate) fn causes(&self) -> &[String] {
+    pub fn causes(&self) -> &[String] {
         &self.causes
     }
 
-    pub(crate) fn hint(&self) -> Option<&str> {
+    pub fn hint(&self) -> Option<&str> {
         self.hint.as_deref()
     }
 
     /// Returns true if the work failed, and neither the command line nor the data is known to be wrong.
-    pub(crate) fn is_failure(&self) -> bool {
+    pub fn is_failure(&self) -> bool {
         self.kind == ErrorKind::Failed
     }
 
     /// Returns true if data does not match its CID, hash or signature.
-    pub(crate) fn is_unverified(&self) -> bool {
+    pub fn is_unverified(&self) -> bool {
         self.kind == ErrorKind::Unverified
     }
 
-    pub(crate) fn is_usage(&self) -> bool {
+    pub fn is_usage(&self) -> bool {
         self.kind == ErrorKind::Usage
     }
 
-    pub(crate) fn is_broken_pipe(&self) -> bool {
+    pub fn is_broken_pipe(&self) -> bool {
         self.kind == ErrorKind::BrokenPipe
     }
 
-    pub(crate) fn exit_code(&self) -> u8 {
+    pub fn exit_code(&self) -> u8 {
         match self.kind {
             ErrorKind::Failed | ErrorKind::BrokenPipe | ErrorKind::Interrupted => EXIT_FAILED,
             ErrorKind::Usage => EXIT_USAGE,
@@ -161,7 +161,7 @@ impl CliError {
     }
 }
 
-impl fmt::Display for CliError {
+impl fmt::Display for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.message)?;
         self.causes
@@ -170,7 +170,9 @@ impl fmt::Display for CliError {
     }
 }
 
-impl<E: Explain> From<E> for CliError {
+impl StdError for Error {}
+
+impl<E: Explain> From<E> for Error {
     fn from(error: E) -> Self {
         let Advice { kind, hint } = error.advice();
         let converted = match error.source() {
@@ -192,7 +194,7 @@ mod tests {
     fn interruption_says_that_data_is_kept_only_if_the_command_is_resumable() {
         let interrupted = AtomicBool::new(true);
         let hint = |is_resumable| {
-            let error = CliError::failed("x").interrupted_if(&interrupted, is_resumable);
+            let error = Error::failed("x").interrupted_if(&interrupted, is_resumable);
             error.hint
         };
         assert!(hint(true).is_some_and(|hint| hint.contains("is kept")));
@@ -202,15 +204,13 @@ mod tests {
     #[test]
     fn only_a_failure_becomes_an_interruption() {
         let interrupted = AtomicBool::new(true);
-        let kind = |error: CliError| error.interrupted_if(&interrupted, true).kind;
-        assert_eq!(kind(CliError::failed("x")), ErrorKind::Interrupted);
-        assert_eq!(kind(CliError::usage("x")), ErrorKind::Usage);
-        assert_eq!(kind(CliError::unverified("x")), ErrorKind::Unverified);
+        let kind = |error: Error| error.interrupted_if(&interrupted, true).kind;
+        assert_eq!(kind(Error::failed("x")), ErrorKind::Interrupted);
+        assert_eq!(kind(Error::usage("x")), ErrorKind::Usage);
+        assert_eq!(kind(Error::unverified("x")), ErrorKind::Unverified);
         interrupted.store(false, Ordering::Relaxed);
         assert_eq!(
-            CliError::failed("x")
-                .interrupted_if(&interrupted, true)
-                .kind,
+            Error::failed("x").interrupted_if(&interrupted, true).kind,
             ErrorKind::Failed
         );
     }

@@ -8,9 +8,11 @@ use std::{
 
 use secrecy::SecretString;
 use snapshot::keys::Prompt;
+use zeroize::Zeroizing;
 
-use super::passphrase;
-use crate::output::{Printable, Ui};
+use operations::text::Printable;
+
+use super::Ui;
 
 /// Maximum length of an answer, in bytes.
 const ANSWER_LEN_MAX: u64 = 4096;
@@ -61,8 +63,8 @@ impl Prompt for TerminalPrompt {
     fn passphrase(&self, description: &str) -> Option<SecretString> {
         self.ui
             .bars()
-            .suspend(|| passphrase::ask(&format!("{}: ", Printable(description))).ok())
-            .map(|text| SecretString::from(text.as_str()))
+            .suspend(|| rpassword::prompt_password(format!("{}: ", Printable(description))).ok())
+            .map(|text| SecretString::from(Zeroizing::new(text).as_str()))
     }
 }
 

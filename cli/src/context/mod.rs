@@ -1,0 +1,69 @@
+//! Everything that a command needs: the session of its use case, and the output.
+
+mod options;
+pub(crate) mod signals;
+
+use std::{env, ops::Deref, path::PathBuf, time::Duration};
+
+use operations::{Error, Session, session::SessionOptions};
+
+use crate::output::Ui;
+
+pub(crate) use options::GlobalOptions;
+
+pub(crate) struct Context {
+    session: Session,
+    is_default_home: bool,
+    pub(crate) ui: Ui,
+}
+
+impl Context {
+    /// Creates the context of a command, and installs the signal handlers that interrupt it.
+    pub(crate) fn new(options: GlobalOptions, ui: Ui) -> Result<Self, Error> {
+        let is_default_home = options.home.is_none() && env::var_os("SOUVERAIN_HOME").is_none();
+        let settings = SessionOptions {
+            home: options.home.or_else(default_home),
+            id: options.output.job,
+            actor: options.actor,
+            wait_time: match options.wait {
+                _ if options.no_wait => Some(Duration::ZERO),
+                // Zero is for pinning services: the command does not wait for them.
+                limit => limit.map(|limit| limit.0).filter(|time| !time.is_zero()),
+            },
+            within: options.within,
+        };
+        let session = Session::new(settings, ui.clone());
+        signals::install(session.interrupted(), &session.progress.stop)?;
+        Ok(Self {
+            ui: ui.with_reporter(session.reporter.clone()),
+            session,
+            is_default_home,
+        })
+    }
+
+    /// Returns true if the command finds the home without an option or a variable of its own.
+    pub(crate) fn is_default_home(&self) -> bool {
+        self.is_default_home
+    }
+}
+
+impl Deref for Context {
+    type Target = Session;
+
+    fn deref(&self) -> &Session {
+        &self.session
+    }
+}
+
+/// Returns the directory of `SOUVERAIN_HOME`, else `$XDG_DATA_HOME/souverain`.
+fn default_home() -> Option<PathBuf> {
+    let absolute = |name| {
+        env::var_os(name)
+            .map(PathBuf::from)
+            .filter(|p| p.is_absolute())
+    };
+    let named = env::var_os("SOUVERAIN_HOME").filter(|home| !home.is_empty());
+    (named.map(PathBuf::from))
+        .or_else(|| absolute("XDG_DATA_HOME").map(|data| data.join("souverain")))
+        .or_else(|| absolute("HOME").map(|home| home.join(".local/share/souverain")))
+}

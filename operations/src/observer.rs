@@ -1,0 +1,168 @@
+//! Progress, warnings and questions of use cases.
+
+use std::{
+    any::Any,
+    fmt, io,
+    sync::{Arc, Mutex, MutexGuard},
+};
+
+use snapshot::{
+    keys::{NoPrompt, Prompt},
+    progress::Progress,
+};
+use zeroize::Zeroizing;
+
+use crate::Error;
+
+/// Receiver of everything that a use case says while it works.
+pub trait Observer: Send + Sync {
+    /// Shows a warning. An error stops the use case.
+    fn warning(&self, warning: &Warning) -> Result<(), Error>;
+
+    /// Shows a remark, such as the reason for a wait.
+    fn note(&self, _text: &str) {}
+
+    /// Announces a long step, such as `restoring`, which counts its bytes in `progress`.
+    fn step(&self, _name: &'static str, _progress: &Progress) -> Step {
+        Box::new(())
+    }
+
+    /// Returns the prompt for encrypted identities and plugins of age. By default, nobody answers.
+    fn prompt(&self) -> Arc<dyn Prompt> {
+        Arc::new(NoPrompt)
+    }
+
+    /// Asks for a passphrase. By default, this fails.
+    fn passphrase(&self, _question: &str) -> io::Result<Zeroizing<String>> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
+}
+
+/// Value of an observer that is dropped when a step ends.
+pub type Step = Box<dyn Any>;
+
+/// Problem that does not stop a use case.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Warning {
+    /// Stable name of the kind of problem, such as `no-key`.
+    pub code: &'static str,
+    /// Sentence for people. Its wording can change.
+    pub text: String,
+    /// False if no data can be lost. Such a warning does not make a plan fail.
+    pub is_serious: bool,
+}
+
+/// Observer that ignores everything.
+#[derive(Clone, Copy, Debug)]
+pub struct Silent;
+
+impl Observer for Silent {
+    fn warning(&self, _: &Warning) -> Result<(), Error> {
+        Ok(())
+    }
+}
+
+/// A function is an observer of warnings.
+impl<F: Fn(&Warning) + Send + Sync> Observer for F {
+    fn warning(&self, warning: &Warning) -> Result<(), Error> {
+        self(warning);
+        Ok(())
+    }
+}
+
+/// Observer of a session, with the count of its serious warnings. Clones share both, also between threads.
+#[derive(Clone)]
+pub struct Reporter {
+    observer: Arc<dyn Observer>,
+    tally: Arc<Mutex<Tally>>,
+}
+
+#[derive(Default)]
+struct Tally {
+    /// Codes, and parts of texts, that the user accepts.
+    accepted: Vec<String>,
+    /// Number of other serious warnings.
+    others: u64,
+}
+
+impl Reporter {
+    pub fn new(observer: impl Observer + 'static) -> Self {
+        Self {
+            observer: Arc::new(observer),
+            tally: Arc::default(),
+        }
+    }
+
+    pub(crate) fn observer(&self) -> &dyn Observer {
+        &*self.observer
+    }
+
+    /// Reports a serious warning, or only a remark if the user accepts it.
+    pub fn warn(&self, code: &'static str, text: impl fmt::Display) -> Result<(), Error> {
+        let text = text.to_string();
+        if self.accepts(code, &text) {
+            self.note(format!("accepted warning: {text}"));
+            return Ok(());
+        }
+        self.report(code, text, true)
+    }
+
+    /// Reports a warning that means no lost data.
+    pub fn caution(&self, code: &'static str, text: impl fmt::Display) -> Result<(), Error> {
+        self.report(code, text.to_string(), false)
+    }
+
+    pub fn note(&self, text: impl fmt::Display) {
+        self.observer.note(&text.to_string());
+    }
+
+    pub fn prompt(&self) -> Arc<dyn Prompt> {
+        self.observer.prompt()
+    }
+
+    /// Accepts all warnings that have one of these codes, or contain one of these texts.
+    pub fn accept_warnings(&self, accepted: &[String]) {
+        self.tally().accepted.extend_from_slice(accepted);
+    }
+
+    /// Returns the number of serious warnings that were not accepted.
+    pub fn unaccepted_warnings(&self) -> u64 {
+        self.tally().others
+    }
+
+    fn report(&self, code: &'static str, text: String, is_serious: bool) -> Result<(), Error> {
+        self.observer.warning(&Warning {
+            code,
+            text,
+            is_serious,
+        })
+    }
+
+    fn accepts(&self, code: &str, text: &str) -> bool {
+        let mut tally = self.tally();
+        let is_accepted = (tally.accepted.iter()).any(|one| one == code || text.contains(one));
+        tally.others += u64::from(!is_accepted);
+        is_accepted
+    }
+
+    fn tally(&self) -> MutexGuard<'_, Tally> {
+        self.tally.lock().expect("no panic while it is held")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn counts_serious_warnings_unless_their_code_or_text_is_accepted() {
+        let reporter = Reporter::new(Silent);
+        reporter.accept_warnings(&["no-key".into(), "is smaller".into()]);
+        for (code, text) in [("no-key", "x"), ("smaller", "a is smaller"), ("gap", "y")] {
+            reporter.warn(code, text).expect("reports");
+        }
+        reporter.caution("dialect", "z").expect("reports");
+        assert_eq!(reporter.unaccepted_warnings(), 1);
+    }
+}
