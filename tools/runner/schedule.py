@@ -72,10 +72,13 @@ class Run:
             self.check("site", Job("site", ["docs/site/build", PROGRAM]))
 
     def check_rust(self) -> None:
-        self.check("lints", Job("clippy", [*IDLE, "cargo", "clippy", "--quiet", *WORKSPACE, "--all-targets", "--", "-D", "warnings"]))
-        # With `--examples`, dependencies have the features that Clippy has checked.
+        self.check("lints", Job("clippy", [*IDLE, "cargo", "clippy", "--quiet", *WORKSPACE, "--all-targets", "--", "-Dwarnings"]))
+        # With `--examples` and the variables that `cargo clippy` sets, Cargo does not check any crate again.
+        sysroot = subprocess.check_output(["rustc", "--print", "sysroot"], text=True).strip()
+        driver = Path(sysroot, "bin/clippy-driver")
+        as_clippy = {"RUSTC_WORKSPACE_WRAPPER": str(driver), "CLIPPY_ARGS": "-Dwarnings__CLIPPY_HACKERY__"} if driver.exists() else {}
         document = [*IDLE, "cargo", "doc", "--quiet", *WORKSPACE, "--no-deps", "--lib", "--bins", "--examples"]
-        self.check("docs", Job("documentation", document, variables={"RUSTDOCFLAGS": "-Dwarnings"}))
+        self.check("docs", Job("documentation", document, variables={"RUSTDOCFLAGS": "-Dwarnings", **as_clippy}))
         self.check("site", Job("picture of the layout", ["docs/site/pictures", "layout", "--check"]))
         if self.suites:
             self.results.suite(Job("examples in the documentation", [*IDLE, "cargo", "test", *WORKSPACE, "--doc", "--no-fail-fast", "--"]))
