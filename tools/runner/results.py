@@ -71,14 +71,16 @@ class Results:
         """Runs a program of Rust's test harness, and counts each of its tests."""
         succeeded, output = self.timed(job, "--show-output")
         outputs = dict(CAPTURED.findall(output))
-        passed, failed = listed(output, "successes"), listed(output, "failures")
+        # A test may print the output of another harness.
+        summary = CAPTURED.sub("", output)
+        passed, failed = listed(summary, "successes"), listed(summary, "failures")
         for test in passed:
             self.succeed(f"{job.name}: {test}", outputs.get(test, ""))
         for test in failed:
             text = outputs.get(test, "")
             refusal = CANNOT_GO_ON.search(text)
             self.fail(f"{job.name}: {test}", text, refusal[1] if refusal else missing_package(job, text, "--exact", test))
-        totals = re.findall(r"^test result: \w+\. (\d+) passed; (\d+) failed", output, re.MULTILINE)
+        totals = re.findall(r"^test result: \w+\. (\d+) passed; (\d+) failed", summary, re.MULTILINE)
         is_complete = totals and sum(int(count) for total in totals for count in total) == len(passed) + len(failed)
         if not is_complete or not (succeeded or failed):
             self.fail(f"{job.name} did not report all its tests", output)
