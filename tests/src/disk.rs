@@ -87,10 +87,10 @@ impl SmallDisk {
 
     fn remount(&self, option: &str) {
         let options = format!("remount,{option}");
-        let place = self.place.as_os_str();
-        let args = [OsStr::new("-o"), OsStr::new(&options), place];
-        let remounted = self.enter("mount").args(args).status().expect("runs");
-        assert!(remounted.success());
+        let mut mount = self.enter("mount");
+        // The present options name a user who does not exist in a user namespace.
+        mount.args(["--options-mode", "ignore", "-o", &options]);
+        assert!(mount.arg(&self.place).status().expect("runs").success());
     }
 
     /// Mounts a directory at a second place, where only programs on this disk see it.
