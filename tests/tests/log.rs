@@ -1,15 +1,20 @@
 //! The log under kills, concurrent commands and a full disk: acknowledged entries are never lost, and no sequence
 //! number is used twice. `SOUVERAIN_KILLS` sets the number of killed operations.
 
-use std::{collections::BTreeMap, fs, process::Stdio, time::Duration};
+use std::{
+    collections::BTreeMap,
+    fs,
+    process::Stdio,
+    time::{Duration, Instant},
+};
 
 use souverain_tests::{
     disk::SmallDisk,
     program::{CommandOutput, Random, Sandbox, note},
 };
 
-/// Maximum time before an operation is killed, in microseconds.
-const LONGEST_US: u64 = 80_000;
+/// Maximum time before an operation is killed, unless the machine is busy.
+const LONGEST: Duration = Duration::from_millis(80);
 
 fn kills() -> u64 {
     std::env::var("SOUVERAIN_KILLS").map_or(100, |text| text.parse().expect("a number"))
@@ -39,7 +44,7 @@ fn killed_operation_never_reuses_a_sequence_number() {
     let mut random = Random::printed("log kills");
     let sandbox = Sandbox::new();
     let mut known = entries(&sandbox);
-    let mut acknowledged = 0;
+    let (mut acknowledged, mut longest) = (0, LONGEST);
     for round in 0..kills() {
         let args = group(&format!("g{}", round % 16));
         let args: Vec<&str> = args.iter().map(String::as_str).collect();
@@ -47,11 +52,13 @@ fn killed_operation_never_reuses_a_sequence_number() {
         command.stdout(Stdio::piped()).stderr(Stdio::null());
         let mut child = command.spawn().expect("starts");
         // The range includes moments before the operation starts and after it ends.
-        std::thread::sleep(Duration::from_micros(random.below(LONGEST_US)));
+        std::thread::sleep(longest.mul_f64(random.below(1000) as f64 / 1000.0));
         let _ = child.kill();
         let output = child.wait_with_output().expect("ends");
         // Entries never change once they were readable.
+        let began = Instant::now();
         let now = entries(&sandbox);
+        longest = began.elapsed().max(LONGEST);
         for (seq, cid) in &known {
             assert_eq!(
                 now.get(seq),
