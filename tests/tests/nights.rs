@@ -21,10 +21,17 @@ use snapshot::{
 use souverain_tests::{
     node::{HEAD, Node, Rows, TAIL},
     program::noise,
+    python,
 };
 use store::Store;
 
-use crate::vectors::reader;
+/// Runs the independent reader with a compiled BLAKE3. Its own, which the vectors test, needs minutes for these segments.
+const READER: &str = "
+import blake3, runpy, sys
+blake3.hash = lambda data: blake3.blake3(data).digest()
+blake3.keyed_hash = lambda key, data: blake3.blake3(data, key=key).digest()
+sys.stderr = sys.stdout
+runpy.run_path(sys.argv.pop(1), run_name='__main__')";
 
 /// Day of the first export.
 const FIRST_DAY: u32 = 20_000;
@@ -157,7 +164,10 @@ fn an_independent_reader_reads_a_snapshot_after_100_nights() {
     let root = report.root.expect("a root");
     let name = Path::new(&car);
     transfer::export_car(&store, &root, file, name, &Progress::default()).expect("writes");
-    assert_eq!(reader(&[&car, &identity, &out]), (Some(0), String::new()));
+    let reader = concat!(env!("CARGO_MANIFEST_DIR"), "/vectors/snapshot/read.py");
+    let packages = python::install(&["blake3==1.0.12"]);
+    let arguments = [reader, &car, &identity, &out];
+    assert_eq!(python::run(&packages, &packages, READER, &arguments), "");
     let text = fs::read(node.path("out").join("0-rows.sql")).expect("reads");
     assert_eq!(count_lines(&text), expected(&table));
 }

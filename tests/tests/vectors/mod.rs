@@ -236,7 +236,7 @@ fn rejects_negative_vectors() {
 }
 
 /// Runs the independent reader in the folder of the vectors. Returns its exit code and its message.
-pub(crate) fn reader(args: &[&str]) -> (Option<i32>, String) {
+fn reader(args: &[&str]) -> (Option<i32>, String) {
     let output = child::command("python3")
         .arg("-B")
         .arg("read.py")
