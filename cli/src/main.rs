@@ -9,6 +9,7 @@
 mod allocator;
 mod commands;
 mod context;
+mod help;
 mod input;
 mod output;
 
@@ -75,9 +76,9 @@ fn parse(ui: &Ui) -> Result<Option<(Arguments, Vec<StagingLock>)>, Error> {
     });
     match parsed {
         Ok(parsed) => Ok(Some(parsed)),
-        Err(error) if error.use_stderr() => Err(usage_error(error, ui)),
-        Err(help) => {
-            ui.print_raw(help.render().to_string().as_bytes())?;
+        Err(error) if error.use_stderr() => Err(usage_error(help::error_with_groups(error), ui)),
+        Err(page) => {
+            ui.print_raw(help::with_groups(page.render().to_string()).as_bytes())?;
             Ok(None)
         }
     }

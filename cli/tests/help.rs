@@ -167,14 +167,21 @@ fn help_pages_match_committed_ones() {
 
 #[test]
 fn every_command_has_a_help_page() {
-    let mut found = Vec::new();
+    // The first page does not list `pin`, which `copy` has replaced.
+    let mut found = vec!["pin".to_owned()];
+    let is_list = |heading: &str| {
+        heading == "Commands:"
+            || heading.starts_with("Commands to ")
+            || heading.ends_with(" commands:")
+    };
     for &words in PAGES {
         let page = page(words);
         let verbs = page
-            .lines()
-            .skip_while(|line| *line != "Commands:")
-            .skip(1)
-            .map_while(|line| line.split_whitespace().next())
+            .split("\n\n")
+            .filter_map(|section| section.split_once('\n'))
+            .filter(|(heading, _)| is_list(heading))
+            .flat_map(|(_, list)| list.lines())
+            .filter_map(|line| line.split_whitespace().next())
             .filter(|verb| *verb != "help");
         for verb in verbs {
             found.push(format!("{words} {verb}").trim_start().to_owned());

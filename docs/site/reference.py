@@ -58,8 +58,8 @@ def table(header, rows):
 
 
 def subcommands(text):
-    section = re.search(r"^Commands:\n((?:  .*\n)+)", text, re.MULTILINE)
-    found = re.findall(r"^  (\S+) +(.*)", section[1], re.MULTILINE) if section else []
+    sections = re.findall(r"^(?:\w+ commands|Commands(?: to [\w ]+)?):\n((?:  .*\n)+)", text, re.MULTILINE)
+    found = re.findall(r"^  (\S+) +(.*)", "".join(sections), re.MULTILINE)
     return [(name, about) for name, about in found if name != "help"]
 
 
@@ -77,7 +77,8 @@ def command_pages(program):
     listed = table(["command", "purpose"], [[f"[`{name}`](commands/{name}.md)", cell(about)] for name, about in commands])
     options = text[text.index("Global options:") :]
     yield 1, "Commands", "commands.md", f"# Commands\n\n{listed}## Options of all commands\n\n```text\n{options}```\n"
-    for name, _ in sorted(commands):
+    # The first help page does not list `pin`, which `copy` has replaced.
+    for name in sorted([*dict(commands), "pin"]):
         yield 2, name, f"commands/{name}.md", command_sections(program, name)
 
 

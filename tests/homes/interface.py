@@ -41,7 +41,7 @@ def pages(program: str, words: list[str]) -> Iterator[str]:
     for line in page.splitlines():
         if line and not line.startswith(" "):
             section = line
-        elif section == "Commands:" and (found := re.match(r"  (?!help )([a-z-]+)", line)):
+        elif re.fullmatch(r"(\w+ commands|Commands( to [\w ]+)?):", section) and (found := re.match(r"  (?!help )([a-z-]+)", line)):
             yield from pages(program, [*words, found[1]])
         elif section.startswith(("Example", "Exit")) or (words and section == "Global options:"):
             continue
@@ -143,7 +143,8 @@ def main() -> None:
     if len(sys.argv) != 2:
         sys.exit(__doc__)
     program = str(Path(sys.argv[1]).resolve())
-    found = set(pages(program, []))
+    # The first help page does not list `pin`, which `copy` has replaced.
+    found = {*pages(program, []), *pages(program, ["pin"])}
     commands = {line.removeprefix("command ") for line in found if line.startswith("command ")}
     with tempfile.TemporaryDirectory() as work, contextlib.ExitStack() as running:
         session = Session(program, commands, Path(work), running)
