@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use cid::Cid;
-use operations::{Error, input::KeyOptions};
 use protocol::{
     block::Block,
     log::{detail::OpenDetailsError, entry::EntryFields},
@@ -13,13 +12,14 @@ use snapshot::keys::Identities;
 use store::StoreError;
 use tlog::details::{self, DetailsError, SealedDetails};
 
-use crate::context::Context;
+use crate::{Error, Session, input::KeyOptions};
 
-pub(super) type DetailTexts = BTreeMap<String, String>;
+/// Details of an entry, by name.
+pub type DetailTexts = BTreeMap<String, String>;
 
 /// Decrypts details of the home's own log or of a bundle. Prints a warning for each reason why details cannot be shown, and only once.
 pub(super) struct DetailsReader<'a> {
-    context: &'a Context,
+    session: &'a Session,
     sealed: Sealed,
     identities: Identities,
     warned: Vec<Unavailable>,
@@ -53,28 +53,28 @@ enum Unavailable {
 }
 
 impl<'a> DetailsReader<'a> {
-    pub(super) fn of_home(context: &'a Context, keys: &KeyOptions) -> Result<Self, Error> {
-        let home = context.open_home()?;
+    pub(super) fn of_home(session: &'a Session, keys: &KeyOptions) -> Result<Self, Error> {
+        let home = session.open_home()?;
         Ok(Self {
-            context,
+            session,
             sealed: Sealed::Home(Box::new(SealedDetails::open(home.path())?)),
-            identities: keys.load(Some(&home), &context.reporter)?,
+            identities: keys.load(Some(&home), &session.reporter)?,
             warned: Vec::new(),
         })
     }
 
     /// Decrypts the sealed details of a bundle. This needs no home if an identity is given.
     pub(super) fn of_bundle(
-        context: &'a Context,
+        session: &'a Session,
         keys: &KeyOptions,
         sealed: Vec<Block>,
     ) -> Result<Self, Error> {
-        let home = context.open_home_if_any()?;
+        let home = session.open_home_if_any()?;
         let blocks = sealed.into_iter().map(|block| (*block.cid(), block));
         Ok(Self {
-            context,
+            session,
             sealed: Sealed::Bundle(blocks.collect()),
-            identities: keys.load(home.as_ref(), &context.reporter)?,
+            identities: keys.load(home.as_ref(), &session.reporter)?,
             warned: Vec::new(),
         })
     }
@@ -100,7 +100,8 @@ impl<'a> DetailsReader<'a> {
         };
         if !self.warned.contains(&reason) {
             self.warned.push(reason);
-            self.context.ui.warn(reason.warning(entry.seq))?;
+            self.session
+                .warn("details-unavailable", reason.warning(entry.seq))?;
         }
         Ok(None)
     }

@@ -1,17 +1,16 @@
 //! Finds the keys of logs that this home knows: its own, and those of its federation.
 
-use operations::Error;
 use protocol::{log::keys::KeyHistory, note::VerifierKey};
 use snapshot::{federation::Federation, home::Home, name::Name};
 use store::log::LogReader;
 use tlog::{LogError, SourceError};
 
 use super::log_option::parse_origin;
-use crate::context::Context;
+use crate::{Error, Session};
 
 /// Returns true if a log is the home's own, or that of a member of its federation.
-pub(super) fn is_known(context: &Context, origin: &str) -> bool {
-    known_log(context, origin).is_some()
+pub(super) fn is_known(session: &Session, origin: &str) -> bool {
+    known_log(session, origin).is_some()
 }
 
 /// A log whose key this home knows.
@@ -23,8 +22,8 @@ pub(super) struct KnownLog {
 }
 
 /// Finds a log among the home's own and those of its federation. A home that cannot be read knows none.
-pub(super) fn known_log(context: &Context, origin: &str) -> Option<KnownLog> {
-    let home = context.open_home_if_any().ok()??;
+pub(super) fn known_log(session: &Session, origin: &str) -> Option<KnownLog> {
+    let home = session.open_home_if_any().ok()??;
     let (key, reader) = match own_key(&home).ok().filter(|key| key.name() == origin) {
         Some(key) => (key, tlog::open_own(home.path())),
         None => {
@@ -45,9 +44,9 @@ pub(super) fn known_log(context: &Context, origin: &str) -> Option<KnownLog> {
 }
 
 /// Returns the latest known key of the log of a named peer.
-pub(super) fn peer_key(context: &Context, name: &Name) -> Result<VerifierKey, Error> {
-    let invited = context.named_peer(name)?.log;
-    let copy = known_log(context, invited.name()).and_then(|known| known.copy);
+pub(super) fn peer_key(session: &Session, name: &Name) -> Result<VerifierKey, Error> {
+    let invited = session.named_peer(name)?.log;
+    let copy = known_log(session, invited.name()).and_then(|known| known.copy);
     Ok(copy.map_or(invited, |(_, keys)| keys.key().clone()))
 }
 

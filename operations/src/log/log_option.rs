@@ -1,18 +1,18 @@
-//! `--origin`: chooses a log in the home.
+//! Chooses a log in the home.
 
 use cid::Cid;
-use operations::Error;
 use protocol::log::keys::{ORIGIN_PREFIX, origin_of};
 use store::log::LogReader;
 use tlog::SourceError;
 
-use crate::context::Context;
+use crate::{Error, Session};
 
+/// Choice of a log in the home.
 #[derive(Clone, Debug, Default, clap::Args)]
-pub(super) struct LogOption {
+pub struct LogOption {
     /// Use the log of another node that this home follows, by its name or origin [default: this home's own log]
     #[arg(long, value_name = "ORIGIN")]
-    pub(super) origin: Option<String>,
+    pub origin: Option<String>,
 }
 
 impl LogOption {
@@ -20,14 +20,14 @@ impl LogOption {
         self.origin.is_none()
     }
 
-    pub(super) fn open(&self, context: &Context) -> Result<LogReader, Error> {
-        let home = context.open_home()?;
+    pub(super) fn open(&self, session: &Session) -> Result<LogReader, Error> {
+        let home = session.open_home()?;
         let opened = match &self.origin {
             None => {
                 tlog::check_not_lost(&home)?;
                 tlog::open_own(home.path())
             }
-            Some(origin) => tlog::open_followed(home.path(), &resolve_origin(context, origin)?),
+            Some(origin) => tlog::open_followed(home.path(), &resolve_origin(session, origin)?),
         };
         let opened = opened.map_err(SourceError::from)?;
         opened.ok_or_else(|| match &self.origin {
@@ -39,13 +39,13 @@ impl LogOption {
 }
 
 /// Returns the CID of the first entry of a log, given its origin or the name of its peer.
-pub(super) fn resolve_origin(context: &Context, given: &str) -> Result<Cid, Error> {
-    let peer = context.find_peer(given)?;
+pub(super) fn resolve_origin(session: &Session, given: &str) -> Result<Cid, Error> {
+    let peer = session.find_peer(given)?;
     parse_origin(peer.as_ref().map_or(given, |peer| peer.log.name()))
 }
 
 /// Returns the CID of the first entry, which the origin of a log contains.
-pub(crate) fn parse_origin(origin: &str) -> Result<Cid, Error> {
+pub fn parse_origin(origin: &str) -> Result<Cid, Error> {
     let cid = origin.strip_prefix(ORIGIN_PREFIX).unwrap_or(origin);
     let cid = cid.parse().ok().filter(|cid: &Cid| {
         let full = origin_of(cid);

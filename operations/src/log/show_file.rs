@@ -1,11 +1,7 @@
-//! Prints the entries in a proof or bundle, and what the file proves.
+//! Lists the entries in a proof or bundle, and says what the file proves.
 
 use std::{collections::BTreeMap, path::Path};
 
-use operations::{
-    Error,
-    input::{KeyOptions, read_signed},
-};
 use protocol::log::{
     bundle::TrustedKeys,
     entry::UnverifiedEntry,
@@ -14,30 +10,39 @@ use protocol::log::{
 };
 
 use super::{
+    Entry, OnEntry,
     details::{DetailTexts, DetailsReader},
-    show::print_entry,
     verify::warn_of_revoked_entries,
 };
-use crate::context::Context;
+use crate::{
+    Error, Session,
+    input::{KeyOptions, read_signed},
+};
 
-/// Prints the entries in a file of `log prove` or `log bundle`. With `keys`, also decrypts the details in a bundle.
+/// Lists the entries in a file of `log prove` or `log bundle`. With `keys`, also decrypts the details in a bundle.
 pub(super) fn show_file(
-    context: &Context,
+    session: &Session,
     path: &Path,
     keys: Option<&KeyOptions>,
+    on_entry: OnEntry<'_>,
 ) -> Result<(), Error> {
     let bytes = read_signed(path, PROOF_SIZE_MAX)?;
     match tlog::is_bundle(&bytes) {
-        true => show_bundle(context, path, keys),
+        true => show_bundle(session, path, keys, on_entry),
         false if keys.is_some() => Err(Error::usage("a proof contains no details")
             .with_hint("`souverain log bundle --details` writes a file with details")),
-        false => show_proof(context, &UnverifiedProof::parse(&bytes)?),
+        false => show_proof(session, &UnverifiedProof::parse(&bytes)?, on_entry),
     }
 }
 
-fn show_bundle(context: &Context, path: &Path, keys: Option<&KeyOptions>) -> Result<(), Error> {
+fn show_bundle(
+    session: &Session,
+    path: &Path,
+    keys: Option<&KeyOptions>,
+    on_entry: OnEntry<'_>,
+) -> Result<(), Error> {
     let (audited, bundle, sealed) = tlog::verify_bundle(path, TrustedKeys::default())?;
-    let reader = keys.map(|keys| DetailsReader::of_bundle(context, keys, sealed));
+    let reader = keys.map(|keys| DetailsReader::of_bundle(session, keys, sealed));
     let mut reader = reader.transpose()?;
     let mut disclosed: BTreeMap<u64, DetailTexts> = BTreeMap::new();
     for (seq, name, value) in &audited.disclosed {
@@ -53,18 +58,18 @@ fn show_bundle(context: &Context, path: &Path, keys: Option<&KeyOptions>) -> Res
             None => None,
         };
         let details = decrypted.or_else(|| disclosed.remove(&fields.seq));
-        print_entry(context, fields, details, entry.cid().to_string())?;
+        on_entry(&Entry::new(fields, details, &entry.cid()))?;
         revoked += u64::from(*validity != protocol::log::keys::Validity::Valid);
     }
-    warn_of_revoked_entries(context, revoked)?;
-    let origin = context.label(audited.vkey.name());
+    warn_of_revoked_entries(session, revoked)?;
+    let origin = session.label(audited.vkey.name());
     if audited.forks.contains(&Blame::Log) {
         return Err(Error::unverified(format!(
             "the log {origin} is forked: it signed two different histories"
         ))
         .with_hint("trust none of its entries; the fork proof is in the bundle"));
     }
-    context.note(format!(
+    session.note(format!(
         "proven: the log {origin} signed these {} entries. Not proven: who has its key, that others see the same entries, and \
          that they are true. `souverain log verify FILE --vkey KEY --policy FILE` checks the key and the witnesses",
         bundle.count
@@ -72,20 +77,23 @@ fn show_bundle(context: &Context, path: &Path, keys: Option<&KeyOptions>) -> Res
     reader.map_or(Ok(()), DetailsReader::finish)
 }
 
-fn show_proof(context: &Context, proof: &UnverifiedProof) -> Result<(), Error> {
+fn show_proof(
+    session: &Session,
+    proof: &UnverifiedProof,
+    on_entry: OnEntry<'_>,
+) -> Result<(), Error> {
     let entry = proof.extra_unverified().map(<[u8]>::to_vec);
     let entry = entry.and_then(|bytes| UnverifiedEntry::parse(&bytes).ok());
     let entry = entry.ok_or_else(|| {
         Error::failed("the proof contains no entry that this program can read")
             .with_hint("`souverain log verify FILE --vkey KEY` checks the proof")
     })?;
-    let cid = entry.cid().to_string();
-    print_entry(context, entry.fields_unverified(), None, cid)?;
+    on_entry(&Entry::new(entry.fields_unverified(), None, &entry.cid()))?;
     let checkpoint = proof.checkpoint_unverified().checkpoint_unverified();
-    context.note(format!(
+    session.note(format!(
         "not proven yet: `souverain log verify FILE --vkey KEY`, with the key of the log {}, proves that this log contains the \
          entry. Nothing proves that the entry is true",
-        context.label(checkpoint.origin().as_str())
+        session.label(checkpoint.origin().as_str())
     ));
     Ok(())
 }

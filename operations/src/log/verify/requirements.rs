@@ -2,37 +2,34 @@
 
 use std::path::PathBuf;
 
-use operations::{Error, input::OrName};
 use protocol::{
     log::{checkpoint::SignedCheckpoint, policy::Policy},
     note::VerifierKey,
 };
 
-use crate::context::Context;
+use crate::{Error, Session, input::OrName};
 
-/// Printed if the log is verified with a key that nothing confirms.
-pub(super) const KEY_NOT_CHECKED: &str = "consistent; key not checked";
-
-#[derive(Debug, Default, clap::Args)]
-pub(in crate::commands) struct Requirements {
+/// Key and cosignatures that a log must have.
+#[derive(Clone, Debug, Default, clap::Args)]
+pub struct Requirements {
     /// Require this public key, from a source that you trust, or that of the peer with this name [default: known for the home's own log and those of `peer add`]
     #[arg(long, value_name = "VKEY")]
-    pub(super) vkey: Option<OrName<VerifierKey>>,
+    pub vkey: Option<OrName<VerifierKey>>,
     /// Require cosignatures by a quorum of this witness policy (c2sp.org/tlog-policy)
     #[arg(long, value_name = "FILE")]
-    pub(super) policy: Option<PathBuf>,
+    pub policy: Option<PathBuf>,
     /// Verify only the tree of a log, its signed checkpoint, and the entries that change its keys; this is faster
     #[arg(long)]
-    pub(super) tree: bool,
+    pub tree: bool,
 }
 
 impl Requirements {
     /// Returns the required key. A name stands for the key in the invite of its peer.
-    pub(super) fn key(&self, context: &Context) -> Result<Option<VerifierKey>, Error> {
+    pub(super) fn key(&self, session: &Session) -> Result<Option<VerifierKey>, Error> {
         Ok(match &self.vkey {
             None => None,
             Some(OrName::Value(key)) => Some(key.clone()),
-            Some(OrName::Name(name)) => Some(context.named_peer(name)?.log),
+            Some(OrName::Name(name)) => Some(session.named_peer(name)?.log),
         })
     }
 
@@ -55,25 +52,4 @@ impl Requirements {
         };
         Ok(Some(policy.verify_quorum(checkpoint)?.cosigned.len()))
     }
-}
-
-/// Warns of entries that were signed with a revoked key.
-pub(in crate::commands::log) fn warn_of_revoked_entries(
-    context: &Context,
-    count: u64,
-) -> Result<(), Error> {
-    if count == 0 {
-        return Ok(());
-    }
-    context.ui.warn(format!(
-        "{count} entries were signed with a key that was revoked: do not trust them"
-    ))
-}
-
-/// Prints the key that was used although nothing confirms it.
-pub(super) fn print_unconfirmed_key(context: &Context, vkey: &str) {
-    context.note(format!(
-        "signed with {vkey}\nTo check that this is the key of the log, get the key from a \
-         source that you trust, and pass it with `souverain log verify … --vkey KEY`"
-    ));
 }
