@@ -1,102 +1,121 @@
-//! `souverain log archive`: moves old entries into CAR files.
+//! Moves old log entries into CAR files.
 
 use jiff::Span;
-use operations::{Error, text::Size};
 use protocol::log::entry::Action;
 use serde::Serialize;
+use snapshot::home::Home;
 use tlog::ArchiveSelection;
 
 use super::log_option::{LogOption, resolve_origin};
-use crate::context::Context;
+use crate::{Error, Session};
 
-/// Move old log entries into CAR files
-///
-/// Moves bundles of 256 entries, in which all entries are old enough, to `log/own/archive` in the home, with their encrypted
-/// details. Archived entries can still be read, proven and served. You can move an archive elsewhere, and put it back when
-/// its entries are needed. The hashes for proofs stay in the log.
-#[derive(Debug, clap::Args)]
-#[command(after_help = "Examples:\n  \
-    souverain log archive\n  \
-    souverain log archive --older-than 30d --dry-run")]
-pub(crate) struct Args {
+#[derive(Clone, Debug, clap::Args)]
+pub struct Options {
     #[command(flatten)]
-    log: LogOption,
+    pub log: LogOption,
     /// Archive entries that are at least this old, such as 12h, 90d or 1y
     #[arg(long, value_name = "AGE", default_value = "90d")]
-    older_than: Span,
+    pub older_than: Span,
     /// Print how many entries would be archived, and write nothing
     #[arg(long)]
+    pub dry_run: bool,
+}
+
+/// CAR file with the entries `from` to `to`, both included.
+#[derive(Clone, Debug, Serialize)]
+pub struct Archive {
+    pub path: String,
+    pub cid: String,
+    pub from: u64,
+    pub to: u64,
+}
+
+/// Entries that are old enough.
+#[derive(Serialize)]
+pub struct Planned<'a> {
+    pub entries: u64,
+    #[serde(skip)]
+    session: &'a Session,
+    #[serde(skip)]
+    home: Home,
+    #[serde(skip)]
+    selection: ArchiveSelection,
+    #[serde(skip)]
     dry_run: bool,
 }
 
-#[derive(Serialize)]
-struct JsonArchive {
-    path: String,
-    cid: String,
-    from: u64,
-    to: u64,
+#[derive(Clone, Debug, Default)]
+pub struct Report {
+    pub archives: Vec<Archive>,
+    /// Bytes that were freed in the log file.
+    pub freed: u64,
+    /// Number of old entries that are left for another run.
+    pub left: u64,
 }
 
-#[derive(Serialize)]
-struct JsonPlan {
-    entries: u64,
+/// Counts the entries to archive, and writes nothing.
+pub fn prepare<'a>(session: &'a Session, options: &Options) -> Result<Planned<'a>, Error> {
+    let home = session.open_home()?;
+    let selection = ArchiveSelection {
+        followed: options
+            .log
+            .origin
+            .as_deref()
+            .map(|origin| resolve_origin(session, origin))
+            .transpose()?,
+        before_ms: tlog::age_to_time_ms(options.older_than)?,
+    };
+    let entries = tlog::archivable_entries(home.path(), selection)?;
+    Ok(Planned {
+        entries,
+        session,
+        home,
+        selection,
+        dry_run: options.dry_run,
+    })
 }
 
-impl Args {
-    pub(super) fn run(self, context: &Context) -> Result<(), Error> {
-        let home = context.open_home()?;
-        let selection = ArchiveSelection {
-            followed: self
-                .log
-                .origin
-                .as_deref()
-                .map(|origin| resolve_origin(context, origin))
-                .transpose()?,
-            before_ms: tlog::age_to_time_ms(self.older_than)?,
-        };
-        let entries = tlog::archivable_entries(home.path(), selection)?;
-        if self.dry_run {
-            let text = format!("{entries} entries would be archived");
-            return context
-                .ui
-                .print_result("planned", &JsonPlan { entries }, text);
+impl Planned<'_> {
+    /// Writes the archives, unless the options ask for a dry run.
+    pub fn apply(self) -> Result<Report, Error> {
+        let Self {
+            entries,
+            session,
+            home,
+            selection,
+            dry_run,
+        } = self;
+        if dry_run {
+            return Ok(Report {
+                left: entries,
+                ..Report::default()
+            });
         }
-        if entries > 0 {
-            context.log_entry.begin(&home, Action::ARCHIVE)?;
-        }
-        let bar = context.step("archiving");
-        let done = tlog::archive(home.path(), selection, &context.progress);
-        drop(bar);
-        let done = done?;
-        for archive in &done.archives {
-            context.log_entry.add_subject(&archive.root);
-        }
-        context.log_entry.record_success()?;
-        let dir = match &selection.followed {
-            None => "own".to_owned(),
-            Some(genesis) => genesis.to_string(),
-        };
+        let done = session.logged(|| {
+            if entries > 0 {
+                session.log_entry.begin(&home, Action::ARCHIVE)?;
+            }
+            let step = session.step("archiving");
+            let done = tlog::archive(home.path(), selection, &session.progress)?;
+            drop(step);
+            for archive in &done.archives {
+                session.log_entry.add_subject(&archive.root);
+            }
+            session.log_entry.record_success()?;
+            Ok(done)
+        })?;
+        let dir = (selection.followed).map_or("own".to_owned(), |genesis| genesis.to_string());
         let dir = home.path().join("log").join(dir).join("archive");
-        for archive in &done.archives {
-            let shown = JsonArchive {
-                path: dir.join(archive.file_name()).display().to_string(),
-                cid: archive.root.to_string(),
-                from: archive.first,
-                to: archive.end - 1,
-            };
-            let text = format!("{}  {}", shown.cid, shown.path);
-            context.ui.print_result("archive", &shown, text)?;
-        }
-        context.note(match done.archives.is_empty() {
-            true => "no entries are old enough to archive".to_owned(),
-            false => format!("freed {} in the log file", Size(done.freed)),
+        let archives = done.archives.iter().map(|archive| Archive {
+            path: dir.join(archive.file_name()).display().to_string(),
+            cid: archive.root.to_string(),
+            from: archive.first,
+            to: archive.end - 1,
         });
-        if done.left > 0 {
-            context.note(format!(
-                "{} more entries are old enough; run the same command again",
-                done.left
-            ));
-        }
-        Ok(())
+        Ok(Report {
+            archives: archives.collect(),
+            freed: done.freed,
+            left: done.left,
+        })
     }
 }

@@ -1,40 +1,29 @@
-//! `souverain log checkpoint`: prints the latest signed checkpoint.
+//! Reads the latest signed checkpoint of a log.
 
-use operations::Error;
 use serde::Serialize;
 
-use super::log_option::LogOption;
-use crate::context::Context;
+use super::LogOption;
+use crate::{Error, Session};
 
-/// Print the latest signed checkpoint
-#[derive(Debug, clap::Args)]
-pub(crate) struct Args {
-    #[command(flatten)]
-    log: LogOption,
+#[derive(Clone, Debug, Serialize)]
+pub struct Checkpoint {
+    pub origin: String,
+    /// Number of entries.
+    pub size: u64,
+    pub checkpoint: String,
+    /// Exact bytes of `checkpoint`, which the signatures cover.
+    #[serde(skip)]
+    pub note: Vec<u8>,
 }
 
-#[derive(Serialize)]
-struct JsonCheckpoint<'a> {
-    origin: &'a str,
-    size: u64,
-    checkpoint: &'a str,
-}
-
-impl Args {
-    pub(super) fn run(self, context: &Context) -> Result<(), Error> {
-        let reader = self.log.open(context)?;
-        let keys = tlog::key_history(&reader)?;
-        let head = reader.head();
-        let note = String::from_utf8_lossy(&head.note);
-        let shown = JsonCheckpoint {
-            origin: keys.origin().as_str(),
-            size: head.size,
-            checkpoint: &note,
-        };
-        if context.ui.is_json() {
-            return context.ui.print_object("checkpoint", &shown);
-        }
-        // Print the exact bytes, without another line break: the signature covers them.
-        context.ui.print_raw(&head.note)
-    }
+pub fn run(session: &Session, log: &LogOption) -> Result<Checkpoint, Error> {
+    let reader = log.open(session)?;
+    let keys = tlog::key_history(&reader)?;
+    let head = reader.head();
+    Ok(Checkpoint {
+        origin: keys.origin().to_string(),
+        size: head.size,
+        checkpoint: String::from_utf8_lossy(&head.note).into_owned(),
+        note: head.note.to_vec(),
+    })
 }

@@ -1,8 +1,7 @@
-//! `souverain log cosign`: requests cosignatures from the witnesses in the policy of the home.
+//! Requests cosignatures from the witnesses in the policy of the home.
 
 use std::error::Error as _;
 
-use operations::{Error, text::Printable};
 use protocol::log::{
     checkpoint::SignedCheckpoint,
     cosignature,
@@ -12,80 +11,75 @@ use serde::Serialize;
 use tlog::{CosignError, OwnPolicy};
 
 use super::log_option::LogOption;
-use crate::context::Context;
+use crate::{Error, Session, text::Printable};
 
 const NO_QUORUM: &str = "check that the witnesses are running, and that they have the key that `souverain log vkey` prints; then run the same command \
                          again";
 const REFUSED: &str = "ask the operator of the witness which key it has for this log, and whether it has a fork proof against it. `souverain log vkey` \
                        prints the key of the log, and `souverain log fork` lists the fork proofs in this home";
 
-/// Ask the witnesses in the policy to cosign the latest checkpoint
-///
-/// The cosignatures are stored with the checkpoint until the log grows. The exit code is 3 if they are not a quorum of the
-/// policy, or if a witness knows a longer or a different log.
-#[derive(Debug, clap::Args)]
-pub(crate) struct Args {}
-
-#[derive(Serialize)]
-struct JsonAnswer<'a> {
-    witness: &'a str,
-    vkey: String,
-    cosigned: bool,
-    error: Option<String>,
+/// Answer of one witness.
+#[derive(Clone, Debug, Serialize)]
+pub struct Answer {
+    pub witness: String,
+    pub vkey: String,
+    pub cosigned: bool,
+    pub error: Option<String>,
     /// Size of the log that the witness cosigned before, if that log is longer or different.
-    seen: Option<u64>,
+    pub seen: Option<u64>,
 }
 
-#[derive(Serialize)]
-struct JsonCosigned<'a> {
-    origin: &'a str,
-    size: u64,
-    cosigned: usize,
+/// Checkpoint of `size` entries, with the number of witnesses that cosigned it.
+#[derive(Clone, Debug, Serialize)]
+pub struct Report {
+    pub origin: String,
+    pub size: u64,
+    pub cosigned: usize,
 }
 
-impl Args {
-    pub(super) fn run(self, context: &Context) -> Result<(), Error> {
-        let Self {} = self;
-        let home = context.open_home()?;
-        let policy = OwnPolicy::read_home(home.path())?.ok_or_else(|| {
-            Error::failed("this home has no witness policy").with_hint(
-                "`souverain log policy FILE` sets one, in the format of c2sp.org/tlog-policy",
-            )
-        })?;
-        let reader = LogOption::default().open(context)?;
-        let (indices, asked): (Vec<_>, Vec<_>) = policy.reachable_witnesses().into_iter().unzip();
-        let (checkpoint, answers) = tlog::cosign(&reader, &asked)?;
-        tlog::record_witness_answers(home.path(), &asked, &answers)?;
-        let lines = asked.iter().zip(&answers);
-        let lines = lines.filter_map(|(witness, answer)| {
-            let line = answer.as_ref().ok()?;
-            Some((&witness.key, line.clone()))
-        });
-        let lines: Vec<_> = lines.collect();
-        let kept = tlog::add_cosignatures(home.path(), &checkpoint, &lines)?;
-        let kept = kept.ok_or_else(|| {
-            Error::failed("the log grew while the witnesses were cosigning it")
-                .with_hint("run the same command again")
-        })?;
-        let witnesses = policy.policy().witnesses();
-        let mut conflict = None;
-        for (index, answer) in indices.iter().zip(&answers) {
-            let (witness, error) = (&witnesses[*index], answer.as_ref().err());
-            print_answer(context, witness, error)?;
-            let conflict_error = error.filter(|error| error.is_log_mismatch());
-            conflict =
-                conflict.or(conflict_error.map(|error| conflict_with_witness(witness, error)));
-        }
-        let is_refused =
-            |answer: &Result<_, CosignError>| answer.as_ref().is_err_and(CosignError::is_refusal);
-        let hint = match answers.iter().any(is_refused) {
-            true => REFUSED,
-            false => NO_QUORUM,
-        };
-        match conflict {
-            Some(error) => Err(error),
-            None => check_quorum(context, policy.policy(), &kept, hint),
-        }
+/// Asks all witnesses, and stores their cosignatures. Fails if these are not a quorum, or if a witness knows another log.
+pub fn run(
+    session: &Session,
+    on_answer: &mut dyn FnMut(&Answer) -> Result<(), Error>,
+) -> Result<Report, Error> {
+    let home = session.open_home()?;
+    let policy = OwnPolicy::read_home(home.path())?.ok_or_else(|| {
+        Error::failed("this home has no witness policy").with_hint(
+            "`souverain log policy FILE` sets one, in the format of c2sp.org/tlog-policy",
+        )
+    })?;
+    let reader = LogOption::default().open(session)?;
+    let (indices, asked): (Vec<_>, Vec<_>) = policy.reachable_witnesses().into_iter().unzip();
+    let (checkpoint, answers) = tlog::cosign(&reader, &asked)?;
+    tlog::record_witness_answers(home.path(), &asked, &answers)?;
+    let lines = asked.iter().zip(&answers);
+    let lines = lines.filter_map(|(witness, answer)| {
+        let line = answer.as_ref().ok()?;
+        Some((&witness.key, line.clone()))
+    });
+    let lines: Vec<_> = lines.collect();
+    let kept = tlog::add_cosignatures(home.path(), &checkpoint, &lines)?;
+    let kept = kept.ok_or_else(|| {
+        Error::failed("the log grew while the witnesses were cosigning it")
+            .with_hint("run the same command again")
+    })?;
+    let witnesses = policy.policy().witnesses();
+    let mut conflict = None;
+    for (index, answer) in indices.iter().zip(&answers) {
+        let (witness, error) = (&witnesses[*index], answer.as_ref().err());
+        on_answer(&describe(witness, error))?;
+        let conflict_error = error.filter(|error| error.is_log_mismatch());
+        conflict = conflict.or(conflict_error.map(|error| conflict_with_witness(witness, error)));
+    }
+    let is_refused =
+        |answer: &Result<_, CosignError>| answer.as_ref().is_err_and(CosignError::is_refusal);
+    let hint = match answers.iter().any(is_refused) {
+        true => REFUSED,
+        false => NO_QUORUM,
+    };
+    match conflict {
+        Some(error) => Err(error),
+        None => check_quorum(policy.policy(), &kept, hint),
     }
 }
 
@@ -105,13 +99,12 @@ fn conflict_with_witness(witness: &PolicyWitness, error: &CosignError) -> Error 
     )
 }
 
-/// Prints the number of cosignatures. Fails if they are not a quorum.
+/// Counts the cosignatures. Fails if they are not a quorum.
 fn check_quorum(
-    context: &Context,
     policy: &Policy,
     checkpoint: &SignedCheckpoint,
     hint: &'static str,
-) -> Result<(), Error> {
+) -> Result<Report, Error> {
     let witnesses = policy.witnesses();
     let has = |index: usize| cosignature::verify(checkpoint.note(), &witnesses[index].key).is_ok();
     let count = (0..witnesses.len()).filter(|index| has(*index)).count();
@@ -123,28 +116,20 @@ fn check_quorum(
         ))
         .with_hint(hint));
     }
-    let cosigned = JsonCosigned {
-        origin: checkpoint.checkpoint().origin().as_str(),
+    Ok(Report {
+        origin: checkpoint.checkpoint().origin().to_string(),
         size,
         cosigned: count,
-    };
-    let text = format!("{size} entries are cosigned by {count} witnesses, which is a quorum");
-    context.ui.print_result("cosigned", &cosigned, text)
+    })
 }
 
-/// Prints the answer of one witness.
-fn print_answer(
-    context: &Context,
-    witness: &PolicyWitness,
-    error: Option<&CosignError>,
-) -> Result<(), Error> {
-    let name = String::from_utf8_lossy(&witness.name);
+fn describe(witness: &PolicyWitness, error: Option<&CosignError>) -> Answer {
     let error_text = error.map(|error| {
         let causes = std::iter::successors(error.source(), |&cause| cause.source());
         causes.fold(error.to_string(), |text, cause| format!("{text}: {cause}"))
     });
-    let object = JsonAnswer {
-        witness: &name,
+    Answer {
+        witness: String::from_utf8_lossy(&witness.name).into_owned(),
         vkey: witness.key.to_string(),
         cosigned: error.is_none(),
         seen: match error {
@@ -154,10 +139,5 @@ fn print_answer(
             _ => None,
         },
         error: error_text,
-    };
-    let text = match &object.error {
-        None => format!("{} cosigned", Printable(&name)),
-        Some(error) => format!("{} did not cosign: {error}", Printable(&name)),
-    };
-    context.ui.print_result("witness", &object, text)
+    }
 }

@@ -1,79 +1,72 @@
-//! `souverain log key`: replaces the key of the log.
+//! Reads the public key of a log, and replaces the key of the own log.
 
 use std::path::PathBuf;
 
-use operations::{Error, input::secrets};
 use serde::Serialize;
 use tlog::{OwnLog, Recorded, now_ms};
 
-use crate::context::Context;
+use super::LogOption;
+use crate::{Error, Session, input::secrets};
 
-/// Replace the key of the log, also if it was lost or stolen
-#[derive(Debug, clap::Subcommand)]
-pub(crate) enum Command {
-    Rotate(RotateArgs),
-    Recover(RecoverArgs),
-}
-
-/// Replace the key of the log
-///
-/// The old key can no longer sign for the log, and its secret half is deleted from the home. The log keeps its name, and
-/// can still be verified with its earlier public keys.
-#[derive(Debug, clap::Args)]
-pub(crate) struct RotateArgs {}
-
-/// Replace a lost or stolen key of the log, with the recovery key
-///
-/// The entries from --from on stay in the log, but are revoked. This also creates a new recovery key: move it offline.
-#[derive(Debug, clap::Args)]
-pub(crate) struct RecoverArgs {
+#[derive(Clone, Debug, clap::Args)]
+pub struct RecoverOptions {
     /// Revoke all entries from this number on; pass the number of the next entry to revoke none
     #[arg(long, value_name = "N")]
-    from: u64,
+    pub from: u64,
     /// Use the recovery key in this file [default: the latest log-recovery-N.key in the home]
     #[arg(long, value_name = "FILE")]
-    recovery_file: Option<PathBuf>,
+    pub recovery_file: Option<PathBuf>,
 }
 
-#[derive(Serialize)]
-struct JsonKey {
-    vkey: String,
-    seq: u64,
+/// Public key that verifies a log.
+#[derive(Clone, Debug, Serialize)]
+pub struct CurrentKey {
+    pub origin: String,
+    pub vkey: String,
 }
 
-impl Command {
-    pub(super) fn run(self, context: &Context) -> Result<(), Error> {
-        let home = context.open_home()?;
-        tlog::confirm_log(&home)?;
-        let log = OwnLog::new(&home, context.id.into_bytes());
-        match self {
-            Self::Rotate(RotateArgs {}) => {
-                let recorded = log.rotate(now_ms())?;
-                context.log_entry.submit(&home);
-                print_key(context, &recorded)
-            }
-            Self::Recover(args) => {
-                let file = args.recovery_file.as_deref();
-                file.map(|file| secrets::require_file("--recovery-file", file))
-                    .transpose()?;
-                let recorded = log.recover_key(now_ms(), args.from, file)?;
-                context.log_entry.submit(&home);
-                print_key(context, &recorded)?;
-                let recovery_key = home.log_recovery_path(recorded.epoch);
-                context.note(format!(
-                    "the new recovery key is {}: move it offline",
-                    recovery_key.display()
-                ));
-                Ok(())
-            }
-        }
-    }
+/// New public key of the own log, and the entry that announces it.
+#[derive(Clone, Debug, Serialize)]
+pub struct NewKey {
+    pub vkey: String,
+    pub seq: u64,
 }
 
-fn print_key(context: &Context, recorded: &Recorded) -> Result<(), Error> {
-    let key = JsonKey {
+pub fn current(session: &Session, log: &LogOption) -> Result<CurrentKey, Error> {
+    let keys = tlog::key_history(&log.open(session)?)?;
+    Ok(CurrentKey {
+        origin: keys.origin().to_string(),
+        vkey: keys.key().to_string(),
+    })
+}
+
+/// Replaces the key, and deletes the secret half of the old one.
+pub fn rotate(session: &Session) -> Result<NewKey, Error> {
+    let (key, _) = replace(session, |log| Ok(log.rotate(now_ms())?))?;
+    Ok(key)
+}
+
+/// Replaces a lost or stolen key. Also returns the path of the new recovery key, which belongs offline.
+pub fn recover(session: &Session, options: &RecoverOptions) -> Result<(NewKey, PathBuf), Error> {
+    replace(session, |log| {
+        let file = options.recovery_file.as_deref();
+        file.map(|file| secrets::require_file("--recovery-file", file))
+            .transpose()?;
+        Ok(log.recover_key(now_ms(), options.from, file)?)
+    })
+}
+
+fn replace(
+    session: &Session,
+    record: impl FnOnce(&OwnLog<'_>) -> Result<Recorded, Error>,
+) -> Result<(NewKey, PathBuf), Error> {
+    let home = session.open_home()?;
+    tlog::confirm_log(&home)?;
+    let recorded = record(&OwnLog::new(&home, session.id.into_bytes()))?;
+    session.log_entry.submit(&home);
+    let key = NewKey {
         vkey: recorded.vkey.to_string(),
         seq: recorded.first,
     };
-    context.ui.print_result("key", &key, &key.vkey)
+    Ok((key, home.log_recovery_path(recorded.epoch)))
 }

@@ -1,34 +1,30 @@
-//! `souverain log prove`: writes a proof that an entry is in the log.
+//! Proves that an entry is in a log.
 
 use std::{io::Write, path::PathBuf};
 
-use operations::{Error, input::SnapshotRef, output_file::OutputFile};
 use serde::Serialize;
 
 use super::log_option::LogOption;
-use crate::context::Context;
+use crate::{Error, Session, input::SnapshotRef, output_file::OutputFile};
 
-/// Write a proof that an entry is in the log
-///
-/// The proof (c2sp.org/tlog-proof@v1) contains the entry, its hash path to the root of the log, and the signed checkpoint.
-/// `souverain log verify FILE --vkey KEY` verifies it without a home or a network.
-#[derive(Debug, clap::Args)]
-pub(crate) struct Args {
+#[derive(Clone, Debug, clap::Args)]
+pub struct Options {
     /// Number of the entry, or a snapshot for the latest entry about it
     #[arg(value_name = "CID|SEQ")]
-    entry: EntryRef,
+    pub entry: EntryRef,
     /// With a CID: prove its latest entry with this action, such as `export`
     #[arg(long, value_name = "ACTION")]
-    action: Option<String>,
+    pub action: Option<String>,
     /// Write to this new file instead of standard output
     #[arg(short, long, value_name = "FILE")]
-    output: Option<PathBuf>,
+    pub output: Option<PathBuf>,
     #[command(flatten)]
-    log: LogOption,
+    pub log: LogOption,
 }
 
+/// Entry of a log: by its number, or the latest one about a snapshot.
 #[derive(Clone, Debug)]
-enum EntryRef {
+pub enum EntryRef {
     Number(u64),
     Snapshot(SnapshotRef),
 }
@@ -44,39 +40,32 @@ impl std::str::FromStr for EntryRef {
     }
 }
 
-#[derive(Serialize)]
-struct JsonProof<'a> {
-    seq: u64,
-    path: Option<String>,
-    proof: &'a str,
+#[derive(Clone, Debug, Serialize)]
+pub struct Report {
+    pub seq: u64,
+    pub path: Option<String>,
+    /// Text in the format c2sp.org/tlog-proof@v1.
+    pub proof: String,
 }
 
-impl Args {
-    pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
-        let reader = self.log.open(context)?;
-        let seq = match self.entry {
-            EntryRef::Number(seq) => seq,
-            EntryRef::Snapshot(snapshot) => {
-                let cid = snapshot.root(|| context.open_store_to_read("log prove"))?;
-                tlog::find(&reader, &cid, self.action.as_deref())?
-            }
-        };
-        let proof = tlog::prove_entry(&reader, seq)?.to_string();
-        let path = self.output.as_ref().map(|path| path.display().to_string());
-        if let Some(output) = &self.output {
-            let mut file = OutputFile::create(output)?;
-            file.writer().write_all(proof.as_bytes())?;
-            file.publish()?;
+pub fn run(session: &Session, options: &Options) -> Result<Report, Error> {
+    let reader = options.log.open(session)?;
+    let seq = match &options.entry {
+        EntryRef::Number(seq) => *seq,
+        EntryRef::Snapshot(snapshot) => {
+            let cid = snapshot.root(|| session.open_store_to_read("log prove"))?;
+            tlog::find(&reader, &cid, options.action.as_deref())?
         }
-        let object = JsonProof {
-            seq,
-            path: path.clone(),
-            proof: &proof,
-        };
-        match path {
-            _ if context.ui.is_json() => context.ui.print_object("proof", &object),
-            Some(path) => context.ui.print_result("proof", &object, path),
-            None => context.ui.print_raw(proof.as_bytes()),
-        }
+    };
+    let proof = tlog::prove_entry(&reader, seq)?.to_string();
+    let path = options
+        .output
+        .as_ref()
+        .map(|path| path.display().to_string());
+    if let Some(output) = &options.output {
+        let mut file = OutputFile::create(output)?;
+        file.writer().write_all(proof.as_bytes())?;
+        file.publish()?;
     }
+    Ok(Report { seq, path, proof })
 }

@@ -1,56 +1,46 @@
-//! `souverain log publish`: stores the log as a folder that any IPFS node can fetch.
+//! Stores the log as a folder that any IPFS node can fetch.
 
 use network::control::Client;
-use operations::Error;
 use protocol::log::entry::Action;
 use serde::Serialize;
 use tlog::open_own;
 
-use crate::context::Context;
+use crate::{Error, Session};
 
-/// Publish the log as a public folder, and print its CID
-///
-/// Everyone can fetch the folder, with `ipfs get` or from a gateway, and verify it with
-/// `souverain log verify FOLDER --vkey KEY` or other software for c2sp.org/tlog-tiles. It does not contain the encrypted
-/// details. This node then stops serving the folder that it published before; most of its blocks are also in the new one.
-#[derive(Debug, clap::Args)]
-pub(crate) struct Args {}
-
-#[derive(Serialize)]
-struct JsonLog {
-    cid: String,
-    size: u64,
-    new_blocks: u64,
+/// Published folder. `size` is the number of its entries.
+#[derive(Clone, Debug, Serialize)]
+pub struct Report {
+    pub cid: String,
+    pub size: u64,
+    pub new_blocks: u64,
 }
 
-impl Args {
-    pub(super) fn run(self, context: &Context) -> Result<(), Error> {
-        let Self {} = self;
-        let store = context.open_store_and_log("log publish", Action::SHARE)?;
-        let home = context.home()?;
-        let reader = open_own(&home)?.ok_or_else(|| {
-            Error::failed("this home has no log yet")
-                .with_hint("the first operation that changes the home creates the log")
-        })?;
-        let published = tlog::publish(&reader, &store)?;
-        drop(store);
-        context.log_entry.add_subject(&published.root);
-        context.log_entry.add_detail("with", "public");
-        context.log_entry.record_success()?;
-        if let Some(Err(error)) = Client::connect(&home).map(Client::refresh) {
-            context.ui.warn(format!(
-                "the running agent does not serve the folder yet: {error}"
-            ))?;
-        }
-        let shown = JsonLog {
-            cid: published.root.to_string(),
-            size: published.size,
-            new_blocks: published.new_blocks,
-        };
-        context.note(format!(
-            "{} entries, {} new blocks",
-            shown.size, shown.new_blocks
-        ));
-        context.ui.print_result("published", &shown, &shown.cid)
+/// Publishes the own log. The node stops serving the folder that it published before.
+pub fn run(session: &Session) -> Result<Report, Error> {
+    session.logged(|| publish(session))
+}
+
+fn publish(session: &Session) -> Result<Report, Error> {
+    let store = session.open_store_and_log("log publish", Action::SHARE)?;
+    let home = session.home()?;
+    let reader = open_own(&home)?.ok_or_else(|| {
+        Error::failed("this home has no log yet")
+            .with_hint("the first operation that changes the home creates the log")
+    })?;
+    let published = tlog::publish(&reader, &store)?;
+    drop(store);
+    session.log_entry.add_subject(&published.root);
+    session.log_entry.add_detail("with", "public");
+    session.log_entry.record_success()?;
+    if let Some(Err(error)) = Client::connect(&home).map(Client::refresh) {
+        session.warn(
+            "agent-not-updated",
+            format!("the running agent does not serve the folder yet: {error}"),
+        )?;
     }
+    Ok(Report {
+        cid: published.root.to_string(),
+        size: published.size,
+        new_blocks: published.new_blocks,
+    })
 }

@@ -1,68 +1,209 @@
 //! `souverain log`: prints, proves and verifies logs.
 
-mod archive;
-pub(super) mod auditor;
-mod bundle;
-mod checkpoint;
-mod cosign;
-mod details;
-mod forget;
 pub(super) mod fork;
-mod key;
-mod known_logs;
-mod log_option;
-mod policy;
-mod prove;
-mod publish;
-mod show;
-mod show_file;
+mod keys;
 pub(super) mod verify;
-mod vkey;
+mod witnesses;
 
-use operations::Error;
+pub(super) use operations::log::{auditor, parse_origin};
+use operations::{
+    Error,
+    log::{self, Entry, LogOption},
+    text::{Printable, Size},
+};
 
 use crate::context::Context;
-
-pub(super) use log_option::parse_origin;
 
 /// Print, prove and verify log entries; each operation of this node adds one
 #[derive(Debug, clap::Subcommand)]
 pub(crate) enum Command {
-    Show(show::Args),
-    Verify(verify::Args),
-    Prove(prove::Args),
-    Publish(publish::Args),
-    Archive(archive::Args),
-    Bundle(bundle::Args),
+    /// Print the entries of a log, oldest first
+    ///
+    /// For a file of `souverain log prove` or `souverain log bundle`, prints the entries in it with their disclosed details, and
+    /// what the file proves.
+    Show(log::show::Options),
+    /// Verify a log, or a proof, bundle, archive or checkpoint of one
+    ///
+    /// For a log, this checks every entry: its format, its signature and its link to the previous entry; then the hash tree of
+    /// the entries, its tiles, and the signed checkpoint. It needs no home, and a network only for a URL. If something is wrong,
+    /// it names the entry, and the exit code is 3. Without the public key of the log, it can only find that the log is
+    /// consistent: anyone can make such a log under another name.
+    #[command(after_help = "Examples:\n  \
+    souverain log verify\n  \
+    souverain log verify https://log.example/log --vkey souverain/bafy…+1a2b3c4d+AQ…\n  \
+    souverain log verify proof.txt --vkey souverain/bafy…+1a2b3c4d+AQ…")]
+    Verify(log::verify::Options),
+    /// Write a proof that an entry is in the log
+    ///
+    /// The proof (c2sp.org/tlog-proof@v1) contains the entry, its hash path to the root of the log, and the signed checkpoint.
+    /// `souverain log verify FILE --vkey KEY` verifies it without a home or a network.
+    Prove(log::prove::Options),
+    /// Publish the log as a public folder, and print its CID
+    ///
+    /// Everyone can fetch the folder, with `ipfs get` or from a gateway, and verify it with
+    /// `souverain log verify FOLDER --vkey KEY` or other software for c2sp.org/tlog-tiles. It does not contain the encrypted
+    /// details. This node then stops serving the folder that it published before; most of its blocks are also in the new one.
+    Publish,
+    /// Move old log entries into CAR files
+    ///
+    /// Moves bundles of 256 entries, in which all entries are old enough, to `log/own/archive` in the home, with their encrypted
+    /// details. Archived entries can still be read, proven and served. You can move an archive elsewhere, and put it back when
+    /// its entries are needed. The hashes for proofs stay in the log.
+    #[command(after_help = "Examples:\n  \
+    souverain log archive\n  \
+    souverain log archive --older-than 30d --dry-run")]
+    Archive(log::archive::Options),
+    /// Write log entries and their proofs to a file, for an auditor
+    ///
+    /// The file is a CAR with the entries, the signed checkpoint, proofs, and all entries that changed the keys of the log.
+    /// `souverain log verify FILE --vkey KEY` verifies it without a home or a network.
+    #[command(after_help = "Examples:\n  \
+    souverain log bundle audit.car\n  \
+    souverain log bundle audit.car --from 100 --to 199 --disclose source -i identity.txt")]
+    Bundle(log::bundle::Options),
     Fork(fork::Args),
-    Forget(forget::Args),
-    Checkpoint(checkpoint::Args),
-    Vkey(vkey::Args),
-    Policy(policy::Args),
-    Cosign(cosign::Args),
+    /// Delete the copy of a log that this node no longer follows
+    ///
+    /// Deletes its entries, tree and checkpoint. Fork proofs (see `souverain log fork`) and the last checkpoint that this node
+    /// cosigned are kept. If this node follows the log again, it fetches all entries again.
+    #[command(after_help = "Example:\n  \
+    souverain peer remove PEER && souverain log forget ORIGIN")]
+    Forget {
+        /// Origin of the log: souverain/CID
+        #[arg(value_name = "ORIGIN")]
+        origin: String,
+        /// Print what would be deleted, and delete nothing
+        #[arg(long)]
+        dry_run: bool,
+    },
+    /// Print the latest signed checkpoint
+    Checkpoint(LogOption),
+    /// Print the public key that verifies the log
+    Vkey(LogOption),
+    Policy(witnesses::PolicyArgs),
+    /// Ask the witnesses in the policy to cosign the latest checkpoint
+    ///
+    /// The cosignatures are stored with the checkpoint until the log grows. The exit code is 3 if they are not a quorum of the
+    /// policy, or if a witness knows a longer or a different log.
+    Cosign,
     #[command(subcommand)]
-    Key(key::Command),
+    Key(keys::KeyCommand),
     #[command(subcommand)]
-    Auditor(auditor::Command),
+    Auditor(keys::AuditorCommand),
 }
 
 impl Command {
     pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
+        let ui = &context.ui;
         match self {
-            Self::Show(args) => args.run(context),
-            Self::Verify(args) => args.run(context),
-            Self::Prove(args) => args.run(context),
-            Self::Publish(args) => args.run(context),
-            Self::Archive(args) => args.run(context),
-            Self::Bundle(args) => args.run(context),
+            Self::Show(options) => {
+                log::show::run(context, &options, &mut |entry| print_entry(context, entry))
+            }
+            Self::Verify(options) => verify::print(context, &log::verify::run(context, &options)?),
+            Self::Prove(options) => {
+                let proof = log::prove::run(context, &options)?;
+                match &proof.path {
+                    _ if ui.is_json() => ui.print_object("proof", &proof),
+                    Some(path) => ui.print_result("proof", &proof, path),
+                    None => ui.print_raw(proof.proof.as_bytes()),
+                }
+            }
+            Self::Publish => {
+                let folder = log::publish::run(context)?;
+                ui.note(format!(
+                    "{} entries, {} new blocks",
+                    folder.size, folder.new_blocks
+                ));
+                ui.print_result("published", &folder, &folder.cid)
+            }
+            Self::Archive(options) => archive(context, &options),
+            Self::Bundle(options) => {
+                let bundle = log::bundle::run(context, &options)?;
+                ui.print_result("bundle", &bundle, &bundle.path)
+            }
             Self::Fork(args) => args.run(context),
-            Self::Forget(args) => args.run(context),
-            Self::Checkpoint(args) => args.run(context),
-            Self::Vkey(args) => args.run(context),
+            Self::Forget { origin, dry_run } => forget(context, &origin, dry_run),
+            Self::Checkpoint(log) => match log::checkpoint::run(context, &log)? {
+                checkpoint if ui.is_json() => ui.print_object("checkpoint", &checkpoint),
+                // Print the exact bytes, without another line break: the signature covers them.
+                checkpoint => ui.print_raw(&checkpoint.note),
+            },
+            Self::Vkey(log) => {
+                let key = log::key::current(context, &log)?;
+                ui.print_result("vkey", &key, &key.vkey)
+            }
             Self::Policy(args) => args.run(context),
-            Self::Cosign(args) => args.run(context),
+            Self::Cosign => witnesses::cosign(context),
             Self::Key(command) => command.run(context),
             Self::Auditor(command) => command.run(context),
         }
     }
+}
+
+fn archive(context: &Context, options: &log::archive::Options) -> Result<(), Error> {
+    let planned = log::archive::prepare(context, options)?;
+    if options.dry_run {
+        let text = format!("{} entries would be archived", planned.entries);
+        return context.ui.print_result("planned", &planned, text);
+    }
+    let done = planned.apply()?;
+    for archive in &done.archives {
+        let text = format!("{}  {}", archive.cid, archive.path);
+        context.ui.print_result("archive", archive, text)?;
+    }
+    context.note(match done.archives.is_empty() {
+        true => "no entries are old enough to archive".to_owned(),
+        false => format!("freed {} in the log file", Size(done.freed)),
+    });
+    if done.left > 0 {
+        context.note(format!(
+            "{} more entries are old enough; run the same command again",
+            done.left
+        ));
+    }
+    Ok(())
+}
+
+fn forget(context: &Context, origin: &str, dry_run: bool) -> Result<(), Error> {
+    let planned = log::forget::prepare(context, origin)?;
+    let (shown, done) = match dry_run {
+        true => (planned.report, "would be deleted"),
+        false => (planned.apply()?, "deleted"),
+    };
+    let entries = match shown.entries {
+        Some(entries) => format!("{entries} entries"),
+        None => "unreadable entries".to_owned(),
+    };
+    let text = format!("{}  {entries}  {} bytes {done}", shown.origin, shown.bytes);
+    context.ui.print_result("forgotten", &shown, text)
+}
+
+/// Prints an entry in one line, and its details below.
+fn print_entry(context: &Context, shown: &Entry<'_>) -> Result<(), Error> {
+    let mut text = format!(
+        "{}  {}  {}{}",
+        shown.seq,
+        shown.time,
+        Printable(shown.action),
+        match shown.outcome.as_str() {
+            "ok" => String::new(),
+            other => format!("  {other}"),
+        }
+    );
+    for cid in &shown.subject {
+        text.push_str(&format!("  {cid}"));
+    }
+    if shown.actor.starts_with("token") {
+        text.push_str(&format!("  by {}", shown.actor));
+    }
+    for (name, value) in shown.details.iter().flatten() {
+        for line in value.lines() {
+            text.push_str(&format!(
+                "\n    {}: {}",
+                Printable(name),
+                context.label(line)
+            ));
+        }
+    }
+    context.ui.print_result("entry", shown, text)
 }
