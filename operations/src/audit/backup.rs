@@ -1,8 +1,7 @@
-//! `souverain audit backup`: tests a copy of the identity, and records the test.
+//! Tests a copy of the identity, and records the test.
 
 use std::{fs, os::unix::fs::MetadataExt, path::PathBuf, slice};
 
-use operations::{Error, input::KeyOptions};
 use protocol::{keys::ClassIdentity, log::entry::Action};
 use serde::Serialize;
 use snapshot::{
@@ -11,34 +10,36 @@ use snapshot::{
 };
 use zeroize::Zeroizing;
 
-use crate::context::Context;
+use super::open_home;
+use crate::{Error, Session, input::KeyOptions};
 
-/// Test a copy of the identity, and record the test in the log
-///
-/// The copy must be outside the home, and must decrypt the exports of this home. It can be encrypted with a passphrase. If the home
-/// has an identity, the copy must contain all its keys.
-#[derive(Debug, clap::Args)]
-pub(super) struct Args {
+#[derive(Clone, Debug, clap::Args)]
+pub struct Options {
     /// File with the copy
     #[arg(value_name = "FILE")]
-    file: PathBuf,
+    pub file: PathBuf,
 }
 
-#[derive(Serialize)]
-struct JsonBackup<'a> {
-    recipients: &'a [&'a str],
+#[derive(Clone, Debug, Serialize)]
+pub struct Report {
+    /// Recipients of the home for which the copy decrypts.
+    pub recipients: Vec<String>,
 }
 
-impl Args {
-    pub(super) fn run(self, context: &Context, home: &Home) -> Result<(), Error> {
+pub fn run(session: &Session, options: &Options) -> Result<Report, Error> {
+    session.logged(|| options.test(session, &open_home(session)?))
+}
+
+impl Options {
+    fn test(&self, session: &Session, home: &Home) -> Result<Report, Error> {
         if self.file.ends_with("OFFLINE_COPY") {
             return Err(Error::usage("OFFLINE_COPY stands for a path of your own")
                 .with_hint("delete the file OFFLINE_COPY if you made one, and run the commands again with a path on an offline medium"));
         }
         let copy = KeyOptions::with_identities(slice::from_ref(&self.file))
-            .load(None, &context.reporter)?;
+            .load(None, &session.reporter)?;
         self.refuse_original(home)?;
-        context.log_entry.begin(home, Action::IDENTITY_BACKUP)?;
+        session.log_entry.begin(home, Action::IDENTITY_BACKUP)?;
         let (all, mut opened) = (home.default_recipients()?, Vec::new());
         for recipient in all.strings() {
             // The plugin of another recipient may be missing here.
@@ -62,21 +63,16 @@ impl Args {
                 "copy the whole file identity.txt to a new path: it can contain several keys",
             ));
         }
-        context.log_entry.add_readers(opened.iter().copied());
-        context.log_entry.record_before_publishing()?;
+        session.log_entry.add_readers(opened.iter().copied());
+        session.log_entry.record_before_publishing()?;
         if self.file.metadata()?.dev() == home.path().metadata()?.dev() {
-            context.ui.warn(
+            session.warn(
+                "same-file-system",
                 "the copy is on the same file system as the home; keep one on another medium",
             )?;
         }
-        let text = format!("{file} decrypts exports to {}", opened.join(", "));
-        context.ui.print_result(
-            "identity_backup",
-            &JsonBackup {
-                recipients: &opened,
-            },
-            text,
-        )
+        let recipients = opened.into_iter().map(str::to_owned).collect();
+        Ok(Report { recipients })
     }
 
     fn refuse_original(&self, home: &Home) -> Result<(), Error> {
