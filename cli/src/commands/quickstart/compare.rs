@@ -1,7 +1,9 @@
 //! Compares restored sample data with the original.
 
-use connectors::{files, sqlite};
-use operations::Error;
+use operations::{
+    Error,
+    compare::{database_hash, differing_files},
+};
 
 use super::stage::Stage;
 
@@ -9,19 +11,18 @@ use super::stage::Stage;
 ///
 /// Returns a report for people.
 pub(super) fn compare_restored(stage: &Stage<'_>, restored: &str) -> Result<String, Error> {
-    let source = sqlite::compare::content_hash(&stage.path("data/shop.sqlite"))?;
-    let copy = sqlite::compare::content_hash(&stage.path(restored).join("shop.sqlite"))?;
-    let differing = files::compare::compare(
+    let source = database_hash(&stage.path("data/shop.sqlite"))?;
+    let copy = database_hash(&stage.path(restored).join("shop.sqlite"))?;
+    let differing = differing_files(
         &stage.path("data/files"),
         &stage.path(restored).join("files"),
     )?;
     let report = format!(
         "data/shop.sqlite      {source}\n\
          {restored}/shop.sqlite  {copy}\n\
-         data/files and {restored}/files differ in {} places",
-        differing.len()
+         data/files and {restored}/files differ in {differing} places"
     );
-    if source != copy || !differing.is_empty() {
+    if source != copy || differing > 0 {
         return Err(Error::unverified(format!(
             "the restored data differs from the original:\n{report}"
         )));

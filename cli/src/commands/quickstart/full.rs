@@ -5,11 +5,9 @@ use std::{
     time::{Duration, Instant},
 };
 
-use operations::Error;
-use store::log::LogReader;
+use operations::{Error, log::parse_origin};
 
 use super::{compare::compare_restored, stage::Stage};
-use crate::commands::log::parse_origin;
 
 /// Maximum time for log entries to reach the other nodes. Usually they take far less than a second.
 const REPLICATION_TIMEOUT: Duration = Duration::from_secs(60);
@@ -206,11 +204,12 @@ fn bundle(stage: &mut Stage<'_>, verify: &[&str], vkey: &[&str]) -> Result<(), E
 /// Waits until both other nodes have the whole log of the first.
 fn wait_for_replication(stage: &Stage<'_>, origin: &str) -> Result<(), Error> {
     let genesis = parse_origin(origin)?;
-    let size = |reader: Option<LogReader>| reader.map_or(0, |reader| reader.head().size);
-    let all = size(tlog::open_own(&stage.path("here"))?);
+    let all = tlog::open_own(&stage.path("here"))?.map_or(0, |log| log.head().size);
     let deadline = Instant::now() + REPLICATION_TIMEOUT;
     for home in ["there", "beside"] {
-        while size(tlog::open_followed(&stage.path(home), &genesis)?) < all {
+        while tlog::open_followed(&stage.path(home), &genesis)?.map_or(0, |log| log.head().size)
+            < all
+        {
             stage.context().stop_if_interrupted()?;
             if Instant::now() > deadline {
                 return Err(Error::failed(format!(

@@ -253,7 +253,7 @@ impl Dice {
 
 #[cfg(test)]
 mod tests {
-    use connectors::sqlite::compare::content_hash;
+    use operations::compare::database_hash;
 
     use super::*;
 
@@ -265,7 +265,7 @@ mod tests {
         });
         let hashes = samples
             .each_ref()
-            .map(|s| content_hash(&s.shop).expect("a database"));
+            .map(|s| database_hash(&s.shop).expect("a database"));
         assert_eq!(hashes[0], hashes[1]);
         let photos = samples
             .each_ref()
