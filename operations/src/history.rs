@@ -3,69 +3,69 @@
 use std::{os::unix::fs::MetadataExt, sync::Arc, time::Duration};
 
 use cid::Cid;
-use operations::Error;
 use snapshot::catalog::{
     self,
     history::{self, Copy, History, Verification},
 };
 use store::{Store, WaitLimit, WaitNotice};
 
-use crate::context::Context;
+use crate::{Error, Session};
 
 /// Maximum time to wait for other commands that write to the home.
 const WAIT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Result of the verification of a snapshot.
-pub(super) struct Verified {
-    pub(super) root: Cid,
-    pub(super) is_damaged: bool,
+#[derive(Clone, Copy, Debug)]
+pub struct Verified {
+    pub root: Cid,
+    pub is_damaged: bool,
     /// False if parts were left out. Then earlier damage stays recorded.
-    pub(super) is_complete: bool,
-    pub(super) is_sample: bool,
+    pub is_complete: bool,
+    pub is_sample: bool,
 }
 
 /// Records that snapshots were verified, and whether they are damaged.
-pub(super) fn record_verifications(context: &Context, verified: &[Verified]) {
+pub fn record_verifications(session: &Session, verified: &[Verified]) {
     let change = |place: usize, history: &mut History| {
         let result = &verified[place];
         let was_damaged = (history.verified.as_ref()).is_some_and(|before| before.is_damaged);
         if !result.is_damaged && !result.is_sample {
-            history.fully_verified = Some(context.now());
+            history.fully_verified = Some(session.now());
         }
         history.verified = Some(Verification {
-            time: context.now(),
+            time: session.now(),
             is_damaged: result.is_damaged || (was_damaged && !result.is_complete),
         });
     };
     let roots: Vec<Cid> = verified.iter().map(|result| result.root).collect();
-    record(context, &roots, change);
+    record(session, &roots, change);
 }
 
 /// Records that a snapshot was copied to a place outside the home.
-pub(super) fn record_copy(context: &Context, root: &Cid, place: &str) {
+pub fn record_copy(session: &Session, root: &Cid, place: &str) {
     let copy = Copy {
-        time: context.now(),
+        time: session.now(),
         place: place.to_owned(),
     };
-    record(context, &[*root], |_, history| {
+    record(session, &[*root], |_, history| {
         history.copied = Some(copy.clone())
     });
 }
 
 /// Changes the history of each listed snapshot. `change` gets its place in `roots`. Errors are only logged: the command itself has succeeded, and the home may be
 /// on a full or read-only disk.
-fn record(context: &Context, roots: &[Cid], change: impl Fn(usize, &mut History)) {
-    if let Err(error) = try_record(context, roots, change) {
+fn record(session: &Session, roots: &[Cid], change: impl Fn(usize, &mut History)) {
+    if let Err(error) = try_record(session, roots, change) {
         tracing::info!(%error, "`souverain status` will not show this verification or copy");
     }
 }
 
 fn try_record(
-    context: &Context,
+    session: &Session,
     roots: &[Cid],
     change: impl Fn(usize, &mut History),
 ) -> Result<(), Error> {
-    let home = context.open_home()?;
+    let home = session.open_home()?;
     // Files that another user writes could make the home unusable for its owner.
     let owner = home.path().metadata()?.uid();
     if owner != rustix::process::geteuid().as_raw() {
@@ -75,7 +75,7 @@ fn try_record(
         time: Some(WAIT_TIMEOUT),
         // The result of the command is complete: do not mention the waiting.
         notice: Some(WaitNotice(Arc::new(|_, _| {}))),
-        ..context.wait_limit()
+        ..session.wait_limit()
     };
     // Keep the blocks of a killed pull, which the next pull continues.
     let (store, _) = Store::open_salvaging(home.path(), "status", &limit)?;

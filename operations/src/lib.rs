@@ -1,12 +1,21 @@
 //! The use cases of Souverain.
 
+pub mod audit;
+pub mod compare;
+pub mod diff;
 pub mod drill;
 pub mod error;
+pub mod find;
+pub mod history;
 pub mod input;
+pub mod list;
+pub mod log;
+pub mod ls;
 pub mod migrate;
 mod observer;
 pub mod output_file;
 pub mod session;
+pub mod show;
 pub mod text;
 
 pub use error::Error;

@@ -1,222 +1,61 @@
-//! `souverain list`: lists the snapshots of the home.
+//! Lists the snapshots of the home.
 
-use std::io::{self, IsTerminal};
-
-use jiff::{SignedDuration, Timestamp, tz::TimeZone};
-use operations::{
-    Error,
-    input::{Since, SourceRef},
-    text::{Printable, Size, SourceLabels, local_time, short_cid, tag_list},
-};
-use serde::Serialize;
+use jiff::{Timestamp, tz::TimeZone};
 use snapshot::{
     catalog::{self, ListedSnapshot},
     clock,
 };
 
-use crate::context::Context;
+use crate::{
+    Error, Session,
+    input::{Since, SourceRef},
+    text::SourceLabels,
+};
 
-/// List the snapshots in this home, oldest first
-///
-/// On a terminal, each line has the start of the CID, the time of the export and its age, the size of the data, the encrypted
-/// bytes that the export added, the sources and the tags. Elsewhere, each line begins with the whole CID. For snapshots from
-/// other nodes that no key of this home decrypts, the time is that of their arrival. A snapshot is partial if only some of its
-/// streams were pulled: `souverain pull CID` fetches the rest.
-#[derive(Debug, clap::Args)]
-#[command(
-    after_help = "Commands accept these names of snapshots in this home:\n  \
-    bafybei…       the CID, or at least its first 8 characters; `bafybei` can be left out\n  \
-    TAG            the newest snapshot with this tag\n  \
-    latest         the newest snapshot, which is the last one in the list\n  \
-    latest:SOURCE  the newest snapshot of a source, given by its name or location\n  \
-    latest~2       the second snapshot before the newest; also latest:SOURCE~2"
-)]
-pub(crate) struct Args {
+#[derive(Clone, Debug, Default, clap::Args)]
+pub struct Options {
     /// List only snapshots of this source, given by its name or location
     #[arg(long, value_name = "SOURCE")]
-    source: Option<String>,
+    pub source: Option<String>,
     /// List only snapshots with this tag
     #[arg(long, value_name = "TAG")]
-    tag: Option<String>,
+    pub tag: Option<String>,
     /// List only snapshots since this date, such as 2026-12-24, or of this age, such as 7d
     #[arg(long, value_name = "DATE|AGE")]
-    since: Option<Since>,
+    pub since: Option<Since>,
     /// List only the last N of these snapshots
     #[arg(long, value_name = "N")]
-    last: Option<usize>,
+    pub last: Option<usize>,
 }
 
-#[derive(Serialize)]
-struct JsonSnapshot<'a> {
-    cid: String,
-    created: &'a str,
-    mode: String,
-    bytes: u64,
-    /// Encrypted bytes that the export added to the home.
-    written: Option<u64>,
-    segments: u64,
-    sources: &'a [String],
-    tags: &'a [String],
-    partial: bool,
+#[derive(Debug)]
+pub struct Report {
+    /// Chosen snapshots, oldest first.
+    pub snapshots: Vec<ListedSnapshot>,
+    pub labels: SourceLabels,
 }
 
-impl Args {
-    pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
-        let store = context.open_store_to_read("list")?;
-        let labels = SourceLabels::read(&store)?;
-        let (now, zone) = (clock::now(), TimeZone::system());
-        let mut snapshots = catalog::listed(&store)?;
-        if let Some(source) = &self.source {
-            let source = SourceRef::find(source, &store, &snapshots)?;
-            snapshots.retain(|listed| source.is_in(&listed.record));
-        }
-        if let Some(tag) = &self.tag {
-            snapshots.retain(|listed| listed.record.tags.contains(tag));
-        }
-        if let Some(since) = &self.since {
-            let since = since.time(now, &zone);
-            snapshots.retain(|listed| created(listed).is_some_and(|time| time >= since));
-        }
-        let skipped = (self.last).map_or(0, |last| snapshots.len().saturating_sub(last));
-        let is_terminal = io::stdout().is_terminal();
-        for listed in &snapshots[skipped..] {
-            let record = &listed.record;
-            let sources = labels.of(record).join(", ");
-            let text = match is_terminal {
-                true => terminal_line(listed, &sources, now, &zone),
-                false => complete_line(listed, &sources),
-            };
-            let object = JsonSnapshot {
-                cid: listed.root.to_string(),
-                created: &record.created,
-                mode: record.mode.to_string(),
-                bytes: record.bytes,
-                written: record.written,
-                segments: record.segments,
-                sources: &record.sources,
-                tags: &record.tags,
-                partial: record.is_partial,
-            };
-            context.ui.print_result("snapshot", &object, text)?;
-        }
-        Ok(())
+pub fn run(session: &Session, options: &Options) -> Result<Report, Error> {
+    let store = session.open_store_to_read("list")?;
+    let labels = SourceLabels::read(&store)?;
+    let (now, zone) = (clock::now(), TimeZone::system());
+    let mut snapshots = catalog::listed(&store)?;
+    if let Some(source) = &options.source {
+        let source = SourceRef::find(source, &store, &snapshots)?;
+        snapshots.retain(|listed| source.is_in(&listed.record));
     }
+    if let Some(tag) = &options.tag {
+        snapshots.retain(|listed| listed.record.tags.contains(tag));
+    }
+    if let Some(since) = &options.since {
+        let since = since.time(now, &zone);
+        snapshots.retain(|listed| created(listed).is_some_and(|time| time >= since));
+    }
+    let skipped = (options.last).map_or(0, |last| snapshots.len().saturating_sub(last));
+    snapshots.drain(..skipped);
+    Ok(Report { snapshots, labels })
 }
 
 fn created(listed: &ListedSnapshot) -> Option<Timestamp> {
     listed.record.created.parse().ok()
-}
-
-/// Formats a line for scripts, which begins with the whole CID.
-fn complete_line(listed: &ListedSnapshot, sources: &str) -> String {
-    let record = &listed.record;
-    let size = match record.data_size() {
-        _ if record.is_partial => format!("partial, {} segments", record.segments),
-        None => format!("{} segments", record.segments),
-        Some(bytes) => Size(bytes).to_string(),
-    };
-    let line = format!(
-        "{}  {}  {}  {size}  {}",
-        listed.root,
-        record.created,
-        record.mode,
-        Printable(sources)
-    );
-    with_tags(line, &record.tags)
-}
-
-/// Formats a short line with aligned columns.
-fn terminal_line(
-    listed: &ListedSnapshot,
-    sources: &str,
-    now: Timestamp,
-    zone: &TimeZone,
-) -> String {
-    let record = &listed.record;
-    let (time, age) = match created(listed) {
-        Some(time) => (local_time(time, zone), age(now.duration_since(time))),
-        None => ("unknown time".to_owned(), String::new()),
-    };
-    let size = |bytes: Option<u64>| bytes.map_or("?".to_owned(), |bytes| Size(bytes).to_string());
-    let line = format!(
-        "{}  {time:16}  {age:>7}  {:>10}  {:>11}  {}",
-        short_cid(&listed.root),
-        match record.is_partial {
-            true => "partial".to_owned(),
-            false => size(record.data_size()),
-        },
-        format!("+{}", size(record.written)),
-        Printable(sources)
-    );
-    with_tags(line, &record.tags)
-}
-
-fn with_tags(line: String, tags: &[String]) -> String {
-    match tag_list(tags) {
-        Some(tags) => format!("{line}  {tags}"),
-        None => line.trim_end().to_owned(),
-    }
-}
-
-/// Formats an age in its largest unit. Times in the future have the age 0.
-fn age(age: SignedDuration) -> String {
-    let minutes = age.as_mins().max(0);
-    match (minutes / 60, minutes / (24 * 60)) {
-        (0, _) => format!("{minutes} min"),
-        (hours, 0 | 1) => format!("{hours} h"),
-        (_, days) => format!("{days} d"),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use cid::Cid;
-    use protocol::capsule::Mode;
-    use snapshot::catalog::SnapshotRecord;
-
-    use super::*;
-
-    #[test]
-    fn terminal_lines_have_the_local_time_and_the_age() {
-        let root = "bafybeigdyrzt5sfp7udm7hu76uh7y26nf3efuylqabf3oclgtqy55fbzdi";
-        let root: Cid = root.parse().expect("a CID");
-        let mut record = SnapshotRecord {
-            created: "2026-12-22T23:30:00Z".to_owned(),
-            mode: Mode::Portable,
-            epoch: 1,
-            bytes: 5 << 20,
-            written: Some(700),
-            segments: 3,
-            sources: Vec::new(),
-            source_ids: Vec::new(),
-            tags: vec!["monthly".to_owned()],
-            is_partial: false,
-        };
-        let now = "2026-12-24T12:00:00Z".parse().expect("a time");
-        let zone = TimeZone::fixed(jiff::tz::offset(1));
-        let line = |record: &SnapshotRecord| {
-            let listed = ListedSnapshot::new(root, record.clone(), 1);
-            terminal_line(&listed, "notes, shop", now, &zone)
-        };
-        assert_eq!(
-            line(&record),
-            "bafybeigdyrzt5sf  2026-12-23 00:30     36 h    5.00 MiB       +700 B  notes, shop  tags: monthly"
-        );
-        (record.epoch, record.bytes, record.written) = (0, 0, None);
-        assert!(line(&record).contains("     36 h           ?           +?  notes"));
-    }
-
-    #[test]
-    fn ages_have_one_unit() {
-        for (minutes, expected) in [
-            (-5, "0 min"),
-            (59, "59 min"),
-            (60, "1 h"),
-            (47 * 60, "47 h"),
-            (48 * 60, "2 d"),
-            (400 * 24 * 60, "400 d"),
-        ] {
-            assert_eq!(age(SignedDuration::from_mins(minutes)), expected);
-        }
-    }
 }

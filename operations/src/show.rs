@@ -1,173 +1,47 @@
-//! `souverain show`: prints the content of a snapshot.
+//! Decrypts the manifest of a snapshot: its sources and streams.
 
-use operations::{
-    Error,
+use cid::Cid;
+use protocol::manifest::Manifest;
+use snapshot::catalog;
+
+use crate::{
+    Error, Session,
     input::{KeyOptions, SnapshotInput},
-    text::{Printable, Size, SourceLabels},
+    text::SourceLabels,
 };
-use protocol::manifest::{Column, SourceMeta, Stream, StreamKind};
-use serde::Serialize;
-use snapshot::{catalog, open::OpenSnapshot};
 
-use super::options::{describe, describe_dialect};
-use crate::context::Context;
-
-/// Print the sources and streams of a snapshot
-#[derive(Debug, clap::Args)]
-pub(crate) struct Args {
+#[derive(Clone, Debug, clap::Args)]
+pub struct Options {
     /// Snapshot (see `souverain list --help`), or a CAR file
     #[arg(value_name = "CID|FILE.car")]
-    input: SnapshotInput,
+    pub input: SnapshotInput,
     #[command(flatten)]
-    keys: KeyOptions,
+    pub keys: KeyOptions,
 }
 
-#[derive(Serialize)]
-struct JsonSnapshot<'a> {
-    cid: String,
-    created: &'a str,
-    mode: String,
-    node: &'a str,
-    program: &'a str,
-    session: &'a str,
-    #[serde(skip_serializing_if = "<[_]>::is_empty")]
-    tags: &'a [String],
-    sources: &'a [SourceMeta],
+#[derive(Clone, Debug)]
+pub struct Report {
+    pub root: Cid,
+    pub manifest: Manifest,
+    /// Names that tell the sources apart, if this home lists the snapshot.
+    pub labels: Vec<String>,
 }
 
-#[derive(Serialize)]
-struct JsonStream<'a> {
-    source: u32,
-    name: &'a str,
-    kind: StreamKind,
-    bytes: u64,
-    rows: Option<u64>,
-    extents: u64,
-    /// Name of `extents` in snapshot format 1, where each extent is a whole segment.
-    segments: u64,
-    columns: &'a [Column],
-    content: &'a str,
-    file: &'a str,
-}
-
-impl Args {
-    pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
-        let (snapshot, labels) =
-            context.with_blocks(&self.input, &self.keys, "show", |blocks, root| {
-                let snapshot = context.open_snapshot(blocks, &root, &self.keys)?;
-                let labels = match blocks.store() {
-                    Some(store) => match catalog::snapshot(store, &root)? {
-                        Some(record) => SourceLabels::read(store)?.of(&record),
-                        None => Vec::new(),
-                    },
-                    None => Vec::new(),
-                };
-                Ok((snapshot, labels))
-            })?;
-        show(context, &snapshot, &labels)
-    }
-}
-
-/// Prints a snapshot. `labels` name its sources, if this home has exported it.
-fn show(context: &Context, snapshot: &OpenSnapshot, labels: &[String]) -> Result<(), Error> {
-    let manifest = &snapshot.manifest;
-    let meta = &manifest.snapshot;
-    let shown = JsonSnapshot {
-        cid: snapshot.root.to_string(),
-        created: &meta.created,
-        mode: meta.mode.to_string(),
-        node: &meta.node,
-        program: &meta.program,
-        session: &meta.session,
-        tags: &meta.tags,
-        sources: &manifest.sources,
-    };
-    let mut head = format!(
-        "cid: {}\ncreated: {}\nmode: {}\nnode: {}\nprogram: {}\nsession: {}",
-        snapshot.root,
-        Printable(&meta.created),
-        meta.mode,
-        context.label(&meta.node),
-        Printable(&meta.program),
-        Printable(&meta.session)
-    );
-    if !meta.tags.is_empty() {
-        head.push_str(&format!("\ntags: {}", Printable(&meta.tags.join(", "))));
-    }
-    context.ui.print_result("snapshot", &shown, head)?;
-    for (index, source) in (0..).zip(&manifest.sources) {
-        if !context.ui.is_json() {
-            let name = labels.get(index as usize).unwrap_or(&source.name);
-            context
-                .ui
-                .print_raw(format_source(source, name).as_bytes())?;
+pub fn run(session: &Session, options: &Options) -> Result<Report, Error> {
+    session.with_blocks(&options.input, &options.keys, "show", |blocks, root| {
+        let manifest = session
+            .open_snapshot(blocks, &root, &options.keys)?
+            .manifest;
+        let mut labels = Vec::new();
+        if let Some(store) = blocks.store()
+            && let Some(record) = catalog::snapshot(store, &root)?
+        {
+            labels = SourceLabels::read(store)?.of(&record);
         }
-        for stream in manifest.streams.iter().filter(|s| s.meta.source == index) {
-            show_stream(context, stream)?;
-        }
-    }
-    Ok(())
-}
-
-/// Formats a source and its warnings.
-fn format_source(source: &SourceMeta, name: &str) -> String {
-    let engine = source.engine.to_string();
-    let engine = match engine.as_str() {
-        "tree" => "files",
-        "sqlite" => "SQLite",
-        "postgres" => "PostgreSQL",
-        "csv" => "CSV",
-        "jsonl" => "JSON Lines",
-        "json" => "JSON",
-        other => other,
-    };
-    let version = source.version.as_deref().unwrap_or_default();
-    let line = format!(
-        "source {}: {engine} {}",
-        Printable(name),
-        Printable(version)
-    );
-    let mut out = format!("{}\n", line.trim_end());
-    if let Some(rules) = describe(&source.selection) {
-        out.push_str(&format!("  part: {}\n", Printable(&rules)));
-    }
-    if let Some(dialect) = &source.dialect {
-        out.push_str(&format!("  dialect: {}\n", describe_dialect(dialect)));
-        for line in &dialect.skipped {
-            out.push_str(&format!("  skipped: {}\n", Printable(line)));
-        }
-    }
-    for warning in &source.warnings {
-        out.push_str(&format!("  warning: {}\n", Printable(warning)));
-    }
-    out
-}
-
-fn show_stream(context: &Context, stream: &Stream) -> Result<(), Error> {
-    let meta = &stream.meta;
-    let extents = stream
-        .lists
-        .iter()
-        .map(|list| u64::from(list.extents))
-        .sum();
-    let shown = JsonStream {
-        source: meta.source,
-        name: &meta.name,
-        kind: meta.kind,
-        bytes: meta.bytes,
-        rows: meta.rows,
-        extents,
-        segments: extents,
-        columns: &meta.columns,
-        content: &meta.content,
-        file: &stream.file,
-    };
-    let what = match meta.kind {
-        StreamKind::Tree => "tree".to_owned(),
-        StreamKind::Before => "schema".to_owned(),
-        StreamKind::After => "indexes and constraints".to_owned(),
-        StreamKind::Table => format!("table, {} rows", meta.rows.unwrap_or_default()),
-    };
-    let line = format!("  {}: {what}, {}", Printable(&meta.name), Size(meta.bytes));
-    context.ui.print_result("stream", &shown, line)
+        Ok(Report {
+            root,
+            manifest,
+            labels,
+        })
+    })
 }

@@ -40,7 +40,7 @@ impl<'a> Lines<'a> {
         self.flush()
     }
 
-    fn flush(&mut self) -> Result<(), Error> {
+    pub(crate) fn flush(&mut self) -> Result<(), Error> {
         self.ui.print_raw(&self.bytes)?;
         self.bytes.clear();
         Ok(())

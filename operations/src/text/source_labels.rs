@@ -6,6 +6,7 @@ use snapshot::catalog::{self, CatalogError, SnapshotRecord, SourceId};
 use store::Store;
 
 /// Locations of the sources that share a name with another source of the listed snapshots.
+#[derive(Debug)]
 pub struct SourceLabels {
     locations: BTreeMap<SourceId, String>,
 }

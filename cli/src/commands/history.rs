@@ -1,0 +1,3 @@
+//! Records verifications and copies of snapshots.
+
+pub(super) use operations::history::{Verified, record_copy, record_verifications};
