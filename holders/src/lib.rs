@@ -3,8 +3,11 @@
 pub mod cluster;
 pub mod copies;
 pub mod erasure;
+mod holder;
 pub mod holding;
 pub mod kubo;
+mod lost_packs;
+mod meter;
 pub mod pinning;
 pub mod pull;
 pub mod puller;

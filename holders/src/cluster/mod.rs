@@ -18,8 +18,8 @@ use tokio::runtime::{Builder, Runtime};
 
 use self::answer::{Pin, Replicas};
 use crate::{
-    copies::Meter,
     kubo::{Credentials, form::Boundary},
+    meter::Meter,
 };
 
 /// Maximum size of an answer in bytes: the list of a thousand peers.

@@ -15,9 +15,9 @@ use tokio::sync::watch;
 
 use super::{
     Caller, Copier, CopyError, Depth, Due, Environment, Records, Settings, copier::describe,
-    lock_file::LockFile, settings,
+    lock_file::LockFile,
 };
-use crate::holding::PeerError;
+use crate::holder::{PeerError, settings};
 
 /// Interval for looking for new log entries and changed holders.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);

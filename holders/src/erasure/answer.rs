@@ -20,9 +20,9 @@ use tlog::{
 };
 
 use super::{is_erasure, tenants};
-use crate::copies::{
-    Caller, CopyError,
-    settings::{read_json, write_json},
+use crate::{
+    copies::{Caller, CopyError},
+    holder::settings::{read_json, write_json},
 };
 
 /// Interval for checking the logs of members for new entries.

@@ -29,11 +29,11 @@ use tlog::{entries_with, open_followed};
 
 use super::{Ledger, PeerError, genesis, random};
 use crate::{
-    copies::{
+    holder::{
         CopyError,
         settings::{create_directory, lock_directory, read_json, write_json},
     },
-    repair::give_up_lost_packs,
+    lost_packs::give_up_lost_packs,
 };
 
 const DIRECTORY: &str = "held";

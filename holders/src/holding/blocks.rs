@@ -11,7 +11,7 @@ use protocol::{
 use snapshot::{catalog, progress::Progress};
 use store::{Store, StoreError};
 
-use crate::{copies::CopyError, pull::PullReport};
+use crate::{holder::CopyError, pull::PullReport};
 
 /// Maximum number of passes of a repair. A pass finds damage below the directories that the previous one fetched.
 const PASSES_MAX: usize = 4;

@@ -21,7 +21,7 @@ use super::{
     link::{Link, Remote},
     random,
 };
-use crate::copies::{CopyError, Verdict};
+use crate::holder::{CopyError, Verdict};
 
 /// Number of random segments in a sample.
 const SAMPLED_SEGMENTS: usize = 8;

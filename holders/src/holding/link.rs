@@ -33,7 +33,7 @@ use super::{
     error::{from_agent, from_pull},
 };
 use crate::{
-    copies::CopyError,
+    holder::CopyError,
     pull::{Destination, NamedSources, PullError, PullReport, Scope, from_sources},
 };
 

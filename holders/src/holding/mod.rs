@@ -27,7 +27,6 @@ use snapshot::federation::Invite;
 
 pub use self::{
     account::{Account, Terms},
-    error::PeerError,
     ledger::{Attempt, HeldCopy, Ledger},
     recovery::{LogPart, RecoveredOwner, Recovery},
     repair::repair,
@@ -36,6 +35,7 @@ pub use self::{
     owner::PeerHolder,
     service::{AgentParts, HolderThreads},
 };
+pub use crate::holder::PeerError;
 pub use network::control::hold::HeldSnapshot;
 
 /// Returns the CID of the first entry of a node's log.

@@ -37,7 +37,7 @@ use super::{
     service::usable_recipient,
 };
 use crate::{
-    copies::{Address, Caller, Copied, CopyError, Depth, Holder, Records, Settings, Verdict},
+    holder::{Address, Caller, Copied, CopyError, Depth, Holder, Records, Settings, Verdict},
     pull::{PullRequest, Scope},
 };
 
@@ -79,7 +79,7 @@ impl<'a> PeerHolder<'a> {
     fn link(&self) -> Result<Link, CopyError> {
         let limit = self.settings.options.limit.as_deref();
         let limit = limit.map(str::parse::<Schedule>).transpose();
-        let limit = limit.map_err(crate::copies::StorageError::Limit)?;
+        let limit = limit.map_err(crate::holder::StorageError::Limit)?;
         Link::open(self.caller.home, limit.unwrap_or_default())
     }
 

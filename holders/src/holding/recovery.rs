@@ -19,7 +19,7 @@ use super::{
     PeerError, genesis,
     link::{Remote, TemporaryNode},
 };
-use crate::{copies::CopyError, pull::Scope};
+use crate::{holder::CopyError, pull::Scope};
 
 /// Maximum number of pages of nonces.
 const PAGES_MAX: u32 = 256;

@@ -15,7 +15,7 @@ use super::{
     link::{Link, Remote},
 };
 use crate::{
-    copies::{Caller, CopyError},
+    holder::{Caller, CopyError},
     pull::PullReport,
 };
 

@@ -19,11 +19,11 @@ use std::sync::{Arc, atomic::AtomicBool};
 use cid::Cid;
 use libp2p_identity::PeerId;
 use network::web::printable;
-use rpc::Rpc;
 use tokio::runtime::{Builder, Runtime};
-use version::numbers;
 
-use crate::{copies::Meter, pinning::pin_name};
+use crate::{meter::Meter, pinning::pin_name};
+use rpc::Rpc;
+use version::numbers;
 
 pub use self::{
     endpoint::{Credentials, CredentialsError, Endpoint, EndpointError},

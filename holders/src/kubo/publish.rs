@@ -15,8 +15,7 @@ use protocol::{block::CODEC_RAW, car};
 use snapshot::{
     blocks::BlocksError,
     progress::Progress,
-    transfer,
-    transfer::{Check, TransferError},
+    transfer::{self, Check, TransferError},
 };
 use store::Store;
 use tokio::sync::mpsc::{self, Sender};
@@ -26,7 +25,7 @@ use super::{
     form::Boundary,
     rpc::{Car, ImportStats},
 };
-use crate::{copies::Meter, pinning::pin_name};
+use crate::{meter::Meter, pinning::pin_name};
 
 /// Number of bytes to send at once.
 const PART_SIZE: usize = 256 << 10;

@@ -29,7 +29,7 @@ use tlog::{
 
 use super::{NewHome, RecoveryError};
 use crate::{
-    copies::settings::create_directory,
+    holder::settings::create_directory,
     holding::{RecoveredOwner, Recovery},
 };
 

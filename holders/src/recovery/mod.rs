@@ -25,6 +25,7 @@ use snapshot::{
 use store::{Store, StoreError};
 use tlog::LogError;
 
+pub use crate::copies::is_damage;
 use crate::{
     copies::{
         CopyError,
@@ -274,17 +275,6 @@ impl Source {
         }
         survey.sort();
         Ok(survey)
-    }
-}
-
-/// Returns true if an error concerns only the copy of one snapshot, so that others can still be fetched.
-#[must_use]
-pub fn is_damage(error: &CopyError) -> bool {
-    match error {
-        CopyError::Missing(_)
-        | CopyError::Transfer(snapshot::transfer::TransferError::Damaged { .. }) => true,
-        CopyError::Storage(error) => error.is_unreadable_file(),
-        _ => false,
     }
 }
 

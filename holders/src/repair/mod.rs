@@ -2,7 +2,6 @@
 //!
 //! `verify --repair`, `prune` and the scrubber all use a [`Repairer`]. It needs no key.
 
-mod lost_packs;
 mod scan;
 pub mod scrubber;
 
@@ -24,7 +23,8 @@ use tlog::{Event, clear_details::HOLDER};
 use self::scan::Scanner;
 use crate::copies::{self, Caller, CopyError, Records, Settings};
 
-pub use self::{lost_packs::give_up_lost_packs, scrubber::unrepaired};
+pub use self::scrubber::unrepaired;
+pub use crate::lost_packs::give_up_lost_packs;
 
 /// Repairs snapshots of a home. Reads blocks that several of them contain only once.
 #[derive(Debug)]

@@ -21,10 +21,8 @@ use store::{InUse, Store, Table, WaitLimit};
 
 use super::{Repairer, record_verification};
 use crate::{
-    copies::{
-        Caller, CopyError,
-        settings::{read_json, write_json},
-    },
+    copies::{Caller, CopyError},
+    holder::settings::{read_json, write_json},
     holding::{self, Account},
 };
 

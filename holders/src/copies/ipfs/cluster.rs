@@ -23,10 +23,9 @@ use store::Store;
 use super::{IN_CLEAR, IpfsError, blocks_of, credentials, failed, fetch_from_nodes};
 use crate::{
     cluster::{Cluster, ClusterError, answer::Pin},
-    copies::{
-        Caller, Copied, CopyError, Depth, Holder, Meter, Records, Settings, Verdict,
-        settings::{read_json, write_json},
-    },
+    copies::{Caller, Copied, CopyError, Depth, Holder, Records, Settings, Verdict},
+    holder::settings::{read_json, write_json},
+    meter::Meter,
     pinning::pin_name,
 };
 

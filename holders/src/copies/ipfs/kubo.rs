@@ -15,11 +15,10 @@ use store::Store;
 
 use super::{IN_CLEAR, blocks_of, credentials, failed};
 use crate::{
-    copies::{
-        Caller, Copied, CopyError, Depth, Holder, Meter, Settings, Verdict,
-        settings::{read_json, write_json},
-    },
+    copies::{Caller, Copied, CopyError, Depth, Holder, Settings, Verdict},
+    holder::settings::{read_json, write_json},
     kubo::{Endpoint, Kubo, KuboError},
+    meter::Meter,
 };
 
 /// Number of blocks of each snapshot that a sample reads.

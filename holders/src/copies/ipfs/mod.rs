@@ -10,44 +10,23 @@ use std::cell::RefCell;
 
 use cid::Cid;
 use libp2p::Multiaddr;
-use network::sharing::SharingError;
 use secrecy::{ExposeSecret, SecretString};
 use snapshot::{
-    keys::secret_file::{self, SecretFileError},
+    keys::secret_file,
     transfer::{self, Check},
 };
 use store::Store;
 
 pub(super) use self::{cluster::ClusterHolder, kubo::KuboHolder, service::ServiceHolder};
-use super::{Caller, CopyError, Settings};
+use super::{Caller, CopyError, IpfsError, Settings};
 use crate::{
     cluster::ClusterError,
-    kubo::{Credentials, CredentialsError, KuboError},
+    kubo::{Credentials, KuboError},
     pinning::PinningError,
-    puller::{self, PullerError},
+    puller,
 };
 
 const IN_CLEAR: &str = "the credentials cross the network unencrypted; use https://";
-
-#[derive(Debug, thiserror::Error)]
-pub enum IpfsError {
-    #[error(transparent)]
-    Kubo(#[from] KuboError),
-    #[error(transparent)]
-    Service(#[from] PinningError),
-    #[error(transparent)]
-    Cluster(#[from] ClusterError),
-    #[error(transparent)]
-    SecretFile(#[from] SecretFileError),
-    #[error(transparent)]
-    Credentials(#[from] CredentialsError),
-    #[error(transparent)]
-    Sharing(#[from] SharingError),
-    #[error("cannot fetch the snapshot from the IPFS nodes of the holder")]
-    Fetch(#[from] PullerError),
-    #[error("the holder names no IPFS node that has the snapshot")]
-    NoNode,
-}
 
 /// Converts an error of a client, and recognises the user's wish to stop.
 fn failed(error: impl Into<IpfsError>) -> CopyError {

@@ -17,10 +17,8 @@ use tlog::Event;
 
 use super::{failed, fetch_from_nodes};
 use crate::{
-    copies::{
-        Caller, Copied, CopyError, Depth, Holder, Settings, Verdict,
-        settings::{read_json, write_json},
-    },
+    copies::{Caller, Copied, CopyError, Depth, Holder, Settings, Verdict},
+    holder::settings::{read_json, write_json},
     pinning::{self, PinRequest, PinStatus, PinningError, PinningService, ServiceName},
 };
 

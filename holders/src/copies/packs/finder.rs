@@ -18,11 +18,10 @@ use super::{
 };
 use crate::{
     copies::{
-        Address, AddressError, CopyError, Environment, Options,
+        Address, AddressError, CopyError, Environment, Options, is_damage,
         storage::{Stamp, Storage, StorageError},
     },
     pull::Scope,
-    recovery::is_damage,
 };
 
 /// Snapshot that a holder has a record of. Anyone with access to the holder can write such a record.

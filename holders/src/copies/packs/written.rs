@@ -13,10 +13,9 @@ use serde::{Deserialize, Serialize};
 use snapshot::disk::durable_file;
 
 use super::format::{Index, Record, is_pack_name};
-use crate::copies::{
-    CopyError,
-    settings::{create_directory, read_json, write_json},
-    storage::Stamp,
+use crate::{
+    copies::{CopyError, storage::Stamp},
+    holder::settings::{create_directory, read_json, write_json},
 };
 
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -14,13 +14,15 @@ use tokio::runtime::Runtime;
 use super::{
     Deleted, FILES_MAX, Stamp, StorageError,
     client::clients,
-    credentials, endpoint_in,
-    meter::Meter,
-    region_in,
+    credentials, endpoint_in, region_in,
     s3::{S3, Status, has_code},
     transport::Transport,
 };
-use crate::copies::{Address, Bucket, Cloud, Environment, Options, address::plain_url};
+use crate::{
+    copies::{Address, Bucket, Cloud, Environment, Options},
+    holder::address::plain_url,
+    meter::Meter,
+};
 
 /// Maximum difference of the clocks, as in S3.
 const SKEW_MINUTES_MAX: u64 = 15;

@@ -12,10 +12,8 @@ use bytes::Bytes;
 use libp2p_identity::PeerId;
 use rustix::fs::{Advice, Mode, OFlags};
 
-use super::{
-    FILES_MAX, Listing, Stamp, StorageError,
-    meter::{Meter, SLICE_SIZE},
-};
+use super::{FILES_MAX, Listing, Stamp, StorageError};
+use crate::meter::{Meter, SLICE_SIZE};
 
 /// Start of the names of incomplete files.
 const TEMPORARY_PREFIX: &str = ".souverain-new-";

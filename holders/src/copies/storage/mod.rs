@@ -5,7 +5,6 @@ mod client;
 mod credentials;
 mod directory;
 mod error;
-pub(super) mod meter;
 mod s3;
 mod transport;
 mod versions;
@@ -17,15 +16,15 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use snapshot::progress::Progress;
 
-use self::{bucket::BucketClient, directory::Directory, meter::Meter};
+use self::{bucket::BucketClient, directory::Directory};
 pub use self::{
     credentials::{Assignments, Profiles, endpoint_in, profile_in, region_in},
-    error::StorageError,
+    error::is_damage,
 };
+pub(super) use super::StorageError;
 use super::{Address, Environment, Options};
+use crate::{holder::error::storage::FILES_MAX, meter::Meter};
 
-/// Maximum number of files in a listing.
-const FILES_MAX: usize = 4 << 20;
 /// Maximum number of bytes to read at once.
 pub(super) const READ_SIZE_MAX: u64 = 64 << 20;
 

@@ -19,10 +19,8 @@ use object_store::{
 };
 use snapshot::clock;
 
-use super::{
-    READ_SIZE_MAX,
-    meter::{Meter, SLICE_SIZE},
-};
+use super::READ_SIZE_MAX;
+use crate::meter::{Meter, SLICE_SIZE};
 
 /// Number of received bytes that count as progress, so that a server cannot keep a request open with single bytes.
 const PROGRESS_SIZE_MIN: usize = 16 << 10;

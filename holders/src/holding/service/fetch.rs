@@ -23,7 +23,7 @@ use tlog::{Event, LogError, key_history, open_own};
 
 use super::{Service, check_recipients, lock, refuse};
 use crate::{
-    copies::CopyError,
+    holder::CopyError,
     holding::{
         Account, PeerError, blocks::restore, genesis, ledger::COPIES_MAX, link::Remote,
         seconds_until,

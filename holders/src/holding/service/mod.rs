@@ -36,7 +36,7 @@ use super::{
     Account, Ledger, PeerError, blocks::range_hash, error::refusal, random, seconds_until,
 };
 use crate::{
-    copies::{Address, CopyError, Records, Settings},
+    holder::{Address, CopyError, Records, Settings},
     pull::PullError,
 };
 

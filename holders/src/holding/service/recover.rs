@@ -23,7 +23,7 @@ use tlog::{Event, OwnLog, key_history, now_ms, open_followed, open_own};
 
 use super::{Service, lock};
 use crate::{
-    copies::CopyError,
+    holder::CopyError,
     holding::{Account, PeerError, genesis},
 };
 

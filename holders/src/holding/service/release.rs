@@ -12,7 +12,7 @@ use tlog::{Event, key_history, open_followed};
 
 use super::{Service, lock};
 use crate::{
-    copies::CopyError,
+    holder::CopyError,
     holding::{Account, Ledger, genesis},
 };
 

@@ -12,9 +12,7 @@ use rustix::fs::{FlockOperation, flock};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use snapshot::{disk::durable_file, home::Home, name::Name};
 
-use super::{
-    Address, Caller, CopyError, Environment, Records, StorageError, connect, packs::Finder,
-};
+use super::{Address, CopyError, Environment};
 
 const DIRECTORY: &str = "holders";
 const FILE: &str = "holder.json";
@@ -81,42 +79,8 @@ impl Settings {
         Ok(names)
     }
 
-    /// Tests a holder, and adds it to the home or changes its options. A new directory or bucket can have copies from an earlier
-    /// time, which are used again. Returns warnings for the user.
-    pub fn add(&mut self, caller: Caller<'_>) -> Result<Vec<String>, CopyError> {
-        let home = caller.home.path();
-        let folder = self.folder(caller.home);
-        if let Address::Directory(path) = &self.address {
-            // Other missing directories may be the mount point of a disk.
-            let parent = path.parent().unwrap_or(path);
-            if !parent.is_dir() {
-                return Err(StorageError::Unmounted(parent.to_owned()).into());
-            }
-            if self.options.folder.is_some() && !path.join(&folder).exists() {
-                // The holder is known, but this disk is new.
-                Records::update(home, &self.name, Records::start_again)?;
-            }
-            create_directory(&path.join(&folder))?;
-        }
-        let mut warnings = connect(caller, self)?.test()?;
-        match self.address {
-            Address::Directory(_) | Address::Bucket(_) if self.options.folder.is_none() => {
-                let mut finder = Finder::open(
-                    &self.address,
-                    &self.options,
-                    caller.environment,
-                    caller.progress,
-                )?;
-                finder.adopt(home, self, &folder)?;
-                warnings.extend(finder.take_skipped().iter().map(ToString::to_string));
-            }
-            _ => self.save(home)?,
-        }
-        Ok(warnings)
-    }
-
     /// Returns the time when the settings of a holder were last saved.
-    pub(super) fn changed(home: &Path, name: &Name) -> Option<std::time::SystemTime> {
+    pub(crate) fn changed(home: &Path, name: &Name) -> Option<std::time::SystemTime> {
         fs::metadata(directory(home, name).join(FILE))
             .ok()?
             .modified()
@@ -139,7 +103,7 @@ impl Settings {
     }
 
     /// Returns false for a bucket whose credentials are in the environment of other commands.
-    pub(super) fn has_credentials(&self, environment: &Environment) -> bool {
+    pub(crate) fn has_credentials(&self, environment: &Environment) -> bool {
         !matches!(&self.address, Address::Bucket(_))
             || self.options.credentials.is_some()
             || self.options.profile.is_some()
@@ -149,7 +113,7 @@ impl Settings {
     }
 
     /// Returns the folder of this node in a directory or bucket.
-    pub(super) fn folder(&self, home: &Home) -> String {
+    pub(crate) fn folder(&self, home: &Home) -> String {
         let folder = self.options.folder.clone();
         folder.unwrap_or_else(|| home.peer_id().to_string())
     }
@@ -212,7 +176,7 @@ impl Settings {
     }
 }
 
-pub(super) fn directory(home: &Path, name: &Name) -> PathBuf {
+pub(crate) fn directory(home: &Path, name: &Name) -> PathBuf {
     home.join(DIRECTORY).join(name.as_str())
 }
 

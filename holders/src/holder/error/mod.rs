@@ -1,5 +1,9 @@
 //! Errors of copies.
 
+mod ipfs;
+mod peer;
+pub(crate) mod storage;
+
 use std::{
     io,
     path::{Path, PathBuf},
@@ -7,11 +11,13 @@ use std::{
 
 use cid::Cid;
 use jiff::Timestamp;
+use protocol::bitswap::ScheduleError;
 use snapshot::{catalog::CatalogError, name::Name, transfer::TransferError};
 use store::StoreError;
 use tlog::LogError;
 
-use super::{AddressError, StorageError};
+pub use self::{ipfs::IpfsError, peer::PeerError, storage::StorageError};
+use super::AddressError;
 
 #[derive(Debug, thiserror::Error)]
 pub enum CopyError {
@@ -27,7 +33,7 @@ pub enum CopyError {
     #[error("the holder keeps the copy until {}", .0.strftime("%F %R UTC"))]
     Kept(Timestamp),
     #[error(transparent)]
-    Peer(#[from] crate::holding::PeerError),
+    Peer(#[from] PeerError),
 
     #[error(transparent)]
     Store(#[from] StoreError),
@@ -38,7 +44,7 @@ pub enum CopyError {
     Transfer(#[from] TransferError),
 
     #[error(transparent)]
-    Ipfs(Box<super::IpfsError>),
+    Ipfs(Box<IpfsError>),
 
     #[error(transparent)]
     Log(#[from] LogError),
@@ -68,6 +74,12 @@ impl From<StorageError> for CopyError {
             StorageError::Locked(until) => Self::Kept(until),
             error => Self::Storage(error),
         }
+    }
+}
+
+impl From<ScheduleError> for CopyError {
+    fn from(error: ScheduleError) -> Self {
+        Self::Storage(error.into())
     }
 }
 

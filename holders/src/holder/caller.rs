@@ -49,7 +49,7 @@ impl Caller<'_> {
 pub struct Environment {
     variables: BTreeMap<String, SecretString>,
     /// Value of `HOME`, below which the tools of providers keep their files.
-    pub(super) user_directory: Option<PathBuf>,
+    pub(crate) user_directory: Option<PathBuf>,
 }
 
 impl Environment {
@@ -67,7 +67,7 @@ impl Environment {
     }
 
     /// Returns true if holders use the variable with this name.
-    pub(super) fn uses(name: &str) -> bool {
+    pub(crate) fn uses(name: &str) -> bool {
         const PREFIXES: [&str; 5] = [
             "AWS_",
             "GOOGLE_",
@@ -90,13 +90,13 @@ impl Environment {
     }
 
     /// Sets a variable unless it has a value.
-    pub(super) fn set_default(&mut self, name: &str, value: &str) {
+    pub(crate) fn set_default(&mut self, name: &str, value: &str) {
         self.variables
             .entry(name.to_owned())
             .or_insert_with(|| value.into());
     }
 
-    pub(super) fn remove_empty(&mut self) {
+    pub(crate) fn remove_empty(&mut self) {
         self.variables
             .retain(|_, value| !value.expose_secret().is_empty());
     }

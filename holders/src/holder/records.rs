@@ -144,7 +144,7 @@ impl Records {
     }
 
     /// Notes that the holder has none of its copies any more.
-    pub(super) fn start_again(&mut self) {
+    pub(crate) fn start_again(&mut self) {
         let wanted = self.copies().filter(|(_, copy)| !copy.is_forgotten);
         let wanted: Vec<Cid> = wanted.map(|(root, _)| root).collect();
         *self = Self::default();
@@ -179,7 +179,7 @@ impl Records {
 
 impl Problem {
     /// Sets the reason of a problem. Returns true if there was no problem before.
-    pub(super) fn set(problem: &mut Option<Self>, reason: String) -> bool {
+    pub(crate) fn set(problem: &mut Option<Self>, reason: String) -> bool {
         let earlier = problem.take().map(|earlier| earlier.since);
         let since = earlier.unwrap_or_else(clock::now);
         *problem = Some(Self { since, reason });

@@ -67,7 +67,7 @@ impl Address {
     }
 
     /// Removes the last folder from the address of a directory or bucket, and returns its name.
-    pub(super) fn pop(&mut self) -> Option<String> {
+    pub(crate) fn pop(&mut self) -> Option<String> {
         let text = self.to_string();
         let (parent, last) = text.trim_end_matches('/').rsplit_once('/')?;
         *self = format!("{parent}/").parse().ok()?;
@@ -125,7 +125,7 @@ impl FromStr for Address {
 }
 
 /// Parses an HTTP URL that has no part for secrets.
-pub(super) fn plain_url(text: &str) -> Option<Url> {
+pub(crate) fn plain_url(text: &str) -> Option<Url> {
     Url::parse(text).ok().filter(|url| {
         matches!(url.scheme(), "http" | "https")
             && url.username().is_empty()

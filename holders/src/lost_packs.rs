@@ -10,7 +10,7 @@ use std::{
 use protocol::car;
 use store::{PACK_SIZE_MAX, Store, StoreError, WaitLimit, private_file};
 
-use crate::copies::CopyError;
+use crate::holder::CopyError;
 
 /// Fills lost parts of packs with zeros, and removes their blocks from the index. Changes no byte that is still there,
 /// except for a damaged header. Returns the paths of these packs.

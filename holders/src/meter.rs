@@ -9,28 +9,26 @@ use network::{
     node::{Budget, Budgets},
     web::LastProgress,
 };
-use protocol::bitswap::Rates;
+use protocol::bitswap::{Rates, ScheduleError};
 use snapshot::progress::Progress;
 
-use super::StorageError;
-
 /// Number of bytes between two looks at the limit.
-pub(super) const SLICE_SIZE: usize = 256 << 10;
+pub(crate) const SLICE_SIZE: usize = 256 << 10;
 const PAUSE_MAX: Duration = Duration::from_millis(100);
 
 #[derive(Clone, Debug)]
 pub(crate) struct Meter {
     budget: Budget,
-    pub(super) progress: Progress,
+    pub(crate) progress: Progress,
     pub(crate) last_progress: Arc<LastProgress>,
 }
 
+/// The user asked to stop.
+pub(crate) struct Interrupted;
+
 impl Meter {
-    pub(crate) fn new(limit: Option<&str>, progress: &Progress) -> Result<Self, StorageError> {
-        let upload = limit
-            .map(str::parse)
-            .transpose()
-            .map_err(StorageError::Limit)?;
+    pub(crate) fn new(limit: Option<&str>, progress: &Progress) -> Result<Self, ScheduleError> {
+        let upload = limit.map(str::parse).transpose()?;
         let rates = Rates {
             upload: upload.unwrap_or_default(),
             ..Rates::default()
@@ -57,13 +55,13 @@ impl Meter {
     }
 
     /// As [`take`](Self::take), but blocks the thread until the limit allows the bytes.
-    pub(super) fn wait(&self, bytes: usize) -> Result<(), StorageError> {
+    pub(crate) fn wait(&self, bytes: usize) -> Result<(), Interrupted> {
         while !self.progress.stop.load(Ordering::Relaxed) {
             match self.take(bytes) {
                 Ok(()) => return Ok(()),
                 Err(wait) => std::thread::sleep(wait),
             }
         }
-        Err(StorageError::Interrupted)
+        Err(Interrupted)
     }
 }

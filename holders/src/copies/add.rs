@@ -1,0 +1,40 @@
+//! Adds a holder to a home.
+
+use super::{Address, Caller, CopyError, Records, Settings, StorageError, connect, packs::Finder};
+use crate::holder::settings::create_directory;
+
+impl Settings {
+    /// Tests a holder, and adds it to the home or changes its options. A new directory or bucket can have copies from an earlier
+    /// time, which are used again. Returns warnings for the user.
+    pub fn add(&mut self, caller: Caller<'_>) -> Result<Vec<String>, CopyError> {
+        let home = caller.home.path();
+        let folder = self.folder(caller.home);
+        if let Address::Directory(path) = &self.address {
+            // Other missing directories may be the mount point of a disk.
+            let parent = path.parent().unwrap_or(path);
+            if !parent.is_dir() {
+                return Err(StorageError::Unmounted(parent.to_owned()).into());
+            }
+            if self.options.folder.is_some() && !path.join(&folder).exists() {
+                // The holder is known, but this disk is new.
+                Records::update(home, &self.name, Records::start_again)?;
+            }
+            create_directory(&path.join(&folder))?;
+        }
+        let mut warnings = connect(caller, self)?.test()?;
+        match self.address {
+            Address::Directory(_) | Address::Bucket(_) if self.options.folder.is_none() => {
+                let mut finder = Finder::open(
+                    &self.address,
+                    &self.options,
+                    caller.environment,
+                    caller.progress,
+                )?;
+                finder.adopt(home, self, &folder)?;
+                warnings.extend(finder.take_skipped().iter().map(ToString::to_string));
+            }
+            _ => self.save(home)?,
+        }
+        Ok(warnings)
+    }
+}
