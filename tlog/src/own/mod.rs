@@ -294,3 +294,48 @@ fn sign(
         .map(Into::into)
         .map_err(|reason| LogError::Entry { index, reason })
 }
+
+#[cfg(test)]
+mod tests {
+    use protocol::log::cosignature::{self, CosignerKey};
+    use snapshot::home::InitOptions;
+
+    use super::*;
+    use crate::{add_cosignatures, key_history, open_own, state::verified_checkpoint};
+
+    const SESSION: [u8; 16] = *b"\x01\x9b\x7c\x5e\x9d\x08\x7c\xc3\x98\xc4\xdc\x0c\x0c\x07\x39\x8f";
+
+    #[test]
+    fn keeps_cosignatures_until_the_log_grows() {
+        let directory = tempfile::tempdir().expect("a directory");
+        let path = directory.path().join("home");
+        let home = Home::init(&path, &InitOptions::default()).expect("a home");
+        let log = OwnLog::new(&home, SESSION);
+        let event = Event::success(Action::EXPORT);
+        log.record(5, std::slice::from_ref(&event))
+            .expect("records");
+        let reader = open_own(&path).expect("reads").expect("a log");
+        let keys = key_history(&reader).expect("it holds");
+        let checkpoint = verified_checkpoint(&reader, &keys).expect("it holds");
+        let checkpoint = checkpoint.checkpoint();
+        let witness = home.witness_key().expect("a key");
+        let keep = |time_s| {
+            let line = witness.cosign(checkpoint, time_s).expect("cosigned");
+            add_cosignatures(&path, checkpoint, &[(witness.key(), line)]).expect("keeps")
+        };
+        keep(6).expect("the same size");
+        let kept = keep(7).expect("the same size");
+        assert_eq!(cosignature::verify(kept.note(), witness.key()), Ok(7));
+        assert_eq!(kept.note().signatures().len(), 2);
+        // Opened to append, with nothing to append.
+        log.record(8, &[]).expect("records");
+        let head = open_own(&path).expect("reads").expect("a log");
+        assert_eq!(head.head().note, kept.to_string().into_bytes());
+        let other = home.log_key(1).expect("a key").public();
+        let other = CosignerKey::new("other", other.as_bytes()).expect("a key");
+        let line = witness.cosign(checkpoint, 9).expect("cosigned");
+        assert!(add_cosignatures(&path, checkpoint, &[(&other, line)]).is_err());
+        log.record(9, &[event]).expect("records");
+        assert_eq!(keep(10), None);
+    }
+}
