@@ -2,10 +2,11 @@
 
 use std::{
     error::Error,
+    io,
     net::IpAddr,
     pin::pin,
     sync::{
-        Arc, Mutex,
+        Arc, Mutex, OnceLock,
         atomic::{AtomicBool, Ordering},
     },
     time::{Duration, Instant},
@@ -14,7 +15,10 @@ use std::{
 use reqwest::{ClientBuilder, Url, redirect::Policy};
 use rustls::{ClientConfig, RootCertStore, crypto::ring};
 use snapshot::clock;
+use tokio::runtime::{Builder, Runtime};
 
+/// Number of threads that serve the connections of all clients.
+const CLIENT_THREADS: usize = 2;
 /// Timeout for connecting.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Time without any progress after which a transfer counts as stalled.
@@ -35,6 +39,22 @@ pub fn client() -> ClientBuilder {
         .no_proxy()
         .connect_timeout(CONNECT_TIMEOUT)
         .user_agent(concat!("souverain/", env!("CARGO_PKG_VERSION")))
+}
+
+/// Returns the runtime on which all blocking HTTP clients of the process run their requests. The first call starts it.
+///
+/// A node has a runtime of its own, because its tasks must end with it.
+pub fn runtime() -> io::Result<&'static Runtime> {
+    static RUNTIME: OnceLock<Runtime> = OnceLock::new();
+    if let Some(runtime) = RUNTIME.get() {
+        return Ok(runtime);
+    }
+    let runtime = Builder::new_multi_thread()
+        .worker_threads(CLIENT_THREADS)
+        .thread_name("client")
+        .enable_all()
+        .build()?;
+    Ok(RUNTIME.get_or_init(|| runtime))
 }
 
 /// Returns a TLS configuration that trusts the certificates of the system.

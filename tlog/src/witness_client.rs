@@ -30,7 +30,7 @@ use store::{
     StoreError,
     log::{LogReader, LogWriter},
 };
-use tokio::{runtime::Builder, time::timeout};
+use tokio::time::timeout;
 
 use super::{
     LogError,
@@ -157,7 +157,7 @@ pub(crate) fn cosign_with_timeout(
         (key, address)
     });
     let witnesses = witnesses.collect();
-    let runtime = Builder::new_current_thread().enable_all().build();
+    let runtime = web::runtime();
     let runtime = runtime.map_err(|cause| LogError::Client(cause.into()))?;
     runtime.block_on(async { request_cosignatures(reader, witnesses, timeout_after).await })
 }

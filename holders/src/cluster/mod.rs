@@ -14,7 +14,7 @@ use cid::Cid;
 use libp2p::{Multiaddr, PeerId, futures::stream};
 use network::web::{self, Cause, LastProgress, WaitError};
 use reqwest::{Body, Client, Method, RequestBuilder, Url, header::CONTENT_TYPE};
-use tokio::runtime::{Builder, Runtime};
+use tokio::runtime::Runtime;
 
 use self::answer::{Pin, Replicas};
 use crate::{
@@ -52,7 +52,7 @@ pub(crate) struct Cluster {
     url: Url,
     credentials: Option<Credentials>,
     client: Client,
-    runtime: Runtime,
+    runtime: &'static Runtime,
     stop: Arc<AtomicBool>,
 }
 
@@ -63,7 +63,7 @@ impl Cluster {
         credentials: Option<Credentials>,
         stop: Arc<AtomicBool>,
     ) -> Result<Self, ClusterError> {
-        let runtime = Builder::new_current_thread().enable_all().build();
+        let runtime = web::runtime();
         let client = web::client().build();
         Ok(Self {
             url,

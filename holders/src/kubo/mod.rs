@@ -18,8 +18,8 @@ use std::sync::{Arc, atomic::AtomicBool};
 
 use cid::Cid;
 use libp2p_identity::PeerId;
-use network::web::printable;
-use tokio::runtime::{Builder, Runtime};
+use network::web::{self, printable};
+use tokio::runtime::Runtime;
 
 use crate::{meter::Meter, pinning::pin_name};
 use rpc::Rpc;
@@ -41,7 +41,7 @@ const QUERIES_MAX: usize = 16;
 #[derive(Debug)]
 pub struct Kubo {
     rpc: Rpc,
-    runtime: Runtime,
+    runtime: &'static Runtime,
     version: String,
     /// Rate limit for uploads.
     limit: Option<Meter>,
@@ -57,10 +57,7 @@ impl Kubo {
         credentials: Option<Credentials>,
         stop: Arc<AtomicBool>,
     ) -> Result<Self, KuboError> {
-        let runtime = Builder::new_current_thread()
-            .enable_all()
-            .build()
-            .map_err(|cause| KuboError::Client(Box::new(cause)))?;
+        let runtime = web::runtime().map_err(|cause| KuboError::Client(Box::new(cause)))?;
         let rpc = Rpc::new(endpoint, credentials, stop)?;
         let version = printable(&runtime.block_on(rpc.version())?);
         let numbers = numbers(&version).ok_or_else(|| KuboError::NotKubo {

@@ -13,7 +13,7 @@ use reqwest::{Client, Method, StatusCode};
 use secrecy::{ExposeSecret, SecretString};
 use serde::de::DeserializeOwned;
 use snapshot::keys::secret_file;
-use tokio::runtime::{Builder, Runtime};
+use tokio::runtime::Runtime;
 
 use super::{
     PinRequest, PinStatus, PinningError, Service, ServiceName, delegates, pin_name,
@@ -39,7 +39,7 @@ pub struct PinningService {
     home: PathBuf,
     token: SecretString,
     client: Client,
-    runtime: Runtime,
+    runtime: &'static Runtime,
     stop: Arc<AtomicBool>,
 }
 
@@ -77,7 +77,7 @@ impl PinningService {
             let name = name.clone();
             PinningError::Token { name, cause }
         })?;
-        let runtime = Builder::new_current_thread().enable_all().build();
+        let runtime = web::runtime();
         let client = web::client().timeout(RESPONSE_TIMEOUT).build();
         Ok(Self {
             service,

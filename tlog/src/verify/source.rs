@@ -16,7 +16,7 @@ use protocol::log::{
 };
 use snapshot::blocks::BlocksError;
 use store::{StoreError, log::LogReader};
-use tokio::runtime::{Builder, Runtime};
+use tokio::runtime::Runtime;
 
 use super::folder::LogFolder;
 
@@ -41,7 +41,7 @@ pub enum LogSource<'a> {
 pub struct WebLog {
     base: String,
     client: reqwest::Client,
-    runtime: Runtime,
+    runtime: &'static Runtime,
 }
 
 /// Error of reading a log.
@@ -119,7 +119,7 @@ impl LogSource<'_> {
     /// # Errors
     /// The HTTP client cannot be started.
     pub fn web(url: &str) -> Result<Self, SourceError> {
-        let threads = Builder::new_current_thread().enable_all().build();
+        let threads = web::runtime();
         let client = web::client().timeout(TILE_TIMEOUT).build();
         Ok(Self::Web(Box::new(WebLog {
             base: url.trim_end_matches('/').to_owned(),

@@ -44,7 +44,7 @@ pub(in crate::copies) struct BucketClient {
     pub(super) s3: Option<S3>,
     transport: Transport,
     meter: Meter,
-    runtime: Runtime,
+    runtime: &'static Runtime,
 }
 
 /// Leaves out the clients, which contain credentials.
@@ -74,14 +74,13 @@ impl BucketClient {
         let connect = || -> Result<Self, Cause> {
             let transport = Transport::new(meter.clone())?;
             let (store, s3) = clients(bucket, &variables, endpoint, region, &transport)?;
-            let mut runtime = tokio::runtime::Builder::new_multi_thread();
             Ok(Self {
                 bucket: bucket.clone(),
                 store,
                 s3,
                 transport,
                 meter,
-                runtime: runtime.worker_threads(2).enable_all().build()?,
+                runtime: web::runtime()?,
             })
         };
         connect().map_err(|cause| StorageError::Request {
