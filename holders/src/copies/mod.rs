@@ -15,6 +15,7 @@ mod storage;
 pub use self::{
     copier::{Checked, Copier},
     due::Due,
+    ipfs::{KuboHolder, PinHolder, ServiceHolder},
     storage::{Assignments, Profiles, endpoint_in, is_damage, profile_in, region_in},
 };
 pub use crate::holder::{
@@ -37,12 +38,8 @@ pub fn connect<'a>(
             Ok(Box::new(packs::Packs::open(caller, settings)?))
         }
 
-        Address::Kubo(endpoint) => Ok(Box::new(ipfs::KuboHolder::connect(
-            caller, settings, endpoint,
-        )?)),
-        Address::Service(name) => Ok(Box::new(ipfs::ServiceHolder::connect(
-            caller, settings, name,
-        )?)),
+        Address::Kubo(endpoint) => Ok(Box::new(KuboHolder::connect(caller, settings, endpoint)?)),
+        Address::Service(name) => Ok(Box::new(ServiceHolder::connect(caller, settings, name)?)),
         Address::Cluster(url) => Ok(Box::new(ipfs::ClusterHolder::connect(
             caller, settings, url,
         )?)),

@@ -61,6 +61,8 @@ pub struct Copied {
     pub kept_until: Option<Timestamp>,
     /// CID of the entry in which a peer confirms the copy.
     pub receipt: Option<Cid>,
+    /// True if Kubo had a pin for the snapshot before, under any name.
+    pub was_pinned: bool,
 }
 
 /// Extent of a check.

@@ -180,6 +180,7 @@ impl<'a> PeerHolder<'a> {
             return Err(PeerError::Unexpected.into());
         };
         Ok(Copied {
+            was_pinned: false,
             blocks,
             bytes,
             kept_until: Some(seconds_after(clock::now(), kept_for_s)),

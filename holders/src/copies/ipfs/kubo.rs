@@ -13,26 +13,38 @@ use cid::Cid;
 use snapshot::clock;
 use store::Store;
 
-use super::{IN_CLEAR, blocks_of, credentials, failed};
+use super::{IN_CLEAR, PinHolder, blocks_of, credentials, failed, unless_not_pinned};
 use crate::{
     copies::{Caller, Copied, CopyError, Depth, Holder, Settings, Verdict},
     holder::settings::{read_json, write_json},
     kubo::{Endpoint, Kubo, KuboError},
     meter::Meter,
+    pull::PullReport,
 };
 
 /// Number of blocks of each snapshot that a sample reads.
 const SAMPLE_SIZE: usize = 4;
 
-pub(in crate::copies) struct KuboHolder<'a> {
+pub struct KuboHolder<'a> {
     caller: Caller<'a>,
     kubo: Kubo,
     warning: Option<&'static str>,
-    /// File with the CIDs of the blocks that failed a check.
-    bad_blocks: PathBuf,
+    /// File with the CIDs of the blocks that failed a check; `None` for an unnamed holder, which trusts the pins of Kubo.
+    bad_blocks: Option<PathBuf>,
 }
 
 impl<'a> KuboHolder<'a> {
+    /// Uses a Kubo node that is no holder of the home.
+    #[must_use]
+    pub fn unnamed(caller: Caller<'a>, kubo: Kubo) -> Self {
+        Self {
+            caller,
+            kubo,
+            warning: None,
+            bad_blocks: None,
+        }
+    }
+
     pub(in crate::copies) fn connect(
         caller: Caller<'a>,
         settings: &Settings,
@@ -51,12 +63,21 @@ impl<'a> KuboHolder<'a> {
             caller,
             kubo: kubo.map_err(failed)?.limited(limit),
             warning,
-            bad_blocks: directory.join("bad-blocks.json"),
+            bad_blocks: Some(directory.join("bad-blocks.json")),
         })
     }
 
+    /// Like [`Holder::fetch`], but returns the whole report.
+    pub fn pull(&self, root: &Cid, into: &Store) -> Result<PullReport, CopyError> {
+        let report = self
+            .kubo
+            .fetch(into, root, &clock::now_text(), self.caller.progress);
+        report.map_err(failed)
+    }
+
     fn known_bad(&self) -> Result<BTreeSet<Cid>, CopyError> {
-        let texts: Vec<String> = read_json(&self.bad_blocks)?.unwrap_or_default();
+        let texts = self.bad_blocks.as_deref().map(read_json).transpose()?;
+        let texts: Vec<String> = texts.flatten().unwrap_or_default();
         Ok(texts.iter().flat_map(|text| text.parse()).collect())
     }
 
@@ -67,18 +88,17 @@ impl<'a> KuboHolder<'a> {
             bad.remove(cid);
         }
         bad.extend(self.kubo.bad_blocks(blocks).map_err(failed)?);
-        if *bad == before {
+        let Some(path) = self.bad_blocks.as_ref().filter(|_| *bad != before) else {
             return Ok(());
-        }
+        };
         let texts: Vec<String> = bad.iter().map(ToString::to_string).collect();
-        write_json(&self.bad_blocks, &texts)
+        write_json(path, &texts)
     }
 }
 
 impl Holder for KuboHolder<'_> {
     fn test(&mut self) -> Result<Vec<String>, CopyError> {
-        let home = self.caller.home.peer_id();
-        self.kubo.pins(&home).map_err(failed)?;
+        self.pins()?;
         // Tests the permission for checks, with a block that does not exist.
         let absent = protocol::block::raw_cid(&[0; 32]);
         self.kubo.bad_blocks(vec![absent]).map_err(failed)?;
@@ -90,6 +110,7 @@ impl Holder for KuboHolder<'_> {
         let store = Store::open_read(home.path(), "copy")?;
         let _held = store.hold(root);
         let sent = match self.kubo.publish(&store, root, &home.peer_id(), progress) {
+            sent if self.bad_blocks.is_none() => sent,
             Ok(sent) if !sent.was_pinned => Ok(sent),
             // Pins of this or an earlier snapshot may have lost blocks.
             Ok(_) | Err(KuboError::Incomplete { .. }) => {
@@ -111,6 +132,7 @@ impl Holder for KuboHolder<'_> {
         Ok(Copied {
             blocks: sent.blocks,
             bytes: sent.bytes,
+            was_pinned: sent.was_pinned,
             ..Copied::default()
         })
     }
@@ -142,16 +164,24 @@ impl Holder for KuboHolder<'_> {
     }
 
     fn fetch(&mut self, root: &Cid, into: &Store) -> Result<u64, CopyError> {
-        let progress = self.caller.progress;
-        let report = self.kubo.fetch(into, root, &clock::now_text(), progress);
+        let report = self.pull(root, into);
         self.caller.stop_if_interrupted()?;
-        Ok(report.map_err(failed)?.blocks)
+        Ok(report?.blocks)
     }
 
     fn release(&mut self, root: &Cid, _entry: u64) -> Result<(), CopyError> {
-        match self.kubo.unpin(root, &self.caller.home.peer_id()) {
-            Err(KuboError::NotPinned { .. }) => Ok(()),
-            unpinned => unpinned.map_err(failed),
-        }
+        self.unpin(root).or_else(unless_not_pinned)
+    }
+}
+
+impl PinHolder for KuboHolder<'_> {
+    fn pins(&self) -> Result<Vec<Cid>, CopyError> {
+        self.kubo.pins(&self.caller.home.peer_id()).map_err(failed)
+    }
+
+    fn unpin(&self, root: &Cid) -> Result<(), CopyError> {
+        self.kubo
+            .unpin(root, &self.caller.home.peer_id())
+            .map_err(failed)
     }
 }

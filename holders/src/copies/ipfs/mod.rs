@@ -1,6 +1,9 @@
 //! Holders that keep copies as IPFS pins: Kubo nodes, pinning services and clusters.
 //!
 //! Pins have the name of the home, and only those are removed. None of these holders can lock a pin.
+//!
+//! `pin`, `--backend` and `--pin-service` use the same holders without [`Settings`]. No [`Copier`](super::Copier) knows such
+//! an unnamed holder, so nothing checks or releases its pins, and it gets no further snapshots.
 
 mod cluster;
 mod kubo;
@@ -17,8 +20,9 @@ use snapshot::{
 };
 use store::Store;
 
-pub(super) use self::{cluster::ClusterHolder, kubo::KuboHolder, service::ServiceHolder};
-use super::{Caller, CopyError, IpfsError, Settings};
+pub(super) use self::cluster::ClusterHolder;
+pub use self::{kubo::KuboHolder, service::ServiceHolder};
+use super::{Caller, CopyError, Holder, IpfsError, Settings};
 use crate::{
     cluster::ClusterError,
     kubo::{Credentials, KuboError},
@@ -27,6 +31,31 @@ use crate::{
 };
 
 const IN_CLEAR: &str = "the credentials cross the network unencrypted; use https://";
+
+/// Holder whose pins users can also manage by hand.
+pub trait PinHolder: Holder {
+    /// Returns the snapshots that the home has pinned here, or asked to pin.
+    fn pins(&self) -> Result<Vec<Cid>, CopyError>;
+
+    /// Removes the pin of the home. Unlike [`Holder::release`], fails if there is none.
+    fn unpin(&self, root: &Cid) -> Result<(), CopyError>;
+}
+
+/// Treats the lack of a pin as success.
+fn unless_not_pinned(error: CopyError) -> Result<(), CopyError> {
+    use IpfsError::{Kubo, Service};
+    match &error {
+        CopyError::Ipfs(cause)
+            if matches!(
+                **cause,
+                Kubo(KuboError::NotPinned { .. }) | Service(PinningError::NotPinned { .. })
+            ) =>
+        {
+            Ok(())
+        }
+        _ => Err(error),
+    }
+}
 
 /// Converts an error of a client, and recognises the user's wish to stop.
 fn failed(error: impl Into<IpfsError>) -> CopyError {

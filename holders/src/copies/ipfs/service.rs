@@ -15,7 +15,7 @@ use protocol::log::entry::Action;
 use store::Store;
 use tlog::Event;
 
-use super::{failed, fetch_from_nodes};
+use super::{PinHolder, failed, fetch_from_nodes, unless_not_pinned};
 use crate::{
     copies::{Caller, Copied, CopyError, Depth, Holder, Settings, Verdict},
     holder::settings::{read_json, write_json},
@@ -29,27 +29,35 @@ const WAIT_WITHOUT_AGENT: Duration = Duration::from_secs(60);
 /// Peers that got access only for a pin, by root CID.
 type Grants = BTreeMap<String, BTreeSet<String>>;
 
-pub(in crate::copies) struct ServiceHolder<'a> {
+pub struct ServiceHolder<'a> {
     caller: Caller<'a>,
     service: PinningService,
     has_limit: bool,
-    /// File with the [`Grants`].
-    grants: PathBuf,
+    /// File with the [`Grants`]; `None` for an unnamed holder, which gives nobody access.
+    grants: Option<PathBuf>,
 }
 
 impl<'a> ServiceHolder<'a> {
+    /// Uses a service that is no holder of the home.
+    pub fn unnamed(caller: Caller<'a>, name: &ServiceName) -> Result<Self, CopyError> {
+        let service = PinningService::open(caller.home.path(), name, caller.progress.stop.clone());
+        Ok(Self {
+            caller,
+            service: service.map_err(failed)?,
+            has_limit: false,
+            grants: None,
+        })
+    }
+
     pub(in crate::copies) fn connect(
         caller: Caller<'a>,
         settings: &Settings,
         name: &ServiceName,
     ) -> Result<Self, CopyError> {
-        let home = caller.home.path();
-        let service = PinningService::open(home, name, caller.progress.stop.clone());
         Ok(Self {
-            caller,
-            service: service.map_err(failed)?,
             has_limit: settings.options.limit.is_some(),
-            grants: settings.directory(home).join("grants.json"),
+            grants: Some(settings.directory(caller.home.path()).join("grants.json")),
+            ..Self::unnamed(caller, name)?
         })
     }
 
@@ -61,6 +69,9 @@ impl<'a> ServiceHolder<'a> {
 
     /// Lets the nodes of the service fetch a snapshot.
     fn grant(&self, request: &PinRequest) -> Result<(), CopyError> {
+        let Some(path) = &self.grants else {
+            return Ok(());
+        };
         let (root, nodes) = (&request.cid, request.nodes());
         let store = Store::open(self.caller.home.path(), "copy")?;
         let turn = store.keep_turn()?;
@@ -73,10 +84,10 @@ impl<'a> ServiceHolder<'a> {
             return Ok(());
         }
         // Written first, so that no crash leaves an access that nothing ends.
-        let mut grants: Grants = read_json(&self.grants)?.unwrap_or_default();
+        let mut grants: Grants = read_json(path)?.unwrap_or_default();
         let granted = grants.entry(root.to_string()).or_default();
         granted.extend(new.iter().map(ToString::to_string));
-        write_json(&self.grants, &grants)?;
+        write_json(path, &grants)?;
         sharing::set_share(&store, root, &share).map_err(failed)?;
         drop(turn);
         self.announce(root, "with", &new)
@@ -84,7 +95,10 @@ impl<'a> ServiceHolder<'a> {
 
     /// Ends the access that [`Self::grant`] gave.
     fn revoke(&self, root: &Cid) -> Result<(), CopyError> {
-        let mut grants: Grants = read_json(&self.grants)?.unwrap_or_default();
+        let Some(path) = &self.grants else {
+            return Ok(());
+        };
+        let mut grants: Grants = read_json(path)?.unwrap_or_default();
         let Some(granted) = grants.remove(&root.to_string()) else {
             return Ok(());
         };
@@ -94,7 +108,7 @@ impl<'a> ServiceHolder<'a> {
         let mut share = sharing::share(&store, root).map_err(failed)?;
         share.peers.retain(|peer| !peers.contains(peer));
         sharing::set_share(&store, root, &share).map_err(failed)?;
-        write_json(&self.grants, &grants)?;
+        write_json(path, &grants)?;
         drop(turn);
         self.announce(root, "without", &peers)
     }
@@ -117,7 +131,38 @@ impl<'a> ServiceHolder<'a> {
         Ok(())
     }
 
-    fn requests(&self, root: Option<&Cid>) -> Result<Vec<PinRequest>, CopyError> {
+    /// Tests that the service answers, and accepts the token.
+    pub fn check_token(&self) -> Result<(), CopyError> {
+        self.service.check().map_err(failed)
+    }
+
+    /// Asks the service to fetch a snapshot from these addresses, and waits at most `wait` for the pin. Calls `on_accepted`
+    /// before the wait. With a `wait` of zero, the returned request can be unfinished.
+    pub fn pin<E: From<CopyError>>(
+        &self,
+        root: &Cid,
+        origins: &[String],
+        wait: Duration,
+        on_accepted: impl FnOnce(&PinRequest) -> Result<(), E>,
+    ) -> Result<PinRequest, E> {
+        let request = self
+            .service
+            .request_pin(root, &self.caller.home.peer_id(), origins);
+        let request = request.map_err(failed)?;
+        if matches!(request.status, PinStatus::Queued | PinStatus::Pinning) {
+            self.grant(&request)?;
+        }
+        on_accepted(&request)?;
+        let waited = self.service.wait(root, request, wait);
+        // After other errors, the service continues to fetch.
+        if matches!(waited, Ok(_) | Err(PinningError::Failed { .. })) {
+            self.revoke(root)?;
+        }
+        Ok(waited.map_err(failed)?)
+    }
+
+    /// Returns the requests of the home, for one root or for all, the latest first.
+    pub fn requests(&self, root: Option<&Cid>) -> Result<Vec<PinRequest>, CopyError> {
         let home = self.caller.home.peer_id();
         self.service.requests(&home, root).map_err(failed)
     }
@@ -125,7 +170,7 @@ impl<'a> ServiceHolder<'a> {
 
 impl Holder for ServiceHolder<'_> {
     fn test(&mut self) -> Result<Vec<String>, CopyError> {
-        self.service.check().map_err(failed)?;
+        self.check_token()?;
         let own = [
             Some("checks rely on the status that the service reports: its API returns no blocks"),
             self.origins().is_none().then_some(
@@ -139,22 +184,12 @@ impl Holder for ServiceHolder<'_> {
     }
 
     fn copy(&mut self, root: &Cid) -> Result<Copied, CopyError> {
-        let (home, origins) = (self.caller.home.peer_id(), self.origins());
-        let wait = origins
-            .as_ref()
-            .map_or(WAIT_WITHOUT_AGENT, |_| WAIT_WITH_AGENT);
-        let origins = origins.unwrap_or_default();
-        let request = self.service.request_pin(root, &home, &origins);
-        let request = request.map_err(failed)?;
-        if matches!(request.status, PinStatus::Queued | PinStatus::Pinning) {
-            self.grant(&request)?;
-        }
-        let waited = self.service.wait(root, request, wait);
-        // After other errors, the service continues to fetch.
-        if matches!(waited, Ok(_) | Err(PinningError::Failed { .. })) {
-            self.revoke(root)?;
-        }
-        waited.map(|_| Copied::default()).map_err(failed)
+        let (origins, wait) = match self.origins() {
+            Some(origins) => (origins, WAIT_WITH_AGENT),
+            None => (Vec::new(), WAIT_WITHOUT_AGENT),
+        };
+        self.pin(root, &origins, wait, |_| Ok(()))
+            .map(|_| Copied::default())
     }
 
     fn check(&mut self, roots: &[Cid], _depth: Depth) -> Result<Vec<Verdict>, CopyError> {
@@ -180,9 +215,22 @@ impl Holder for ServiceHolder<'_> {
 
     fn release(&mut self, root: &Cid, _entry: u64) -> Result<(), CopyError> {
         self.revoke(root)?;
-        match self.service.unpin(root, &self.caller.home.peer_id()) {
-            Err(PinningError::NotPinned { .. }) => Ok(()),
-            unpinned => unpinned.map_err(failed),
-        }
+        self.unpin(root).or_else(unless_not_pinned)
+    }
+}
+
+impl PinHolder for ServiceHolder<'_> {
+    fn pins(&self) -> Result<Vec<Cid>, CopyError> {
+        Ok(self
+            .requests(None)?
+            .iter()
+            .map(|request| request.cid)
+            .collect())
+    }
+
+    fn unpin(&self, root: &Cid) -> Result<(), CopyError> {
+        self.service
+            .unpin(root, &self.caller.home.peer_id())
+            .map_err(failed)
     }
 }
