@@ -20,8 +20,8 @@ pub use self::{
 };
 pub use crate::holder::{
     Address, AddressError, Bucket, Caller, Cloud, Copied, CopyError, CopyRecord, CopyState, Depth,
-    Environment, Holder, IpfsError, Options, Problem, Records, Settings, StorageError, Verdict,
-    place_of,
+    Environment, Holder, IpfsError, Options, Problem, Records, Settings, StorageError,
+    UnnamedCopies, Verdict, place_of,
 };
 
 /// Connects to a holder.

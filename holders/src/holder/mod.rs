@@ -5,6 +5,7 @@ mod caller;
 pub(crate) mod error;
 mod records;
 pub(crate) mod settings;
+mod unnamed;
 
 use cid::Cid;
 use jiff::Timestamp;
@@ -16,6 +17,7 @@ pub use self::{
     error::{CopyError, IpfsError, PeerError, StorageError},
     records::{CopyRecord, CopyState, Problem, Records},
     settings::{Options, Settings},
+    unnamed::UnnamedCopies,
 };
 
 /// Connection to a place that keeps copies.

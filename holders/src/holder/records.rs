@@ -52,6 +52,9 @@ pub struct CopyRecord {
     pub release: Option<u64>,
     /// True if the holder refused the last release as too early. The next one uses the same log entry.
     pub is_kept: bool,
+    /// Path or service of a copy that is at no holder. See [`UnnamedCopies`](super::UnnamedCopies).
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub place: Option<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -78,7 +81,11 @@ pub enum CopyState {
 
 impl Records {
     pub fn read(home: &Path, name: &Name) -> Result<Self, CopyError> {
-        Ok(read_json(&directory(home, name).join(FILE))?.unwrap_or_default())
+        Self::read_in(&directory(home, name))
+    }
+
+    pub(super) fn read_in(directory: &Path) -> Result<Self, CopyError> {
+        Ok(read_json(&directory.join(FILE))?.unwrap_or_default())
     }
 
     /// Returns all holders of a home with their records, sorted by name.
@@ -98,9 +105,15 @@ impl Records {
         name: &Name,
         change: impl FnOnce(&mut Self) -> T,
     ) -> Result<T, CopyError> {
-        let directory = directory(home, name);
-        let _lock = lock_directory(&directory)?;
-        let before = Self::read(home, name)?;
+        Self::update_in(&directory(home, name), change)
+    }
+
+    pub(super) fn update_in<T>(
+        directory: &Path,
+        change: impl FnOnce(&mut Self) -> T,
+    ) -> Result<T, CopyError> {
+        let _lock = lock_directory(directory)?;
+        let before = Self::read_in(directory)?;
         let mut records = before.clone();
         let result = change(&mut records);
         if records != before {

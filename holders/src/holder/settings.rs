@@ -14,7 +14,7 @@ use snapshot::{disk::durable_file, home::Home, name::Name};
 
 use super::{Address, CopyError, Environment};
 
-const DIRECTORY: &str = "holders";
+pub(super) const DIRECTORY: &str = "holders";
 const FILE: &str = "holder.json";
 
 /// Settings of a holder. They contain no secret.
