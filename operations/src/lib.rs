@@ -2,6 +2,7 @@
 
 pub mod audit;
 pub mod compare;
+pub mod copy;
 pub mod diff;
 pub mod drill;
 pub mod error;
@@ -14,6 +15,9 @@ pub mod ls;
 pub mod migrate;
 mod observer;
 pub mod output_file;
+pub mod peer;
+pub mod pin;
+pub mod pull;
 pub mod session;
 pub mod show;
 pub mod text;

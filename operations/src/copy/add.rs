@@ -1,60 +1,40 @@
-//! `souverain copy add`.
+//! Adds a holder, or changes its options.
 
 use std::path::Path;
 
-use clap::ValueEnum;
-use holders::copies::{Address, CopyError, Options, Settings};
-use operations::{Error, input::Age};
+use holders::copies::{Address, CopyError, Options as HolderOptions, Settings};
 use protocol::{bitswap::Schedule, log::entry::Action};
 use snapshot::{disk::deletion, home::Home, name::Name};
 
-use super::list;
-use crate::{
-    commands::options::{StorageOptions, is_s3},
-    context::Context,
-};
+use super::{Event, Holder, OnEvent, StorageOptions, storage::is_s3};
+use crate::{Error, Session, input::Age};
 
-/// Add a holder, after testing the access to it
-///
-/// ADDRESS is one of:
-///   peer:NAME                    a member of the federation that ran `souverain peer add --hold`
-///   /PATH or ./PATH              a directory, for example on another disk
-///   s3://BUCKET/PREFIX           object storage; also gs://… for Google, and az://… for Azure
-///   kubo:URL                     the RPC API of a Kubo node
-///   pin:SERVICE                  a service of `souverain pin service add`
-///   cluster:URL                  the REST API of an IPFS Cluster
-///
-/// Adding a holder again with the same address changes the options that you pass, and keeps the others.
-#[derive(Debug, clap::Args)]
-#[command(
-    verbatim_doc_comment,
-    after_help = "Examples:\n  \
-    souverain copy add lyon peer:lyon\n  \
-    souverain copy add vault s3://backups/shop --credentials s3.env --keep-at-least 30d"
-)]
-pub(crate) struct Args {
+/// Holder to add. Options that are `None` keep their values if the holder exists.
+#[derive(Clone, Debug, clap::Args)]
+pub struct Options {
     /// Name of the holder
     #[arg(value_name = "NAME")]
-    name: Name,
+    pub name: Name,
     /// Address of the holder
     // Parsed later: clap prints values that it rejects, and this one can contain a password.
     #[arg(value_name = "ADDRESS")]
-    address: String,
+    pub address: String,
     /// Choose the snapshots that the holder gets [default: all for a peer, named for others]
     #[arg(long, value_enum, value_name = "WHICH")]
-    exports: Option<Exports>,
+    pub exports: Option<Exports>,
     /// Keep each copy at least this long, such as 30d; on S3, with an object lock that nobody can shorten
     #[arg(long, value_name = "AGE")]
-    keep_at_least: Option<Age>,
+    pub keep_at_least: Option<Age>,
     /// Limit the bytes per second, such as 10MiB, or 08:00-18:00=1MiB,unlimited by the local time [default: unlimited]
     #[arg(long, value_name = "RATE", value_parser = rate)]
-    limit: Option<String>,
+    pub limit: Option<String>,
     #[command(flatten)]
-    storage: StorageOptions,
+    pub storage: StorageOptions,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-enum Exports {
+/// Snapshots that a holder gets.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+pub enum Exports {
     /// Every export of this home, also the earlier ones
     All,
     /// Snapshots that a plan or `souverain copy` sends to it
@@ -67,42 +47,60 @@ fn rate(text: &str) -> Result<String, String> {
         .map_err(|error| error.to_string())
 }
 
-impl Args {
-    pub(super) fn run(self, context: &Context) -> Result<(), Error> {
-        let home = context.open_home()?;
-        let address = self.address(context)?;
-        let _lock = context.lock(
-            &home.path().join("holders.lock"),
-            "another `souverain copy add`",
+/// Tests the access to a holder, and adds it to the home.
+pub fn run(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Result<(), Error> {
+    session.logged(|| add(session, options, on_event))
+}
+
+fn add(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Result<(), Error> {
+    let home = session.open_home()?;
+    let address = options.address(session)?;
+    let _lock = session.lock(
+        &home.path().join("holders.lock"),
+        "another `souverain copy add`",
+    )?;
+    let holder_options = options.of_holder(session, &address, options.earlier(&home, &address)?)?;
+    let mut settings = Settings {
+        name: options.name.clone(),
+        address,
+        options: holder_options,
+    };
+    session.log_entry.begin(&home, Action::HOLDER_ADD)?;
+    session.log_entry.add_holder(&settings.address.in_log());
+    let warnings = settings.add(session.caller(&home))?;
+    session.log_entry.record_success()?;
+    on_event(Event::Holder(&Holder::of(&home, &settings)?))?;
+    for warning in warnings {
+        session.warn("holder-setup", warning)?;
+    }
+    let limit = settings.options.limit.as_deref();
+    let slowest = limit.and_then(|limit| limit.parse::<Schedule>().ok()?.slowest());
+    if let Some(rate @ ..1000) = slowest {
+        session.caution(
+            "low-limit",
+            format!("a limit of {rate} B/s stalls a copy: add a unit, as in `--limit {rate}MiB`"),
         )?;
-        let options = self.options(context, &address, self.earlier(&home, &address)?)?;
-        let mut settings = Settings {
-            name: self.name,
+    }
+    explain(session, &settings)
+}
+
+impl Options {
+    #[must_use]
+    pub fn new(name: Name, address: String) -> Self {
+        Self {
+            name,
             address,
-            options,
-        };
-        context.log_entry.begin(&home, Action::HOLDER_ADD)?;
-        context.log_entry.add_holder(&settings.address.in_log());
-        let warnings = settings.add(context.caller(&home))?;
-        context.log_entry.record_success()?;
-        list::print(context, &home, &settings)?;
-        for warning in warnings {
-            context.ui.warn(warning)?;
+            exports: None,
+            keep_at_least: None,
+            limit: None,
+            storage: StorageOptions::default(),
         }
-        let limit = settings.options.limit.as_deref();
-        let slowest = limit.and_then(|limit| limit.parse::<Schedule>().ok()?.slowest());
-        if let Some(rate @ ..1000) = slowest {
-            context.ui.caution(format!(
-                "a limit of {rate} B/s stalls a copy: add a unit, as in `--limit {rate}MiB`"
-            ))?;
-        }
-        explain(context, &settings)
     }
 
-    fn address(&self, context: &Context) -> Result<Address, Error> {
+    fn address(&self, session: &Session) -> Result<Address, Error> {
         let text = &self.address;
         if let Some(peer) = text.strip_prefix("peer:") {
-            let invite = context.find_peer(peer)?.ok_or_else(|| {
+            let invite = session.find_peer(peer)?.ok_or_else(|| {
                 Error::usage(format!("{text} is not a member of the federation"))
                     .with_hint("`souverain peer add INVITE --name NAME` adds a member")
             })?;
@@ -112,7 +110,7 @@ impl Args {
     }
 
     /// Returns the options that the holder has already.
-    fn earlier(&self, home: &Home, address: &Address) -> Result<Option<Options>, Error> {
+    fn earlier(&self, home: &Home, address: &Address) -> Result<Option<HolderOptions>, Error> {
         let endpoint = &self.storage.endpoint;
         let mut options = None;
         for other in Settings::list(home.path())? {
@@ -138,12 +136,12 @@ impl Args {
         Ok(options)
     }
 
-    fn options(
+    fn of_holder(
         &self,
-        context: &Context,
+        session: &Session,
         address: &Address,
-        earlier: Option<Options>,
-    ) -> Result<Options, Error> {
+        earlier: Option<HolderOptions>,
+    ) -> Result<HolderOptions, Error> {
         let is_bucket = matches!(address, Address::Bucket(_));
         let has_credentials =
             is_bucket || matches!(address, Address::Kubo(_) | Address::Cluster(_));
@@ -152,11 +150,11 @@ impl Args {
         {
             return Err(Error::usage("an option does not apply to this kind of holder").with_hint("`--endpoint` and `--region` are for buckets, and `--credentials` also for Kubo and clusters"));
         }
-        let earlier = earlier.unwrap_or_else(|| Options {
+        let earlier = earlier.unwrap_or_else(|| HolderOptions {
             gets_every_export: matches!(address, Address::Peer(_)),
-            ..StorageOptions::defaults(context, address)
+            ..StorageOptions::defaults(session, address)
         });
-        self.storage.apply_to(Options {
+        self.storage.apply_to(HolderOptions {
             gets_every_export: self
                 .exports
                 .map_or(earlier.gets_every_export, |exports| exports == Exports::All),
@@ -165,7 +163,7 @@ impl Args {
                 .map(|age| age.0)
                 .or(earlier.keep_at_least),
             limit: self.limit.clone().or(earlier.limit),
-            profile: StorageOptions::defaults(context, address)
+            profile: StorageOptions::defaults(session, address)
                 .profile
                 .or(earlier.profile),
             ..earlier
@@ -174,7 +172,7 @@ impl Args {
 }
 
 /// Parses the address of a holder, in which a path can be relative.
-pub(in crate::commands) fn parse_address(text: &str) -> Result<Address, Error> {
+pub fn parse_address(text: &str) -> Result<Address, Error> {
     let has_scheme = text
         .split('/')
         .next()
@@ -195,22 +193,22 @@ pub(in crate::commands) fn parse_address(text: &str) -> Result<Address, Error> {
 }
 
 /// Says what protects the copies, and how snapshots get to the holder.
-fn explain(context: &Context, settings: &Settings) -> Result<(), Error> {
+fn explain(session: &Session, settings: &Settings) -> Result<(), Error> {
     let Settings {
         name,
         address,
         options,
     } = settings;
     match (is_s3(address), options.keep_at_least) {
-        (true, None) => context.note(
+        (true, None) => session.note(
             "whoever has these credentials can delete the copies; `--keep-at-least 30d` locks them",
         ),
         (false, Some(_)) if !matches!(address, Address::Peer(_)) => {
-            context.ui.warn("this holder has no locks: only this home respects `--keep-at-least`, an attacker does not")?;
+            session.warn("no-locks", "this holder has no locks: only this home respects `--keep-at-least`, an attacker does not")?;
         }
         _ => {}
     }
-    context.note(match options.gets_every_export {
+    session.note(match options.gets_every_export {
         true => format!("a running agent, or `souverain run`, copies every export to {name}"),
         false => format!("`souverain copy latest --to {name}` copies a snapshot, and `souverain plan add … --copy-to {name}` each new one"),
     });

@@ -1,112 +1,92 @@
-//! `souverain copy`: manages holders, and copies snapshots to them.
+//! Manages holders, and copies snapshots to them.
 
-mod add;
+pub mod add;
 mod list;
 mod release;
-mod test;
+mod storage;
+pub mod test;
+
+use std::os::unix::fs::MetadataExt;
 
 use cid::Cid;
-use holders::copies::{Address, Copied, Copier, CopyError, Depth, Due, Records, Settings};
+use holders::copies::{Address, Copier, CopyError, Depth, Due, Records, Settings, UnnamedCopies};
 use jiff::Timestamp;
 use network::control::Client;
-use operations::{Error, input::SnapshotRef, text::Size};
 use protocol::capsule::Mode;
-use serde::Serialize;
-use snapshot::{catalog, home::Home, name::Name};
+use serde::{Serialize, Serializer};
+use snapshot::{catalog, home::Home};
 
-use crate::context::Context;
+use crate::{Error, Session, input::SnapshotRef, text::in_seconds};
 
-pub(super) use self::add::parse_address;
-pub(super) use self::release::{mark_forgotten, release_due, replace_wanted, report_forgotten};
+pub use self::{
+    add::parse_address,
+    list::{Holder, list, remove},
+    release::{mark_forgotten, release_due, replace_wanted, report_forgotten},
+    storage::StorageOptions,
+};
+pub use snapshot::name::Name;
 
-/// Copy snapshots to holders: peers, disks, buckets and IPFS services
-///
-/// Only blocks that the holder lacks are sent, and they stay encrypted. After an interruption, run the same command again to
-/// continue; a running agent does so by itself. `souverain status` shows where each snapshot is.
-#[derive(Debug, clap::Args)]
-#[command(
-    subcommand_negates_reqs = true,
-    override_usage = "souverain copy [OPTIONS] <CID>... --to <NAME>\n       souverain copy <COMMAND>",
-    after_help = "Examples:\n  \
-    souverain copy add disk /mnt/backup\n  \
-    souverain copy latest --to disk\n  \
-    souverain plan add nightly /srv/data --copy-to disk"
-)]
-pub(crate) struct Args {
-    #[command(subcommand)]
-    command: Option<Command>,
-    #[command(flatten)]
-    send: SendArgs,
-}
-
-#[derive(Debug, clap::Subcommand)]
-enum Command {
-    Add(add::Args),
-    List(list::ListArgs),
-    Remove(list::RemoveArgs),
-    Test(test::Args),
-}
-
-#[derive(Debug, clap::Args)]
-pub(crate) struct SendArgs {
+/// Snapshots to copy, and their holders.
+#[derive(Clone, Debug, Default, clap::Args)]
+pub struct Options {
     /// Snapshot: a CID, its start, a tag, or `latest` (see `souverain list --help`)
     #[arg(value_name = "CID", required = true)]
-    snapshots: Vec<SnapshotRef>,
+    pub snapshots: Vec<SnapshotRef>,
     /// Copy to the holder of this name; can be repeated
     #[arg(id = "holders", long = "to", value_name = "NAME", required = true)]
-    holders: Vec<Name>,
+    pub holders: Vec<Name>,
 }
 
-#[derive(Serialize)]
-struct JsonCopied<'a> {
-    cid: String,
-    holder: &'a str,
-    blocks: u64,
-    bytes: u64,
-    kept_until: Option<String>,
-    receipt: Option<String>,
+/// Result that is known while the work goes on.
+#[derive(Clone, Copy, Debug)]
+pub enum Event<'a> {
+    Copied(&'a Copied),
+    Checked(&'a test::Checked),
+    /// A holder was added, or is listed.
+    Holder(&'a Holder),
 }
 
-impl Args {
-    pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
-        match self.command {
-            None => self.send.run(context),
-            Some(_) if !self.send.holders.is_empty() => {
-                Err(Error::usage("`--to` needs a snapshot")
-                    .with_hint("if a tag has the name of a command, pass the CID"))
-            }
-            Some(Command::Add(args)) => args.run(context),
-            Some(Command::List(args)) => args.run(context),
-            Some(Command::Remove(args)) => args.run(context),
-            Some(Command::Test(args)) => args.run(context),
+type OnEvent<'a> = &'a mut dyn FnMut(Event<'_>) -> Result<(), Error>;
+
+/// Complete copy of a snapshot.
+#[derive(Debug, Serialize)]
+pub struct Copied {
+    pub cid: String,
+    pub holder: String,
+    /// Number of blocks that were sent.
+    pub blocks: u64,
+    pub bytes: u64,
+    #[serde(serialize_with = "serialize_in_seconds")]
+    pub kept_until: Option<Timestamp>,
+    /// CID of the log entry in which a peer confirms the copy.
+    pub receipt: Option<String>,
+}
+
+/// Copies snapshots to holders. Goes on after a holder has failed, and returns the first error.
+pub fn run(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Result<(), Error> {
+    let home = session.open_home()?;
+    let holders = options.find_holders(&home).collect::<Result<Vec<_>, _>>()?;
+    let store = session.open_store_to_read("copy")?;
+    let mut roots = Vec::new();
+    for snapshot in &options.snapshots {
+        let root = snapshot.resolve(&store)?;
+        if catalog::snapshot(&store, &root)?.is_some_and(|record| record.mode == Mode::Erasable) {
+            session.note(format!("{root} is erasable: its keys stay in this home, and no copy can be decrypted without them"));
         }
+        roots.push(root);
     }
+    drop(store);
+    for_each_holder(session, &holders, |settings| {
+        let mut copier = open(session, &home, settings)?;
+        roots
+            .iter()
+            .try_for_each(|root| send(session, &mut copier, settings, root, on_event))
+    })
 }
 
-impl SendArgs {
-    fn run(self, context: &Context) -> Result<(), Error> {
-        let home = context.open_home()?;
-        let holders = self.holders(&home).collect::<Result<Vec<_>, _>>()?;
-        let store = context.open_store_to_read("copy")?;
-        let mut roots = Vec::new();
-        for snapshot in &self.snapshots {
-            let root = snapshot.resolve(&store)?;
-            if catalog::snapshot(&store, &root)?.is_some_and(|record| record.mode == Mode::Erasable)
-            {
-                context.note(format!("{root} is erasable: its keys stay in this home, and no copy can be decrypted without them"));
-            }
-            roots.push(root);
-        }
-        drop(store);
-        for_each_holder(context, &holders, |settings| {
-            let mut copier = open(context, &home, settings)?;
-            roots
-                .iter()
-                .try_for_each(|root| send(context, &mut copier, settings, root))
-        })
-    }
-
-    pub(super) fn holders(&self, home: &Home) -> impl Iterator<Item = Result<Settings, CopyError>> {
+impl Options {
+    /// Looks up the holders in a home.
+    pub fn find_holders(&self, home: &Home) -> impl Iterator<Item = Result<Settings, CopyError>> {
         self.holders
             .iter()
             .map(|name| Settings::find(home.path(), name))
@@ -114,7 +94,7 @@ impl SendArgs {
 }
 
 /// Returns the holders that get every export.
-pub(super) fn automatic_holders(home: &Home) -> Result<Vec<Settings>, Error> {
+pub fn automatic_holders(home: &Home) -> Result<Vec<Settings>, Error> {
     let mut holders = Settings::list(home.path())?;
     holders.retain(|settings| settings.options.gets_every_export);
     Ok(holders)
@@ -122,12 +102,13 @@ pub(super) fn automatic_holders(home: &Home) -> Result<Vec<Settings>, Error> {
 
 /// Copies the new snapshot of a plan, and does the other work of these holders. Leaves that to a running agent, unless
 /// `must_wait` is true. Returns true if it has left any work.
-pub(super) fn run_in_plan(
-    context: &Context,
+pub fn run_in_plan(
+    session: &Session,
     home: &Home,
     root: &Cid,
     holders: &[Settings],
     must_wait: bool,
+    on_event: OnEvent<'_>,
 ) -> Result<bool, Error> {
     for settings in holders {
         Records::update(home.path(), &settings.name, |records| {
@@ -135,27 +116,43 @@ pub(super) fn run_in_plan(
         })?;
     }
     let mut is_queued = false;
-    for_each_holder(context, holders, |settings| {
+    for_each_holder(session, holders, |settings| {
         // A run must not succeed, and forget snapshots, night after night while the agent fails.
         let has_failed = Records::read(home.path(), &settings.name)?
             .first_problem()
             .is_some();
         if !must_wait && !has_failed && is_left_to_agent(home, settings) {
             is_queued = true;
-            context.note(format!(
+            session.note(format!(
                 "the agent copies the snapshot to {}; `souverain status` shows the result",
                 settings.name
             ));
             return Ok(());
         }
-        let mut copier = open(context, home, settings)?;
-        send(context, &mut copier, settings, root)?;
+        let mut copier = open(session, home, settings)?;
+        send(session, &mut copier, settings, root, on_event)?;
         if Due::find(home.path(), settings)?.needs_check {
-            test::check(context, &mut copier, settings, Depth::Sample)?;
+            test::check(session, &mut copier, settings, Depth::Sample, on_event)?;
         }
-        send_wanted(context, &mut copier, settings)
+        send_wanted(session, &mut copier, settings, on_event)
     })?;
     Ok(is_queued)
+}
+
+/// Records a copy at a place that is no holder. Errors are only logged: the copy is complete, and the home may be on a full
+/// or read-only disk.
+pub fn record_unnamed(session: &Session, root: &Cid, place: &str) {
+    let record = || -> Result<(), Error> {
+        let home = session.open_home()?;
+        // Files that another user writes could make the home unusable for its owner.
+        if home.path().metadata()?.uid() == rustix::process::geteuid().as_raw() {
+            UnnamedCopies::add(home.path(), root, place)?;
+        }
+        Ok(())
+    };
+    if let Err(error) = record() {
+        tracing::info!(%error, "`souverain status` will not show this copy");
+    }
 }
 
 /// Returns true if an agent runs that can use a holder. It may lack the variables of this command.
@@ -170,15 +167,15 @@ fn is_left_to_agent(home: &Home, settings: &Settings) -> bool {
 
 /// Goes on after a holder has failed, and returns the first error.
 fn for_each_holder(
-    context: &Context,
+    session: &Session,
     holders: &[Settings],
     mut work: impl FnMut(&Settings) -> Result<(), Error>,
 ) -> Result<(), Error> {
     let mut first = None;
     for settings in holders {
-        context.stop_if_interrupted()?;
+        session.stop_if_interrupted()?;
         match work(settings) {
-            Err(error) if first.is_some() => context.ui.warn(error)?,
+            Err(error) if first.is_some() => session.warn("holder-failed", error)?,
             done => first = first.or(done.err()),
         }
     }
@@ -186,72 +183,57 @@ fn for_each_holder(
 }
 
 fn open<'a>(
-    context: &'a Context,
+    session: &'a Session,
     home: &'a Home,
     settings: &Settings,
 ) -> Result<Copier<'a>, Error> {
     let notify = || {
-        context.note(format!(
+        session.note(format!(
             "waiting until the agent or another command stops using {}",
             settings.name
         ))
     };
-    Ok(Copier::open(context.caller(home), settings, notify)?)
+    Ok(Copier::open(session.caller(home), settings, notify)?)
 }
 
 /// Makes the copies that are pending or have failed.
 fn send_wanted(
-    context: &Context,
+    session: &Session,
     copier: &mut Copier<'_>,
     settings: &Settings,
+    on_event: OnEvent<'_>,
 ) -> Result<(), Error> {
     copier
         .due()?
         .copies
         .iter()
-        .try_for_each(|root| send(context, copier, settings, root))
+        .try_for_each(|root| send(session, copier, settings, root, on_event))
 }
 
 fn send(
-    context: &Context,
+    session: &Session,
     copier: &mut Copier<'_>,
     settings: &Settings,
     root: &Cid,
+    on_event: OnEvent<'_>,
 ) -> Result<(), Error> {
-    context.progress.reset();
-    let bar = context.step("copying");
+    session.progress.reset();
+    let step = session.step("copying");
     let copied = copier.copy(root);
-    drop(bar);
+    drop(step);
     let name = &settings.name;
-    let Copied {
-        blocks,
-        bytes,
-        kept_until,
-        receipt,
-    } = copied
+    let copied = copied
         .map_err(|error| Error::from(error).within(format!("cannot copy {root} to {name}")))?;
-    let kept = kept_until.map(|until| format!(", kept until {}", day(until)));
-    let text = format!(
-        "{root}  copied to {name}: {} sent{}",
-        Size(bytes),
-        kept.unwrap_or_default()
-    );
-    let json = JsonCopied {
+    on_event(Event::Copied(&Copied {
         cid: root.to_string(),
-        holder: name.as_str(),
-        blocks,
-        bytes,
-        kept_until: kept_until.map(in_seconds),
-        receipt: receipt.map(|receipt| receipt.to_string()),
-    };
-    context.ui.print_result("copied", &json, text)
+        holder: name.to_string(),
+        blocks: copied.blocks,
+        bytes: copied.bytes,
+        kept_until: copied.kept_until,
+        receipt: copied.receipt.map(|receipt| receipt.to_string()),
+    }))
 }
 
-pub(super) fn day(time: Timestamp) -> String {
-    time.strftime("%F").to_string()
-}
-
-/// Returns a time in RFC 3339, without a fraction.
-pub(super) fn in_seconds(time: Timestamp) -> String {
-    format!("{time:.0}")
+fn serialize_in_seconds<S: Serializer>(time: &Option<Timestamp>, to: S) -> Result<S::Ok, S::Error> {
+    time.map(in_seconds).serialize(to)
 }

@@ -4,16 +4,15 @@ use std::collections::BTreeSet;
 
 use cid::Cid;
 use holders::copies::{Due, Records, Settings};
-use operations::Error;
 use snapshot::{catalog, clock, home::Home, rewrite::Rewritten};
 use store::Store;
 
-use super::{day, is_left_to_agent, open};
-use crate::context::Context;
+use super::{is_left_to_agent, open};
+use crate::{Error, Session, text::day};
 
 /// Says which copies go with these snapshots, and when.
-pub(in crate::commands) fn report_forgotten(
-    context: &Context,
+pub fn report_forgotten(
+    session: &Session,
     home: &Home,
     roots: &BTreeSet<Cid>,
 ) -> Result<(), Error> {
@@ -39,7 +38,7 @@ pub(in crate::commands) fn report_forgotten(
             false => "; it has no others",
         };
         if !copies.is_empty() {
-            context.note(format!(
+            session.note(format!(
                 "forgetting also deletes the copies at {} ({}){}{rest}",
                 settings.name,
                 copies.len(),
@@ -51,11 +50,7 @@ pub(in crate::commands) fn report_forgotten(
 }
 
 /// Notes at each holder that these snapshots are about to be forgotten. A copy is released only once its snapshot has left the list.
-pub(in crate::commands) fn mark_forgotten(
-    home: &Home,
-    store: &Store,
-    roots: &[Cid],
-) -> Result<(), Error> {
+pub fn mark_forgotten(home: &Home, store: &Store, roots: &[Cid]) -> Result<(), Error> {
     let listed = catalog::listed(store)?;
     for name in Settings::names(home.path())? {
         Records::update(home.path(), &name, |records| {
@@ -73,10 +68,7 @@ pub(in crate::commands) fn mark_forgotten(
 }
 
 /// Lets each holder of a snapshot that was written again get the new one.
-pub(in crate::commands) fn replace_wanted(
-    home: &Home,
-    rewritten: &[Rewritten],
-) -> Result<(), Error> {
+pub fn replace_wanted(home: &Home, rewritten: &[Rewritten]) -> Result<(), Error> {
     for name in Settings::names(home.path())? {
         Records::update(home.path(), &name, |records| {
             for snapshot in rewritten {
@@ -90,25 +82,21 @@ pub(in crate::commands) fn replace_wanted(
 }
 
 /// Releases the copies whose minimum time is over. A holder that fails is tried again by the next call.
-pub(in crate::commands) fn release_due(
-    context: &Context,
-    home: &Home,
-    dry_run: bool,
-) -> Result<(), Error> {
+pub fn release_due(session: &Session, home: &Home, dry_run: bool) -> Result<(), Error> {
     for settings in Settings::list(home.path())? {
         let name = &settings.name;
         let Due {
             releases, withheld, ..
         } = Due::find(home.path(), &settings)?;
         if withheld > 0 {
-            context.note(format!(
+            session.note(format!(
                 "copies of forgotten snapshots stay at {name} ({withheld}): the clock may be wrong, so their minimum time may not \
                  be over. Once it is right, export again with `--accept-gap`"
             ));
         }
         let due = releases.len();
         if due > 0 && dry_run {
-            context.note(format!(
+            session.note(format!(
                 "this also deletes copies of forgotten snapshots at {name} ({due})"
             ));
         }
@@ -117,24 +105,24 @@ pub(in crate::commands) fn release_due(
         }
         let mut released = 0;
         let mut release = || -> Result<(), Error> {
-            let mut copier = open(context, home, &settings)?;
+            let mut copier = open(session, home, &settings)?;
             for root in copier.due()?.releases {
                 released += usize::from(copier.release(&root)?);
             }
             // No data is lost, so these must not fail a plan.
             for warning in copier.take_warnings() {
-                context.note(format!("{name}: {warning}"));
+                session.note(format!("{name}: {warning}"));
             }
             Ok(())
         };
         if let Err(error) = release() {
-            context.stop_if_interrupted()?;
-            context.note(format!(
+            session.stop_if_interrupted()?;
+            session.note(format!(
                 "cannot release the copies at {name} now; `souverain prune` tries again: {error}"
             ));
         }
         if released > 0 {
-            context.note(format!(
+            session.note(format!(
                 "released copies of forgotten snapshots at {name} ({released})"
             ));
         }

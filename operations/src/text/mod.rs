@@ -8,7 +8,7 @@ use std::{collections::BTreeSet, fmt};
 use cid::Cid;
 
 pub use source_labels::SourceLabels;
-pub use time::{file_time, iso_time, local_time};
+pub use time::{day, file_time, in_seconds, iso_time, local_time};
 
 /// Shows untrusted text with its control characters escaped, so that it cannot control the terminal.
 pub struct Printable<'a>(pub &'a str);

@@ -8,6 +8,18 @@ pub fn local_time(time: Timestamp, zone: &TimeZone) -> String {
     time.strftime("%Y-%m-%d %H:%M").to_string()
 }
 
+/// Formats the date of a time in UTC.
+#[must_use]
+pub fn day(time: Timestamp) -> String {
+    time.strftime("%F").to_string()
+}
+
+/// Formats a time in RFC 3339, without a fraction.
+#[must_use]
+pub fn in_seconds(time: Timestamp) -> String {
+    format!("{time:.0}")
+}
+
 /// Formats the time of a file, in seconds since 1970. Times beyond the calendar are printed as numbers.
 pub fn file_time(seconds: i64) -> String {
     match Timestamp::from_second(seconds) {
