@@ -2,13 +2,15 @@
 
 use std::path::PathBuf;
 
-use holders::kubo::{Credentials, Endpoint, Kubo};
-use operations::{Error, input::secrets};
+use holders::{
+    copies::KuboHolder,
+    kubo::{Credentials, Endpoint, Kubo},
+};
 use secrecy::SecretString;
-use snapshot::keys::secret_file;
+use snapshot::{home::Home, keys::secret_file};
 use zeroize::Zeroizing;
 
-use crate::context::Context;
+use crate::{Error, Session, input::secrets};
 
 /// Environment variable with the Kubo API credentials.
 const VARIABLE: &str = "SOUVERAIN_KUBO_AUTH";
@@ -17,47 +19,57 @@ const FORM: &str =
 
 /// Options of commands that can use a Kubo node.
 #[derive(Clone, Debug, clap::Args)]
-pub(crate) struct KuboOptions {
+pub struct KuboOptions {
     /// Use only this home (embedded), or also a Kubo node, by the URL, multiaddr or unix:PATH of its RPC API
     // Parsed later: clap prints values that it rejects, and this one can contain a password.
     #[arg(long, value_name = "embedded|kubo=URL", default_value = "embedded")]
-    backend: String,
+    pub backend: String,
     /// File with the Kubo API credentials, bearer:TOKEN or basic:USER:PASSWORD (or set SOUVERAIN_KUBO_AUTH to them)
     #[arg(long, value_name = "FILE")]
-    kubo_auth: Option<PathBuf>,
+    pub kubo_auth: Option<PathBuf>,
 }
 
-/// Changes the help of `--backend` for commands that need a Kubo node or a pinning service.
-pub(crate) fn without_embedded(backend: clap::Arg) -> clap::Arg {
-    backend
-        .help("Use the Kubo node with this URL, multiaddr or unix:PATH of its RPC API")
-        .value_name("kubo=URL")
-        .hide_default_value(true)
+impl Default for KuboOptions {
+    fn default() -> Self {
+        Self {
+            backend: "embedded".to_owned(),
+            kubo_auth: None,
+        }
+    }
 }
 
 impl KuboOptions {
-    /// Returns the value of `--backend`. It contains no secret if `connect` accepted it.
-    pub(crate) fn backend(&self) -> &str {
-        &self.backend
-    }
-
     /// Returns the address of the Kubo node, which names it as a holder.
-    pub(crate) fn holder(&self) -> &str {
+    pub fn holder(&self) -> &str {
         self.backend.strip_prefix("kubo=").unwrap_or(&self.backend)
     }
 
+    /// Connects to the Kubo node as a holder without a name. Returns `None` for `embedded`.
+    pub(crate) fn open<'a>(
+        &self,
+        session: &'a Session,
+        home: &'a Home,
+    ) -> Result<Option<KuboHolder<'a>>, Error> {
+        Ok(self
+            .connect(session)?
+            .map(|kubo| KuboHolder::unnamed(session.caller(home), kubo)))
+    }
+
     /// Connects to the Kubo node. Returns `None` for `embedded`.
-    pub(crate) fn connect(&self, context: &Context) -> Result<Option<Kubo>, Error> {
+    pub fn connect(&self, session: &Session) -> Result<Option<Kubo>, Error> {
         let Some(endpoint) = self.endpoint()? else {
             return Ok(None);
         };
         let credentials = self.credentials()?;
         if credentials.is_some() && endpoint.is_in_clear() {
-            context.ui.warn(format!(
-                "the Kubo API credentials are sent to {endpoint} unencrypted; use https://"
-            ))?;
+            session.warn(
+                "credentials-in-clear",
+                format!(
+                    "the Kubo API credentials are sent to {endpoint} unencrypted; use https://"
+                ),
+            )?;
         }
-        let stop = context.progress.stop.clone();
+        let stop = session.progress.stop.clone();
         Ok(Some(Kubo::connect(&endpoint, credentials, stop)?))
     }
 

@@ -1,283 +1,278 @@
-//! `souverain pin`: pins snapshots in Kubo and at pinning services.
+//! Pins single snapshots in Kubo and at pinning services.
+//!
+//! These places are holders without a name: the home does not check or release their pins, and sends them nothing by itself.
 
-mod service;
+mod kubo;
+pub mod service;
 
 use cid::Cid;
-use holders::{
-    kubo::{Kubo, Published},
-    pinning::{PinningService, ServiceName},
-};
-use operations::{Error, input::SnapshotRef, text::Size};
+use holders::copies::{CopyError, Holder, IpfsError, KuboHolder, PinHolder, ServiceHolder};
 use protocol::log::entry::Action;
 use serde::Serialize;
-use snapshot::{catalog, home::Home, progress::Progress};
+use snapshot::{catalog, home::Home};
 use store::Store;
 
-use crate::{
-    commands::{
-        history,
-        options::{KuboOptions, without_embedded},
-    },
-    context::Context,
-    output::ProgressBar,
-};
+use self::service::Request;
+use crate::{Error, Session, copy::record_unnamed, input::SnapshotRef};
 
-pub(super) use service::PinServiceArgs;
+pub use self::{kubo::KuboOptions, service::ServiceOptions};
+pub use holders::pinning::{PinStatus, ServiceName};
 
-/// Pin snapshots in Kubo or at a pinning service
-#[derive(Debug, clap::Subcommand)]
-pub(crate) enum Command {
-    Add(AddArgs),
-    List(ListArgs),
-    Remove(RemoveArgs),
-    #[command(subcommand)]
-    Service(service::Command),
-}
-
-/// Pin a snapshot in Kubo or at a pinning service
-///
-/// Kubo gets the blocks that it lacks. A pinning service fetches the snapshot itself. After an interruption, run the same
-/// command again to continue.
-#[derive(Debug, clap::Args)]
-#[command(mut_arg("backend", without_embedded))]
-pub(crate) struct AddArgs {
+/// Snapshot to pin, and the places for it.
+#[derive(Clone, Debug, clap::Args)]
+pub struct Options {
     /// Snapshot: a CID, its start, a tag, or `latest` (see `souverain list --help`)
     #[arg(value_name = "CID")]
-    snapshot: SnapshotRef,
+    pub snapshot: SnapshotRef,
     #[command(flatten)]
-    backend: KuboOptions,
+    pub backend: KuboOptions,
     #[command(flatten)]
-    service: PinServiceArgs,
+    pub service: ServiceOptions,
 }
 
-/// List the snapshots that this home pinned in Kubo or at a pinning service
-///
-/// For Kubo, prints when each snapshot was exported, if it is in this home. For a pinning service, prints its status:
-/// queued, pinning, pinned or failed.
-#[derive(Debug, clap::Args)]
-pub(crate) struct ListArgs {
+/// Kubo node or pinning service.
+#[derive(Clone, Debug, Default, clap::Args)]
+pub struct Location {
     #[command(flatten)]
-    location: PinLocation,
-}
-
-/// Unpin a snapshot in Kubo or at a pinning service
-///
-/// The next garbage collection there deletes its blocks. This home keeps the snapshot.
-#[derive(Debug, clap::Args)]
-pub(crate) struct RemoveArgs {
-    /// Full CID of the snapshot, or another name if it is in this home
-    #[arg(value_name = "CID")]
-    snapshot: SnapshotRef,
-    #[command(flatten)]
-    location: PinLocation,
-}
-
-#[derive(Debug, clap::Args)]
-#[command(mut_arg("backend", without_embedded))]
-struct PinLocation {
-    #[command(flatten)]
-    backend: KuboOptions,
+    pub backend: KuboOptions,
     /// Use the pinning service of this name
     #[arg(long, value_name = "NAME", conflicts_with = "backend")]
-    pin_service: Option<ServiceName>,
+    pub pin_service: Option<ServiceName>,
 }
 
-enum Holder {
-    Kubo(Box<Kubo>),
-    Service(ServiceName, Box<PinningService>),
+/// Result at one place.
+#[derive(Clone, Copy, Debug)]
+pub enum Event<'a> {
+    /// Kubo has pinned the snapshot.
+    Pinned(&'a Pinned),
+    /// A service has accepted the request.
+    Requested(&'a Request),
 }
 
-#[derive(Serialize)]
-struct JsonPinned<'a> {
-    cid: String,
-    backend: &'a str,
-    blocks: u64,
-    bytes: u64,
-    was_pinned: bool,
+type OnEvent<'a> = &'a mut dyn FnMut(Event<'_>) -> Result<(), Error>;
+
+/// New or existing pin in Kubo.
+#[derive(Debug, Serialize)]
+pub struct Pinned {
+    pub cid: String,
+    pub backend: String,
+    /// Number of blocks that were sent.
+    pub blocks: u64,
+    pub bytes: u64,
+    pub was_pinned: bool,
 }
 
-#[derive(Serialize)]
-struct JsonPin {
-    cid: String,
-    /// Time of the export, if the snapshot is in this home.
-    created: Option<String>,
+/// Pin of this home.
+#[derive(Debug, Serialize)]
+#[serde(untagged)]
+pub enum Pin {
+    Kubo {
+        cid: String,
+        /// Time of the export, if the snapshot is in this home.
+        created: Option<String>,
+    },
+    Service(Request),
 }
 
-#[derive(Serialize)]
-struct JsonUnpinned {
-    cid: String,
-}
-
-impl Command {
-    /// Returns true if the next run can continue an interrupted one.
-    pub(crate) fn is_resumable(&self) -> bool {
-        matches!(self, Self::Add(_))
-    }
-
-    pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
-        match self {
-            Self::Add(args) => args.run(context),
-            Self::List(args) => args.run(context),
-            Self::Remove(args) => args.run(context),
-            Self::Service(command) => command.run(context),
-        }
-    }
-}
-
-impl AddArgs {
-    pub(super) fn run(self, context: &Context) -> Result<(), Error> {
-        let home = context.open_home()?;
+/// Pins a snapshot of the home.
+pub fn run(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Result<(), Error> {
+    session.logged(|| {
+        let home = session.open_home()?;
         let store = Store::open_read(home.path(), "pin add")?;
-        let root = self.snapshot.resolve(&store)?;
-        context.log_entry.begin(&home, Action::PIN)?;
-        context.log_entry.add_subject(&root);
-        let kubo = self.backend.connect(context)?;
-        let service = self.service.open(context, &home)?;
-        if kubo.is_none() && service.is_none() {
+        let root = options.snapshot.resolve(&store)?;
+        begin(session, &home, Action::PIN, &root)?;
+        let mut places = Places::connect(session, &home, &options.backend, &options.service)?;
+        if places.kubo.is_none() && places.service.is_none() {
             return Err(missing_location());
         }
-        let text = root.to_string();
-        let mut text = Some(text.as_str());
-        if let Some(kubo) = &kubo {
-            context.log_entry.add_holder(self.backend.holder());
+        if places.kubo.is_some() {
             // The first release had this name for the holder.
-            context.log_entry.add_detail("at", self.backend.holder());
-            let published = publish(context, kubo, &home, &store, &root)?;
-            context.log_entry.record_success()?;
-            print_published(context, &self.backend, &root, &published, text.take())?;
+            session.log_entry.add_detail("at", options.backend.holder());
         }
-        if let Some(service) = &service {
-            context.log_entry.begin(&home, Action::PIN)?;
-            context.log_entry.add_subject(&root);
-            let request = self.service.pin(context, &home, &store, service, &root)?;
-            context.log_entry.record_success()?;
-            self.service.print_request(context, &request, text.take())?;
-            context.note(format!("status of the pinning request: {}", request.status));
-        }
-        Ok(())
+        places.pin_in_kubo(&root, &|error| error, on_event)?;
+        places.pin_at_service(&store, &root, &|error| error, on_event)
+    })
+}
+
+/// Returns the pins of the home at one place.
+pub fn list(session: &Session, location: &Location) -> Result<Vec<Pin>, Error> {
+    let home = session.open_home()?;
+    let store = Store::open_read(home.path(), "pin list")?;
+    if let Some(name) = &location.pin_service {
+        let requests = ServiceHolder::unnamed(session.caller(&home), name)?.requests(None)?;
+        let requests = requests
+            .into_iter()
+            .map(|request| Request::of(name, request));
+        return Ok(requests.map(Pin::Service).collect());
+    }
+    let pin = |root: &Cid| -> Result<Pin, Error> {
+        let created = catalog::snapshot(&store, root)?.map(|record| record.created);
+        Ok(Pin::Kubo {
+            cid: root.to_string(),
+            created,
+        })
+    };
+    let roots = location.open(session, &home)?.pins().map_err(pin_error)?;
+    roots.iter().map(pin).collect()
+}
+
+/// Removes a pin of the home, and returns its root. The home keeps the snapshot.
+pub fn remove(
+    session: &Session,
+    snapshot: &SnapshotRef,
+    location: &Location,
+) -> Result<Cid, Error> {
+    session.logged(|| {
+        let home = session.open_home()?;
+        let root = snapshot.root(|| session.open_store_to_read("pin remove"))?;
+        begin(session, &home, Action::UNPIN, &root)?;
+        let holder = location.open(session, &home)?;
+        session.log_entry.add_holder(&location.in_log());
+        holder.unpin(&root).map_err(pin_error)?;
+        session.log_entry.record_success()?;
+        Ok(root)
+    })
+}
+
+impl Location {
+    pub(crate) fn open<'a>(
+        &self,
+        session: &'a Session,
+        home: &'a Home,
+    ) -> Result<Box<dyn PinHolder + 'a>, Error> {
+        Ok(match &self.pin_service {
+            Some(name) => Box::new(ServiceHolder::unnamed(session.caller(home), name)?),
+            None => Box::new(
+                self.backend
+                    .open(session, home)?
+                    .ok_or_else(missing_location)?,
+            ),
+        })
+    }
+
+    /// Returns the text that names the place in log entries.
+    pub(crate) fn in_log(&self) -> String {
+        let name = self.pin_service.as_ref();
+        name.map_or_else(|| self.backend.holder().to_owned(), ToString::to_string)
     }
 }
 
-impl ListArgs {
-    fn run(self, context: &Context) -> Result<(), Error> {
-        let home = context.open_home()?;
-        let store = Store::open_read(home.path(), "pin list")?;
-        let kubo = match self.location.holder(context, &home)? {
-            Holder::Kubo(kubo) => kubo,
-            Holder::Service(name, service) => {
-                for request in service.requests(&home.peer_id(), None)? {
-                    let line = service::format_request(&request);
-                    service::print_request(context, &name, &request, Some(&line))?;
-                }
-                return Ok(());
-            }
+/// Connections to the places that get a pin.
+pub struct Places<'a> {
+    session: &'a Session,
+    home: &'a Home,
+    kubo: Option<(KuboHolder<'a>, &'a KuboOptions)>,
+    service: Option<(ServiceHolder<'a>, &'a ServiceName, &'a ServiceOptions)>,
+}
+
+impl<'a> Places<'a> {
+    /// Connects to the places that the options name, and checks the credentials.
+    pub fn connect(
+        session: &'a Session,
+        home: &'a Home,
+        backend: &'a KuboOptions,
+        options: &'a ServiceOptions,
+    ) -> Result<Self, Error> {
+        let kubo = backend.open(session, home)?.map(|kubo| (kubo, backend));
+        let mut service = None;
+        if let Some(name) = &options.pin_service {
+            let holder = ServiceHolder::unnamed(session.caller(home), name)?;
+            holder.check_token()?;
+            service = Some((holder, name, options));
+        }
+        Ok(Self {
+            session,
+            home,
+            kubo,
+            service,
+        })
+    }
+
+    /// Pins a snapshot that was just exported, with a log entry for each place.
+    pub fn pin_exported(
+        mut self,
+        store: &Store,
+        root: &Cid,
+        on_event: OnEvent<'_>,
+    ) -> Result<(), Error> {
+        let in_home = |error: Error| {
+            error.with_more_hints(&format!(
+                "the snapshot is stored in this home; run `souverain pin add {root} …` to pin it"
+            ))
         };
-        for root in kubo.pins(&home.peer_id())? {
-            let record = catalog::snapshot(&store, &root)?;
-            let pin = JsonPin {
-                cid: root.to_string(),
-                created: record.map(|record| record.created),
-            };
-            let line = match &pin.created {
-                Some(created) => format!("{root}  {created}"),
-                None => root.to_string(),
-            };
-            context.ui.print_result("pin", &pin, line)?;
+        if self.kubo.is_some() {
+            begin(self.session, self.home, Action::PIN, root)?;
         }
-        Ok(())
+        self.pin_in_kubo(root, &in_home, on_event)?;
+        self.pin_at_service(store, root, &in_home, on_event)
+    }
+
+    /// Completes a log entry that the caller has begun.
+    fn pin_in_kubo(
+        &mut self,
+        root: &Cid,
+        explain: &dyn Fn(Error) -> Error,
+        on_event: OnEvent<'_>,
+    ) -> Result<(), Error> {
+        let (session, Some((kubo, options))) = (self.session, &mut self.kubo) else {
+            return Ok(());
+        };
+        session.log_entry.add_holder(options.holder());
+        session.progress.reset();
+        let step = session.step("publishing");
+        let copied = kubo.copy(root).map_err(pin_error).map_err(explain)?;
+        drop(step);
+        record_unnamed(session, root, "Kubo");
+        session.log_entry.record_success()?;
+        on_event(Event::Pinned(&Pinned {
+            cid: root.to_string(),
+            backend: options.backend.clone(),
+            blocks: copied.blocks,
+            bytes: copied.bytes,
+            was_pinned: copied.was_pinned,
+        }))
+    }
+
+    fn pin_at_service(
+        &self,
+        store: &Store,
+        root: &Cid,
+        explain: &dyn Fn(Error) -> Error,
+        on_event: OnEvent<'_>,
+    ) -> Result<(), Error> {
+        let (session, Some((service, name, options))) = (self.session, &self.service) else {
+            return Ok(());
+        };
+        begin(session, self.home, Action::PIN, root)?;
+        session.log_entry.add_holder(&name.to_string());
+        let request = options.pin(session, self.home, store, service, root);
+        let request = Request::of(name, request.map_err(explain)?);
+        if request.status == PinStatus::Pinned {
+            record_unnamed(session, root, &request.service);
+        }
+        session.log_entry.record_success()?;
+        on_event(Event::Requested(&request))
     }
 }
 
-impl RemoveArgs {
-    fn run(self, context: &Context) -> Result<(), Error> {
-        let home = context.open_home()?;
-        let root = self
-            .snapshot
-            .root(|| context.open_store_to_read("pin remove"))?;
-        context.log_entry.begin(&home, Action::UNPIN)?;
-        context.log_entry.add_subject(&root);
-        match self.location.holder(context, &home)? {
-            Holder::Kubo(kubo) => {
-                context.log_entry.add_holder(self.location.backend.holder());
-                kubo.unpin(&root, &home.peer_id())?;
-            }
-            Holder::Service(name, service) => {
-                context.log_entry.add_holder(&name.to_string());
-                service.unpin(&root, &home.peer_id())?;
-            }
-        }
-        context.log_entry.record_success()?;
-        let cid = root.to_string();
-        context
-            .ui
-            .print_result("unpinned", &JsonUnpinned { cid }, root)
+/// Converts an error of an unnamed Kubo node. Its hints name `--kubo-auth`, not the options of `copy add`.
+pub(crate) fn pin_error(error: CopyError) -> Error {
+    match error {
+        CopyError::Ipfs(cause) => match *cause {
+            IpfsError::Kubo(cause) => cause.into(),
+            other => other.into(),
+        },
+        other => other.into(),
     }
 }
 
-impl PinLocation {
-    fn holder(&self, context: &Context, home: &Home) -> Result<Holder, Error> {
-        if let Some(name) = &self.pin_service {
-            let stop = context.progress.stop.clone();
-            let service = PinningService::open(home.path(), name, stop)?;
-            return Ok(Holder::Service(name.clone(), Box::new(service)));
-        }
-        let kubo = self.backend.connect(context)?;
-        kubo.map(|kubo| Holder::Kubo(Box::new(kubo)))
-            .ok_or_else(missing_location)
-    }
+fn begin(session: &Session, home: &Home, action: Action, root: &Cid) -> Result<(), Error> {
+    session.log_entry.begin(home, action)?;
+    session.log_entry.add_subject(root);
+    Ok(())
 }
 
 fn missing_location() -> Error {
     Error::usage("choose where the snapshot is pinned")
         .with_hint("pass `--backend kubo=URL` or `--pin-service NAME`")
-}
-
-/// Copies a snapshot to Kubo, and pins it there.
-pub(super) fn publish(
-    context: &Context,
-    kubo: &Kubo,
-    home: &Home,
-    store: &Store,
-    root: &Cid,
-) -> Result<Published, Error> {
-    let progress = Progress {
-        stop: context.progress.stop.clone(),
-        ..Progress::default()
-    };
-    let bar = ProgressBar::start(&context.ui, "publishing", &progress);
-    let published = kubo.publish(store, root, &home.peer_id(), &progress)?;
-    drop(bar);
-    history::record_copy(context, root, "Kubo");
-    Ok(published)
-}
-
-/// Prints the result of `publish`. Prints `text` to standard output, unless it is `None`.
-pub(super) fn print_published(
-    context: &Context,
-    backend: &KuboOptions,
-    root: &Cid,
-    published: &Published,
-    text: Option<&str>,
-) -> Result<(), Error> {
-    let pinned = JsonPinned {
-        cid: root.to_string(),
-        backend: backend.backend(),
-        blocks: published.blocks,
-        bytes: published.bytes,
-        was_pinned: published.was_pinned,
-    };
-    if context.ui.is_json() || text.is_some() {
-        context
-            .ui
-            .print_result("pinned", &pinned, text.unwrap_or_default())?;
-    }
-    context.note(match published.was_pinned {
-        true => "already pinned in Kubo".to_owned(),
-        false => format!(
-            "sent {} in {} blocks to Kubo, and pinned the snapshot",
-            Size(published.bytes),
-            published.blocks
-        ),
-    });
-    Ok(())
 }

@@ -74,7 +74,7 @@ pub(crate) struct Args {
     #[command(flatten)]
     backend: KuboOptions,
     #[command(flatten)]
-    service: pin::PinServiceArgs,
+    service: operations::pin::ServiceOptions,
     #[command(flatten)]
     pub(super) one_time: OneTimeOptions,
     #[command(flatten)]
@@ -162,8 +162,8 @@ impl Args {
             self.begin_log_entry(context, &home)?;
         }
         // Connect first: a wrong address or token must fail before the export, not after it.
-        let kubo = self.backend.connect(context)?;
-        let service = self.service.open(context, &home)?;
+        let places =
+            operations::pin::Places::connect(context, &home, &self.backend, &self.service)?;
         let recipients = self.encryption.recipients(context, Some(&home))?;
         let started = Instant::now();
         let (store, report) = self.with_sources(context, Some(&home), |sources, exclude| {
@@ -182,28 +182,7 @@ impl Args {
         if size_update == SizeUpdate::Now && self.one_time.accepts_sizes(&report) {
             series::accept_sizes(&store, &report.sizes)?;
         }
-        let in_home = |error: Error| {
-            error.with_more_hints(&format!(
-                "the snapshot is stored in this home; run `souverain pin add {root} …` to pin it"
-            ))
-        };
-        if let Some(kubo) = kubo {
-            context.log_entry.begin(&home, Action::PIN)?;
-            context.log_entry.add_subject(&root);
-            context.log_entry.add_holder(self.backend.holder());
-            let published = pin::publish(context, &kubo, &home, &store, &root).map_err(in_home)?;
-            context.log_entry.record_success()?;
-            pin::print_published(context, &self.backend, &root, &published, None)?;
-        }
-        if let Some(service) = service {
-            context.log_entry.begin(&home, Action::PIN)?;
-            context.log_entry.add_subject(&root);
-            let pinned = self.service.pin(context, &home, &store, &service, &root);
-            let request = pinned.map_err(in_home)?;
-            context.log_entry.record_success()?;
-            self.service.print_request(context, &request, None)?;
-            context.note(format!("status of the pinning request: {}", request.status));
-        }
+        places.pin_exported(&store, &root, &mut |event| pin::print(context, event, None))?;
         Ok(report)
     }
 

@@ -5,11 +5,9 @@ mod encryption;
 mod erasures;
 mod format;
 mod gaps;
-mod kubo;
 pub(super) mod replace;
 mod rows;
 mod selection;
-mod storage;
 mod targets;
 mod trust;
 
@@ -20,10 +18,9 @@ pub(super) use erasures::{
 };
 pub(super) use format::FormatArg;
 pub(super) use gaps::warn_of_gaps;
-pub(super) use kubo::{KuboOptions, without_embedded};
+pub(super) use operations::{copy::StorageOptions, pin::KuboOptions};
 pub(super) use replace::ReplaceOptions;
 pub(crate) use rows::RowOptions;
 pub(super) use selection::{Selection, describe, warn_of_parts};
-pub(super) use storage::{StorageOptions, is_s3};
 pub(super) use targets::parse_targets;
 pub(super) use trust::TrustOptions;
