@@ -1,21 +1,16 @@
-//! `souverain pull`: fetches a snapshot from peers, gateways or Kubo.
+//! Fetches a snapshot from peers, gateways or Kubo.
 
 use std::path::PathBuf;
 
 use cid::Cid;
 use holders::{
-    pull::{PeerShare, PullReport, PullRequest, Scope},
+    pull::{PullReport, PullRequest, Scope},
     puller::{Puller, pull_streams},
 };
 use network::{
     fetch::GatewayUrl,
-    node::{Dht, Listen, Multiaddr, NodeOptions},
+    node::{Dht, Listen, Multiaddr, NodeOptions, SwarmKey},
     redirects::Redirects,
-};
-use operations::{
-    Error,
-    input::{KeyOptions, OrName, SnapshotRef, peer_address},
-    text::Size,
 };
 use protocol::{
     bitswap::{Rates, Schedule},
@@ -29,66 +24,177 @@ use snapshot::{
 };
 use store::Store;
 
-use super::agent::read_swarm_key;
-use crate::{commands::options::KuboOptions, context::Context};
+use crate::{
+    Error, Session,
+    input::{KeyOptions, OrName, SnapshotRef, peer_address, secrets},
+    pin::{KuboOptions, pin_error},
+};
 
-/// Fetch a snapshot from peers, gateways or Kubo into this home
-///
-/// Each block is checked against its CID, and stored when it arrives. After an interruption, run the same command again: it
-/// fetches only missing blocks. If an agent runs on this home, the agent does the work. With --stream, only the segments of
-/// some streams are fetched, which needs a key of the snapshot; `souverain list` then shows it as partial.
-#[derive(Debug, clap::Args)]
-pub(crate) struct Args {
+pub use holders::pull::PeerShare;
+
+/// Snapshot to fetch, and its sources.
+#[derive(Clone, Debug, clap::Args)]
+pub struct Options {
     /// Full CID of the snapshot, or its name if this home lists it
     #[arg(value_name = "CID")]
-    snapshot: SnapshotRef,
+    pub snapshot: SnapshotRef,
     #[command(flatten)]
-    sources: PullSources,
+    pub sources: Sources,
     #[command(flatten)]
-    backend: KuboOptions,
+    pub backend: KuboOptions,
     /// Fetch only this stream, a table or a file tree, to import it with the same option; can be repeated
     #[arg(long = "stream", value_name = "NAME")]
-    streams: Vec<String>,
+    pub streams: Vec<String>,
     #[command(flatten)]
-    keys: KeyOptions,
+    pub keys: KeyOptions,
 }
 
-#[derive(Clone, Debug, clap::Args)]
-pub(super) struct PullSources {
+/// Peers and gateways that have a snapshot.
+#[derive(Clone, Debug, Default, clap::Args)]
+pub struct Sources {
     /// Fetch from the peer with this name or address, as printed by its `souverain agent run`: …/p2p/PEER; can be repeated
     ///
     /// By default, the running agent asks its own peers and its DHT. If this home already has all blocks, no peer is needed.
     #[arg(long, value_name = "NAME|MULTIADDR", value_parser = peer_address)]
-    peer: Vec<OrName<Multiaddr>>,
+    pub peer: Vec<OrName<Multiaddr>>,
     /// Fetch from this trustless gateway, of Souverain or any other IPFS software: https://HOST; can be repeated
     #[arg(long, value_name = "URL")]
-    gateway: Vec<GatewayUrl>,
+    pub gateway: Vec<GatewayUrl>,
     /// Follow redirects only to this gateway; `souverain serve` passes the URLs of a tenant
     #[arg(long, value_name = "URL", hide = true)]
-    redirect_within: Vec<GatewayUrl>,
+    pub redirect_within: Vec<GatewayUrl>,
     /// Use the private network with this key, as in Kubo's swarm.key; not possible with a running agent, which has its own
     #[arg(long, value_name = "FILE")]
-    swarm_key: Option<PathBuf>,
+    pub swarm_key: Option<PathBuf>,
     /// Limit the download, in bytes per second, such as 10MiB; not possible with a running agent, which has its own limit
     #[arg(long, value_name = "RATE", default_value = "unlimited")]
-    limit_download: Schedule,
+    pub limit_download: Schedule,
 }
 
-impl PullSources {
+/// Result of a pull.
+#[derive(Debug, Serialize)]
+pub struct Report {
+    pub cid: String,
+    pub blocks: u64,
+    pub bytes: u64,
+    /// Number of blocks that the home already had.
+    pub blocks_kept: u64,
+    pub peers: Vec<PeerShare>,
+}
+
+/// Fetches the missing blocks of a snapshot into the home. `on_done` gets the result before the log entry is written, so that
+/// the user has it even if that fails.
+pub fn run(
+    session: &Session,
+    options: &Options,
+    on_done: &mut dyn FnMut(&Report) -> Result<(), Error>,
+) -> Result<Report, Error> {
+    session.logged(|| {
+        let root = session.root_to_fetch(&options.snapshot)?;
+        session
+            .log_entry
+            .begin(&session.open_home()?, Action::PULL)?;
+        session.log_entry.add_subject(&root);
+        let pulled = options.fetch(session, root)?;
+        session.describe_imported(&[root], &options.keys);
+        session
+            .log_entry
+            .add_detail("blocks", &pulled.blocks.to_string());
+        let report = Report {
+            cid: root.to_string(),
+            blocks: pulled.blocks,
+            bytes: pulled.bytes,
+            blocks_kept: pulled.blocks_kept,
+            peers: pulled.peers,
+        };
+        session.log_entry.record_printed(on_done(&report))?;
+        Ok(report)
+    })
+}
+
+impl Options {
+    #[must_use]
+    pub fn new(snapshot: SnapshotRef) -> Self {
+        Self {
+            snapshot,
+            sources: Sources::default(),
+            backend: KuboOptions::default(),
+            streams: Vec::new(),
+            keys: KeyOptions::default(),
+        }
+    }
+
+    fn fetch(&self, session: &Session, root: Cid) -> Result<PullReport, Error> {
+        let home = session.open_home()?;
+        if let Some(kubo) = self.backend.open(session, &home)? {
+            if self.sources.is_named() || self.sources.is_limited() || !self.streams.is_empty() {
+                return Err(Error::usage(
+                    "cannot combine `--backend kubo=URL`, which fetches the whole snapshot \
+                     from Kubo, with other sources, limits or streams",
+                )
+                .with_hint(
+                    "leave out `--backend`, or all of `--peer`, `--gateway`, `--swarm-key`, \
+                     `--limit-download` and `--stream`",
+                ));
+            }
+            session.log_entry.add_holder(self.backend.holder());
+            let (store, _) = Store::open_salvaging(home.path(), "pull", &session.wait_limit())?;
+            let _step = session.step("pulling");
+            return kubo.pull(&root, &store).map_err(pin_error);
+        }
+        let puller = self.sources.puller(session, root)?;
+        let step = session.step("pulling");
+        let report = if self.streams.is_empty() {
+            let (arrivals, progress) = (Arrivals::default(), &session.progress);
+            puller.pull(&Scope::Whole, &session.now(), &arrivals, progress)?
+        } else {
+            self.pull_streams(session, &puller)?
+        };
+        drop((step, puller));
+        add_holders(session, &report);
+        Ok(report)
+    }
+
+    /// Pulls the description of the snapshot, and then only the streams of `--stream`. Lists the snapshot as partial.
+    fn pull_streams(&self, session: &Session, puller: &Puller) -> Result<PullReport, Error> {
+        let (arrivals, progress) = (Arrivals::default(), &session.progress);
+        let mut report = puller.pull(&Scope::Top, &session.now(), &arrivals, progress)?;
+        let store = puller.store()?;
+        let snapshot = session.open_snapshot(&*store, &puller.root(), &self.keys)?;
+        let selection = Selection {
+            streams: self.streams.clone(),
+            ..Selection::default()
+        };
+        let streams = import::select(&snapshot, &selection)?;
+        let streams: Vec<_> = streams.into_iter().flat_map(|part| part.streams).collect();
+        report.add(pull_streams(
+            puller,
+            &snapshot,
+            &streams,
+            &session.now(),
+            &arrivals,
+            progress,
+        )?);
+        report.add(puller.pull(&Scope::Directories, &session.now(), &arrivals, progress)?);
+        Ok(report)
+    }
+}
+
+impl Sources {
     /// Returns true if the options name a peer, a gateway or a private network.
     fn is_named(&self) -> bool {
         !self.peer.is_empty() || !self.gateway.is_empty() || self.swarm_key.is_some()
     }
 
     /// Starts a node for the pull, or connects to the running agent.
-    pub(super) fn puller(&self, context: &Context, root: Cid) -> Result<Puller, Error> {
-        let home = context.open_home()?;
-        let peers = context.peer_addresses(&self.peer)?;
+    pub fn puller(&self, session: &Session, root: Cid) -> Result<Puller, Error> {
+        let home = session.open_home()?;
+        let peers = session.peer_addresses(&self.peer)?;
         for peer in &peers {
-            context.log_entry.add_detail("peer", &peer.to_string());
+            session.log_entry.add_detail("peer", &peer.to_string());
         }
         for gateway in &self.gateway {
-            context
+            session
                 .log_entry
                 .add_detail("gateway", &location::redact(&gateway.to_string()));
         }
@@ -111,7 +217,7 @@ impl PullSources {
                 gateways => Redirects::Within(gateways.to_vec()),
             },
         };
-        let puller = Puller::start(&home, &options, wanted, &context.wait_limit())?;
+        let puller = Puller::start(&home, &options, wanted, &session.wait_limit())?;
         if puller.uses_agent() && self.swarm_key.is_some() {
             return Err(Error::usage(
                 "cannot use `--swarm-key` while an agent is running on this home: it fetches \
@@ -138,118 +244,25 @@ impl PullSources {
     }
 }
 
-#[derive(Serialize)]
-struct Pulled {
-    cid: String,
-    blocks: u64,
-    bytes: u64,
-    blocks_kept: u64,
-    peers: Vec<PeerShare>,
-}
-
-impl Args {
-    pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
-        let root = context.root_to_fetch(&self.snapshot)?;
-        context
-            .log_entry
-            .begin(&context.open_home()?, Action::PULL)?;
-        context.log_entry.add_subject(&root);
-        if let Some(kubo) = self.backend.connect(context)? {
-            if self.sources.is_named() || self.sources.is_limited() || !self.streams.is_empty() {
-                return Err(Error::usage(
-                    "cannot combine `--backend kubo=URL`, which fetches the whole snapshot \
-                     from Kubo, with other sources, limits or streams",
-                )
-                .with_hint(
-                    "leave out `--backend`, or all of `--peer`, `--gateway`, `--swarm-key`, \
-                     `--limit-download` and `--stream`",
-                ));
-            }
-            context.log_entry.add_holder(self.backend.holder());
-            let home = context.open_home()?;
-            let (store, _) = Store::open_salvaging(home.path(), "pull", &context.wait_limit())?;
-            let bar = context.step("pulling");
-            let report = kubo.fetch(&store, &root, &context.now(), &context.progress)?;
-            drop((bar, store));
-            context.describe_imported(&[root], &self.keys);
-            return print_report(context, &root, report);
-        }
-        let puller = self.sources.puller(context, root)?;
-        let bar = context.step("pulling");
-        let report = if self.streams.is_empty() {
-            let (arrivals, progress) = (Arrivals::default(), &context.progress);
-            puller.pull(&Scope::Whole, &context.now(), &arrivals, progress)?
-        } else {
-            self.pull_streams(context, &puller)?
-        };
-        drop((bar, puller));
-        add_holders(context, &report);
-        context.describe_imported(&[root], &self.keys);
-        print_report(context, &root, report)
-    }
-
-    /// Pulls the description of the snapshot, and then only the streams of `--stream`. Lists the snapshot as partial.
-    fn pull_streams(&self, context: &Context, puller: &Puller) -> Result<PullReport, Error> {
-        let (arrivals, progress) = (Arrivals::default(), &context.progress);
-        let mut report = puller.pull(&Scope::Top, &context.now(), &arrivals, progress)?;
-        let store = puller.store()?;
-        let snapshot = context.open_snapshot(&*store, &puller.root(), &self.keys)?;
-        let selection = Selection {
-            streams: self.streams.clone(),
-            ..Selection::default()
-        };
-        let streams = import::select(&snapshot, &selection)?;
-        let streams: Vec<_> = streams.into_iter().flat_map(|part| part.streams).collect();
-        report.add(pull_streams(
-            puller,
-            &snapshot,
-            &streams,
-            &context.now(),
-            &arrivals,
-            progress,
-        )?);
-        report.add(puller.pull(&Scope::Directories, &context.now(), &arrivals, progress)?);
-        Ok(report)
-    }
-}
-
 /// Names the peers and gateways that sent blocks in the log entry: they have a copy.
-pub(super) fn add_holders(context: &Context, report: &PullReport) {
+pub fn add_holders(session: &Session, report: &PullReport) {
     for share in report.peers.iter().filter(|share| share.blocks > 0) {
-        context.log_entry.add_holder(&location::redact(&share.peer));
+        session.log_entry.add_holder(&location::redact(&share.peer));
     }
 }
 
-fn print_report(context: &Context, root: &Cid, report: PullReport) -> Result<(), Error> {
-    context
-        .log_entry
-        .add_detail("blocks", &report.blocks.to_string());
-    context.note(summarize(context, &report));
-    let pulled = Pulled {
-        cid: root.to_string(),
-        blocks: report.blocks,
-        bytes: report.bytes,
-        blocks_kept: report.blocks_kept,
-        peers: report.peers,
+/// Reads the key of a private network from a file.
+pub fn read_swarm_key(path: Option<PathBuf>) -> Result<Option<SwarmKey>, Error> {
+    let Some(path) = path else {
+        return Ok(None);
     };
-    let printed = context.ui.print_result("pulled", &pulled, root);
-    context.log_entry.record_printed(printed)
-}
-
-fn summarize(context: &Context, report: &PullReport) -> String {
-    let mut text = format!("fetched {} in {} blocks", Size(report.bytes), report.blocks);
-    if report.blocks_kept > 0 {
-        text.push_str(&format!(
-            "; {} blocks were already here",
-            report.blocks_kept
-        ));
-    }
-    for peer in report.peers.iter().filter(|peer| peer.blocks > 0) {
-        text.push_str(&format!(
-            "\n  {}  {}",
-            context.label(&peer.peer),
-            Size(peer.bytes)
-        ));
-    }
-    text
+    let path = secrets::require_file("--swarm-key", &path)?;
+    SwarmKey::read(path).map(Some).map_err(|cause| {
+        Error::failed(format!("cannot use the swarm key {}", path.display()))
+            .with_cause(&cause)
+            .with_hint(
+                "pass a file in the format of the swarm.key of Kubo; all nodes of a private \
+                 network have the same key",
+            )
+    })
 }
