@@ -126,6 +126,30 @@ pub fn auditors(home: &Home) -> Result<Option<RecipientSet>, DetailsError> {
     }
 }
 
+/// Encrypts the details of future entries also to these recipients.
+pub fn add_auditors(home: &Home, added: &RecipientSet) -> Result<(), DetailsError> {
+    let all = match auditors(home)? {
+        Some(current) => current.union(added)?,
+        None => added.clone(),
+    };
+    set_auditors(home, Some(&all))
+}
+
+/// Stops encrypting the details of future entries to these recipients.
+pub fn remove_auditors(home: &Home, removed: &RecipientSet) -> Result<(), DetailsError> {
+    let current = auditors(home)?;
+    let removed: Vec<&str> = removed.strings().collect();
+    let remaining = current.iter().flat_map(RecipientSet::strings);
+    let remaining: Vec<&str> = remaining
+        .filter(|recipient| !removed.contains(recipient))
+        .collect();
+    let remaining = match remaining.as_slice() {
+        [] => None,
+        remaining => Some(RecipientSet::parse(remaining)?),
+    };
+    set_auditors(home, remaining.as_ref())
+}
+
 /// Replaces the auditors. `None` removes all.
 ///
 /// # Errors

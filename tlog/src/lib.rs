@@ -32,7 +32,7 @@ pub use archive::{
 };
 pub use bundle::{BundleFileError, Inclusions, is_bundle, verify_bundle, write_bundle};
 pub use copies::{CopyEvent, CopyKind, HOLDER_NAME, LoggedCopy, copies, pinned};
-pub use details::{auditors, set_auditors};
+pub use details::{add_auditors, auditors, remove_auditors, set_auditors};
 pub use error::LogError;
 pub use forget::{ForgetError, LogRemoval};
 pub use fork_proofs::{StoredFork, stored_forks};

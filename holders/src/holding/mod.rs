@@ -39,7 +39,8 @@ pub use crate::holder::PeerError;
 pub use network::control::hold::HeldSnapshot;
 
 /// Returns the CID of the first entry of a node's log.
-fn genesis(invite: &Invite) -> Cid {
+#[must_use]
+pub fn genesis(invite: &Invite) -> Cid {
     let genesis = invite.log.name().strip_prefix(ORIGIN_PREFIX);
     let genesis = genesis.and_then(|cid| cid.parse().ok());
     genesis.expect("checked when the invite was made")

@@ -5,11 +5,6 @@ use std::fmt;
 use holders::holding::{Account, Terms};
 use jiff::Span;
 use network::node::PeerId;
-use operations::{
-    Error,
-    input::Age,
-    text::{Printable, Size},
-};
 use serde::Serialize;
 use snapshot::{
     federation::{Federation, Invite, Member},
@@ -17,32 +12,37 @@ use snapshot::{
     name::Name,
 };
 
-use crate::context::Context;
+use crate::{
+    Error, Session,
+    input::Age,
+    text::{Printable, Size},
+};
 
 const KEEP_DAYS_DEFAULT: i64 = 30;
 
-#[derive(Debug, clap::Args)]
-pub(super) struct HoldOptions {
+/// Terms on which this node holds copies for a member.
+#[derive(Clone, Debug, Default, clap::Args)]
+pub struct HoldOptions {
     /// Hold copies of the node's snapshots up to this size, such as 200GiB; 0 takes no new copies, and deletes none
     #[arg(long, value_name = "SIZE", value_parser = parse_quota)]
-    hold: Option<u64>,
+    pub hold: Option<u64>,
     /// Keep each new copy for this time, whatever its owner says [default: 30d]
     #[arg(long, value_name = "AGE")]
-    keep_at_least: Option<Age>,
+    pub keep_at_least: Option<Age>,
     /// Give the node the name, the quota and the copies of this peer, which it replaces after `souverain recover`
     #[arg(long, value_name = "PEER")]
-    replaces: Option<String>,
+    pub replaces: Option<String>,
 }
 
 /// Quota of an owner, and its use.
-#[derive(Serialize)]
-pub(in crate::commands) struct JsonHold {
-    snapshots: Option<usize>,
-    used_bytes: Option<u64>,
+#[derive(Debug, Serialize)]
+pub struct Hold {
+    pub snapshots: Option<usize>,
+    pub used_bytes: Option<u64>,
     /// Reason why the copies cannot be read.
-    damage: Option<String>,
-    quota_bytes: u64,
-    keep_at_least: String,
+    pub damage: Option<String>,
+    pub quota_bytes: u64,
+    pub keep_at_least: String,
 }
 
 impl HoldOptions {
@@ -78,7 +78,7 @@ impl HoldOptions {
     /// Creates or changes the account of a member, and adds its terms to the log entry.
     pub(super) fn apply(
         &self,
-        context: &Context,
+        session: &Session,
         home: &Home,
         account: Option<Account>,
         member: &Member,
@@ -95,7 +95,7 @@ impl HoldOptions {
             quota,
             keep_at_least: keep_at_least.unwrap_or(Span::new().days(KEEP_DAYS_DEFAULT)),
         };
-        let entry = &context.log_entry;
+        let entry = &session.log_entry;
         entry.add_detail("hold", &format!("{quota} {:#}", terms.keep_at_least));
         if let Some(earlier) = earlier.filter(|_| self.replaces.is_some()) {
             entry.add_detail("replaces", &earlier.owner.peer.to_string());
@@ -104,16 +104,16 @@ impl HoldOptions {
             Some(mut account) => account.set_terms(terms)?,
             None => {
                 Account::create(home.path(), terms)?;
-                context.note("copies arrive once their owner has added this node with `souverain peer add` and `souverain copy add`");
+                session.note("copies arrive once their owner has added this node with `souverain peer add` and `souverain copy add`");
             }
         }
         Ok(())
     }
 }
 
-impl JsonHold {
+impl Hold {
     /// Also returns the error if the account is damaged.
-    pub(in crate::commands) fn of(account: &Account) -> (Self, Option<Error>) {
+    pub fn of(account: &Account) -> (Self, Option<Error>) {
         let used = account.used().map_err(Error::from);
         let hold = Self {
             snapshots: account.roots().ok().map(|roots| roots.len()),
@@ -126,7 +126,7 @@ impl JsonHold {
     }
 }
 
-impl fmt::Display for JsonHold {
+impl fmt::Display for Hold {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (Some(snapshots), Some(used)) = (self.snapshots, self.used_bytes) else {
             return write!(f, "DAMAGED: {}", self.damage.as_deref().unwrap_or_default());

@@ -1,92 +1,56 @@
-//! `souverain peer`: manages the federation, whose members follow each other's logs.
+//! Manages the federation, whose members follow each other's logs and can hold each other's copies.
 
-mod copies;
-pub(super) mod hold;
+pub mod copies;
+mod hold;
 mod list;
 
 use std::collections::BTreeSet;
 
-use clap::ValueEnum;
 use network::{control::Client, node::Multiaddr, sharing};
-use operations::{Error, input::listen_address, text::Printable};
 use protocol::log::{entry::Action, keys::ORIGIN_PREFIX};
-use serde::Serialize;
 use snapshot::{
     federation::{ADDRESSES_MAX, Federation, Invite, Member, RECIPIENTS_MAX, Role},
     home::Home,
     keys::RecipientSet,
     name::Name,
 };
-use tlog::{OwnLog, now_ms};
+use tlog::{OwnLog, add_auditors, now_ms, remove_auditors};
 
-use self::{
-    hold::HoldOptions,
-    list::{list, print_member},
+use crate::{Error, Session, input::listen_address, text::Printable};
+
+pub use self::{
+    hold::{Hold, HoldOptions},
+    list::{Peer, list},
 };
-use super::log::auditor::{add_auditors, remove_auditors};
-use crate::context::Context;
 
-/// Manage the federation: nodes that follow each other's logs
-#[derive(Debug, clap::Subcommand)]
-pub(crate) enum Command {
-    Invite(InviteArgs),
-    Add(Box<AddArgs>),
-    List(ListArgs),
-    Remove(RemoveArgs),
-    Copies(copies::ListArgs),
-    Drop(copies::DropArgs),
-    Unfreeze(copies::UnfreezeArgs),
-}
-
-/// Print an invite, to pass to `souverain peer add` on another node
-///
-/// The invite contains the addresses and the peer id of this node, the public keys for its log and its cosignatures, and its
-/// age recipients.
-#[derive(Debug, clap::Args)]
-pub(crate) struct InviteArgs {
+/// Contents of an invite.
+#[derive(Clone, Debug, Default, clap::Args)]
+pub struct InviteOptions {
     /// Include this address of the node; can be repeated [default: the addresses of the running agent]
     #[arg(long, value_name = "MULTIADDR", value_parser = listen_address)]
-    address: Vec<Multiaddr>,
+    pub address: Vec<Multiaddr>,
 }
 
-/// Follow the log of another node, and let it follow the log of this one
-///
-/// Two nodes follow each other after each has added the other. A running agent applies the change at once. With --hold,
-/// the agent also keeps encrypted copies of the other node's snapshots: see docs/peers.md. Add a node again to change its quota.
-#[derive(Debug, clap::Args)]
-#[command(after_help = "Example:\n  \
-    souverain peer add \"$(souverain --home other peer invite)\" --name lyon --role witness")]
-pub(crate) struct AddArgs {
+/// Node to add to the federation.
+#[derive(Clone, Debug, Default, clap::Args)]
+pub struct AddOptions {
     /// Invite that `souverain peer invite` printed on the other node
     #[arg(value_name = "INVITE", required = true)]
-    invite: Vec<String>,
+    pub invite: Vec<String>,
     /// Name the node; the name then stands for its peer id, its addresses, its log and its keys
     #[arg(long, value_name = "NAME", value_parser = peer_name)]
-    name: Option<Name>,
+    pub name: Option<Name>,
     /// Set the role of the node; can be repeated
     #[arg(long, value_enum, value_name = "ROLE", default_value = "tenant")]
-    role: Vec<RoleChoice>,
+    pub role: Vec<RoleChoice>,
     #[command(flatten)]
-    hold: HoldOptions,
+    pub hold: HoldOptions,
 }
 
-/// Print the members of the federation, the sizes of their logs here, and their quotas
-#[derive(Debug, clap::Args)]
-pub(crate) struct ListArgs {}
-
-/// Stop following the log of a node, and stop sending this one's log to it
-///
-/// The copy of its log stays in this home: see `souverain log forget`.
-#[derive(Debug, clap::Args)]
-pub(crate) struct RemoveArgs {
-    /// Name or peer id of the node, or the origin of its log
-    #[arg(value_name = "PEER|ORIGIN")]
-    member: String,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-enum RoleChoice {
-    /// Records its operations in its log, as every member does
+/// Role of a member.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+pub enum RoleChoice {
+    /// Records its crate in its log, as every member does
     Tenant,
     /// Cosigns the logs of others, and its cosignatures count
     Witness,
@@ -94,53 +58,40 @@ enum RoleChoice {
     Auditor,
 }
 
-#[derive(Serialize)]
-struct JsonInvite {
-    invite: String,
+/// Returns the invite of this node.
+pub fn invite(session: &Session, options: &InviteOptions) -> Result<String, Error> {
+    let home = session.open_home()?;
+    let peer = home.peer_id();
+    let addresses = match options.address.is_empty() {
+        false => options.address.clone(),
+        true => agent_addresses(&home)?,
+    };
+    let mut addresses: Vec<Multiaddr> = addresses
+        .into_iter()
+        .map(|address| address.with_p2p(peer))
+        .collect::<Result<_, _>>()
+        .map_err(|address| Error::usage(format!("{address} belongs to another peer")))?;
+    addresses.truncate(ADDRESSES_MAX);
+    let recipients = home.default_recipients()?;
+    let recipients = recipients.strings().filter(|one| one.starts_with("age1"));
+    let invite = Invite {
+        peer,
+        addresses,
+        log: OwnLog::new(&home, session.id.into_bytes()).vkey(now_ms())?,
+        witness: Some(home.witness_key()?.key().clone()),
+        recipients: recipients.take(RECIPIENTS_MAX).map(str::to_owned).collect(),
+    };
+    Ok(format!("{invite:#}"))
 }
 
-impl Command {
-    pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
-        match self {
-            Self::Invite(args) => args.run(context),
-            Self::Add(args) => args.run(context),
-            Self::List(ListArgs {}) => list(context),
-            Self::Remove(args) => args.run(context),
-            Self::Copies(args) => args.run(context),
-            Self::Drop(args) => args.run(context),
-            Self::Unfreeze(args) => args.run(context),
-        }
-    }
+/// Adds a member, or changes its roles and its quota. A running agent applies the change at once.
+pub fn add(session: &Session, options: &AddOptions) -> Result<Peer, Error> {
+    session.logged(|| add_member(session, options))
 }
 
-impl InviteArgs {
-    fn run(self, context: &Context) -> Result<(), Error> {
-        let home = context.open_home()?;
-        let peer = home.peer_id();
-        let addresses = match self.address.is_empty() {
-            false => self.address,
-            true => agent_addresses(&home)?,
-        };
-        let mut addresses: Vec<Multiaddr> = addresses
-            .into_iter()
-            .map(|address| address.with_p2p(peer))
-            .collect::<Result<_, _>>()
-            .map_err(|address| Error::usage(format!("{address} belongs to another peer")))?;
-        addresses.truncate(ADDRESSES_MAX);
-        let recipients = home.default_recipients()?;
-        let recipients = recipients.strings().filter(|one| one.starts_with("age1"));
-        let invite = Invite {
-            peer,
-            addresses,
-            log: OwnLog::new(&home, context.id.into_bytes()).vkey(now_ms())?,
-            witness: Some(home.witness_key()?.key().clone()),
-            recipients: recipients.take(RECIPIENTS_MAX).map(str::to_owned).collect(),
-        };
-        let shown = JsonInvite {
-            invite: format!("{invite:#}"),
-        };
-        context.ui.print_result("invite", &shown, &shown.invite)
-    }
+/// Removes the members with this name, peer id or origin. Warns of the access that they keep.
+pub fn remove(session: &Session, member: &str) -> Result<(), Error> {
+    session.logged(|| remove_members(session, member))
 }
 
 /// Returns the addresses of the running agent. Leaves out loopback addresses if there are others.
@@ -162,62 +113,62 @@ fn agent_addresses(home: &Home) -> Result<Vec<Multiaddr>, Error> {
     Ok(chosen.iter().filter_map(|text| text.parse().ok()).collect())
 }
 
-impl AddArgs {
-    fn run(self, context: &Context) -> Result<(), Error> {
-        let home = context.open_home()?;
-        let invite: Invite = self.invite.join(" ").parse()?;
-        if invite.peer == home.peer_id() {
-            return Err(Error::usage("cannot add this node to its own federation")
-                .with_hint("pass what `souverain peer invite` printed on the other node"));
-        }
-        let mut roles: BTreeSet<Role> = self.role.iter().map(|role| (*role).into()).collect();
-        // Every member has a log.
-        roles.insert(Role::Tenant);
-        if roles.contains(&Role::Witness) && invite.witness.is_none() {
-            return Err(Error::usage(
-                "cannot add the peer as a witness: the invite contains no key for cosignatures",
-            )
-            .with_hint("ask for an invite from a later version of souverain"));
-        }
-        if roles.contains(&Role::Auditor) && invite.recipients.is_empty() {
-            return Err(Error::usage(
-                "cannot add the peer as an auditor: the invite contains no recipient",
-            )
-            .with_hint(
-                "leave out `--role auditor`, then run `souverain log auditor add RECIPIENT`",
-            ));
-        }
-        let _lock = lock_names(context, &home)?;
-        let mut federation = Federation::load(home.path())?;
-        let account = self.hold.account(&home, &invite)?;
-        let inherited = self.hold.remove_replaced(account.as_ref(), &mut federation);
-        let name = self.name(context, &federation, &invite)?.or(inherited);
-        let member = Member {
-            roles,
-            name,
-            invite,
-        };
-        federation.insert(member.clone())?;
-        begin_log_entry(context, &home, &member)?;
-        if member.roles.contains(&Role::Auditor) {
-            add_auditors(&home, &RecipientSet::parse(&member.invite.recipients)?)?;
-        }
-        self.hold.apply(context, &home, account, &member)?;
-        federation.save(&home)?;
-        context.log_entry.record_success()?;
-        notify_agent(context, &home)?;
-        print_member(context, &home, &member)
+fn add_member(session: &Session, options: &AddOptions) -> Result<Peer, Error> {
+    let home = session.open_home()?;
+    let invite: Invite = options.invite.join(" ").parse()?;
+    if invite.peer == home.peer_id() {
+        return Err(Error::usage("cannot add this node to its own federation")
+            .with_hint("pass what `souverain peer invite` printed on the other node"));
     }
+    let mut roles: BTreeSet<Role> = options.role.iter().map(|role| (*role).into()).collect();
+    // Every member has a log.
+    roles.insert(Role::Tenant);
+    if roles.contains(&Role::Witness) && invite.witness.is_none() {
+        return Err(Error::usage(
+            "cannot add the peer as a witness: the invite contains no key for cosignatures",
+        )
+        .with_hint("ask for an invite from a later version of souverain"));
+    }
+    if roles.contains(&Role::Auditor) && invite.recipients.is_empty() {
+        return Err(Error::usage(
+            "cannot add the peer as an auditor: the invite contains no recipient",
+        )
+        .with_hint("leave out `--role auditor`, then run `souverain log auditor add RECIPIENT`"));
+    }
+    let _lock = lock_names(session, &home)?;
+    let mut federation = Federation::load(home.path())?;
+    let account = options.hold.account(&home, &invite)?;
+    let inherited = options
+        .hold
+        .remove_replaced(account.as_ref(), &mut federation);
+    let name = options.name(session, &federation, &invite)?.or(inherited);
+    let member = Member {
+        roles,
+        name,
+        invite,
+    };
+    federation.insert(member.clone())?;
+    begin_log_entry(session, &home, &member)?;
+    if member.roles.contains(&Role::Auditor) {
+        add_auditors(&home, &RecipientSet::parse(&member.invite.recipients)?)?;
+    }
+    options.hold.apply(session, &home, account, &member)?;
+    federation.save(&home)?;
+    session.log_entry.record_success()?;
+    notify_agent(session, &home)?;
+    Peer::of(&home, &member)
+}
 
+impl AddOptions {
     /// Returns the new name of a member, or the name that it has already.
     fn name(
         &self,
-        context: &Context,
+        session: &Session,
         federation: &Federation,
         invite: &Invite,
     ) -> Result<Option<Name>, Error> {
         if let Some(name) = &self.name {
-            if sharing::groups(&context.open_store_to_read("peer add")?)?.contains_key(name) {
+            if sharing::groups(&session.open_store_to_read("peer add")?)?.contains_key(name) {
                 return Err(Error::usage(format!("a group has the name {name}"))
                     .with_hint("choose another name: peers and groups share one set of names"));
             }
@@ -255,104 +206,102 @@ fn peer_name(text: &str) -> Result<Name, String> {
 }
 
 /// Keeps other commands from changing members and groups, until the returned file is closed.
-pub(super) fn lock_names(context: &Context, home: &Home) -> Result<std::fs::File, Error> {
-    context.lock(
+pub fn lock_names(session: &Session, home: &Home) -> Result<std::fs::File, Error> {
+    session.lock(
         &home.path().join("names.lock"),
         "another command that changes peers or groups",
     )
 }
 
-impl RemoveArgs {
-    fn run(self, context: &Context) -> Result<(), Error> {
-        let home = context.open_home()?;
-        let _lock = lock_names(context, &home)?;
-        let mut federation = Federation::load(home.path())?;
-        let members: Vec<Member> = federation.named(&self.member).cloned().collect();
-        if members.is_empty() {
-            return Err(Error::failed(format!(
-                "{} is not a member of the federation",
-                Printable(&self.member)
-            ))
-            .with_hint("`souverain peer list` lists the members"));
-        }
-        for member in &members {
-            federation.remove(&member.invite.origin());
-            begin_log_entry(context, &home, member)?;
-            context
-                .log_entry
-                .add_detail("removed", member.invite.log.name());
-            if member.roles.contains(&Role::Auditor) {
-                remove_auditors(&home, &RecipientSet::parse(&member.invite.recipients)?)?;
-            }
-            federation.save(&home)?;
-            context.log_entry.record_success()?;
-        }
-        notify_agent(context, &home)?;
-        for member in &members {
-            report_remains(context, &home, member)?;
-        }
-        list(context)
+fn remove_members(session: &Session, member: &str) -> Result<(), Error> {
+    let home = session.open_home()?;
+    let _lock = lock_names(session, &home)?;
+    let mut federation = Federation::load(home.path())?;
+    let members: Vec<Member> = federation.named(member).cloned().collect();
+    if members.is_empty() {
+        return Err(Error::failed(format!(
+            "{} is not a member of the federation",
+            Printable(member)
+        ))
+        .with_hint("`souverain peer list` lists the members"));
     }
+    for member in &members {
+        federation.remove(&member.invite.origin());
+        begin_log_entry(session, &home, member)?;
+        session
+            .log_entry
+            .add_detail("removed", member.invite.log.name());
+        if member.roles.contains(&Role::Auditor) {
+            remove_auditors(&home, &RecipientSet::parse(&member.invite.recipients)?)?;
+        }
+        federation.save(&home)?;
+        session.log_entry.record_success()?;
+    }
+    notify_agent(session, &home)?;
+    for member in &members {
+        report_remains(session, &home, member)?;
+    }
+    Ok(())
 }
 
 /// Says what a removed member still has, with the ids that now replace its name.
-fn report_remains(context: &Context, home: &Home, member: &Member) -> Result<(), Error> {
+fn report_remains(session: &Session, home: &Home, member: &Member) -> Result<(), Error> {
     let Invite {
         peer, recipients, ..
     } = &member.invite;
-    let (ui, store) = (&context.ui, context.open_store_to_read("peer remove")?);
+    let store = session.open_store_to_read("peer remove")?;
     for (root, _) in sharing::shares(&store)?
         .iter()
         .filter(|(_, share)| share.peers.contains(peer))
     {
-        ui.warn(format!("the peer can still fetch a snapshot: `souverain share {root} --without {peer}` ends this"))?;
+        session.warn("peer-keeps-access", format!("the peer can still fetch a snapshot: `souverain share {root} --without {peer}` ends this"))?;
     }
     for (group, _) in sharing::groups(&store)?
         .iter()
         .filter(|(_, peers)| peers.contains(peer))
     {
-        ui.warn(format!(
-            "the peer is still in a group: `souverain group {group} --remove {peer}` ends this"
-        ))?;
+        session.warn(
+            "peer-keeps-access",
+            format!(
+                "the peer is still in a group: `souverain group {group} --remove {peer}` ends this"
+            ),
+        )?;
     }
     for auditor in tlog::auditors(home)?.iter().flat_map(RecipientSet::strings) {
         if recipients.iter().any(|recipient| recipient == auditor) {
-            ui.warn(format!(
-                "the peer is still an auditor: `souverain log auditor remove {auditor}` ends this"
+            session.warn("peer-keeps-access", format!("the peer is still an auditor: `souverain log auditor remove {auditor}` ends this"
             ))?;
         }
     }
     if hold::account_of(home, peer)?.is_some() {
-        ui.note(format!(
+        session.note(format!(
             "its copies stay in this home: `souverain peer drop {peer}` deletes them"
         ));
     }
     if let Some(name) = &member.name {
         let origin = member.invite.origin();
-        ui.note(format!("the name {name} no longer works, also in plans; `souverain log forget {origin}` deletes the copy of its log"));
+        session.note(format!("the name {name} no longer works, also in plans; `souverain log forget {origin}` deletes the copy of its log"));
     }
     Ok(())
 }
 
-pub(super) fn begin_log_entry(
-    context: &Context,
-    home: &Home,
-    member: &Member,
-) -> Result<(), Error> {
-    context.log_entry.begin(home, Action::FEDERATION)?;
+/// Begins the log entry for a change of a member.
+pub fn begin_log_entry(session: &Session, home: &Home, member: &Member) -> Result<(), Error> {
+    session.log_entry.begin(home, Action::FEDERATION)?;
     let origin = member.invite.log.name();
     if let Some(Ok(genesis)) = origin.strip_prefix(ORIGIN_PREFIX).map(str::parse) {
-        context.log_entry.add_subject(&genesis);
+        session.log_entry.add_subject(&genesis);
     }
-    context.log_entry.add_detail("member", &member.to_string());
+    session.log_entry.add_detail("member", &member.to_string());
     Ok(())
 }
 
-fn notify_agent(context: &Context, home: &Home) -> Result<(), Error> {
+fn notify_agent(session: &Session, home: &Home) -> Result<(), Error> {
     if let Some(Err(error)) = Client::connect(home.path()).map(Client::federation_changed) {
-        context.ui.warn(format!(
-            "the running agent has not applied the change yet: {error}"
-        ))?;
+        session.warn(
+            "agent-not-updated",
+            format!("the running agent has not applied the change yet: {error}"),
+        )?;
     }
     Ok(())
 }
