@@ -3,9 +3,13 @@
 use std::{os::unix::fs::MetadataExt, sync::Arc, time::Duration};
 
 use cid::Cid;
-use snapshot::catalog::{
-    self,
-    history::{self, Copy, History, Verification},
+use holders::copies::UnnamedCopies;
+use snapshot::{
+    catalog::{
+        self,
+        history::{self, Verification},
+    },
+    home::Home,
 };
 use store::{Store, WaitLimit, WaitNotice};
 
@@ -26,67 +30,53 @@ pub struct Verified {
 
 /// Records that snapshots were verified, and whether they are damaged.
 pub fn record_verifications(session: &Session, verified: &[Verified]) {
-    let change = |place: usize, history: &mut History| {
-        let result = &verified[place];
-        let was_damaged = (history.verified.as_ref()).is_some_and(|before| before.is_damaged);
-        if !result.is_damaged && !result.is_sample {
-            history.fully_verified = Some(session.now());
+    record(session, |home| {
+        let limit = WaitLimit {
+            time: Some(WAIT_TIMEOUT),
+            // The result of the command is complete: do not mention the waiting.
+            notice: Some(WaitNotice(Arc::new(|_, _| {}))),
+            ..session.wait_limit()
+        };
+        // Keep the blocks of a killed pull, which the next pull continues.
+        let (store, _) = Store::open_salvaging(home.path(), "status", &limit)?;
+        let turn = store.keep_turn()?;
+        for result in verified {
+            if catalog::snapshot(&store, &result.root)?.is_none() {
+                continue;
+            }
+            let mut history = history::history(&store, &result.root)?;
+            let was_damaged = (history.verified.as_ref()).is_some_and(|before| before.is_damaged);
+            if !result.is_damaged && !result.is_sample {
+                history.fully_verified = Some(session.now());
+            }
+            history.verified = Some(Verification {
+                time: session.now(),
+                is_damaged: result.is_damaged || (was_damaged && !result.is_complete),
+            });
+            history::set_history(&store, &result.root, &history)?;
         }
-        history.verified = Some(Verification {
-            time: session.now(),
-            is_damaged: result.is_damaged || (was_damaged && !result.is_complete),
-        });
-    };
-    let roots: Vec<Cid> = verified.iter().map(|result| result.root).collect();
-    record(session, &roots, change);
-}
-
-/// Records that a snapshot was copied to a place outside the home.
-pub fn record_copy(session: &Session, root: &Cid, place: &str) {
-    let copy = Copy {
-        time: session.now(),
-        place: place.to_owned(),
-    };
-    record(session, &[*root], |_, history| {
-        history.copied = Some(copy.clone())
+        drop(turn);
+        Ok(store.commit()?)
     });
 }
 
-/// Changes the history of each listed snapshot. `change` gets its place in `roots`. Errors are only logged: the command itself has succeeded, and the home may be
-/// on a full or read-only disk.
-fn record(session: &Session, roots: &[Cid], change: impl Fn(usize, &mut History)) {
-    if let Err(error) = try_record(session, roots, change) {
-        tracing::info!(%error, "`souverain status` will not show this verification or copy");
-    }
+/// Records that a snapshot was copied to a place that is no holder of the home.
+pub fn record_copy(session: &Session, root: &Cid, place: &str) {
+    record(session, |home| {
+        Ok(UnnamedCopies::add(home.path(), root, place)?)
+    });
 }
 
-fn try_record(
-    session: &Session,
-    roots: &[Cid],
-    change: impl Fn(usize, &mut History),
-) -> Result<(), Error> {
-    let home = session.open_home()?;
-    // Files that another user writes could make the home unusable for its owner.
-    let owner = home.path().metadata()?.uid();
-    if owner != rustix::process::geteuid().as_raw() {
-        return Ok(());
-    }
-    let limit = WaitLimit {
-        time: Some(WAIT_TIMEOUT),
-        // The result of the command is complete: do not mention the waiting.
-        notice: Some(WaitNotice(Arc::new(|_, _| {}))),
-        ..session.wait_limit()
-    };
-    // Keep the blocks of a killed pull, which the next pull continues.
-    let (store, _) = Store::open_salvaging(home.path(), "status", &limit)?;
-    let turn = store.keep_turn()?;
-    for (place, root) in roots.iter().enumerate() {
-        if catalog::snapshot(&store, root)?.is_some() {
-            let mut history = history::history(&store, root)?;
-            change(place, &mut history);
-            history::set_history(&store, root, &history)?;
+/// Writes to the home. Errors are only logged: the command itself has succeeded, and the home may be on a full or read-only disk.
+fn record(session: &Session, write: impl FnOnce(&Home) -> Result<(), Error>) {
+    let written = session.open_home().and_then(|home| {
+        // Files that another user writes could make the home unusable for its owner.
+        match home.path().metadata()?.uid() == rustix::process::geteuid().as_raw() {
+            true => write(&home),
+            false => Ok(()),
         }
+    });
+    if let Err(error) = written {
+        tracing::info!(%error, "`souverain status` will not show this verification or copy");
     }
-    drop(turn);
-    Ok(store.commit()?)
 }

@@ -6,10 +6,8 @@ mod release;
 mod storage;
 pub mod test;
 
-use std::os::unix::fs::MetadataExt;
-
 use cid::Cid;
-use holders::copies::{Address, Copier, CopyError, Depth, Due, Records, Settings, UnnamedCopies};
+use holders::copies::{Address, Copier, CopyError, Depth, Due, Records, Settings};
 use jiff::Timestamp;
 use network::control::Client;
 use protocol::capsule::Mode;
@@ -137,22 +135,6 @@ pub fn run_in_plan(
         send_wanted(session, &mut copier, settings, on_event)
     })?;
     Ok(is_queued)
-}
-
-/// Records a copy at a place that is no holder. Errors are only logged: the copy is complete, and the home may be on a full
-/// or read-only disk.
-pub fn record_unnamed(session: &Session, root: &Cid, place: &str) {
-    let record = || -> Result<(), Error> {
-        let home = session.open_home()?;
-        // Files that another user writes could make the home unusable for its owner.
-        if home.path().metadata()?.uid() == rustix::process::geteuid().as_raw() {
-            UnnamedCopies::add(home.path(), root, place)?;
-        }
-        Ok(())
-    };
-    if let Err(error) = record() {
-        tracing::info!(%error, "`souverain status` will not show this copy");
-    }
 }
 
 /// Returns true if an agent runs that can use a holder. It may lack the variables of this command.

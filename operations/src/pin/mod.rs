@@ -13,7 +13,7 @@ use snapshot::{catalog, home::Home};
 use store::Store;
 
 use self::service::Request;
-use crate::{Error, Session, copy::record_unnamed, input::SnapshotRef};
+use crate::{Error, Session, history::record_copy, input::SnapshotRef};
 
 pub use self::{kubo::KuboOptions, service::ServiceOptions};
 pub use holders::pinning::{PinStatus, ServiceName};
@@ -222,7 +222,7 @@ impl<'a> Places<'a> {
         let step = session.step("publishing");
         let copied = kubo.copy(root).map_err(pin_error).map_err(explain)?;
         drop(step);
-        record_unnamed(session, root, "Kubo");
+        record_copy(session, root, "Kubo");
         session.log_entry.record_success()?;
         on_event(Event::Pinned(&Pinned {
             cid: root.to_string(),
@@ -248,7 +248,7 @@ impl<'a> Places<'a> {
         let request = options.pin(session, self.home, store, service, root);
         let request = Request::of(name, request.map_err(explain)?);
         if request.status == PinStatus::Pinned {
-            record_unnamed(session, root, &request.service);
+            record_copy(session, root, &request.service);
         }
         session.log_entry.record_success()?;
         on_event(Event::Requested(&request))

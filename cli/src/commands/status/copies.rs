@@ -3,13 +3,19 @@
 use std::collections::BTreeMap;
 
 use cid::Cid;
-use holders::copies::{CopyRecord, CopyState, Due, Records, Settings};
-use jiff::{SignedDuration, Timestamp};
+use holders::copies::{CopyRecord, CopyState, Due, Records, Settings, UnnamedCopies};
+use jiff::SignedDuration;
 use operations::{Error, text::Printable};
 use serde::Serialize;
-use snapshot::{catalog::SnapshotRecord, clock, home::Home, name::Name};
+use snapshot::{
+    catalog::{SnapshotRecord, history::Copy},
+    clock,
+    home::Home,
+    name::Name,
+};
+use store::Store;
 
-use super::event;
+use super::{event, exports::past_time};
 use crate::{
     commands::copy::{day, in_seconds},
     context::Context,
@@ -18,8 +24,11 @@ use crate::{
 /// Time after which a copy that is still not complete counts as a problem.
 const PENDING_TIME_MAX: SignedDuration = SignedDuration::from_hours(26);
 
-/// Copies of all holders, by their snapshots.
-pub(super) struct Copies(BTreeMap<Cid, Vec<HeldCopy>>);
+/// Copies of all snapshots.
+pub(super) struct Copies {
+    held: BTreeMap<Cid, Vec<HeldCopy>>,
+    unnamed: UnnamedCopies,
+}
 
 struct HeldCopy {
     holder: Name,
@@ -69,19 +78,25 @@ impl Copies {
                 });
             }
         }
-        Ok(Self(all))
+        Ok(Self {
+            held: all,
+            unnamed: UnnamedCopies::read(home.path())?,
+        })
     }
 
-    /// Returns the time and the holder of the last complete copy of a snapshot.
-    pub(super) fn last(&self, root: &Cid) -> Option<(Timestamp, &Name)> {
-        let complete = self
-            .0
-            .get(root)?
-            .iter()
-            .filter(|copy| copy.state == CopyState::Copied);
-        complete
+    /// Returns the last complete copy of a snapshot, at a holder or elsewhere.
+    pub(super) fn last(&self, store: &Store, root: &Cid) -> Result<Option<Copy>, Error> {
+        let held = self.held.get(root).into_iter().flatten();
+        let complete = held.filter(|copy| copy.state == CopyState::Copied);
+        let last = complete
             .filter_map(|copy| Some((copy.record.since?, &copy.holder)))
-            .max()
+            .max();
+        let held = last.map(|(time, holder)| Copy {
+            time: in_seconds(time),
+            place: holder.to_string(),
+        });
+        let all = self.unnamed.last(store, root)?.into_iter().chain(held);
+        Ok(all.max_by_key(|copy| past_time(&copy.time)))
     }
 
     /// Prints the copies of the snapshots of some plans, or of all. Returns the error for the first one with a problem.
@@ -93,7 +108,7 @@ impl Copies {
     ) -> Result<Option<Error>, Error> {
         let mut first = None;
         for (root, snapshot) in listed {
-            let copies = self.0.remove(root).unwrap_or_default();
+            let copies = self.held.remove(root).unwrap_or_default();
             if !plans.is_empty() && !plans.iter().any(|plan| snapshot.tags.contains(plan)) {
                 continue;
             }
@@ -102,7 +117,7 @@ impl Copies {
                 first = first.or(copy.error(root));
             }
         }
-        for (root, copies) in self.0.iter().filter(|_| plans.is_empty()) {
+        for (root, copies) in self.held.iter().filter(|_| plans.is_empty()) {
             let mut complete = copies.iter().filter(|copy| copy.record.since.is_some());
             complete.try_for_each(|copy| copy.print(context, root, true))?;
         }

@@ -8,7 +8,7 @@ use operations::Error;
 use snapshot::{
     catalog::{
         self, ListedSnapshot,
-        history::{self, Copy, History, Verification},
+        history::{self, Copy, Verification},
     },
     clock,
     retention::{self, ClockDoubt, Period, Rules},
@@ -16,12 +16,12 @@ use snapshot::{
 use store::Store;
 
 use super::copies::Copies;
-use crate::commands::copy::in_seconds;
 
 /// Snapshot that this home has exported.
 pub(super) struct Export {
     pub(super) snapshot: ListedSnapshot,
-    history: History,
+    verified: Option<Verification>,
+    copied: Option<Copy>,
     is_misdated: bool,
     /// Sign of a wrong clock in the dates of the snapshots of the same sources.
     doubt: Option<ClockDoubt>,
@@ -56,16 +56,10 @@ impl Export {
         let mut exports = Vec::new();
         // Other snapshots were pulled or imported.
         for snapshot in listed.iter().filter(|snapshot| snapshot.record.epoch > 0) {
-            let mut history = history::history(store, &snapshot.root)?;
-            let held = copies.last(&snapshot.root).map(|(time, holder)| Copy {
-                time: in_seconds(time),
-                place: holder.to_string(),
-            });
-            let copied = history.copied.into_iter().chain(held);
-            history.copied = copied.max_by_key(|copy| past_time(&copy.time));
             exports.push(Self {
                 snapshot: snapshot.clone(),
-                history,
+                verified: history::history(store, &snapshot.root)?.verified,
+                copied: copies.last(store, &snapshot.root)?,
                 is_misdated: misdated.contains(&snapshot.root),
                 doubt: doubts.get(&snapshot.sources()).copied(),
             });
@@ -79,10 +73,8 @@ impl LastTimes {
     pub(super) fn of<'a>(exports: impl Iterator<Item = &'a Export>) -> Self {
         let (mut last, mut has_good) = (Self::default(), false);
         for export in exports {
-            let Export {
-                snapshot, history, ..
-            } = export;
-            let verified = history.verified.as_ref();
+            let snapshot = &export.snapshot;
+            let verified = export.verified.as_ref();
             last.is_newest_damaged = verified.is_some_and(|verified| verified.is_damaged);
             (last.newest_lacks_data, last.doubt) = (snapshot.lacks_data(), export.doubt);
             // An empty snapshot or a wrong date must not hide how long ago the last good export was.
@@ -96,7 +88,7 @@ impl LastTimes {
             if verified.map(order) > last.verified.as_ref().map(order) {
                 last.verified = verified.cloned();
             }
-            let copied = history.copied.as_ref();
+            let copied = export.copied.as_ref();
             let order = |copy: &Copy| past_time(&copy.time);
             if copied.map(order) > last.copied.as_ref().map(order) {
                 last.copied = copied.cloned();
@@ -112,7 +104,7 @@ impl LastTimes {
 }
 
 /// Returns a time by which to order events. One in the future comes first, so that it cannot hide later events.
-fn past_time(text: &str) -> Option<Timestamp> {
+pub(super) fn past_time(text: &str) -> Option<Timestamp> {
     let time = text.parse().ok()?;
     (!clock::is_ahead(time, clock::now())).then_some(time)
 }
