@@ -1,13 +1,12 @@
 //! Repairs snapshots from holders, for `verify --repair` and `prune`.
 
 use cid::Cid;
-use holders::{
-    copies::Settings,
-    holding::{self, Account},
-    repair::{Repair, Repairer, give_up_lost_packs},
+use holders::{copies::Settings, repair::give_up_lost_packs};
+use operations::{
+    Error,
+    input::Located,
+    repair::{self, Repaired},
 };
-use operations::{Error, input::Located};
-use serde::Serialize;
 use snapshot::{catalog, home::Home};
 
 use super::Args;
@@ -15,14 +14,6 @@ use crate::context::Context;
 
 const UNREPAIRED: &str = "if you have another copy, add its holder with `souverain copy add`, or import it with `souverain car import`; \
      to restore everything that is undamaged, use `souverain import … --skip-damaged`";
-
-#[derive(Serialize)]
-struct JsonRepair<'a> {
-    cid: String,
-    ok: bool,
-    blocks: u64,
-    holders: Vec<&'a str>,
-}
 
 impl Args {
     /// Verifies snapshots. If that fails, repairs them and verifies them again.
@@ -47,7 +38,7 @@ impl Args {
             }
         }
         let held = match self.all {
-            true => repair_held(context, &home),
+            true => repair::repair_held(context, &home, &mut |one| print_repaired(context, one)),
             false => Ok(()),
         };
         result.map_err(|error| match error.is_unverified() {
@@ -85,82 +76,26 @@ pub(in crate::commands) fn repair_snapshots(
     home: &Home,
     roots: &[Cid],
 ) -> Result<bool, Error> {
-    if Settings::names(home.path())?.is_empty() {
-        context.note("this home has no holder to repair from");
-        return Ok(false);
-    }
-    let mut repairer = Repairer::new(context.caller(home), context.wait_limit());
-    let mut has_repaired = false;
-    for root in roots {
-        context.progress.reset();
-        let bar = context.step("repairing");
-        let repair = repairer.repair(root)?;
-        drop(bar);
-        if let Some(repair) = repair {
-            has_repaired |= repair.repaired > 0;
-            print(context, root, repair)?;
-        }
-    }
-    Ok(has_repaired)
+    repair::repair_snapshots(context, home, roots, &mut |one| {
+        print_repaired(context, one)
+    })
 }
 
-/// Verifies and repairs the copies that this node holds for peers.
-fn repair_held(context: &Context, home: &Home) -> Result<(), Error> {
-    let mut result = Ok(());
-    for account in Account::list(home.path())? {
-        let roots = account.roots().unwrap_or_else(|error| {
-            result = Err(error.into());
-            Vec::new()
-        });
-        for root in roots {
-            context.stop_if_interrupted()?;
-            match holding::repair(context.caller(home), &root) {
-                Ok(0) => {}
-                Ok(blocks) => print_repaired(context, &root, blocks, Vec::new(), true)?,
-                Err(error) => {
-                    let error = Error::from(error);
-                    context.ui.warn(format!("cannot repair {root}: {error}"))?;
-                    result = Err(Error::unverified(
-                        "a copy that this node holds for a peer is damaged",
-                    )
-                    .with_hint("run the same command again when its owner is online"));
-                }
-            }
-        }
-    }
-    result
-}
-
-fn print(context: &Context, root: &Cid, repair: Repair) -> Result<(), Error> {
-    for (holder, error) in repair.failures {
-        let error = Error::from(error);
-        context
-            .ui
-            .warn(format!("cannot repair {root} from {holder}: {error}"))?;
-    }
-    let holders = repair.sources.iter().map(|holder| holder.name.as_str());
-    let is_ok = repair.damaged.is_empty();
-    print_repaired(context, root, repair.repaired, holders.collect(), is_ok)
-}
-
-fn print_repaired(
+pub(in crate::commands) fn print_repaired(
     context: &Context,
-    root: &Cid,
-    blocks: u64,
-    holders: Vec<&str>,
-    ok: bool,
+    repaired: &Repaired,
 ) -> Result<(), Error> {
-    let outcome = if ok { "repaired" } else { "still damaged" };
-    let unit = if blocks == 1 { "block" } else { "blocks" };
-    let mut text = format!("{outcome}: {root}, fetched {blocks} {unit}");
-    if !holders.is_empty() {
-        text += &format!(" from {}", holders.join(", "));
-    }
-    let json = JsonRepair {
-        cid: root.to_string(),
+    let Repaired {
+        cid,
         ok,
         blocks,
         holders,
-    };
-    context.ui.print_result("repair", &json, text)
+    } = repaired;
+    let outcome = if *ok { "repaired" } else { "still damaged" };
+    let unit = if *blocks == 1 { "block" } else { "blocks" };
+    let mut text = format!("{outcome}: {cid}, fetched {blocks} {unit}");
+    if !holders.is_empty() {
+        text += &format!(" from {}", holders.join(", "));
+    }
+    context.ui.print_result("repair", repaired, text)
 }
