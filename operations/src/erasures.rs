@@ -1,13 +1,8 @@
-//! Options that apply erasures again when a snapshot is restored.
+//! Applies erasures again when a snapshot is read, so that no erased person comes back.
 
 use std::{fs::File, io::Read, path::Path};
 
 use cid::Cid;
-use operations::{
-    Error,
-    input::{KeyOptions, Located, SnapshotInput},
-    text::Printable,
-};
 use privacy::subject::{ErasureList, lost_erasures};
 use protocol::manifest::{Engine, Stream};
 use snapshot::{
@@ -20,21 +15,25 @@ use snapshot::{
     target::TargetError,
 };
 
-use crate::{context::Context, output::ProgressBar};
+use crate::{
+    Error, Session,
+    input::{KeyOptions, Located, SnapshotInput},
+    text::Printable,
+};
 
 #[derive(Clone, Debug, Default, clap::Args)]
-pub(crate) struct ErasureOptions {
+pub struct ErasureOptions {
     /// Leave out the persons in this list of erasures, in addition to those of the home (see `souverain subject erasures`); can be repeated
     #[arg(long = "erasures", value_name = "CID|FILE")]
-    lists: Vec<SnapshotInput>,
+    pub lists: Vec<SnapshotInput>,
     /// Also restore the rows of persons who were erased after the snapshot was made
     #[arg(long, conflicts_with = "lists")]
-    ignore_erasures: bool,
+    pub ignore_erasures: bool,
 }
 
 /// The erasures that a restore applies.
 #[derive(Debug)]
-pub(crate) struct Erasures {
+pub struct Erasures {
     /// `None` if neither the home nor the options have a list.
     list: Option<ErasureList>,
     is_ignored: bool,
@@ -43,10 +42,10 @@ pub(crate) struct Erasures {
 
 impl ErasureOptions {
     /// Reads the list of the home, and those of `--erasures`.
-    pub(crate) fn load(&self, context: &Context, keys: &KeyOptions) -> Result<Erasures, Error> {
-        let mut list = match context.open_home_if_any()? {
+    pub fn load(&self, session: &Session, keys: &KeyOptions) -> Result<Erasures, Error> {
+        let mut list = match session.open_home_if_any()? {
             _ if self.ignore_erasures => {
-                context.log_entry.add_detail("erasures", "ignored");
+                session.log_entry.add_detail("erasures", "ignored");
                 Some(ErasureList::default())
             }
             Some(home) => ErasureList::of_home(&home)?,
@@ -54,7 +53,7 @@ impl ErasureOptions {
         };
         for input in &self.lists {
             list.get_or_insert_default()
-                .merge(read_list(context, input, keys)?);
+                .merge(read_list(session, input, keys)?);
         }
         Ok(Erasures {
             list,
@@ -64,7 +63,7 @@ impl ErasureOptions {
     }
 
     /// Fails if there is an option, although the command reads no snapshot.
-    pub(crate) fn refuse(&self) -> Result<(), Error> {
+    pub fn refuse(&self) -> Result<(), Error> {
         match self.ignore_erasures || !self.lists.is_empty() {
             true => Err(
                 Error::usage("erasures only apply to the rows of a snapshot")
@@ -75,7 +74,7 @@ impl ErasureOptions {
     }
 
     /// Returns the lists that are named by a full CID, which the home may have to fetch.
-    pub(crate) fn roots(&self) -> impl Iterator<Item = Cid> {
+    pub fn roots(&self) -> impl Iterator<Item = Cid> {
         self.lists
             .iter()
             .filter_map(|input| match input.locate(|| Ok(None)) {
@@ -87,7 +86,7 @@ impl ErasureOptions {
 
 impl Erasures {
     /// Returns the streams that [`Erasures::apply`] may read, whether they are restored or not.
-    pub(crate) fn needed_streams<'s>(
+    pub fn needed_streams<'s>(
         &self,
         snapshot: &'s OpenSnapshot,
         planned: &[PlannedSource<'_>],
@@ -105,15 +104,15 @@ impl Erasures {
     }
 
     /// Searches the planned databases for erased persons, so that no restore of `snapshot` writes their rows.
-    pub(crate) fn apply(
+    pub fn apply(
         &self,
-        context: &Context,
+        session: &Session,
         blocks: &dyn Blocks,
         snapshot: &OpenSnapshot,
         planned: &[PlannedSource<'_>],
     ) -> Result<(), Error> {
         self.apply_to(
-            context,
+            session,
             blocks,
             snapshot,
             &databases(planned),
@@ -122,9 +121,9 @@ impl Erasures {
     }
 
     /// Does the same as [`Erasures::apply`] for a source from which a new snapshot is made.
-    pub(crate) fn apply_to_origin(
+    pub fn apply_to_origin(
         &self,
-        context: &Context,
+        session: &Session,
         blocks: &dyn Blocks,
         snapshot: &OpenSnapshot,
         source: usize,
@@ -132,13 +131,13 @@ impl Erasures {
         let sources =
             Some(source).filter(|&source| is_database(&snapshot.manifest.sources[source].engine));
         let effect = "are copied too, and their erasures will not apply to the new snapshot";
-        self.apply_to(context, blocks, snapshot, sources.as_slice(), effect)
+        self.apply_to(session, blocks, snapshot, sources.as_slice(), effect)
     }
 
     /// `effect` says what happens to erased persons without a list.
     fn apply_to(
         &self,
-        context: &Context,
+        session: &Session,
         blocks: &dyn Blocks,
         snapshot: &OpenSnapshot,
         sources: &[usize],
@@ -147,10 +146,10 @@ impl Erasures {
         if sources.is_empty() || self.is_ignored {
             return Ok(());
         }
-        let home = context.open_home_if_any()?;
+        let home = session.open_home_if_any()?;
         if let Some(home) = &home {
             warn_of_lost_erasures(
-                context,
+                session,
                 home,
                 self.list.as_ref().unwrap_or(&ErasureList::default()),
             )?;
@@ -162,36 +161,33 @@ impl Erasures {
         let list = match &self.list {
             Some(list) if list.may_apply_to(snapshot) => list,
             None if !is_own => {
-                return context.ui.warn(format!(
+                return session.warn("no-erasures", format!(
                     "no list of erasures: persons who were erased after this snapshot {effect}; pass `--erasures CID|FILE`"
                 ));
             }
             _ => return Ok(()),
         };
         let search = || -> Result<_, Error> {
-            let identities = self.keys.load(home.as_ref(), &context.reporter)?;
-            let _bar = ProgressBar::start(
-                &context.ui,
-                "searching for erased persons",
-                &Default::default(),
-            );
-            Ok(list.apply(blocks, snapshot, sources, &identities, &context.progress)?)
+            let identities = self.keys.load(home.as_ref(), &session.reporter)?;
+            let observer = session.reporter.observer();
+            let _step = observer.step("searching for erased persons", &Default::default());
+            Ok(list.apply(blocks, snapshot, sources, &identities, &session.progress)?)
         };
         let warnings = search().map_err(|error| {
             error.with_more_hints("`--ignore-erasures` restores without searching for erased persons, and brings them back")
         })?;
         let streams = snapshot.manifest.streams.iter();
         let rows: u64 = streams.map(|stream| snapshot.erased_rows(stream)).sum();
-        context.log_entry.add_detail("erased", &rows.to_string());
+        session.log_entry.add_detail("erased", &rows.to_string());
         warnings
             .iter()
-            .try_for_each(|warning| context.ui.warn(Printable(warning)))
+            .try_for_each(|warning| session.warn("erasure-incomplete", Printable(warning)))
     }
 }
 
 /// Warns if a list lacks erasures that answered requests of the home.
-pub(crate) fn warn_of_lost_erasures(
-    context: &Context,
+pub fn warn_of_lost_erasures(
+    session: &Session,
     home: &Home,
     list: &ErasureList,
 ) -> Result<(), Error> {
@@ -199,20 +195,24 @@ pub(crate) fn warn_of_lost_erasures(
         Ok(None) => return Ok(()),
         Ok(Some(problem)) => problem,
         Err(error) => {
-            return context.ui.warn(format!(
-                "cannot check that the list of erasures is complete: {}",
-                Error::from(error)
-            ));
+            return session.warn(
+                "erasures-unreadable",
+                format!(
+                    "cannot check that the list of erasures is complete: {}",
+                    Error::from(error)
+                ),
+            );
         }
     };
-    context
-        .ui
-        .warn(format!("{}; {}", problem.what, problem.hint))
+    session.warn(
+        "erasures-lost",
+        format!("{}; {}", problem.what, problem.hint),
+    )
 }
 
 /// Returns the time of the last erasure from each source of an export, in milliseconds.
-pub(crate) fn last_erasures(
-    context: &Context,
+pub fn last_erasures(
+    session: &Session,
     home: Option<&Home>,
     sources: &[Box<dyn Source + '_>],
 ) -> Result<Vec<Option<i64>>, Error> {
@@ -226,10 +226,13 @@ pub(crate) fn last_erasures(
         }
         // A damaged list must not stop the exports. Assume that somebody was just erased.
         Err(error) => {
-            context.ui.warn(format!(
-                "cannot read the erasures, so less data is reused: {}",
-                Error::from(error)
-            ))?;
+            session.warn(
+                "erasures-unreadable",
+                format!(
+                    "cannot read the erasures, so less data is reused: {}",
+                    Error::from(error)
+                ),
+            )?;
             Ok(vec![Some(clock::now().as_millisecond()); sources.len()])
         }
     }
@@ -251,22 +254,22 @@ fn is_database(engine: &Engine) -> bool {
 }
 
 /// Reads a list from a file, or from a snapshot or CAR file that contains only this file.
-pub(crate) fn read_list(
-    context: &Context,
+pub fn read_list(
+    session: &Session,
     input: &SnapshotInput,
     keys: &KeyOptions,
 ) -> Result<ErasureList, Error> {
-    let bytes = match context.locate(input)? {
+    let bytes = match session.locate(input)? {
         Located::File(path) => read_unless_car(path)?,
         Located::Snapshot(_) => None,
     };
     let bytes = match bytes {
         Some(bytes) => bytes,
-        None => context.with_blocks(input, keys, "read erasures", |blocks, root| {
+        None => session.with_blocks(input, keys, "read erasures", |blocks, root| {
             read_only_file(
-                context,
+                session,
                 blocks,
-                &context.open_snapshot(blocks, &root, keys)?,
+                &session.open_snapshot(blocks, &root, keys)?,
             )
         })?,
     };
@@ -288,7 +291,7 @@ fn read_unless_car(path: &Path) -> Result<Option<Vec<u8>>, Error> {
 }
 
 fn read_only_file(
-    context: &Context,
+    session: &Session,
     blocks: &dyn Blocks,
     snapshot: &OpenSnapshot,
 ) -> Result<Vec<u8>, Error> {
@@ -309,7 +312,7 @@ fn read_only_file(
         blocks,
         snapshot,
         tree.into(),
-        &context.progress.uncounted(),
+        &session.progress.uncounted(),
         |content| connectors::files::restore::read_file(&tree.meta, content, &mut append),
     )?;
     Ok(bytes)

@@ -3,7 +3,7 @@
 use snapshot::target::TableFormat;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
-pub(crate) enum FormatArg {
+pub enum Format {
     /// Comma-separated values, with the names of the columns in the first line
     Csv,
     /// JSON Lines: an object per line
@@ -14,13 +14,13 @@ pub(crate) enum FormatArg {
     Xlsx,
 }
 
-impl From<FormatArg> for TableFormat {
-    fn from(format: FormatArg) -> Self {
+impl From<Format> for TableFormat {
+    fn from(format: Format) -> Self {
         match format {
-            FormatArg::Csv => Self::Csv,
-            FormatArg::Jsonl => Self::Jsonl,
-            FormatArg::Json => Self::Json,
-            FormatArg::Xlsx => Self::Xlsx,
+            Format::Csv => Self::Csv,
+            Format::Jsonl => Self::Jsonl,
+            Format::Json => Self::Json,
+            Format::Xlsx => Self::Xlsx,
         }
     }
 }

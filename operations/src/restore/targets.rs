@@ -2,16 +2,15 @@
 
 use std::{ffi::OsString, path::Path};
 
-use operations::Error;
 use snapshot::import::Targets;
 
-use crate::context::Context;
+use crate::{Error, Session};
 
 /// Parses the values of `--into`, and warns of passwords in them.
-pub(crate) fn parse_targets(context: &Context, into: &[OsString]) -> Result<Targets, Error> {
+pub fn parse_targets(session: &Session, into: &[OsString]) -> Result<Targets, Error> {
     let targets = Targets::parse(into)?;
     for given in targets.locations() {
-        context.warn_of_password(&given.to_string_lossy())?;
+        session.warn_of_password(&given.to_string_lossy())?;
     }
     // Some shells do not expand a tilde after `=`.
     if targets
