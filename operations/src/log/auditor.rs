@@ -2,7 +2,7 @@
 
 use protocol::log::entry::Action;
 use snapshot::{home::Home, keys::RecipientSet};
-use tlog::{auditors, set_auditors};
+use tlog::{add_auditors, auditors, details::DetailsError, remove_auditors};
 
 use crate::{Error, Session};
 
@@ -26,7 +26,7 @@ pub fn remove(session: &Session, recipients: &[String]) -> Result<(), Error> {
 fn change(
     session: &Session,
     recipients: &[String],
-    apply: fn(&Home, &RecipientSet) -> Result<(), Error>,
+    apply: fn(&Home, &RecipientSet) -> Result<(), DetailsError>,
 ) -> Result<(), Error> {
     let home = session.open_home()?;
     let recipients = session.recipients(recipients)?;
@@ -36,28 +36,4 @@ fn change(
     }
     apply(&home, &recipients)?;
     session.log_entry.record_success()
-}
-
-/// Encrypts the details of future entries also to these recipients.
-pub fn add_auditors(home: &Home, added: &RecipientSet) -> Result<(), Error> {
-    let all = match auditors(home)? {
-        Some(current) => current.union(added)?,
-        None => added.clone(),
-    };
-    Ok(set_auditors(home, Some(&all))?)
-}
-
-/// Stops encrypting the details of future entries to these recipients.
-pub fn remove_auditors(home: &Home, removed: &RecipientSet) -> Result<(), Error> {
-    let current = auditors(home)?;
-    let removed: Vec<&str> = removed.strings().collect();
-    let remaining = current.iter().flat_map(RecipientSet::strings);
-    let remaining: Vec<&str> = remaining
-        .filter(|recipient| !removed.contains(recipient))
-        .collect();
-    let remaining = match remaining.as_slice() {
-        [] => None,
-        remaining => Some(RecipientSet::parse(remaining)?),
-    };
-    Ok(set_auditors(home, remaining.as_ref())?)
 }

@@ -5,7 +5,6 @@ mod keys;
 pub(super) mod verify;
 mod witnesses;
 
-pub(super) use operations::log::{auditor, parse_origin};
 use operations::{
     Error,
     log::{self, Entry, LogOption},
