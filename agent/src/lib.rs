@@ -3,3 +3,6 @@
 pub mod daemon;
 mod hints;
 pub mod http;
+mod options;
+
+pub use options::{DhtChoice, Options, PeerRate, PeerRateError, ScrubInterval};
