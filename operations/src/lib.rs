@@ -1,5 +1,6 @@
 //! The use cases of Souverain.
 
+pub mod agent_status;
 pub mod audit;
 pub mod compare;
 pub mod copy;
@@ -23,6 +24,7 @@ pub mod repair;
 pub mod restore;
 pub mod session;
 pub mod show;
+pub mod status;
 pub mod text;
 
 pub use error::Error;

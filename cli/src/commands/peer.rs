@@ -14,9 +14,6 @@ use serde_json::json;
 use crate::{context::Context, output::is_confirmed};
 
 pub(super) use operations::peer::{begin_log_entry, lock_names};
-pub(super) mod hold {
-    pub(crate) use operations::peer::Hold as JsonHold;
-}
 
 /// Manage the federation: nodes that follow each other's logs
 #[derive(Debug, clap::Subcommand)]

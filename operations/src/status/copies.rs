@@ -1,12 +1,10 @@
-//! The lines of `souverain status` about copies at holders.
+//! Finds the state of the copies at holders.
 
 use std::collections::BTreeMap;
 
 use cid::Cid;
 use holders::copies::{CopyRecord, CopyState, Due, Records, Settings, UnnamedCopies};
 use jiff::SignedDuration;
-use operations::{Error, text::Printable};
-use serde::Serialize;
 use snapshot::{
     catalog::{SnapshotRecord, history::Copy},
     clock,
@@ -15,10 +13,10 @@ use snapshot::{
 };
 use store::Store;
 
-use super::{event, exports::past_time};
+use super::{Event, OnEvent, exports::past_time};
 use crate::{
-    commands::copy::{day, in_seconds},
-    context::Context,
+    Error,
+    text::{day, in_seconds},
 };
 
 /// Time after which a copy that is still not complete counts as a problem.
@@ -30,26 +28,13 @@ pub(super) struct Copies {
     unnamed: UnnamedCopies,
 }
 
-struct HeldCopy {
-    holder: Name,
-    state: CopyState,
-    record: CopyRecord,
-    problem: Option<String>,
-}
-
-#[derive(Serialize)]
-struct JsonCopy<'a> {
-    cid: String,
-    holder: &'a str,
-    state: CopyState,
-    since: Option<String>,
-    checked: Option<String>,
-    kept_until: Option<String>,
-    /// True if the home no longer has the snapshot.
-    forgotten: bool,
-    problem: Option<&'a str>,
-    /// Reason why the copy failed its last check, also if it was sent again since.
-    failed_check: Option<&'a str>,
+/// Copy of a snapshot at one holder.
+#[derive(Debug)]
+pub struct HeldCopy {
+    pub holder: Name,
+    pub state: CopyState,
+    pub record: CopyRecord,
+    pub problem: Option<String>,
 }
 
 impl Copies {
@@ -99,12 +84,12 @@ impl Copies {
         Ok(all.max_by_key(|copy| past_time(&copy.time)))
     }
 
-    /// Prints the copies of the snapshots of some plans, or of all. Returns the error for the first one with a problem.
-    pub(super) fn print(
+    /// Reports the copies of the snapshots of some plans, or of all. Returns the error for the first one with a problem.
+    pub(super) fn report(
         mut self,
-        context: &Context,
         listed: &[(Cid, SnapshotRecord)],
         plans: &[String],
+        on_event: OnEvent<'_>,
     ) -> Result<Option<Error>, Error> {
         let mut first = None;
         for (root, snapshot) in listed {
@@ -113,13 +98,23 @@ impl Copies {
                 continue;
             }
             for copy in copies {
-                copy.print(context, root, false)?;
+                on_event(Event::Copy {
+                    root,
+                    copy: &copy,
+                    forgotten: false,
+                })?;
                 first = first.or(copy.error(root));
             }
         }
         for (root, copies) in self.held.iter().filter(|_| plans.is_empty()) {
             let mut complete = copies.iter().filter(|copy| copy.record.since.is_some());
-            complete.try_for_each(|copy| copy.print(context, root, true))?;
+            complete.try_for_each(|copy| {
+                on_event(Event::Copy {
+                    root,
+                    copy,
+                    forgotten: true,
+                })
+            })?;
         }
         Ok(first)
     }
@@ -132,51 +127,5 @@ impl HeldCopy {
         Some(error.with_hint(format!(
             "`souverain copy test {name}` checks its copies now, and sends what is missing"
         )))
-    }
-
-    fn print(&self, context: &Context, root: &Cid, forgotten: bool) -> Result<(), Error> {
-        let json = JsonCopy {
-            cid: root.to_string(),
-            holder: self.holder.as_str(),
-            state: self.state,
-            since: self.record.since.map(in_seconds),
-            checked: self.record.checked.map(in_seconds),
-            kept_until: self.record.kept_until.map(in_seconds),
-            forgotten,
-            problem: self.problem.as_deref(),
-            failed_check: self
-                .record
-                .failed_check
-                .as_ref()
-                .map(|failed| failed.reason.as_str()),
-        };
-        let times = format!(
-            "{}  {}",
-            event("copied", json.since.as_deref()),
-            event("checked", json.checked.as_deref())
-        );
-        let mut text = match self.state {
-            CopyState::Copied => format!("{root}  at {}  {times}", json.holder),
-            CopyState::Pending => format!("{root}  not yet at {}", json.holder),
-            CopyState::Released => format!("{root}  released at {}, not deleted yet", json.holder),
-            CopyState::Failed => format!("{root}  FAILED at {}", json.holder),
-            CopyState::Unconfirmed => format!("{root}  UNCONFIRMED at {}  {times}", json.holder),
-        };
-        if let Some(until) = self
-            .record
-            .kept_until
-            .filter(|until| *until > clock::now() && self.state == CopyState::Copied)
-        {
-            text += &format!("  kept until {}", day(until));
-        }
-        if forgotten {
-            text += "  forgotten here";
-        }
-        if let Some(problem) = json.problem {
-            text += &format!(": {}", Printable(problem));
-        } else if let Some(reason) = json.failed_check {
-            text += &format!("  sent again after a FAILED check: {}", Printable(reason));
-        }
-        context.ui.print_result("copy", &json, text)
     }
 }

@@ -1,10 +1,9 @@
-//! Finds the last good export, verification and copy for `souverain status`.
+//! Finds the last good export, verification and copy.
 
 use std::collections::BTreeMap;
 
 use cid::Cid;
 use jiff::Timestamp;
-use operations::Error;
 use snapshot::{
     catalog::{
         self, ListedSnapshot,
@@ -16,6 +15,7 @@ use snapshot::{
 use store::Store;
 
 use super::copies::Copies;
+use crate::Error;
 
 /// Snapshot that this home has exported.
 pub(super) struct Export {
@@ -28,15 +28,15 @@ pub(super) struct Export {
 }
 
 /// Newest good snapshot, verification and copy.
-#[derive(Default)]
-pub(super) struct LastTimes {
-    pub(super) export: Option<(Cid, String)>,
-    pub(super) verified: Option<Verification>,
-    pub(super) copied: Option<Copy>,
+#[derive(Debug, Default)]
+pub struct LastTimes {
+    pub export: Option<(Cid, String)>,
+    pub verified: Option<Verification>,
+    pub copied: Option<Copy>,
     /// True if the newest snapshot, good or not, is damaged.
     is_newest_damaged: bool,
-    pub(super) newest_lacks_data: bool,
-    pub(super) doubt: Option<ClockDoubt>,
+    pub newest_lacks_data: bool,
+    pub doubt: Option<ClockDoubt>,
 }
 
 impl Export {
@@ -97,7 +97,7 @@ impl LastTimes {
         last
     }
 
-    pub(super) fn is_damaged(&self) -> bool {
+    pub fn is_damaged(&self) -> bool {
         let verified = self.verified.as_ref();
         self.is_newest_damaged || verified.is_some_and(|verified| verified.is_damaged)
     }

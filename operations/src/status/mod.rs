@@ -1,20 +1,14 @@
-//! `souverain status`: says whether the last runs and exports worked.
+//! Says whether the last runs, exports, verifications and copies worked.
 
 mod copies;
-pub(super) mod erasures;
 mod exports;
 mod held;
 mod scrub;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use cid::Cid;
 use jiff::{Timestamp, tz::TimeZone};
-use operations::{
-    Error,
-    input::Age,
-    text::{Printable, Size, SourceLabels},
-};
-use serde::Serialize;
 use snapshot::{
     catalog::{self, SourceId},
     clock,
@@ -22,140 +16,180 @@ use snapshot::{
 };
 use store::{Store, free_space};
 
-use self::{
-    copies::Copies,
-    exports::{Export, LastTimes},
+use self::{copies::Copies, exports::Export};
+use crate::{
+    Error, Session,
+    input::Age,
+    text::{Printable, SourceLabels},
 };
-use super::{
-    copy::day,
-    plan::{self, Plan},
-    run::LastRun,
-};
-use crate::context::Context;
 
-/// Print when each plan and source was last exported, verified and copied
-///
-/// An export is good if it lacks no data, has a plausible date, and no later verification found damage. The exit code is 1 if the last run of a plan failed,
-/// if the newest snapshot or the last verified one is damaged, if the dates of the exports show a wrong clock, or if the last good export of a plan is older than its `max-age` in
-/// plans.toml. Without this key, the limit of a plan with a schedule is its interval and two hours. Sources that no plan exports have a line of their own.
-///
-/// Damage that the scrubber could not repair also gives the exit code 1. Members that have not confirmed an erasure are listed.
-///
-/// Each copy at a holder has a line too. The exit code is also 1 if a copy or its check failed, or if it has waited for 26 hours.
-#[derive(Debug, clap::Args)]
-pub(crate) struct Args {
+pub use holders::copies::CopyState;
+
+pub use self::{
+    copies::HeldCopy,
+    exports::LastTimes,
+    held::{Held, Unreadable},
+};
+
+#[derive(Clone, Debug, Default, clap::Args)]
+pub struct Options {
     /// Plans to print [default: all plans and sources]
     #[arg(value_name = "PLAN")]
-    plans: Vec<String>,
+    pub plans: Vec<String>,
     /// Fail if the last good export of a plan is older than this, such as 26h. Without plans, this applies to all sources
     #[arg(long, value_name = "AGE")]
-    max_age: Option<Age>,
+    pub max_age: Option<Age>,
 }
 
 /// A plan, or a source that no plan exports.
-struct Subject {
-    plan: Option<String>,
-    sources: Vec<String>,
-    max_age: Option<Age>,
-    last: LastTimes,
+#[derive(Debug)]
+pub struct Subject {
+    pub plan: Option<String>,
+    pub sources: Vec<String>,
+    pub max_age: Option<Age>,
+    pub last: LastTimes,
     /// `None` if the plan never ran, and for sources without a plan.
-    last_run: Option<LastRun>,
+    pub last_run: Option<LastRun>,
 }
 
-/// Reason for the exit code 1.
-enum Problem<'a> {
+/// Reason why a subject needs attention.
+#[derive(Clone, Copy, Debug)]
+pub enum Problem<'a> {
     RunFailed(&'a str),
     Damaged,
     WrongClock(ClockDoubt),
     TooOld,
 }
 
-#[derive(Serialize)]
-struct JsonStatus<'a> {
-    plan: Option<&'a str>,
-    sources: &'a [String],
-    ok: bool,
-    cid: Option<String>,
-    exported: Option<&'a str>,
-    verified: Option<&'a str>,
-    damaged: bool,
-    lacks_data: bool,
-    /// Reason to think that the clock is or was wrong.
-    clock_error: Option<String>,
-    copied: Option<&'a str>,
-    copied_to: Option<&'a str>,
-    ran: Option<&'a str>,
-    run_error: Option<&'a str>,
+/// Function that returns the named plans of a home, or all of them.
+pub type ReadPlans = fn(&std::path::Path, &[String]) -> Result<Vec<Plan>, Error>;
+
+#[derive(Debug)]
+pub struct Plan {
+    pub name: String,
+    pub sources: Vec<String>,
+    /// Its own limit, or that of its schedule.
+    pub max_age: Option<Age>,
+    pub last_run: Option<LastRun>,
 }
 
-#[derive(Serialize)]
-struct JsonDisk {
-    free_bytes: u64,
+#[derive(Clone, Debug)]
+pub struct LastRun {
+    pub time: String,
+    pub error: Option<String>,
 }
 
-impl Args {
-    pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
-        let home = context.open_home()?;
-        let listed = catalog::snapshots(&context.open_store_to_read("status")?)?;
-        let copies = Copies::read(&home, &listed)?;
-        let subjects = self.subjects(context, &copies)?;
-        let mut failing = Vec::new();
-        for subject in &subjects {
-            let problems = subject.problems();
-            subject.print(context, &problems)?;
-            failing.extend(problems.into_iter().next().map(|first| (subject, first)));
+/// Part of the status.
+#[derive(Clone, Copy)]
+pub enum Event<'a> {
+    /// A plan or source, and its problems.
+    Subject(&'a Subject, &'a [Problem<'a>]),
+    /// A copy at a holder. With `forgotten`, the home no longer has the snapshot.
+    Copy {
+        root: &'a Cid,
+        copy: &'a HeldCopy,
+        forgotten: bool,
+    },
+    Held(&'a Held),
+    Unreadable(&'a Unreadable),
+    /// A snapshot that is not repaired. With `held`, it is a copy for a peer.
+    Damaged {
+        root: Cid,
+        held: bool,
+    },
+}
+
+pub type OnEvent<'a> = &'a mut dyn FnMut(Event<'_>) -> Result<(), Error>;
+
+#[derive(Debug)]
+pub struct Report {
+    /// Free space on the disk of the home.
+    pub free_bytes: u64,
+    /// Most important problem, with a hint. `None` if all is well.
+    pub problem: Option<Error>,
+}
+
+/// Reports each part as soon as it is read, so that a damaged file does not hide the parts before it.
+pub fn run(
+    session: &Session,
+    options: &Options,
+    read_plans: ReadPlans,
+    on_event: OnEvent<'_>,
+) -> Result<Report, Error> {
+    let home = session.open_home()?;
+    let listed = catalog::snapshots(&session.open_store_to_read("status")?)?;
+    let copies = Copies::read(&home, &listed)?;
+    let subjects = options.subjects(session, &copies, read_plans)?;
+    let mut failing = Vec::new();
+    for subject in &subjects {
+        let problems = subject.problems();
+        on_event(Event::Subject(subject, &problems))?;
+        failing.extend(problems.into_iter().next().map(|first| (subject, first)));
+    }
+    let copy_error = copies.report(&listed, &options.plans, on_event)?;
+    let held_error = match options.plans.is_empty() {
+        true => held::report(&home, on_event)?.or(scrub::report(session, &home, on_event)?),
+        false => None,
+    };
+    let problem = failing.first().map(|(first, problem)| {
+        explain(
+            session,
+            first,
+            problem,
+            failing.len() - 1,
+            held_error.is_some(),
+        )
+    });
+    Ok(Report {
+        free_bytes: free_space(home.path()),
+        problem: problem.or(held_error).or(copy_error),
+    })
+}
+
+/// Returns the error for the first subject with a problem. `more` is the number of the others.
+fn explain(
+    session: &Session,
+    first: &Subject,
+    problem: &Problem<'_>,
+    more: usize,
+    can_repair: bool,
+) -> Error {
+    let name = first.name();
+    let mut message = match problem {
+        Problem::RunFailed(error) => format!("the last run of {name} failed: {error}"),
+        Problem::Damaged => format!("a snapshot of {name} is damaged"),
+        Problem::WrongClock(doubt) => {
+            format!("the dates of {name} show a wrong clock: {doubt}")
         }
-        let copy_error = copies.print(context, &listed, &self.plans)?;
-        let held_error = match self.plans.is_empty() {
-            true => held::print(context, &home)?.or(scrub::print(context, &home)?),
-            false => None,
-        };
-        erasures::print(context, &home)?;
-        let free_bytes = free_space(home.path());
-        let text = format!("free space: {}", Size(free_bytes));
-        context
-            .ui
-            .print_result("disk", &JsonDisk { free_bytes }, text)?;
-        let Some((first, problem)) = failing.first() else {
-            return held_error.or(copy_error).map_or(Ok(()), Err);
-        };
-        let name = first.name();
-        let mut message = match problem {
-            Problem::RunFailed(error) => format!("the last run of {name} failed: {error}"),
-            Problem::Damaged => format!("a snapshot of {name} is damaged"),
-            Problem::WrongClock(doubt) => {
-                format!("the dates of {name} show a wrong clock: {doubt}")
-            }
-            Problem::TooOld => format!("the last good export of {name} is too old"),
-        };
-        if failing.len() > 1 {
-            let more = failing.len() - 1;
-            message.push_str(&format!(" ({more} more with problems are listed above)"));
-        }
-        Err(Error::failed(message).with_hint(match &first.plan {
-            _ if matches!(problem, Problem::Damaged) && held_error.is_some() => {
+        Problem::TooOld => format!("the last good export of {name} is too old"),
+    };
+    if more > 0 {
+        message.push_str(&format!(" ({more} more with problems are listed above)"));
+    }
+    Error::failed(message).with_hint(match &first.plan {
+            _ if matches!(problem, Problem::Damaged) && can_repair => {
                 "`souverain verify --all --repair` fetches the damaged blocks from holders"
                     .to_owned()
             }
             plan if matches!(problem, Problem::WrongClock(_)) => format!(
                 "the clock shows {}; once it is right, `souverain {} --accept-gap` exports now, and confirms the time",
-                context.now(),
+                session.now(),
                 plan.as_ref().map_or("export SOURCE".to_owned(), |plan| format!("run {plan}"))
             ),
             Some(plan) => format!("`souverain run {plan}` exports now, and shows errors"),
             None => "`souverain export` exports now, and shows errors".to_owned(),
-        }))
-    }
+        })
+}
 
-    fn subjects(&self, context: &Context, copies: &Copies) -> Result<Vec<Subject>, Error> {
-        let home = context.open_home()?;
-        let plans = match self.plans.as_slice() {
-            [] => plan::read(home.path())?,
-            names => {
-                let plans = names.iter().map(|name| plan::find(home.path(), name));
-                plans.collect::<Result<_, _>>()?
-            }
-        };
+impl Options {
+    fn subjects(
+        &self,
+        session: &Session,
+        copies: &Copies,
+        read_plans: ReadPlans,
+    ) -> Result<Vec<Subject>, Error> {
+        let home = session.open_home()?;
+        let plans = read_plans(home.path(), &self.plans)?;
         let store = Store::open_read(home.path(), "status")?;
         let exports = Export::all(&store, copies)?;
         let mut subjects: Vec<Subject> = Vec::new();
@@ -169,7 +203,7 @@ impl Args {
                     .clone()
                     .flat_map(|export| &export.snapshot.record.source_ids),
             );
-            let last_run = LastRun::read(home.path(), &plan.name)?;
+            let last_run = plan.last_run.clone();
             subjects.push(self.plan(plan, last_run, of_plan));
         }
         if self.plans.is_empty() {
@@ -189,7 +223,7 @@ impl Args {
         Subject {
             plan: Some(plan.name.clone()),
             sources: plan.sources.clone(),
-            max_age: self.max_age.or(plan.max_age).or(plan.scheduled_age()),
+            max_age: self.max_age.or(plan.max_age),
             last: LastTimes::of(exports),
             last_run,
         }
@@ -227,7 +261,7 @@ impl Args {
 }
 
 impl Subject {
-    fn name(&self) -> String {
+    pub fn name(&self) -> String {
         let name = self.plan.clone().unwrap_or_else(|| self.sources.join(", "));
         Printable(&name).to_string()
     }
@@ -245,7 +279,7 @@ impl Subject {
     }
 
     /// Returns the problems, with the most important one first.
-    fn problems(&self) -> Vec<Problem<'_>> {
+    pub fn problems(&self) -> Vec<Problem<'_>> {
         let error = self.last_run.as_ref().and_then(|run| run.error.as_deref());
         let mut problems: Vec<Problem<'_>> = error.map(Problem::RunFailed).into_iter().collect();
         problems.extend(self.last.is_damaged().then_some(Problem::Damaged));
@@ -259,115 +293,5 @@ impl Subject {
         problems.extend(doubt.map(Problem::WrongClock));
         problems.extend(self.is_overdue().then_some(Problem::TooOld));
         problems
-    }
-
-    fn print(&self, context: &Context, problems: &[Problem<'_>]) -> Result<(), Error> {
-        let LastTimes {
-            export,
-            verified,
-            copied,
-            ..
-        } = &self.last;
-        let last_run = self.last_run.as_ref();
-        let status = JsonStatus {
-            plan: self.plan.as_deref(),
-            sources: &self.sources,
-            ok: problems.is_empty(),
-            cid: export.as_ref().map(|(root, _)| root.to_string()),
-            exported: export.as_ref().map(|(_, created)| created.as_str()),
-            verified: verified.as_ref().map(|verified| verified.time.as_str()),
-            damaged: self.last.is_damaged(),
-            lacks_data: self.last.newest_lacks_data,
-            clock_error: problems.iter().find_map(|problem| match problem {
-                Problem::WrongClock(doubt) => Some(doubt.to_string()),
-                _ => None,
-            }),
-            copied: copied.as_ref().map(|copied| copied.time.as_str()),
-            copied_to: copied.as_ref().map(|copied| copied.place.as_str()),
-            ran: last_run.map(|run| run.time.as_str()),
-            run_error: last_run.and_then(|run| run.error.as_deref()),
-        };
-        let checked = match verified {
-            Some(verified) if verified.is_damaged => "found damaged",
-            _ => "verified",
-        };
-        let mut text = format!(
-            "{}  {}  {}  {}",
-            self.name(),
-            event("exported", status.exported),
-            event(checked, status.verified),
-            event("copied", status.copied)
-        );
-        if let Some(place) = status.copied_to {
-            text.push_str(&format!(" to {}", Printable(place)));
-        }
-        if status.lacks_data {
-            text.push_str("  the newest snapshot may lack data");
-        }
-        if let (Some(ClockDoubt::Gap { from, to, .. }), None) =
-            (self.last.doubt, &status.clock_error)
-        {
-            text.push_str(&format!("  after a gap from {} to {}", day(from), day(to)));
-        }
-        for problem in problems {
-            text.push_str(&match problem {
-                Problem::RunFailed(error) => {
-                    format!("  {}: {}", event("FAILED", status.ran), Printable(error))
-                }
-                Problem::Damaged => "  DAMAGED".to_owned(),
-                Problem::WrongClock(doubt) => format!("  WRONG CLOCK: {doubt}"),
-                Problem::TooOld => "  TOO OLD".to_owned(),
-            });
-        }
-        context.ui.print_result("status", &status, text)
-    }
-}
-
-/// Returns a text such as `verified 5 hours ago` or `never copied`.
-fn event(event: &str, time: Option<&str>) -> String {
-    let Some(time) = time else {
-        return format!("never {event}");
-    };
-    let Ok(then) = time.parse::<Timestamp>() else {
-        return format!("{event} {}", Printable(time));
-    };
-    if clock::is_ahead(then, clock::now()) {
-        return format!("{event} in the future ({})", day(then));
-    }
-    let minutes = clock::now().duration_since(then).as_mins();
-    let (count, unit) = match minutes {
-        ..1 => return format!("{event} just now"),
-        1..120 => (minutes, "minutes"),
-        120..2880 => (minutes / 60, "hours"),
-        _ => (minutes / 1440, "days"),
-    };
-    match count {
-        1 => format!("{event} 1 minute ago"),
-        _ => format!("{event} {count} {unit} ago"),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn events_have_an_age() {
-        let ago = |minutes: i64| {
-            let time = clock::now() - jiff::SignedDuration::from_mins(minutes);
-            event("exported", Some(&time.to_string()))
-        };
-        for (minutes, expected) in [
-            (-5, "exported just now"),
-            (0, "exported just now"),
-            (1, "exported 1 minute ago"),
-            (119, "exported 119 minutes ago"),
-            (1560, "exported 26 hours ago"),
-            (2880, "exported 2 days ago"),
-        ] {
-            assert_eq!(ago(minutes), expected);
-        }
-        assert!(ago(-1440).starts_with("exported in the future (2"));
-        assert_eq!(event("copied", None), "never copied");
     }
 }

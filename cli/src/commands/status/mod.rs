@@ -1,0 +1,236 @@
+//! `souverain status`: says whether the last runs and exports worked.
+
+mod copies;
+pub(super) mod erasures;
+
+use jiff::Timestamp;
+use operations::{
+    Error,
+    status::{self, Event, LastTimes, Problem, Subject},
+    text::{Printable, Size, day},
+};
+use serde::Serialize;
+use snapshot::{clock, retention::ClockDoubt};
+
+use super::{plan, run::LastRun};
+use crate::context::Context;
+
+/// Print when each plan and source was last exported, verified and copied
+///
+/// An export is good if it lacks no data, has a plausible date, and no later verification found damage. The exit code is 1 if the last run of a plan failed,
+/// if the newest snapshot or the last verified one is damaged, if the dates of the exports show a wrong clock, or if the last good export of a plan is older than its `max-age` in
+/// plans.toml. Without this key, the limit of a plan with a schedule is its interval and two hours. Sources that no plan exports have a line of their own.
+///
+/// Damage that the scrubber could not repair also gives the exit code 1. Members that have not confirmed an erasure are listed.
+///
+/// Each copy at a holder has a line too. The exit code is also 1 if a copy or its check failed, or if it has waited for 26 hours.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Args {
+    #[command(flatten)]
+    options: status::Options,
+}
+
+#[derive(Serialize)]
+struct JsonStatus<'a> {
+    plan: Option<&'a str>,
+    sources: &'a [String],
+    ok: bool,
+    cid: Option<String>,
+    exported: Option<&'a str>,
+    verified: Option<&'a str>,
+    damaged: bool,
+    lacks_data: bool,
+    /// Reason to think that the clock is or was wrong.
+    clock_error: Option<String>,
+    copied: Option<&'a str>,
+    copied_to: Option<&'a str>,
+    ran: Option<&'a str>,
+    run_error: Option<&'a str>,
+}
+
+#[derive(Serialize)]
+struct JsonDisk {
+    free_bytes: u64,
+}
+
+#[derive(Serialize)]
+struct JsonDamaged {
+    cid: String,
+    /// True for a copy that this node holds for a peer.
+    held: bool,
+}
+
+impl Args {
+    pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
+        let report = status::run(context, &self.options, read_plans, &mut |event| {
+            print(context, event)
+        })?;
+        erasures::print(context, &context.open_home()?)?;
+        let free_bytes = report.free_bytes;
+        let text = format!("free space: {}", Size(free_bytes));
+        context
+            .ui
+            .print_result("disk", &JsonDisk { free_bytes }, text)?;
+        report.problem.map_or(Ok(()), Err)
+    }
+}
+
+fn read_plans(home: &std::path::Path, names: &[String]) -> Result<Vec<status::Plan>, Error> {
+    let plans = match names {
+        [] => plan::read(home)?,
+        names => {
+            let plans = names.iter().map(|name| plan::find(home, name));
+            plans.collect::<Result<_, _>>()?
+        }
+    };
+    let plans = plans.into_iter().map(|plan| {
+        Ok(status::Plan {
+            last_run: LastRun::read(home, &plan.name)?.map(|run| status::LastRun {
+                time: run.time,
+                error: run.error,
+            }),
+            max_age: plan.max_age.or(plan.scheduled_age()),
+            name: plan.name,
+            sources: plan.sources,
+        })
+    });
+    plans.collect()
+}
+
+fn print(context: &Context, event: Event<'_>) -> Result<(), Error> {
+    match event {
+        Event::Subject(subject, problems) => print_subject(context, subject, problems),
+        Event::Copy {
+            root,
+            copy,
+            forgotten,
+        } => copies::print_copy(context, copy, root, forgotten),
+        Event::Held(held) => copies::print_held(context, held),
+        Event::Unreadable(account) => {
+            let text = format!("for an unknown owner: DAMAGED: {}", account.damage);
+            context.ui.print_result("held_unreadable", account, text)
+        }
+        Event::Damaged { root, held } => {
+            let whose = if held { "  held for a peer" } else { "" };
+            let text = format!("{root}{whose}  DAMAGED, and not repaired");
+            let cid = root.to_string();
+            context
+                .ui
+                .print_result("damaged", &JsonDamaged { cid, held }, text)
+        }
+    }
+}
+
+fn print_subject(
+    context: &Context,
+    subject: &Subject,
+    problems: &[Problem<'_>],
+) -> Result<(), Error> {
+    let LastTimes {
+        export,
+        verified,
+        copied,
+        ..
+    } = &subject.last;
+    let last_run = subject.last_run.as_ref();
+    let status = JsonStatus {
+        plan: subject.plan.as_deref(),
+        sources: &subject.sources,
+        ok: problems.is_empty(),
+        cid: export.as_ref().map(|(root, _)| root.to_string()),
+        exported: export.as_ref().map(|(_, created)| created.as_str()),
+        verified: verified.as_ref().map(|verified| verified.time.as_str()),
+        damaged: subject.last.is_damaged(),
+        lacks_data: subject.last.newest_lacks_data,
+        clock_error: problems.iter().find_map(|problem| match problem {
+            Problem::WrongClock(doubt) => Some(doubt.to_string()),
+            _ => None,
+        }),
+        copied: copied.as_ref().map(|copied| copied.time.as_str()),
+        copied_to: copied.as_ref().map(|copied| copied.place.as_str()),
+        ran: last_run.map(|run| run.time.as_str()),
+        run_error: last_run.and_then(|run| run.error.as_deref()),
+    };
+    let checked = match verified {
+        Some(verified) if verified.is_damaged => "found damaged",
+        _ => "verified",
+    };
+    let mut text = format!(
+        "{}  {}  {}  {}",
+        subject.name(),
+        event("exported", status.exported),
+        event(checked, status.verified),
+        event("copied", status.copied)
+    );
+    if let Some(place) = status.copied_to {
+        text.push_str(&format!(" to {}", Printable(place)));
+    }
+    if status.lacks_data {
+        text.push_str("  the newest snapshot may lack data");
+    }
+    if let (Some(ClockDoubt::Gap { from, to, .. }), None) =
+        (subject.last.doubt, &status.clock_error)
+    {
+        text.push_str(&format!("  after a gap from {} to {}", day(from), day(to)));
+    }
+    for problem in problems {
+        text.push_str(&match problem {
+            Problem::RunFailed(error) => {
+                format!("  {}: {}", event("FAILED", status.ran), Printable(error))
+            }
+            Problem::Damaged => "  DAMAGED".to_owned(),
+            Problem::WrongClock(doubt) => format!("  WRONG CLOCK: {doubt}"),
+            Problem::TooOld => "  TOO OLD".to_owned(),
+        });
+    }
+    context.ui.print_result("status", &status, text)
+}
+
+/// Returns a text such as `verified 5 hours ago` or `never copied`.
+fn event(event: &str, time: Option<&str>) -> String {
+    let Some(time) = time else {
+        return format!("never {event}");
+    };
+    let Ok(then) = time.parse::<Timestamp>() else {
+        return format!("{event} {}", Printable(time));
+    };
+    if clock::is_ahead(then, clock::now()) {
+        return format!("{event} in the future ({})", day(then));
+    }
+    let minutes = clock::now().duration_since(then).as_mins();
+    let (count, unit) = match minutes {
+        ..1 => return format!("{event} just now"),
+        1..120 => (minutes, "minutes"),
+        120..2880 => (minutes / 60, "hours"),
+        _ => (minutes / 1440, "days"),
+    };
+    match count {
+        1 => format!("{event} 1 minute ago"),
+        _ => format!("{event} {count} {unit} ago"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn events_have_an_age() {
+        let ago = |minutes: i64| {
+            let time = clock::now() - jiff::SignedDuration::from_mins(minutes);
+            event("exported", Some(&time.to_string()))
+        };
+        for (minutes, expected) in [
+            (-5, "exported just now"),
+            (0, "exported just now"),
+            (1, "exported 1 minute ago"),
+            (119, "exported 119 minutes ago"),
+            (1560, "exported 26 hours ago"),
+            (2880, "exported 2 days ago"),
+        ] {
+            assert_eq!(ago(minutes), expected);
+        }
+        assert!(ago(-1440).starts_with("exported in the future (2"));
+        assert_eq!(event("copied", None), "never copied");
+    }
+}
