@@ -5,15 +5,24 @@ use std::{
     fs,
     os::unix::fs::FileExt,
     path::{Path, PathBuf},
+    sync::Arc,
 };
 
 use cid::Cid;
+use protocol::{manifest::Stream, seal::Opener};
 use rusqlite::Connection;
+use snapshot::{
+    home::Home,
+    keys::{Identities, NoPrompt},
+    open::open,
+    progress::Progress,
+    reading::read_list,
+};
 use souverain_tests::{
     packs::{self, BlockLocation},
     program::{CommandOutput, Random, Sandbox, noise, note, tree},
 };
-use store::{Store, Table};
+use store::Store;
 
 const FILES: u64 = 400;
 const ROWS: u64 = 60_000;
@@ -49,28 +58,32 @@ fn rows(path: &Path) -> BTreeSet<(i64, Vec<u8>)> {
         .collect()
 }
 
-/// Returns the positions of a snapshot's data segments, without segment lists and public blocks.
+/// Returns the positions of the segments that only the largest stream of a snapshot uses.
+///
+/// The end of that stream can share a segment with the schema, without which no row can be restored, and with the table that
+/// must stay complete.
 fn segments(home: &Path, cid: &str) -> Vec<BlockLocation> {
     let store = Store::open(home, "a test").expect("opens");
-    let mut named: BTreeSet<Cid> = BTreeSet::new();
+    let identity = Home::open(home).expect("opens").identity_path();
+    let identities = Identities::load(identity.as_slice(), None, Arc::new(NoPrompt));
     let root: Cid = cid.parse().expect("a CID");
-    packs::each_object(&store, &root, &mut |object| {
-        named.insert(object.cid());
-    });
-    for entry in store.scan(Table::Segments) {
-        let (key, _) = entry.expect("reads");
-        let key = key.as_slice().try_into().expect("32 bytes");
-        let kept = snapshot::catalog::reuse::segment(&store, &key)
-            .expect("reads")
-            .expect("is there");
-        // An import reads no path index. Lists belong to no source, and path indexes have no fingerprints.
-        if kept.source == 0 || kept.fingerprints == [0; 32] {
-            named.remove(&kept.segment.cid());
-        }
+    let snapshot = open(&store, &root, &identities.expect("loads"), None).expect("opens");
+    let mut opener = Opener::new(&snapshot.identities).expect("has keys");
+    let mut used_by = |stream: &Stream| -> BTreeSet<Cid> {
+        let extents = stream.lists.iter().flat_map(|list| {
+            let read = read_list(&store, &mut opener, list, &Progress::default());
+            read.expect("reads").expect("is undamaged")
+        });
+        extents.map(|extent| extent.segment.cid()).collect()
+    };
+    let mut streams: Vec<&Stream> = snapshot.manifest.streams.iter().collect();
+    streams.sort_by_key(|stream| stream.meta.bytes);
+    let mut own = used_by(streams.pop().expect("a stream"));
+    for other in streams {
+        own = &own - &used_by(other);
     }
     let mut places = packs::blocks(home);
-    // Small segments contain the schema, without which no row can be restored, and the table that must stay complete.
-    places.retain(|place| named.contains(&place.cid) && place.len > 10_000);
+    places.retain(|place| own.contains(&place.cid));
     places
 }
 
