@@ -23,7 +23,7 @@ impl Explain for ServeError {
             Self::Copies(cause) => cause.advice(),
             Self::Audit(error) => error.advice(),
             Self::Database(_) => failed(
-                "check the free space and the permissions of `crate/state.sqlite` in the home",
+                "check the free space and the permissions of `serve/state.sqlite` in the home",
             ),
             Self::File { cause, .. } | Self::System(cause) => cause.advice(),
         }

@@ -19,7 +19,7 @@ impl Explain for AuditError {
             Self::Copies(error) => error.advice(),
             Self::Places(error) => error.advice(),
             Self::Unverified(error) if error.is_mismatch() => unverified(
-                "`souverain log verify` names the damage; docs/log-crate.md describes the repair",
+                "`souverain log verify` names the damage; docs/log-operations.md describes the repair",
             ),
             Self::Unverified(error) => error.advice(),
             Self::Settings { .. } => failed(EDIT),
