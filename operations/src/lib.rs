@@ -1,6 +1,7 @@
 //! The use cases of Souverain.
 
 pub mod agent_status;
+pub mod anonymize;
 pub mod audit;
 pub mod compare;
 pub mod copy;
@@ -8,6 +9,7 @@ pub mod diff;
 pub mod drill;
 pub mod erasures;
 pub mod error;
+pub mod export;
 pub mod find;
 pub mod history;
 pub mod input;

@@ -129,7 +129,7 @@ impl Command {
     /// Returns true if the next run can continue an interrupted one.
     pub(crate) fn is_resumable(&self) -> bool {
         match self {
-            Self::Export(args) => args.is_resumable(),
+            Self::Export(args) => args.options.is_resumable(),
             Self::Car(command) => matches!(command, car::Command::Import(_)),
             Self::Pin(command) => command.is_resumable(),
             Self::Copy(_) | Self::Pull(_) | Self::Recover(_) | Self::Run(_) => true,

@@ -2,13 +2,13 @@
 
 use operations::{
     Error,
+    export::{describe, describe_dialect},
     show::{self, Report},
     text::{Printable, Size},
 };
 use protocol::manifest::{Column, SourceMeta, Stream, StreamKind};
 use serde::Serialize;
 
-use super::options::{describe, describe_dialect};
 use crate::context::Context;
 
 /// Print the sources and streams of a snapshot

@@ -1,26 +1,23 @@
-//! `souverain anonymize`: makes a snapshot in which rules have replaced the personal data.
+//! Makes a snapshot in which rules have replaced the personal data.
+
+mod report_file;
 
 use std::{
     ffi::OsString,
-    io::{self, Write},
     path::{Path, PathBuf},
 };
 
 use cid::Cid;
 use connectors::{SourceOptions, database::Database, files::source::StoredTree};
-use operations::{Error, input::KeyOptions, output_file::OutputFile, text::Printable};
 use privacy::{
     anonymize::{MaskedSource, Plan},
     domain::DomainKey,
-    draft::draft,
     map::Map,
-    report::Report,
     rules::Rules,
     subject::StoredMap,
     subset::{Filter, Request},
 };
 use protocol::log::entry::Action;
-use serde::Serialize;
 use snapshot::{
     catalog,
     export::{self, Destination, ExportOptions},
@@ -31,165 +28,170 @@ use snapshot::{
 };
 use store::Store;
 
-use super::options::{CsvArgs, EncryptionOptions, ErasureOptions, RowOptions};
-use crate::context::Context;
+use crate::{
+    Error, Session,
+    erasures::ErasureOptions,
+    export::{DetectedDialect, DialectOptions, EncryptionOptions, RowOptions},
+    input::KeyOptions,
+    text::Printable,
+};
 
-/// Make a snapshot of a database with its personal data masked, and print its CID
-///
-/// Every column needs a rule: start with --draft, and check the result. The command searches the copy for the identifiers of
-/// the original, and makes no snapshot if it finds one (exit code 3). docs/anonymize.md describes the rules.
-#[derive(Debug, clap::Args)]
-#[command(after_help = "Examples:\n  \
-    souverain anonymize postgres://backup@db/shop --draft > rules.toml\n  \
-    souverain anonymize postgres://backup@db/shop --rules rules.toml --report risk.html\n  \
-    souverain anonymize nightly --rules rules.toml --tenant tenant_id=42 --ephemeral --to age1…")]
-pub(crate) struct Args {
+use self::report_file::ReportFile;
+pub use privacy::report::Report;
+
+#[derive(Clone, Debug, Default, clap::Args)]
+pub struct Options {
     /// Database as for `souverain export` (postgres://…, sqlite:, csv:, jsonl: or json:), a snapshot, or a CAR file
     #[arg(value_name = "SOURCE|CID")]
-    input: OsString,
+    pub input: OsString,
     /// Apply the rules in this TOML file
     #[arg(long, value_name = "FILE", required_unless_present = "draft")]
-    rules: Option<PathBuf>,
+    pub rules: Option<PathBuf>,
     /// Print proposed rules, each with its reason
     #[arg(long, conflicts_with_all = ["rules", "domain", "ephemeral", "reports", "dry_run", "filters"])]
-    draft: bool,
+    pub draft: bool,
     /// Derive the pseudonyms from the key of this domain, which stays in the home [default: that of the rules, or `default`]
     #[arg(long, value_name = "NAME")]
-    domain: Option<Name>,
+    pub domain: Option<Name>,
     /// Derive the pseudonyms from a key that is never stored
     #[arg(long, conflicts_with = "domain")]
-    ephemeral: bool,
+    pub ephemeral: bool,
     /// Write the risk report to this new file, as .html, .json or .txt; can be repeated [default: text on standard error]
     #[arg(long = "report", value_name = "FILE")]
-    reports: Vec<PathBuf>,
+    pub reports: Vec<PathBuf>,
     /// Run all checks and report the risks, but store neither a snapshot nor a key
     #[arg(long)]
-    dry_run: bool,
+    pub dry_run: bool,
     #[command(flatten)]
-    encryption: EncryptionOptions,
+    pub encryption: EncryptionOptions,
     /// Decrypt the snapshot with the identities in this file, in addition to the home's own; can be repeated
     #[arg(long = "identity", short = 'i', value_name = "FILE")]
-    identities: Vec<PathBuf>,
+    pub identities: Vec<PathBuf>,
     #[command(flatten)]
-    erasures: ErasureOptions,
+    pub erasures: ErasureOptions,
     #[command(flatten, next_help_heading = "Selection")]
-    rows: RowOptions,
+    pub rows: RowOptions,
     /// Leave out the rows of a table that do not match a condition, with their children; can be repeated
     #[arg(long = "where", value_name = "TABLE=SQL")]
-    filters: Vec<Filter>,
+    pub filters: Vec<Filter>,
     /// Leave out the rows of tables that match this pattern; can be repeated
     #[arg(long = "exclude-table", value_name = "PATTERN")]
-    exclude_tables: Vec<String>,
+    pub exclude_tables: Vec<String>,
     /// Read only this source of the snapshot (see `souverain show`); can be repeated
     #[arg(long = "source", value_name = "NAME")]
-    source_names: Vec<String>,
+    pub source_names: Vec<String>,
     #[command(flatten)]
-    csv: CsvArgs,
+    pub csv: DialectOptions,
 }
 
-#[derive(Serialize)]
-struct Draft<'a> {
-    rules: &'a str,
+/// Result that is known before [`run`] returns.
+#[derive(Clone, Copy)]
+pub enum Event<'a> {
+    /// A CSV file is read in another dialect than the default.
+    Dialect(&'a DetectedDialect),
+    /// The copy has passed the leak check and is complete, even if the log entry fails afterwards.
+    Masked(&'a Report),
 }
 
-impl Args {
-    pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
+type OnEvent<'a> = &'a mut dyn FnMut(Event<'_>) -> Result<(), Error>;
+
+/// Masks a database by the rules, searches the copy for identifiers, stores it as a snapshot, and adds an entry to the log.
+pub fn run(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Result<Report, Error> {
+    let request = options.request()?;
+    let Some(path) = &options.rules else {
+        return Err(Error::usage("cannot mask a database without rules"));
+    };
+    let rules = Rules::read(path)?;
+    let files = (options.reports.iter().map(|path| ReportFile::create(path)))
+        .collect::<Result<Vec<_>, _>>()?;
+    let report = session.logged(|| options.anonymize(session, rules, request, on_event))?;
+    let printed = on_event(Event::Masked(&report));
+    let short: u64 = report.leak_check.too_short.values().sum();
+    session.log_entry.add_counts(&report.tables);
+    session.log_entry.add_detail(
+        "leak-check",
+        &format!(
+            "found none of {} identifiers; too short to search for: {short}",
+            report.leak_check.identifiers
+        ),
+    );
+    session.log_entry.record_printed(printed)?;
+    for (column, count) in &report.other_addresses {
+        let text = format!(
+            "e-mail addresses that stay in {}: {count}",
+            Printable(column)
+        );
+        session.warn("identifiers-kept", text)?;
+    }
+    if !options.dry_run {
+        let text = match files.is_empty() {
+            true => report.to_text(),
+            false => report.verdict(),
+        };
+        session.note(text.trim_end());
+    }
+    files.into_iter().try_for_each(|file| file.write(&report))?;
+    Ok(report)
+}
+
+/// Returns proposed rules, as TOML with the reason beside each line.
+pub fn draft(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Result<String, Error> {
+    let given = options.request()?.map;
+    let home = session.open_home_if_any()?;
+    let made = options.with_database(session, on_event, |database, trees| {
+        let mut map = Map::default();
+        if let Some(home) = &home
+            && let Some(stored) = StoredMap::find(home, &database.description().identity)?
+        {
+            // Tenants get no rows of its excluded tables, but a copy needs them.
+            map.extend(Map {
+                exclude: Vec::new(),
+                ..stored.map
+            });
+        }
+        map.extend(given);
+        let _bar = session.step("reading");
+        Ok(privacy::draft::draft(
+            database,
+            !trees.is_empty(),
+            map,
+            &session.progress,
+        )?)
+    })?;
+    for warning in &made.warnings {
+        let warning = Printable(warning);
+        session.warn(
+            "draft",
+            format!("no rule can prevent this, so the draft will fail: {warning}"),
+        )?;
+    }
+    Ok(made.rules)
+}
+
+impl Options {
+    fn request(&self) -> Result<Request, Error> {
         self.csv.check_input(&self.input)?;
         let request = self.rows.request(Map {
             exclude: self.exclude_tables.clone(),
             ..Map::default()
         })?;
-        let Some(path) = &self.rules else {
-            return self.draft(context, request.map);
-        };
-        let rules = Rules::read(path)?;
-        let files = self
-            .reports
-            .iter()
-            .map(|path| ReportFile::create(path))
-            .collect::<Result<Vec<_>, _>>()?;
-        let report = self.anonymize(
-            context,
-            rules,
-            Request {
-                filters: self.filters.clone(),
-                ..request
-            },
-        )?;
-        let printed = match &report.cid {
-            Some(cid) => context.ui.print_result("anonymized", &report, cid),
-            None => context
-                .ui
-                .print_result("dry_run", &report, report.to_text().trim_end()),
-        };
-        let short: u64 = report.leak_check.too_short.values().sum();
-        context.log_entry.add_counts(&report.tables);
-        context.log_entry.add_detail(
-            "leak-check",
-            &format!(
-                "found none of {} identifiers; too short to search for: {short}",
-                report.leak_check.identifiers
-            ),
-        );
-        context.log_entry.record_printed(printed)?;
-        for (column, count) in &report.other_addresses {
-            context.ui.warn(format!(
-                "e-mail addresses that stay in {}: {count}",
-                Printable(column)
-            ))?;
-        }
-        if !self.dry_run {
-            context.note(
-                if files.is_empty() {
-                    report.to_text()
-                } else {
-                    report.verdict()
-                }
-                .trim_end(),
-            );
-        }
-        files.into_iter().try_for_each(|file| file.write(&report))
-    }
-
-    fn draft(&self, context: &Context, given: Map) -> Result<(), Error> {
-        let home = context.open_home_if_any()?;
-        let made = self.with_database(context, |database, trees| {
-            let mut map = Map::default();
-            if let Some(home) = &home
-                && let Some(stored) = StoredMap::find(home, &database.description().identity)?
-            {
-                // Tenants get no rows of its excluded tables, but a copy needs them.
-                map.extend(Map {
-                    exclude: Vec::new(),
-                    ..stored.map
-                });
-            }
-            map.extend(given);
-            let _bar = context.step("reading");
-            Ok(draft(database, !trees.is_empty(), map, &context.progress)?)
-        })?;
-        for warning in &made.warnings {
-            let warning = Printable(warning);
-            context.ui.warn(format!(
-                "no rule can prevent this, so the draft will fail: {warning}"
-            ))?;
-        }
-        let rules = &made.rules;
-        context
-            .ui
-            .print_result("draft", &Draft { rules }, rules.trim_end())
+        Ok(Request {
+            filters: self.filters.clone(),
+            ..request
+        })
     }
 
     fn with_database<T>(
         &self,
-        context: &Context,
+        session: &Session,
+        on_event: OnEvent<'_>,
         f: impl for<'a> FnOnce(Box<dyn Database + 'a>, Vec<StoredTree<'a>>) -> Result<T, Error>,
     ) -> Result<T, Error> {
         let text = self.input.to_string_lossy();
         if connectors::has_prefix(&self.input) || location::may_hold_password(&text) {
             self.erasures.refuse()?;
-            context.warn_of_password(&text)?;
-            context
+            session.warn_of_password(&text)?;
+            session
                 .log_entry
                 .add_detail("source", &location::redact(&text));
             let options = SourceOptions {
@@ -200,16 +202,17 @@ impl Args {
             let mut database = connectors::open_database_with(&self.input, &options)?;
             self.csv.require_real_header(&*database)?;
             self.csv.require_real_names(&mut *database)?;
-            self.csv.report(context)?;
+            self.csv
+                .report(session, &mut |found| on_event(Event::Dialect(found)))?;
             return f(database, Vec::new());
         }
         let (mut is_open, keys) = (false, KeyOptions::with_identities(&self.identities));
-        let erasures = self.erasures.load(context, &keys)?;
-        let result = context.with_stored_database(
+        let erasures = self.erasures.load(session, &keys)?;
+        let result = session.with_stored_database(
             &text.parse().map_err(Error::usage)?,
             &self.source_names,
             &keys,
-            |blocks, snapshot, source| erasures.apply_to_origin(context, blocks, snapshot, source),
+            |blocks, snapshot, source| erasures.apply_to_origin(session, blocks, snapshot, source),
             |mut database, trees| {
                 is_open = true;
                 self.csv.require_real_names(&mut *database)?;
@@ -228,41 +231,43 @@ impl Args {
 
     fn anonymize(
         &self,
-        context: &Context,
+        session: &Session,
         rules: Rules,
         request: Request,
+        on_event: OnEvent<'_>,
     ) -> Result<Report, Error> {
         let in_rules = rules.domain.as_deref().unwrap_or("default").parse::<Name>();
         let domain =
             self.domain.clone().map_or(in_rules, Ok).map_err(|error| {
                 Error::usage("the rules have an invalid `domain`").with_hint(error)
             })?;
-        let home = context.open_home()?;
+        let home = session.open_home()?;
         if !self.dry_run {
-            context.log_entry.begin(&home, Action::ANONYMIZE)?;
-            context.log_entry.add_detail("rules", &rules.hash);
+            session.log_entry.begin(&home, Action::ANONYMIZE)?;
+            session.log_entry.add_detail("rules", &rules.hash);
         }
-        let recipients = self.encryption.recipients(context, Some(&home))?;
-        self.with_database(context, |database, trees| {
-            let mut plan = Plan::new(database, trees, rules, request, &context.progress)?;
+        let recipients = self.encryption.recipients(session, Some(&home))?;
+        self.with_database(session, on_event, |database, trees| {
+            let mut plan = Plan::new(database, trees, rules, request, &session.progress)?;
             plan.kept_identifiers()?
                 .iter()
-                .try_for_each(|warning| context.ui.warn(Printable(warning)))?;
+                .try_for_each(|warning| session.warn("identifiers-kept", Printable(warning)))?;
             let key = self.key(
-                context,
+                session,
                 Some(domain).filter(|_| plan.needs_key() && !self.ephemeral),
             )?;
-            let bar = context.step("reading");
+            let bar = session.step("reading");
             let mut source = plan.prepare(&key)?;
             drop(bar);
             source
                 .warnings()
                 .iter()
-                .try_for_each(|warning| context.ui.warn(Printable(warning)))?;
-            (source.cautions().iter()).try_for_each(|text| context.ui.caution(Printable(text)))?;
-            let root = self.export(context, &home, &recipients, &mut source)?;
+                .try_for_each(|warning| session.warn("source", Printable(warning)))?;
+            (source.cautions().iter())
+                .try_for_each(|text| session.caution("masking", Printable(text)))?;
+            let root = self.export(session, &home, &recipients, &mut source)?;
             root.iter()
-                .for_each(|root| context.log_entry.add_subject(root));
+                .for_each(|root| session.log_entry.add_subject(root));
             Ok(Report {
                 cid: root.map(|root| root.to_string()),
                 ..source.into_report()
@@ -270,23 +275,23 @@ impl Args {
         })
     }
 
-    fn open_store(&self, context: &Context) -> Result<Store, Error> {
+    fn open_store(&self, session: &Session) -> Result<Store, Error> {
         match self.dry_run {
-            true => context.open_store_to_read("anonymize"),
-            false => context.open_store_to_write("anonymize"),
+            true => session.open_store_to_read("anonymize"),
+            false => session.open_store_to_write("anonymize"),
         }
     }
 
-    fn key(&self, context: &Context, domain: Option<Name>) -> Result<DomainKey, Error> {
-        context.log_entry.add_detail(
+    fn key(&self, session: &Session, domain: Option<Name>) -> Result<DomainKey, Error> {
+        session.log_entry.add_detail(
             "domain",
             domain.as_ref().map_or("(no stored key)", Name::as_str),
         );
         let mut key = DomainKey::generate(domain.clone())?;
         match domain {
-            Some(_) if self.dry_run => drop(key.load(&self.open_store(context)?)?),
-            Some(name) if key.load_or_store(&self.open_store(context)?)? => {
-                context.note(format!("created a new key for the pseudonym domain {name}"))
+            Some(_) if self.dry_run => drop(key.load(&self.open_store(session)?)?),
+            Some(name) if key.load_or_store(&self.open_store(session)?)? => {
+                session.note(format!("created a new key for the pseudonym domain {name}"))
             }
             _ => {}
         }
@@ -296,13 +301,13 @@ impl Args {
     /// Encrypts the copy with new keys and random secrets, so that it shares nothing with any other snapshot.
     fn export(
         &self,
-        context: &Context,
+        session: &Session,
         home: &Home,
         recipients: &RecipientSet,
         source: &mut MaskedSource<'_>,
     ) -> Result<Option<Cid>, Error> {
         let (store, sources, mode) = (
-            self.open_store(context)?,
+            self.open_store(session)?,
             source.sources(),
             self.encryption.mode(),
         );
@@ -323,16 +328,16 @@ impl Args {
             &export::key_sources(&store, &sources, mode)?,
             true,
         )?;
-        context.progress.reset();
-        let _bar = context.step("masking");
+        session.progress.reset();
+        let _bar = session.step("masking");
         // Pseudonyms are random, so a higher level gains little.
         let options = ExportOptions {
             level: 1,
             is_reusable: false,
-            keeps_summary: context.ui.is_job(),
+            keeps_summary: session.is_job(),
             ..ExportOptions::default()
         };
-        let snapshot = self.encryption.snapshot(context, Some(home));
+        let snapshot = self.encryption.snapshot(session, Some(home));
         Ok(export::export(
             sources,
             &keys,
@@ -340,43 +345,8 @@ impl Args {
             destination,
             snapshot,
             &options,
-            &context.progress,
+            &session.progress,
         )?
         .root)
-    }
-}
-
-/// File for the report. It is created first, so that a wrong path fails before the work.
-struct ReportFile {
-    file: OutputFile,
-    render: fn(&Report) -> io::Result<String>,
-}
-
-impl ReportFile {
-    fn create(path: &Path) -> Result<Self, Error> {
-        let render: fn(&Report) -> io::Result<String> =
-            match path.extension().and_then(|ending| ending.to_str()) {
-                Some("html") => |report| Ok(report.to_html()),
-                Some("json") => |report| Ok(serde_json::to_string_pretty(report)? + "\n"),
-                Some("txt") => |report| Ok(report.to_text()),
-                _ => {
-                    return Err(Error::usage(format!(
-                        "cannot tell the format of the report {}",
-                        path.display()
-                    ))
-                    .with_hint("end its name with .html, .json or .txt"));
-                }
-            };
-        Ok(Self {
-            file: OutputFile::create(path)?,
-            render,
-        })
-    }
-
-    fn write(mut self, report: &Report) -> Result<(), Error> {
-        self.file
-            .writer()
-            .write_all((self.render)(report)?.as_bytes())?;
-        self.file.publish()
     }
 }

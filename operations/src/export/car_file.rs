@@ -6,51 +6,46 @@ use std::{
     time::Instant,
 };
 
-use operations::{Error, output_file::OutputFile};
 use protocol::{block::Block, car};
 use snapshot::export::{Destination, ExportReport};
 
-use super::report;
-use crate::context::Context;
+use super::{Event, OnEvent, exported, report};
+use crate::{Error, Session, output_file::OutputFile};
 
 pub(super) fn write_car(
-    context: &Context,
+    session: &Session,
     file: &Path,
-    export: impl FnOnce(Destination<'_>) -> Result<ExportReport, Error>,
-) -> Result<(), Error> {
+    on_event: OnEvent<'_>,
+    export: impl FnOnce(Destination<'_>, OnEvent<'_>) -> Result<ExportReport, Error>,
+) -> Result<ExportReport, Error> {
     let started = Instant::now();
     if file == Path::new("-") {
-        context.ui.require_binary_stdout()?;
+        on_event(Event::Streaming)?;
         let mut writer = car::Writer::new(BufWriter::new(io::stdout()), &[])?;
         let mut put = |block: &Block| writer.write(block);
-        let report = export(Destination::Car(&mut put))?;
+        let report = export(Destination::Car(&mut put), on_event)?;
         writer.finish()?.flush()?;
         if let Some(root) = &report.root {
-            report::add_to_log(context, &report, root);
-            // Standard output carries the CAR. Print the CID even with `--quiet`: the user needs it to restore.
-            let line = format!("cid: {root}\n");
-            let printed = context.ui.write_stderr(line.as_bytes());
-            context
-                .log_entry
-                .record_printed(printed.map_err(Error::from))?;
+            report::add_to_log(session, &report, root);
         }
-        report::print_summary(context, &report, started);
-        return Ok(());
+        (session.log_entry).record_printed(on_event(exported(&report, started)))?;
+        return Ok(report);
     }
     let mut out = OutputFile::create(file)?;
     let mut writer = car::Writer::with_root_later(out.writer())?;
     let mut put = |block: &Block| writer.write(block);
-    let report = export(Destination::Car(&mut put))?;
+    let report = export(Destination::Car(&mut put), on_event)?;
     if let Some(root) = &report.root {
         writer.set_root(root)?;
     }
     writer.finish()?;
     out.sync()?;
     if let Some(root) = &report.root {
-        report::add_to_log(context, &report, root);
+        report::add_to_log(session, &report, root);
     }
     // Record before publishing: an export that cannot be recorded must leave no file.
-    context.log_entry.record_before_publishing()?;
+    session.log_entry.record_before_publishing()?;
     out.publish()?;
-    report::print(context, &report, started)
+    on_event(exported(&report, started))?;
+    Ok(report)
 }

@@ -1,59 +1,55 @@
 //! Options that settle the dialect of CSV files, and the report of what was detected.
 
-use std::ffi::OsString;
+use std::{ffi::OsString, path::PathBuf};
 
 use connectors::{
     csv::{CsvOptions, Doubt, Finding, Findings, HeaderVerdict, Separator, judge_header},
     database::Database,
 };
-use operations::{Error, text::Printable};
 use privacy::detect::names_a_person;
 use protocol::{dialect::Dialect, manifest::Engine, text::Encoding};
-use serde::Serialize;
 
-use crate::context::Context;
+use crate::{Error, Session, text::Printable};
 
-#[derive(Debug, clap::Args)]
+#[derive(Clone, Debug, Default, clap::Args)]
 #[command(next_help_heading = "CSV files")]
-pub(crate) struct CsvArgs {
+pub struct DialectOptions {
     /// Split values at this sign, such as ';' or tab [default: detected]
     #[arg(long, value_name = "SIGN")]
-    separator: Option<Separator>,
+    pub separator: Option<Separator>,
     /// Read the text in this encoding, such as windows-1252 or macintosh [default: detected]
     #[arg(long, value_name = "NAME")]
-    encoding: Option<Encoding>,
+    pub encoding: Option<Encoding>,
     /// Skip this many lines above the table; the snapshot keeps their text [default: detected]
     #[arg(long, value_name = "N")]
-    skip_lines: Option<u64>,
+    pub skip_lines: Option<u64>,
     /// Take the first line as a row, and name the columns column_1, column_2, …
     #[arg(long)]
-    no_header: bool,
+    pub no_header: bool,
     /// Take the first line as the names of the columns, even if it looks like data
     #[arg(long, conflicts_with = "no_header")]
-    header: bool,
+    pub header: bool,
     /// Remove the spaces around values
     #[arg(long)]
-    trim: bool,
+    pub trim: bool,
     /// Leave out the rows that have no value
     #[arg(long)]
-    skip_empty_rows: bool,
+    pub skip_empty_rows: bool,
     /// Fill the end of rows that have too few values with NULL
     #[arg(long)]
-    fill_short_rows: bool,
+    pub fill_short_rows: bool,
     #[arg(skip)]
-    pub(crate) findings: Findings,
+    pub findings: Findings,
 }
 
-#[derive(Serialize)]
-struct JsonDialect<'a> {
-    path: String,
-    separator: char,
-    encoding: &'a str,
-    header: bool,
-    skipped_lines: usize,
+/// Dialect in which a CSV file is read.
+#[derive(Debug)]
+pub struct DetectedDialect {
+    pub path: PathBuf,
+    pub dialect: Dialect,
 }
 
-impl CsvArgs {
+impl DialectOptions {
     pub(crate) fn options(&self) -> CsvOptions {
         CsvOptions {
             separator: self.separator,
@@ -89,7 +85,11 @@ impl CsvArgs {
     }
 
     /// Says how each file was read, and warns of doubts. They lose no data, so they do not fail a plan.
-    pub(crate) fn report(&self, context: &Context) -> Result<(), Error> {
+    pub(crate) fn report(
+        &self,
+        session: &Session,
+        on_dialect: &mut dyn FnMut(&DetectedDialect) -> Result<(), Error>,
+    ) -> Result<(), Error> {
         for (
             path,
             Finding {
@@ -97,22 +97,12 @@ impl CsvArgs {
             },
         ) in self.findings.all()
         {
-            let path = path.display().to_string();
-            let shown = Printable(&path).to_string();
-            if dialect != Dialect::default() && context.ui.is_json() {
-                let object = JsonDialect {
-                    path,
-                    separator: dialect.separator,
-                    encoding: &dialect.encoding,
-                    header: dialect.header,
-                    skipped_lines: dialect.skipped.len(),
-                };
-                context.ui.print_result("dialect", &object, "")?;
-            } else if dialect != Dialect::default() {
-                context.note(format!("{shown}: {}", describe_dialect(&dialect)));
+            let shown = Printable(&path.display().to_string()).to_string();
+            if dialect != Dialect::default() {
+                on_dialect(&DetectedDialect { path, dialect })?;
             }
             for doubt in doubts {
-                context.ui.caution(format!("{shown}: {doubt}"))?;
+                session.caution("dialect", format!("{shown}: {doubt}"))?;
             }
         }
         Ok(())
@@ -181,7 +171,7 @@ impl CsvArgs {
 }
 
 /// Describes a dialect in one line, without the text of skipped lines.
-pub(crate) fn describe_dialect(dialect: &Dialect) -> String {
+pub fn describe_dialect(dialect: &Dialect) -> String {
     let separator =
         Separator::new(dialect.separator).map_or("?".to_owned(), |sign| sign.to_string());
     let mut parts = vec![

@@ -1,4 +1,4 @@
-//! `souverain export --draft`: prints the map for the exports of tenants.
+//! Drafts the map for the exports of tenants.
 
 use std::{
     ffi::OsString,
@@ -9,45 +9,37 @@ use std::{
 };
 
 use connectors::SourceOptions;
-use operations::{Error, text::Printable};
-use serde::Serialize;
 
 use super::tenant::TenantOptions;
-use crate::context::Context;
-
-#[derive(Serialize)]
-struct Draft<'a> {
-    map: &'a str,
-}
+use crate::{Error, Session, text::Printable};
 
 impl TenantOptions {
-    pub(super) fn print_draft(
+    pub(super) fn draft(
         &self,
-        context: &Context,
+        session: &Session,
         given: &[OsString],
         options: &SourceOptions,
-    ) -> Result<(), Error> {
+    ) -> Result<String, Error> {
         if let Some(path) = self.rows.map_file() {
-            check_map_file(context, path)?;
+            check_map_file(session, path)?;
         }
-        let draft = self.with_database(context, given, options, |database, _| {
-            let (request, file) = self.request(context, &*database, options)?;
-            let _bar = context.step("reading");
+        let draft = self.with_database(session, given, options, |database, _| {
+            let (request, file) = self.request(session, &*database, options)?;
+            let _bar = session.step("reading");
             Ok(privacy::tenant::draft(
                 database,
                 request,
                 file.as_deref(),
-                &context.progress,
+                &session.progress,
             )?)
         })?;
-        let (ui, map) = (&context.ui, &draft.text);
-        (draft.cautions.iter()).try_for_each(|text| ui.caution(Printable(text)))?;
-        ui.print_result("draft", &Draft { map }, map.trim_end())
+        (draft.cautions.iter()).try_for_each(|text| session.caution("draft", Printable(text)))?;
+        Ok(draft.text)
     }
 }
 
 /// Refuses to print into the given map: the shell has emptied it, and the draft would lack its decisions.
-fn check_map_file(context: &Context, path: &Path) -> Result<(), Error> {
+fn check_map_file(session: &Session, path: &Path) -> Result<(), Error> {
     let Some(map) = fs::metadata(path).ok().filter(fs::Metadata::is_file) else {
         return Ok(());
     };
@@ -65,9 +57,10 @@ fn check_map_file(context: &Context, path: &Path) -> Result<(), Error> {
             .with_hint("print the draft to another file, or leave out `--map` for a new map"));
     }
     match map.len() {
-        0 => (context.ui).caution(format!(
-            "{name} is empty, so the draft keeps no entry of it"
-        )),
+        0 => session.caution(
+            "empty-map",
+            format!("{name} is empty, so the draft keeps no entry of it"),
+        ),
         _ => Ok(()),
     }
 }

@@ -2,40 +2,40 @@
 
 use std::path::PathBuf;
 
-use operations::{
-    Error,
-    input::{new_tag, passphrase},
-};
 use protocol::{capsule::Mode, keys::KeyKind, manifest::SnapshotMeta};
 use snapshot::{home::Home, keys::RecipientSet};
 
-use crate::context::Context;
+use crate::{
+    Error, Session,
+    input::{new_tag, passphrase},
+};
 
-#[derive(Clone, Debug, clap::Args)]
-pub(crate) struct EncryptionOptions {
+#[derive(Clone, Debug, Default, clap::Args)]
+pub struct EncryptionOptions {
     /// Also encrypt to this recipient: age1…, the name of a peer, an SSH public key, a recipient of an age plugin, or a file with recipients; can be repeated
     #[arg(long, value_name = "RECIPIENT")]
-    to: Vec<String>,
+    pub to: Vec<String>,
     /// Encrypt only to a passphrase, from SOUVERAIN_PASSPHRASE or the prompt
     #[arg(long, conflicts_with = "to")]
-    passphrase: bool,
+    pub passphrase: bool,
     /// Encrypt only to the passphrase in the first line of this file
     #[arg(long, value_name = "FILE", conflicts_with = "to")]
-    passphrase_file: Option<PathBuf>,
+    pub passphrase_file: Option<PathBuf>,
     /// Choose where the keys of the snapshot are stored
-    #[arg(long, value_enum, default_value_t = ModeArg::Portable)]
-    mode: ModeArg,
+    #[arg(long, value_enum, default_value_t = KeyMode::Portable)]
+    pub mode: KeyMode,
     /// Encrypt with post-quantum keys; all recipients must support them
     #[arg(long)]
-    post_quantum: bool,
+    pub post_quantum: bool,
     /// Label the snapshot; other commands accept the label in place of the CID; can be repeated
     #[arg(long = "tag", value_name = "TAG", value_parser = new_tag)]
-    tags: Vec<String>,
+    pub tags: Vec<String>,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
-enum ModeArg {
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
+pub enum KeyMode {
     /// In the snapshot, encrypted: a CID and an identity are enough to restore
+    #[default]
     Portable,
     /// Only in this home: destroying them makes every copy unreadable
     Erasable,
@@ -44,8 +44,8 @@ enum ModeArg {
 impl EncryptionOptions {
     pub(crate) fn mode(&self) -> Mode {
         match self.mode {
-            ModeArg::Portable => Mode::Portable,
-            ModeArg::Erasable => Mode::Erasable,
+            KeyMode::Portable => Mode::Portable,
+            KeyMode::Erasable => Mode::Erasable,
         }
     }
 
@@ -61,24 +61,24 @@ impl EncryptionOptions {
     /// Returns the recipients of the home and of `--to`, or the passphrase.
     pub(crate) fn recipients(
         &self,
-        context: &Context,
+        session: &Session,
         home: Option<&Home>,
     ) -> Result<RecipientSet, Error> {
         if self.is_for_passphrase() {
-            let chosen = passphrase::choose(self.passphrase_file.as_deref(), &context.reporter)?;
+            let chosen = passphrase::choose(self.passphrase_file.as_deref(), &session.reporter)?;
             return Ok(RecipientSet::passphrase(chosen));
         }
         let own = home.map(Home::default_recipients).transpose()?;
         let named = match self.to.as_slice() {
             [] => None,
-            to => Some(context.recipients(to)?),
+            to => Some(session.recipients(to)?),
         };
         let all = match (own, named) {
             (Some(own), Some(named)) => own.union(&named)?,
             (Some(one), None) | (None, Some(one)) => one,
             (None, None) => return Err(Error::usage("cannot export without a recipient")),
         };
-        Ok(all.with_prompt(context.reporter.prompt()))
+        Ok(all.with_prompt(session.reporter.prompt()))
     }
 
     pub(crate) fn kind(&self, recipients: &RecipientSet) -> KeyKind {
@@ -89,7 +89,7 @@ impl EncryptionOptions {
     }
 
     /// Returns the origin of a snapshot that begins now.
-    pub(crate) fn snapshot(&self, context: &Context, home: Option<&Home>) -> SnapshotMeta {
+    pub(crate) fn snapshot(&self, session: &Session, home: Option<&Home>) -> SnapshotMeta {
         let mut tags = self.tags.clone();
         tags.sort();
         tags.dedup();
@@ -97,11 +97,11 @@ impl EncryptionOptions {
             // The export sets the key.
             key: String::new(),
             tags,
-            created: context.now(),
+            created: session.now(),
             mode: self.mode(),
             node: home.map_or_else(|| "none".to_owned(), |home| home.peer_id().to_string()),
             program: concat!("souverain ", env!("CARGO_PKG_VERSION")).to_owned(),
-            session: context.id.to_string(),
+            session: session.id.to_string(),
         }
     }
 }

@@ -1,18 +1,24 @@
-//! `souverain export`: encrypts data into a snapshot.
+//! Encrypts directories, files and databases into a snapshot.
 
-use std::{
-    ffi::OsString,
-    path::{Path, PathBuf},
-    sync::atomic::Ordering,
-    time::Instant,
-};
+mod car_file;
+mod csv;
+mod draft;
+mod encryption;
+mod one_time;
+mod options;
+mod report;
+mod reread;
+mod rows;
+mod selection;
+mod tenant;
+
+use std::{path::Path, sync::atomic::Ordering, time::Instant};
 
 use connectors::{SourceOptions, files::selection::Patterns};
-use operations::{Error, input::KeyOptions, text::Printable};
 use protocol::{capsule::Mode, log::entry::Action};
 use snapshot::{
     catalog::{self, SourceId, series},
-    export::{self, Destination, ExportOptions, ExportReport, FullRead, PurgeDeleted},
+    export::{self, Destination, ExportOptions, FullRead, PurgeDeleted},
     home::{ClassSecrets, Home},
     keys::{
         Identities, RecipientSet,
@@ -22,123 +28,92 @@ use snapshot::{
 };
 use store::Store;
 
-use self::{
-    car_file::write_car,
+use self::{car_file::write_car, tenant::OpenSources};
+use crate::{Error, Session, erasures::last_erasures, input::KeyOptions, pin, text::Printable};
+
+pub use self::{
+    csv::{DetectedDialect, DialectOptions, describe_dialect},
+    encryption::{EncryptionOptions, KeyMode},
+    one_time::OneTimeOptions,
+    options::Options,
     reread::RereadOptions,
-    tenant::{OpenSources, TenantOptions},
+    rows::{ForeignRowsAction, RowOptions},
+    selection::{Selection, describe},
+    tenant::TenantOptions,
 };
-use super::pin;
-use crate::{
-    commands::options::{CsvArgs, EncryptionOptions, KuboOptions, Selection, last_erasures},
-    context::Context,
-};
+pub use privacy::{report::table_counts, subset::TableCount};
+pub use snapshot::export::ExportReport;
 
-mod car_file;
-mod draft;
-mod one_time;
-mod report;
-mod reread;
-mod tenant;
+/// Result that is known before [`run`] returns.
+#[derive(Clone, Copy, Debug)]
+pub enum Event<'a> {
+    /// A CSV file is read in another dialect than the default.
+    Dialect(&'a DetectedDialect),
+    /// A dry run has selected these rows of a tenant.
+    Tables(&'a [TableCount]),
+    /// The CAR file is about to go to standard output.
+    Streaming,
+    /// The snapshot is complete, even if the log entry or a pin fails afterwards.
+    Exported {
+        report: &'a ExportReport,
+        seconds: f64,
+    },
+    Pin(pin::Event<'a>),
+}
 
-pub(super) use one_time::OneTimeOptions;
+type OnEvent<'a> = &'a mut dyn FnMut(Event<'_>) -> Result<(), Error>;
 
-/// Export data into an encrypted snapshot, and print its CID
-///
-/// A SOURCE is a directory or file, sqlite:PATH, postgres://USER@HOST/DATABASE (with the password in PGPASSWORD, PGPASSFILE or
-/// ~/.pgpass), env:VARIABLE for a URL in a variable, a table as csv:FILE, jsonl:FILE or json:FILE, or - for standard input. Data that earlier exports contain is reused. If an export is interrupted, run the same command
-/// again to continue.
-#[derive(Debug, clap::Args)]
-#[command(after_help = "Examples:\n  \
-    souverain export ~/photos sqlite:shop.sqlite\n  \
-    souverain export postgres://backup@db/shop --to age1…\n  \
-    souverain export ~/photos --car - | ssh host 'cat > photos.car'\n  \
-    souverain export postgres://backup@db/shop --exclude-table 'log_*'\n  \
-    souverain export postgres://backup@db/shop --tenant tenant_id=42 --files 'uploads/{tenant_id}/**'\n  \
-    mysqldump shop | souverain export - --stdin-name shop.sql\n  \
-    souverain export ~/photos --backend kubo=http://127.0.0.1:5001")]
-pub(crate) struct Args {
-    /// Directories, files and databases to export
-    #[arg(value_name = "SOURCE", required_unless_present = "from")]
-    sources: Vec<OsString>,
-    #[command(flatten)]
-    encryption: EncryptionOptions,
-    /// Pad encrypted blocks to hide their exact sizes (adds up to 12%)
-    #[arg(long)]
-    pad: bool,
-    /// Set the zstd compression level, from 1 (fast) to 19 (small)
-    #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(i32).range(1..=19))]
-    level: i32,
-    /// Write the snapshot to this new CAR file instead of the home; with -, to standard output, and the CID to standard error
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["backend", "pin_service"])]
-    car: Option<PathBuf>,
-    #[command(flatten)]
-    backend: KuboOptions,
-    #[command(flatten)]
-    service: operations::pin::ServiceOptions,
-    #[command(flatten)]
-    pub(super) one_time: OneTimeOptions,
-    #[command(flatten)]
-    reread: RereadOptions,
-    /// Name of the file in the snapshot that contains standard input
-    #[arg(long, value_name = "NAME", default_value = "stdin")]
-    stdin_name: String,
-    /// Leave out files that cannot be read, with a warning for each
-    #[arg(long)]
-    skip_unreadable: bool,
-    /// Print how much would be read, reused and written, and write nothing
-    #[arg(long, conflicts_with = "car")]
-    dry_run: bool,
-    /// Flush encrypted data to disk after this many MiB
-    #[arg(long, value_name = "MIB", hide = true, default_value_t = 64,
-          value_parser = clap::value_parser!(u64).range(1..=1024))]
-    commit_every: u64,
-    // At the end, because its heading also applies to everything after it.
-    #[command(flatten)]
-    selection: Selection,
-    #[command(flatten)]
-    pub(super) csv: CsvArgs,
-    #[command(flatten)]
-    pub(super) tenant: TenantOptions,
+/// Exports the sources to the home or to a CAR file, and adds an entry to the log.
+pub fn run(
+    session: &Session,
+    options: &Options,
+    on_event: OnEvent<'_>,
+) -> Result<ExportReport, Error> {
+    if options.tenant.draft {
+        return Err(Error::usage("cannot export and draft a map at once"));
+    }
+    options.warn_of_passwords(session)?;
+    session.logged(|| match &options.car {
+        Some(file) => options.to_car(session, file, on_event),
+        None => options.run_to_store(session, SizeUpdate::Now, on_event),
+    })
+}
+
+/// Returns a complete map for the exports of a tenant, as TOML with the reason beside each line.
+pub fn draft(session: &Session, options: &Options) -> Result<String, Error> {
+    options.warn_of_passwords(session)?;
+    options.check_selection()?;
+    (options.tenant).draft(session, &options.sources, &options.source_options(None)?)
 }
 
 /// Time at which the sizes of the sources become those that later exports are compared with.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum SizeUpdate {
+pub enum SizeUpdate {
     /// At the end of the export, unless it warns of a source that is much smaller.
     Now,
     /// Later, if the caller calls [`series::accept_sizes`].
     Later,
 }
 
-impl Args {
+impl Options {
     /// Returns true if the next run can continue an interrupted one.
-    pub(crate) fn is_resumable(&self) -> bool {
+    pub fn is_resumable(&self) -> bool {
         self.car.is_none()
             && !self.dry_run
             && !self.tenant.draft
             && !self.sources.iter().any(|source| source == "-")
     }
 
-    pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
-        for source in &self.sources {
-            context.warn_of_password(&source.to_string_lossy())?;
-        }
-        if self.tenant.draft {
-            self.check_selection()?;
-            let options = self.source_options(None)?;
-            return self.tenant.print_draft(context, &self.sources, &options);
-        }
-        match &self.car {
-            Some(file) => self.to_car(context, file),
-            None => self.run_to_store(context, SizeUpdate::Now).map(|_| ()),
-        }
+    fn warn_of_passwords(&self, session: &Session) -> Result<(), Error> {
+        (self.sources.iter())
+            .try_for_each(|source| session.warn_of_password(&source.to_string_lossy()))
     }
 
     /// Checks that the sources can be opened, and the recipients read.
-    pub(super) fn check(&self, context: &Context, home: &Home) -> Result<(), Error> {
+    pub fn check(&self, session: &Session, home: &Home) -> Result<(), Error> {
         self.check_selection()?;
-        self.encryption.recipients(context, Some(home))?;
-        self.with_sources(context, Some(home), |_, _| Ok(()))
+        self.encryption.recipients(session, Some(home))?;
+        self.with_sources(session, Some(home), |_, _| Ok(()))
     }
 
     fn check_selection(&self) -> Result<(), Error> {
@@ -151,52 +126,53 @@ impl Args {
     }
 
     /// Exports to the home.
-    pub(super) fn run_to_store(
+    pub fn run_to_store(
         &self,
-        context: &Context,
+        session: &Session,
         size_update: SizeUpdate,
+        on_event: OnEvent<'_>,
     ) -> Result<ExportReport, Error> {
         self.check_selection()?;
-        let home = context.open_home()?;
+        let home = session.open_home()?;
         if !self.dry_run {
-            self.begin_log_entry(context, &home)?;
+            self.begin_log_entry(session, &home)?;
         }
         // Connect first: a wrong address or token must fail before the export, not after it.
-        let places =
-            operations::pin::Places::connect(context, &home, &self.backend, &self.service)?;
-        let recipients = self.encryption.recipients(context, Some(&home))?;
+        let places = pin::Places::connect(session, &home, &self.backend, &self.service)?;
+        let recipients = self.encryption.recipients(session, Some(&home))?;
         let started = Instant::now();
-        let (store, report) = self.with_sources(context, Some(&home), |sources, exclude| {
-            let exported = self.to_store(context, &home, &recipients, sources)?;
-            self.selection.warn_of_unused(context, exclude)?;
+        let (store, report) = self.with_sources(session, Some(&home), |sources, exclude| {
+            let exported = self.to_store(session, &home, &recipients, sources, on_event)?;
+            self.selection.warn_of_unused(session, exclude)?;
             Ok(exported)
         })?;
         let (Some(root), false) = (report.root, self.dry_run) else {
-            report::print(context, &report, started)?;
+            on_event(exported(&report, started))?;
             return Ok(report);
         };
-        report::add_to_log(context, &report, &root);
-        let printed = report::print(context, &report, started);
-        context.log_entry.record_printed(printed)?;
+        report::add_to_log(session, &report, &root);
+        let printed = on_event(exported(&report, started));
+        session.log_entry.record_printed(printed)?;
         self.one_time.record_accepted(&store, &root)?;
         if size_update == SizeUpdate::Now && self.one_time.accepts_sizes(&report) {
             series::accept_sizes(&store, &report.sizes)?;
         }
-        places.pin_exported(&store, &root, &mut |event| pin::print(context, event, None))?;
+        places.pin_exported(&store, &root, &mut |event| on_event(Event::Pin(event)))?;
         Ok(report)
     }
 
     fn to_store(
         &self,
-        context: &Context,
+        session: &Session,
         home: &Home,
         recipients: &RecipientSet,
         sources: OpenSources<'_>,
+        on_event: OnEvent<'_>,
     ) -> Result<(Store, ExportReport), Error> {
-        let identities = load_own_identities(context, home)?;
+        let identities = load_own_identities(session, home)?;
         let store = match self.dry_run {
             true => Store::open_read(home.path(), "export")?,
-            false => Store::open_within(home.path(), "export", &context.wait_limit())?,
+            false => Store::open_within(home.path(), "export", &session.wait_limit())?,
         };
         let (keyring, destination) = match self.dry_run {
             true => (Keyring::dry_run(&store), Destination::DryRun(Some(&store))),
@@ -215,7 +191,14 @@ impl Args {
                     && self.one_time.purge_deleted() == PurgeDeleted::Now),
         )?;
         let secrets = home.class_secrets(keys.domain);
-        let exported = self.export(context, Some(home), sources, &keys, &secrets, destination);
+        let exported = self.export(
+            session,
+            Some(home),
+            sources,
+            (&keys, &secrets),
+            destination,
+            on_event,
+        );
         if exported.is_err() && !self.dry_run {
             // The next run reuses these blocks.
             if let Err(error) = store.commit() {
@@ -226,17 +209,22 @@ impl Args {
     }
 
     /// Begins the log entry of the export.
-    fn begin_log_entry(&self, context: &Context, home: &Home) -> Result<(), Error> {
-        context.log_entry.begin(home, Action::EXPORT)?;
+    fn begin_log_entry(&self, session: &Session, home: &Home) -> Result<(), Error> {
+        session.log_entry.begin(home, Action::EXPORT)?;
         for source in &self.sources {
             let source = location::redact(&source.to_string_lossy());
-            context.log_entry.add_detail("source", &source);
+            session.log_entry.add_detail("source", &source);
         }
         Ok(())
     }
 
     /// Exports to a CAR file. This needs no store, and with named recipients also no home.
-    fn to_car(&self, context: &Context, file: &Path) -> Result<(), Error> {
+    fn to_car(
+        &self,
+        session: &Session,
+        file: &Path,
+        on_event: OnEvent<'_>,
+    ) -> Result<ExportReport, Error> {
         self.check_selection()?;
         if self.encryption.mode() == Mode::Erasable {
             return Err(Error::usage(
@@ -247,33 +235,33 @@ impl Args {
                  stay in the home",
             ));
         }
-        let home = context.open_home_if_any()?;
+        let home = session.open_home_if_any()?;
         if home.is_none() && !self.encryption.names_readers() {
-            context.open_home()?;
+            session.open_home()?;
         }
         if let Some(home) = &home {
-            self.begin_log_entry(context, home)?;
-            context.log_entry.add_holder_path(file);
+            self.begin_log_entry(session, home)?;
+            session.log_entry.add_holder_path(file);
             tlog::check_disk_space(home)?;
         }
-        let recipients = self.encryption.recipients(context, home.as_ref())?;
-        context.log_entry.add_readers(recipients.strings());
+        let recipients = self.encryption.recipients(session, home.as_ref())?;
+        session.log_entry.add_readers(recipients.strings());
         let keys = ExportKeys::once(self.encryption.kind(&recipients), &recipients)?;
         let secrets = match &home {
             Some(home) => home.class_secrets(keys.domain),
             None => ClassSecrets::generate()?,
         };
-        self.with_sources(context, home.as_ref(), |sources, exclude| {
-            write_car(context, file, |destination| {
+        self.with_sources(session, home.as_ref(), |sources, exclude| {
+            write_car(session, file, on_event, |destination, on_event| {
                 let report = self.export(
-                    context,
+                    session,
                     home.as_ref(),
                     sources,
-                    &keys,
-                    &secrets,
+                    (&keys, &secrets),
                     destination,
+                    on_event,
                 )?;
-                self.selection.warn_of_unused(context, exclude)?;
+                self.selection.warn_of_unused(session, exclude)?;
                 Ok(report)
             })
         })
@@ -281,21 +269,21 @@ impl Args {
 
     fn export(
         &self,
-        context: &Context,
+        session: &Session,
         home: Option<&Home>,
         OpenSources { sources, counts }: OpenSources<'_>,
-        keys: &ExportKeys,
-        secrets: &ClassSecrets,
+        (keys, secrets): (&ExportKeys, &ClassSecrets),
         destination: Destination<'_>,
+        on_event: OnEvent<'_>,
     ) -> Result<ExportReport, Error> {
-        let snapshot = self.encryption.snapshot(context, home);
+        let snapshot = self.encryption.snapshot(session, home);
         let full_read = FullRead::of(&sources, secrets);
         let options = ExportOptions {
             rereads: self.one_time.reread || self.reread.is_due(&full_read, &destination)?,
-            last_erasures: last_erasures(context, home, &sources)?,
+            last_erasures: last_erasures(session, home, &sources)?,
             level: self.level,
             padded: self.pad,
-            keeps_summary: context.ui.is_job(),
+            keeps_summary: session.is_job(),
             commit_every: self.commit_every << 20,
             // A row that has left a tenant may now belong to another one.
             purge_deleted: match self.tenant.rows.has_tenant() {
@@ -319,10 +307,10 @@ impl Args {
         let (ids, tags) = (ids.collect(), snapshot.tags.clone());
         let hints = sources.iter().map(|source| source.size_hint());
         if let Some(total) = hints.sum() {
-            context.progress.bytes_total.store(total, Ordering::Relaxed);
+            session.progress.bytes_total.store(total, Ordering::Relaxed);
         }
-        let bar = context.step("exporting");
-        let progress = &context.progress;
+        let bar = session.step("exporting");
+        let progress = &session.progress;
         let report = export::export(
             sources,
             keys,
@@ -336,14 +324,15 @@ impl Args {
         if let Some(store) = store.filter(|_| options.rereads) {
             full_read.record(store)?;
         }
-        report::add_facts_to_log(context, &report, ids, tags);
-        self.csv.report(context)?;
+        report::add_facts_to_log(session, &report, ids, tags);
+        self.csv
+            .report(session, &mut |found| on_event(Event::Dialect(found)))?;
         for warning in &report.warnings {
-            context.ui.warn(Printable(warning))?;
+            session.warn("source", Printable(warning))?;
         }
-        self.one_time.warn_of_shrinkage(context, &report)?;
+        self.one_time.warn_of_shrinkage(session, &report)?;
         if self.dry_run {
-            tenant::print_counts(context, &counts)?;
+            on_event(Event::Tables(&counts))?;
         }
         Ok(report)
     }
@@ -351,13 +340,13 @@ impl Args {
     /// Opens the sources, and calls `f` with them.
     fn with_sources<T>(
         &self,
-        context: &Context,
+        session: &Session,
         home: Option<&Home>,
         f: impl FnOnce(OpenSources<'_>, &Patterns) -> Result<T, Error>,
     ) -> Result<T, Error> {
         let options = self.source_options(home)?;
         self.tenant
-            .with_sources(context, &self.sources, &options, |sources| {
+            .with_sources(session, &self.sources, &options, |sources| {
                 f(sources, &options.files.exclude)
             })
     }
@@ -377,18 +366,26 @@ impl Args {
     }
 }
 
+fn exported(report: &ExportReport, started: Instant) -> Event<'_> {
+    let seconds = started.elapsed().as_secs_f64();
+    Event::Exported { report, seconds }
+}
+
 /// Returns the identities of the home. They decrypt earlier capsules, so that more data can be reused; an export also works
 /// without them.
-fn load_own_identities(context: &Context, home: &Home) -> Result<Option<Identities>, Error> {
+fn load_own_identities(session: &Session, home: &Home) -> Result<Option<Identities>, Error> {
     if home.identity_path().is_none() {
         return Ok(None);
     }
-    match KeyOptions::default().load(Some(home), &context.reporter) {
+    match KeyOptions::default().load(Some(home), &session.reporter) {
         Ok(identities) => Ok(Some(identities)),
         Err(error) => {
-            context.ui.warn(format!(
-                "cannot use the identity of this home, so that less data can be reused: {error}"
-            ))?;
+            session.warn(
+                "identity-unusable",
+                format!(
+                    "cannot use the identity of this home, so that less data can be reused: {error}"
+                ),
+            )?;
             Ok(None)
         }
     }

@@ -1,37 +1,36 @@
 //! Options of an export that `souverain run` also has, for a single run of a plan.
 
 use cid::Cid;
-use operations::{Error, input::PurgeAge, text::Printable};
 use snapshot::{
     catalog::circumstances,
     export::{ExportReport, PurgeDeleted},
 };
 use store::Store;
 
-use crate::context::Context;
+use crate::{Error, Session, input::PurgeAge, text::Printable};
 
-#[derive(Clone, Copy, Debug, clap::Args)]
-pub(in crate::commands) struct OneTimeOptions {
+#[derive(Clone, Copy, Debug, Default, clap::Args)]
+pub struct OneTimeOptions {
     /// Encrypt parts of old data again so that rows and files deleted this long ago, such as 30d, are not in the snapshot; with `now`, none are [default: after 180 to 360 days]
     #[arg(long, value_name = "AGE|now")]
-    purge_deleted: Option<PurgeAge>,
+    pub purge_deleted: Option<PurgeAge>,
     /// Accept that sources are empty, much smaller than before or without a mounted disk, and compare the next exports with the new sizes
     #[arg(long)]
-    accept_smaller: bool,
+    pub accept_smaller: bool,
     /// Confirm that the clock is right, so that old snapshots can be forgotten despite a gap between exports
     #[arg(long)]
-    pub(in crate::commands) accept_gap: bool,
+    pub accept_gap: bool,
     /// Encrypt all data again with new keys, which removed recipients never had
     #[arg(long)]
-    pub(super) new_keys: bool,
+    pub new_keys: bool,
     /// Read all files again, even if their sizes and times are unchanged
     #[arg(long)]
-    pub(super) reread: bool,
+    pub reread: bool,
 }
 
 impl OneTimeOptions {
     /// Returns these options, with those of the plan as defaults.
-    pub(in crate::commands) fn or(self, plan: Self) -> Self {
+    pub fn or(self, plan: Self) -> Self {
         Self {
             purge_deleted: self.purge_deleted.or(plan.purge_deleted),
             accept_smaller: self.accept_smaller || plan.accept_smaller,
@@ -64,16 +63,19 @@ impl OneTimeOptions {
     /// Warns about sources that may lack data.
     pub(super) fn warn_of_shrinkage(
         self,
-        context: &Context,
+        session: &Session,
         report: &ExportReport,
     ) -> Result<(), Error> {
         for warning in &report.shrinkage {
             let warning = Printable(warning);
             match self.accept_smaller {
-                true => context.note(format!("accepted: {warning}")),
-                false => context.ui.warn(format!(
-                    "{warning}; if this is correct, repeat the command with `--accept-smaller`"
-                ))?,
+                true => session.note(format!("accepted: {warning}")),
+                false => session.warn(
+                    "smaller",
+                    format!(
+                        "{warning}; if this is correct, repeat the command with `--accept-smaller`"
+                    ),
+                )?,
             }
         }
         Ok(())

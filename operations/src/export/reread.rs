@@ -1,20 +1,21 @@
 //! Options that decide which files an export reads although their times are unchanged.
 
 use jiff::{Timestamp, tz::TimeZone};
-use operations::{Error, input::Age};
 use snapshot::{
     clock,
     export::{Destination, FullRead},
 };
 
-#[derive(Clone, Copy, Debug, clap::Args)]
-pub(super) struct RereadOptions {
+use crate::{Error, input::Age};
+
+#[derive(Clone, Copy, Debug, Default, clap::Args)]
+pub struct RereadOptions {
     /// Read all files if the last export that did so is older than this, such as 30d
     #[arg(long, value_name = "AGE")]
-    reread_every: Option<Age>,
+    pub reread_every: Option<Age>,
     /// Do not read files with unchanged times on FAT, FUSE, SMB and tmpfs either, although this can miss changes
     #[arg(long)]
-    pub(super) trust_times: bool,
+    pub trust_times: bool,
 }
 
 impl RereadOptions {

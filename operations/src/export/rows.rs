@@ -2,34 +2,35 @@
 
 use std::path::{Path, PathBuf};
 
-use operations::Error;
 use privacy::{
     map::Map,
     subset::{ForeignRows, Request, Tenant},
 };
 
-#[derive(Clone, Debug, clap::Args)]
+use crate::Error;
+
+#[derive(Clone, Debug, Default, clap::Args)]
 #[command(group(clap::ArgGroup::new("any_tenant").multiple(true)))]
-pub(crate) struct RowOptions {
+pub struct RowOptions {
     /// Select the rows of one tenant, such as tenant_id=42 or tenants.id=42, with their children and the parents that they need
     #[arg(long, value_name = "COLUMN=VALUE", group = "any_tenant")]
-    pub(crate) tenant: Option<Tenant>,
+    pub tenant: Option<Tenant>,
     /// Select the tenant that has this schema of PostgreSQL: its tables, and what they need of shared schemas
     #[arg(long, value_name = "NAME", group = "any_tenant")]
-    pub(crate) tenant_schema: Option<String>,
+    pub tenant_schema: Option<String>,
     /// Give the tenant all rows of the tables that match this pattern; can be repeated
     #[arg(long, value_name = "TABLE", requires = "any_tenant")]
-    shared: Vec<String>,
+    pub shared: Vec<String>,
     /// Read shared tables, excluded tables and references without a constraint from this TOML file
     #[arg(long, value_name = "FILE")]
-    map: Option<PathBuf>,
+    pub map: Option<PathBuf>,
     /// Choose what happens to references to rows of other tenants or of excluded tables [default: refuse]
     #[arg(long, value_enum, value_name = "ACTION")]
-    foreign_rows: Option<ForeignRowsArg>,
+    pub foreign_rows: Option<ForeignRowsAction>,
 }
 
 #[derive(Clone, Copy, Debug, clap::ValueEnum)]
-enum ForeignRowsArg {
+pub enum ForeignRowsAction {
     /// Name the rows, and fail
     Refuse,
     /// Set the references to NULL
@@ -59,9 +60,9 @@ impl RowOptions {
             map.extend(Map::read(path)?);
         }
         let foreign_rows = match self.foreign_rows {
-            None | Some(ForeignRowsArg::Refuse) => ForeignRows::Refuse,
-            Some(ForeignRowsArg::Unlink) => ForeignRows::Unlink,
-            Some(ForeignRowsArg::Include) => ForeignRows::Include,
+            None | Some(ForeignRowsAction::Refuse) => ForeignRows::Refuse,
+            Some(ForeignRowsAction::Unlink) => ForeignRows::Unlink,
+            Some(ForeignRowsAction::Include) => ForeignRows::Include,
         };
         Ok(Request {
             map,

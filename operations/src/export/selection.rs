@@ -14,43 +14,42 @@ use connectors::{
     tables::{TablePattern, TableRules},
 };
 use holders::copies::{Address, Settings};
-use operations::{Error, text::Printable};
 use protocol::{size, text};
-use snapshot::{export::Coverage, home::Home, import::PlannedSource};
+use snapshot::home::Home;
 
-use crate::context::Context;
+use crate::{Error, Session, text::Printable};
 
 const WINDOWS_PATH: &str =
     "it looks like a Windows path; write it with `/`, relative to the source";
 
 /// Options that choose a part of the sources to export.
-#[derive(Clone, Debug, clap::Args)]
+#[derive(Clone, Debug, Default, clap::Args)]
 #[command(next_help_heading = "Selection")]
-pub(crate) struct Selection {
+pub struct Selection {
     /// Leave out files that match this pattern, as in .gitignore, or a path that begins with the source; can be repeated
     #[arg(long, value_name = "PATTERN")]
-    exclude: Vec<String>,
+    pub exclude: Vec<String>,
     /// Leave out files that match the patterns in this file, one per line; can be repeated
     #[arg(long, value_name = "FILE")]
-    exclude_from: Vec<PathBuf>,
+    pub exclude_from: Vec<PathBuf>,
     /// Leave out the content of directories that a CACHEDIR.TAG file marks as caches
     #[arg(long)]
-    exclude_caches: bool,
+    pub exclude_caches: bool,
     /// Leave out files above this size, such as 100M or 2G
     #[arg(long, value_name = "SIZE", value_parser = size::parse)]
-    exclude_larger_than: Option<u64>,
+    pub exclude_larger_than: Option<u64>,
     /// Leave out other file systems that are mounted below the source
     #[arg(long)]
-    one_file_system: bool,
+    pub one_file_system: bool,
     /// Export only the paths in this file (- for standard input), one per line and relative to the source, with everything below them
     #[arg(long, value_name = "FILE", conflicts_with = "any_tenant")]
-    files_from: Option<PathBuf>,
+    pub files_from: Option<PathBuf>,
     /// Export only the rows of tables that match this pattern, such as orders or log_*; can be repeated
     #[arg(long = "table", value_name = "PATTERN", conflicts_with = "any_tenant")]
-    tables: Vec<TablePattern>,
+    pub tables: Vec<TablePattern>,
     /// Leave out the rows of tables that match this pattern; can be repeated
     #[arg(long = "exclude-table", value_name = "PATTERN")]
-    exclude_tables: Vec<TablePattern>,
+    pub exclude_tables: Vec<TablePattern>,
 }
 
 impl Selection {
@@ -116,7 +115,7 @@ impl Selection {
     /// Warns about each `--exclude` that had no effect on the export, and about such lines of `--exclude-from` with a Windows path.
     pub(crate) fn warn_of_unused(
         &self,
-        context: &Context,
+        session: &Session,
         patterns: &Patterns,
     ) -> Result<(), Error> {
         for pattern in patterns.unused() {
@@ -124,10 +123,13 @@ impl Selection {
             let cause = reason.map_or(String::new(), |reason| format!(": {reason}"));
             let shown = Printable(&pattern);
             if self.exclude.contains(&pattern) {
-                (context.ui).warn(format!("`--exclude {shown}` matched nothing{cause}"))?;
+                session.warn(
+                    "unused-pattern",
+                    format!("`--exclude {shown}` matched nothing{cause}"),
+                )?;
             } else if reason.is_some() {
                 let line = format!("the line `{shown}` of `--exclude-from`");
-                (context.ui).caution(format!("{line} matched nothing{cause}"))?;
+                session.caution("unused-pattern", format!("{line} matched nothing{cause}"))?;
             }
         }
         Ok(())
@@ -199,7 +201,7 @@ fn read(path: &Path) -> Result<Vec<u8>, Error> {
 
 /// Formats the rules by which an export chose a part of a source, such as `only table a; without table b`. Returns `None` if
 /// it exported everything.
-pub(crate) fn describe(selection: &protocol::selection::Selection) -> Option<String> {
+pub fn describe(selection: &protocol::selection::Selection) -> Option<String> {
     let part = |word: &str, rules: &BTreeSet<String>| {
         let rules = rules.iter().map(String::as_str).collect::<Vec<_>>();
         // Patterns whose order matters are one rule, with a line for each.
@@ -211,23 +213,4 @@ pub(crate) fn describe(selection: &protocol::selection::Selection) -> Option<Str
     ];
     let parts: Vec<String> = parts.into_iter().flatten().collect();
     (!parts.is_empty()).then(|| parts.join("; "))
-}
-
-/// Warns about each source of which the snapshot contains only a part, and about the consequences that the export noticed,
-/// such as missing foreign keys.
-pub(crate) fn warn_of_parts(context: &Context, planned: &[PlannedSource<'_>]) -> Result<(), Error> {
-    for source in planned.iter().map(|part| part.source) {
-        if let Some(rules) = describe(&source.selection) {
-            let (name, rules) = (Printable(&source.name), Printable(&rules));
-            context.ui.warn(format!(
-                "the snapshot contains only a part of {name}: {rules}"
-            ))?;
-            // `warn_of_gaps` prints the others.
-            let warnings = source.warnings.iter();
-            for warning in warnings.filter(|warning| !Coverage::is_about_data(warning)) {
-                context.ui.warn(Printable(warning))?;
-            }
-        }
-    }
-    Ok(())
 }

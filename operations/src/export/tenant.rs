@@ -3,36 +3,33 @@
 use std::{collections::BTreeSet, ffi::OsString, path::PathBuf};
 
 use connectors::{SourceOptions, database::Database, files::source::StoredTree, has_prefix};
-use operations::{
-    Error,
-    input::{KeyOptions, SnapshotInput},
-    text::Printable,
-};
 use privacy::{
     map::{DeclaredReference, Map},
-    report,
     subject::StoredMap,
     subset::{Request, TableCount},
     tenant::{FilePattern, TenantSource, Tree},
 };
 use snapshot::source::Source;
 
+use super::RowOptions;
 use crate::{
-    commands::options::{ErasureOptions, RowOptions},
-    context::Context,
+    Error, Session,
+    erasures::ErasureOptions,
+    input::{KeyOptions, SnapshotInput},
+    text::Printable,
 };
 
-#[derive(Debug, clap::Args)]
+#[derive(Clone, Debug, Default, clap::Args)]
 #[command(next_help_heading = "One tenant")]
-pub(in crate::commands) struct TenantOptions {
+pub struct TenantOptions {
     #[command(flatten)]
-    pub(super) rows: RowOptions,
+    pub rows: RowOptions,
     /// Print a complete map for the tenant, with the reason beside each line, and export nothing
     #[arg(long, requires = "any_tenant", conflicts_with_all = ["car", "dry_run"])]
-    pub(super) draft: bool,
+    pub draft: bool,
     /// Select the files of the tenant, as in 'uploads/{tenant_id}/**', or in 'uploads/{TABLE.COLUMN}' for paths in a column; can be repeated
     #[arg(long, value_name = "PATTERN", requires = "any_tenant")]
-    files: Vec<FilePattern>,
+    pub files: Vec<FilePattern>,
     /// Read the rows and files from this snapshot or CAR file, instead of a SOURCE
     #[arg(
         long,
@@ -40,18 +37,18 @@ pub(in crate::commands) struct TenantOptions {
         requires = "any_tenant",
         conflicts_with = "sources"
     )]
-    from: Option<SnapshotInput>,
+    pub from: Option<SnapshotInput>,
     /// Read only this source of the snapshot (see `souverain show`); can be repeated
     #[arg(long = "source", value_name = "NAME", requires = "from")]
-    source_names: Vec<String>,
+    pub source_names: Vec<String>,
     /// Decrypt the snapshot with the identities in this file, in addition to the home's own; can be repeated
     #[arg(long = "identity", short = 'i', value_name = "FILE", requires = "from")]
-    identities: Vec<PathBuf>,
+    pub identities: Vec<PathBuf>,
     #[command(flatten)]
-    erasures: ErasureOptions,
+    pub erasures: ErasureOptions,
     /// References that a plan declares.
     #[arg(skip)]
-    pub(in crate::commands) references: Vec<DeclaredReference>,
+    pub references: Vec<DeclaredReference>,
 }
 
 /// Sources of an export, with the selected rows of a tenant.
@@ -64,7 +61,7 @@ impl TenantOptions {
     /// Opens the sources, and calls `f` with them. With `--tenant`, first selects the rows and the files.
     pub(super) fn with_sources<T>(
         &self,
-        context: &Context,
+        session: &Session,
         given: &[OsString],
         options: &SourceOptions,
         f: impl FnOnce(OpenSources<'_>) -> Result<T, Error>,
@@ -87,14 +84,14 @@ impl TenantOptions {
         }
         if let Some(tenant) = &self.rows.tenant {
             let tenant = format!("{}={}", tenant.column, tenant.value);
-            context.log_entry.add_detail("tenant", &tenant);
+            session.log_entry.add_detail("tenant", &tenant);
         }
         if let Some(name) = &self.rows.tenant_schema {
-            context.log_entry.add_detail("tenant-schema", name);
+            session.log_entry.add_detail("tenant-schema", name);
         }
         let directories = given.iter().filter(|source| !has_prefix(source));
         let live = self.live_trees(directories.collect());
-        self.with_database(context, given, options, |database, stored| {
+        self.with_database(session, given, options, |database, stored| {
             let trees = match &self.from {
                 None => live?,
                 Some(_) if stored.is_empty() && !self.files.is_empty() => {
@@ -103,27 +100,27 @@ impl TenantOptions {
                 }
                 Some(_) => (stored.into_iter().map(|tree| Tree::Stored(Box::new(tree)))).collect(),
             };
-            f(self.select(context, database, &trees, options)?)
+            f(self.select(session, database, &trees, options)?)
         })
     }
 
     /// Opens the database with the rows of all tenants, and calls `f` with it and with the files of its snapshot.
     pub(super) fn with_database<T>(
         &self,
-        context: &Context,
+        session: &Session,
         given: &[OsString],
         options: &SourceOptions,
         f: impl for<'a> FnOnce(Box<dyn Database + 'a>, Vec<StoredTree<'a>>) -> Result<T, Error>,
     ) -> Result<T, Error> {
         if let Some(snapshot) = &self.from {
             let keys = KeyOptions::with_identities(&self.identities);
-            let erasures = self.erasures.load(context, &keys)?;
-            return context.with_stored_database(
+            let erasures = self.erasures.load(session, &keys)?;
+            return session.with_stored_database(
                 snapshot,
                 &self.source_names,
                 &keys,
                 |blocks, snapshot, source| {
-                    erasures.apply_to_origin(context, blocks, snapshot, source)
+                    erasures.apply_to_origin(session, blocks, snapshot, source)
                 },
                 f,
             );
@@ -145,13 +142,13 @@ impl TenantOptions {
     /// Returns the request, and the file of its map: that of `--map`, or the one that the home has for the database.
     pub(super) fn request(
         &self,
-        context: &Context,
+        session: &Session,
         database: &dyn Database,
         options: &SourceOptions,
     ) -> Result<(Request, Option<PathBuf>), Error> {
         let mut file = self.rows.map_file().map(PathBuf::from);
         let mut map = Map::default();
-        if let Some(home) = context.open_home_if_any()?.filter(|_| file.is_none())
+        if let Some(home) = session.open_home_if_any()?.filter(|_| file.is_none())
             && let Some(stored) = StoredMap::find(&home, &database.description().identity)?
         {
             (map, file) = (stored.map, Some(stored.path));
@@ -187,37 +184,26 @@ impl TenantOptions {
 
     fn select<'a>(
         &self,
-        context: &Context,
+        session: &Session,
         database: Box<dyn Database + 'a>,
         trees: &[Tree<'a>],
         options: &SourceOptions,
     ) -> Result<OpenSources<'a>, Error> {
-        let (request, _) = self.request(context, &*database, options)?;
-        let bar = context.step("selecting rows");
-        let mut source = TenantSource::select(database, request, &context.progress)?;
+        let (request, _) = self.request(session, &*database, options)?;
+        let bar = session.step("selecting rows");
+        let mut source = TenantSource::select(database, request, &session.progress)?;
         let mut sources = source.select_files(trees, &self.files, options)?;
         drop(bar);
-        context.progress.reset();
+        session.progress.reset();
         source
             .warnings()
             .iter()
-            .try_for_each(|warning| context.ui.warn(Printable(warning)))?;
-        (source.cautions().iter()).try_for_each(|text| context.ui.caution(Printable(text)))?;
+            .try_for_each(|warning| session.warn("source", Printable(warning)))?;
+        (source.cautions().iter())
+            .try_for_each(|text| session.caution("tenant", Printable(text)))?;
         let counts = source.counts();
-        context.log_entry.add_counts(&counts);
+        session.log_entry.add_counts(&counts);
         sources.insert(0, Box::new(source));
         Ok(OpenSources { sources, counts })
-    }
-}
-
-/// Prints the selected rows of each table, and the reason.
-pub(super) fn print_counts(context: &Context, counts: &[TableCount]) -> Result<(), Error> {
-    match context.ui.is_json() || counts.is_empty() {
-        true => counts
-            .iter()
-            .try_for_each(|count| context.ui.print_object("table", count)),
-        false => context
-            .ui
-            .print_raw(report::table_counts(counts).as_bytes()),
     }
 }

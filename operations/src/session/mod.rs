@@ -54,6 +54,7 @@ pub struct Session {
     environment: OnceCell<Environment>,
     actor: Option<String>,
     wait_time: Option<Duration>,
+    is_job: bool,
     /// Id of this session, in all log entries and snapshots that it creates.
     pub id: Uuid,
     pub log_entry: LogEntry,
@@ -67,7 +68,7 @@ pub struct Session {
 pub struct SessionOptions {
     /// Directory of the home. Without it, everything fails that looks for a home.
     pub home: Option<PathBuf>,
-    /// Id of the session. By default, it is new.
+    /// Id of the job of a server that this session is. By default, the session has a new id.
     pub id: Option<Uuid>,
     /// Id of the token that started this session as a job.
     pub actor: Option<String>,
@@ -107,6 +108,7 @@ impl Session {
             environment: OnceCell::new(),
             actor: options.actor.clone(),
             wait_time: options.wait_time,
+            is_job: options.id.is_some(),
             id,
             log_entry: LogEntry::new(id, options.actor, reporter.clone()),
             interrupted: Arc::default(),
@@ -121,6 +123,10 @@ impl Session {
             Error::usage("cannot find the home of the node: HOME is not set")
                 .with_hint("pass `--home DIR` or set SOUVERAIN_HOME")
         })
+    }
+
+    pub(crate) fn is_job(&self) -> bool {
+        self.is_job
     }
 
     /// Reports a warning that makes a plan fail, unless the plan accepts it.

@@ -142,8 +142,13 @@ impl Plan {
     }
 
     /// Returns the arguments of the export, with the references of the plan.
-    pub(in crate::commands) fn export(&self, more: &[&str]) -> Result<export::Args, Error> {
-        let mut export: export::Args = self.arguments(Stage::Export, more)?;
+    pub(in crate::commands) fn export(
+        &self,
+        more: &[&str],
+    ) -> Result<operations::export::Options, Error> {
+        let export::Args {
+            options: mut export,
+        } = self.arguments(Stage::Export, more)?;
         export.tenant.references.clone_from(&self.references);
         Ok(export)
     }

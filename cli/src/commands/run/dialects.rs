@@ -3,11 +3,11 @@
 use std::{collections::BTreeMap, fs, path::Path};
 
 use connectors::csv::{Finding, Findings};
-use operations::{Error, text::Printable};
+use operations::{Error, export::describe_dialect, text::Printable};
 use protocol::dialect::Dialect;
 use snapshot::disk::durable_file;
 
-use crate::{commands::options::describe_dialect, context::Context};
+use crate::context::Context;
 
 /// Compares the dialects of an export with those in the file `record`, and then puts them there.
 pub(super) fn compare(context: &Context, record: &Path, findings: &Findings) -> Result<(), Error> {

@@ -10,6 +10,7 @@ mod state;
 use std::time::Instant;
 
 use cid::Cid;
+use operations::export::{OneTimeOptions, SizeUpdate};
 use operations::{Error, input::TimeLimit, text::Printable};
 use protocol::log::entry::Action;
 use serde::Serialize;
@@ -21,9 +22,7 @@ use snapshot::{
 
 use self::{hook::Hook, state::PlanLock};
 use super::{
-    car, copy, drill,
-    export::{OneTimeOptions, SizeUpdate},
-    forget, pin,
+    car, copy, drill, export, forget, pin,
     plan::{self, Plan, Stage},
     verify,
 };
@@ -105,7 +104,7 @@ fn dry_run(context: &Context, plan: &Plan, one_time: OneTimeOptions) -> Result<(
     let mut export = plan.export(&["--dry-run"])?;
     export.one_time = one_time.or(export.one_time);
     let accepts_gap = export.one_time.accept_gap;
-    export.run(context)?;
+    export::Args { options: export }.run(context)?;
     if plan.includes(Stage::Forget) {
         let mut more = vec!["--tag", &plan.name, "--dry-run", "--prune"];
         more.extend(accepts_gap.then_some("--accept-gap"));
@@ -160,7 +159,11 @@ impl Run<'_> {
         self.stage("export", || {
             let mut export = plan.export(&[])?;
             export.one_time = one_time.or(export.one_time);
-            let report = exported.insert(export.run_to_store(context, SizeUpdate::Later)?);
+            let report = exported.insert(export.run_to_store(
+                context,
+                SizeUpdate::Later,
+                &mut |event| export::print(context, event),
+            )?);
             assess(context, plan, report)?;
             let record = state::path(home.path(), &plan.name, "dialects");
             dialects::compare(context, &record, &export.csv.findings)

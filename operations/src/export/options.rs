@@ -1,0 +1,82 @@
+//! Options of an export.
+
+use std::{ffi::OsString, path::PathBuf};
+
+use super::{
+    DialectOptions, EncryptionOptions, OneTimeOptions, RereadOptions, Selection, TenantOptions,
+};
+use crate::pin::{KuboOptions, ServiceOptions};
+
+const LEVEL: i32 = 3;
+const STDIN_NAME: &str = "stdin";
+const COMMIT_EVERY_MIB: u64 = 64;
+
+#[derive(Clone, Debug, clap::Args)]
+pub struct Options {
+    /// Directories, files and databases to export
+    #[arg(value_name = "SOURCE", required_unless_present = "from")]
+    pub sources: Vec<OsString>,
+    #[command(flatten)]
+    pub encryption: EncryptionOptions,
+    /// Pad encrypted blocks to hide their exact sizes (adds up to 12%)
+    #[arg(long)]
+    pub pad: bool,
+    /// Set the zstd compression level, from 1 (fast) to 19 (small)
+    #[arg(long, value_name = "N", default_value_t = LEVEL, value_parser = clap::value_parser!(i32).range(1..=19))]
+    pub level: i32,
+    /// Write the snapshot to this new CAR file instead of the home; with -, to standard output, and the CID to standard error
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["backend", "pin_service"])]
+    pub car: Option<PathBuf>,
+    #[command(flatten)]
+    pub backend: KuboOptions,
+    #[command(flatten)]
+    pub service: ServiceOptions,
+    #[command(flatten)]
+    pub one_time: OneTimeOptions,
+    #[command(flatten)]
+    pub reread: RereadOptions,
+    /// Name of the file in the snapshot that contains standard input
+    #[arg(long, value_name = "NAME", default_value = STDIN_NAME)]
+    pub stdin_name: String,
+    /// Leave out files that cannot be read, with a warning for each
+    #[arg(long)]
+    pub skip_unreadable: bool,
+    /// Print how much would be read, reused and written, and write nothing
+    #[arg(long, conflicts_with = "car")]
+    pub dry_run: bool,
+    /// Flush encrypted data to disk after this many MiB
+    #[arg(long, value_name = "MIB", hide = true, default_value_t = COMMIT_EVERY_MIB,
+          value_parser = clap::value_parser!(u64).range(1..=1024))]
+    pub commit_every: u64,
+    // At the end, because its heading also applies to everything after it.
+    #[command(flatten)]
+    pub selection: Selection,
+    #[command(flatten)]
+    pub csv: DialectOptions,
+    #[command(flatten)]
+    pub tenant: TenantOptions,
+}
+
+impl Options {
+    /// Returns the default options for directories, files and databases, such as `sqlite:shop.sqlite`.
+    pub fn new(sources: impl IntoIterator<Item = impl Into<OsString>>) -> Self {
+        Self {
+            sources: sources.into_iter().map(Into::into).collect(),
+            encryption: EncryptionOptions::default(),
+            pad: false,
+            level: LEVEL,
+            car: None,
+            backend: KuboOptions::default(),
+            service: ServiceOptions::default(),
+            one_time: OneTimeOptions::default(),
+            reread: RereadOptions::default(),
+            stdin_name: STDIN_NAME.to_owned(),
+            skip_unreadable: false,
+            dry_run: false,
+            commit_every: COMMIT_EVERY_MIB,
+            selection: Selection::default(),
+            csv: DialectOptions::default(),
+            tenant: TenantOptions::default(),
+        }
+    }
+}
