@@ -25,7 +25,8 @@ pub(crate) fn stamps(tenant: &Tenant) -> Vec<Stamp> {
             ],
         )
     };
-    names.iter().flat_map(of).collect()
+    let unnamed = tenants::stamps(&tenant.home, &["holders/.unnamed/copies.json"]);
+    names.iter().flat_map(of).chain(unnamed).collect()
 }
 
 /// Returns the records of all holders by name. Leaves out unreadable ones, which have their incident.

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, fs};
 
-use holders::copies::{CopyState, Records};
+use holders::copies::{CopyState, Records, UnnamedCopies};
 use serde::{Deserialize, Serialize};
 use snapshot::{
     catalog::{self, ListedSnapshot, history, summary},
@@ -169,10 +169,11 @@ pub(crate) fn made_by(tenant: &Tenant, job: &str) -> Result<Option<Snapshot>> {
 /// Returns the size of a store in bytes, and its snapshots.
 fn read(tenant: &Tenant) -> Result<(u64, Vec<Snapshot>)> {
     let (name, holders) = (tenant.name.clone(), copies::records(tenant));
+    let unnamed = UnnamedCopies::read(&tenant.home)?;
     stores::read(tenant, move |store| {
         let snapshots = catalog::listed(store)?
             .into_iter()
-            .map(|listed| describe(store, &name, &holders, listed));
+            .map(|listed| describe(store, &name, &holders, &unnamed, listed));
         Ok((
             store.blocks()?.size_bytes,
             snapshots.collect::<Result<_>>()?,
@@ -184,6 +185,7 @@ fn describe(
     store: &Store,
     tenant: &str,
     holders: &[(String, Records)],
+    unnamed: &UnnamedCopies,
     listed: ListedSnapshot,
 ) -> Result<Snapshot> {
     let (lacks_data, root, record) = (listed.lacks_data(), listed.root, listed.record);
@@ -203,8 +205,8 @@ fn describe(
             checked: copy.checked.map(|checked| Time(checked.as_second())),
         })
     };
-    let other = history
-        .copied
+    let other = unnamed
+        .last(store, &root)?
         .filter(|copy| holders.iter().all(|(name, _)| *name != copy.place));
     let other = other.map(|copy| SnapshotCopy {
         holder: copy.place,
