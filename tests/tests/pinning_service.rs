@@ -101,6 +101,54 @@ fn polls_the_service_until_the_snapshot_is_pinned() {
     assert_eq!(sandbox.ok(&list), "");
 }
 
+/// Returns the time and the place of the last copy that `status` knows.
+fn last_copy(sandbox: &Sandbox) -> (Value, Value) {
+    let objects = sandbox.run(&["status", "--json"]).succeeded().objects();
+    let status = objects.iter().find(|object| object["type"] == "status");
+    let status = status.expect("a status");
+    (status["copied"].clone(), status["copied_to"].clone())
+}
+
+#[test]
+fn pin_of_an_earlier_release_counts_until_there_is_a_newer_copy() {
+    let service = FakeService::start(TOKEN, &["pinned"]);
+    let (sandbox, root) = home(&service.url());
+    // The record that `pin add` of 0.2.0 leaves in the store.
+    let key = [
+        &b"history/"[..],
+        &root.parse::<cid::Cid>().expect("a CID").to_bytes(),
+    ]
+    .concat();
+    let record = br#"{"verified":null,"fully_verified":null,"copied":{"time":"2026-01-02T03:04:05Z","place":"Kubo"}}"#;
+    let store = store::Store::open(&sandbox.home(), "test").expect("opens");
+    store
+        .set(store::Table::Config, &key, record)
+        .expect("stages");
+    store.commit().expect("commits");
+    drop(store);
+    sandbox.ok(&["verify", &root]);
+    assert_eq!(
+        last_copy(&sandbox),
+        (json!("2026-01-02T03:04:05Z"), json!("Kubo"))
+    );
+    sandbox.ok(&["pin", "add", &root, "--pin-service", "shelf"]);
+    assert_eq!(last_copy(&sandbox).1, "shelf");
+}
+
+#[test]
+fn pin_made_by_hand_is_not_released_and_brings_no_further_copies() {
+    let service = FakeService::start(TOKEN, &["pinned"]);
+    let (sandbox, root) = home(&service.url());
+    sandbox.ok(&["pin", "add", &root, "--pin-service", "shelf"]);
+    let calls = service.calls();
+    assert_eq!(sandbox.ok(&["copy", "list"]), "");
+    sandbox.ok(&["plan", "add", "nightly", "tree"]);
+    sandbox.ok(&["run", "nightly"]);
+    sandbox.ok(&["forget", &root, "--yes", "--prune"]);
+    assert!(!sandbox.snapshot_cids().contains(&root));
+    assert_eq!((service.calls(), service.requests().len()), (calls, 1));
+}
+
 #[test]
 fn keeps_the_request_after_the_wait_ends() {
     let service = FakeService::start(TOKEN, &[]);
