@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 
 use cid::Cid;
-use holders::copies::{Records, Settings};
+use holders::copies::{Records, Settings, UnnamedCopies};
 use network::sharing;
 use operations::Error;
 use serde::Serialize;
-use snapshot::{catalog::history, home::Home};
+use snapshot::home::Home;
 use store::Store;
 use tlog::CopyKind;
 
@@ -66,7 +66,7 @@ pub(super) fn find(
         if found
             .iter()
             .all(|copy| copy.root != *root || copy.how == "served")
-            && let Some(last) = history::history(store, root)?.copied
+            && let Some(last) = UnnamedCopies::read(home.path())?.last(store, root)?
         {
             found.insert(copy(root, "copied", Some(last.place)));
         }
