@@ -17,6 +17,8 @@ use super::{ProgressBar, options::OutputOptions, terminal_prompt};
 
 /// Version of the JSON objects, printed as `v`.
 const JSON_VERSION: u8 = 1;
+/// Code of the warnings that commands give themselves. A plan can accept them only by their text.
+const NO_CODE: &str = "";
 
 /// Output settings. Cheap to clone.
 #[derive(Clone)]
@@ -42,6 +44,7 @@ struct Object<'a, T> {
 #[derive(Serialize)]
 struct WarningObject<'a> {
     warning: &'a str,
+    #[serde(skip_serializing_if = "str::is_empty")]
     code: &'a str,
 }
 
@@ -196,13 +199,13 @@ impl Ui {
     pub(crate) fn warn(&self, text: impl fmt::Display) -> Result<(), Error> {
         self.reporter
             .as_ref()
-            .map_or(Ok(()), |to| to.warn("other", text))
+            .map_or(Ok(()), |to| to.warn(NO_CODE, text))
     }
 
     pub(crate) fn caution(&self, text: impl fmt::Display) -> Result<(), Error> {
         self.reporter
             .as_ref()
-            .map_or(Ok(()), |to| to.caution("other", text))
+            .map_or(Ok(()), |to| to.caution(NO_CODE, text))
     }
 
     /// Writes to standard error without damaging the progress bars.
