@@ -1,4 +1,20 @@
-//! The use cases of Souverain.
+//! The use cases of Souverain as a library.
+//!
+//! A [`Session`] names a home, which `souverain init` creates, and an [`Observer`] of warnings and progress. Each use case is a
+//! module with its options and its result. It adds the same entry to the log as the command of that name.
+//!
+//! ```no_run
+//! use souverain_operations::{Error, Session, Warning, export};
+//!
+//! let session = Session::open("/var/lib/souverain", |warning: &Warning| eprintln!("{}", warning.text))?;
+//! let mut options = export::Options::new(["sqlite:shop.sqlite", "uploads"]);
+//! options.encryption.tags.push("nightly".to_owned());
+//! let report = export::run(&session, &options, &mut |_event| Ok(()))?;
+//! println!("exported {} rows as {:?}", report.rows, report.root);
+//! # Ok::<(), Error>(())
+//! ```
+//!
+//! The library does not use the terminal. It reads secrets from the same environment variables as the program.
 
 pub mod agent_status;
 pub mod anonymize;

@@ -23,6 +23,7 @@ mod kubo;
 mod kubo_backend;
 mod kubo_hostile;
 mod kubo_interop;
+mod library;
 mod log;
 mod log_archive;
 mod log_hostile;

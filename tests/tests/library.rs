@@ -1,0 +1,34 @@
+//! The examples of `operations` do what the program does.
+
+use std::{env, fs};
+
+use souverain_tests::{
+    child,
+    program::{Sandbox, tree},
+};
+
+#[test]
+fn example_exports_a_snapshot_and_logs_success_and_failure() {
+    let sandbox = Sandbox::new();
+    fs::create_dir(sandbox.path("data")).expect("creates");
+    fs::write(sandbox.path("data/a.txt"), "one").expect("writes");
+    let tests = env::current_exe().expect("has a path");
+    let export = |source: &str| {
+        child::command(tests.with_file_name("../examples/export"))
+            .args([sandbox.home(), sandbox.path(source)])
+            .output()
+            .expect("`cargo build --examples` has built it")
+    };
+    let exported = export("data");
+    assert!(exported.status.success(), "{exported:?}");
+    assert!(!export("missing").status.success());
+
+    let cid = String::from_utf8(exported.stdout).expect("text");
+    sandbox.ok(&["import", cid.trim(), "--into", "restored"]);
+    assert_eq!(tree(&sandbox.path("restored")), tree(&sandbox.path("data")));
+    let entries = sandbox.run(&["log", "show", "--json"]).objects();
+    let exports = entries.iter().filter(|entry| entry["action"] == "export");
+    let mut outcomes: Vec<_> = exports.map(|entry| entry["outcome"].as_str()).collect();
+    outcomes.sort_unstable();
+    assert_eq!(outcomes, [Some("failed"), Some("ok")]);
+}
