@@ -50,7 +50,7 @@ pub struct AddOptions {
 /// Role of a member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub enum RoleChoice {
-    /// Records its crate in its log, as every member does
+    /// Records its operations in its log, as every member does
     Tenant,
     /// Cosigns the logs of others, and its cosignatures count
     Witness,
