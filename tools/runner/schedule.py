@@ -31,7 +31,7 @@ class Run:
 
     def all(self) -> None:
         self.together(self.build, self.install_and_check_files)
-        self.together(self.test_end_to_end, self.test_the_rest, self.check_rust)
+        self.together(self.test_all, self.check_rust)
 
     def build(self) -> None:
         if not {"tests", "site", "packages"} & set(self.parts):
@@ -61,12 +61,9 @@ class Run:
         if (not version or int(version[1]) < 20) and self.results.prepare(job):
             os.environ["PATH"] = f"{Path(job.run()[1].strip()).parent}:{os.environ['PATH']}"
 
-    def test_end_to_end(self) -> None:
-        # These tests often wait for other programs, so more of them run than there are processors.
-        self.test([suite for suite in self.suites if is_end_to_end(suite)], 2 * PROCESSORS)
-
-    def test_the_rest(self) -> None:
-        self.test([suite for suite in self.suites if not is_end_to_end(suite)], PROCESSORS)
+    def test_all(self) -> None:
+        # Tests often wait for other programs, so more of them run than there are processors. With still more, they time out.
+        self.test(self.suites, 2 * PROCESSORS)
         if self.is_built:
             self.check("packages", Job("packages", ["tests/packages", PROGRAM]))
             self.check("site", Job("site", ["docs/site/build", PROGRAM]))
