@@ -29,9 +29,10 @@ rm -rf "$dir"
 for port in $ports; do rm -f /tmp/seaweedfs-*-"$port".sock; done
 "#;
 
+/// With an idle timeout, the server sometimes closes a connection only when that time is over, and the proxy waits for it.
 const OPTIONS: &str = "-logtostderr server -dir=. -ip=127.0.0.1 -ip.bind=127.0.0.1 -master.peers=none \
     -master.telemetry=false -master.volumeSizeLimitMB=1024 -volume.max=1000 -volume.minFreeSpace=0 -s3 \
-    -s3.config=users.json -s3.port.iceberg=0";
+    -s3.config=users.json -s3.port.iceberg=0 -s3.idleTimeout=0";
 
 /// Options that each take a port. Clients use the first.
 const PORTS: [&str; 8] = [
