@@ -1,8 +1,4 @@
 //! Client for Kubo's RPC API, with limits for size and time.
-//!
-//! The crate `ipfs-api-backend-hyper` is only used here. It provides the request types, their URLs, and the
-//! simple response types. Its transport is removed: it reads responses of any size into memory, hides the HTTP status,
-//! and supports neither tokens nor Unix sockets.
 
 use std::{
     fmt,
@@ -13,14 +9,9 @@ use std::{
 };
 
 use bytes::Bytes;
-use ipfs_api_backend_hyper::{
-    ApiError,
-    request::{ApiRequest, PinRm, Version},
-    response::{PinRmResponse, VersionResponse},
-};
 use network::web::{self, Cause, LastProgress, printable};
-use reqwest::{Body, Client, Method, StatusCode, header::CONTENT_TYPE};
-use serde::{Deserialize, Serialize};
+use reqwest::{Body, Client, StatusCode, header::CONTENT_TYPE};
+use serde::{Deserialize, de::IgnoredAny};
 
 use super::{
     Credentials, Endpoint, KuboError,
@@ -35,81 +26,30 @@ pub(super) struct Rpc {
     stop: Arc<AtomicBool>,
 }
 
-#[derive(Serialize)]
-struct DagImport {
-    #[serde(rename = "pin-roots")]
-    pin_roots: bool,
-    stats: bool,
+/// Name and value of an argument of a call.
+type Argument<'a> = (&'static str, &'a str);
+
+/// Keeps Kubo from asking other nodes.
+const OFFLINE: Argument<'_> = ("offline", "true");
+
+/// Response to `version`. The unused fields tell Kubo from other servers.
+#[derive(Deserialize)]
+struct Version {
+    #[serde(rename = "Version")]
+    number: String,
+    #[serde(rename = "Commit")]
+    _commit: IgnoredAny,
+    #[serde(rename = "Repo")]
+    _repo: IgnoredAny,
 }
 
-#[derive(Serialize)]
-struct DagExport<'a> {
-    arg: &'a str,
-    progress: bool,
-    offline: bool,
-}
-
-#[derive(Serialize)]
-struct PinAdd<'a> {
-    arg: &'a str,
-    name: &'a str,
-    recursive: bool,
-    progress: bool,
-    offline: bool,
-}
-
-#[derive(Serialize)]
-struct PinLs<'a> {
-    arg: Option<&'a str>,
-    name: Option<&'a str>,
-    r#type: &'static str,
-    names: bool,
-    stream: bool,
-    offline: bool,
-}
-
-#[derive(Serialize)]
-struct BlockStat<'a> {
-    arg: &'a str,
-    offline: bool,
-}
-
-#[derive(Serialize)]
-struct BlockGet<'a> {
-    arg: &'a str,
-    offline: bool,
-}
-
-impl<'a> PinLs<'a> {
-    fn recursive(arg: Option<&'a str>, name: Option<&'a str>) -> Self {
-        Self {
-            arg,
-            name,
-            r#type: "recursive",
-            names: true,
-            stream: true,
-            offline: true,
-        }
-    }
-}
-
-impl ApiRequest for DagImport {
-    const PATH: &'static str = "/dag/import";
-}
-impl ApiRequest for DagExport<'_> {
-    const PATH: &'static str = "/dag/export";
-}
-impl ApiRequest for PinAdd<'_> {
-    const PATH: &'static str = "/pin/add";
-}
-impl ApiRequest for PinLs<'_> {
-    const PATH: &'static str = "/pin/ls";
-}
-impl ApiRequest for BlockStat<'_> {
-    const PATH: &'static str = "/block/stat";
-}
-impl ApiRequest for BlockGet<'_> {
-    const PATH: &'static str = "/block/get";
+/// Response to a call that failed.
+#[derive(Deserialize)]
+struct Failure {
+    #[serde(rename = "Message")]
+    message: String,
+    #[serde(rename = "Code")]
+    _code: IgnoredAny,
 }
 
 /// Line of the response to `dag/import`.
@@ -132,6 +72,13 @@ pub(super) struct ImportStats {
 struct PinAdded {
     #[serde(default)]
     pins: Vec<String>,
+}
+
+/// Response to `pin/rm`. Its list can be `null`, but not missing.
+#[derive(Deserialize)]
+struct PinRemoved {
+    #[serde(rename = "Pins", deserialize_with = "Option::deserialize")]
+    pins: Option<Vec<String>>,
 }
 
 /// Line of the response to `pin/ls`.
@@ -164,17 +111,13 @@ impl Rpc {
     }
 
     pub(super) async fn version(&self) -> Result<String, KuboError> {
-        let reply = self.call(Version, None, &LastProgress::default()).await?;
-        let version: VersionResponse = reply.object().await?;
-        Ok(version.version)
+        let version: Version = self.call("version", &[]).await?.object().await?;
+        Ok(version.number)
     }
 
     /// Sends a CAR without pinning its blocks.
     pub(super) async fn dag_import(&self, car: Car) -> Result<ImportStats, KuboError> {
-        let request = DagImport {
-            pin_roots: false,
-            stats: true,
-        };
+        let arguments = [("pin-roots", "false"), ("stats", "true")];
         let Car { kind, mut parts } = car;
         let last_progress = LastProgress::default();
         let (sender, mut receiver) = tokio::sync::mpsc::channel(1);
@@ -193,7 +136,9 @@ impl Rpc {
         };
         let answer = async {
             let body = (kind, Body::wrap_stream(stream));
-            let mut reply = self.call(request, Some(body), &last_progress).await?;
+            let mut reply = self
+                .send("dag/import", &arguments, Some(body), &last_progress)
+                .await?;
             let call = reply.call;
             let mut stats = None;
             while let Some(line) = reply.line::<Imported>().await? {
@@ -209,25 +154,21 @@ impl Rpc {
 
     /// Requests a DAG as a CAR.
     pub(super) async fn dag_export(&self, root: &str) -> Result<Reply<'_>, KuboError> {
-        let request = DagExport {
-            arg: root,
-            progress: false,
-            offline: true,
-        };
-        self.call(request, None, &LastProgress::default()).await
+        let arguments = [("arg", root), ("progress", "false"), OFFLINE];
+        self.call("dag/export", &arguments).await
     }
 
     /// Pins a DAG whose blocks all exist. Returns the pinned CIDs in Kubo's answer.
     pub(super) async fn pin_add(&self, root: &str, name: &str) -> Result<Vec<String>, KuboError> {
-        let request = PinAdd {
-            arg: root,
-            name,
-            recursive: true,
+        let arguments = [
+            ("arg", root),
+            ("name", name),
+            ("recursive", "true"),
             // Progress reports every half second show that Kubo is still working.
-            progress: true,
-            offline: true,
-        };
-        let mut reply = self.call(request, None, &LastProgress::default()).await?;
+            ("progress", "true"),
+            OFFLINE,
+        ];
+        let mut reply = self.call("pin/add", &arguments).await?;
         let call = reply.call;
         while let Some(line) = reply.line::<PinAdded>().await? {
             if !line.pins.is_empty() {
@@ -243,8 +184,7 @@ impl Rpc {
         name: &str,
         mut take: impl FnMut(PinLine),
     ) -> Result<(), KuboError> {
-        let request = PinLs::recursive(None, Some(name));
-        let mut reply = self.call(request, None, &LastProgress::default()).await?;
+        let mut reply = self.pin_ls(("name", name)).await?;
         while let Some(pin) = reply.line().await? {
             take(pin);
         }
@@ -253,9 +193,8 @@ impl Rpc {
 
     /// Returns true if a DAG is pinned under any name.
     pub(super) async fn is_pinned(&self, root: &str) -> Result<bool, KuboError> {
-        let request = PinLs::recursive(Some(root), None);
         let reply = async {
-            let mut reply = self.call(request, None, &LastProgress::default()).await?;
+            let mut reply = self.pin_ls(("arg", root)).await?;
             reply.line::<PinLine>().await
         };
         match reply.await {
@@ -267,24 +206,17 @@ impl Rpc {
     }
 
     pub(super) async fn pin_rm(&self, root: &str) -> Result<Vec<String>, KuboError> {
-        let request = PinRm {
-            key: root,
-            recursive: true,
-        };
-        let reply = self.call(request, None, &LastProgress::default()).await?;
-        let removed: PinRmResponse = reply.object().await?;
-        Ok(removed.pins)
+        let arguments = [("arg", root), ("recursive", "true")];
+        let reply = self.call("pin/rm", &arguments).await?;
+        let removed: PinRemoved = reply.object().await?;
+        Ok(removed.pins.unwrap_or_default())
     }
 
     /// Returns true if Kubo has a block in its own store.
     pub(super) async fn has(&self, cid: &str) -> Result<bool, KuboError> {
-        let request = BlockStat {
-            arg: cid,
-            offline: true,
-        };
-        match self.call(request, None, &LastProgress::default()).await {
+        match self.call("block/stat", &[("arg", cid), OFFLINE]).await {
             Ok(reply) => {
-                let _: serde::de::IgnoredAny = reply.object().await?;
+                let _: IgnoredAny = reply.object().await?;
                 Ok(true)
             }
             Err(KuboError::Reported { .. }) => Ok(false),
@@ -294,11 +226,7 @@ impl Rpc {
 
     /// Requests a block from Kubo's own store.
     pub(super) async fn block_get(&self, cid: &str) -> Result<Reply<'_>, KuboError> {
-        let request = BlockGet {
-            arg: cid,
-            offline: true,
-        };
-        self.call(request, None, &LastProgress::default()).await
+        self.call("block/get", &[("arg", cid), OFFLINE]).await
     }
 
     pub(super) fn stop_if_interrupted(&self) -> Result<(), KuboError> {
@@ -308,20 +236,35 @@ impl Rpc {
         }
     }
 
-    async fn call<R: ApiRequest>(
+    async fn pin_ls(&self, filter: Argument<'_>) -> Result<Reply<'_>, KuboError> {
+        let arguments = [
+            filter,
+            ("type", "recursive"),
+            ("names", "true"),
+            ("stream", "true"),
+            OFFLINE,
+        ];
+        self.call("pin/ls", &arguments).await
+    }
+
+    async fn call(
         &self,
-        request: R,
+        call: &'static str,
+        arguments: &[Argument<'_>],
+    ) -> Result<Reply<'_>, KuboError> {
+        self.send(call, arguments, None, &LastProgress::default())
+            .await
+    }
+
+    async fn send(
+        &self,
+        call: &'static str,
+        arguments: &[Argument<'_>],
         body: Option<(String, Body)>,
         last_progress: &LastProgress,
     ) -> Result<Reply<'_>, KuboError> {
-        let call = R::PATH.trim_start_matches('/');
-        let malformed = |error: &dyn fmt::Display| KuboError::Malformed {
-            call,
-            what: printable(&error.to_string()),
-        };
-        let url = request.absolute_url(self.endpoint.base.as_str());
-        let url = url.map_err(|error| malformed(&error))?;
-        let mut request = self.client.request(Method::POST, url);
+        let url = format!("{}/{call}", self.endpoint.base);
+        let mut request = self.client.post(url).query(arguments);
         if let Some(credentials) = &self.credentials {
             request = credentials.authorize(request);
         }
@@ -341,9 +284,9 @@ impl Rpc {
             }),
             StatusCode::INTERNAL_SERVER_ERROR | StatusCode::BAD_REQUEST => {
                 let said = reply.all().await?;
-                let said: Result<ApiError, _> = serde_json::from_slice(&said);
+                let said: Result<Failure, _> = serde_json::from_slice(&said);
                 match said {
-                    Ok(ApiError { message, .. }) => Err(KuboError::Reported {
+                    Ok(Failure { message, .. }) => Err(KuboError::Reported {
                         call,
                         message: printable(&message),
                     }),
