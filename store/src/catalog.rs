@@ -13,7 +13,7 @@ use std::{
 use crate::{
     disk::Disk,
     error::{StoreError, io_error},
-    index::{BlockTotals, Changes, Compaction, Location, Page, Table},
+    index::{BlockTotals, Changes, Compaction, Location, Page, Table, require_clock},
     index_copy::IndexCopy,
     load::{Loaded, index_dir, load, require_index},
     lock::Lock,
@@ -88,6 +88,7 @@ impl Catalog {
         uncommitted: Uncommitted<'_>,
         limit: &WaitLimit,
     ) -> Result<(Self, Loaded), StoreError> {
+        require_clock()?;
         if !home.is_dir() {
             disk.create_dir(home)
                 .map_err(|e| io_error("create", home, e))?;
@@ -146,6 +147,7 @@ impl Catalog {
         purpose: &str,
         disk: Arc<Disk>,
     ) -> Result<Self, StoreError> {
+        require_clock()?;
         if !index_dir(home).is_dir() {
             require_index(home)?;
             return Err(StoreError::Missing {

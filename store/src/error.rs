@@ -19,6 +19,8 @@ pub enum StoreError {
         /// Name of the operation that it runs.
         purpose: String,
     },
+    #[error("cannot open the store: the system clock shows a year before 1970")]
+    Clock,
     /// The home has no store.
     #[error("there is no store in {}", home.display())]
     Missing {

@@ -10,7 +10,7 @@ use std::{
     ops::Bound,
     os::unix::fs::PermissionsExt,
     path::Path,
-    time::{Duration, Instant},
+    time::{Duration, Instant, SystemTime},
 };
 
 use rustix::{
@@ -23,7 +23,7 @@ use crate::{
     disk::{Disk, free_space},
     error::{StoreError, io_error},
     index_files::{copy_files, remove_dir, remove_files, remove_unfinished},
-    limits::VALUE_SIZE_MAX,
+    limits::{PENDING_BLOCKS_MAX, VALUE_SIZE_MAX},
 };
 
 /// Maximum size of a part of a value in bytes. sled splits a large node at 17 entries, so that it stays below the
@@ -35,6 +35,8 @@ pub(crate) const PAGE_SIZE: usize = 256 << 10;
 pub(crate) const ENTRY_OVERHEAD: usize = 6;
 /// Cache size of sled in bytes on disk. In memory, small entries take several times as much.
 const CACHE_SIZE: u64 = 4 << 20;
+/// Number of garbage collections after a batch. Each frees up to 512 objects, and a write leaves fewer than 32.
+const COLLECTIONS_PER_BATCH: usize = PENDING_BLOCKS_MAX / 8;
 /// Version of the format of the index and the packs.
 pub(crate) const SCHEMA: u32 = 3;
 /// Oldest supported version, whose blocks have no checksums. Since version 3, blocks have a time, and packs can be
@@ -264,6 +266,7 @@ impl std::fmt::Debug for Index {
 impl Index {
     /// Opens the index in an existing directory.
     pub(crate) fn open(dir: &Path, disk: &Disk) -> io::Result<Self> {
+        require_clock().map_err(io::Error::other)?;
         remove_unfinished(dir, disk)?;
         let began = Instant::now();
         let mut db = None;
@@ -286,6 +289,7 @@ impl Index {
 
     /// Opens a private copy of the index in `dir` for reading, because sled writes to an index when it opens one.
     pub(crate) fn open_copy(dir: &Path) -> Result<Self, StoreError> {
+        require_clock()?;
         let copy = copy_files(dir)?;
         let failed = |e| io_error("open", copy.path(), e);
         let db = config(copy.path()).temporary(true).open();
@@ -326,9 +330,7 @@ impl Index {
             batch.insert(key, value);
             if size >= PAGE_SIZE {
                 size = 0;
-                new.db
-                    .apply_batch(std::mem::take(&mut batch))
-                    .map_err(to_io_error)?;
+                new.write(std::mem::take(&mut batch))?;
             }
         }
         new.apply(batch, disk)?;
@@ -516,7 +518,7 @@ impl Index {
 
     fn apply(&self, batch: sled::Batch, disk: &Disk) -> io::Result<()> {
         disk.execute(|completion| {
-            self.db.apply_batch(batch).map_err(to_io_error)?;
+            self.write(batch)?;
             if completion == Completion::Whole {
                 self.db.flush().map_err(to_io_error)?;
                 // On Linux, sled flushes with `sync_file_range`, which syncs neither the length of the file nor the
@@ -525,6 +527,16 @@ impl Index {
             }
             Ok(())
         })
+    }
+
+    /// Applies a batch, and frees the pages that it has replaced. Each write replaces a page, and sled alone frees them more
+    /// slowly than batches replace them.
+    fn write(&self, batch: sled::Batch) -> io::Result<()> {
+        self.db.apply_batch(batch).map_err(to_io_error)?;
+        for _ in 0..COLLECTIONS_PER_BATCH {
+            sled::pin().flush();
+        }
+        Ok(())
     }
 
     fn get(&self, key: &[u8]) -> io::Result<Option<Vec<u8>>> {
@@ -627,6 +639,14 @@ fn restrict(dir: &Path) -> io::Result<()> {
         fs::set_permissions(dir.join(name), fs::Permissions::from_mode(mode))?;
     }
     Ok(())
+}
+
+/// Refuses a clock before 1970, at which sled panics when it opens an index.
+pub(crate) fn require_clock() -> Result<(), StoreError> {
+    match SystemTime::now() < SystemTime::UNIX_EPOCH {
+        true => Err(StoreError::Clock),
+        false => Ok(()),
+    }
 }
 
 fn config(dir: &Path) -> sled::Config {

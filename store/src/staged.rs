@@ -31,6 +31,8 @@ pub(crate) struct StagedChanges {
     pub(crate) blocks: HashMap<Vec<u8>, StagedBlock>,
     pub(crate) values: BTreeMap<(Table, Vec<u8>), Option<Vec<u8>>>,
     pub(crate) values_size: usize,
+    /// Number of values that describe blocks.
+    pub(crate) records: usize,
     /// Length of each pack up to the end of its last block in this set.
     pub(crate) packs: BTreeMap<u32, u64>,
 }
@@ -53,22 +55,18 @@ impl StagedChanges {
     pub(crate) fn set(&mut self, new: &Value<'_>) {
         self.values_size = self.values_size_with(new);
         let place = (new.table, new.key.to_vec());
-        self.values.insert(place, new.value.map(<[u8]>::to_vec));
+        let old = self.values.insert(place, new.value.map(<[u8]>::to_vec));
+        self.records += usize::from(old.is_none() && new.table.describes_blocks());
     }
 
     /// Returns true if [`Portion::Blocks`] contains anything.
     pub(crate) fn has_blocks_portion(&self) -> bool {
-        !self.blocks.is_empty()
-            || self
-                .values
-                .keys()
-                .any(|(table, _)| table.describes_blocks())
+        !self.blocks.is_empty() || self.records > 0
     }
 
     /// Returns true if anything is staged that is not in [`Portion::Blocks`].
     fn has_transaction(&self) -> bool {
-        let mut tables = self.values.keys().map(|(table, _)| table);
-        tables.any(|table| !table.describes_blocks())
+        self.values.len() > self.records
     }
 
     /// Removes and returns a portion.
@@ -95,6 +93,7 @@ impl StagedChanges {
         for (place, value) in older.values {
             let size = entry_size(&place, value.as_ref());
             if let std::collections::btree_map::Entry::Vacant(vacant) = self.values.entry(place) {
+                self.records += usize::from(vacant.key().0.describes_blocks());
                 vacant.insert(value);
                 self.values_size += size;
             }

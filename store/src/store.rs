@@ -361,7 +361,9 @@ impl Store {
             let pending = &state.pending;
             let limit = writer.disk.pending_values_size_max;
             let values_fit = value.is_none_or(|value| pending.values_size_with(value) <= limit);
-            if values_fit && pending.blocks.len() + blocks <= PENDING_BLOCKS_MAX {
+            let records = usize::from(value.is_some_and(|value| value.table.describes_blocks()));
+            let entries = pending.blocks.len() + pending.records + blocks + records;
+            if values_fit && entries <= PENDING_BLOCKS_MAX {
                 return Ok(state);
             }
             if !pending.has_blocks_portion() {

@@ -39,6 +39,7 @@ impl Explain for StoreError {
                 "wait until that command ends, or use another `--home DIR`; restart an agent of an earlier version",
             ),
             Self::Missing { .. } => failed("run `souverain init` first"),
+            Self::Clock => failed("correct the system clock"),
             Self::NoCopy { .. } => failed("set TMPDIR to a directory with more free space"),
             Self::Full { .. } => failed(
                 "free some disk space and run the same command again; data that is already stored is kept",
