@@ -46,6 +46,8 @@ pub struct Server {
 
 impl Server {
     pub fn start(service: Service) -> Result<Self> {
+        snapshot::clock::check_http_date()
+            .map_err(|error| Refusal::Unavailable.with(error, "correct the system clock"))?;
         let (service, runtime) = (
             Arc::new(service),
             Builder::new_multi_thread()

@@ -3,7 +3,7 @@
 //! A machine without a battery or with a damaged clock can show any time. Formats and libraries refuse times beyond
 //! these years, so every caller that records or prints the current time reads it here.
 
-use std::time::SystemTime;
+use std::time::{Duration, SystemTime};
 
 use jiff::{SignedDuration, Timestamp};
 use rustls::{pki_types::UnixTime, time_provider::TimeProvider};
@@ -60,6 +60,22 @@ pub fn is_before_1970() -> bool {
     SystemTime::now() < SystemTime::UNIX_EPOCH
 }
 
+/// Error for a time at which hyper and lettre panic.
+#[derive(Clone, Copy, Debug, thiserror::Error)]
+#[error(
+    "the system clock shows a year before 1970 or after 9999, for which HTTP and e-mail have no date"
+)]
+pub struct NoHttpDate;
+
+/// Checks that the current time can be written in the header `Date`.
+pub fn check_http_date() -> Result<(), NoHttpDate> {
+    let year_10000 = SystemTime::UNIX_EPOCH + Duration::from_secs(253_402_300_800);
+    match (SystemTime::UNIX_EPOCH..year_10000).contains(&SystemTime::now()) {
+        true => Ok(()),
+        false => Err(NoHttpDate),
+    }
+}
+
 /// Provides [`now`] to rustls.
 #[derive(Debug)]
 pub struct TlsClock;
@@ -81,8 +97,6 @@ fn limited(time: SystemTime) -> Timestamp {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use super::*;
 
     #[test]

@@ -81,6 +81,8 @@ pub enum DaemonError {
     Log(#[from] LogError),
     #[error(transparent)]
     Http(#[from] HttpError),
+    #[error(transparent)]
+    Clock(#[from] snapshot::clock::NoHttpDate),
     /// The access rights of snapshots cannot be read.
     #[error(transparent)]
     Sharing(#[from] SharingError),
@@ -108,6 +110,9 @@ impl Daemon {
         environment: Environment,
         session: [u8; 16],
     ) -> Result<Self, DaemonError> {
+        if http.is_some() {
+            snapshot::clock::check_http_date()?;
+        }
         let has_no_members = Federation::load(home.path())?.members().next().is_none();
         let confirmed = confirm_before_start(home);
         if has_no_members {

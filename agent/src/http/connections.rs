@@ -107,8 +107,12 @@ impl Connections {
         }
     }
 
-    /// Registers a connection from an address. Returns `None` if busy connections use all of its share.
+    /// Registers a connection from an address. Returns `None` if busy connections use all of its share, or if
+    /// the clock has left the years of HTTP.
     pub fn accept(self: &Arc<Self>, address: IpAddr) -> Option<Connection> {
+        snapshot::clock::check_http_date()
+            .inspect_err(|error| tracing::warn!("{error}"))
+            .ok()?;
         let network = Network::of(address);
         let mut open = self.open();
         let of_network = open.connections.values().filter(|e| e.network == network);

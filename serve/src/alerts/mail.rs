@@ -19,6 +19,7 @@ use snapshot::keys::secret_file;
 type Result<T, E = Box<dyn Error>> = std::result::Result<T, E>;
 
 pub(super) fn envelope(from: &str, to: &[String]) -> Result<MessageBuilder> {
+    snapshot::clock::check_http_date()?;
     to.iter()
         .try_fold(Message::builder().from(from.parse()?), |message, to| {
             Ok(message.to(to.parse()?))
