@@ -10,6 +10,7 @@ impl Explain for DaemonError {
             Self::Start(cause) => cause.advice(),
             Self::Log(cause) => cause.advice(),
             Self::Http(cause) => cause.advice(),
+            Self::Clock(_) => failed("correct the system clock"),
             Self::Sharing(cause) => cause.advice(),
             Self::Federation(cause) => cause.advice(),
             Self::Holder(cause) => cause.advice(),

@@ -6,12 +6,12 @@
 //!
 //! Modules depend only on those to their left: `output`, `input`, `context`, `commands`.
 
-mod allocator;
 mod commands;
 mod context;
 mod help;
 mod input;
 mod output;
+mod restart;
 
 use std::{path::Path, process::ExitCode};
 
@@ -27,7 +27,7 @@ use crate::{
 };
 
 fn main() -> ExitCode {
-    allocator::fit_to_address_space();
+    restart::with_fitting_environment();
     let ui = Ui::from_raw_arguments(std::env::args_os());
     panic::install_hook(&ui);
     let outcome = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| run(&ui)));

@@ -25,12 +25,8 @@ fn run_at(day: &str, sandbox: &Sandbox, args: &[&str]) -> String {
 }
 
 #[test]
-fn works_with_any_system_time() {
-    for (day, shown) in [
-        ("1901-12-14", "1970-01-01"),
-        ("1969-12-31", "1970-01-01"),
-        ("9999-12-31", "9999-12-30"),
-    ] {
+fn works_with_any_system_time_since_1970() {
+    for (day, shown) in [("1970-01-02", "1970-01-02"), ("9999-12-31", "9999-12-30")] {
         let [sandbox, other] = [(); 2].map(|()| Sandbox::empty());
         fs::write(sandbox.path("data"), b"data").expect("a file");
         let run = |args: &[&str]| run_at(day, &sandbox, args);
@@ -60,11 +56,71 @@ fn works_with_any_system_time() {
 }
 
 #[test]
+fn commands_refuse_a_clock_before_1970() {
+    let (sandbox, empty) = (Sandbox::new(), Sandbox::empty());
+    fs::write(sandbox.path("data"), b"data").expect("a file");
+    for day in ["1901-12-14", "1969-12-31"] {
+        for (sandbox, args) in [
+            (&empty, &["init"][..]),
+            (&sandbox, &["export", "data"]),
+            (&sandbox, &["list"]),
+            (&sandbox, &["agent", "run", "--http", "127.0.0.1:0"]),
+            (&sandbox, &["serve"]),
+        ] {
+            let ran = CommandOutput::of(at(day, sandbox, args).output().expect("runs"));
+            let ran = ran.failed(1, "the system clock shows a year before 1970");
+            ran.failed(1, "correct the system clock");
+        }
+    }
+    empty.ok(&["init"]);
+    sandbox.ok(&["export", "data"]);
+    sandbox.ok(&["log", "verify"]);
+}
+
+#[test]
+fn http_servers_refuse_a_clock_after_9999() {
+    let sandbox = Sandbox::new();
+    for args in [&["agent", "run", "--http", "127.0.0.1:0"][..], &["serve"]] {
+        let mut command = at("9999-12-31", &sandbox, args);
+        let ran = CommandOutput::of(command.env("FAKETIME", "+8000y").output().expect("runs"));
+        let ran = ran.failed(1, "after 9999");
+        ran.failed(1, "correct the system clock");
+    }
+}
+
+#[test]
+fn only_tcp_works_while_no_certificate_is_valid() {
+    let source = Sandbox::new();
+    fs::write(source.path("data"), b"data").expect("a file");
+    let cid = &source.ok(&["export", "data"]);
+    source.ok(&["share", cid, "--with", "public"]);
+    let agent = RunningAgent::start(&source, &[]);
+    let quic = agent.addresses.iter().find(|at| at.contains("/quic"));
+    let pull = ["pull", cid, "--peer", quic.expect("listens on QUIC")];
+    for day in ["1974-12-30", "4096-01-02"] {
+        let target = Sandbox::new();
+        let ran = CommandOutput::of(at(day, &target, &pull).output().expect("runs"));
+        ran.failed(1, "before 1975 or after 4095");
+        run_at(day, &target, &["pull", cid, "--peer", agent.tcp()]);
+    }
+    agent.stop();
+}
+
+#[test]
 fn relays_make_no_reservations_before_1970() {
     let [relay, server] = [(); 2].map(|()| Sandbox::new());
     let listen = ["agent", "run", "--listen", "/ip4/127.0.0.1/tcp/0"];
     let args = [&listen[..], &["--relay"]].concat();
-    let agent = RunningAgent::run(&mut at("1969-12-31", &relay, &args));
+    let clock = relay.path("clock");
+    fs::write(&clock, "@1970-01-02 00:00:00").expect("writes");
+    let agent = RunningAgent::run(
+        at("1970-01-02", &relay, &args)
+            .env_remove("FAKETIME")
+            .env("FAKETIME_TIMESTAMP_FILE", &clock)
+            .env("FAKETIME_NO_CACHE", "1"),
+    );
+    fs::write(relay.path("earlier"), "@1969-12-31 00:00:00").expect("writes");
+    fs::rename(relay.path("earlier"), &clock).expect("renames");
     let circuit = format!("{}/p2p-circuit", agent.tcp());
     let args = ["agent", "run", "--listen", &circuit];
     server.run(&args).failed(1, "timeout");
@@ -75,7 +131,7 @@ fn relays_make_no_reservations_before_1970() {
 }
 
 #[test]
-fn https_servers_are_refused_before_1970() {
+fn https_servers_are_refused_in_1970() {
     let [sandbox, other] = [(); 2].map(|()| Sandbox::new());
     fs::write(sandbox.path("data"), b"data").expect("a file");
     let cid = &sandbox.ok(&["export", "data"]);
@@ -93,7 +149,7 @@ fn https_servers_are_refused_before_1970() {
         let command = command.env("SSL_CERT_FILE", &certificate);
         CommandOutput::of(command.output().expect("runs"))
     };
-    let _ = run(at("1969-12-31", &other, &pull)).failed(1, "certificate not valid yet");
+    let _ = run(at("1970-01-02", &other, &pull)).failed(1, "certificate not valid yet");
     let _ = run(other.command(&pull)).succeeded();
 }
 
@@ -102,7 +158,7 @@ fn lists_snapshots_in_export_order_despite_clock_changes() {
     let sandbox = Sandbox::new();
     let days = [
         "2031-01-01",
-        "1969-01-01",
+        "1970-01-02",
         "2030-01-01",
         "9999-12-31",
         "2029-01-01",

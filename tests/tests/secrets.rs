@@ -1,9 +1,15 @@
 //! Secrets are never printed, logged or published, and only their owner can read them.
 
-use std::{fs, net::Ipv4Addr, os::unix::fs::PermissionsExt, path::Path};
+use std::{fs, net::Ipv4Addr, os::unix::fs::PermissionsExt, path::Path, sync::Arc};
 
+use libp2p::identity::Keypair;
+use network::{
+    node::{self, Budgets, Multiaddr, NoTls, NodeError, NodeOptions},
+    shared_blocks::SharedBlocks,
+};
 use rusqlite::Connection;
 use souverain_tests::{
+    child,
     loopback::{self, Trap},
     program::{CommandOutput, Sandbox},
     running::RunningAgent,
@@ -170,6 +176,56 @@ fn no_variable_logs_tls_secrets() {
         assert!(!secrets.exists(), "{address}");
     }
     server.stop();
+}
+
+/// Runs itself as a child process with the variable, and uses the library there.
+#[test]
+fn no_variable_logs_tls_secrets_of_the_library() {
+    const PEER: &str = "SOUVERAIN_TEST_PEER";
+    let sandbox = Sandbox::new();
+    if let Ok(peer) = std::env::var(PEER) {
+        let runtime = tokio::runtime::Runtime::new().expect("threads");
+        return runtime.block_on(connect_without_tls(&sandbox, &peer));
+    }
+    let server = RunningAgent::start(&sandbox, &[]);
+    let secrets = sandbox.path("secrets");
+    let mut command = child::command(std::env::current_exe().expect("a path"));
+    command.args([
+        "--exact",
+        "secrets::no_variable_logs_tls_secrets_of_the_library",
+    ]);
+    command
+        .env(PEER, server.tcp())
+        .env("SSLKEYLOGFILE", &secrets);
+    let ran = CommandOutput::of(command.output().expect("runs"));
+    assert!(ran.stdout.contains(" 1 passed"), "{ran:#?}");
+    assert!(!secrets.exists());
+    server.stop();
+}
+
+async fn connect_without_tls(sandbox: &Sandbox, peer: &str) {
+    let store = store::Store::open(&sandbox.home(), "test").expect("opens");
+    let blocks = Arc::new(SharedBlocks::new(Arc::new(store)));
+    let (key, options) = (Keypair::generate_ed25519(), NodeOptions::default());
+    let budgets = Budgets::new(&options.rates);
+    let started = node::start(&key, &options, &budgets, blocks, None, false).await;
+    let (node, addresses, _) = started.expect("starts");
+    assert!(addresses.iter().all(|at| at.to_string().contains("/tcp/")));
+
+    let address: Multiaddr = peer.parse().expect("an address");
+    let peer = node::peer_of(&address).expect("a peer id");
+    // The request only serves to connect.
+    let _ = node.ask_holder(peer, &[address], b"").await;
+    assert_eq!(node.status().await.expect("runs").peers.len(), 1);
+    let quic = format!("/ip4/127.0.0.1/udp/1/quic-v1/p2p/{peer}");
+    let refused = options.peers_at(&[quic.parse().expect("an address")]);
+    assert!(matches!(
+        refused,
+        Err(NodeError::QuicWithoutTls {
+            cause: NoTls::KeyLog,
+            ..
+        })
+    ));
 }
 
 #[test]

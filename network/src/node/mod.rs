@@ -16,6 +16,7 @@ mod hold_stream;
 pub mod limits;
 mod log_messages;
 mod metrics;
+mod quic;
 mod rate_limiter;
 mod read_ahead;
 mod redialer;
@@ -41,6 +42,7 @@ use tokio::sync::{mpsc, oneshot};
 pub use budget::{Budget, Budgets};
 pub use hold_stream::AnswerRequest;
 pub use libp2p::{Multiaddr, PeerId};
+pub use security::NoTls;
 pub use session::{Inbox, Session, SessionEvent};
 pub use status::{PeerStatus, Status};
 pub use swarm_key::{SwarmKey, SwarmKeyError};
@@ -90,6 +92,13 @@ pub enum NodeError {
     /// QUIC does not support private networks.
     #[error("cannot use {address}: private networks do not support QUIC")]
     QuicInPrivate { address: Multiaddr },
+    /// QUIC needs TLS.
+    #[error("cannot use {address}")]
+    QuicWithoutTls {
+        address: Multiaddr,
+        #[source]
+        cause: NoTls,
+    },
     /// An address of a peer lacks its peer id.
     #[error("{address} does not end with a peer id, `/p2p/…`")]
     NoPeerId { address: Multiaddr },
@@ -126,7 +135,8 @@ impl NodeOptions {
         let default = || {
             let tcp = "/ip4/127.0.0.1/tcp/0";
             let quic = "/ip4/127.0.0.1/udp/0/quic-v1";
-            let all = [Some(tcp), self.private.is_none().then_some(quic)];
+            let has_quic = self.private.is_none() && security::check_tls().is_ok();
+            let all = [Some(tcp), has_quic.then_some(quic)];
             all.into_iter()
                 .flatten()
                 .map(|text| text.parse().expect("it is an address"))
@@ -166,13 +176,14 @@ impl NodeOptions {
     }
 
     fn check(&self, address: &Multiaddr) -> Result<(), NodeError> {
-        let quic = |part| matches!(part, Protocol::Quic | Protocol::QuicV1);
-        if self.private.is_some() && address.iter().any(quic) {
-            return Err(NodeError::QuicInPrivate {
-                address: address.clone(),
-            });
+        if !quic::is_quic(address) {
+            return Ok(());
         }
-        Ok(())
+        let address = address.clone();
+        if self.private.is_some() {
+            return Err(NodeError::QuicInPrivate { address });
+        }
+        security::check_tls().map_err(|cause| NodeError::QuicWithoutTls { address, cause })
     }
 }
 

@@ -1,23 +1,56 @@
 //! Authentication and encryption of streams, with TLS 1.3 or Noise.
 
+use std::{env, ops::Range};
+
 use libp2p::{
     PeerId,
-    core::upgrade::{
-        InboundConnectionUpgrade, OutboundConnectionUpgrade, SelectUpgrade, UpgradeInfo,
-    },
+    core::upgrade::{InboundConnectionUpgrade, OutboundConnectionUpgrade, UpgradeInfo},
     futures::{
-        AsyncRead, AsyncWrite, FutureExt,
+        AsyncRead, AsyncWrite, FutureExt, TryFutureExt,
         future::{BoxFuture, Either},
     },
     identity::Keypair,
     noise, tls,
 };
+use snapshot::clock;
 
 use super::NodeError;
 
-/// Offers TLS first: with AES it is faster than Noise, which only supports ChaCha20-Poly1305.
+/// Variable that names a file to which libp2p writes the keys of all TLS sessions.
+const KEY_LOG_VARIABLE: &str = "SSLKEYLOGFILE";
+/// Years in which the certificates of libp2p are valid: 1975 to 4095, in seconds since 1970.
+const CERTIFICATES_VALID: Range<i64> = 157_766_400..67_090_118_400;
+
+/// Reason why a node uses neither TLS nor QUIC, but only TCP with Noise.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum NoTls {
+    #[error(
+        "{KEY_LOG_VARIABLE} is set, and libp2p would write the keys of its sessions to that file"
+    )]
+    KeyLog,
+    #[error(
+        "the system clock shows a year before 1975 or after 4095, in which no certificate of libp2p is valid"
+    )]
+    Clock,
+}
+
+/// Checks that the TLS of libp2p can be used. Merely configuring it would create the file of keys.
+pub(super) fn check_tls() -> Result<(), NoTls> {
+    if env::var_os(KEY_LOG_VARIABLE).is_some() {
+        return Err(NoTls::KeyLog);
+    }
+    match CERTIFICATES_VALID.contains(&clock::now().as_second()) {
+        true => Ok(()),
+        false => Err(NoTls::Clock),
+    }
+}
+
+/// Offers TLS first, because its key exchange resists quantum computers.
 #[derive(Clone)]
-pub(super) struct Security(SelectUpgrade<tls::Config, noise::Config>);
+pub(super) struct Security {
+    tls: Option<tls::Config>,
+    noise: noise::Config,
+}
 
 /// Error when a stream is secured.
 #[derive(Debug, thiserror::Error)]
@@ -31,20 +64,23 @@ pub(super) enum SecurityError {
 type Secured<C> = (PeerId, Either<tls::TlsStream<C>, noise::Output<C>>);
 
 impl Security {
-    /// Prepares both protocols with the key of the node.
+    /// Prepares the protocols with the key of the node.
     pub(super) fn new(key: &Keypair) -> Result<Self, NodeError> {
-        let tls = tls::Config::new(key).map_err(NodeError::Tls)?;
-        let noise = noise::Config::new(key).map_err(NodeError::Noise)?;
-        Ok(Self(SelectUpgrade::new(tls, noise)))
+        let tls = check_tls().ok().map(|()| tls::Config::new(key));
+        Ok(Self {
+            tls: tls.transpose().map_err(NodeError::Tls)?,
+            noise: noise::Config::new(key).map_err(NodeError::Noise)?,
+        })
     }
 }
 
 impl UpgradeInfo for Security {
-    type Info = <SelectUpgrade<tls::Config, noise::Config> as UpgradeInfo>::Info;
-    type InfoIter = <SelectUpgrade<tls::Config, noise::Config> as UpgradeInfo>::InfoIter;
+    type Info = &'static str;
+    type InfoIter = Vec<&'static str>;
 
     fn protocol_info(&self) -> Self::InfoIter {
-        self.0.protocol_info()
+        let tls = self.tls.iter().flat_map(UpgradeInfo::protocol_info);
+        tls.chain(self.noise.protocol_info()).collect()
     }
 }
 
@@ -57,13 +93,16 @@ where
     type Future = BoxFuture<'static, Result<Secured<C>, SecurityError>>;
 
     fn upgrade_inbound(self, stream: C, info: Self::Info) -> Self::Future {
-        let secured = self.0.upgrade_inbound(stream, info);
-        secured
-            .map(|done| match done {
-                Ok(secured) => Ok(of_peer(secured)),
-                Err(error) => Err(error.either(SecurityError::Tls, SecurityError::Noise)),
-            })
-            .boxed()
+        match self.tls.filter(|tls| is_named(tls, info)) {
+            Some(tls) => (tls.upgrade_inbound(stream, info))
+                .map_ok(|(peer, stream)| (peer, Either::Left(stream)))
+                .map_err(SecurityError::Tls)
+                .boxed(),
+            None => (self.noise.upgrade_inbound(stream, info))
+                .map_ok(|(peer, stream)| (peer, Either::Right(stream)))
+                .map_err(SecurityError::Noise)
+                .boxed(),
+        }
     }
 }
 
@@ -76,19 +115,19 @@ where
     type Future = BoxFuture<'static, Result<Secured<C>, SecurityError>>;
 
     fn upgrade_outbound(self, stream: C, info: Self::Info) -> Self::Future {
-        let secured = self.0.upgrade_outbound(stream, info);
-        secured
-            .map(|done| match done {
-                Ok(secured) => Ok(of_peer(secured)),
-                Err(error) => Err(error.either(SecurityError::Tls, SecurityError::Noise)),
-            })
-            .boxed()
+        match self.tls.filter(|tls| is_named(tls, info)) {
+            Some(tls) => (tls.upgrade_outbound(stream, info))
+                .map_ok(|(peer, stream)| (peer, Either::Left(stream)))
+                .map_err(SecurityError::Tls)
+                .boxed(),
+            None => (self.noise.upgrade_outbound(stream, info))
+                .map_ok(|(peer, stream)| (peer, Either::Right(stream)))
+                .map_err(SecurityError::Noise)
+                .boxed(),
+        }
     }
 }
 
-fn of_peer<A, B>(secured: Either<(PeerId, A), (PeerId, B)>) -> (PeerId, Either<A, B>) {
-    match secured {
-        Either::Left((peer, stream)) => (peer, Either::Left(stream)),
-        Either::Right((peer, stream)) => (peer, Either::Right(stream)),
-    }
+fn is_named(tls: &tls::Config, protocol: &str) -> bool {
+    tls.protocol_info().any(|name| name == protocol)
 }

@@ -22,8 +22,9 @@ use super::{
     frames::Yamux,
     handshakes::LimitedHandshakes,
     limits::{HANDSHAKE_TIMEOUT, QUIC_CONNECTION_WINDOW, QUIC_STREAM_WINDOW, STREAMS_MAX},
+    quic::Quic,
     read_ahead::{BufferPool, ReadAhead},
-    security::Security,
+    security::{Security, check_tls},
     tcp::Tcp,
     traffic::{CountedMuxer, Traffic},
 };
@@ -41,9 +42,10 @@ pub(super) fn build(
     let relayed = upgraded(relayed, key, private, &spare)?;
     let tcp = Tcp::new(TcpConfig::default().nodelay(true));
     let tcp = upgraded(tcp, key, private, &spare)?;
-    let quic = match private {
-        None => OptionalTransport::some(quic::tokio::Transport::new(quic_config(key))),
-        Some(_) => OptionalTransport::none(),
+    let tls = check_tls().inspect_err(|cause| tracing::warn!("using only TCP with Noise: {cause}"));
+    let quic = match private.is_none() && tls.is_ok() {
+        true => OptionalTransport::some(Quic::new(quic_config(key))),
+        false => OptionalTransport::none(),
     }
     .map(|(peer, muxer), _| (peer, StreamMuxerBox::new(muxer)));
     let direct = quic.or_transport(tcp).map(|either, _| either.into_inner());

@@ -5,7 +5,7 @@ use network::{
     control::{ControlError, FailureKind},
     gateways::GatewaysError,
     lock::StartError,
-    node::NodeError,
+    node::{NoTls, NodeError},
     sharing::SharingError,
 };
 use snapshot::federation::{FederationError, InviteError};
@@ -41,7 +41,11 @@ impl Explain for NodeError {
             Self::NoPeerId { .. } => {
                 failed("use the address as the other node prints it: /ip4/HOST/tcp/PORT/p2p/PEER")
             }
-            Self::Clock { .. } => failed("correct the system clock"),
+            Self::QuicWithoutTls {
+                cause: NoTls::KeyLog,
+                ..
+            } => failed("unset SSLKEYLOGFILE, or pass a TCP address"),
+            Self::Clock { .. } | Self::QuicWithoutTls { .. } => failed("correct the system clock"),
             Self::Listen { .. } | Self::ListenTimeout { .. } => failed(
                 "choose an address of this machine and a free port, such as /ip4/127.0.0.1/tcp/0",
             ),

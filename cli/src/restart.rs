@@ -1,0 +1,38 @@
+//! Starts the program again with another environment, where libraries need one. Changing it in place would need `unsafe`.
+
+use std::{env, os::unix::process::CommandExt, process::Command};
+
+use rustix::process::{Resource, getrlimit};
+
+const KEY_LOG_VARIABLE: &str = "SSLKEYLOGFILE";
+const ARENAS: &str = "MALLOC_ARENA_MAX";
+/// Address space in bytes for which one more arena is allowed.
+const SPACE_PER_ARENA: u64 = 4 << 30;
+
+/// Replaces this process by the same command, if its environment must change. Call it before any thread starts.
+pub(crate) fn with_fitting_environment() {
+    let arenas = arenas();
+    // With this variable, a node would use neither TLS nor QUIC.
+    if arenas.is_none() && env::var_os(KEY_LOG_VARIABLE).is_none() {
+        return;
+    }
+    let mut arguments = env::args_os();
+    if let (Ok(program), Some(name)) = (env::current_exe(), arguments.next()) {
+        // If this fails, the command runs in the environment that it has.
+        let _ = Command::new(program)
+            .arg0(name)
+            .args(arguments)
+            .envs(arenas.map(|count| (ARENAS, count.to_string())))
+            .env_remove(KEY_LOG_VARIABLE)
+            .exec();
+    }
+}
+
+/// Returns the number of arenas that fit a limit of the address space (`ulimit -v`), unless it is set already.
+///
+/// glibc reserves 64 MiB of addresses for an arena in each thread, which is 1 GiB during an export.
+fn arenas() -> Option<u64> {
+    let limit = getrlimit(Resource::As).current?;
+    let is_default = cfg!(target_env = "gnu") && env::var_os(ARENAS).is_none();
+    is_default.then_some(1 + limit / SPACE_PER_ARENA)
+}
