@@ -13,7 +13,7 @@ use std::{
 };
 
 use reqwest::{ClientBuilder, Url, redirect::Policy};
-use rustls::{ClientConfig, RootCertStore, crypto::ring};
+use rustls::{ClientConfig, RootCertStore, crypto::aws_lc_rs};
 use snapshot::clock;
 use tokio::runtime::{Builder, Runtime};
 
@@ -63,10 +63,10 @@ pub fn runtime() -> io::Result<&'static Runtime> {
 fn tls() -> ClientConfig {
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-    let provider = Arc::new(ring::default_provider());
+    let provider = Arc::new(aws_lc_rs::default_provider());
     let mut config = ClientConfig::builder_with_details(provider, Arc::new(clock::TlsClock))
         .with_safe_default_protocol_versions()
-        .expect("ring has cipher suites for all versions")
+        .expect("aws-lc has cipher suites for all versions")
         .with_root_certificates(roots)
         .with_no_client_auth();
     config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];

@@ -15,7 +15,7 @@ use tokio::{
 };
 use tokio_rustls::{
     TlsAcceptor,
-    rustls::{ServerConfig, crypto::ring, pki_types::PrivateKeyDer},
+    rustls::{ServerConfig, crypto::aws_lc_rs, pki_types::PrivateKeyDer},
 };
 
 /// Direction of the traffic.
@@ -79,7 +79,7 @@ impl Relay {
     pub fn tls(target: SocketAddr) -> Self {
         let made = rcgen::generate_simple_self_signed(["localhost".to_owned()]).expect("is made");
         let key = PrivateKeyDer::Pkcs8(made.key_pair.serialize_der().into());
-        let config = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
+        let config = ServerConfig::builder_with_provider(Arc::new(aws_lc_rs::default_provider()))
             .with_safe_default_protocol_versions()
             .expect("versions")
             .with_no_client_auth()

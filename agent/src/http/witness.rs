@@ -172,7 +172,6 @@ mod tests {
         bitswap::Rates,
         log::witness::{MEDIA_SIZE, MEDIA_TEXT},
     };
-    use reqwest::Client;
     use store::Store;
 
     use super::{
@@ -206,7 +205,7 @@ mod tests {
     async fn statuses_and_media_types_follow_the_specification() {
         let home = tempfile::tempdir().expect("a directory");
         let url = served(&home, Some(deciding())).await + PATH;
-        let client = Client::builder().no_proxy().build().expect("a client");
+        let client = network::web::client().build().expect("a client");
         let long = "x".repeat(REQUEST_SIZE_MAX + 1);
         for (body, status, media, text) in [
             (
@@ -251,7 +250,7 @@ mod tests {
     async fn node_without_witness_key_answers_404() {
         let home = tempfile::tempdir().expect("a directory");
         let url = served(&home, None).await + PATH;
-        let client = Client::builder().no_proxy().build().expect("a client");
+        let client = network::web::client().build().expect("a client");
         let answer = client.post(&url).body(request(0).to_string()).send().await;
         assert_eq!(answer.expect("answers").status(), 404);
     }

@@ -53,7 +53,7 @@ pub(crate) fn tls(config: &Config) -> Result<Option<TlsAcceptor>> {
     let secret =
         PrivateKeyDer::from_pem_slice(&read(key)?).map_err(|error| invalid(key, &error))?;
     let builder = ServerConfig::builder_with_details(
-        Arc::new(rustls::crypto::ring::default_provider()),
+        Arc::new(rustls::crypto::aws_lc_rs::default_provider()),
         Arc::new(snapshot::clock::TlsClock),
     );
     let built = builder

@@ -14,7 +14,7 @@ use protocol::text;
 use rustls::{
     ClientConfig, ClientConnection, SignatureScheme, SupportedProtocolVersion,
     client::ResolvesClientCert,
-    crypto::{CryptoProvider, ring},
+    crypto::{CryptoProvider, aws_lc_rs},
     pki_types::{
         CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer, ServerName,
         pem::{self, PemObject},
@@ -158,7 +158,7 @@ impl TlsSettings {
 
     /// Reads the files that the settings name.
     pub(super) fn prepare(&self, host: &str) -> Result<Handshake, Failure> {
-        let provider = Arc::new(ring::default_provider());
+        let provider = Arc::new(aws_lc_rs::default_provider());
         let checked_name = (self.mode == TlsMode::VerifyFull).then(|| host.to_owned());
         let verifier = Verifier::new(self.trust()?, checked_name, provider.clone())?;
         let certificate = Arc::new(ClientCertificate {
