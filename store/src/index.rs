@@ -642,7 +642,7 @@ fn restrict(dir: &Path) -> io::Result<()> {
 }
 
 /// Refuses a clock before 1970, at which sled panics when it opens an index.
-pub(crate) fn require_clock() -> Result<(), StoreError> {
+pub fn require_clock() -> Result<(), StoreError> {
     match SystemTime::now() < SystemTime::UNIX_EPOCH {
         true => Err(StoreError::Clock),
         false => Ok(()),

@@ -64,7 +64,7 @@ pub use disk::{Disk, free_space, private_file};
 pub use error::{StoreError, is_unwritable};
 #[cfg(feature = "fault")]
 pub use fault::{FaultKind, Faults};
-pub use index::{BlockTotals, Table};
+pub use index::{BlockTotals, Table, require_clock};
 pub use limits::{
     KEY_SIZE_MAX, PACK_SIZE_MAX, PENDING_BLOCKS_MAX, PENDING_VALUES_SIZE_MAX, VALUE_SIZE_MAX,
 };

@@ -117,6 +117,8 @@ impl fmt::Debug for ClassSecrets {
 impl Home {
     /// Creates a home. Completes a home that a crash left incomplete, and keeps its files.
     pub fn init(path: &Path, options: &InitOptions) -> Result<Self, HomeError> {
+        // Otherwise the keys would be written, but neither a store nor a log.
+        store::require_clock()?;
         let given = given_recipients(options)?;
         refuse_moved(path)?;
         make_directory(path)?;
