@@ -1,6 +1,6 @@
 //! Fetches blocks from trustless gateways over HTTP, and verifies them.
 
-use std::{error::Error, fmt, str::FromStr, sync::Arc, time::Duration};
+use std::{error::Error, sync::Arc, time::Duration};
 
 use cid::Cid;
 use protocol::{
@@ -11,8 +11,8 @@ use reqwest::{
     Response, StatusCode, Url,
     header::{ACCEPT, LOCATION, RETRY_AFTER},
 };
-use serde::{Deserialize, Serialize};
 
+pub use crate::gateway_url::{GatewayUrl, GatewayUrlError};
 use crate::{
     redirects::{Reach, Redirects},
     web,
@@ -43,60 +43,6 @@ pub struct Fetched {
     /// Bytes that were reserved from the download budget.
     pub drawn: u64,
     pub outcome: Result<Block, FetchError>,
-}
-
-/// Base URL of a gateway: the part before `/ipfs/`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(try_from = "String", into = "String")]
-pub struct GatewayUrl(String);
-
-/// Error for an invalid gateway URL.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum GatewayUrlError {
-    /// The text is not an HTTP or HTTPS URL.
-    #[error("not an HTTP URL such as https://HOST or http://127.0.0.1:8080")]
-    Malformed,
-    #[error("the URL of a gateway must not have a user, password, query or fragment")]
-    ExtraParts,
-}
-
-impl FromStr for GatewayUrl {
-    type Err = GatewayUrlError;
-
-    fn from_str(text: &str) -> Result<Self, GatewayUrlError> {
-        let url = Url::parse(text).map_err(|_| GatewayUrlError::Malformed)?;
-        if !matches!(url.scheme(), "http" | "https") || !url.has_host() {
-            return Err(GatewayUrlError::Malformed);
-        }
-        let has_extra_parts = !url.username().is_empty()
-            || url.password().is_some()
-            || url.query().is_some()
-            || url.fragment().is_some();
-        match has_extra_parts {
-            true => Err(GatewayUrlError::ExtraParts),
-            false => Ok(Self(url.as_str().trim_end_matches('/').to_owned())),
-        }
-    }
-}
-
-impl TryFrom<String> for GatewayUrl {
-    type Error = GatewayUrlError;
-
-    fn try_from(text: String) -> Result<Self, GatewayUrlError> {
-        text.parse()
-    }
-}
-
-impl From<GatewayUrl> for String {
-    fn from(GatewayUrl(text): GatewayUrl) -> Self {
-        text
-    }
-}
-
-impl fmt::Display for GatewayUrl {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
-    }
 }
 
 /// Error when a gateway does not deliver a block.

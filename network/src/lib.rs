@@ -4,6 +4,7 @@ pub mod buffers;
 pub mod control;
 pub mod cosign_queue;
 pub mod fetch;
+mod gateway_url;
 pub mod gateways;
 pub mod links;
 pub mod lock;

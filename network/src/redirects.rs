@@ -8,7 +8,7 @@ use reqwest::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::{fetch::GatewayUrl, web};
+use crate::{gateway_url::GatewayUrl, web};
 
 const NOT_ALLOWED: &str = "redirect to another server, which this pull may not use";
 const NOT_PUBLIC: &str = "redirect from the internet to a private address";

@@ -8,8 +8,6 @@ use std::{
 
 use snapshot::{home::HomeError, keys::RecipientSealError, source::SourceError, writing::Stopped};
 
-use crate::schema::Table;
-
 #[derive(Debug, thiserror::Error)]
 pub enum PrivacyError {
     #[error(transparent)]
@@ -97,13 +95,6 @@ impl Problem {
     pub(crate) fn about(mut self, describe: impl FnOnce(&mut Origin)) -> Self {
         describe(&mut self.origin);
         self
-    }
-
-    /// Puts the name of a column before the message, and records the column.
-    pub(crate) fn in_column(self, table: &Table, column: usize) -> Self {
-        self.at(table.label(column)).about(|origin| {
-            (origin.table, origin.columns) = (Some(table.index), vec![column]);
-        })
     }
 
     /// Puts the name of a column, a table or a file before the message.

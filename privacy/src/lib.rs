@@ -20,6 +20,7 @@ pub mod json;
 pub mod leak;
 pub mod map;
 mod model;
+mod name_lists;
 mod output;
 pub mod report;
 pub mod rules;
@@ -29,6 +30,7 @@ pub mod spelling;
 pub mod subject;
 pub mod subset;
 pub mod tenant;
+mod toml_file;
 pub mod transform;
 
 pub use error::{PrivacyError, Problem};

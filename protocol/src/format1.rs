@@ -8,13 +8,9 @@ use cid::Cid;
 use crate::{
     block::digest_of,
     chunker::CHUNK_SIZE_MAX,
-    content::ContentKey,
     list::{Extent, LIST_SEGMENTS_MAX, ListError, Segment},
-    manifest::{Column, Engine, Manifest, SnapshotMeta, SourceMeta, Stream},
 };
 
-/// First line of a manifest.
-pub const HEADER: &str = "souverain manifest 1";
 /// Maximum size in bytes of a directory that is not sharded.
 pub const DIRECTORY_SIZE_MAX: usize = 256 << 10;
 
@@ -25,41 +21,6 @@ const RECOVER_SH: &str = "b6c119c282cdbdb5ef3ac037918e982567f42510d69d9d47a795d8
 #[must_use]
 pub fn is_recover_script(cid: &Cid) -> bool {
     digest_of(cid).is_some_and(|digest| data_encoding::HEXLOWER.encode(&digest) == RECOVER_SH)
-}
-
-/// Returns the key for content hashes of format 2. Only readers of the snapshot can compute it.
-pub(crate) fn content_key(manifest: &Manifest) -> ContentKey {
-    let mut hasher = blake3::Hasher::new_derive_key("souverain 1 content key");
-    for stream in &manifest.streams {
-        hasher.update(stream.meta.content.as_bytes());
-    }
-    ContentKey::new(hasher.finalize().into())
-}
-
-/// Returns true if a `snapshot` line has no member of format 2.
-pub(crate) fn allows_snapshot(snapshot: &SnapshotMeta) -> bool {
-    snapshot.key.is_empty() && snapshot.tags.is_empty()
-}
-
-/// Returns true if a `source` line has no member and no engine of format 2.
-pub(crate) fn allows_source(source: &SourceMeta) -> bool {
-    [Engine::TREE, Engine::SQLITE, Engine::POSTGRES].contains(&source.engine)
-        && source.selection.is_everything()
-        && source.grants.is_empty()
-        && source.dialect.is_none()
-}
-
-/// Returns true if a `stream` line has no member of format 2.
-pub(crate) fn allows_stream(stream: &Stream) -> bool {
-    let has_only_name_and_type = |column: &Column| {
-        let bare = Column {
-            name: column.name.clone(),
-            native_type: column.native_type.clone(),
-            ..Column::default()
-        };
-        *column == bare
-    };
-    stream.meta.keys.is_empty() && stream.meta.columns.iter().all(has_only_name_and_type)
 }
 
 /// Parses a list, whose lines are `CID LENGTH ROWS BLAKE3`. Returns an extent for each segment.

@@ -1,65 +1,24 @@
 //! Adds received snapshots to the list of the home, after checking that the store has their blocks.
 
-use std::{collections::HashSet, sync::atomic::Ordering};
+use std::sync::atomic::Ordering;
 
 use cid::Cid;
 use protocol::{
-    block::Block,
     capsule::Mode,
-    snapshot::{CAPSULE, Damage, DamageReason, MANIFEST, Visit, folder, walk},
-    unixfs::Node,
+    snapshot::{CAPSULE, Damage, DamageReason, Visit, folder, walk},
 };
 use store::Store;
 
+pub use crate::received::ReceivedRoots;
 use crate::{
     blocks::{Blocks, BlocksError},
     catalog::{self, SnapshotRecord, circumstances::Circumstances},
     clock,
     progress::Progress,
     reading::error_chain,
+    received::has_entries,
     transfer::TransferError,
 };
-
-/// Maximum number of roots to collect from files.
-const ROOTS_MAX: usize = 1 << 16;
-
-/// Roots of snapshots in received files.
-#[derive(Debug, Default)]
-pub struct ReceivedRoots {
-    /// Roots in the headers of the files.
-    named: Vec<Cid>,
-    /// Directories that look like the root of a snapshot. The packs of a home name no roots.
-    found: Vec<Cid>,
-    seen: HashSet<Cid>,
-}
-
-impl ReceivedRoots {
-    /// Adds the roots in the header of a file.
-    pub fn add_named(&mut self, roots: &[Cid]) {
-        for root in roots {
-            if self.is_new(root) {
-                self.named.push(*root);
-            }
-        }
-    }
-
-    /// Adds a directory if it looks like the root of a snapshot.
-    pub fn add_if_root(&mut self, block: &Block) {
-        if has_entries(block, &[MANIFEST]) && self.is_new(block.cid()) {
-            self.found.push(*block.cid());
-        }
-    }
-
-    /// Returns true if no root was received.
-    #[must_use]
-    pub fn is_empty(&self) -> bool {
-        self.seen.is_empty()
-    }
-
-    fn is_new(&mut self, root: &Cid) -> bool {
-        self.seen.len() < ROOTS_MAX && self.seen.insert(*root)
-    }
-}
 
 /// Reason why a root is not in the list of snapshots.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -261,13 +220,4 @@ fn is_log_folder(store: &Store, root: &Cid) -> Result<bool, BlocksError> {
     let block = store.block(root)?;
     let block = block.and_then(|block| block.verify().ok());
     Ok(block.is_some_and(|block| has_entries(&block, &["checkpoint", "tile"])))
-}
-
-/// Returns true if a block is a directory with these entries.
-fn has_entries(block: &Block, names: &[&str]) -> bool {
-    let Ok(Node::Directory(entries)) = Node::decode(block) else {
-        return false;
-    };
-    let has = |name: &&str| entries.iter().any(|entry| entry.name == *name);
-    names.iter().all(has)
 }

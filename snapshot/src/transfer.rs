@@ -22,9 +22,9 @@ use crate::{
     blocks::{Blocks, BlocksError},
     catalog::CatalogError,
     disk::{deletion, parents::CreatedParents, staging::StagingDirectory},
-    listing::ReceivedRoots,
     progress::Progress,
     reading::error_chain,
+    received::ReceivedRoots,
     target::TargetError,
 };
 

@@ -18,8 +18,8 @@ use protocol::{
 };
 
 use crate::{
-    export::{FoundUnit, KnownFile, KnownUnit, ReusedChunk},
     progress::Progress,
+    reusable::{FoundUnit, KnownFile, KnownUnit, ReusedChunk},
 };
 
 /// Description of a stream, which its source gives when it opens the stream.

@@ -4,7 +4,7 @@ use std::ops::ControlFlow;
 
 use protocol::manifest::{Stream, StreamKind};
 use snapshot::{
-    blocks::Blocks, catalog, open::OpenSnapshot, progress::Progress, reading, source::SourceError,
+    blocks::Blocks, catalog, import, open::OpenSnapshot, progress::Progress, source::SourceError,
     target::TargetError,
 };
 
@@ -125,7 +125,7 @@ impl<'a> StoredDatabase<'a> {
             cause,
         };
         let mut is_abandoned = false;
-        let read = reading::read_excerpt(
+        let read = import::read_excerpt(
             self.blocks,
             self.snapshot,
             stream.into(),

@@ -19,7 +19,6 @@ pub use self::risk::{ExposedClass, Inference, Risk};
 use self::{risk::Tally, tuples::Tuples};
 use crate::{
     PrivacyError, Problem,
-    anonymize::columns::ColumnRules,
     input::{Input, Row},
     schema::{Schema, Table},
     spelling::Style,
@@ -72,6 +71,18 @@ pub struct TableRisk {
     pub after: Risk,
 }
 
+/// Rules of one column, as far as the search needs them.
+pub(crate) trait Transformers {
+    /// Returns the transformer of all rows, if they have the same.
+    fn only(&self) -> Option<&Transformer>;
+
+    /// Returns true if `when` or `unless` selects rows.
+    fn has_branches(&self) -> bool;
+
+    /// Returns the transformer of the rows that no condition selects.
+    fn main_mut(&mut self) -> Option<&mut Transformer>;
+}
+
 /// Work on one goal.
 pub(crate) struct Study {
     goal: Goal,
@@ -114,7 +125,7 @@ impl Study {
     pub(crate) fn all(
         schema: &Schema,
         goals: &BTreeMap<String, Goal>,
-        rules: &[Vec<ColumnRules>],
+        rules: &[Vec<impl Transformers>],
         problems: &mut Vec<Problem>,
     ) -> Vec<Self> {
         let studies = goals.iter().map(|(name, goal)| {
@@ -149,7 +160,7 @@ impl Study {
         schema: &Schema,
         name: &str,
         goal: &Goal,
-        rules: &[Vec<ColumnRules>],
+        rules: &[Vec<impl Transformers>],
     ) -> Result<Self, Problem> {
         if goal.quasi_identifiers.is_empty() || (goal.l.is_some() && goal.sensitive.is_empty()) {
             return Err(Problem::new(
@@ -214,7 +225,7 @@ impl Study {
         input: &mut Input<'_>,
         schema: &Schema,
         subset: &mut Subset,
-        rules: &mut [Vec<ColumnRules>],
+        rules: &mut [Vec<impl Transformers>],
     ) -> Result<(), PrivacyError> {
         let (first, columns) = &self.tables[0];
         let mut tuples = Tuples::new(
@@ -249,10 +260,7 @@ impl Study {
             lattice::search(&data, &self.goal, &input.progress)?.ok_or_else(unreachable)?;
         for (table, columns) in &self.tables {
             for (&column, level) in columns.iter().zip(&mut best.levels) {
-                if let Some(Transformer::Generalize(generalize)) = rules[*table][column]
-                    .rule
-                    .as_mut()
-                    .map(|rule| &mut rule.transformer)
+                if let Some(Transformer::Generalize(generalize)) = rules[*table][column].main_mut()
                 {
                     *level = *generalize.level.get_or_insert(*level);
                 }
@@ -375,7 +383,7 @@ impl Study {
 }
 
 /// Returns the levels among which the search can choose, and the spelling of their values.
-fn open_levels(rules: &ColumnRules) -> (Vec<Level>, Style) {
+fn open_levels(rules: &impl Transformers) -> (Vec<Level>, Style) {
     let levels = match rules.only() {
         Some(Transformer::Generalize(generalize)) => generalize.level.map_or_else(
             || generalize.levels.clone(),

@@ -8,6 +8,7 @@ use super::{
 };
 use crate::{
     PrivacyError, Problem,
+    anonymity::Transformers,
     input::Row,
     map::{Reference, ResolvedMap, Role, has_values},
     rules::Rules,
@@ -38,6 +39,20 @@ impl From<Rule> for ColumnRules {
             rule: Some(rule),
             ..Self::default()
         }
+    }
+}
+
+impl Transformers for ColumnRules {
+    fn only(&self) -> Option<&Transformer> {
+        Self::only(self)
+    }
+
+    fn has_branches(&self) -> bool {
+        Self::has_branches(self)
+    }
+
+    fn main_mut(&mut self) -> Option<&mut Transformer> {
+        self.rule.as_mut().map(|rule| &mut rule.transformer)
     }
 }
 

@@ -19,7 +19,6 @@ use crate::{
     PrivacyError, Problem,
     anonymity::Study,
     detect::header,
-    draft,
     input::{Input, Row},
     map::{ResolvedMap, Role},
     model::Model,
@@ -162,8 +161,16 @@ impl<'a> Plan<'a> {
         )
     }
 
-    /// Reads a sample of each table, and returns a warning for each kept value that a draft would call an identifier.
-    pub fn kept_identifiers(&mut self) -> Result<BTreeSet<String>, PrivacyError> {
+    /// Passes the columns of each table whose values the copy shows to `review`, and collects its warnings.
+    pub(crate) fn review_shown(
+        &mut self,
+        review: impl Fn(
+            &mut Input<'_>,
+            (&Schema, &Model<'_>),
+            &Table,
+            &[(usize, &Transformer)],
+        ) -> Result<Vec<String>, PrivacyError>,
+    ) -> Result<BTreeSet<String>, PrivacyError> {
         let mut warnings = BTreeSet::new();
         let model = Model::new(&self.schema, &self.request.map)?;
         let changes_key = |(table, columns): (&Table, &Vec<ColumnRules>)| {
@@ -213,12 +220,7 @@ impl<'a> Plan<'a> {
                 shown.push((column, transformer));
             }
             let context = (&self.schema, &model);
-            warnings.extend(draft::kept_identifiers(
-                &mut self.input,
-                context,
-                table,
-                &shown,
-            )?);
+            warnings.extend(review(&mut self.input, context, table, &shown)?);
         }
         Ok(warnings)
     }

@@ -10,8 +10,8 @@ use crate::{
     input::{Input, Row},
     map::Role,
     model::names::short_name,
-    rules::Scalar,
     schema::{ColumnType, Condition, Domain, Evaluator, Schema, Table, truth},
+    toml_file::Scalar,
     transform::{Criterion, Rule},
 };
 

@@ -8,12 +8,12 @@ use std::{
 use super::{
     Kind,
     column_name::{ColumnName, has_word},
-    find, has_phone_form, is_uuid,
+    find, has_phone_form,
     personal_names::{is_first_name, is_full_name, is_last_name},
     written_year,
 };
 use crate::{
-    schema::{ColumnType, Domain},
+    schema::{ColumnType, Domain, is_uuid},
     spelling::{
         Number, WrittenDate,
         letters::{fold, typed},

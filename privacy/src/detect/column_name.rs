@@ -148,6 +148,36 @@ pub(crate) fn split_name(name: &str) -> Vec<String> {
         .collect()
 }
 
+/// Returns the words of a name, in lower case and without accents.
+pub(crate) fn words(name: &str) -> Vec<String> {
+    let mut words = words_of(name);
+    words.retain(|word| !word.is_empty());
+    words
+}
+
+pub(crate) fn singular(word: &str) -> String {
+    let irregular = [
+        ("people", "person"),
+        ("children", "child"),
+        ("sses", "ss"),
+        ("statuses", "status"),
+        ("ches", "ch"),
+        ("shes", "sh"),
+        ("xes", "x"),
+        ("ss", "ss"),
+        ("status", "status"),
+        ("salaries", "salarie"),
+        ("movies", "movie"),
+        ("cookies", "cookie"),
+        ("ies", "y"),
+        ("s", ""),
+    ];
+    let replaced = irregular
+        .iter()
+        .find_map(|(plural, ending)| Some([word.strip_suffix(plural)?, ending].concat()));
+    replaced.unwrap_or_else(|| word.to_owned())
+}
+
 #[cfg(test)]
 mod tests {
     use unicode_normalization::UnicodeNormalization;

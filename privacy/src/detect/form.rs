@@ -6,9 +6,9 @@ use super::{
     column_name::{ColumnName, has_word},
     find,
     personal_names::{is_first_name, is_full_name, is_last_name},
+    secret_names::is_secret_member,
 };
 use crate::{
-    model::secrets::is_secret_member,
     schema::starts_with_date,
     spelling::{Number, WrittenDate},
 };

@@ -6,6 +6,7 @@ pub(crate) mod column_name;
 pub(crate) mod form;
 pub(crate) mod header;
 mod personal_names;
+pub(crate) mod secret_names;
 mod vocabulary;
 
 pub use header::names_a_person;
@@ -117,17 +118,6 @@ fn find_as_written(text: &str) -> Vec<(Range<usize>, Kind)> {
 
 pub(crate) fn emails(text: &str) -> impl Iterator<Item = Range<usize>> {
     memchr::memchr_iter(b'@', text.as_bytes()).filter_map(|at| email_around(text, at))
-}
-
-pub(crate) fn is_uuid(text: &str) -> bool {
-    text.len() == 36
-        && text.bytes().enumerate().all(|(at, byte)| {
-            if [8, 13, 18, 23].contains(&at) {
-                byte == b'-'
-            } else {
-                byte.is_ascii_hexdigit()
-            }
-        })
 }
 
 fn email_around(text: &str, at: usize) -> Option<Range<usize>> {

@@ -3,7 +3,7 @@
 use std::{collections::HashSet, sync::LazyLock};
 
 use super::column_name::has_word;
-use crate::{spelling::letters::fold, transform::name_lists};
+use crate::{name_lists::name_lists, spelling::letters::fold};
 
 /// Common names with accents, which the frozen lists of `fake` lack.
 const ACCENTED: [&str; 2] = [

@@ -29,7 +29,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use connectors::database::Database;
 use snapshot::progress::Progress;
 
-pub(crate) use self::review::kept_identifiers;
 use self::{cache::Cached, choice::Choice, facts::TableFacts, keys::KeyColumns, units::Unit};
 use crate::{
     PrivacyError,

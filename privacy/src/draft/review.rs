@@ -1,5 +1,7 @@
 //! Finds the identifiers and the secrets that rules keep, as a draft would.
 
+use std::collections::BTreeSet;
+
 use super::{
     document::Content,
     facts::TableFacts,
@@ -10,6 +12,7 @@ use super::{
 };
 use crate::{
     PrivacyError,
+    anonymize::Plan,
     input::Input,
     json::JsonPath,
     model::Model,
@@ -20,8 +23,15 @@ use crate::{
 /// Number of rows that are examined in each table.
 const ROWS_MAX: u64 = 1000;
 
+impl Plan<'_> {
+    /// Reads a sample of each table, and returns a warning for each kept value that a draft would call an identifier.
+    pub fn kept_identifiers(&mut self) -> Result<BTreeSet<String>, PrivacyError> {
+        self.review_shown(kept_identifiers)
+    }
+}
+
 /// Returns a warning for each column, and each place in JSON, whose transformer shows values that look like identifiers.
-pub(crate) fn kept_identifiers(
+fn kept_identifiers(
     input: &mut Input<'_>,
     (schema, model): (&Schema, &Model<'_>),
     table: &Table,

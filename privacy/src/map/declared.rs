@@ -9,8 +9,8 @@ use super::{Key, Reference};
 use crate::{
     Problem,
     error::printable,
-    rules::{OneOrMany, Scalar},
     schema::{ColumnType, Schema},
+    toml_file::{OneOrMany, Scalar},
 };
 
 /// A `[[reference]]` table.

@@ -2,6 +2,7 @@
 
 mod check;
 mod declared;
+mod personal;
 mod places;
 
 use std::{
@@ -14,14 +15,15 @@ use protocol::manifest::ForeignKey;
 use serde::{Deserialize, Serialize};
 
 pub use self::declared::DeclaredReference;
+pub use self::personal::PersonalTable;
+pub(crate) use self::personal::Treatment;
 pub use self::places::Places;
 use crate::{
     PrivacyError, Problem,
     input::Row,
     json::{Json, JsonPath},
-    rules,
     schema::{Schema, Table, by_table},
-    subject::PersonalTable,
+    toml_file,
 };
 
 /// Facts about a database that its schema does not contain.
@@ -138,12 +140,13 @@ impl ResolvedMap {
 
 impl Map {
     pub fn read(path: &Path) -> Result<Self, PrivacyError> {
-        Self::parse(&rules::read_file(path)?, path)
+        Self::parse(&toml_file::read_file(path)?, path)
     }
 
     /// Parses the text of the file at `path`.
     pub(crate) fn parse(text: &str, path: &Path) -> Result<Self, PrivacyError> {
-        let mut map: Self = rules::from_toml(text).map_err(|problem| problem.at(path.display()))?;
+        let mut map: Self =
+            toml_file::from_toml(text).map_err(|problem| problem.at(path.display()))?;
         map.record_lines(text, &path.display().to_string());
         Ok(map)
     }

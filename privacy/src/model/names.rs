@@ -1,5 +1,6 @@
 //! Meanings of the names of tables and columns.
 
+pub(crate) use crate::detect::column_name::{singular, words};
 use crate::{
     detect::{
         column::{Category, classify},
@@ -33,13 +34,6 @@ const ROW_HOLDERS: &str = "contact guest billing";
 /// Last words in the names of keys.
 pub(super) const KEY_ENDINGS: &str = "id uuid guid fk";
 
-/// Returns the words of a name, in lower case and without accents.
-pub(crate) fn words(name: &str) -> Vec<String> {
-    let mut words = words_of(name);
-    words.retain(|word| !word.is_empty());
-    words
-}
-
 /// Converts `userId` to `user_id`.
 pub(super) fn snake(name: &str) -> String {
     words(name).join("_")
@@ -57,29 +51,6 @@ pub(crate) fn short_name(table: &Table) -> &str {
 /// Returns the schema of a table, or an empty text for `public`.
 pub(crate) fn namespace(table: &Table) -> &str {
     table.name().rsplit_once('.').map_or("", |(start, _)| start)
-}
-
-pub(crate) fn singular(word: &str) -> String {
-    let irregular = [
-        ("people", "person"),
-        ("children", "child"),
-        ("sses", "ss"),
-        ("statuses", "status"),
-        ("ches", "ch"),
-        ("shes", "sh"),
-        ("xes", "x"),
-        ("ss", "ss"),
-        ("status", "status"),
-        ("salaries", "salarie"),
-        ("movies", "movie"),
-        ("cookies", "cookie"),
-        ("ies", "y"),
-        ("s", ""),
-    ];
-    let replaced = irregular
-        .iter()
-        .find_map(|(plural, ending)| Some([word.strip_suffix(plural)?, ending].concat()));
-    replaced.unwrap_or_else(|| word.to_owned())
 }
 
 /// Returns true if the last word of a table's name is in a list.

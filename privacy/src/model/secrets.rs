@@ -4,35 +4,21 @@ use connectors::database::Value;
 
 use super::{
     SecretKind,
-    names::{is_named, short_name, singular, words},
+    names::{is_named, short_name, words},
 };
+pub(crate) use crate::detect::secret_names::is_secret_member;
 use crate::{
-    detect::column_name::has_word,
+    detect::{
+        column_name::has_word,
+        secret_names::{HASHES, PASSWORDS, secret_word},
+    },
     json::Json,
     schema::{Column, ColumnType, Table},
 };
 
-const PASSWORDS: &str =
-    "password passwd pwd pw passphrase passwordhash mdp motdepasse passwort kennwort";
-/// Words, and pairs of words, that name a secret.
-const SECRETS: &str = "secret token apikey salt otp totp hotp cvv cvv2 cvc passcode credential jwt bearer authorization \
-    cookie hmac nonce psk dsn encrypted ciphertext mnemonic codechallenge codeverifier securityanswer securitystamp \
-    connectionstring authheader sessiondata sharedkey magiclink";
-/// Endings of names without separators, such as `accesstoken`.
-const ENDINGS: [&str; 5] = ["token", "secret", "password", "passwort", "kennwort"];
-/// Words before `key` or `code` that make it a secret.
-const KEY_KINDS: &str = "api access secret private priv signing encryption decryption license licence session auth \
-    authentication master client consumer app application webhook deploy ssh crypt activation reset recovery backup \
-    verification verify confirmation confirm invite invitation login unlock security mfa 2fa twofa factor time sms magic stream write";
-/// Last words of names such as `token_type`, which only describe a secret.
-const QUALIFIERS: &str = "id ids at on count type kind name status state method algorithm algo alg date time timestamp ts ms \
-    expiry expires expiration expire lifetime ttl length len size limit version enabled required used usage attempts \
-    timestep scope scopes policy endpoint changed sent by format consent";
 /// Words in the names of columns that hold the secret of a table such as `api_keys`.
 const CONTENTS: &str = "value val key code hash hashed digest sha256 data content body payload blob jti json pem raw \
     plaintext material signature string";
-/// Words that can follow `password` in the name of its hash.
-const HASHES: &str = "hash hashed digest crypt crypted encrypted bcrypt md5 sha1";
 /// Words for the secrets that can be numbers.
 const NUMBERS: &str = "pin otp totp cvv cvv2 cvc code passcode password secret";
 
@@ -59,12 +45,6 @@ pub(crate) fn may_grant_access(table: &Table, column: usize) -> bool {
     (own == ["uuid"] && is_named(table, "link"))
         || ((is_key || is_code) && is_named(table, GRANTS))
         || (is_code && is_named(table, BEARERS))
-}
-
-/// Returns true if the name of a member of JSON, of a header or of a setting suggests a secret.
-pub(crate) fn is_secret_member(name: &str) -> bool {
-    let words = words(name);
-    secret_word(&words).is_some() || matches!(&words[..], [word] if has_word("auth pass", word))
 }
 
 /// Removes the secrets from JSON. Returns `None` if the text is not JSON, or has no secret.
@@ -132,32 +112,6 @@ fn is_secret_key(table: &Table, own: &[String]) -> bool {
         .iter()
         .any(|word| has_word("name title label text description content body slug", word))
         && !table.columns.iter().enumerate().any(has_other_meaning)
-}
-
-/// Returns the word or the pair of words that makes a name that of a secret.
-fn secret_word(words: &[String]) -> Option<String> {
-    let last = words.last()?;
-    if has_word(QUALIFIERS, last) || has_word("is has public num max", &words[0]) {
-        return None;
-    }
-    let words: Vec<String> = words.iter().map(|word| singular(word)).collect();
-    let is_secret = |word: &str| {
-        let is_key = |ending| {
-            let kind = word.strip_suffix(ending);
-            kind.is_some_and(|kind| has_word(KEY_KINDS, kind))
-        };
-        has_word(PASSWORDS, word) || has_word(SECRETS, word) || is_key("key") || is_key("code")
-    };
-    let single = words.iter().enumerate().find(|(position, word)| {
-        // `pin` and `pass` have other meanings in names such as `pin_position` and `pass_rate`.
-        let is_last = |word: &String| has_word(HASHES, word) || has_word("code number", word);
-        is_secret(word)
-            || ENDINGS.iter().any(|ending| word.ends_with(ending))
-            || (has_word("pin pass", word) && words[position + 1..].iter().all(is_last))
-    });
-    let mut groups = (words.windows(2).chain(words.windows(3))).map(<[String]>::concat);
-    (single.map(|(_, word)| word.clone()))
-        .or_else(|| groups.find(|group| is_secret(group) || group == "motdepasse"))
 }
 
 /// Returns true if it removed something.

@@ -25,7 +25,7 @@ pub(crate) use condition::{Condition, Evaluator};
 pub(crate) use declarations::{ColumnDefinition, Constraint, ConstraintKind, Declarations};
 pub(crate) use lookup::by_table;
 pub(crate) use script::{Cursor, Edit, Script, Statement};
-pub(crate) use types::{ColumnType, Domain, starts_with_date, truth};
+pub(crate) use types::{ColumnType, Domain, is_uuid, starts_with_date, truth};
 
 use self::lookup::{Lookup, table_key};
 use crate::{PrivacyError, Problem, spelling::letters::composed};
@@ -377,5 +377,14 @@ impl Table {
     /// Returns a name such as `orders.id`.
     pub(crate) fn label(&self, column: usize) -> String {
         format!("{}.{}", self.name(), self.columns[column].name)
+    }
+}
+
+impl Problem {
+    /// Puts the name of a column before the message, and records the column.
+    pub(crate) fn in_column(self, table: &Table, column: usize) -> Self {
+        self.at(table.label(column)).about(|origin| {
+            (origin.table, origin.columns) = (Some(table.index), vec![column]);
+        })
     }
 }

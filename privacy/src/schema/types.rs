@@ -6,7 +6,7 @@ use connectors::database::{RowSyntax, Value, ValueKind};
 use protocol::manifest::Column;
 
 use super::Schema;
-use crate::{detect::is_uuid, json::Json};
+use crate::json::Json;
 
 /// Maximum number of domains that are based on each other.
 const NESTING_MAX: usize = 16;
@@ -267,6 +267,17 @@ pub(crate) fn truth(text: &str) -> Option<bool> {
     let is_one_of = |words: [&str; 3]| words.iter().any(|word| word.eq_ignore_ascii_case(text));
     let is_true = is_one_of(["t", "true", "1"]);
     (is_true || is_one_of(["f", "false", "0"])).then_some(is_true)
+}
+
+pub(crate) fn is_uuid(text: &str) -> bool {
+    text.len() == 36
+        && text.bytes().enumerate().all(|(at, byte)| {
+            if [8, 13, 18, 23].contains(&at) {
+                byte == b'-'
+            } else {
+                byte.is_ascii_hexdigit()
+            }
+        })
 }
 
 /// Returns true if a text begins like `2026-01-31`.

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use snapshot::progress::Progress;
 
 use super::*;
-use crate::rules::from_toml;
+use crate::toml_file::from_toml;
 
 const ROWS: usize = 7;
 

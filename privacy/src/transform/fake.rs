@@ -4,6 +4,8 @@ use std::sync::LazyLock;
 
 use serde::Deserialize;
 
+use crate::name_lists::NAMES;
+
 /// Maximum length of a name in the lists, and of the other words of a street or a city.
 const WORD_LEN_MAX: usize = 10;
 /// Number of characters that make a value unique: 80 bits in Base32.
@@ -15,37 +17,37 @@ const MAIL_DOMAIN: &str = "@example.org";
 static WORDS: LazyLock<[Words; 6]> = LazyLock::new(|| {
     [
         Words::new(
-            include_str!("../../words/en.txt"),
+            Language::En,
             ["# @ Street", "# @ Road", "# @ Lane"],
             ["@ton", "@ville", "Port @"],
             "Ltd",
         ),
         Words::new(
-            include_str!("../../words/fr.txt"),
+            Language::Fr,
             ["# rue @", "# avenue @", "# place @"],
             ["@ville", "Saint-@", "@-sur-Mer"],
             "SARL",
         ),
         Words::new(
-            include_str!("../../words/de.txt"),
+            Language::De,
             ["@weg #", "@allee #", "@platz #"],
             ["@hausen", "@dorf", "Bad @"],
             "GmbH",
         ),
         Words::new(
-            include_str!("../../words/it.txt"),
+            Language::It,
             ["Via @ #", "Corso @ #", "Piazza @ #"],
             ["San @", "Borgo @", "@ Terme"],
             "Srl",
         ),
         Words::new(
-            include_str!("../../words/pt.txt"),
+            Language::Pt,
             ["Rua @ #", "Avenida @ #", "Largo @ #"],
             ["Vila @", "Porto @", "@ do Sul"],
             "Lda",
         ),
         Words::new(
-            include_str!("../../words/nl.txt"),
+            Language::Nl,
             ["@straat #", "@laan #", "@weg #"],
             ["@dam", "@dorp", "@veen"],
             "BV",
@@ -89,8 +91,8 @@ enum Language {
 
 /// Words of one language. In the patterns, `@` is a last name and `#` a number.
 struct Words {
-    first: Vec<&'static str>,
-    last: Vec<&'static str>,
+    first: &'static [&'static str],
+    last: &'static [&'static str],
     streets: [&'static str; 3],
     cities: [&'static str; 3],
     company: &'static str,
@@ -98,27 +100,20 @@ struct Words {
 
 impl Words {
     fn new(
-        names: &'static str,
+        language: Language,
         streets: [&'static str; 3],
         cities: [&'static str; 3],
         company: &'static str,
     ) -> Self {
-        let (first, last) = names.split_once("\n\n").expect("each file has two lists");
+        let [first, last] = &NAMES[language as usize];
         Self {
-            first: first.split_whitespace().collect(),
-            last: last.split_whitespace().collect(),
+            first,
+            last,
             streets,
             cities,
             company,
         }
     }
-}
-
-/// Returns the first names and the last names of each language.
-pub(crate) fn name_lists() -> impl Iterator<Item = [&'static [&'static str]; 2]> {
-    WORDS
-        .iter()
-        .map(|words| [&words.first[..], &words.last[..]])
 }
 
 impl Fake {

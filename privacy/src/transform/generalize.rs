@@ -14,9 +14,9 @@ use super::{
 };
 use crate::{
     Problem,
-    rules::OneOrMany,
     schema::{ColumnType, Domain, starts_with_date},
     spelling::{DateChange, DateStyle, DecimalMark, NumberStyle, Order, Style},
+    toml_file::OneOrMany,
 };
 
 const LEVELS_MAX: usize = 32;

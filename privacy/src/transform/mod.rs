@@ -25,7 +25,6 @@ use zeroize::Zeroizing;
 pub use self::password::Format as PasswordFormat;
 pub(crate) use self::{
     command::Command,
-    fake::name_lists,
     generalize::{Generalize, Level},
     in_json::JsonRules,
     password::Secret,
@@ -42,8 +41,8 @@ use crate::{
     Problem, detect,
     input::Row,
     leak::Filter,
-    rules::{OneOrMany, Scalar},
     schema::{ColumnType, Domain},
+    toml_file::{OneOrMany, Scalar},
 };
 
 /// Default number of hexadecimal digits of a hash.
@@ -263,7 +262,7 @@ fn hash(text: &str, length: Option<usize>, keys: &Keys) -> String {
     let mut digits =
         data_encoding::HEXLOWER.encode(blake3::keyed_hash(&keys.hash, text.as_bytes()).as_bytes());
     match length {
-        None if detect::is_uuid(text) => format!(
+        None if crate::schema::is_uuid(text) => format!(
             "{}-{}-4{}-8{}-{}",
             &digits[..8],
             &digits[8..12],

@@ -4,7 +4,7 @@
 //! text and in JSON.
 
 use super::ff1::Ff1;
-use crate::{Problem, detect::is_uuid};
+use crate::{Problem, schema::is_uuid};
 
 /// Limits of the integer types, which no pseudonym crosses. Each is a range of its own, because only its negative fits the type.
 const LIMITS: [u128; 6] = [

@@ -9,8 +9,8 @@ use super::{Context, Transformer, invalid};
 use crate::{
     Problem,
     detect::form::Form,
-    rules::{OneOrMany, Scalar},
     schema::{ColumnType, Domain},
+    toml_file::{OneOrMany, Scalar},
 };
 
 /// Rule for a column, or for a place in JSON.

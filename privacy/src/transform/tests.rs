@@ -1,5 +1,5 @@
 use super::*;
-use crate::{rules::from_toml, subset::RowSet};
+use crate::{subset::RowSet, toml_file::from_toml};
 
 #[derive(Deserialize)]
 struct Vectors {
@@ -53,7 +53,11 @@ fn published_vectors_hold() {
 
 #[test]
 fn word_lists_are_frozen() {
-    let words: Vec<&str> = name_lists().flatten().flatten().copied().collect();
+    let words: Vec<&str> = crate::name_lists::name_lists()
+        .flatten()
+        .flatten()
+        .copied()
+        .collect();
     assert_eq!(
         &blake3::hash(words.join(" ").as_bytes()).to_hex()[..16],
         "1981bf24b08e77ba"

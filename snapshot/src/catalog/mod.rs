@@ -23,6 +23,7 @@ mod order;
 pub mod recovered;
 pub mod reuse;
 pub mod series;
+pub(crate) mod sizes;
 mod sources;
 pub mod summary;
 mod unlisted;

@@ -14,7 +14,7 @@ use super::{
     CatalogError, ListedSnapshot, SnapshotRecord, SourceId, change_circumstances,
     circumstances::is_much_smaller, listed, set_copy,
 };
-use crate::export::data_sizes;
+use crate::catalog::sizes::data_sizes;
 
 /// Key prefix in [`Table::Config`] of recovered snapshots whose sources are unknown.
 pub(super) const KEY: &[u8] = b"recovered/";

@@ -10,18 +10,20 @@ mod entries;
 mod find;
 mod listing;
 mod pattern;
+mod planned;
 mod search;
 mod selection;
 
 use protocol::manifest::{Stream, StreamKind};
 
-use crate::{blocks::BlocksError, import::PlannedSource, reading::StreamDamage};
+pub use crate::reading::ContentsError;
 
 pub use entries::IndexedEntry;
 pub(crate) use entries::{EntryReader, read_lines};
 pub use find::{FileVersion, Search};
 pub use listing::list_files;
 pub use pattern::{PathPattern, PatternError};
+pub use planned::PlannedSource;
 pub(crate) use search::{PlacedPart, index_parts, placed_parts, tree_order};
 pub use selection::{SelectedFiles, no_match, select_files};
 
@@ -100,40 +102,4 @@ fn items<'a>(
         }
     }
     found
-}
-
-/// Errors of looking inside a snapshot.
-#[derive(Debug, thiserror::Error)]
-pub enum ContentsError {
-    #[error(transparent)]
-    Blocks(#[from] BlocksError),
-    #[error("{0}")]
-    Damaged(StreamDamage),
-    #[error("the path index of {stream} is malformed")]
-    Malformed {
-        /// Name of the file tree.
-        stream: String,
-    },
-    #[error("{stream} has more than {max} parts")]
-    TooLarge {
-        /// Name of the file tree or table.
-        stream: String,
-        max: usize,
-    },
-    /// The link may lead to a file that was left out.
-    #[error("cannot read the hard links of {stream}")]
-    Links {
-        /// Name of the file tree.
-        stream: String,
-        #[source]
-        cause: std::io::Error,
-    },
-    #[error("nothing in the snapshot matches {pattern}")]
-    NoMatch {
-        pattern: String,
-        /// Name of the file that is most like the pattern.
-        nearest: Option<String>,
-    },
-    #[error("interrupted")]
-    Interrupted,
 }

@@ -10,7 +10,7 @@ use crate::{
     import::ImportError,
     open::OpenSnapshot,
     progress::Progress,
-    reading::{self, Excerpt},
+    reading::Excerpt,
     target::{Content, TargetError},
 };
 
@@ -159,7 +159,7 @@ fn row_hashes(
         hashes.sort_unstable();
         Ok(hashes)
     };
-    reading::read_excerpt(blocks, table.snapshot, excerpt, progress, take)
+    crate::import::read_excerpt(blocks, table.snapshot, excerpt, progress, take)
 }
 
 /// Counts the elements that only one of two sorted slices has.

@@ -6,11 +6,11 @@ use std::{
 };
 
 use crate::{
+    disk::home_files::is_home,
     disk::{
         file_tree::{self, Step, WalkError},
         protected::{self, Protected},
     },
-    home,
     target::{Deletion, TargetError},
 };
 
@@ -88,7 +88,7 @@ pub fn refuse_home(target: &Path) -> Result<(), TargetError> {
 
 /// Refuses a target if `directory`, which the import would change, is the home of a node.
 pub fn refuse_if_home(target: &Path, directory: &Path) -> Result<(), TargetError> {
-    if !home::is_home(directory) {
+    if !is_home(directory) {
         return Ok(());
     }
     Err(refusal(target, &Protected::Home(directory.to_owned())))

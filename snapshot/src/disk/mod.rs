@@ -4,6 +4,7 @@ pub mod deletion;
 pub mod dirs;
 pub mod durable_file;
 pub mod file_tree;
+pub(crate) mod home_files;
 pub mod names;
 pub mod parents;
 pub mod permissions;

@@ -3,11 +3,11 @@
 use std::path::{Path, PathBuf};
 
 use crate::{
+    disk::home_files::is_home,
     disk::{
         file_tree::{self, Entry, Step, WalkError},
         staging_marker,
     },
-    home,
 };
 
 /// Reason to keep a directory tree.
@@ -33,7 +33,7 @@ pub(crate) enum Protected {
 
 /// Checks that everything in the directory `root` can be deleted, and calls `visit` for each entry in it.
 pub(crate) fn check(root: &Path, visit: &mut dyn FnMut(Step, &Entry<'_>)) -> Result<(), Protected> {
-    if home::is_home(root) {
+    if is_home(root) {
         return Err(Protected::Home(root.to_owned()));
     }
     // An empty directory of another user can be deleted, one with files cannot.
@@ -53,7 +53,7 @@ pub(crate) fn check(root: &Path, visit: &mut dyn FnMut(Step, &Entry<'_>)) -> Res
         visit(step, entry);
         if step == Step::Enter {
             let path = entry.path();
-            if home::is_home(&path) {
+            if is_home(&path) {
                 return Err(Protected::Home(path));
             }
             if staging_marker::is_in_use(&path) {

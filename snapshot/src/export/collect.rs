@@ -16,7 +16,7 @@ use protocol::{
 use super::{
     COMMIT_COST, Destination, ExportError, ExportReport,
     commit::Committer,
-    known::{KnownData, StoredRange, unit_key},
+    known::{KnownData, unit_key},
     place::{Place, Placed, PlacedChunk, PlacedUnit},
     seal::{SealedSegment, SegmentSealer},
 };
@@ -25,6 +25,7 @@ use crate::{
         self, ChunkKey, ChunkRecord, SegmentRange, SegmentRecord, UNIT_CHUNKS_MAX, UnitRecord,
     },
     progress::Progress,
+    reusable::StoredRange,
     writing::{OpenedStreams, StreamEnd},
 };
 

@@ -73,7 +73,7 @@ pub(super) fn finish(
     (report.shrinkage, report.sizes) = shrinkage::compare(&manifest, recorded, store, &listed)?;
     let circumstances = Circumstances {
         lacks_data: !report.shrinkage.is_empty(),
-        sizes: shrinkage::data_sizes(&manifest.sources, &manifest.streams),
+        sizes: catalog::sizes::data_sizes(&manifest.sources, &manifest.streams),
         ..Circumstances::of_export(&manifest.snapshot, &record.source_ids, &listed)
     };
     let text = manifest.encode();

@@ -5,7 +5,6 @@ use std::{
     sync::{Mutex, MutexGuard, PoisonError},
 };
 
-use protocol::content::ContentHash;
 use store::Store;
 
 use super::PurgeDeleted;
@@ -15,74 +14,11 @@ use crate::{
         reuse::{self, ChunkKey, ChunkRecord, SegmentRange, SegmentRecord},
     },
     keys::keyring::ExportKeys,
+    reusable::{FileChunk, FoundUnit, KnownChunk, KnownFile, KnownUnit, ReusedChunk, StoredRange},
 };
 
 /// Maximum number of segments whose state is kept in memory. A full cache is cleared.
 const CACHED_SEGMENTS_MAX: usize = 1 << 15;
-
-/// Range of a segment in the store.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct StoredRange {
-    pub(super) segment: SegmentRecord,
-    pub(super) offset: u32,
-    pub(super) len: u32,
-}
-
-impl StoredRange {
-    pub(super) fn is_whole(&self) -> bool {
-        self.offset == 0 && self.len == self.segment.segment.len
-    }
-}
-
-/// Chunk that is in the store.
-#[derive(Clone, Debug)]
-pub(super) struct KnownChunk {
-    pub(super) content: ContentHash,
-    pub(super) rows: u32,
-    pub(super) ranges: Vec<StoredRange>,
-}
-
-/// Unchanged files that an earlier export has read.
-#[derive(Debug)]
-pub enum FoundUnit {
-    /// All chunks can be used again.
-    Complete(Box<KnownUnit>),
-    /// The unit is a single file, and some of its segments must be replaced.
-    File(KnownFile),
-}
-
-/// Unchanged files whose chunks are in the store.
-#[derive(Debug, Default)]
-pub struct KnownUnit {
-    pub(super) content: ContentHash,
-    pub(super) index: Option<StoredRange>,
-    pub(super) tar_len: u64,
-    pub(super) chunks: Vec<ReusedChunk>,
-}
-
-/// Chunk of an unchanged file, which the export uses again without reading it.
-#[derive(Debug)]
-pub struct ReusedChunk {
-    pub(super) key: ChunkKey,
-    pub(super) chunk: KnownChunk,
-}
-
-/// Unchanged file, of which the export must read only some ranges.
-#[derive(Debug)]
-pub struct KnownFile {
-    /// BLAKE3 hash of its data.
-    pub hash: blake3::Hash,
-    /// Chunks of its tar entry, in order.
-    pub chunks: Vec<FileChunk>,
-}
-
-#[derive(Debug)]
-pub struct FileChunk {
-    /// Length in bytes.
-    pub len: u64,
-    /// `None` if the source must write the chunk again.
-    pub reused: Option<ReusedChunk>,
-}
 
 /// Returns the key for the record of a unit. Classes have different ones, because no export can decrypt the segments of
 /// another class.

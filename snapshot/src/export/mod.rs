@@ -63,8 +63,6 @@ mod shrinkage;
 pub use coverage::Coverage;
 pub(crate) use coverage::further_warnings;
 pub use full_read::FullRead;
-pub use known::{FileChunk, FoundUnit, KnownFile, KnownUnit, ReusedChunk};
-pub(crate) use shrinkage::data_sizes;
 
 /// Capacity of the channels between threads.
 const QUEUE: usize = 4;

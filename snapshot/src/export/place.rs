@@ -20,13 +20,14 @@ use protocol::{
 use super::{
     ExportError,
     collect::Event,
-    known::{KnownData, ReusedChunk, StoredRange},
+    known::KnownData,
     previous::{ChunkPart, Previous},
     recognize::{ChunkData, NewChunk, Recognized, RecognizedBody, RecognizedChunk, RecognizedUnit},
     seal::SegmentData,
 };
 use crate::{
     catalog::reuse::{self, ChunkKey},
+    reusable::{ReusedChunk, StoredRange},
     writing::{OpenedStreams, StreamEnd},
 };
 

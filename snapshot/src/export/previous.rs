@@ -13,11 +13,9 @@ use protocol::{
 };
 use store::Store;
 
-use super::{
-    ExportError,
-    known::{KnownData, StoredRange},
-};
+use super::{ExportError, known::KnownData};
 use crate::catalog::reuse::{self, ChunkKey, SegmentRecord};
+use crate::reusable::StoredRange;
 
 /// Number of chunks before and after the current position whose fingerprints are in memory.
 const CHUNKS_BEFORE: usize = 8;

@@ -6,13 +6,11 @@ use protocol::{
     fingerprint::{Fingerprinter, SmallChunk},
 };
 
-use super::{
-    ExportError,
-    known::{KnownChunk, KnownData, KnownUnit, ReusedChunk, StoredRange},
-};
+use super::{ExportError, known::KnownData};
 use crate::{
     catalog::reuse::ChunkKey,
     home::ClassSecrets,
+    reusable::{KnownChunk, KnownUnit, ReusedChunk, StoredRange},
     writing::{Body, Chunk, ChunkLayout, Message, StreamEnd, UnitEnd},
 };
 

@@ -1,29 +1,19 @@
 //! Warns about sources that are empty, much smaller than in their last export, or without one of their disks: a disk may not be
 //! mounted, or a program may have failed before it wrote its data.
 
-use protocol::{
-    content::ContentHash,
-    manifest::{Manifest, SourceMeta, Stream, StreamKind, StreamMeta},
-};
+use protocol::manifest::Manifest;
 use store::Store;
 
 use super::RecordedSource;
 use crate::catalog::{
     CatalogError, ListedSnapshot, circumstances::is_much_smaller, recovered, series::ExportedSize,
+    sizes::measure,
 };
 
 /// The headers of small files hide that their contents are gone. So a source is also much smaller if its files had this many
 /// bytes, and have kept less than one of [`EMPTIED_RATIO`] parts of them.
 const EMPTIED_SIZE_MIN: u64 = 16 << 10;
 const EMPTIED_RATIO: u64 = 10;
-
-/// Returns the size of each source in bytes, with 0 for an empty one.
-pub(crate) fn data_sizes(sources: &[SourceMeta], streams: &[Stream]) -> Vec<u64> {
-    let sizes = measure(sources, streams).into_iter();
-    sizes
-        .map(|(bytes, has_data)| if has_data { bytes } else { 0 })
-        .collect()
-}
 
 /// Compares the sources of a new snapshot with their last accepted exports, and with the `listed` snapshots of a lost home. Returns
 /// the warnings, and the sizes with which to compare the next export if this one is accepted.
@@ -76,25 +66,4 @@ pub(super) fn compare(
         });
     }
     Ok((warnings, sizes))
-}
-
-/// Returns the size of each source in bytes, and true if it has any data.
-fn measure(sources: &[SourceMeta], streams: &[Stream]) -> Vec<(u64, bool)> {
-    let mut measured = vec![(0_u64, false); sources.len()];
-    for Stream { meta, .. } in streams {
-        if let Some((bytes, is_filled)) = measured.get_mut(meta.source as usize) {
-            *bytes = bytes.saturating_add(meta.bytes);
-            *is_filled |= has_data(meta);
-        }
-    }
-    measured
-}
-
-/// Returns true if the stream contains a row, or an entry besides the top directory.
-fn has_data(stream: &StreamMeta) -> bool {
-    match stream.kind {
-        StreamKind::Table => stream.rows > Some(0),
-        StreamKind::Tree => stream.content != ContentHash::default().to_string(),
-        StreamKind::Before | StreamKind::After => false,
-    }
 }

@@ -8,20 +8,16 @@ mod archive;
 mod home;
 
 use std::{
-    collections::HashMap,
-    fmt,
     io::{self, BufRead, Read},
-    ops::Range,
-    sync::{Arc, Mutex, PoisonError},
+    sync::{Arc, PoisonError},
 };
 
 use protocol::{
     chunker::CHUNK_SIZE_MAX,
     content::{ContentHash, ContentKey},
     format1::SegmentsHash,
-    list::{Extent, ListBuilder, Segment},
+    list::{ListBuilder, Segment},
     manifest::{Format, ListRef, Manifest, Stream, StreamKind},
-    paths::PathEntry,
     seal::Opener,
 };
 
@@ -29,83 +25,14 @@ pub use self::archive::ArchiveReader;
 pub(crate) use self::home::remove_reuse_records;
 use crate::{
     blocks::{Blocks, BlocksError},
-    contents::ContentsError,
+    derived_index::DerivedIndex,
     open::OpenSnapshot,
     progress::Progress,
-    reading::{self, Item, PartReader},
+    reading::{self, ContentsError, Item, PartReader},
 };
 
 /// Maximum number of parts of a derived path index: 2 GiB, or about 15 million files.
 const INDEX_PARTS_MAX: usize = (2 << 30) / CHUNK_SIZE_MAX;
-
-/// Path index of a file tree, in memory.
-#[derive(Default)]
-pub(crate) struct DerivedIndex(Vec<IndexPart>);
-
-/// Whole lines of a path index that fit into a segment.
-#[derive(Default)]
-struct IndexPart {
-    lines: Vec<u8>,
-    /// Length in bytes of the tar entries that they describe.
-    covers: u64,
-}
-
-impl DerivedIndex {
-    fn push(&mut self, entry: &PathEntry) {
-        let mut line = Vec::new();
-        entry.write(&mut line);
-        let has_room = |part: &IndexPart| part.lines.len() + line.len() <= CHUNK_SIZE_MAX;
-        if !self.0.last().is_some_and(has_room) {
-            self.0.push(IndexPart::default());
-        }
-        let part = self.0.last_mut().expect("there is one by now");
-        part.lines.append(&mut line);
-        part.covers = part.covers.saturating_add(entry.tar_len);
-    }
-
-    /// Returns an extent for each part. No block has its lines: equal parts only have equal extents.
-    pub(crate) fn extents(&self) -> impl Iterator<Item = Extent> {
-        self.0.iter().map(|part| {
-            let hash = blake3::hash(&part.lines).into();
-            let len = u32::try_from(part.lines.len()).expect("a part fits into a segment");
-            part.extent(Segment {
-                block: hash,
-                hash,
-                len,
-            })
-        })
-    }
-
-    /// Returns the lines of the parts that begin in one of these sorted ranges.
-    pub(crate) fn lines<'a>(&'a self, places: &'a [Range<u64>]) -> impl Iterator<Item = &'a [u8]> {
-        let mut next = 0;
-        self.0.iter().filter_map(move |part| {
-            let start = next;
-            next += part.lines.len() as u64;
-            let is_wanted = places.iter().any(|place| place.contains(&start));
-            is_wanted.then_some(&part.lines[..])
-        })
-    }
-}
-
-impl IndexPart {
-    fn extent(&self, segment: Segment) -> Extent {
-        Extent {
-            covers: self.covers,
-            ..segment.whole()
-        }
-    }
-}
-
-/// Path indexes that were derived for a snapshot, by source and name of the tree.
-#[derive(Default)]
-pub(crate) struct DerivedIndexes(Mutex<HashMap<(u32, String), Arc<DerivedIndex>>>);
-
-impl fmt::Debug for DerivedIndexes {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("DerivedIndexes")
-    }
-}
 
 /// Returns the path index of a file tree, or `None` in a snapshot of a later format. The first call reads the whole tree.
 pub(crate) fn path_index(

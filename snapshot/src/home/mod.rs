@@ -44,14 +44,13 @@ use self::{
         sync_directory, write_once,
     },
 };
+pub use crate::disk::home_files::is_home;
+use crate::disk::home_files::{NODE_KEY, SECRET_KEY, VERSION};
 use crate::{clock, keys::RecipientSet};
 
-const NODE_KEY: &str = "node.key";
-const SECRET_KEY: &str = "secret.key";
 const WITNESS_KEY: &str = "witness.key";
 const IDENTITY: &str = "identity.txt";
 const RECIPIENTS: &str = "recipients.txt";
-const VERSION: &str = "version";
 /// Symbolic link in the old directory of a moved home.
 const MOVED_TO: &str = "moved-to";
 /// File in the new directory of a home, until its move has ended.
@@ -221,15 +220,6 @@ impl fmt::Debug for Home {
             .field("peer_id", &self.peer_id())
             .finish_non_exhaustive()
     }
-}
-
-/// Returns true if a directory looks like the home of a node, even an incomplete one: it has two of the files that
-/// every home has.
-#[must_use]
-pub fn is_home(directory: &Path) -> bool {
-    let has = |name: &&str| directory.join(name).symlink_metadata().is_ok();
-    let files = [NODE_KEY, SECRET_KEY, VERSION].into_iter();
-    files.filter(has).count() >= 2
 }
 
 /// Parses the recipients that were passed to `init`.

@@ -8,16 +8,16 @@ use std::{
 use protocol::manifest::{Engine, Stream, StreamKind};
 
 use super::{
-    content::StreamContent,
+    PlannedSource,
     error::ImportError,
-    plan::{self, PlannedSource},
+    plan,
     restore::{SharedDirectory, is_sql, read_uncounted, sql_damage},
 };
 use crate::{
     blocks::Blocks,
     open::OpenSnapshot,
     progress::Progress,
-    reading::Part,
+    reading::{Part, content::StreamContent},
     target::Deletion,
     target::{Existing, ImportOptions, Target},
 };

@@ -5,7 +5,13 @@ use std::path::PathBuf;
 use protocol::manifest::Stream;
 
 use crate::{
-    blocks::BlocksError, contents::ContentsError, reading::StreamDamage, target::TargetError,
+    blocks::BlocksError,
+    contents::ContentsError,
+    reading::{
+        StreamDamage,
+        content::{StreamContent, StreamFailure},
+    },
+    target::TargetError,
 };
 
 /// Error of an import. The targets are unchanged, except after [`ImportError::PartlyDone`].
@@ -109,5 +115,32 @@ pub(super) fn manifest_mismatch(
         what,
         expected: expected.to_string(),
         found: found.to_string(),
+    }
+}
+
+impl From<StreamFailure> for ImportError {
+    fn from(failure: StreamFailure) -> Self {
+        match failure {
+            StreamFailure::Blocks(cause) => Self::Blocks(cause),
+            StreamFailure::Damaged(damage) => Self::Damaged(damage),
+            StreamFailure::Length {
+                stream,
+                expected,
+                found,
+            } => Self::ManifestMismatch {
+                stream,
+                what: "bytes",
+                expected: expected.to_string(),
+                found: found.to_string(),
+            },
+            StreamFailure::Interrupted => Self::Interrupted,
+        }
+    }
+}
+
+impl StreamContent<'_> {
+    /// Returns the reason why a target refused the content. An error of the content takes precedence.
+    pub(super) fn explain(&mut self, refusal: TargetError) -> ImportError {
+        self.failure.take().map_or(refusal.into(), Into::into)
     }
 }

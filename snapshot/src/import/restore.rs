@@ -5,9 +5,8 @@ use std::{collections::HashMap, fs, io, path::Path, sync::atomic::Ordering};
 use protocol::manifest::{Engine, Stream, StreamKind};
 
 use super::{
-    content::StreamContent,
+    PlannedSource,
     error::{ImportError, manifest_mismatch},
-    plan::PlannedSource,
     space::check_space,
 };
 use crate::{
@@ -16,7 +15,7 @@ use crate::{
     location,
     open::OpenSnapshot,
     progress::Progress,
-    reading::{self, Excerpt, Item, PartFilter, PartReader, StreamDamage},
+    reading::{self, Excerpt, Item, PartFilter, PartReader, StreamDamage, content::StreamContent},
     target::{Content, ImportOptions, StreamReport, Target, TargetError},
 };
 

@@ -9,7 +9,7 @@ use std::{
 
 use rustix::{fs::statfs, fs::statvfs, process::geteuid};
 
-use super::plan::PlannedSource;
+use super::PlannedSource;
 use crate::{
     disk::staging,
     target::{ImportOptions, Target, TargetError},

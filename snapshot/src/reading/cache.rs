@@ -14,10 +14,10 @@ const BYTES_MAX: u64 = 48 << 20;
 
 /// Everything that a list says about a segment. Malicious lists can give one block different lengths.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
-pub(super) struct SegmentKey([u8; 32], [u8; 32], u32);
+pub(crate) struct SegmentKey([u8; 32], [u8; 32], u32);
 
 impl SegmentKey {
-    pub(super) fn of(segment: &Segment) -> Self {
+    pub(crate) fn of(segment: &Segment) -> Self {
         Self(segment.block, segment.hash, segment.len)
     }
 

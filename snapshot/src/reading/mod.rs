@@ -4,9 +4,10 @@
 //! out of the segments, and keeps those segments that the planner tells it to keep.
 
 mod cache;
+pub(crate) mod content;
+mod error;
 mod planner;
 mod recent;
-mod short;
 
 use std::{collections::HashMap, fmt, ops::Range, sync::atomic::Ordering, thread};
 
@@ -20,10 +21,9 @@ use protocol::{
     seal::Opener,
 };
 
-pub(crate) use self::short::SharedSegments;
-pub use self::short::read_excerpt;
+pub use self::error::ContentsError;
+pub(crate) use self::{cache::SegmentKey, recent::SharedSegments};
 use self::{
-    cache::SegmentKey,
     planner::{Job, Planner, Position, Step},
     recent::RecentSegments,
 };
@@ -38,7 +38,7 @@ const SEGMENTS_AHEAD_MAX: usize = 32;
 const STEPS_AHEAD_MAX: usize = 1 << 10;
 
 /// Maximum length in bytes of a short stream. Its segments are likely to contain other streams too.
-const SHORT_STREAM_LEN_MAX: u64 = 1 << 20;
+pub(crate) const SHORT_STREAM_LEN_MAX: u64 = 1 << 20;
 
 /// Plaintext of a segment, or the reason why it is damaged.
 type Opened = Result<Vec<u8>, String>;
@@ -87,7 +87,7 @@ const PART_LEN_MAX: u64 = 1 << 20;
 
 impl Part {
     /// Groups consecutive extents of the same segment.
-    fn group(extents: &[Extent]) -> Vec<Self> {
+    pub(crate) fn group(extents: &[Extent]) -> Vec<Self> {
         let mut parts: Vec<Self> = Vec::new();
         for extent in extents {
             let len = u64::from(extent.len);
@@ -111,7 +111,7 @@ impl Part {
     }
 
     /// Returns true if the segment has further bytes, which may belong to other streams.
-    fn is_partial(&self) -> bool {
+    pub(crate) fn is_partial(&self) -> bool {
         self.len < u64::from(self.segment.len)
     }
 
@@ -119,7 +119,7 @@ impl Part {
         self.ranges == [(0, self.segment.len)]
     }
 
-    fn copy(&self, plain: &[u8]) -> Vec<u8> {
+    pub(crate) fn copy(&self, plain: &[u8]) -> Vec<u8> {
         let mut bytes = Vec::with_capacity(usize::try_from(self.len).expect("at most 1 MiB"));
         for &(offset, len) in &self.ranges {
             bytes.extend_from_slice(&plain[offset as usize..][..len as usize]);
@@ -160,7 +160,7 @@ impl<'a> From<&'a Stream> for Excerpt<'a> {
 
 impl Excerpt<'_> {
     /// Returns the parts of consecutive extents that belong to the excerpt. The first extent begins at `start`.
-    fn clip(&self, extents: Vec<Extent>, mut start: u64) -> Vec<Extent> {
+    pub(crate) fn clip(&self, extents: Vec<Extent>, mut start: u64) -> Vec<Extent> {
         let Some(ranges) = self.ranges else {
             return extents;
         };

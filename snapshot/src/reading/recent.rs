@@ -1,6 +1,6 @@
 //! Remembers the segments that short streams used last, because hundreds of small tables can be in one segment.
 
-use std::collections::VecDeque;
+use std::{collections::VecDeque, fmt, sync::Mutex};
 
 use super::cache::SegmentKey;
 
@@ -11,20 +11,20 @@ const SEGMENTS_MAX: usize = 256;
 
 /// Segments in the order of their last use, each with a value.
 #[derive(Default)]
-pub(super) struct RecentSegments<T> {
+pub(crate) struct RecentSegments<T> {
     entries: VecDeque<(SegmentKey, T)>,
     bytes: u64,
 }
 
 impl<T> RecentSegments<T> {
-    pub(super) fn remove(&mut self, key: &SegmentKey) -> Option<T> {
+    pub(crate) fn remove(&mut self, key: &SegmentKey) -> Option<T> {
         let position = self.entries.iter().rposition(|(known, _)| known == key)?;
         self.bytes -= key.segment_len();
         self.entries.remove(position).map(|(_, value)| value)
     }
 
     /// Adds a segment that is not among the entries. Returns the segments that made room for it.
-    pub(super) fn insert(&mut self, key: SegmentKey, value: T) -> Vec<SegmentKey> {
+    pub(crate) fn insert(&mut self, key: SegmentKey, value: T) -> Vec<SegmentKey> {
         self.bytes += key.segment_len();
         self.entries.push_back((key, value));
         let mut removed = Vec::new();
@@ -35,6 +35,16 @@ impl<T> RecentSegments<T> {
             removed.push(oldest);
         }
         removed
+    }
+}
+
+/// Plaintext of the segments that short streams of a snapshot used last.
+#[derive(Default)]
+pub(crate) struct SharedSegments(pub(crate) Mutex<RecentSegments<Vec<u8>>>);
+
+impl fmt::Debug for SharedSegments {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("SharedSegments")
     }
 }
 

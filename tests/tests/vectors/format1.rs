@@ -8,10 +8,10 @@ use protocol::{
 };
 use snapshot::{
     blocks::CarFile,
+    import::read_excerpt,
     keys::{Identities, NoPrompt},
     open::open,
     progress::Progress,
-    reading::read_excerpt,
     verify::{check_blocks, check_content},
 };
 

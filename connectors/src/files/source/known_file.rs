@@ -1,7 +1,7 @@
 //! Writes an unchanged large file again, and reads only the chunks whose segments must be replaced.
 
 use snapshot::{
-    export::KnownFile,
+    reusable::KnownFile,
     writing::{Stopped, StreamWriter},
 };
 

@@ -38,8 +38,8 @@ use protocol::{
 use snapshot::{
     catalog::series::{FileSizes, Mount},
     disk::dirs::Root,
-    export::KnownFile,
     home,
+    reusable::KnownFile,
     source::{Source, SourceError},
     writing::{SnapshotWriter, StreamDecl, StreamWriter, UnitWork, recovery_file},
 };

@@ -14,7 +14,6 @@ use crate::{
     PrivacyError,
     input::Row,
     map::Map,
-    rules::from_toml,
     subject::{
         Inquiry, Request, Who, evidence, failure,
         files::{OwnFile, Pattern},
@@ -23,6 +22,7 @@ use crate::{
         search::{Positions, Search, all_columns},
         traces::Traces,
     },
+    toml_file::from_toml,
 };
 
 /// Work that an open request has left, by the URL of the database.

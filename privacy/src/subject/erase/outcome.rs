@@ -15,7 +15,6 @@ use crate::{
     PrivacyError,
     input::{Input, Row},
     map::Map,
-    rules::from_toml,
     schema::{Schema, Table},
     subject::{
         TenantName, TenantScope,
@@ -25,6 +24,7 @@ use crate::{
         search::Search,
     },
     subset::edges::ABSENT,
+    toml_file::from_toml,
 };
 
 /// Table of SQLite with samples of indexed values.

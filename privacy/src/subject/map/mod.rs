@@ -8,10 +8,11 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::{ToSpan, civil::Date};
-use serde::Deserialize;
 
 pub use stored::{Classification, Decisions, MapUpdate, StoredMap, classification};
 
+pub use crate::map::PersonalTable;
+pub(super) use crate::map::Treatment;
 use crate::{
     PrivacyError, Problem,
     input::{Input, Row},
@@ -23,40 +24,6 @@ use crate::{
 
 /// Positions of tables, each with that of a column.
 type Columns = BTreeSet<(usize, usize)>;
-
-/// A `[personal.TABLE]` table. `docs/subjects.md` describes the keys.
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-pub struct PersonalTable {
-    identifiers: Vec<String>,
-    pub(super) via: Vec<String>,
-    about: Vec<String>,
-    shared: bool,
-    #[serde(rename = "names-owner")]
-    names_owner: bool,
-    verified: Option<String>,
-    provided: Vec<String>,
-    hidden: Vec<String>,
-    language: Option<String>,
-    pub(super) purpose: Option<String>,
-    descriptions: BTreeMap<String, String>,
-    erase: Option<Treatment>,
-    overwrite: Vec<String>,
-    replacements: BTreeMap<String, String>,
-    pub(super) ground: Option<String>,
-    until: Option<String>,
-    years: Option<u8>,
-    since: Option<String>,
-}
-
-/// Effect of an erasure on the rows of a table.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub(super) enum Treatment {
-    Delete,
-    Overwrite,
-    Keep,
-}
 
 /// End of the time for which rows are kept.
 #[derive(Clone, Copy, Debug)]

@@ -20,9 +20,9 @@ use crate::{
     input::Input,
     map::{DeclaredReference, Map},
     model::{Model, Open},
-    rules::read_file,
     schema::Schema,
     subject::{failure, folder},
+    toml_file::read_file,
 };
 
 /// Maximum time that [`classification`] waits for the schemas.

@@ -20,7 +20,6 @@ use crate::{
     input::Input,
     map::{DeclaredReference, Reference, ResolvedMap, Role},
     model::Model,
-    rules::read_file,
     schema::{Schema, Table},
     subset::{
         Request, Scope,
@@ -28,6 +27,7 @@ use crate::{
         schemas::Schemas,
         trial::Trial,
     },
+    toml_file::read_file,
 };
 
 /// Proposed map.

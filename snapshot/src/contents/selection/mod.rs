@@ -15,10 +15,12 @@ use super::{
 use crate::{
     blocks::Blocks,
     disk::names::name_text,
-    import::content::{StreamContent, TAR_END_LEN},
     open::OpenSnapshot,
     progress::Progress,
-    reading::{self, Excerpt},
+    reading::{
+        self, Excerpt,
+        content::{StreamContent, TAR_END_LEN},
+    },
 };
 
 /// Selected files of a tree, as an archive of their own.

@@ -15,8 +15,8 @@ use std::{
 
 use protocol::{chunker::Chunker, content::ContentKey, paths::PathEntry};
 use snapshot::{
-    export::FoundUnit,
     progress::Progress,
+    reusable::FoundUnit,
     writing::{Body, Message},
 };
 

@@ -3,27 +3,23 @@
 //! A short stream is read in the calling thread, and its segments stay in memory for the next streams.
 
 use std::{
-    fmt,
     io::{self, BufRead, Read},
     ops::Range,
-    sync::{Mutex, PoisonError, atomic::Ordering},
+    sync::{PoisonError, atomic::Ordering},
 };
 
 use protocol::{manifest::StreamKind, seal::Opener};
 
-use super::{
-    Excerpt, Part, SHORT_STREAM_LEN_MAX, cache::SegmentKey, open_segment, read_list,
-    recent::RecentSegments,
-};
+use super::{ImportError, read};
 use crate::{
     blocks::Blocks,
-    import::{self, ImportError},
     open::OpenSnapshot,
     progress::Progress,
+    reading::{Excerpt, Part, SHORT_STREAM_LEN_MAX, SegmentKey, open_segment, read_list},
     target::{Content, TargetError},
 };
 
-/// Calls `take` with the content of a stream, or of the selected part of one, as [`import::read`] does.
+/// Calls `take` with the content of a stream, or of the selected part of one, as [`read`] does.
 ///
 /// # Errors
 /// The content is damaged, or `take` fails.
@@ -35,7 +31,7 @@ pub fn read_excerpt<R>(
     take: impl FnOnce(&mut dyn Content) -> Result<R, TargetError>,
 ) -> Result<R, ImportError> {
     let Some(bytes) = read_short_table(blocks, snapshot, excerpt, progress) else {
-        return import::read(blocks, snapshot, excerpt, progress, take);
+        return read(blocks, snapshot, excerpt, progress, take);
     };
     progress
         .bytes_written
@@ -46,17 +42,7 @@ pub fn read_excerpt<R>(
     )?)
 }
 
-/// Plaintext of the segments that short streams of a snapshot used last.
-#[derive(Default)]
-pub(crate) struct SharedSegments(Mutex<RecentSegments<Vec<u8>>>);
-
-impl fmt::Debug for SharedSegments {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("SharedSegments")
-    }
-}
-
-/// Returns `None` for other streams, and after any failure: [`import::read`] then finds and describes its cause.
+/// Returns `None` for other streams, and after any failure: [`read`] then finds and describes its cause.
 fn read_short_table(
     blocks: &dyn Blocks,
     snapshot: &OpenSnapshot,

@@ -1,5 +1,7 @@
 //! Opens snapshots: finds the capsule at the root, decrypts the class identities in it, and then the manifest.
 
+mod erasures;
+
 use cid::Cid;
 use protocol::{
     capsule::{Capsule, CapsuleError},
@@ -11,8 +13,8 @@ use protocol::{
 
 use crate::{
     blocks::{Blocks, BlocksError},
+    derived_index::DerivedIndexes,
     erased::ErasedRows,
-    format1::DerivedIndexes,
     keys::Identities,
     reading::SharedSegments,
     source_names,

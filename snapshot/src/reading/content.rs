@@ -8,16 +8,29 @@ use std::{
 
 use protocol::manifest::{Stream, StreamKind};
 
-use super::error::{ImportError, manifest_mismatch};
-use crate::{
-    progress::Progress,
-    reading::{Excerpt, Item, PartReader, StreamDamage},
-    target::{Content, TargetError},
-};
+use super::{Excerpt, Item, PartReader, StreamDamage};
+use crate::{blocks::BlocksError, progress::Progress, target::Content};
 
 static ZEROS: [u8; 64 << 10] = [0; 64 << 10];
 /// Length of the zeros at the end of a tar archive.
 pub(crate) const TAR_END_LEN: u64 = 1024;
+
+/// Reason why the content of a stream ends early.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum StreamFailure {
+    #[error(transparent)]
+    Blocks(#[from] BlocksError),
+    #[error("{0}")]
+    Damaged(StreamDamage),
+    #[error("stream {stream}: the manifest says bytes {expected}, found {found}")]
+    Length {
+        stream: String,
+        expected: u64,
+        found: u64,
+    },
+    #[error("interrupted")]
+    Interrupted,
+}
 
 /// Reads one stream from chunks of several streams. An excerpt of a file tree is a complete archive too.
 pub(crate) struct StreamContent<'a> {
@@ -37,8 +50,8 @@ pub(crate) struct StreamContent<'a> {
     ignored_until: Option<&'a AtomicU64>,
     ended: bool,
     gaps: Vec<Range<u64>>,
-    pub(super) damage: Vec<StreamDamage>,
-    failure: Option<ImportError>,
+    pub(crate) damage: Vec<StreamDamage>,
+    pub(crate) failure: Option<StreamFailure>,
 }
 
 impl<'a> StreamContent<'a> {
@@ -68,18 +81,13 @@ impl<'a> StreamContent<'a> {
     }
 
     /// Stores in `offset` how far the target ignores the content, so that segments up to there need not be read.
-    pub(super) fn report_ignored(mut self, offset: &'a AtomicU64) -> Self {
+    pub(crate) fn report_ignored(mut self, offset: &'a AtomicU64) -> Self {
         self.ignored_until = Some(offset);
         self
     }
 
-    /// Returns the reason why a target refused the content. An error of the content takes precedence.
-    pub(crate) fn explain(&mut self, refusal: TargetError) -> ImportError {
-        self.failure.take().unwrap_or(refusal.into())
-    }
-
     /// Reads the rest of the stream, which the target did not read.
-    pub(super) fn drain(&mut self) -> Result<(), ImportError> {
+    pub(crate) fn drain(&mut self) -> Result<(), StreamFailure> {
         while !self.ended && self.failure.is_none() {
             self.at = self.chunk.len();
             self.zeros = 0;
@@ -90,7 +98,7 @@ impl<'a> StreamContent<'a> {
         self.failure.take().map_or(Ok(()), Err)
     }
 
-    fn fail(&mut self, failure: ImportError) -> io::Error {
+    fn fail(&mut self, failure: StreamFailure) -> io::Error {
         let text = failure.to_string();
         self.failure = Some(failure);
         io::Error::new(io::ErrorKind::InvalidData, text)
@@ -120,14 +128,14 @@ impl<'a> StreamContent<'a> {
                 Ok(())
             }
             Ok(Some(Item::End)) => self.end(),
-            Ok(None) => Err(self.fail(ImportError::Interrupted)),
+            Ok(None) => Err(self.fail(StreamFailure::Interrupted)),
             Err(err) => Err(self.fail(err.into())),
         }
     }
 
     fn skip_damage(&mut self, damage: StreamDamage) -> io::Result<()> {
         if !self.skip_damaged {
-            return Err(self.fail(ImportError::Damaged(damage)));
+            return Err(self.fail(StreamFailure::Damaged(damage)));
         }
         self.gaps.push(self.offset..self.offset + damage.bytes);
         self.offset += damage.bytes;
@@ -146,12 +154,11 @@ impl<'a> StreamContent<'a> {
         }
         let meta = &self.stream.meta;
         if self.offset != meta.bytes {
-            return Err(self.fail(manifest_mismatch(
-                self.stream,
-                "bytes",
-                meta.bytes,
-                self.offset,
-            )));
+            return Err(self.fail(StreamFailure::Length {
+                stream: meta.name.clone(),
+                expected: meta.bytes,
+                found: self.offset,
+            }));
         }
         Ok(())
     }

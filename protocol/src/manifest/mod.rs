@@ -4,6 +4,8 @@
 //! and `awk` can read, or by a JSON object. `stream` lines contain both: a number, the file to which `recover.sh`
 //! writes the stream, and a JSON object. Each of them is followed by the `list` lines of its segment lists.
 
+mod format1;
+
 use std::{borrow::Cow, collections::HashSet, fmt};
 
 use cid::Cid;
@@ -14,7 +16,6 @@ use crate::{
     capsule::Mode,
     content::ContentKey,
     dialect::Dialect,
-    format1,
     list::{List, Segment},
     selection::Selection,
 };
@@ -106,17 +107,23 @@ pub struct InvalidEngine;
 
 impl Engine {
     /// A directory or a file.
-    pub const TREE: Self = Self(Cow::Borrowed("tree"));
+    pub const TREE: Self = Self::named("tree");
     /// A SQLite database.
-    pub const SQLITE: Self = Self(Cow::Borrowed("sqlite"));
+    pub const SQLITE: Self = Self::named("sqlite");
     /// A PostgreSQL database.
-    pub const POSTGRES: Self = Self(Cow::Borrowed("postgres"));
+    pub const POSTGRES: Self = Self::named("postgres");
     /// A CSV file.
-    pub const CSV: Self = Self(Cow::Borrowed("csv"));
+    pub const CSV: Self = Self::named("csv");
     /// A file with JSON Lines.
-    pub const JSONL: Self = Self(Cow::Borrowed("jsonl"));
+    pub const JSONL: Self = Self::named("jsonl");
     /// A JSON file with an array of objects.
-    pub const JSON: Self = Self(Cow::Borrowed("json"));
+    pub const JSON: Self = Self::named("json");
+
+    /// Returns the engine of a connector. `name` must be 1 to 32 lowercase letters and digits.
+    #[must_use]
+    pub const fn named(name: &'static str) -> Self {
+        Self(Cow::Borrowed(name))
+    }
 }
 
 impl TryFrom<String> for Engine {

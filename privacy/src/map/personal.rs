@@ -1,0 +1,39 @@
+//! The part of a map that declares personal data.
+
+use std::collections::BTreeMap;
+
+use serde::Deserialize;
+
+/// A `[personal.TABLE]` table. `docs/subjects.md` describes the keys.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct PersonalTable {
+    pub(crate) identifiers: Vec<String>,
+    pub(crate) via: Vec<String>,
+    pub(crate) about: Vec<String>,
+    pub(crate) shared: bool,
+    #[serde(rename = "names-owner")]
+    pub(crate) names_owner: bool,
+    pub(crate) verified: Option<String>,
+    pub(crate) provided: Vec<String>,
+    pub(crate) hidden: Vec<String>,
+    pub(crate) language: Option<String>,
+    pub(crate) purpose: Option<String>,
+    pub(crate) descriptions: BTreeMap<String, String>,
+    pub(crate) erase: Option<Treatment>,
+    pub(crate) overwrite: Vec<String>,
+    pub(crate) replacements: BTreeMap<String, String>,
+    pub(crate) ground: Option<String>,
+    pub(crate) until: Option<String>,
+    pub(crate) years: Option<u8>,
+    pub(crate) since: Option<String>,
+}
+
+/// Effect of an erasure on the rows of a table.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum Treatment {
+    Delete,
+    Overwrite,
+    Keep,
+}

@@ -1,0 +1,50 @@
+//! Selected streams and files of a source.
+
+use std::ffi::OsString;
+
+use protocol::manifest::{SourceMeta, Stream};
+
+use super::SelectedFiles;
+use crate::{
+    reading::Excerpt,
+    target::{ImportOptions, TableFormat},
+};
+
+/// A source of the snapshot with its target and the selected streams.
+#[derive(Debug)]
+pub struct PlannedSource<'a> {
+    pub source: &'a SourceMeta,
+    /// Path or URL of the target.
+    pub target: OsString,
+    /// True if the target is an entry in a directory for several sources.
+    pub shares_directory: bool,
+    /// Format of the tables if the target is a directory with a file for each, and not a database.
+    pub format: Option<TableFormat>,
+    /// Selected streams, in the order of the manifest.
+    pub streams: Vec<&'a Stream>,
+    /// True if streams of the source are left out.
+    pub partial: bool,
+    /// True if the user named the streams.
+    pub has_selected_streams: bool,
+    /// Files that the user named, if the source is a file tree. Only these are restored.
+    pub files: Option<SelectedFiles>,
+}
+
+impl PlannedSource<'_> {
+    /// Returns the streams to restore, or the selected part of one.
+    #[must_use]
+    pub fn excerpts(&self) -> Vec<Excerpt<'_>> {
+        match &self.files {
+            Some(files) => vec![files.excerpt()],
+            None => self.streams.iter().map(|&stream| stream.into()).collect(),
+        }
+    }
+
+    pub(crate) fn options(&self, options: ImportOptions) -> ImportOptions {
+        ImportOptions {
+            partial: self.partial,
+            has_selected_streams: self.has_selected_streams,
+            ..options
+        }
+    }
+}
