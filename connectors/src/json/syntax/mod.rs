@@ -1,0 +1,132 @@
+//! Rows as JSON objects, in which snapshots contain all plain tables. Conditions on them are in the SQL of SQLite.
+
+mod decoder;
+
+use std::ops::Range;
+
+use protocol::manifest::{StreamKind, StreamMeta};
+
+use super::object;
+use crate::{
+    rows::{
+        ColumnType, Evaluator, Features, Frame, MalformedRow, RowCodec, RowSyntax, SchemaObjects,
+        Syntax, TableDescription, Value,
+        decode::{RowDecoder, size_without},
+        sql::{FirstToken, Token},
+    },
+    sqlite::{self, Encoding, syntax::evaluator::InMemory},
+};
+
+pub(crate) const SYNTAX: RowSyntax = &Objects;
+
+#[derive(Debug)]
+struct Objects;
+
+impl Syntax for Objects {
+    fn features(&self) -> &'static Features {
+        &Features {
+            has_sql: false,
+            has_schemas: false,
+            ignores_case: true,
+            is_strict: false,
+            internal_prefix: None,
+            samples_table: None,
+            row_number_names: &[],
+            caseless_collation: None,
+            unpadded_collation: None,
+            own_statements: &[],
+        }
+    }
+
+    fn for_schema(&'static self, _: &[u8]) -> RowSyntax {
+        self
+    }
+
+    fn is_utf8(&self, _: &[u8]) -> bool {
+        true
+    }
+
+    fn script_name(&self, _: StreamKind, _: &str) -> Option<String> {
+        None
+    }
+
+    fn head_and_tail(&self, _: &TableDescription, _: &str) -> Option<(String, Vec<u8>)> {
+        Some(Default::default())
+    }
+
+    fn frame(&self, _: &TableDescription) -> Frame {
+        Frame {
+            prefix: b"{".to_vec(),
+            separator: b',',
+            suffix: b"}\n",
+            has_names: true,
+        }
+    }
+
+    /// Leaves the fields of missing members empty.
+    fn split(&self, codec: &RowCodec, line: &[u8], fields: &mut Vec<Range<usize>>) -> Option<()> {
+        let row = std::str::from_utf8(line.strip_suffix(b"\n")?).ok()?;
+        fields.resize(codec.names.len(), 0..0);
+        for (name, value) in object::parse(row).ok()?.0 {
+            let start = object::offset_in(row, value.get());
+            fields[*codec.positions.get(&*name.0)?] = start..start + value.get().len();
+        }
+        Some(())
+    }
+
+    fn is_verbatim(&self, _: &[u8]) -> bool {
+        false
+    }
+
+    fn decode<'a>(&self, field: &'a [u8]) -> Result<Option<Value<'a>>, MalformedRow> {
+        Value::from_json(std::str::from_utf8(field).map_err(|_| MalformedRow)?)
+    }
+
+    fn encode(&self, value: Option<&Value<'_>>, out: &mut Vec<u8>) {
+        match value {
+            None => out.extend_from_slice(b"null"),
+            Some(value) => value.write_json(out),
+        }
+    }
+
+    fn decoder(&self, table: &StreamMeta) -> Box<dyn RowDecoder> {
+        Box::new(decoder::ObjectRows::new(table))
+    }
+
+    fn min_plain_size(&self, table: &StreamMeta) -> u64 {
+        // CSV has no bytes for NULL and for the names. An escape can become a single byte.
+        let names = (table.columns.iter()).map(|column| column.name.len() + "{\"\":null}".len());
+        size_without(table, names.sum()) / 6
+    }
+
+    fn load_command(&self, _: &StreamMeta, _: &str) -> Option<String> {
+        None
+    }
+
+    fn statements(&self, sql: &str) -> Result<Vec<Range<usize>>, String> {
+        sqlite::syntax::of(Encoding::Utf8).statements(sql)
+    }
+
+    fn first_token(&self, sql: &str, previous: Option<&Token>) -> FirstToken {
+        sqlite::syntax::of(Encoding::Utf8).first_token(sql, previous)
+    }
+
+    fn table_name(&self, _: String, table: String) -> String {
+        table
+    }
+
+    fn column_type(&self, _: &str, _: &str, _: &[i32]) -> ColumnType {
+        ColumnType::Any
+    }
+
+    fn evaluator(&self) -> Box<dyn Evaluator> {
+        Box::new(InMemory {
+            has_untyped_values: true,
+            ..InMemory::new()
+        })
+    }
+
+    fn objects(&self) -> Option<&'static dyn SchemaObjects> {
+        None
+    }
+}

@@ -1,0 +1,96 @@
+//! Fields in the text format of COPY.
+
+use std::ops::Range;
+
+use data_encoding::HEXLOWER_PERMISSIVE as HEX;
+
+use crate::{
+    postgres::charset,
+    rows::{MalformedRow, Value},
+};
+
+/// Characters that COPY escapes, each with the letter after the backslash.
+const COPY_ESCAPES: [(u8, u8); 7] = [
+    (b'\\', b'\\'),
+    (b'\n', b'n'),
+    (b'\t', b't'),
+    (b'\r', b'r'),
+    (8, b'b'),
+    (11, b'v'),
+    (12, b'f'),
+];
+
+/// Tests eight bytes at a time. Fields are so short that a call of `memchr` for each would take longer.
+pub(super) fn split_at_tabs(row: &[u8], fields: &mut Vec<Range<usize>>) {
+    const LOW_BITS: u64 = u64::from_ne_bytes([0x7f; 8]);
+    let (words, rest) = row.as_chunks::<8>();
+    let (mut last, mut start) = ([0; 8], 0);
+    last[..rest.len()].copy_from_slice(rest);
+    for (index, word) in words.iter().chain([&last]).enumerate() {
+        let word = u64::from_le_bytes(*word) ^ u64::from_ne_bytes([b'\t'; 8]);
+        let mut tabs = !(((word & LOW_BITS) + LOW_BITS) | word | LOW_BITS);
+        while tabs != 0 {
+            let end = 8 * index + tabs.trailing_zeros() as usize / 8;
+            fields.push(start..end);
+            (start, tabs) = (end + 1, tabs & (tabs - 1));
+        }
+    }
+    fields.push(start..row.len());
+}
+
+pub(super) fn decode_copy(field: &[u8]) -> Result<Value<'_>, MalformedRow> {
+    if memchr::memchr(b'\\', field).is_none() {
+        return Ok(std::str::from_utf8(field).map_or_else(|_| Value::binary(field), Value::text));
+    }
+    let (mut text, mut rest) = (Vec::with_capacity(field.len()), field);
+    while let Some(at) = memchr::memchr(b'\\', rest) {
+        text.extend_from_slice(&rest[..at]);
+        if let [
+            b'\\',
+            b'x',
+            high @ (b'8'..=b'9' | b'a'..=b'f'),
+            low,
+            after @ ..,
+        ] = &rest[at..]
+        {
+            // The encoding of the database has no character for this byte.
+            let byte = HEX.decode(&[*high, *low]).map_err(|_| MalformedRow)?[0];
+            text.extend(charset::stand_in(byte).encode_utf8(&mut [0; 4]).bytes());
+            rest = after;
+            continue;
+        }
+        let escape = COPY_ESCAPES
+            .iter()
+            .find(|(_, letter)| rest.get(at + 1) == Some(letter));
+        text.push(escape.ok_or(MalformedRow)?.0);
+        rest = &rest[at + 2..];
+    }
+    text.extend_from_slice(rest);
+    Ok(String::from_utf8(text).map_or_else(|error| Value::binary(error.as_bytes()), Value::text))
+}
+
+pub(super) fn encode_copy_text(text: &str, out: &mut Vec<u8>) {
+    if !charset::has_stand_ins(text) {
+        return encode_copy(text.as_bytes(), out);
+    }
+    for c in text.chars() {
+        match charset::byte_of(c) {
+            Some(byte) => out.extend(format!("\\x{byte:02x}").bytes()),
+            None => encode_copy(c.encode_utf8(&mut [0; 4]).as_bytes(), out),
+        }
+    }
+}
+
+fn encode_copy(text: &[u8], out: &mut Vec<u8>) {
+    if !text.iter().fold(false, |found, &byte| {
+        found | (byte < b' ') | (byte == b'\\')
+    }) {
+        return out.extend_from_slice(text);
+    }
+    for &byte in text {
+        match COPY_ESCAPES.iter().find(|(escaped, _)| *escaped == byte) {
+            Some(&(_, letter)) => out.extend_from_slice(&[b'\\', letter]),
+            None => out.push(byte),
+        }
+    }
+}

@@ -1,0 +1,205 @@
+//! Rows in the text format of COPY, and the SQL of `pg_dump`.
+
+mod condition;
+mod decoder;
+mod fields;
+mod functions;
+mod objects;
+
+use std::ops::Range;
+
+use protocol::manifest::{StreamKind, StreamMeta};
+
+use super::{
+    name::{COPY_TAIL, CopyHead, TableName, literal},
+    restore, script,
+};
+use crate::{
+    rows::{
+        ColumnType, Evaluator, Features, Frame, MalformedRow, RowCodec, RowSyntax, SchemaObjects,
+        Syntax, TableDescription, Value,
+        decode::RowDecoder,
+        sql::{FirstToken, Token, TokenKind},
+    },
+    sqlite::syntax::{common_token, evaluator::InMemory},
+};
+
+pub(crate) const SYNTAX: RowSyntax = &CopySyntax;
+
+#[derive(Debug)]
+struct CopySyntax;
+
+impl Syntax for CopySyntax {
+    fn features(&self) -> &'static Features {
+        &Features {
+            has_sql: true,
+            has_schemas: true,
+            ignores_case: false,
+            is_strict: true,
+            internal_prefix: None,
+            samples_table: None,
+            row_number_names: &[],
+            caseless_collation: None,
+            unpadded_collation: None,
+            own_statements: &[
+                "SET",
+                objects::SET_SEQUENCE,
+                "SELECT pg_catalog . set_config",
+            ],
+        }
+    }
+
+    fn for_schema(&'static self, _: &[u8]) -> RowSyntax {
+        self
+    }
+
+    fn is_utf8(&self, script: &[u8]) -> bool {
+        restore::is_utf8(script)
+    }
+
+    fn script_name(&self, kind: StreamKind, _: &str) -> Option<String> {
+        Some(match kind {
+            StreamKind::Before => "before".to_owned(),
+            _ => "after".to_owned(),
+        })
+    }
+
+    fn head_and_tail(&self, table: &TableDescription, into: &str) -> Option<(String, Vec<u8>)> {
+        let columns = table.row_columns().map(|column| column.name.clone());
+        let head = CopyHead {
+            table: TableName::parse(into)?,
+            columns: columns.collect(),
+        };
+        Some((head.encode(), COPY_TAIL.to_vec()))
+    }
+
+    fn frame(&self, _: &TableDescription) -> Frame {
+        Frame {
+            prefix: Vec::new(),
+            separator: b'\t',
+            suffix: b"\n",
+            has_names: false,
+        }
+    }
+
+    fn split(&self, codec: &RowCodec, line: &[u8], fields: &mut Vec<Range<usize>>) -> Option<()> {
+        let row = line.strip_suffix(b"\n")?;
+        if !codec.names.is_empty() || !row.is_empty() {
+            fields::split_at_tabs(row, fields);
+        }
+        Some(())
+    }
+
+    fn is_verbatim(&self, line: &[u8]) -> bool {
+        line.get(1..).is_some_and(|rest| {
+            !line.iter().zip(rest).fold(false, |found, (byte, next)| {
+                found | ((*byte == b'\\') & (*next != b'N'))
+            })
+        })
+    }
+
+    fn decode<'a>(&self, field: &'a [u8]) -> Result<Option<Value<'a>>, MalformedRow> {
+        match field {
+            b"\\N" => Ok(None),
+            _ => fields::decode_copy(field).map(Some),
+        }
+    }
+
+    fn encode(&self, value: Option<&Value<'_>>, out: &mut Vec<u8>) {
+        match value {
+            None => out.extend_from_slice(b"\\N"),
+            Some(value) => fields::encode_copy_text(&value.text, out),
+        }
+    }
+
+    fn decoder(&self, table: &StreamMeta) -> Box<dyn RowDecoder> {
+        Box::new(decoder::CopyRows::new(table))
+    }
+
+    fn min_plain_size(&self, table: &StreamMeta) -> u64 {
+        // CSV has no bytes for NULL. An escape can become a single byte.
+        crate::rows::decode::size_without(table, table.columns.len() * "\\N".len()) / 2
+    }
+
+    /// Returns a command of `psql`, in which no name can have a newline.
+    fn load_command(&self, table: &StreamMeta, file: &str) -> Option<String> {
+        let columns = table.row_columns().map(|column| column.name.clone());
+        let head = CopyHead {
+            table: TableName::parse(&table.name)?,
+            columns: columns.collect(),
+        };
+        let (relation, file) = (head.relation(), literal(file));
+        let command = format!("\\copy {relation} FROM {file} WITH (FORMAT csv, HEADER)\n\n");
+        (!relation.contains(['\n', '\r'])).then_some(command)
+    }
+
+    fn statements(&self, sql: &str) -> Result<Vec<Range<usize>>, String> {
+        script::statements(sql.as_bytes())
+    }
+
+    fn first_token(&self, sql: &str, _: Option<&Token>) -> FirstToken {
+        postgres_token(sql).unwrap_or_else(|| common_token(sql))
+    }
+
+    fn table_name(&self, schema: String, table: String) -> String {
+        TableName { schema, table }.to_string()
+    }
+
+    fn column_type(&self, sql: &str, name: &str, numbers: &[i32]) -> ColumnType {
+        match name {
+            _ if sql.ends_with(']') => ColumnType::Array,
+            _ if sql.ends_with(".citext") => ColumnType::Text,
+            _ if sql.contains('.') => ColumnType::Other,
+            "text" | "character" | "bpchar" => ColumnType::Text,
+            "smallint" => ColumnType::Integer {
+                max: i16::MAX.into(),
+            },
+            "integer" => ColumnType::Integer {
+                max: i32::MAX.into(),
+            },
+            "bigint" => ColumnType::Integer { max: i64::MAX },
+            "numeric" | "real" | "double" => ColumnType::Decimal {
+                digits: numbers
+                    .first()
+                    .map(|digits| digits.saturating_sub(*numbers.get(1).unwrap_or(&0))),
+            },
+            "date" | "timestamp" => ColumnType::Date,
+            "boolean" => ColumnType::Boolean,
+            "uuid" => ColumnType::Uuid,
+            "json" | "jsonb" => ColumnType::Json,
+            "bytea" => ColumnType::Binary,
+            "inet" | "cidr" => ColumnType::IpAddress,
+            _ => ColumnType::Other,
+        }
+    }
+
+    fn evaluator(&self) -> Box<dyn Evaluator> {
+        let evaluator = InMemory {
+            translate: condition::translate_condition,
+            ..InMemory::new()
+        };
+        functions::define(&evaluator.connection).expect("only a lack of memory prevents this");
+        Box::new(evaluator)
+    }
+
+    fn objects(&self) -> Option<&'static dyn SchemaObjects> {
+        Some(&objects::Objects)
+    }
+}
+
+/// Returns the first token if SQLite would read it differently. `pg_dump` doubles quotes even in strings with escapes.
+fn postgres_token(sql: &str) -> Option<FirstToken> {
+    if sql.starts_with(['[', '`']) {
+        return Some((Some(TokenKind::Symbol), sql[..1].to_owned(), 1));
+    }
+    let name_len = sql
+        .strip_prefix('$')?
+        .find(|c: char| !c.is_ascii_alphabetic() && c != '_')?;
+    let tag = sql.get(..name_len + 2).filter(|tag| tag.ends_with('$'))?;
+    let (body, _) = sql[tag.len()..].split_once(tag)?;
+    Some((
+        Some(TokenKind::Literal),
+        body.to_owned(),
+        body.len() + 2 * tag.len(),
+    ))
+}

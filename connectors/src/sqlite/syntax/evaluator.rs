@@ -1,0 +1,146 @@
+//! Evaluates conditions on single rows in an empty database in memory. Other engines translate theirs for it.
+
+use rusqlite::{
+    Connection,
+    limits::Limit,
+    types::{ToSqlOutput, Value as SqlValue},
+};
+
+use crate::{
+    rows::{
+        ColumnType, Evaluator, Input, Value, ValueKind,
+        sql::{Token, TokenKind},
+    },
+    sqlite::message,
+};
+
+/// Maximum size in bytes of a value that a condition reads or computes.
+const VALUE_SIZE_MAX: i32 = 64 << 20;
+
+pub(crate) struct InMemory {
+    pub(crate) connection: Connection,
+    /// Converts a condition to the SQL of SQLite.
+    pub(crate) translate: fn(&[Token], &[Input<'_>]) -> Result<String, String>,
+    /// A text that is a number counts as one.
+    pub(crate) has_untyped_values: bool,
+}
+
+impl InMemory {
+    pub(crate) fn new() -> Self {
+        let open = || {
+            let connection = Connection::open_in_memory()?;
+            connection.set_limit(Limit::SQLITE_LIMIT_LENGTH, VALUE_SIZE_MAX)?;
+            Ok::<_, rusqlite::Error>(connection)
+        };
+        Self {
+            connection: open().expect("only a lack of memory prevents this"),
+            translate: |expression, _| Ok(verbatim(expression)),
+            has_untyped_values: false,
+        }
+    }
+
+    fn parameter<'v>(&self, value: &'v Value<'v>, kind: &ColumnType) -> ToSqlOutput<'v> {
+        let text = &*value.text;
+        let converted = if *kind == ColumnType::Boolean {
+            Some(SqlValue::from(["t", "true", "1"].contains(&text)))
+        } else if value.kind == ValueKind::Binary || *kind == ColumnType::Binary {
+            text.strip_prefix("\\x")
+                .and_then(|digits| {
+                    data_encoding::HEXLOWER_PERMISSIVE
+                        .decode(digits.as_bytes())
+                        .ok()
+                })
+                .map(SqlValue::Blob)
+        } else if value.kind == ValueKind::Number || self.has_untyped_values {
+            text.parse().map(SqlValue::Integer).ok().or_else(|| {
+                text.parse()
+                    .ok()
+                    .filter(|real: &f64| real.is_finite())
+                    .map(SqlValue::Real)
+            })
+        } else {
+            None
+        };
+        converted.map_or(text.into(), ToSqlOutput::Owned)
+    }
+}
+
+impl Evaluator for InMemory {
+    fn compile(
+        &self,
+        table: &str,
+        expression: &[Token],
+        inputs: &[Input<'_>],
+    ) -> Result<String, String> {
+        let sql = (self.translate)(expression, inputs)?;
+        let mut columns = vec!["0".to_owned()];
+        columns.extend(inputs.iter().map(input));
+        let query = format!(
+            "SELECT NOT NOT ({sql}) FROM (SELECT {}) AS {}",
+            columns.join(", "),
+            quote(table)
+        );
+        self.connection
+            .prepare(&query)
+            .map_err(|error| message(&error))?;
+        Ok(query)
+    }
+
+    fn evaluate<'v>(
+        &self,
+        query: &str,
+        values: &mut dyn Iterator<Item = (Option<&'v Value<'v>>, &ColumnType)>,
+    ) -> Result<Option<bool>, String> {
+        let parameters = values.map(|(value, kind)| {
+            value.map_or(ToSqlOutput::Owned(SqlValue::Null), |value| {
+                self.parameter(value, kind)
+            })
+        });
+        let parameters = rusqlite::params_from_iter(parameters);
+        (self.connection.prepare_cached(query))
+            .and_then(|mut query| query.query_row(parameters, |row| row.get(0)))
+            .map_err(|error| error.to_string())
+    }
+}
+
+fn quote(name: &str) -> String {
+    // SQLite would take an unknown name in double quotes for a text.
+    format!("`{}`", name.replace('`', "``"))
+}
+
+/// Returns the SQL that gives a parameter the name, the type and the collation of a column.
+fn input(column: &Input<'_>) -> String {
+    let parameter = match column.kind {
+        ColumnType::Integer { .. } => "CAST(? AS NUMERIC)",
+        ColumnType::Decimal { .. } => "CAST(? AS REAL)",
+        ColumnType::Text if column.ignores_padding => "CAST(rtrim(?) AS TEXT)",
+        ColumnType::Text => "CAST(? AS TEXT)",
+        _ => "?",
+    };
+    let collation = if column.ignores_case {
+        "NOCASE"
+    } else {
+        "BINARY"
+    };
+    format!("{parameter} COLLATE {collation} AS {}", quote(column.name))
+}
+
+pub(crate) fn push_token(sql: &mut String, token: &Token, next: Option<&Token>) {
+    match token.kind {
+        TokenKind::Literal => sql.extend(["'", &token.text.replace('\'', "''"), "'"]),
+        TokenKind::QuotedName => sql.push_str(&quote(&token.text)),
+        TokenKind::Word | TokenKind::Symbol => sql.push_str(&token.text),
+        TokenKind::Comment => sql.push(' '),
+    }
+    if next.is_some_and(|next| next.span.start > token.span.end) {
+        sql.push(' ');
+    }
+}
+
+pub(crate) fn verbatim(expression: &[Token]) -> String {
+    let mut sql = String::new();
+    for (position, token) in expression.iter().enumerate() {
+        push_token(&mut sql, token, expression.get(position + 1));
+    }
+    sql
+}

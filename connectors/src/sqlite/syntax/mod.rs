@@ -1,0 +1,204 @@
+//! Rows as statements, and the SQL of SQLite.
+
+mod decoder;
+pub(crate) mod evaluator;
+mod fields;
+
+use std::ops::Range;
+
+use protocol::manifest::{StreamKind, StreamMeta};
+
+use super::{
+    Encoding, collation, restore,
+    script::{self, Kind},
+    table::Table,
+};
+use crate::rows::{
+    ColumnType, Evaluator, Features, Frame, MalformedRow, RowCodec, RowSyntax, SchemaObjects,
+    Syntax, TableDescription, Value,
+    decode::RowDecoder,
+    sql::{FirstToken, Token, TokenKind},
+};
+
+/// Returns the syntax of a database with this encoding.
+pub(crate) fn of(encoding: Encoding) -> RowSyntax {
+    match encoding {
+        Encoding::Utf8 => &Statements(Encoding::Utf8),
+        Encoding::Utf16le => &Statements(Encoding::Utf16le),
+        Encoding::Utf16be => &Statements(Encoding::Utf16be),
+    }
+}
+
+#[derive(Debug)]
+struct Statements(Encoding);
+
+impl Syntax for Statements {
+    fn features(&self) -> &'static Features {
+        &Features {
+            has_sql: true,
+            has_schemas: false,
+            ignores_case: true,
+            is_strict: false,
+            internal_prefix: Some("sqlite_"),
+            samples_table: Some("sqlite_stat4"),
+            row_number_names: &["rowid", "_rowid_", "oid"],
+            caseless_collation: Some("nocase"),
+            unpadded_collation: Some("rtrim"),
+            own_statements: &["PRAGMA"],
+        }
+    }
+
+    fn for_schema(&'static self, start: &[u8]) -> RowSyntax {
+        let is_found = |found: &Encoding| {
+            let line = format!("PRAGMA encoding='{}';\n", found.name());
+            start.starts_with(line.as_bytes())
+        };
+        let known = [Encoding::Utf8, Encoding::Utf16le, Encoding::Utf16be];
+        of(known.into_iter().find(is_found).unwrap_or(self.0))
+    }
+
+    fn is_utf8(&self, _: &[u8]) -> bool {
+        true
+    }
+
+    fn script_name(&self, _: StreamKind, source: &str) -> Option<String> {
+        Some(source.to_owned())
+    }
+
+    fn head_and_tail(&self, table: &TableDescription, _: &str) -> Option<(String, Vec<u8>)> {
+        let table = table.in_sqlite();
+        Some((table.head(), table.tail().into_bytes()))
+    }
+
+    fn frame(&self, table: &TableDescription) -> Frame {
+        Frame {
+            prefix: table.in_sqlite().prefix().into_bytes(),
+            separator: b',',
+            suffix: Table::SUFFIX.as_bytes(),
+            has_names: false,
+        }
+    }
+
+    fn split(&self, codec: &RowCodec, line: &[u8], fields: &mut Vec<Range<usize>>) -> Option<()> {
+        fields::split_statement(&codec.frame.prefix, line, fields)
+    }
+
+    fn is_verbatim(&self, _: &[u8]) -> bool {
+        false
+    }
+
+    fn decode<'a>(&self, field: &'a [u8]) -> Result<Option<Value<'a>>, MalformedRow> {
+        match field {
+            b"NULL" => Ok(None),
+            _ => fields::decode_literal(field, self.0)
+                .map(Some)
+                .ok_or(MalformedRow),
+        }
+    }
+
+    fn encode(&self, value: Option<&Value<'_>>, out: &mut Vec<u8>) {
+        match value {
+            None => out.extend_from_slice(b"NULL"),
+            Some(value) => fields::encode_literal(value, self.0, out),
+        }
+    }
+
+    fn decoder(&self, table: &StreamMeta) -> Box<dyn RowDecoder> {
+        Box::new(decoder::SqliteRows::new(table, self.0))
+    }
+
+    fn min_plain_size(&self, table: &StreamMeta) -> u64 {
+        restore::size::min_size(table)
+    }
+
+    fn load_command(&self, _: &StreamMeta, _: &str) -> Option<String> {
+        None
+    }
+
+    fn statements(&self, sql: &str) -> Result<Vec<Range<usize>>, String> {
+        let (mut found, mut start, mut rest) = (Vec::new(), 0, sql.as_bytes());
+        while script::read_statement(&mut rest)
+            .map_err(|error| error.to_string())?
+            .is_some()
+        {
+            let end = sql.len() - rest.len();
+            found.push(start..end);
+            start = end;
+        }
+        Ok(found)
+    }
+
+    fn first_token(&self, sql: &str, previous: Option<&Token>) -> FirstToken {
+        let collation = previous.filter(|token| token.is("COLLATE"));
+        collation
+            .and_then(|_| marked_collation(sql))
+            .unwrap_or_else(|| common_token(sql))
+    }
+
+    fn table_name(&self, _: String, table: String) -> String {
+        table
+    }
+
+    fn column_type(&self, sql: &str, _: &str, _: &[i32]) -> ColumnType {
+        sqlite_type(&sql.to_ascii_lowercase())
+    }
+
+    fn evaluator(&self) -> Box<dyn Evaluator> {
+        Box::new(evaluator::InMemory::new())
+    }
+
+    /// SQLite counts again while it inserts the rows.
+    fn objects(&self) -> Option<&'static dyn SchemaObjects> {
+        None
+    }
+}
+
+impl TableDescription {
+    pub(super) fn in_sqlite(&self) -> Table {
+        Table {
+            name: self.name.clone(),
+            columns: self.row_columns().cloned().collect(),
+        }
+    }
+}
+
+/// Returns the name of a collation if a script for SQLite has a mark in its place. Edits must not take the mark for a comment.
+fn marked_collation(sql: &str) -> Option<FirstToken> {
+    let (name, len) = collation::parse_mark(sql)?;
+    let (kind, text, _) = common_token(name);
+    Some((kind, text, len))
+}
+
+pub(crate) fn common_token(sql: &str) -> FirstToken {
+    let (kind, token) = script::tokens(sql).next().expect("the text is not empty");
+    let kind = match kind {
+        Kind::Space => None,
+        Kind::LineComment | Kind::BlockComment(_) => Some(TokenKind::Comment),
+        Kind::Quoted if token.starts_with('\'') => Some(TokenKind::Literal),
+        Kind::Quoted => Some(TokenKind::QuotedName),
+        Kind::Word => Some(TokenKind::Word),
+        Kind::Symbol => Some(TokenKind::Symbol),
+    };
+    (
+        kind,
+        script::unquoted(token).unwrap_or(token.into()).into_owned(),
+        token.len(),
+    )
+}
+
+/// Follows the rules of SQLite for the affinity, and the usual names for other types.
+fn sqlite_type(sql: &str) -> ColumnType {
+    let has = |parts: &[&str]| parts.iter().any(|part| sql.contains(part));
+    match () {
+        () if has(&["int"]) => ColumnType::Integer { max: i64::MAX },
+        () if has(&["char", "clob", "text"]) => ColumnType::Text,
+        () if has(&["blob"]) => ColumnType::Binary,
+        () if has(&["real", "floa", "doub", "numeric", "decimal"]) => {
+            ColumnType::Decimal { digits: None }
+        }
+        () if has(&["date", "timestamp"]) => ColumnType::Date,
+        () if has(&["bool"]) => ColumnType::Boolean,
+        () if has(&["json"]) => ColumnType::Json,
+        () => ColumnType::Any,
+    }
+}
