@@ -1,0 +1,48 @@
+//! Finds and opens a live database whose rows can be changed.
+
+use snapshot::{location, source::SourceError};
+
+use crate::{
+    connector::Dbms,
+    environment, registry,
+    rows::{EditableDatabase, Location},
+};
+
+impl Location {
+    /// Returns `HOST:PORT/DATABASE`, by which a home knows the database, or `None` if it is a file.
+    #[must_use]
+    pub fn server_address(&self) -> Option<&str> {
+        let (engine, address) = std::str::from_utf8(&self.identity).ok()?.split_once('\0')?;
+        registry::named(engine)?.server().map(|_| address)
+    }
+
+    /// Parses a URL. Does not connect.
+    ///
+    /// # Errors
+    /// The URL is malformed, or names no database.
+    pub fn parse(given: &str) -> Result<Self, SourceError> {
+        let resolved = environment::resolve(given.as_ref())?;
+        let given = &*resolved.to_string_lossy();
+        dbms(given)?.locate(given)
+    }
+}
+
+/// Begins a transaction that can change the rows of a database.
+///
+/// # Errors
+/// The database does not exist, or cannot be read or locked.
+pub fn open_to_edit(url: &str) -> Result<Box<dyn EditableDatabase>, SourceError> {
+    let resolved = environment::resolve(url.as_ref())?;
+    let url = &*resolved.to_string_lossy();
+    dbms(url)?.open_to_edit(url)
+}
+
+fn dbms(url: &str) -> Result<&'static dyn Dbms, SourceError> {
+    let found = registry::by_prefix(url.as_ref()).and_then(|connector| connector.dbms());
+    found.ok_or_else(|| SourceError::Unsupported {
+        what: format!(
+            "{} is not a database: write postgres://… or sqlite:PATH",
+            location::redact(url)
+        ),
+    })
+}

@@ -1,0 +1,178 @@
+//! Answers of PostgreSQL to the questions for all connectors.
+
+use std::ffi::OsStr;
+
+use protocol::manifest::{Engine, StreamKind};
+use snapshot::{
+    source::{Source, SourceError},
+    target::{Placement, TableFormat, Target, TargetError},
+};
+
+use crate::{
+    SourceOptions,
+    connector::{
+        About, Connector, Dbms, Program, SchemaCheck, ScratchError, ScratchOptions, ScratchServer,
+        Server,
+    },
+    rows::{Database, EditableDatabase, Location, RowSyntax},
+};
+
+use super::{
+    address::{self, Parameters},
+    endpoint::Endpoint,
+    restore::{PostgresTarget, read_statements},
+    scratch::{self, percent_encoded},
+    source::{PostgresSource, error::failed},
+    syntax,
+};
+
+pub(crate) struct Postgres;
+
+impl Connector for Postgres {
+    fn about(&self) -> About {
+        About {
+            engine: Engine::POSTGRES,
+            prefix: None,
+            title: "PostgreSQL",
+            noun: "a PostgreSQL database",
+            format: "SQL (PostgreSQL)",
+            placement: Placement {
+                is_tree: false,
+                format: Some(TableFormat::Csv),
+                suffix: "",
+                // These streams also contain the large objects, which may be huge.
+                partial_runs_after: false,
+                takes_grants: true,
+            },
+            load_kind: Some("postgres"),
+            named_streams: &[StreamKind::Before, StreamKind::Table, StreamKind::After],
+            moves_rows: true,
+            notes_are_warnings: false,
+            has_types: true,
+            side_files: &[],
+            renaming_hint: "rename the column",
+        }
+    }
+
+    fn open_source(
+        &self,
+        given: &OsStr,
+        index: u32,
+        options: &SourceOptions,
+    ) -> Result<Box<dyn Source>, SourceError> {
+        let opened = PostgresSource::open(&given.to_string_lossy(), index)?;
+        Ok(Box::new(opened.with_tables(options.tables.clone())))
+    }
+
+    fn open_target(&self, given: &OsStr) -> Result<Box<dyn Target>, TargetError> {
+        Ok(Box::new(PostgresTarget::open(&given.to_string_lossy())?))
+    }
+
+    fn argument(&self, place: &[&str]) -> Option<String> {
+        let [address] = place else { return None };
+        Some(format!("postgres://{address}"))
+    }
+
+    fn syntax(&self) -> Option<RowSyntax> {
+        Some(syntax::SYNTAX)
+    }
+
+    fn dbms(&self) -> Option<&dyn Dbms> {
+        Some(self)
+    }
+}
+
+impl Dbms for Postgres {
+    fn open(&self, given: &OsStr) -> Result<Box<dyn Database>, SourceError> {
+        PostgresSource::open(&given.to_string_lossy(), 0)?.into_database()
+    }
+
+    fn open_to_edit(&self, given: &str) -> Result<Box<dyn EditableDatabase>, SourceError> {
+        PostgresSource::open(given, 0)?.into_editable()
+    }
+
+    fn locate(&self, given: &str) -> Result<Location, SourceError> {
+        let cannot = || failed("cannot use the address");
+        let mut parameters = Parameters::parse(given).map_err(cannot())?;
+        parameters.make_paths_absolute();
+        let mut url = parameters.public_url();
+        if given.starts_with("postgresql:") {
+            url = url.replacen("postgres:", "postgresql:", 1);
+        }
+        Ok(Location {
+            url,
+            identity: Endpoint::from_url(given).map_err(cannot())?.identity(),
+        })
+    }
+
+    fn address_in(&self, value: &str) -> Option<String> {
+        address::is_address(value).then(|| value.to_owned())
+    }
+
+    fn schema_check(&self) -> Option<SchemaCheck> {
+        Some(|meta, content| read_statements(meta, content, &mut |_| Ok(())))
+    }
+
+    fn query(&self, location: &OsStr, sql: &str) -> Program {
+        scratch::psql(&location.to_string_lossy()).args(["-c", sql])
+    }
+
+    fn server(&self) -> Option<&dyn Server> {
+        Some(self)
+    }
+}
+
+impl Server for Postgres {
+    fn is_address(&self, text: &str) -> bool {
+        address::is_address(text)
+    }
+
+    fn hosts_and_database(
+        &self,
+        address: &str,
+        variables: &dyn Fn(&str) -> Option<String>,
+    ) -> Option<(Vec<(String, u16)>, String)> {
+        let endpoint = Endpoint::parse(address, variables).ok()?;
+        let hosts = endpoint.hosts.iter().map(|host| match host.address {
+            Some(address) => (address.to_string(), host.port),
+            None if host.is_socket() => ("localhost".to_owned(), host.port),
+            None => (host.name.trim_end_matches('.').to_lowercase(), host.port),
+        });
+        Some((hosts.collect(), endpoint.database))
+    }
+
+    fn with_absolute_paths(&self, address: &str) -> Option<String> {
+        super::with_absolute_paths(address)
+    }
+
+    /// Converts `HOST:PORT/DATABASE`, where the host can be a directory or an IPv6 address.
+    fn recorded_address(&self, location: &str) -> Option<String> {
+        let (host, rest) = location.rsplit_once(':')?;
+        let (port, database) = rest.split_once('/')?;
+        let host = match host.contains(':') {
+            true => format!("[{host}]"),
+            false => percent_encoded(host.as_bytes()),
+        };
+        Some(format!(
+            "postgres://{host}:{port}/{}",
+            percent_encoded(database.as_bytes())
+        ))
+    }
+
+    fn variable_prefix(&self) -> &'static str {
+        "PG"
+    }
+
+    fn prepare_scratch(
+        &self,
+        options: &ScratchOptions<'_>,
+    ) -> Result<Box<dyn ScratchServer>, ScratchError> {
+        Ok(Box::new(scratch::Cluster::prepare(options)?))
+    }
+
+    fn scratch_hint(&self, program: &str) -> Option<&'static str> {
+        matches!(program, "initdb" | "postgres").then_some(
+            "pass `--scratch DIR` with a short path that the user `postgres` can reach, such as /var/tmp",
+        )
+    }
+}
