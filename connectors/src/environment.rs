@@ -2,10 +2,9 @@
 
 use std::{borrow::Cow, ffi::OsStr, path::Path};
 
-use percent_encoding::percent_decode_str;
 use snapshot::{source::SourceError, target::TargetError};
 
-use crate::postgres::address;
+use crate::registry::CONNECTORS;
 
 const PREFIX: &str = "env:";
 
@@ -46,23 +45,9 @@ pub(crate) fn resolve(given: &OsStr) -> Result<Cow<'_, OsStr>, VariableError> {
 
 /// Converts the value of a variable.
 fn database_address(value: &str) -> Option<String> {
-    if address::is_address(value) {
-        return Some(value.to_owned());
-    }
-    let value = value.strip_prefix("jdbc:").unwrap_or(value);
-    let (scheme, rest) = value.split_once(':')?;
-    ["sqlite", "sqlite3"]
-        .contains(&scheme.split('+').next()?)
-        .then_some(())?;
-    let rest = rest.split('?').next()?;
-    // For applications, the path in `sqlite:///shop.db` is relative.
-    let path = match rest.strip_prefix("//") {
-        Some(url) => percent_decode_str(url.strip_prefix('/')?)
-            .decode_utf8()
-            .ok()?,
-        None => rest.into(),
-    };
-    (!["", ":memory:"].contains(&&*path)).then(|| format!("sqlite:{path}"))
+    CONNECTORS
+        .iter()
+        .find_map(|connector| connector.dbms()?.address_in(value))
 }
 
 impl VariableError {

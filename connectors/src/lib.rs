@@ -1,22 +1,26 @@
 //! Connectors: the sources that an export reads, and the targets that an import writes to.
 //!
-//! Each connector has a folder, and an entry in `CONNECTORS`.
+//! Each connector has a folder that implements the traits of [`connector`], and an entry in [`CONNECTORS`]. Code outside of
+//! these folders asks the traits, and names no engine.
 
 use std::{
-    ffi::OsStr,
+    ffi::{OsStr, OsString},
     os::unix::ffi::OsStrExt,
     path::{Path, PathBuf},
 };
 
 use protocol::{dialect::Dialect, manifest::Engine};
 use snapshot::{
+    catalog::{self, SourceId},
     disk::parents,
     import::{PlannedSource, Targets},
     location::{may_hold_password, redact, scheme},
     source::{Source, SourceError},
     target::{Target, TargetError},
 };
+use store::{Store, StoreError};
 
+pub mod connector;
 pub mod csv;
 pub mod database;
 pub mod environment;
@@ -24,14 +28,25 @@ pub mod files;
 pub mod json;
 mod lines;
 pub mod location;
+mod origin;
 pub mod plain;
 pub mod postgres;
+mod registry;
 pub mod roots;
+mod rows;
 pub mod sqlite;
+mod table_file;
 pub mod tables;
 
-use database::{Database, FileDatabase};
+pub use registry::{
+    CONNECTORS, PLANNER, RECOVERED_TABLES, UnknownEngine, may_have_erasures, named, of,
+};
+
+use connector::Connector;
+use database::Database;
 use files::selection::FileRules;
+use registry::{by_address, by_prefix};
+use table_file::FileDatabase;
 use tables::TableRules;
 
 /// Options for opening a source.
@@ -65,30 +80,6 @@ impl SourceOptions {
     }
 }
 
-type OpenSource = fn(&OsStr, u32, &SourceOptions) -> Result<Box<dyn Source>, SourceError>;
-
-/// One kind of source and target.
-struct Connector {
-    engine: Engine,
-    /// Prefixes of the URLs that the connector opens.
-    prefixes: &'static [&'static str],
-    /// Describes a source of this kind in messages.
-    noun: &'static str,
-    /// Snapshots of this engine can be restored to a path without a prefix.
-    takes_paths: bool,
-    open_source: OpenSource,
-    open_target: fn(&OsStr) -> Result<Box<dyn Target>, TargetError>,
-}
-
-static CONNECTORS: [Connector; 6] = [
-    files::CONNECTOR,
-    sqlite::CONNECTOR,
-    postgres::CONNECTOR,
-    csv::CONNECTOR,
-    json::LINES_CONNECTOR,
-    json::ARRAY_CONNECTOR,
-];
-
 /// Path that stands for standard input.
 const STDIN: &str = "-";
 
@@ -106,12 +97,12 @@ pub fn open_source(
         return Err(SourceError::Unknown(redact(&given.to_string_lossy())));
     }
     match by_prefix(given) {
-        Some(connector) => (connector.open_source)(given, index, options),
+        Some(connector) => connector.open_source(given, index, options),
         None if given == STDIN => {
             let opened = files::source::StdinSource::open(&options.stdin_name, index)?;
             Ok(Box::new(opened))
         }
-        None => files::open_source(given, index, options),
+        None => files::Files.open_source(given, index, options),
     }
 }
 
@@ -134,12 +125,10 @@ pub fn open_database_with(
     let given = &*environment::resolve(given)?;
     let text = given.to_string_lossy();
     let connector = by_prefix(given).ok_or_else(|| SourceError::Unknown(redact(&text)))?;
-    if connector.engine == Engine::POSTGRES {
-        postgres::source::PostgresSource::open(&text, 0)?.into_database()
-    } else if connector.engine == Engine::SQLITE {
-        sqlite::source::SqliteSource::open(sqlite::path(given), 0)?.into_database()
-    } else {
-        FileDatabase::open(open_source(given, 0, options)?)
+    match (connector.dbms(), connector.syntax()) {
+        (Some(dbms), _) => dbms.open(given),
+        (None, Some(syntax)) => FileDatabase::open(open_source(given, 0, options)?, syntax),
+        (None, None) => Err(SourceError::Unknown(redact(&text))),
     }
 }
 
@@ -152,16 +141,15 @@ pub fn has_prefix(given: &OsStr) -> bool {
 /// Returns true if the name of a source contains no path: it is the address of a server, or `env:NAME`.
 #[must_use]
 pub fn is_remote(given: &OsStr) -> bool {
-    let is_address =
-        |text| postgres::address::is_address(text) || environment::variable(text).is_some();
-    given.to_str().is_some_and(is_address) && !Path::new(given).exists()
+    let is_variable = given.to_str().and_then(environment::variable).is_some();
+    by_address(given).is_some() || (is_variable && !Path::new(given).exists())
 }
 
 /// Returns the engine that an address or a prefix names, or `None` for a path.
 #[must_use]
 pub fn engine_of(given: &OsStr) -> Option<Engine> {
     let connector = by_prefix(&environment::resolve(given).ok()?)?;
-    Some(connector.engine.clone())
+    Some(connector.about().engine)
 }
 
 /// Returns the path that exports record as the location of a file or directory. `given` names it as for an export, such as
@@ -171,16 +159,47 @@ pub fn source_path(given: &str) -> Option<PathBuf> {
     let given = environment::resolve(given.as_ref()).ok()?;
     let given = given.to_str()?;
     let connector = by_prefix(given.as_ref());
-    let prefixes = connector.map_or(&[][..], |connector| connector.prefixes);
-    let path = prefixes
-        .iter()
-        .find_map(|prefix| given.strip_prefix(prefix));
+    let path = connector.and_then(|connector| given.strip_prefix(connector.about().prefix?));
     let path = path.unwrap_or(given);
-    let is_address = connector.is_some_and(|connector| connector.engine == Engine::POSTGRES);
+    let is_address = connector.is_some_and(|connector| connector.server().is_some());
     // The path may no longer exist.
     (!is_address)
         .then(|| parents::resolve(Path::new(path)))?
         .ok()
+}
+
+/// Returns the argument of `souverain export` for a source, without the name of a user. Returns `None` for standard input, for a
+/// part of a source, and for a source that an earlier version exported.
+pub fn source_argument(store: &Store, id: &SourceId) -> Result<Option<String>, StoreError> {
+    let identity = catalog::source_identity(store, id)?.unwrap_or_default();
+    let identity = String::from_utf8(identity).unwrap_or_default();
+    let parts: Vec<_> = identity.split('\0').collect();
+    Ok(named(parts[0]).and_then(|connector| connector.argument(&parts[1..])))
+}
+
+/// Returns a path or an address as an export names it: a file with tables begins with the prefix of its engine.
+#[must_use]
+pub fn with_prefix(engine: &Engine, location: &OsStr) -> OsString {
+    let prefix = of(engine)
+        .ok()
+        .and_then(|connector| connector.about().prefix);
+    let prefix = prefix.filter(|_| !has_prefix(location)).unwrap_or_default();
+    OsString::from_iter([prefix.as_ref(), location])
+}
+
+/// Iterates over the engines that have servers.
+pub fn servers() -> impl Iterator<Item = &'static dyn connector::Server> {
+    CONNECTORS
+        .into_iter()
+        .filter_map(|connector| connector.server())
+}
+
+/// Iterates over the endings of the files that any engine keeps beside a source.
+pub fn side_files() -> impl Iterator<Item = &'static str> {
+    CONNECTORS
+        .into_iter()
+        .flat_map(|connector| connector.about().side_files)
+        .copied()
 }
 
 /// Opens a target as a source, to compare it with the snapshot that was restored to it.
@@ -189,10 +208,7 @@ pub fn source_path(given: &str) -> Option<PathBuf> {
 /// The target cannot be read.
 pub fn open_restored(target: &OsStr, engine: &Engine) -> Result<Box<dyn Source>, SourceError> {
     let target = &*environment::resolve(target)?;
-    match by_engine(engine) {
-        Some(connector) => (connector.open_source)(target, 0, &SourceOptions::as_recorded(None)),
-        None => Err(SourceError::Unknown(redact(&target.to_string_lossy()))),
-    }
+    of(engine)?.open_source(target, 0, &SourceOptions::as_recorded(None))
 }
 
 /// Checks that paths and URLs can be the targets of one import.
@@ -227,7 +243,7 @@ pub fn check_target_names(targets: &Targets) -> Result<(), TargetError> {
     Ok(())
 }
 
-/// Returns true if a path is a target, is below it, or is a file that SQLite keeps beside it.
+/// Returns true if a path is a target, is below it, or is a file that an engine keeps beside it.
 fn is_within(path: &Path, target: &Path) -> bool {
     let ending = path
         .as_os_str()
@@ -235,7 +251,7 @@ fn is_within(path: &Path, target: &Path) -> bool {
         .strip_prefix(target.as_os_str().as_bytes());
     path.strip_prefix(target)
         .is_ok_and(|below| !below.starts_with(".."))
-        || matches!(ending, Some(b"-wal" | b"-shm" | b"-journal"))
+        || side_files().any(|side| ending == Some(side.as_bytes()))
 }
 
 /// Opens the targets of an import, one for each source.
@@ -248,9 +264,7 @@ pub fn open_targets(planned: &[PlannedSource<'_>]) -> Result<Vec<Box<dyn Target>
 
 fn open_target(part: &PlannedSource<'_>) -> Result<Box<dyn Target>, TargetError> {
     let (given, engine) = (&*part.target, &part.source.engine);
-    let Some(connector) = by_engine(engine) else {
-        return Err(TargetError::UnknownEngine(engine.clone()));
-    };
+    let connector = of(engine)?;
     if let Some(format) = part.format {
         return Ok(Box::new(plain::FolderTarget::open(
             Path::new(given),
@@ -260,33 +274,17 @@ fn open_target(part: &PlannedSource<'_>) -> Result<Box<dyn Target>, TargetError>
     }
     let resolved = environment::resolve(given)?;
     let fits = match by_prefix(&resolved) {
-        Some(named) => named.engine == *engine,
-        None => connector.takes_paths,
+        Some(named) => named.about().engine == *engine,
+        None => connector.server().is_none(),
     };
     match fits {
-        true => (connector.open_target)(&resolved),
+        true => connector.open_target(&resolved),
         false => Err(TargetError::Unsuitable(format!(
             "cannot restore {} to {}",
-            connector.noun,
+            connector.about().noun,
             redact(&given.to_string_lossy())
         ))),
     }
-}
-
-fn by_engine(engine: &Engine) -> Option<&'static Connector> {
-    CONNECTORS
-        .iter()
-        .find(|connector| connector.engine == *engine)
-}
-
-fn by_prefix(given: &OsStr) -> Option<&'static Connector> {
-    if given.to_str().is_some_and(postgres::address::is_address) && is_remote(given) {
-        return by_engine(&Engine::POSTGRES);
-    }
-    let starts = |prefix: &&str| given.as_bytes().starts_with(prefix.as_bytes());
-    CONNECTORS
-        .iter()
-        .find(|connector| connector.prefixes.iter().any(starts))
 }
 
 /// Returns true if `given` is neither a path nor a URL of a known kind.
@@ -297,7 +295,7 @@ fn is_unknown(given: &OsStr) -> bool {
     let text = given.to_str().unwrap_or_default();
     let is_path = text.starts_with(['/', '.']) && !text.starts_with("//");
     let is_known = match by_prefix(given) {
-        Some(_) => given != "sqlite:",
+        Some(connector) => connector.dbms().is_none() || connector.about().prefix != Some(text),
         None => {
             !given.is_empty() && scheme(text).is_none() && (is_path || !may_hold_password(text))
         }

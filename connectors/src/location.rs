@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use snapshot::disk::parents;
 
-use crate::{by_prefix, environment, is_remote, postgres::endpoint::Endpoint};
+use crate::{environment, registry::by_prefix};
 
 /// Place that a source names, whatever its spelling, user and options. Paths have no symbolic links.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -13,7 +13,7 @@ pub enum Location {
     Files(PathBuf),
     /// File with tables, such as a SQLite database.
     Tables(PathBuf),
-    /// PostgreSQL database, with the name and the port of each of its hosts. A Unix socket counts as `localhost`.
+    /// Database on a server, with the name and the port of each of its hosts. A Unix socket counts as `localhost`.
     Server {
         hosts: Vec<(String, u16)>,
         database: String,
@@ -28,20 +28,12 @@ impl Location {
     pub fn of(source: &str, variables: &dyn Fn(&str) -> Option<String>) -> Option<Self> {
         let resolved = environment::resolve(source.as_ref()).ok()?;
         let text = resolved.to_str()?;
-        if is_remote(&resolved) {
-            let endpoint = Endpoint::parse(text, variables).ok()?;
-            let hosts = endpoint.hosts.iter().map(|host| match host.address {
-                Some(address) => (address.to_string(), host.port),
-                None if host.is_socket() => ("localhost".to_owned(), host.port),
-                None => (host.name.trim_end_matches('.').to_lowercase(), host.port),
-            });
-            return Some(Self::Server {
-                hosts: hosts.collect(),
-                database: endpoint.database,
-            });
+        let connector = by_prefix(&resolved);
+        if let Some(server) = connector.and_then(|connector| connector.server()) {
+            let (hosts, database) = server.hosts_and_database(text, variables)?;
+            return Some(Self::Server { hosts, database });
         }
-        let prefixes = by_prefix(&resolved).map_or(&[][..], |connector| connector.prefixes);
-        let tables = prefixes.iter().find_map(|prefix| text.strip_prefix(prefix));
+        let tables = connector.and_then(|connector| text.strip_prefix(connector.about().prefix?));
         let path = parents::resolve(&Path::new("/").join(tables.unwrap_or(text))).ok()?;
         Some(match tables {
             Some(_) => Self::Tables(path),

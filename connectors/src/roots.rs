@@ -40,18 +40,11 @@ pub(crate) fn check(opened: impl AsFd) -> io::Result<()> {
         .ok_or_else(outside)
 }
 
-pub(crate) fn check_database(database: &rusqlite::Connection) -> io::Result<()> {
-    let id = || {
-        database
-            .query_row("PRAGMA application_id", [], |row| row.get::<_, i32>(0))
-            .map_err(io::Error::other)
-    };
-    (ROOTS.get().is_none() || id()? != PRIVATE_DATABASE)
-        .then_some(())
-        .ok_or_else(outside)
+pub(crate) fn is_limited() -> bool {
+    ROOTS.get().is_some()
 }
 
-fn outside() -> io::Error {
+pub(crate) fn outside() -> io::Error {
     io::Error::new(
         io::ErrorKind::PermissionDenied,
         "it is outside of the roots of the tenant",

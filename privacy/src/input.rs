@@ -64,16 +64,13 @@ impl<'a> Input<'a> {
         with_comments: bool,
         mut visit: impl FnMut(u32, &[u8]) -> Result<(), PrivacyError>,
     ) -> Result<(), PrivacyError> {
+        let Some(objects) = self.database.description().syntax.objects() else {
+            return Ok(());
+        };
         let (mut id, mut is_quoted, mut result) = (0, false, Ok(()));
         self.database.read_large_objects(&mut |line| {
-            if let Some(rest) = line
-                .strip_prefix(b"SELECT pg_catalog.lo_create(")
-                .filter(|_| !is_quoted)
-            {
-                id = String::from_utf8_lossy(rest)
-                    .trim_end_matches([')', ';', '\n'])
-                    .parse()
-                    .unwrap_or(0);
+            if let Some(next) = objects.large_object_id(line).filter(|_| !is_quoted) {
+                id = next;
             }
             // A comment can have several lines.
             let is_wanted = with_comments || !(is_quoted || line.starts_with(b"COMMENT"));

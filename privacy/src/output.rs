@@ -26,11 +26,8 @@ impl<'a> Output<'a> {
 
     /// Writes the SQL before or after the rows.
     pub(crate) fn script(&mut self, kind: StreamKind, sql: &str) -> Result<(), PrivacyError> {
-        let name = match self.syntax {
-            RowSyntax::Copy if kind == StreamKind::Before => "before".to_owned(),
-            RowSyntax::Copy => "after".to_owned(),
-            RowSyntax::Sqlite(_) => self.name.clone(),
-            RowSyntax::Object => return Ok(()),
+        let Some(name) = self.syntax.script_name(kind, &self.name) else {
+            return Ok(());
         };
         let mut stream = self.writer.stream(self.decl(kind, name));
         stream.write(sql.as_bytes())?;
@@ -50,8 +47,9 @@ impl<'a> Output<'a> {
                 "export the database again",
             )
         };
-        let (head, tail) = table
-            .head_and_tail(self.syntax, into)
+        let (head, tail) = self
+            .syntax
+            .head_and_tail(table, into)
             .ok_or_else(malformed)?;
         let decl = self.decl(StreamKind::Table, table.name.clone());
         let mut stream = self.writer.stream(StreamDecl {
@@ -71,10 +69,9 @@ impl<'a> Output<'a> {
 
     fn decl(&mut self, kind: StreamKind, name: String) -> StreamDecl {
         self.position += 1;
-        let extension = if self.syntax == RowSyntax::Object {
-            "jsonl"
-        } else {
-            "sql"
+        let extension = match self.syntax.features().has_sql {
+            true => "sql",
+            false => "jsonl",
         };
         StreamDecl {
             source: 0,

@@ -8,6 +8,7 @@ pub mod blocks;
 pub mod catalog;
 pub mod clock;
 pub mod contents;
+mod coverage;
 mod derived_index;
 pub mod diff;
 pub mod disk;

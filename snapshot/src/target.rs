@@ -15,6 +15,35 @@ pub enum Existing {
     Replace,
 }
 
+/// Rules by which an import places the streams of an engine.
+#[derive(Clone, Copy, Debug)]
+pub struct Placement {
+    /// The source consists of files, and not of tables.
+    pub is_tree: bool,
+    /// Format of the tables at a path if the user chooses none, or `None` if the source stays as it is.
+    pub format: Option<TableFormat>,
+    /// Ending of a source that stays as it is, in a directory for several sources.
+    pub suffix: &'static str,
+    /// A restore of some tables also runs the SQL after the rows.
+    pub partial_runs_after: bool,
+    /// A target can restore owners and privileges.
+    pub takes_grants: bool,
+}
+
+impl Placement {
+    /// Rules for tables that become files of a format.
+    #[must_use]
+    pub const fn plain(format: TableFormat) -> Self {
+        Self {
+            is_tree: false,
+            format: Some(format),
+            suffix: "",
+            partial_runs_after: false,
+            takes_grants: false,
+        }
+    }
+}
+
 /// Plain format for the tables of a database.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TableFormat {

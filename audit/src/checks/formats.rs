@@ -22,27 +22,12 @@ pub(super) const CHECK: Check = Check {
     run,
 };
 
-/// Engines, and the formats of their streams.
-const OPEN_FORMATS: [(&str, &str); 6] = [
-    ("tree", "tar"),
-    ("sqlite", "SQL (SQLite)"),
-    ("postgres", "SQL (PostgreSQL)"),
-    ("csv", "CSV"),
-    ("jsonl", "JSON Lines"),
-    ("json", "JSON"),
-];
-
 fn run(evidence: &Evidence<'_>) -> Vec<Finding> {
     let coverages = evidence
         .exports()
         .filter_map(|snapshot| snapshot.coverage.as_ref());
     let engines: BTreeSet<&String> = coverages.flat_map(|coverage| &coverage.engines).collect();
-    let format = |engine: &&String| {
-        OPEN_FORMATS
-            .iter()
-            .find(|(known, _)| known == engine)
-            .map(|(_, format)| *format)
-    };
+    let format = |engine: &&String| Some(connectors::named(engine)?.about().format);
     let formats: Option<Vec<&str>> = engines.iter().map(format).collect();
     let erasable = evidence
         .exports()

@@ -35,7 +35,12 @@ fn run(evidence: &Evidence<'_>) -> Vec<Finding> {
     }
     let names = evidence.series.iter().map(|series| &series.name);
     let mut databases: Vec<_> = names
-        .filter(|name| name.starts_with("sqlite:") || name.starts_with("postgres:"))
+        .filter(|name| {
+            let connector = name
+                .split_once(':')
+                .and_then(|(engine, _)| connectors::named(engine));
+            connector.is_some_and(|connector| connector.dbms().is_some())
+        })
         .map(quote)
         .collect();
     let coverages = || {
@@ -45,7 +50,9 @@ fn run(evidence: &Evidence<'_>) -> Vec<Finding> {
     };
     let mut engines = coverages().flatten().flat_map(|coverage| &coverage.engines);
     if databases.is_empty()
-        && !engines.any(|engine| ["postgres", "sqlite"].contains(&engine.as_str()))
+        && !engines.any(|engine| {
+            connectors::named(engine).is_none_or(|connector| connector.dbms().is_some())
+        })
     {
         return vec![match coverages().all(|coverage| coverage.is_some()) {
             true => Finding::new(Status::NotApplicable, message!("map.no-database")),

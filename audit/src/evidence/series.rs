@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use cid::Cid;
 use protocol::capsule::Mode;
-use snapshot::catalog::{self, SourceId};
+use snapshot::catalog::SourceId;
 use store::Store;
 
 use super::{
@@ -81,7 +81,7 @@ pub(super) fn find(
     for ((id, name), positions) in by_source {
         let (newest, argument) = (
             &snapshots[positions[0]],
-            catalog::source_argument(store, id)?,
+            connectors::source_argument(store, id)?,
         );
         // Without the options of the last export, the command could disclose data that this export kept back.
         let is_whole = newest

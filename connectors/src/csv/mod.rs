@@ -14,6 +14,7 @@ mod foreign;
 mod header;
 mod options;
 mod parser;
+mod quote;
 mod reader;
 mod source;
 mod stored;
@@ -25,26 +26,69 @@ mod title;
 pub use error::CsvError;
 pub use finding::{Doubt, Finding, Findings};
 pub use options::{CsvOptions, Separator};
+pub use quote::{put_csv, put_quoted_csv};
 pub use reader::Reader;
 pub use stored::{HeaderVerdict, judge_header};
 
 use std::{ffi::OsStr, os::unix::ffi::OsStrExt, path::Path};
 
 use protocol::manifest::Engine;
+use snapshot::{
+    source::{Source, SourceError},
+    target::{TableFormat, Target, TargetError},
+};
 
-use crate::{Connector, plain};
+use crate::{
+    SourceOptions,
+    connector::{About, Connector, Dbms},
+    json,
+    rows::RowSyntax,
+    table_file,
+};
 
 const PREFIX: &str = "csv:";
 
-pub(crate) const CONNECTOR: Connector = Connector {
-    engine: Engine::CSV,
-    prefixes: &[PREFIX],
-    noun: "a CSV file",
-    takes_paths: true,
-    open_source: |given, index, options| {
+/// Returns true if the name of a source is that of a CSV file.
+#[must_use]
+pub fn is_source(given: &OsStr) -> bool {
+    given.as_bytes().starts_with(PREFIX.as_bytes())
+}
+
+pub(crate) struct Csv;
+
+impl Connector for Csv {
+    fn about(&self) -> About {
+        About {
+            has_types: false,
+            renaming_hint: "if the first line of the file is a row, pass `--no-header` where the file is read; otherwise rename the column",
+            ..About::table_file(Engine::CSV, PREFIX, ["CSV", "a CSV file"], TableFormat::Csv)
+        }
+    }
+
+    fn open_source(
+        &self,
+        given: &OsStr,
+        index: u32,
+        options: &SourceOptions,
+    ) -> Result<Box<dyn Source>, SourceError> {
         let path = given.as_bytes().strip_prefix(PREFIX.as_bytes());
         let path = Path::new(OsStr::from_bytes(path.unwrap_or_default()));
         Ok(Box::new(source::CsvSource::open(path, index, options)?))
-    },
-    open_target: plain::refuse_url,
-};
+    }
+
+    fn open_target(&self, given: &OsStr) -> Result<Box<dyn Target>, TargetError> {
+        table_file::refuse_url(given)
+    }
+
+    fn argument(&self, place: &[&str]) -> Option<String> {
+        self.about().with_prefix(place)
+    }
+
+    fn syntax(&self) -> Option<RowSyntax> {
+        Some(json::syntax::SYNTAX)
+    }
+
+    fn dbms(&self) -> Option<&dyn Dbms> {
+        None
+    }
+}

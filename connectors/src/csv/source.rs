@@ -15,7 +15,7 @@ use snapshot::{
 };
 
 use super::{CsvError, CsvOptions, Findings, Reader};
-use crate::{SourceOptions, plain::file::TableFile};
+use crate::{SourceOptions, table_file::TableFile};
 
 /// Number of bytes to collect before writing.
 const FLUSH_LEN: usize = 64 << 10;

@@ -9,12 +9,10 @@ use super::{
     Separator,
     header::{Signs, may_be_personal},
     parser::Syntax,
+    put_csv,
     survey::{Sample, Survey},
 };
-use crate::{
-    database::{Database, Scan},
-    plain::put_csv,
-};
+use crate::rows::{Database, Scan};
 
 /// Number of rows that are compared with the header.
 const ROWS_MAX: u64 = 200;

@@ -4,14 +4,15 @@ use std::ops::ControlFlow;
 
 use protocol::manifest::{Stream, StreamKind};
 use snapshot::{
-    blocks::Blocks, catalog, import, open::OpenSnapshot, progress::Progress, source::SourceError,
+    blocks::Blocks, import, open::OpenSnapshot, progress::Progress, source::SourceError,
     target::TargetError,
 };
 
-use super::{Database, Description, LARGE_OBJECTS, LineVisitor, RowSyntax, Scan, TableDescription};
+use super::{Database, Description, LARGE_OBJECTS, LineVisitor, Scan, TableDescription};
 use crate::{
     lines::{Lines, ROW_LEN_MAX},
-    postgres,
+    origin::origin,
+    registry,
 };
 
 /// Maximum size in bytes of the SQL before the rows, of that after them, and of the head of a table.
@@ -43,7 +44,9 @@ impl<'a> StoredDatabase<'a> {
         );
         let description = Description {
             identity: origin(blocks, snapshot, index),
-            syntax: RowSyntax::of(&source.engine).ok_or(SourceError::Unsupported { what })?,
+            syntax: registry::of(&source.engine)?
+                .syntax()
+                .ok_or(SourceError::Unsupported { what })?,
             source,
             before: String::new(),
             after: String::new(),
@@ -64,7 +67,7 @@ impl<'a> StoredDatabase<'a> {
             }
         }
         let Description { syntax, before, .. } = &mut database.description;
-        syntax.set_encoding(before.as_bytes());
+        *syntax = syntax.for_schema(before.as_bytes());
         database.description.complete_from_sql();
         Ok(database)
     }
@@ -81,7 +84,7 @@ impl<'a> StoredDatabase<'a> {
                 });
             }
             StreamKind::After
-                if meta.name == LARGE_OBJECTS && self.description.syntax == RowSyntax::Copy =>
+                if meta.name == LARGE_OBJECTS && self.description.syntax.objects().is_some() =>
             {
                 self.large_objects = Some(stream);
                 self.description.has_large_objects = true;
@@ -106,7 +109,7 @@ impl<'a> StoredDatabase<'a> {
             script.extend_from_slice(line);
             ControlFlow::Continue(())
         })?;
-        if self.description.syntax == RowSyntax::Copy && !postgres::restore::is_utf8(&script) {
+        if !self.description.syntax.is_utf8(&script) {
             let name = &self.description.source.name;
             return Err(SourceError::Unsupported {
                 what: format!(
@@ -171,23 +174,6 @@ impl Database for StoredDatabase<'_> {
         self.large_objects
             .map_or(Ok(()), |stream| self.read(stream, visit))
     }
-}
-
-/// Returns the identity of a source in a snapshot. Names are not unique, so only the records of the home can tell that two
-/// snapshots have the same source.
-pub(crate) fn origin(blocks: &dyn Blocks, snapshot: &OpenSnapshot, index: usize) -> Vec<u8> {
-    let location = || {
-        let store = blocks.store()?;
-        let record = catalog::snapshot(store, &snapshot.root).ok()??;
-        catalog::source_location(store, record.source_ids.get(index)?).ok()?
-    };
-    let location = location().unwrap_or_else(|| {
-        format!(
-            "{}/{}",
-            snapshot.root, snapshot.manifest.sources[index].name
-        )
-    });
-    format!("snapshot\0snapshot of {location}").into_bytes()
 }
 
 fn malformed(stream: &Stream) -> SourceError {

@@ -6,47 +6,75 @@
 pub mod object;
 mod reader;
 mod source;
-pub(crate) mod string;
+pub(crate) mod syntax;
 
+use crate::rows::json_string as string;
 pub use reader::{JsonError, Layout, Reader};
 
 use std::{ffi::OsStr, os::unix::ffi::OsStrExt, path::Path};
 
 use protocol::manifest::Engine;
-use snapshot::source::{Source, SourceError};
-
-use crate::{Connector, plain};
-
-const LINES_PREFIX: &str = "jsonl:";
-const ARRAY_PREFIX: &str = "json:";
-
-/// JSON Lines: an object per line.
-pub(crate) const LINES_CONNECTOR: Connector = Connector {
-    engine: Engine::JSONL,
-    prefixes: &[LINES_PREFIX],
-    noun: "a JSON Lines file",
-    takes_paths: true,
-    open_source: |given, index, _| open_source(given, LINES_PREFIX, Layout::Lines, index),
-    open_target: plain::refuse_url,
+use snapshot::{
+    source::{Source, SourceError},
+    target::{TableFormat, Target, TargetError},
 };
 
-/// A JSON array of objects.
-pub(crate) const ARRAY_CONNECTOR: Connector = Connector {
-    engine: Engine::JSON,
-    prefixes: &[ARRAY_PREFIX],
-    noun: "a JSON file",
-    takes_paths: true,
-    open_source: |given, index, _| open_source(given, ARRAY_PREFIX, Layout::Array, index),
-    open_target: plain::refuse_url,
+use crate::{
+    SourceOptions,
+    connector::{About, Connector, Dbms},
+    rows::RowSyntax,
+    table_file,
 };
 
-fn open_source(
-    given: &OsStr,
-    prefix: &str,
-    layout: Layout,
-    index: u32,
-) -> Result<Box<dyn Source>, SourceError> {
-    let path = given.as_bytes().strip_prefix(prefix.as_bytes());
-    let path = Path::new(OsStr::from_bytes(path.unwrap_or_default()));
-    Ok(Box::new(source::JsonSource::open(path, index, layout)?))
+pub(crate) struct Json(pub(crate) Layout);
+
+impl Connector for Json {
+    fn about(&self) -> About {
+        let about = match self.0 {
+            Layout::Lines => About::table_file(
+                Engine::JSONL,
+                "jsonl:",
+                ["JSON Lines", "a JSON Lines file"],
+                TableFormat::Jsonl,
+            ),
+            Layout::Array => About::table_file(
+                Engine::JSON,
+                "json:",
+                ["JSON", "a JSON file"],
+                TableFormat::Json,
+            ),
+        };
+        About {
+            renaming_hint: "the keys of the objects become columns: make the identifier a value, as in [{\"email\": …}, …]",
+            ..about
+        }
+    }
+
+    fn open_source(
+        &self,
+        given: &OsStr,
+        index: u32,
+        _: &SourceOptions,
+    ) -> Result<Box<dyn Source>, SourceError> {
+        let prefix = self.about().prefix.unwrap_or_default();
+        let path = given.as_bytes().strip_prefix(prefix.as_bytes());
+        let path = Path::new(OsStr::from_bytes(path.unwrap_or_default()));
+        Ok(Box::new(source::JsonSource::open(path, index, self.0)?))
+    }
+
+    fn open_target(&self, given: &OsStr) -> Result<Box<dyn Target>, TargetError> {
+        table_file::refuse_url(given)
+    }
+
+    fn argument(&self, place: &[&str]) -> Option<String> {
+        self.about().with_prefix(place)
+    }
+
+    fn syntax(&self) -> Option<RowSyntax> {
+        Some(syntax::SYNTAX)
+    }
+
+    fn dbms(&self) -> Option<&dyn Dbms> {
+        None
+    }
 }

@@ -5,7 +5,7 @@ use std::io::{self, BufRead, Read};
 use protocol::text::{self, TextError};
 
 use super::object;
-use crate::database::memory;
+use crate::rows::memory;
 
 /// Maximum length of an object in bytes.
 const OBJECT_LEN_MAX: usize = 256 << 20;

@@ -9,7 +9,7 @@ use snapshot::{
 };
 
 use super::{JsonError, Layout, Reader, object};
-use crate::plain::file::TableFile;
+use crate::table_file::TableFile;
 
 /// Maximum number of different names in the objects of a file. The manifest lists them all.
 const COLUMNS_MAX: usize = 10_000;

@@ -12,11 +12,7 @@ use snapshot::target::{
 };
 
 use super::table::TableSource;
-use crate::{
-    files::restore::new_files::NewFiles,
-    postgres::name::{CopyHead, TableName, literal},
-    sqlite,
-};
+use crate::{files::restore::new_files::NewFiles, registry};
 
 /// File with all SQL of the database except its rows.
 const SCHEMA: &str = "schema.sql";
@@ -36,8 +32,6 @@ pub struct FolderTarget {
 struct StartedImport {
     files: NewFiles,
     source: TableSource,
-    /// True if `schema.sql` also loads the tables.
-    loads_tables: bool,
     /// Name of the file that takes all tables, if the format is a workbook.
     workbook: Option<String>,
 }
@@ -56,31 +50,6 @@ impl FolderTarget {
     }
 }
 
-/// Returns a lower limit of the size of a stream in any plain format, in bytes.
-fn min_size(engine: &Engine, meta: &StreamMeta) -> u64 {
-    let Some(rows) = meta.rows else {
-        return meta.bytes;
-    };
-    if *engine == Engine::SQLITE {
-        return sqlite::restore::size::min_size(meta);
-    }
-    // CSV has no bytes for NULL and for the names in a JSON object. An escape can become a single byte.
-    let (dropped, escape_len): (usize, u64) = match *engine == Engine::POSTGRES {
-        true => (meta.columns.len() * "\\N".len(), 2),
-        false => (
-            meta.columns
-                .iter()
-                .map(|column| column.name.len() + "{\"\":null}".len())
-                .sum(),
-            6,
-        ),
-    };
-    let dropped = rows
-        .saturating_mul(dropped as u64)
-        .saturating_add(meta.head.into());
-    meta.bytes.saturating_sub(dropped) / escape_len
-}
-
 impl Target for FolderTarget {
     fn protect_files(&mut self, files: &[PathBuf]) {
         self.protected_files.extend_from_slice(files);
@@ -92,14 +61,17 @@ impl Target for FolderTarget {
     }
 
     fn space_needed(&self, streams: &[&Stream], _: ImportOptions) -> Option<SpaceNeeded> {
+        let syntax = registry::of(&self.engine).ok()?.syntax()?;
         // Compression can make the tables of a workbook almost any size.
         let is_compressed = |stream: &Stream| {
             self.format == TableFormat::Xlsx && stream.meta.kind == StreamKind::Table
         };
-        let sizes = streams
-            .iter()
-            .filter(|stream| !is_compressed(stream))
-            .map(|stream| min_size(&self.engine, &stream.meta));
+        let sizes = streams.iter().filter(|stream| !is_compressed(stream)).map(
+            |Stream { meta, .. }| match meta.rows {
+                Some(_) => syntax.min_plain_size(meta),
+                None => meta.bytes,
+            },
+        );
         Some(SpaceNeeded {
             path: self.path.clone(),
             bytes: sizes.fold(0, u64::saturating_add),
@@ -118,7 +90,6 @@ impl Target for FolderTarget {
         self.import = Some(StartedImport {
             source: TableSource::new(source, self.format, options)?,
             files: NewFiles::begin(&self.path, options.existing)?,
-            loads_tables: source.engine == Engine::POSTGRES && self.format == TableFormat::Csv,
             workbook: (self.format == TableFormat::Xlsx)
                 .then(|| file_name(&source.name, self.format)),
         });
@@ -146,7 +117,8 @@ impl Target for FolderTarget {
         };
         let path = file.path.clone();
         let report = import.source.write_rows(meta, content, &mut file, &path)?;
-        if let Some(command) = load_command(meta, &name).filter(|_| import.loads_tables) {
+        let command = import.source.syntax.load_command(meta, &name);
+        if let Some(command) = command.filter(|_| self.format == TableFormat::Csv) {
             let mut schema = import.files.append(SCHEMA)?;
             let written = schema.write_all(command.as_bytes());
             written.map_err(|cause| TargetError::Io {
@@ -191,18 +163,6 @@ pub fn file_name(table: &str, format: TableFormat) -> String {
         }
     }
     format!("{name}.{}", format.name())
-}
-
-/// Returns the command of `psql` that loads a table, or `None` if a name has a newline, which no such command can have.
-fn load_command(table: &StreamMeta, file: &str) -> Option<String> {
-    let columns = table.row_columns().map(|column| column.name.clone());
-    let head = CopyHead {
-        table: TableName::parse(&table.name)?,
-        columns: columns.collect(),
-    };
-    let (relation, file) = (head.relation(), literal(file));
-    let command = format!("\\copy {relation} FROM {file} WITH (FORMAT csv, HEADER)\n\n");
-    (!relation.contains(['\n', '\r'])).then_some(command)
 }
 
 #[cfg(test)]

@@ -10,25 +10,15 @@ use super::{
     formula, long_value,
     tally::Tally,
 };
+pub(crate) use crate::rows::decode::Values;
 
 /// Number of encoded bytes to collect before writing.
 const FLUSH_LEN: usize = 64 << 10;
 /// Number of encoded bytes from which a row is written before its end.
 const ROW_PART_LEN: usize = 1 << 20;
 
-/// Receiver of the values of a row.
-pub(super) trait Values {
-    /// Adds the value of the next column.
-    fn value(&mut self, value: Value<'_>);
-
-    /// Adds all values of the row as an object in JSON. Returns false if the format needs single values.
-    fn object(&mut self, _object: &str) -> bool {
-        false
-    }
-}
-
 /// Writer of the rows of one table.
-pub(super) trait RowWriter: Values {
+pub(crate) trait RowWriter: Values {
     /// Begins a row, in which each column must then get a value.
     fn begin_row(&mut self);
 
@@ -44,7 +34,7 @@ pub(super) trait RowWriter: Values {
 }
 
 /// Writer of a table as CSV, JSON Lines or JSON.
-pub(super) struct TextRows<'a> {
+pub(crate) struct TextRows<'a> {
     table: &'a StreamMeta,
     encoder: RowEncoder,
     out: &'a mut dyn Write,
@@ -62,7 +52,7 @@ pub(super) struct TextRows<'a> {
 
 impl<'a> TextRows<'a> {
     /// Creates a writer, which adds to `formulas` the cells of CSV that a spreadsheet would run.
-    pub(super) fn new(
+    pub(crate) fn new(
         table: &'a StreamMeta,
         format: TableFormat,
         out: &'a mut dyn Write,

@@ -5,19 +5,22 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use protocol::manifest::{Engine, SourceMeta, Stream, StreamKind, StreamMeta};
+use protocol::manifest::{SourceMeta, Stream, StreamKind, StreamMeta};
 use snapshot::target::{
     Conclusion, Content, Deletion, ImportOptions, StreamReport, TableFormat, Target, TargetError,
 };
 
 use super::{
-    decode::{RowError, RowSyntax},
     formula,
     rows::{RowWriter, TextRows},
     tally::Tally,
     workbook::{Column, Sheets, Workbook},
 };
-use crate::lines::{Lines, ROW_LEN_MAX};
+use crate::{
+    lines::{Lines, ROW_LEN_MAX},
+    registry,
+    rows::{RowSyntax, decode::RowError},
+};
 
 /// Maximum length of the part before the rows.
 const HEAD_LEN_MAX: u32 = 1 << 20;
@@ -41,7 +44,8 @@ impl TableSource {
         format: TableFormat,
         options: ImportOptions,
     ) -> Result<Self, TargetError> {
-        let syntax = RowSyntax::of(&source.engine).ok_or_else(|| {
+        let connector = registry::of(&source.engine)?;
+        let syntax = connector.syntax().ok_or_else(|| {
             let (name, format) = (&source.name, format.name());
             TargetError::Unsuitable(format!(
                 "cannot write {name} as {format}: it is not a table"
@@ -51,7 +55,7 @@ impl TableSource {
             syntax,
             format,
             skip_damaged: options.skip_damaged,
-            has_types: source.engine != Engine::CSV,
+            has_types: connector.about().has_types,
             workbook: (format == TableFormat::Xlsx).then(Workbook::default),
             formulas: Tally::default(),
         })
@@ -75,7 +79,7 @@ impl TableSource {
                 return Ok(());
             }
             if std::mem::take(&mut is_first) {
-                self.syntax.set_encoding(sql);
+                self.syntax = self.syntax.for_schema(sql);
             }
             out.write_all(sql).map_err(|cause| TargetError::Io {
                 path: path.to_owned(),

@@ -6,14 +6,14 @@ use std::fmt;
 const NAMED_MAX: usize = 10;
 
 #[derive(Debug, Default)]
-pub(super) struct Tally {
+pub(crate) struct Tally {
     named: Vec<String>,
     other_columns: u64,
     other_cells: u64,
 }
 
 impl Tally {
-    pub(super) fn add(&mut self, table: &str, column: &str, cells: u64) {
+    pub(crate) fn add(&mut self, table: &str, column: &str, cells: u64) {
         if cells == 0 {
             return;
         }
@@ -27,7 +27,7 @@ impl Tally {
         }
     }
 
-    pub(super) fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.named.is_empty()
     }
 }

@@ -7,41 +7,25 @@
 pub(crate) mod address;
 pub(crate) mod charset;
 mod client;
+mod connector;
 pub(crate) mod endpoint;
 pub(crate) mod failure;
 pub(crate) mod name;
 mod order;
 mod passfile;
 pub mod restore;
+mod scratch;
 pub(crate) mod script;
 mod session;
 pub mod source;
 pub mod stored;
+pub(crate) mod syntax;
 
 pub use address::without_environment;
-use protocol::manifest::Engine;
-
-use crate::Connector;
+pub(crate) use connector::Postgres;
 
 /// Start of the names of the schemas in which a large import builds its objects.
 const STAGING_PREFIX: &str = "souverain_import_";
-
-pub(crate) const CONNECTOR: Connector = Connector {
-    engine: Engine::POSTGRES,
-    // Its addresses have too many forms for a list: see `address::is_address`.
-    prefixes: &[],
-    noun: "a PostgreSQL database",
-    takes_paths: false,
-    open_source: |given, index, options| {
-        let url = given.to_string_lossy();
-        let opened = source::PostgresSource::open(&url, index)?;
-        Ok(Box::new(opened.with_tables(options.tables.clone())))
-    },
-    open_target: |given| {
-        let url = given.to_string_lossy();
-        Ok(Box::new(restore::PostgresTarget::open(&url)?))
-    },
-};
 
 /// Makes the paths of certificates and other files in an address absolute. Returns `None` if none is relative, or if the address is
 /// malformed or has a password.

@@ -10,7 +10,7 @@ use snapshot::{
 };
 
 use super::restore::{read_statements, source_encoding};
-use crate::database::LARGE_OBJECTS;
+use crate::rows::LARGE_OBJECTS;
 
 /// Reads each schema as an import does, and returns what an import would refuse. Ignores damage, which other checks report.
 #[must_use]

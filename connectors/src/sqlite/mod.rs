@@ -6,34 +6,23 @@
 pub(crate) mod collation;
 pub mod compare;
 mod connection;
+mod connector;
 pub mod literal;
 pub(crate) mod locks;
 pub mod real;
 pub mod restore;
 pub mod script;
 pub mod source;
+pub(crate) mod syntax;
 pub mod table;
 
 use std::{ffi::OsStr, os::unix::ffi::OsStrExt, path::Path, time::Duration};
 
-use protocol::manifest::Engine;
 use rusqlite::{Connection, ErrorCode, ffi};
 
-use crate::Connector;
+pub(crate) use self::connector::Sqlite;
 
 const PREFIX: &str = "sqlite:";
-
-pub(crate) const CONNECTOR: Connector = Connector {
-    engine: Engine::SQLITE,
-    prefixes: &[PREFIX],
-    noun: "a SQLite database",
-    takes_paths: true,
-    open_source: |given, index, options| {
-        let opened = source::SqliteSource::open(path(given), index)?;
-        Ok(Box::new(opened.with_tables(options.tables.clone())))
-    },
-    open_target: |given| Ok(Box::new(restore::SqliteTarget::open(path(given)))),
-};
 
 /// Returns the database path of a URL or path.
 pub(crate) fn path(given: &OsStr) -> &Path {
@@ -80,7 +69,7 @@ pub(crate) fn hint(error: &rusqlite::Error) -> Option<String> {
             "run as a user who may read the database and write to its directory, where WAL mode keeps files; \
              or copy it with its FILE-wal to another directory and export the copy"
         }
-        (ErrorCode::OutOfMemory, _) => crate::database::memory::HINT,
+        (ErrorCode::OutOfMemory, _) => crate::rows::memory::HINT,
         (ErrorCode::FileLockingProtocolFailed, _) => {
             "pass the path by which the application opens the database, not a hard link or a mount of the file alone"
         }

@@ -1,6 +1,6 @@
 //! Schema and rows of a database in a snapshot, as `anonymize` reads them. A zero byte separates the SQL from the rows.
 
-use connectors::{database::{Database, Description, LineVisitor, RowSyntax, Scan, TableDescription}, sqlite::Encoding};
+use connectors::database::{Database, Description, LineVisitor, Scan, TableDescription};
 use privacy::{anonymize::Plan, draft::draft, rules::Rules};
 use protocol::manifest::{Column, Engine, SourceMeta};
 use snapshot::{progress::Progress, source::SourceError};
@@ -25,11 +25,12 @@ impl Database for Given<'_> {
 pub(crate) fn run(input: &[u8]) {
     let mut parts = input.splitn(2, |byte| *byte == 0);
     let (sql, rows) = (parts.next().unwrap_or_default(), parts.next().unwrap_or_default());
-    let syntax = match rows.first() {
-        Some(b'I') => RowSyntax::Sqlite(Encoding::Utf8),
-        Some(b'{') => RowSyntax::Object,
-        _ => RowSyntax::Copy,
+    let engine = match rows.first() {
+        Some(b'I') => Engine::SQLITE,
+        Some(b'{') => Engine::JSONL,
+        _ => Engine::POSTGRES,
     };
+    let syntax = connectors::of(&engine).expect("a connector").syntax().expect("it has tables");
     let columns = [("a", "public.d"), ("email", "text")].map(|(name, kind)| Column { name: name.into(), native_type: kind.into(), ..Column::default() });
     let mut description = Description {
         identity: Vec::new(),

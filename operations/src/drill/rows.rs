@@ -10,7 +10,7 @@ use std::{
 
 use connectors::{
     SourceOptions,
-    database::{Database, RowCodec, RowSyntax, Scan, StoredDatabase},
+    database::{Database, RowCodec, Scan, StoredDatabase},
 };
 
 use super::{
@@ -43,7 +43,7 @@ pub(super) fn compare(
         .iter()
         .flat_map(|database| &database.description().tables);
     let mut names: BTreeSet<String> = tables.map(|table| table.name.clone()).collect();
-    let is_plain = databases[0].description().syntax == RowSyntax::Object;
+    let is_plain = !databases[0].description().syntax.features().has_sql;
     if is_plain {
         // The only table has the name of its file.
         names = names.pop_last().into_iter().collect();

@@ -28,7 +28,7 @@ impl<'a, T> Patterns<'a, T> {
         let all: Vec<_> = patterns.map(|(text, value)| (text, value, false)).collect();
         let mut anchored = HashMap::<_, Vec<usize>>::new();
         for (position, (text, ..)) in all.iter().enumerate() {
-            let key = fold(syntax, anchor(text));
+            let key = syntax.fold_name(anchor(text));
             anchored.entry(key).or_default().push(position);
         }
         Self {
@@ -43,7 +43,10 @@ impl<'a, T> Patterns<'a, T> {
         if self.all.is_empty() {
             return Vec::new();
         }
-        let (name, qualified) = (fold(self.syntax, name), fold(self.syntax, qualified));
+        let (name, qualified) = (
+            self.syntax.fold_name(name),
+            self.syntax.fold_name(qualified),
+        );
         let dots = |text: &str| text.matches('.').count();
         let mut found = Vec::new();
         // Without the minimum, `p*` would match all tables in `public`.
@@ -52,7 +55,7 @@ impl<'a, T> Patterns<'a, T> {
             let anchors = parts.flat_map(|(at, _)| [&name[..=at], &name[at..]]);
             let candidates = anchors.chain([""]).filter_map(|key| self.anchored.get(key));
             found.extend(candidates.flatten().copied().filter(|&position| {
-                let pattern = fold(self.syntax, self.all[position].0);
+                let pattern = self.syntax.fold_name(self.all[position].0);
                 dots(&pattern) >= dots_min && matches(&pattern, name)
             }));
         }
@@ -115,16 +118,9 @@ pub(super) fn disagreement(first: &str, second: &str) -> Problem {
 
 /// Returns the name of a table or a type with its schema.
 pub(super) fn qualified(syntax: RowSyntax, name: &str) -> String {
-    match syntax == RowSyntax::Copy && !name.contains('.') {
+    match syntax.features().has_schemas && !name.contains('.') {
         true => format!("public.{name}"),
         false => name.to_owned(),
-    }
-}
-
-fn fold(syntax: RowSyntax, name: &str) -> String {
-    match syntax {
-        RowSyntax::Copy => name.to_owned(),
-        _ => name.to_ascii_lowercase(),
     }
 }
 

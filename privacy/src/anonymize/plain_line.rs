@@ -54,8 +54,8 @@ impl<'a> PlainLines<'a> {
         let (mut line, mut at) = (Vec::with_capacity(row.line.len()), 0);
         for (span, value) in changes {
             line.extend_from_slice(&row.line[at..span.start]);
-            match self.syntax {
-                RowSyntax::Object => value.write_json(&mut line),
+            match self.syntax.features().has_sql {
+                false => value.write_json(&mut line),
                 _ => row.table.codec.write_value(0, Some(&value), &mut line),
             }
             at = span.end;

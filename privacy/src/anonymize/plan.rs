@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use connectors::{
-    database::{Database, RowSyntax, Scan},
+    database::{Database, Scan},
     files::source::StoredTree,
 };
 use snapshot::progress::Progress;
@@ -236,12 +236,19 @@ pub(super) fn compile(
     mut problems: Vec<Problem>,
 ) -> Result<Compiled, PrivacyError> {
     let dropped = named::dropped_constraints(schema, &rules.drop_constraints, &mut problems);
-    let (mut layout, vectors) = (Layout::new(schema, rules, &dropped), Vectors::new(schema));
+    let mut layout = Layout::new(schema, rules, &dropped);
+    let vectors = schema
+        .syntax
+        .objects()
+        .map(|objects| (objects, Vectors::new(schema, objects)));
     let start = |constraint: &Constraint| Some(constraint.removal.as_ref()?.span.start);
     let dropped: BTreeSet<_> = dropped.into_iter().map(start).collect();
     let is_dropped = |constraint: &Constraint| dropped.contains(&start(constraint));
-    let (mut tables, mut sequences, mut rebuilds) =
-        (Vec::new(), concealment.sequences.to_sql(), String::new());
+    let (mut tables, mut sequences, mut rebuilds) = (
+        Vec::new(),
+        concealment.sequences.to_sql(schema.syntax),
+        String::new(),
+    );
     for (table, columns) in schema
         .tables
         .iter()
@@ -255,8 +262,8 @@ pub(super) fn compile(
         };
         tables.push((table.index, ruled.check_without(&is_dropped, &mut problems)));
         layout.table(table, columns);
-        if schema.syntax == RowSyntax::Copy {
-            sequences += &layout::sequence_updates(table, columns);
+        if let Some((objects, vectors)) = &vectors {
+            sequences += &layout::sequence_updates(*objects, table, columns);
             rebuilds += &vectors.updates(table, columns, &mut problems);
         }
     }

@@ -233,13 +233,7 @@ impl Search {
             .check
             .place("names of the source, its tables and its columns".to_owned());
         names.for_each(|name| searcher.search_name(name, place));
-        // This program writes the settings and the values of sequences.
-        let own = [
-            "SET",
-            "PRAGMA",
-            "SELECT pg_catalog . setval",
-            "SELECT pg_catalog . set_config",
-        ];
+        let own = syntax.features().own_statements;
         for statement in Statement::read_all(syntax, before, 0..before.len())?
             .chain(Statement::read_all(syntax, after, 0..after.len())?)
             .filter(|statement| !own.iter().any(|words| statement.starts_with(words)))

@@ -213,7 +213,7 @@ fn evaluate(syntax: RowSyntax, condition: &Condition, row: Row<'_>) -> Result<bo
     let values = condition.columns.iter().map(|&column| row.value(column));
     let values = values.collect::<Result<Vec<_>, _>>()?;
     let result = EVALUATOR.with_borrow_mut(|known| {
-        known.take_if(|(other, _)| *other != syntax);
+        known.take_if(|(other, _)| !std::ptr::eq(*other, syntax));
         let (_, evaluator) = known.get_or_insert_with(|| (syntax, Evaluator::new(syntax)));
         evaluator.evaluate(condition, values.iter().map(Option::as_ref))
     });

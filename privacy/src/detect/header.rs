@@ -1,6 +1,7 @@
 //! Refuses tables whose columns are named by identifiers, as in a CSV file without a header. No rule can mask a name.
 
 use protocol::manifest::Engine;
+use snapshot::source::SourceError;
 
 use super::{Kind, column_name::ColumnName, find, personal_names::is_only_a_name};
 use crate::{
@@ -15,15 +16,10 @@ pub(crate) fn check_names<'a>(
     engine: &Engine,
     not_identifiers: &[String],
 ) -> Result<(), PrivacyError> {
-    let remedy = match engine {
-        _ if *engine == Engine::CSV => {
-            "if the first line of the file is a row, pass `--no-header` where the file is read; otherwise rename the column"
-        }
-        _ if [Engine::JSON, Engine::JSONL].contains(engine) => {
-            "the keys of the objects become columns: make the identifier a value, as in [{\"email\": …}, …]"
-        }
-        _ => "rename the column",
-    };
+    let remedy = connectors::of(engine)
+        .map_err(SourceError::from)?
+        .about()
+        .renaming_hint;
     let problems = tables.filter_map(|table| {
         let columns = table.columns.iter().filter(|column| !column.is_rowid);
         let (position, kind) = (1..).zip(columns).find_map(|(position, column)| {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use connectors::database::{RowSyntax, sql::TokenKind};
+use connectors::database::sql::TokenKind;
 
 use super::{
     standing::Standing,
@@ -166,7 +166,7 @@ fn rows(schema: &Schema, model: &Model<'_>, table: &Table) -> Rows {
         // The name of a file says little about its rows.
         _ if words::names_person(&own)
             || has_column(&is_personal)
-            || schema.syntax == RowSyntax::Object =>
+            || !schema.syntax.features().has_sql =>
         {
             Rows::Persons
         }

@@ -2,8 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use connectors::database::RowSyntax;
-
 use super::choice::Choice;
 use crate::{
     model::names::{namespace, short_name},
@@ -29,7 +27,7 @@ pub(super) fn group<'a>(schema: &'a Schema, apart: impl Fn(&Table) -> bool) -> V
         let is_plain = name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_');
         let schemas = Some(&tables)
             .filter(|tables| {
-                schema.syntax == RowSyntax::Copy
+                schema.syntax.features().has_schemas
                     && is_plain
                     && !tables.iter().any(|table| apart(table))
             })

@@ -2,10 +2,7 @@
 
 use std::{collections::BTreeMap, ops::Range};
 
-use connectors::database::{
-    RowSyntax,
-    sql::{Token, TokenKind},
-};
+use connectors::database::sql::{Token, TokenKind};
 
 use super::script::{Cursor, Edit, Script, Statement, span};
 
@@ -179,7 +176,7 @@ impl Declarations {
         let table = cursor.name()?;
         let sql_name = &script.text[span(&start[..start.len() - cursor.0.len()])?];
         let body = cursor.group()?;
-        if script.syntax != RowSyntax::Copy {
+        if script.syntax.features().ignores_case {
             self.spellings
                 .insert(table.to_ascii_lowercase(), table.clone());
         }
@@ -201,7 +198,7 @@ impl Declarations {
             };
             if let Some(expression) = definition.expression() {
                 let is_required = Cursor(rest).find("NOT NULL");
-                let has_length = script.syntax == RowSyntax::Copy
+                let has_length = script.syntax.features().is_strict
                     && (Cursor(rest).take("character (")
                         || Cursor(rest).take("character varying ("));
                 let removal = span(expression)
@@ -344,7 +341,7 @@ impl Declarations {
         let name = cursor.name().filter(|_| cursor.take("ON"))?;
         cursor.take("ONLY");
         let mut table = cursor.name()?;
-        if script.syntax != RowSyntax::Copy {
+        if script.syntax.features().ignores_case {
             table.clone_from(self.spellings.get(&table.to_ascii_lowercase())?);
         }
         if cursor.take("USING") {

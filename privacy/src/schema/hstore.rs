@@ -2,8 +2,8 @@
 
 use connectors::database::Value;
 
-use super::array::{read_quoted, write_quoted};
 use crate::json::Json;
+use connectors::database::{read_quoted, write_quoted};
 
 /// Returns an object of strings and nulls, or `None` if the server cannot have written the text.
 #[must_use]

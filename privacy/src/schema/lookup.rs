@@ -2,13 +2,11 @@
 
 use std::collections::{HashMap, HashSet};
 
-use connectors::database::RowSyntax;
-
 use super::{Cursor, Schema, Statement};
 
 #[derive(Debug, Default)]
 pub(super) struct Lookup {
-    /// Positions of the tables of the user, by the [`table_key`] of each of their names.
+    /// Positions of the tables of the user, by each of their names, as the engine folds it.
     pub(super) tables: HashMap<String, Vec<usize>>,
     /// Materialised views with constraints, by each name that they mention, in lower case.
     pub(super) views: HashMap<String, Vec<String>>,
@@ -21,7 +19,7 @@ impl Lookup {
         let mut lookup = Self::default();
         for table in schema.user_tables() {
             for name in &table.names {
-                let key = table_key(schema.syntax, name);
+                let key = schema.syntax.fold_name(name);
                 let positions = lookup.tables.entry(key).or_default();
                 if positions.last() != Some(&table.index) {
                     positions.push(table.index);
@@ -64,12 +62,4 @@ pub(crate) fn by_table(
         }
     }
     positions
-}
-
-/// Returns the same text for all names that the engine considers equal.
-pub(super) fn table_key(syntax: RowSyntax, name: &str) -> String {
-    match syntax {
-        RowSyntax::Copy => name.to_owned(),
-        _ => name.to_ascii_lowercase(),
-    }
 }

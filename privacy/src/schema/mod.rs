@@ -3,13 +3,10 @@
 //! The manifest of a snapshot has columns and keys. Everything else is read from the SQL of the schema, so that a snapshot
 //! gives the same result as the live database.
 
-mod array;
 mod condition;
 mod declarations;
-mod dialect;
 pub mod hstore;
 mod lookup;
-mod postgres_functions;
 mod script;
 mod types;
 
@@ -20,14 +17,15 @@ use connectors::{
     tables::TablePattern,
 };
 
-pub use array::Array;
 pub(crate) use condition::{Condition, Evaluator};
+pub use connectors::database::Array;
+pub(crate) use connectors::database::ColumnType;
 pub(crate) use declarations::{ColumnDefinition, Constraint, ConstraintKind, Declarations};
 pub(crate) use lookup::by_table;
 pub(crate) use script::{Cursor, Edit, Script, Statement};
-pub(crate) use types::{ColumnType, Domain, is_uuid, starts_with_date, truth};
+pub(crate) use types::{Domain, is_uuid, starts_with_date, truth};
 
-use self::lookup::{Lookup, table_key};
+use self::lookup::Lookup;
 use crate::{PrivacyError, Problem, spelling::letters::composed};
 
 /// Endings of the tables in which virtual tables of SQLite keep their data.
@@ -59,7 +57,7 @@ pub(crate) struct Table {
     pub(crate) primary: Vec<usize>,
     pub(crate) description: TableDescription,
     pub(crate) codec: RowCodec,
-    /// The table has statistics or counters of SQLite. They describe all rows, so no copy contains them.
+    /// The table has statistics or counters of the engine. They describe all rows, so no copy contains them.
     pub(crate) is_internal: bool,
     /// The table holds the data of a virtual table, in the format of its module.
     pub(crate) is_shadow: bool,
@@ -71,7 +69,7 @@ pub(crate) struct Table {
 pub(crate) struct Column {
     pub(crate) name: String,
     pub(crate) domain: Domain,
-    /// The column is the hidden row number of SQLite.
+    /// The column is the hidden number of the row.
     pub(crate) is_rowid: bool,
 }
 
@@ -113,7 +111,7 @@ impl Schema {
             SHADOW_ENDINGS.contains(ending) && self.declarations.virtual_tables.contains_key(*owner)
         });
         names.extend(owner.map(|(owner, _)| owner.to_owned()));
-        let is_sqlite = matches!(self.syntax, RowSyntax::Sqlite(_));
+        let features = self.syntax.features();
         let column = |(position, column): (usize, &protocol::manifest::Column)| {
             let definition = self.declarations.column(&name, &column.name);
             let mut domain = Domain::of(column, self);
@@ -121,19 +119,17 @@ impl Schema {
             let has_collation = |name| {
                 definition.is_some_and(|found| {
                     let mut cursor = Cursor(&found.tokens);
-                    is_sqlite
-                        && cursor.find("COLLATE")
+                    cursor.find("COLLATE")
                         && cursor
                             .next()
                             .is_some_and(|token| token.text.eq_ignore_ascii_case(name))
                 })
             };
-            domain.ignores_case |= has_collation("nocase");
-            domain.ignores_padding |= has_collation("rtrim");
-            let is_rowid = is_sqlite
-                && position == 0
+            domain.ignores_case |= features.caseless_collation.is_some_and(has_collation);
+            domain.ignores_padding |= features.unpadded_collation.is_some_and(has_collation);
+            let is_rowid = position == 0
                 && definition.is_none()
-                && ["rowid", "_rowid_", "oid"].contains(&&*column.name);
+                && features.row_number_names.contains(&&*column.name);
             Column {
                 name: column.name.clone(),
                 domain,
@@ -145,7 +141,9 @@ impl Schema {
         Table {
             generated: self.generated_positions(&name, &columns),
             index,
-            is_internal: is_sqlite && name.starts_with("sqlite_"),
+            is_internal: features
+                .internal_prefix
+                .is_some_and(|prefix| name.starts_with(prefix)),
             is_shadow: owner.is_some(),
             primary: table
                 .keys
@@ -179,9 +177,9 @@ impl Schema {
 
     /// Converts the name of a table in a manifest.
     pub(crate) fn plain_name(&self, name: &str) -> String {
-        match self.syntax {
-            RowSyntax::Copy => Cursor(&self.tokens(name)).name().unwrap_or_default(),
-            _ => name.to_owned(),
+        match self.syntax.features().has_schemas {
+            true => Cursor(&self.tokens(name)).name().unwrap_or_default(),
+            false => name.to_owned(),
         }
     }
 
@@ -204,11 +202,11 @@ impl Schema {
 
     /// Returns the same tables as [`Schema::find`], or none. It does not search all tables for a similar name.
     pub(crate) fn named(&self, name: &str) -> Vec<&Table> {
-        let name = match self.syntax {
-            RowSyntax::Copy => name.strip_prefix("public.").unwrap_or(name),
-            _ => name,
+        let name = match self.syntax.features().has_schemas {
+            true => name.strip_prefix("public.").unwrap_or(name),
+            false => name,
         };
-        let positions = self.lookup.tables.get(&table_key(self.syntax, name));
+        let positions = self.lookup.tables.get(&self.syntax.fold_name(name));
         let positions = positions.into_iter().flatten();
         positions.map(|&position| &self.tables[position]).collect()
     }

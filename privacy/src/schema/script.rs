@@ -141,7 +141,7 @@ impl Statement {
         text: &str,
         part: Range<usize>,
     ) -> Result<impl Iterator<Item = Self>, Problem> {
-        let spans = sql::statements(syntax, &text[part.clone()]).map_err(|what| {
+        let spans = syntax.statements(&text[part.clone()]).map_err(|what| {
             Problem::new(
                 format!("cannot read the schema: {what}"),
                 "export the database again",

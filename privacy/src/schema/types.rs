@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use connectors::database::{RowSyntax, Value, ValueKind};
+use connectors::database::{ColumnType, Value, ValueKind};
 use protocol::manifest::Column;
 
 use super::Schema;
@@ -10,35 +10,6 @@ use crate::json::Json;
 
 /// Maximum number of domains that are based on each other.
 const NESTING_MAX: usize = 16;
-
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) enum ColumnType {
-    /// A column of a plain file, one of SQLite without a type, or a value in JSON.
-    #[default]
-    Any,
-    Text,
-    Integer {
-        max: i64,
-    },
-    /// A number with at most this number of digits before its decimal point.
-    Decimal {
-        digits: Option<i32>,
-    },
-    /// A date, with or without a time.
-    Date,
-    Boolean,
-    Uuid,
-    Json,
-    Binary,
-    IpAddress,
-    Array,
-    Enum {
-        name: String,
-        labels: Vec<String>,
-    },
-    /// A type whose syntax this program does not know.
-    Other,
-}
 
 /// Set of the values that a column accepts.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -72,7 +43,7 @@ impl Domain {
         let mut domain = Self {
             sql: sql.to_owned(),
             is_required,
-            is_strict: schema.syntax == RowSyntax::Copy,
+            is_strict: schema.syntax.features().is_strict,
             ..Self::default()
         };
         while domain.named.len() < NESTING_MAX
@@ -91,10 +62,16 @@ impl Domain {
             .split(',')
             .filter_map(|number| number.trim().parse().ok())
             .collect();
-        domain.kind = match schema.syntax {
-            RowSyntax::Copy => postgres_type(&domain.sql, &numbers, schema),
-            RowSyntax::Sqlite(_) => sqlite_type(&domain.sql.to_ascii_lowercase()),
-            RowSyntax::Object => ColumnType::Any,
+        let name = schema.plain_name(&domain.sql);
+        let is_named = schema.syntax.features().has_schemas
+            && domain.sql.contains('.')
+            && !domain.sql.ends_with(']');
+        domain.kind = match schema.declarations.enums.get(&name).filter(|_| is_named) {
+            Some(labels) => ColumnType::Enum {
+                name,
+                labels: labels.iter().map(|label| label.text.clone()).collect(),
+            },
+            None => schema.syntax.column_type(&domain.sql, &name, &numbers),
         };
         domain.len_max = numbers
             .first()
@@ -290,63 +267,4 @@ pub(crate) fn starts_with_date(text: &str) -> bool {
         }
     };
     text.len() >= 10 && text.bytes().zip(*b"0000-00-00").all(fits)
-}
-
-fn postgres_type(sql: &str, numbers: &[i32], schema: &Schema) -> ColumnType {
-    let name = schema.plain_name(sql);
-    if sql.ends_with(']') {
-        return ColumnType::Array;
-    }
-    if let Some(labels) = schema
-        .declarations
-        .enums
-        .get(&name)
-        .filter(|_| sql.contains('.'))
-    {
-        return ColumnType::Enum {
-            name,
-            labels: labels.iter().map(|label| label.text.clone()).collect(),
-        };
-    }
-    match name.as_str() {
-        _ if sql.ends_with(".citext") => ColumnType::Text,
-        _ if sql.contains('.') => ColumnType::Other,
-        "text" | "character" | "bpchar" => ColumnType::Text,
-        "smallint" => ColumnType::Integer {
-            max: i16::MAX.into(),
-        },
-        "integer" => ColumnType::Integer {
-            max: i32::MAX.into(),
-        },
-        "bigint" => ColumnType::Integer { max: i64::MAX },
-        "numeric" | "real" | "double" => ColumnType::Decimal {
-            digits: numbers
-                .first()
-                .map(|digits| digits.saturating_sub(*numbers.get(1).unwrap_or(&0))),
-        },
-        "date" | "timestamp" => ColumnType::Date,
-        "boolean" => ColumnType::Boolean,
-        "uuid" => ColumnType::Uuid,
-        "json" | "jsonb" => ColumnType::Json,
-        "bytea" => ColumnType::Binary,
-        "inet" | "cidr" => ColumnType::IpAddress,
-        _ => ColumnType::Other,
-    }
-}
-
-/// Follows the rules of SQLite for the affinity, and the usual names for other types.
-fn sqlite_type(sql: &str) -> ColumnType {
-    let has = |parts: &[&str]| parts.iter().any(|part| sql.contains(part));
-    match () {
-        () if has(&["int"]) => ColumnType::Integer { max: i64::MAX },
-        () if has(&["char", "clob", "text"]) => ColumnType::Text,
-        () if has(&["blob"]) => ColumnType::Binary,
-        () if has(&["real", "floa", "doub", "numeric", "decimal"]) => {
-            ColumnType::Decimal { digits: None }
-        }
-        () if has(&["date", "timestamp"]) => ColumnType::Date,
-        () if has(&["bool"]) => ColumnType::Boolean,
-        () if has(&["json"]) => ColumnType::Json,
-        () => ColumnType::Any,
-    }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use connectors::database::{RowSyntax, Scan};
+use connectors::database::Scan;
 
 use super::{
     Tenant,
@@ -40,7 +40,9 @@ pub(crate) struct Registry {
 impl<'a> Schemas<'a> {
     pub(crate) fn new(schema: &'a Schema, model: &Model<'_>) -> Self {
         let of_table = |table: &Table| match &schema.tokens(&table.description.name)[..] {
-            [name, dot, _] if schema.syntax == RowSyntax::Copy && dot.is(".") => name.text.clone(),
+            [name, dot, _] if schema.syntax.features().has_schemas && dot.is(".") => {
+                name.text.clone()
+            }
             _ => "public".to_owned(),
         };
         let of_tables: Vec<String> = schema.tables.iter().map(of_table).collect();
@@ -91,7 +93,7 @@ impl<'a> Schemas<'a> {
 
     /// Fails unless a name can be that of the schema of a tenant.
     pub(super) fn check(&self, own: &str) -> Result<(), Problem> {
-        if self.schema.syntax != RowSyntax::Copy || own == "public" {
+        if !self.schema.syntax.features().has_schemas || own == "public" {
             return Err(Problem::new(
                 "`--tenant-schema` needs a schema of PostgreSQL other than public, which all tenants share",
                 "select the rows of the tenant with `--tenant COLUMN=VALUE`",

@@ -208,7 +208,7 @@ fn evaluate_here(
             .map(|&column| row.value(column))
             .collect::<Result<Vec<_>, _>>()?;
         let result = evaluator.evaluate(&condition, values.iter().map(Option::as_ref));
-        visit(result.map_err(|error| row.error(failed(error.to_string())))? == Some(true));
+        visit(result.map_err(|error| row.error(failed(error)))? == Some(true));
         Ok(())
     });
     read.map(drop)

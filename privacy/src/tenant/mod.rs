@@ -176,7 +176,7 @@ impl<'a> TenantSource<'a> {
         }
         output.script(
             StreamKind::After,
-            &[after, &*self.sequences.to_sql()].concat(),
+            &[after, &*self.sequences.to_sql(self.schema.syntax)].concat(),
         )
     }
 

@@ -11,7 +11,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use connectors::database::{RowCodec, RowSyntax, TableDescription, Value};
+use connectors::database::{RowCodec, TableDescription, Value};
 use protocol::manifest::TableKeys;
 use rustix::process::{Pid, Signal, kill_process_group};
 use serde::Deserialize;
@@ -52,7 +52,7 @@ impl Command {
             )
         };
         let codec = RowCodec::new(
-            RowSyntax::Copy,
+            connectors::database::TAB_SEPARATED,
             &TableDescription {
                 name: String::new(),
                 columns: Vec::new(),

@@ -36,8 +36,7 @@ pub fn record_source(store: &Store, identity: &[u8]) -> Result<(), StoreError> {
 
 /// Returns the path or the address of a source, or `None` if an earlier version exported it.
 pub fn source_location(store: &Store, id: &SourceId) -> Result<Option<String>, StoreError> {
-    let identity = store.value(Table::Config, &[KEY_SOURCE, id.0.as_bytes()].concat())?;
-    Ok(identity.map(|identity| {
+    Ok(source_identity(store, id)?.map(|identity| {
         // The first part is the type of the source.
         let parts = identity.split(|byte| *byte == 0).skip(1);
         let parts = parts.filter(|part| !part.is_empty());
@@ -46,18 +45,7 @@ pub fn source_location(store: &Store, id: &SourceId) -> Result<Option<String>, S
     }))
 }
 
-/// Returns the argument of `souverain export` for a source, without the name of a user. Returns `None` for standard input, for a
-/// part of a source, and for a source that an earlier version exported.
-pub fn source_argument(store: &Store, id: &SourceId) -> Result<Option<String>, StoreError> {
-    let identity = store.value(Table::Config, &[KEY_SOURCE, id.0.as_bytes()].concat())?;
-    let identity = identity
-        .and_then(|identity| String::from_utf8(identity).ok())
-        .unwrap_or_default();
-    Ok(match identity.split('\0').collect::<Vec<_>>()[..] {
-        ["tree", directory, ""] => Some(directory.to_owned()),
-        ["tree", directory, file] => Some(format!("{directory}/{file}")),
-        ["postgres", address] => Some(format!("postgres://{address}")),
-        [kind @ ("sqlite" | "csv" | "jsonl" | "json"), path] => Some(format!("{kind}:{path}")),
-        _ => None,
-    })
+/// Returns the [identity](crate::source::Source::identity) of a source, or `None` if an earlier version exported it.
+pub fn source_identity(store: &Store, id: &SourceId) -> Result<Option<Vec<u8>>, StoreError> {
+    store.value(Table::Config, &[KEY_SOURCE, id.0.as_bytes()].concat())
 }

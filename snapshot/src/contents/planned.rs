@@ -2,12 +2,12 @@
 
 use std::ffi::OsString;
 
-use protocol::manifest::{SourceMeta, Stream};
+use protocol::manifest::{Engine, SourceMeta, Stream};
 
 use super::SelectedFiles;
 use crate::{
     reading::Excerpt,
-    target::{ImportOptions, TableFormat},
+    target::{ImportOptions, Placement, TableFormat},
 };
 
 /// A source of the snapshot with its target and the selected streams.
@@ -28,9 +28,16 @@ pub struct PlannedSource<'a> {
     pub has_selected_streams: bool,
     /// Files that the user named, if the source is a file tree. Only these are restored.
     pub files: Option<SelectedFiles>,
+    pub(crate) placement_of: fn(&Engine) -> Placement,
 }
 
 impl PlannedSource<'_> {
+    /// Returns the rules of the connector of the source.
+    #[must_use]
+    pub fn placement(&self) -> Placement {
+        (self.placement_of)(&self.source.engine)
+    }
+
     /// Returns the streams to restore, or the selected part of one.
     #[must_use]
     pub fn excerpts(&self) -> Vec<Excerpt<'_>> {

@@ -50,7 +50,6 @@ use crate::{
 
 mod collect;
 mod commit;
-mod coverage;
 mod finish;
 mod full_read;
 mod known;
@@ -60,8 +59,7 @@ mod recognize;
 mod seal;
 mod shrinkage;
 
-pub use coverage::Coverage;
-pub(crate) use coverage::further_warnings;
+pub use crate::coverage::Coverage;
 pub use full_read::FullRead;
 
 /// Capacity of the channels between threads.

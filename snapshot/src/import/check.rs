@@ -5,7 +5,7 @@ use std::{
     sync::atomic::{AtomicU64, Ordering},
 };
 
-use protocol::manifest::{Engine, Stream, StreamKind};
+use protocol::manifest::{Stream, StreamKind};
 
 use super::{
     PlannedSource,
@@ -46,7 +46,7 @@ pub fn check(
         }
     }
     let takes_grants =
-        |part: &PlannedSource<'_>| part.format.is_none() && part.source.engine == Engine::POSTGRES;
+        |part: &PlannedSource<'_>| part.format.is_none() && part.placement().takes_grants;
     if options.restores_grants && !planned.iter().any(takes_grants) {
         return Err(ImportError::NoGrants);
     }
@@ -107,7 +107,7 @@ pub fn check_merged_paths(
     progress: &Progress,
 ) -> Result<(), ImportError> {
     let parts = planned.iter().zip(targets);
-    for (part, mut target) in parts.filter(|(part, _)| part.source.engine == Engine::TREE) {
+    for (part, mut target) in parts.filter(|(part, _)| part.placement().is_tree) {
         for excerpt in part.excerpts() {
             let stream = excerpt.stream;
             let ignored = AtomicU64::new(0);

@@ -10,8 +10,8 @@ use std::{
 use protocol::manifest::{Engine, SourceMeta};
 
 use crate::{
+    coverage::{Coverage, further_warnings},
     disk::names::unescape,
-    export::{Coverage, further_warnings},
 };
 
 /// Text after the path in the warnings about files that an export could not read, or not to their end.

@@ -15,7 +15,7 @@ use crate::{
     location,
     open::OpenSnapshot,
     progress::Progress,
-    target::{TableFormat, TargetError},
+    target::{Placement, TableFormat, TargetError},
 };
 
 /// Sources and streams that the user selected.
@@ -29,28 +29,187 @@ pub struct Selection {
     pub format: Option<TableFormat>,
 }
 
-/// Selects the streams to import, and the target of each source.
-///
-/// # Errors
-/// A name is unknown, there are several sources for a target that takes one, or a format is given although no table goes
-/// to a directory.
+/// Plans imports by the rules of each engine. `connectors::PLANNER` has those of all connectors.
+#[derive(Clone, Copy, Debug)]
+pub struct Planner(pub fn(&Engine) -> Placement);
+
+impl Planner {
+    /// Selects the streams to import, and the target of each source.
+    ///
+    /// # Errors
+    /// A name is unknown, there are several sources for a target that takes one, or a format is given although no table goes
+    /// to a directory.
+    pub fn plan<'a>(
+        self,
+        snapshot: &'a OpenSnapshot,
+        into: &Targets,
+        selection: &Selection,
+    ) -> Result<Vec<PlannedSource<'a>>, ImportError> {
+        let into = &into.for_sources(&snapshot.manifest.sources);
+        with_targets(
+            self.select_for(snapshot, into, selection)?,
+            into,
+            selection.format,
+        )
+    }
+
+    /// Selects single files to import, and the target of each source with any of them.
+    ///
+    /// # Errors
+    /// See [`Planner::plan`] and [`select_files`](contents::select_files).
+    pub fn plan_files<'a>(
+        self,
+        blocks: &dyn Blocks,
+        snapshot: &'a OpenSnapshot,
+        into: &Targets,
+        selection: &Selection,
+        patterns: &[PathPattern],
+        progress: &Progress,
+    ) -> Result<Vec<PlannedSource<'a>>, ImportError> {
+        let mut planned = self.select_for(snapshot, into, selection)?;
+        let mut trees = contents::trees(&planned);
+        let with_parents = into.locations() != ["-"];
+        let select = |trees: &[contents::Item<'_>]| {
+            contents::select_files(blocks, snapshot, trees, patterns, with_parents, progress)
+        };
+        let mut files = select(&trees);
+        // The files of a single tree have no name of the source, but users often write it.
+        if let (Err(ContentsError::NoMatch { .. }), [tree]) = (&files, &mut trees[..]) {
+            let source = &snapshot.manifest.sources[tree.stream.meta.source as usize];
+            tree.name = format!("{}/", source.name);
+            if patterns
+                .iter()
+                .all(|pattern| pattern.to_string().starts_with(&tree.name))
+            {
+                files = select(&trees);
+            }
+        }
+        let mut files = files?;
+        planned.retain_mut(|part| {
+            let is_own = |files: &mut SelectedFiles| {
+                let source = files.excerpt().stream.meta.source;
+                part.streams
+                    .iter()
+                    .any(|stream| stream.meta.source == source)
+            };
+            part.files = files.extract_if(.., is_own).next();
+            part.files.is_some()
+        });
+        with_targets(planned, into, selection.format)
+    }
+
+    /// Selects the streams to import. Sources without a target are left out, unless the selection names them.
+    fn select_for<'a>(
+        self,
+        snapshot: &'a OpenSnapshot,
+        into: &Targets,
+        selection: &Selection,
+    ) -> Result<Vec<PlannedSource<'a>>, ImportError> {
+        let mut selection = selection.clone();
+        if let Targets::BySource(named) = into
+            && selection.sources.is_empty()
+        {
+            selection.sources = named.iter().map(|(name, _)| name.clone()).collect();
+        }
+        self.select(snapshot, &selection)
+    }
+
+    /// Selects the streams to import, without targets.
+    ///
+    /// # Errors
+    /// A name is unknown.
+    pub fn select<'a>(
+        self,
+        snapshot: &'a OpenSnapshot,
+        selection: &Selection,
+    ) -> Result<Vec<PlannedSource<'a>>, ImportError> {
+        let manifest = &snapshot.manifest;
+        let sources = || manifest.sources.iter().map(|s| s.name.as_str());
+        if let Some(name) = selection
+            .sources
+            .iter()
+            .find(|&name| sources().all(|s| s != name))
+        {
+            return Err(ImportError::UnknownName {
+                what: "source",
+                name: name.clone(),
+                known: join(sources()),
+            });
+        }
+        let wanted: BTreeSet<&str> = selection
+            .streams
+            .iter()
+            .map(|name| full_name(&manifest.streams, name))
+            .collect();
+        let mut unknown = wanted.clone();
+        let mut planned = Vec::new();
+        for (index, source) in manifest.sources.iter().enumerate() {
+            if !selection.sources.is_empty() && !selection.sources.contains(&source.name) {
+                continue;
+            }
+            let own: Vec<&Stream> = manifest
+                .streams
+                .iter()
+                .filter(|s| s.meta.source as usize == index)
+                .collect();
+            if let Some((streams, partial)) =
+                select_streams(self.0(&source.engine), own, &wanted, &mut unknown)
+            {
+                planned.push(PlannedSource {
+                    source,
+                    target: OsString::new(),
+                    shares_directory: false,
+                    format: None,
+                    streams,
+                    partial,
+                    has_selected_streams: !wanted.is_empty(),
+                    files: None,
+                    placement_of: self.0,
+                });
+            }
+        }
+        if let Some(name) = unknown.first() {
+            let known = manifest
+                .streams
+                .iter()
+                .filter(|s| is_selectable(s.meta.kind));
+            return Err(ImportError::UnknownName {
+                what: "stream",
+                name: (*name).to_owned(),
+                known: join(known.map(|s| s.meta.name.as_str())),
+            });
+        }
+        Ok(planned)
+    }
+}
+
+const BUILT_IN: Planner = Planner(|engine| Placement {
+    is_tree: *engine == Engine::TREE,
+    format: match engine {
+        _ if [Engine::TREE, Engine::SQLITE].contains(engine) => None,
+        _ if *engine == Engine::JSONL => Some(TableFormat::Jsonl),
+        _ if *engine == Engine::JSON => Some(TableFormat::Json),
+        _ => Some(TableFormat::Csv),
+    },
+    suffix: if *engine == Engine::SQLITE {
+        ".sqlite"
+    } else {
+        ""
+    },
+    partial_runs_after: *engine == Engine::SQLITE,
+    takes_grants: *engine == Engine::POSTGRES,
+});
+
+/// See [`Planner::plan`].
 pub fn plan<'a>(
     snapshot: &'a OpenSnapshot,
     into: &Targets,
     selection: &Selection,
 ) -> Result<Vec<PlannedSource<'a>>, ImportError> {
-    let into = &into.for_sources(&snapshot.manifest.sources);
-    with_targets(
-        select_for(snapshot, into, selection)?,
-        into,
-        selection.format,
-    )
+    BUILT_IN.plan(snapshot, into, selection)
 }
 
-/// Selects single files to import, and the target of each source with any of them.
-///
-/// # Errors
-/// See [`plan`] and [`select_files`](contents::select_files).
+/// See [`Planner::plan_files`].
 pub fn plan_files<'a>(
     blocks: &dyn Blocks,
     snapshot: &'a OpenSnapshot,
@@ -59,51 +218,15 @@ pub fn plan_files<'a>(
     patterns: &[PathPattern],
     progress: &Progress,
 ) -> Result<Vec<PlannedSource<'a>>, ImportError> {
-    let mut planned = select_for(snapshot, into, selection)?;
-    let mut trees = contents::trees(&planned);
-    let with_parents = into.locations() != ["-"];
-    let select = |trees: &[contents::Item<'_>]| {
-        contents::select_files(blocks, snapshot, trees, patterns, with_parents, progress)
-    };
-    let mut files = select(&trees);
-    // The files of a single tree have no name of the source, but users often write it.
-    if let (Err(ContentsError::NoMatch { .. }), [tree]) = (&files, &mut trees[..]) {
-        let source = &snapshot.manifest.sources[tree.stream.meta.source as usize];
-        tree.name = format!("{}/", source.name);
-        if patterns
-            .iter()
-            .all(|pattern| pattern.to_string().starts_with(&tree.name))
-        {
-            files = select(&trees);
-        }
-    }
-    let mut files = files?;
-    planned.retain_mut(|part| {
-        let is_own = |files: &mut SelectedFiles| {
-            let source = files.excerpt().stream.meta.source;
-            part.streams
-                .iter()
-                .any(|stream| stream.meta.source == source)
-        };
-        part.files = files.extract_if(.., is_own).next();
-        part.files.is_some()
-    });
-    with_targets(planned, into, selection.format)
+    BUILT_IN.plan_files(blocks, snapshot, into, selection, patterns, progress)
 }
 
-/// Selects the streams to import. Sources without a target are left out, unless the selection names them.
-fn select_for<'a>(
+/// See [`Planner::select`].
+pub fn select<'a>(
     snapshot: &'a OpenSnapshot,
-    into: &Targets,
     selection: &Selection,
 ) -> Result<Vec<PlannedSource<'a>>, ImportError> {
-    let mut selection = selection.clone();
-    if let Targets::BySource(named) = into
-        && selection.sources.is_empty()
-    {
-        selection.sources = named.iter().map(|(name, _)| name.clone()).collect();
-    }
-    select(snapshot, &selection)
+    BUILT_IN.select(snapshot, selection)
 }
 
 fn with_targets<'a>(
@@ -117,7 +240,7 @@ fn with_targets<'a>(
             .of(name)
             .ok_or_else(|| ImportError::NoTarget(name.clone()))?;
         part.target = target.to_owned();
-        part.format = table_format(&part.source.engine, target, format);
+        part.format = table_format(part.placement(), target, format);
     }
     if let Some(format) = format
         && planned.iter().all(|part| part.format.is_none())
@@ -148,89 +271,21 @@ fn is_address(target: &str) -> bool {
 }
 
 /// Returns the format of the tables if a source becomes a directory with a file for each.
-fn table_format(engine: &Engine, into: &OsStr, chosen: Option<TableFormat>) -> Option<TableFormat> {
+fn table_format(
+    placement: Placement,
+    into: &OsStr,
+    chosen: Option<TableFormat>,
+) -> Option<TableFormat> {
     let is_url = into.to_str().is_some_and(is_address);
-    if is_url || *engine == Engine::TREE {
+    if is_url || placement.is_tree {
         return None;
     }
-    // Without a choice, a SQLite database stays a file.
-    let defaults = [
-        (Engine::SQLITE, None),
-        (Engine::JSONL, Some(TableFormat::Jsonl)),
-        (Engine::JSON, Some(TableFormat::Json)),
-    ];
-    let default = defaults.into_iter().find(|(known, _)| known == engine);
-    chosen.or(default.map_or(Some(TableFormat::Csv), |(_, format)| format))
-}
-
-/// Selects the streams to import, without targets.
-///
-/// # Errors
-/// A name is unknown.
-pub fn select<'a>(
-    snapshot: &'a OpenSnapshot,
-    selection: &Selection,
-) -> Result<Vec<PlannedSource<'a>>, ImportError> {
-    let manifest = &snapshot.manifest;
-    let sources = || manifest.sources.iter().map(|s| s.name.as_str());
-    if let Some(name) = selection
-        .sources
-        .iter()
-        .find(|&name| sources().all(|s| s != name))
-    {
-        return Err(ImportError::UnknownName {
-            what: "source",
-            name: name.clone(),
-            known: join(sources()),
-        });
-    }
-    let wanted: BTreeSet<&str> = selection
-        .streams
-        .iter()
-        .map(|name| full_name(&manifest.streams, name))
-        .collect();
-    let mut unknown = wanted.clone();
-    let mut planned = Vec::new();
-    for (index, source) in manifest.sources.iter().enumerate() {
-        if !selection.sources.is_empty() && !selection.sources.contains(&source.name) {
-            continue;
-        }
-        let own: Vec<&Stream> = manifest
-            .streams
-            .iter()
-            .filter(|s| s.meta.source as usize == index)
-            .collect();
-        if let Some((streams, partial)) = select_streams(&source.engine, own, &wanted, &mut unknown)
-        {
-            planned.push(PlannedSource {
-                source,
-                target: OsString::new(),
-                shares_directory: false,
-                format: None,
-                streams,
-                partial,
-                has_selected_streams: !wanted.is_empty(),
-                files: None,
-            });
-        }
-    }
-    if let Some(name) = unknown.first() {
-        let known = manifest
-            .streams
-            .iter()
-            .filter(|s| is_selectable(s.meta.kind));
-        return Err(ImportError::UnknownName {
-            what: "stream",
-            name: (*name).to_owned(),
-            known: join(known.map(|s| s.meta.name.as_str())),
-        });
-    }
-    Ok(planned)
+    chosen.or(placement.format)
 }
 
 /// Returns the selected streams of a source, and true if others are left out. Returns `None` if none is selected.
 fn select_streams<'a, 'n>(
-    engine: &Engine,
+    placement: Placement,
     own: Vec<&'a Stream>,
     wanted: &BTreeSet<&'n str>,
     unknown: &mut BTreeSet<&'n str>,
@@ -250,8 +305,7 @@ fn select_streams<'a, 'n>(
     let streams = own
         .into_iter()
         .filter(|s| {
-            // For PostgreSQL, this stream would also contain the large objects, which may be huge.
-            let indexes = s.meta.kind == StreamKind::After && *engine == Engine::SQLITE;
+            let indexes = s.meta.kind == StreamKind::After && placement.partial_runs_after;
             !partial || s.meta.kind == StreamKind::Before || indexes || named(&s)
         })
         .collect();
@@ -298,7 +352,11 @@ fn assign_paths(planned: &mut [PlannedSource<'_>], into: &OsStr) -> Result<(), I
     if !planned.iter().all(|part| fits_directory(part.source)) {
         return Err(ImportError::UnfitForDirectory { unfit, fit });
     }
-    let names = file_names(planned.iter().map(|part| (part.source, part.format)));
+    let names = file_names(
+        planned
+            .iter()
+            .map(|part| (part.source, part.placement(), part.format)),
+    );
     for (part, name) in planned.iter_mut().zip(names) {
         part.target = Path::new(into).join(name).into_os_string();
         part.shares_directory = true;
@@ -308,15 +366,11 @@ fn assign_paths(planned: &mut [PlannedSource<'_>], into: &OsStr) -> Result<(), I
 
 /// Returns the name that each of several sources gets in a directory.
 fn file_names<'a>(
-    sources: impl Iterator<Item = (&'a SourceMeta, Option<TableFormat>)>,
+    sources: impl Iterator<Item = (&'a SourceMeta, Placement, Option<TableFormat>)>,
 ) -> Vec<String> {
     let mut taken = BTreeSet::new();
-    let file_name = |(source, format): (&SourceMeta, Option<TableFormat>)| {
-        let suffix = if source.engine == Engine::SQLITE && format.is_none() {
-            ".sqlite"
-        } else {
-            ""
-        };
+    let file_name = |(source, placement, format): (&SourceMeta, Placement, Option<TableFormat>)| {
+        let suffix = format.map_or(placement.suffix, |_| "");
         let name = &source.name;
         let numbered = (2u64..).map(|number| format!("{name}-{number}{suffix}"));
         // A tree may already have the file name of a database.
@@ -339,7 +393,11 @@ pub(super) fn refuse_shared_directory(
     let directory = Path::new(&part.target);
     let sources = &snapshot.manifest.sources;
     let sources: Vec<_> = sources.iter().filter(|s| fits_directory(s)).collect();
-    let names = file_names(sources.iter().map(|source| (*source, part.format)));
+    let names = file_names(
+        sources
+            .iter()
+            .map(|source| (*source, (part.placement_of)(&source.engine), part.format)),
+    );
     let own = sources.iter().position(|s| s.name == part.source.name);
     let is_there = |name: &&String| directory.join(name).symlink_metadata().is_ok();
     let restored: Vec<_> = names.iter().filter(is_there).collect();

@@ -178,7 +178,7 @@ impl Source for StoredTree<'_> {
     }
 
     fn identity(&self) -> Vec<u8> {
-        crate::database::origin(self.blocks, self.snapshot, self.tree.meta.source as usize)
+        crate::origin::origin(self.blocks, self.snapshot, self.tree.meta.source as usize)
     }
 
     fn selection(&self) -> Selection {

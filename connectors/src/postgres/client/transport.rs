@@ -20,7 +20,7 @@ use rustix::{
 use rustls::ClientConnection;
 use socket2::{SockAddr, Socket, TcpKeepalive, Type};
 
-use crate::database::memory;
+use crate::rows::memory;
 
 const KEEPALIVE: TcpKeepalive = TcpKeepalive::new()
     .with_time(Duration::from_secs(60))

@@ -18,8 +18,8 @@ use super::{
     unreadable,
 };
 use crate::{
-    database::LARGE_OBJECTS,
     postgres::{failure::Failure, name::TableName, script, session},
+    rows::LARGE_OBJECTS,
 };
 
 /// Maximum size in bytes of the SQL before the rows.

@@ -9,13 +9,13 @@ use super::{
     tables::Table,
 };
 use crate::{
-    database::{Database, Description, LineVisitor, RowSyntax, Scan, TableDescription},
     postgres::{
         client::{Client, Stop},
         failure::Failure,
         name::quote,
         script,
     },
+    rows::{Database, Description, LineVisitor, Scan, TableDescription},
 };
 
 /// Makes each query return the rows of a table in their order on disk, whichever columns it needs.
@@ -60,7 +60,7 @@ impl PostgresDatabase {
         let description = Description {
             identity: source.identity(),
             source: source.meta(catalog.warnings, Vec::new()),
-            syntax: RowSyntax::Copy,
+            syntax: crate::postgres::syntax::SYNTAX,
             before,
             after,
             tables: catalog.tables.iter().map(describe).collect(),

@@ -13,12 +13,12 @@ use super::{
     error::failed,
 };
 use crate::{
-    database::{Edit, EditableDatabase, Value},
     postgres::{
         failure::Failure,
         name::{literal, quote},
         session::{self, Purpose},
     },
+    rows::{Edit, EditableDatabase, Value},
 };
 
 /// Triggers of the application expect its own search path.

@@ -45,7 +45,6 @@ use snapshot::{
 use tables::Table;
 
 use crate::{
-    database::LARGE_OBJECTS,
     postgres::{
         charset::Charset,
         client::{Client, Stop},
@@ -53,6 +52,7 @@ use crate::{
         failure::Failure,
         script, session,
     },
+    rows::LARGE_OBJECTS,
     tables::TableRules,
 };
 

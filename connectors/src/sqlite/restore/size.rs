@@ -10,7 +10,7 @@ use protocol::manifest::{StreamKind, StreamMeta};
 use rusqlite::{Connection, ErrorCode, limits::Limit};
 
 use super::location::{CACHE_SIZE, DatabaseLocation};
-use crate::{database::memory, sqlite::table::Table};
+use crate::{rows::memory, sqlite::table::Table};
 
 /// Number of pages that every import can use: 64 MiB with pages of 4 KiB.
 const PAGES_FREE: u64 = 16 << 10;

@@ -6,7 +6,7 @@ use snapshot::source::SourceError;
 
 use super::{SqliteSource, database, reader::Reader, rows};
 use crate::{
-    database::{Database, Description, LineVisitor, Scan},
+    rows::{Database, Description, LineVisitor, Scan},
     sqlite::{Encoding, quoted},
 };
 

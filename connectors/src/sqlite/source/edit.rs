@@ -12,7 +12,7 @@ use super::{
     schema::{Object, module},
 };
 use crate::{
-    database::{Edit, EditableDatabase, TableDescription, Value, ValueKind},
+    rows::{Edit, EditableDatabase, TableDescription, Value, ValueKind},
     sqlite::{connection::connect, message, quoted, table::ROWID_NAMES},
 };
 

@@ -26,11 +26,14 @@ use snapshot::{
 };
 
 use crate::{
-    sqlite::{
-        LOCK_WAIT,
-        connection::{FileConnection, connect_read_only},
+    roots,
+    {
+        sqlite::{
+            LOCK_WAIT,
+            connection::{FileConnection, connect_read_only},
+        },
+        tables::TableRules,
     },
-    tables::TableRules,
 };
 
 /// SQLite database to export. It has a connection only while it is read, so the sources before and after it cannot disturb
@@ -73,7 +76,7 @@ impl SqliteSource {
     }
 
     fn check_roots(&self, connection: &FileConnection) -> Result<(), SourceError> {
-        crate::roots::check_database(connection).map_err(|cause| SourceError::Io {
+        check_roots(connection).map_err(|cause| SourceError::Io {
             path: self.path.clone(),
             cause,
         })
@@ -128,4 +131,15 @@ fn database(what: String, cause: rusqlite::Error) -> SourceError {
         hint: super::hint(&cause),
         cause: Box::new(cause),
     }
+}
+
+fn check_roots(database: &rusqlite::Connection) -> std::io::Result<()> {
+    let id = || {
+        database
+            .query_row("PRAGMA application_id", [], |row| row.get::<_, i32>(0))
+            .map_err(std::io::Error::other)
+    };
+    (!roots::is_limited() || id()? != roots::PRIVATE_DATABASE)
+        .then_some(())
+        .ok_or_else(roots::outside)
 }

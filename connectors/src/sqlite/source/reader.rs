@@ -12,7 +12,7 @@ use super::{
     selection::LeftOut,
 };
 use crate::{
-    database::{Description, RowSyntax, TableDescription},
+    rows::{Description, TableDescription},
     sqlite::{
         Encoding,
         collation::StandIns,
@@ -94,7 +94,7 @@ impl Reader {
         let description = Description {
             identity: self.source.identity(),
             source,
-            syntax: RowSyntax::Sqlite(encoding),
+            syntax: crate::sqlite::syntax::of(encoding),
             before: script.before,
             after: script.after,
             tables: described,

@@ -8,7 +8,7 @@ use snapshot::{
     writing::{Stopped, StreamWriter},
 };
 
-use crate::database::{LineVisitor, memory};
+use crate::rows::{LineVisitor, memory};
 use crate::sqlite::{
     Encoding, SQL_LEN_MAX,
     literal::{self, Sink},

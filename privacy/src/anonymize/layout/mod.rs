@@ -9,9 +9,11 @@ use std::{
     ops::Range,
 };
 
-use connectors::database::sql::TokenKind;
+use connectors::database::{
+    SchemaObjects,
+    sql::{TokenKind, literal},
+};
 
-use self::vectors::literal;
 pub(super) use self::{copy::plan_table, vectors::Vectors};
 use super::columns::ColumnRules;
 use crate::{
@@ -234,43 +236,26 @@ impl<'a> Layout<'a> {
 }
 
 /// Returns SQL that moves the sequences of changed columns behind their new values, so that the copy accepts new rows.
-pub(super) fn sequence_updates(table: &Table, rules: &[ColumnRules]) -> String {
-    let (name, mut sql) = (&table.description.name, String::new());
-    for ((described, column), rules) in table
+pub(super) fn sequence_updates(
+    objects: &dyn SchemaObjects,
+    table: &Table,
+    rules: &[ColumnRules],
+) -> String {
+    let columns = table
         .description
         .row_columns()
         .zip(&table.columns)
-        .zip(rules)
-    {
-        let sequence = match described.default.as_deref().and_then(|default| {
-            default
-                .strip_prefix("nextval('")?
-                .strip_suffix("'::regclass)")
-        }) {
-            _ if !rules.own_rules().any(|rule| {
+        .zip(rules);
+    let changed = columns.filter(|((_, column), rules)| {
+        matches!(column.domain.kind, ColumnType::Integer { .. })
+            && rules.own_rules().any(|rule| {
                 matches!(
                     rule.transformer,
                     Transformer::Permute { .. } | Transformer::Command(_)
                 )
-            }) || !matches!(column.domain.kind, ColumnType::Integer { .. }) =>
-            {
-                continue;
-            }
-            Some(sequence) => literal(&sequence.replace("''", "'")),
-            None if described.identity.is_some() => format!(
-                "pg_catalog.pg_get_serial_sequence({}, {})",
-                literal(name),
-                literal(&column.name)
-            ),
-            None => continue,
-        };
-        let highest = format!(
-            "(SELECT max(\"{}\") FROM {name})",
-            column.name.replace('"', "\"\"")
-        );
-        sql += &format!(
-            "SELECT pg_catalog.setval(seqrelid, least(seqmax, greatest(seqmin, pg_catalog.pg_sequence_last_value(seqrelid), {highest}))) FROM pg_catalog.pg_sequence WHERE seqrelid = {sequence}::regclass AND seqincrement > 0;\n"
-        );
-    }
-    sql
+            })
+    });
+    changed
+        .filter_map(|((column, _), _)| objects.advance_sequence(&table.description.name, column))
+        .collect()
 }

@@ -1,7 +1,5 @@
 //! Drops columns of a table, or turns them into text.
 
-use connectors::database::RowSyntax;
-
 use super::{
     Layout,
     copy::{becomes_text, is_dropped},
@@ -18,7 +16,7 @@ impl Layout<'_> {
         for (position, (column, rules)) in table.columns.iter().zip(rules).enumerate() {
             let becomes_text = becomes_text(column, rules);
             if (becomes_text || rules.is_dropped())
-                && self.schema.syntax != RowSyntax::Object
+                && self.schema.syntax.features().has_sql
                 && let Err(reason) = self.redefine(table, position, becomes_text)
             {
                 let (verb, hint) = if becomes_text {

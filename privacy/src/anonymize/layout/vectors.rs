@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use connectors::database::sql::TokenKind;
+use connectors::database::{SchemaObjects, TextVector, sql::TokenKind};
 
 use crate::{
     Problem,
@@ -11,14 +11,13 @@ use crate::{
     transform::{Rebuild, Transformer},
 };
 
-/// Configurations for text search that come with PostgreSQL.
-const BUILT_IN: &str = "simple arabic armenian basque catalan danish dutch english estonian finnish french german greek hindi hungarian indonesian irish italian lithuanian nepali norwegian portuguese romanian russian serbian spanish swedish tamil turkish yiddish";
 /// Number of characters that count if the columns are a guess. A vector of more could exceed its limit of 1 MiB.
 const GUESSED_LEN_MAX: usize = 150_000;
 
 /// Sources of vectors that a schema declares.
 pub(crate) struct Vectors<'a> {
     schema: &'a Schema,
+    objects: &'a dyn SchemaObjects,
     /// Arguments of each `tsvector_update_trigger`, by its table and its column.
     triggers: HashMap<(String, String), Trigger>,
     /// Name in SQL of each configuration that the schema creates.
@@ -32,12 +31,12 @@ struct Trigger {
 }
 
 impl<'a> Vectors<'a> {
-    pub(crate) fn new(schema: &'a Schema) -> Self {
+    pub(crate) fn new(schema: &'a Schema, objects: &'a dyn SchemaObjects) -> Self {
         let (mut triggers, mut configs) = (HashMap::new(), HashMap::new());
         for statement in &schema.script.statements {
             let mut cursor = Cursor(&statement.tokens);
             if cursor.take("CREATE TRIGGER") {
-                triggers.extend(read_trigger(cursor));
+                triggers.extend(read_trigger(objects, cursor));
             } else if cursor.take("CREATE TEXT SEARCH CONFIGURATION")
                 && let [first, _, last, ..] = cursor.0
             {
@@ -47,6 +46,7 @@ impl<'a> Vectors<'a> {
         }
         Self {
             schema,
+            objects,
             triggers,
             configs,
         }
@@ -68,30 +68,15 @@ impl<'a> Vectors<'a> {
                     _ => None,
                 });
             let Some(rebuild) = all.next() else { continue };
-            let expression = match all.all(|other| other == rebuild) {
-                true => self.expression(table, rules, column, rebuild),
+            let update = match all.all(|other| other == rebuild) {
+                true => self.update(table, rules, column, rebuild),
                 false => Err(Problem::new(
                     "the column has different rules `rebuild`",
                     "use the same `from` and `config` for all rows",
                 )),
             };
-            match expression {
-                Ok(None) => {}
-                Ok(Some(expression)) => {
-                    let name = quote(&table.columns[column].name);
-                    // Rows of a table that is partitioned by a hash can move to other partitions.
-                    let only = if table.entrance == table.description.name {
-                        "ONLY "
-                    } else {
-                        ""
-                    };
-                    let update = format!(
-                        "BEGIN UPDATE {only}{} SET {name} = {expression} WHERE pg_catalog.length({name}) = 0; END",
-                        table.entrance
-                    );
-                    // An import refuses UPDATE outside of a block.
-                    sql += &format!("DO {};\n", literal(&update));
-                }
+            match update {
+                Ok(update) => sql.extend(update),
                 Err(problem) => problems.push(problem.in_column(table, column)),
             }
         }
@@ -99,7 +84,7 @@ impl<'a> Vectors<'a> {
     }
 
     /// Returns `None` if the table has no text.
-    fn expression(
+    fn update(
         &self,
         table: &Table,
         rules: &[ColumnRules],
@@ -121,12 +106,16 @@ impl<'a> Vectors<'a> {
                 .collect::<Result<_, _>>()?,
             None => text_columns(table, rules),
         };
-        let mut text = format!("pg_catalog.concat_ws(' ', {})", from.join(", "));
-        if named.is_none() {
-            text = format!("pg_catalog.left({text}, {GUESSED_LEN_MAX})");
-        }
-        let arguments: Vec<String> = config.into_iter().chain([text]).collect();
-        Ok((!from.is_empty()).then(|| format!("pg_catalog.to_tsvector({})", arguments.join(", "))))
+        let vector = TextVector {
+            table: &table.entrance,
+            // Rows of a table that is partitioned by a hash can move to other partitions.
+            has_partitions: table.entrance != table.description.name,
+            column: &quote(name),
+            config,
+            from,
+            len_max: named.is_none().then_some(GUESSED_LEN_MAX),
+        };
+        Ok((!vector.from.is_empty()).then(|| self.objects.fill_vector(&vector)))
     }
 
     /// Returns the name in SQL of a column that `from` names.
@@ -145,17 +134,20 @@ impl<'a> Vectors<'a> {
     }
 
     fn config(&self, name: &str) -> Result<String, Problem> {
-        let plain = name.strip_prefix("pg_catalog.").unwrap_or(name);
+        let (plain, built_in) = (
+            self.objects.without_catalog(name),
+            self.objects.search_configs(),
+        );
         let declared = self
             .configs
             .get(name.strip_prefix("public.").unwrap_or(name));
         let sql = match declared {
             Some(sql) => sql,
-            None if BUILT_IN.split(' ').any(|known| known == plain) => plain,
+            None if built_in.split(' ').any(|known| known == plain) => plain,
             // Extensions create theirs without a statement in the schema.
             None if plain.contains('.') => plain,
             None => {
-                let known = (BUILT_IN.split(' ')).chain(self.configs.keys().map(String::as_str));
+                let known = (built_in.split(' ')).chain(self.configs.keys().map(String::as_str));
                 return Err(Problem::unknown(
                     "configuration for text search",
                     name,
@@ -163,11 +155,14 @@ impl<'a> Vectors<'a> {
                 ));
             }
         };
-        Ok(config_constant(sql))
+        Ok(self.objects.search_config(sql))
     }
 }
 
-fn read_trigger(mut cursor: Cursor<'_>) -> Option<((String, String), Trigger)> {
+fn read_trigger(
+    objects: &dyn SchemaObjects,
+    mut cursor: Cursor<'_>,
+) -> Option<((String, String), Trigger)> {
     cursor.find("ON");
     let table = cursor.name()?;
     cursor.find("EXECUTE");
@@ -178,8 +173,8 @@ fn read_trigger(mut cursor: Cursor<'_>) -> Option<((String, String), Trigger)> {
         .filter(|token| token.kind == TokenKind::Literal)
         .map(|token| token.text.clone());
     let (column, config) = (arguments.next()?, arguments.next()?);
-    let config = match function.trim_start_matches("pg_catalog.") {
-        "tsvector_update_trigger" => config_constant(&config),
+    let config = match objects.without_catalog(&function) {
+        "tsvector_update_trigger" => objects.search_config(&config),
         "tsvector_update_trigger_column" => format!("COALESCE({}, 'simple')", quote(&config)),
         _ => return None,
     };
@@ -198,14 +193,6 @@ fn text_columns(table: &Table, rules: &[ColumnRules]) -> Vec<String> {
     columns.map(|(column, _)| quote(&column.name)).collect()
 }
 
-fn config_constant(name: &str) -> String {
-    format!("{}::pg_catalog.regconfig", literal(name))
-}
-
 fn quote(name: &str) -> String {
     format!("\"{}\"", name.replace('"', "\"\""))
-}
-
-pub(super) fn literal(text: &str) -> String {
-    format!("'{}'", text.replace('\'', "''"))
 }

@@ -109,7 +109,7 @@ impl History {
                     tag: position_tag(&root.to_bytes(), index),
                     name,
                     location: catalog::source_location(&store, id)?,
-                    argument: catalog::source_argument(&store, id)?,
+                    argument: connectors::source_argument(&store, id)?,
                 });
             }
         }

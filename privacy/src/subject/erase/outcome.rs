@@ -27,9 +27,6 @@ use crate::{
     toml_file::from_toml,
 };
 
-/// Table of SQLite with samples of indexed values.
-const SAMPLES: &str = "sqlite_stat4";
-
 /// Changes by table and position.
 type Edits = BTreeMap<usize, BTreeMap<u64, RowEdit>>;
 
@@ -180,7 +177,10 @@ impl Outcome {
         for table in &schema.tables {
             let rows = match self.edits.get(&table.index) {
                 Some(rows) => row_changes(&mut input, table, |position| rows.get(&position))?,
-                None if table.is_internal && table.name() == SAMPLES && !self.edits.is_empty() => {
+                None if table.is_internal
+                    && Some(table.name()) == schema.syntax.features().samples_table
+                    && !self.edits.is_empty() =>
+                {
                     row_changes(&mut input, table, |_| Some(&None))?
                 }
                 None => continue,

@@ -9,6 +9,7 @@ use jiff::Timestamp;
 use protocol::manifest::SnapshotMeta;
 use snapshot::{
     blocks::Blocks, erased::TableChanges, keys::Identities, open::OpenSnapshot, progress::Progress,
+    source::SourceError,
 };
 
 use super::{
@@ -42,6 +43,8 @@ impl ErasureList {
         let (mut changes, mut warnings, progress) =
             (TableChanges::new(), Vec::new(), &progress.uncounted());
         for &source in sources {
+            // Erasures from a database of an unknown engine would look like those from another database.
+            connectors::of(&snapshot.manifest.sources[source].engine).map_err(SourceError::from)?;
             let (mut outcome, origin) = (Outcome::default(), Origin::of(blocks, snapshot, source));
             let [own, others] =
                 self.groups(snapshot, &origin, identities, &mut outcome.warnings)?;

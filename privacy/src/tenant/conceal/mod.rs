@@ -10,8 +10,6 @@ mod unused;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use connectors::database::RowSyntax;
-
 pub(crate) use self::sequences::Sequences;
 use crate::{
     PrivacyError,
@@ -51,8 +49,7 @@ impl Concealment {
         model: &Model<'_>,
         subset: &mut Subset,
     ) -> Result<Self, PrivacyError> {
-        // SQLite has no schemas and partitions, and counts again while it inserts the rows.
-        if schema.syntax != RowSyntax::Copy || !subset.scope.is_limited() {
+        if schema.syntax.objects().is_none() || !subset.scope.is_limited() {
             return Ok(Self::default());
         }
         let mut hidden = Hidden {

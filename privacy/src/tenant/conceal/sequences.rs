@@ -1,8 +1,11 @@
 //! Lets each sequence continue after the highest value of the tenant. Its real value would count the rows of all tenants.
 
-use std::{collections::HashMap, fmt::Write};
+use std::collections::HashMap;
 
-use connectors::database::sql::{Token, TokenKind};
+use connectors::database::{
+    RowSyntax, SchemaObjects,
+    sql::{Token, TokenKind},
+};
 
 use super::defaults::Defaults;
 use crate::{
@@ -64,7 +67,11 @@ impl Sequences {
             .zip(is_removed)
             .filter(|(_, gone)| !**gone)
         {
-            let Some((literal, original, is_called)) = value(statement) else {
+            let Some((literal, original, is_called)) = schema
+                .syntax
+                .objects()
+                .and_then(|objects| value(objects, statement))
+            else {
                 continue;
             };
             edits.push(Edit::remove(statement.span.clone()));
@@ -182,8 +189,8 @@ impl Sequences {
         Ok(())
     }
 
-    /// Returns the statements that set the sequences. An import recognises exactly this form.
-    pub(crate) fn to_sql(&self) -> String {
+    /// Returns the statements that set the sequences.
+    pub(crate) fn to_sql(&self, syntax: RowSyntax) -> String {
         let mut sql = String::new();
         for Sequence {
             literal,
@@ -193,9 +200,10 @@ impl Sequences {
         } in &self.all
         {
             let (value, is_called) = (last.unwrap_or(*first), last.is_some());
-            let _ = writeln!(
-                sql,
-                "SELECT pg_catalog.setval({literal}, {value}, {is_called});"
+            sql.extend(
+                syntax
+                    .objects()
+                    .map(|objects| objects.set_sequence(literal, value, is_called)),
             );
         }
         sql
@@ -259,11 +267,14 @@ impl Options {
     }
 }
 
-/// Parses `SELECT pg_catalog.setval('NAME', VALUE, IS_CALLED)`.
-fn value(statement: &Statement) -> Option<(&Token, i64, bool)> {
+/// Parses a statement that sets a sequence, with the arguments `('NAME', VALUE, IS_CALLED)`.
+fn value<'a>(
+    objects: &dyn SchemaObjects,
+    statement: &'a Statement,
+) -> Option<(&'a Token, i64, bool)> {
     let mut cursor = Cursor(&statement.tokens);
     let arguments = cursor
-        .take("SELECT pg_catalog . setval")
+        .take(objects.set_sequence_start())
         .then(|| cursor.group())??;
     let [name, value, is_called] = Cursor(arguments).items()[..] else {
         return None;

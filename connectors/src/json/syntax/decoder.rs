@@ -4,15 +4,11 @@ use std::{collections::HashMap, ops::Range};
 
 use protocol::manifest::StreamMeta;
 
-use super::{
-    decode::{RowDecoder, RowError},
-    encode::Value,
-    rows::Values,
-};
 use crate::json::{
     object::{offset_in, parse},
     string,
 };
+use crate::rows::decode::{RowDecoder, RowError, Value, Values};
 
 /// Decoder for the rows of one table.
 pub(super) struct ObjectRows {

@@ -8,7 +8,7 @@ use snapshot::{
     writing::{Body, SnapshotWriter},
 };
 
-use super::{Database, Description, LineVisitor, RowSyntax, Scan, TableDescription, memory};
+use crate::rows::{Database, Description, LineVisitor, RowSyntax, Scan, TableDescription, memory};
 
 /// Source of one table, which is parsed again for each pass.
 pub(crate) struct FileDatabase {
@@ -27,13 +27,16 @@ struct Pass {
 
 impl FileDatabase {
     /// Reads the whole file, because the last object of a JSON file can add a column.
-    pub(crate) fn open(mut source: Box<dyn Source>) -> Result<Box<dyn Database>, SourceError> {
+    pub(crate) fn open(
+        mut source: Box<dyn Source>,
+        syntax: RowSyntax,
+    ) -> Result<Box<dyn Database>, SourceError> {
         let pass = read(&mut *source, &mut |_| ControlFlow::Continue(()))?
             .expect("the visitor does not end the pass");
         let description = Description {
             identity: source.identity(),
             source: pass.meta,
-            syntax: RowSyntax::Object,
+            syntax,
             before: String::new(),
             after: String::new(),
             tables: vec![pass.table],

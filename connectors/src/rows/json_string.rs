@@ -32,7 +32,7 @@ pub(crate) fn unescape(bytes: &mut [u8]) -> Option<usize> {
 }
 
 /// Returns the length with its quotes of the string at the start of `bytes`. The error is the offset of half a surrogate pair.
-pub(super) fn len(bytes: &[u8]) -> Result<usize, usize> {
+pub(crate) fn len(bytes: &[u8]) -> Result<usize, usize> {
     let mut at = 1;
     loop {
         match bytes.get(at) {

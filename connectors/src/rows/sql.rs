@@ -1,15 +1,8 @@
-//! Splits the SQL of PostgreSQL and SQLite into statements and tokens.
+//! Splits the SQL of a schema into tokens.
 
 use std::ops::Range;
 
 use super::RowSyntax;
-use crate::{
-    postgres,
-    sqlite::{
-        collation,
-        script::{self, Kind},
-    },
-};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TokenKind {
@@ -125,40 +118,13 @@ impl<'a> Cursor<'a> {
     }
 }
 
-/// Returns the position of each statement in a script.
-///
-/// # Errors
-/// Returns a description of content that no export can have written.
-pub fn statements(syntax: RowSyntax, sql: &str) -> Result<Vec<Range<usize>>, String> {
-    if syntax == RowSyntax::Copy {
-        return postgres::script::statements(sql.as_bytes());
-    }
-    let (mut found, mut start, mut rest) = (Vec::new(), 0, sql.as_bytes());
-    while script::read_statement(&mut rest)
-        .map_err(|error| error.to_string())?
-        .is_some()
-    {
-        let end = sql.len() - rest.len();
-        found.push(start..end);
-        start = end;
-    }
-    Ok(found)
-}
-
 /// Returns the tokens in a part of a script, without white space.
 #[must_use]
 pub fn tokens(syntax: RowSyntax, sql: &str, within: Range<usize>) -> Vec<Token> {
     let (mut found, mut at) = (Vec::new(), within.start);
     while at < within.end {
         let rest = &sql[at..within.end];
-        let special = if syntax == RowSyntax::Copy {
-            postgres_token(rest)
-        } else if found.last().is_some_and(|last: &Token| last.is("COLLATE")) {
-            marked_collation(rest)
-        } else {
-            None
-        };
-        let (kind, text, len) = special.unwrap_or_else(|| common_token(rest));
+        let (kind, text, len) = syntax.first_token(rest, found.last());
         found.extend(kind.map(|kind| Token {
             kind,
             text,
@@ -170,45 +136,10 @@ pub fn tokens(syntax: RowSyntax, sql: &str, within: Range<usize>) -> Vec<Token> 
 }
 
 /// Kind, text and length in bytes of a token. White space has no kind.
-type FirstToken = (Option<TokenKind>, String, usize);
+pub type FirstToken = (Option<TokenKind>, String, usize);
 
-/// Returns the first token if SQLite would read it differently. `pg_dump` doubles quotes even in strings with escapes.
-fn postgres_token(sql: &str) -> Option<FirstToken> {
-    if sql.starts_with(['[', '`']) {
-        return Some((Some(TokenKind::Symbol), sql[..1].to_owned(), 1));
-    }
-    let name_len = sql
-        .strip_prefix('$')?
-        .find(|c: char| !c.is_ascii_alphabetic() && c != '_')?;
-    let tag = sql.get(..name_len + 2).filter(|tag| tag.ends_with('$'))?;
-    let (body, _) = sql[tag.len()..].split_once(tag)?;
-    Some((
-        Some(TokenKind::Literal),
-        body.to_owned(),
-        body.len() + 2 * tag.len(),
-    ))
-}
-
-/// Returns the name of a collation if a script for SQLite has a mark in its place. Edits must not take the mark for a comment.
-fn marked_collation(sql: &str) -> Option<FirstToken> {
-    let (name, len) = collation::parse_mark(sql)?;
-    let (kind, text, _) = common_token(name);
-    Some((kind, text, len))
-}
-
-fn common_token(sql: &str) -> FirstToken {
-    let (kind, token) = script::tokens(sql).next().expect("the text is not empty");
-    let kind = match kind {
-        Kind::Space => None,
-        Kind::LineComment | Kind::BlockComment(_) => Some(TokenKind::Comment),
-        Kind::Quoted if token.starts_with('\'') => Some(TokenKind::Literal),
-        Kind::Quoted => Some(TokenKind::QuotedName),
-        Kind::Word => Some(TokenKind::Word),
-        Kind::Symbol => Some(TokenKind::Symbol),
-    };
-    (
-        kind,
-        script::unquoted(token).unwrap_or(token.into()).into_owned(),
-        token.len(),
-    )
+/// Returns a text as a constant.
+#[must_use]
+pub fn literal(text: &str) -> String {
+    format!("'{}'", text.replace('\'', "''"))
 }

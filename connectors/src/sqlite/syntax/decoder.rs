@@ -4,11 +4,7 @@ use std::fmt::Write;
 
 use protocol::manifest::StreamMeta;
 
-use super::{
-    decode::{RowDecoder, RowError},
-    encode::Value,
-    rows::Values,
-};
+use crate::rows::decode::{RowDecoder, RowError, Value, Values};
 use crate::sqlite::{Encoding, literal, restore::rows::RowReader, table::Table};
 
 /// Decoder for the rows of one table.

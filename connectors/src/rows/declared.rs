@@ -10,7 +10,6 @@ use super::{
     Description, RowSyntax,
     sql::{self, Cursor, Token, TokenKind},
 };
-use crate::postgres::name::TableName;
 
 /// Words that end the expression after `DEFAULT`.
 const CLAUSES: [&str; 9] = [
@@ -42,7 +41,7 @@ impl Description {
         };
         for script in [&self.before, &self.after] {
             // Those who need the statements report a malformed script.
-            for span in sql::statements(self.syntax, script).unwrap_or_default() {
+            for span in self.syntax.statements(script).unwrap_or_default() {
                 let mut tokens = sql::tokens(self.syntax, script, span);
                 tokens.retain(|token| token.kind != TokenKind::Comment);
                 schema.statement(script, Cursor(&tokens));
@@ -202,19 +201,12 @@ impl DeclaredSchema {
         if !cursor.take(".") {
             return Some(first);
         }
-        let (schema, table) = (first, cursor.next()?.text.clone());
-        Some(match self.syntax {
-            RowSyntax::Copy => TableName { schema, table }.to_string(),
-            _ => table,
-        })
+        Some(self.syntax.table_name(first, cursor.next()?.text.clone()))
     }
 
     /// Returns a text that is equal for all spellings of a name.
     fn key(&self, name: &str) -> String {
-        match self.syntax {
-            RowSyntax::Copy => name.to_owned(),
-            _ => name.to_ascii_lowercase(),
-        }
+        self.syntax.fold_name(name)
     }
 
     fn complete(&self, name: &str, columns: &mut [Column], keys: &mut TableKeys) {

@@ -61,7 +61,7 @@ impl<'a> Array<'a> {
     }
 
     /// Returns the length of each dimension. An empty array has one of length 0.
-    pub(super) fn lengths(&self) -> Vec<usize> {
+    pub(crate) fn lengths(&self) -> Vec<usize> {
         let shape = self.map(|_| Ok::<_, ()>(None)).unwrap_or_default();
         let shape = shape.trim_start_matches(|c| c != '{');
         let depth = shape.bytes().take_while(|byte| *byte == b'{').count();
@@ -105,7 +105,7 @@ fn needs_quotes(element: &str) -> bool {
 }
 
 /// Returns the content of the double quotes with which a text begins, and their length in bytes.
-pub(super) fn read_quoted(text: &str) -> Option<(Cow<'_, str>, usize)> {
+pub fn read_quoted(text: &str) -> Option<(Cow<'_, str>, usize)> {
     let inside = text.strip_prefix('"')?;
     let end = inside.find(['"', '\\'])?;
     if inside[end..].starts_with('"') {
@@ -121,7 +121,7 @@ pub(super) fn read_quoted(text: &str) -> Option<(Cow<'_, str>, usize)> {
     }
 }
 
-pub(super) fn write_quoted(text: &str, out: &mut String) {
+pub fn write_quoted(text: &str, out: &mut String) {
     out.push('"');
     for c in text.chars() {
         out.extend(matches!(c, '"' | '\\').then_some('\\'));

@@ -8,7 +8,7 @@ use rusqlite::{
     types::ValueRef,
 };
 
-use super::Array;
+use crate::rows::Array;
 
 const FLAGS: FunctionFlags = FunctionFlags::SQLITE_UTF8.union(FunctionFlags::SQLITE_DETERMINISTIC);
 /// Maximum number of compiled patterns that an operator remembers.

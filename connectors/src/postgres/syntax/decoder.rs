@@ -3,12 +3,8 @@
 use protocol::manifest::StreamMeta;
 use serde::de::IgnoredAny;
 
-use super::{
-    decode::{RowDecoder, RowError},
-    encode::Value,
-    rows::Values,
-};
 use crate::postgres::name::COPY_TAIL;
+use crate::rows::decode::{RowDecoder, RowError, Value, Values};
 
 /// Decoder for the rows of one table.
 pub(super) struct CopyRows {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use protocol::manifest::{Engine, SourceMeta, Stream, StreamKind};
+use protocol::manifest::{SourceMeta, Stream, StreamKind};
 use serde::{Deserialize, Serialize};
 
 /// Parts of warnings about owners, privileges and settings of roles.
@@ -53,7 +53,7 @@ impl Coverage {
             coverage.engines.insert(source.engine.to_string());
             coverage.is_selection |= !source.selection.is_everything();
             for warning in &source.warnings {
-                coverage.count(warning, source.engine == Engine::POSTGRES);
+                coverage.count(warning);
             }
         }
         coverage
@@ -73,12 +73,12 @@ impl Coverage {
         further_warnings(warning).is_some() || (mentions(&DATA) && !is_about_access)
     }
 
-    fn count(&mut self, warning: &str, has_roles: bool) {
+    fn count(&mut self, warning: &str) {
         let mentions = |parts: &[&str]| parts.iter().any(|part| warning.contains(part));
         // A tree only counts its last warnings. Assume the worst of them.
         match further_warnings(warning) {
             Some(count) => self.left_out += count,
-            None if has_roles && mentions(&ACCESS) => self.access_warnings += 1,
+            None if !warning.starts_with("./") && mentions(&ACCESS) => self.access_warnings += 1,
             None if mentions(&DATA) => self.left_out += 1,
             None => self.other_warnings += 1,
         }

@@ -1,6 +1,9 @@
 //! File with one table, as the source of an export.
 
+mod database;
+
 use std::{
+    ffi::OsStr,
     fs::{self, File},
     io::{self, BufReader},
     path::{Path, PathBuf},
@@ -12,8 +15,11 @@ use protocol::{
 };
 use snapshot::{
     source::SourceError,
+    target::{Target, TargetError},
     writing::{StreamDecl, recovery_file},
 };
+
+pub(crate) use self::database::FileDatabase;
 
 /// File with one table.
 #[derive(Debug)]
@@ -101,4 +107,12 @@ impl TableFile {
             problem: problem.to_string(),
         }
     }
+}
+
+/// Refuses a URL such as `csv:FILE` as a target: the tables of a source become files in a directory.
+pub(crate) fn refuse_url(given: &OsStr) -> Result<Box<dyn Target>, TargetError> {
+    Err(TargetError::Unsuitable(format!(
+        "cannot restore to {}: only a directory can take plain files",
+        given.display()
+    )))
 }

@@ -1,0 +1,147 @@
+//! Tables and rows in a form that is the same for all engines. [`crate::database`] publishes it.
+
+mod array;
+mod declared;
+pub(crate) mod decode;
+mod edit;
+pub(crate) mod json_string;
+pub mod memory;
+mod row;
+pub mod sql;
+mod syntax;
+mod types;
+
+use std::{ops::ControlFlow, path::PathBuf};
+
+use protocol::manifest::{Column, SourceMeta, TableKeys};
+use snapshot::source::SourceError;
+
+pub use array::{Array, read_quoted, write_quoted};
+pub use edit::{Edit, EditableDatabase, Location};
+pub use row::{Frame, MalformedRow, RowCodec, Value, ValueKind};
+pub use syntax::{Evaluator, Features, Input, RowSyntax, SchemaObjects, Syntax, TextVector};
+pub use types::ColumnType;
+
+/// Name of the stream with the large objects of PostgreSQL.
+pub const LARGE_OBJECTS: &str = "large objects";
+
+/// Function that receives each line of a stream with its newline.
+pub type LineVisitor<'a> = dyn FnMut(&[u8]) -> ControlFlow<()> + 'a;
+
+/// Consistent state of a database. Each pass over a table returns the same rows in the same order.
+pub trait Database: Send {
+    fn description(&self) -> &Description;
+
+    /// Returns the files of this machine that can contain its rows, without symbolic links. Some may not exist.
+    fn files(&self) -> Vec<PathBuf> {
+        Vec::new()
+    }
+
+    /// Passes the rows of a table to `visit`, in the syntax of its stream.
+    fn read_rows(&mut self, scan: Scan<'_>, visit: &mut LineVisitor<'_>)
+    -> Result<(), SourceError>;
+
+    /// Passes the statements that create the large objects to `visit`.
+    fn read_large_objects(&mut self, _visit: &mut LineVisitor<'_>) -> Result<(), SourceError> {
+        Ok(())
+    }
+
+    /// Evaluates a condition in the SQL of the engine for each row of a table. Returns `None` if no engine is running.
+    fn evaluate(
+        &mut self,
+        _table: usize,
+        _condition: &str,
+        _visit: &mut dyn FnMut(bool),
+    ) -> Option<Result<(), SourceError>> {
+        None
+    }
+}
+
+/// Lends a database to code that takes one in a box.
+impl<D: Database + ?Sized> Database for &mut D {
+    fn description(&self) -> &Description {
+        (**self).description()
+    }
+
+    fn files(&self) -> Vec<PathBuf> {
+        (**self).files()
+    }
+
+    fn read_rows(
+        &mut self,
+        scan: Scan<'_>,
+        visit: &mut LineVisitor<'_>,
+    ) -> Result<(), SourceError> {
+        (**self).read_rows(scan, visit)
+    }
+
+    fn read_large_objects(&mut self, visit: &mut LineVisitor<'_>) -> Result<(), SourceError> {
+        (**self).read_large_objects(visit)
+    }
+
+    fn evaluate(
+        &mut self,
+        table: usize,
+        condition: &str,
+        visit: &mut dyn FnMut(bool),
+    ) -> Option<Result<(), SourceError>> {
+        (**self).evaluate(table, condition, visit)
+    }
+}
+
+/// Options for reading the rows of a table.
+#[derive(Clone, Copy, Debug)]
+pub struct Scan<'a> {
+    /// Index in [`Description::tables`].
+    pub table: usize,
+    /// Positions of the columns that the caller needs. The others may be NULL.
+    pub columns: Option<&'a [usize]>,
+    /// Number of rows that the caller needs. Without it, the database may be unusable after a visitor has ended the pass.
+    pub limit: Option<u64>,
+}
+
+impl Scan<'_> {
+    /// Returns a pass over all rows and columns.
+    #[must_use]
+    pub fn all(table: usize) -> Self {
+        Self {
+            table,
+            columns: None,
+            limit: None,
+        }
+    }
+}
+
+/// Everything in a database but its rows.
+#[derive(Clone, Debug)]
+pub struct Description {
+    /// See [`snapshot::source::Source::identity`].
+    pub identity: Vec<u8>,
+    pub source: SourceMeta,
+    pub syntax: RowSyntax,
+    /// SQL before the rows. Empty for plain files.
+    pub before: String,
+    /// SQL after the rows.
+    pub after: String,
+    pub tables: Vec<TableDescription>,
+    pub has_large_objects: bool,
+}
+
+/// Table with rows of its own.
+#[derive(Clone, Debug)]
+pub struct TableDescription {
+    /// Name of its stream.
+    pub name: String,
+    /// Columns. The generated ones, which have no value in a row, come last.
+    pub columns: Vec<Column>,
+    pub keys: TableKeys,
+}
+
+impl TableDescription {
+    /// Iterates over the columns that have a value in each row.
+    pub fn row_columns(&self) -> impl Iterator<Item = &Column> {
+        self.columns
+            .iter()
+            .filter(|column| column.generated.is_none())
+    }
+}
