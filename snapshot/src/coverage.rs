@@ -2,29 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use protocol::manifest::{SourceMeta, Stream, StreamKind};
+use protocol::manifest::{SourceMeta, Stream, StreamKind, WarningKind};
 use serde::{Deserialize, Serialize};
-
-/// Parts of warnings about owners, privileges and settings of roles.
-const ACCESS: [&str; 4] = [
-    "`import --grants`",
-    "privileges on the database",
-    "settings of the database",
-    "security labels",
-];
-/// Parts of warnings about files or rows that are missing or wrong in the snapshot.
-const DATA: [&str; 10] = [
-    "cannot be read, and is left out",
-    "is filled with zeros",
-    "vanished before it was read",
-    "is in the list of files",
-    "while it was read",
-    "is a SQLite database with further data",
-    "rows of foreign table",
-    "rows of unlogged table",
-    "large objects",
-    "that are not files in",
-];
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Coverage {
@@ -53,7 +32,7 @@ impl Coverage {
             coverage.engines.insert(source.engine.to_string());
             coverage.is_selection |= !source.selection.is_everything();
             for warning in &source.warnings {
-                coverage.count(warning);
+                coverage.count(warning.kind);
             }
         }
         coverage
@@ -65,28 +44,13 @@ impl Coverage {
         self.left_out as f64 / self.items.saturating_add(self.left_out).max(1) as f64
     }
 
-    /// Returns true if a warning of an export can mean that files or rows are missing or wrong.
-    #[must_use]
-    pub fn is_about_data(warning: &str) -> bool {
-        let mentions = |parts: &[&str]| parts.iter().any(|part| warning.contains(part));
-        let is_about_access = !warning.starts_with("./") && mentions(&ACCESS);
-        further_warnings(warning).is_some() || (mentions(&DATA) && !is_about_access)
-    }
-
-    fn count(&mut self, warning: &str) {
-        let mentions = |parts: &[&str]| parts.iter().any(|part| warning.contains(part));
-        // A tree only counts its last warnings. Assume the worst of them.
-        match further_warnings(warning) {
-            Some(count) => self.left_out += count,
-            None if !warning.starts_with("./") && mentions(&ACCESS) => self.access_warnings += 1,
-            None if mentions(&DATA) => self.left_out += 1,
-            None => self.other_warnings += 1,
+    fn count(&mut self, kind: WarningKind) {
+        match kind {
+            // A tree only counts its last warnings. Assume the worst of them.
+            WarningKind::More(count) => self.left_out = self.left_out.saturating_add(count),
+            _ if kind.is_about_data() => self.left_out = self.left_out.saturating_add(1),
+            _ if kind.is_about_access() => self.access_warnings += 1,
+            _ => self.other_warnings += 1,
         }
     }
-}
-
-/// Returns the number in a last warning such as `and 7 more`.
-pub(crate) fn further_warnings(warning: &str) -> Option<u64> {
-    let count = warning.strip_prefix("and ")?.strip_suffix(" more")?;
-    count.parse().ok()
 }

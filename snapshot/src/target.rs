@@ -133,6 +133,8 @@ pub struct StreamReport {
     pub entries: u64,
     /// Skipped parts, each with the reason.
     pub skipped: Vec<String>,
+    /// Number of the `skipped` parts that the file system of the target cannot store as they are.
+    pub unfit: usize,
     /// Remarks about parts that were left out on purpose, which is no failure.
     pub notes: Vec<String>,
 }

@@ -262,7 +262,7 @@ impl Options {
             source
                 .warnings()
                 .iter()
-                .try_for_each(|warning| session.warn("source", Printable(warning)))?;
+                .try_for_each(|warning| session.warn(warning.kind.code(), Printable(warning)))?;
             (source.cautions().iter())
                 .try_for_each(|text| session.caution("masking", Printable(text)))?;
             let root = self.export(session, &home, &recipients, &mut source)?;

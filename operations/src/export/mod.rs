@@ -328,7 +328,7 @@ impl Options {
         self.csv
             .report(session, &mut |found| on_event(Event::Dialect(found)))?;
         for warning in &report.warnings {
-            session.warn("source", Printable(warning))?;
+            session.warn(warning.kind.code(), Printable(warning))?;
         }
         self.one_time.warn_of_shrinkage(session, &report)?;
         if self.dry_run {

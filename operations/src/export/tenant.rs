@@ -198,7 +198,7 @@ impl TenantOptions {
         source
             .warnings()
             .iter()
-            .try_for_each(|warning| session.warn("source", Printable(warning)))?;
+            .try_for_each(|warning| session.warn(warning.kind.code(), Printable(warning)))?;
         (source.cautions().iter())
             .try_for_each(|text| session.caution("tenant", Printable(text)))?;
         let counts = source.counts();

@@ -25,7 +25,7 @@ mod when;
 
 use connectors::files::{selection::FileRules, source::StoredTree};
 use protocol::{
-    manifest::{SourceMeta, StreamKind},
+    manifest::{SourceMeta, SourceWarning, StreamKind, WarningKind},
     selection::Selection,
 };
 use snapshot::{
@@ -73,7 +73,11 @@ impl<'a> Plan<'a> {
         let (input, schema) = (&mut self.input, &self.schema);
         let mut subset = Subset::select(input, schema, self.map.clone(), &self.request)?;
         let warnings = survey::learn_spellings(input, schema, &self.map, &mut self.columns)?;
-        subset.warnings.extend(warnings);
+        subset.warnings.extend(
+            warnings
+                .into_iter()
+                .map(|text| WarningKind::Other.with(text)),
+        );
         for study in &mut self.studies {
             study.prepare(input, schema, &mut subset, &mut self.columns)?;
         }
@@ -155,7 +159,7 @@ impl MaskedSource<'_> {
     }
 
     #[must_use]
-    pub fn warnings(&self) -> &[String] {
+    pub fn warnings(&self) -> &[SourceWarning] {
         &self.subset.warnings
     }
 

@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use protocol::manifest::WarningKind;
+
 use super::{
     ForeignRows, RowSet, Subset,
     edges::{ABSENT, Neighbour},
@@ -90,7 +92,11 @@ impl Subset {
             "references that bring in rows of other tenants".to_owned(),
         );
         let examples = self.describe(input, schema, graph, &included)?;
-        self.warnings.extend(examples);
+        self.warnings.extend(
+            examples
+                .into_iter()
+                .map(|text| WarningKind::Other.with(text)),
+        );
         for (index, count) in dangling {
             self.warn(
                 count,
@@ -107,12 +113,13 @@ impl Subset {
     fn unlink(&mut self, schema: &Schema, unlinked: BTreeMap<usize, RowSet>) {
         for (index, rows) in &unlinked {
             let reference = &self.map.references[*index];
-            let effect = if reference.path.is_some() {
-                "lead to rows that are left out"
+            let (kind, effect) = if reference.path.is_some() {
+                (WarningKind::Other, "lead to rows that are left out")
             } else {
-                "are set to NULL"
+                (WarningKind::Unlinked, "are set to NULL")
             };
-            self.warn(
+            self.warn_as(
+                kind,
                 rows.iter().count() as u64,
                 format!("references {} that {effect}", reference.label(schema)),
             );

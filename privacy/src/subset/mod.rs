@@ -25,6 +25,7 @@ mod undeclared;
 use std::collections::{BTreeMap, BTreeSet};
 
 use connectors::database::Scan;
+use protocol::manifest::SourceWarning;
 use serde::Serialize;
 
 use self::{graph::Graph, ownership::Owners, paths::Path};
@@ -66,7 +67,7 @@ pub(crate) struct Subset {
     hidden: BTreeSet<usize>,
     /// For each table and each of its references, the positions of the rows in which the reference becomes NULL.
     unlinked: BTreeMap<(usize, usize), RowSet>,
-    pub(crate) warnings: Vec<String>,
+    pub(crate) warnings: Vec<SourceWarning>,
     /// Warnings that mean no lost data.
     pub(crate) cautions: Vec<String>,
     /// Warnings with a count, which must not be repeated.

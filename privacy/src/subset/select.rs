@@ -6,6 +6,8 @@
 
 use std::collections::BTreeMap;
 
+use protocol::manifest::WarningKind;
+
 use super::{
     Filter, ForeignRows, Request, RowSet, Subset,
     graph::Graph,
@@ -33,11 +35,11 @@ impl Subset {
         self.refuse_contradictions(schema)?;
         self.select_roots(&graph);
         let foreign = std::mem::take(&mut self.owners.foreign);
-        self.warnings.extend(
-            graph.unused.iter().map(|label| {
-                format!("no row has the reference {label}; check its `when` and `path`")
-            }),
-        );
+        self.warnings.extend(graph.unused.iter().map(|label| {
+            WarningKind::Other.with(format!(
+                "no row has the reference {label}; check its `when` and `path`"
+            ))
+        }));
         let mut rejected = RowSet::default();
         for filter in &filters {
             let mut rows = numbered(&graph, filter);
@@ -81,9 +83,13 @@ impl Subset {
     }
 
     pub(super) fn warn(&mut self, count: u64, what: String) {
+        self.warn_as(WarningKind::Other, count, what);
+    }
+
+    pub(super) fn warn_as(&mut self, kind: WarningKind, count: u64, what: impl std::fmt::Display) {
         let warning = format!("{what}: {count}");
         if count > 0 && self.warned.insert(warning.clone()) {
-            self.warnings.push(warning);
+            self.warnings.push(kind.with(warning));
         }
     }
 

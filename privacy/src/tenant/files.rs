@@ -17,7 +17,11 @@ use connectors::{
     },
 };
 use globset::{GlobBuilder, GlobMatcher};
-use protocol::{manifest::SourceMeta, paths::PathKind, selection::Selection};
+use protocol::{
+    manifest::{SourceMeta, WarningKind},
+    paths::PathKind,
+    selection::Selection,
+};
 use snapshot::{
     catalog::series::{FileSizes, Mount},
     source::{Source, SourceError},
@@ -207,14 +211,16 @@ impl<'a> TenantSource<'a> {
                 tree.name(),
             );
             if missing > 0 {
-                self.subset.warnings.push(format!(
-                    "paths in rows of the tenant that are not files in {name}: {missing}"
-                ));
+                self.subset
+                    .warnings
+                    .push(WarningKind::MissingFile.with(format!(
+                        "paths in rows of the tenant that are not files in {name}: {missing}"
+                    )));
             }
             if found.is_empty() {
-                self.subset.warnings.push(format!(
+                self.subset.warnings.push(WarningKind::Other.with(format!(
                     "{name} is left out: no `--files` pattern matches a file in it"
-                ));
+                )));
                 continue;
             }
             let list: Vec<u8> = found

@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 
 use connectors::database::Database;
 use protocol::{
-    manifest::{SourceMeta, StreamKind},
+    manifest::{SourceMeta, SourceWarning, StreamKind, WarningKind},
     selection::Selection,
 };
 use snapshot::{
@@ -92,7 +92,7 @@ impl<'a> TenantSource<'a> {
 
     /// Returns warnings for the operator. They can describe other tenants, so the snapshot does not contain them.
     #[must_use]
-    pub fn warnings(&self) -> Vec<String> {
+    pub fn warnings(&self) -> Vec<SourceWarning> {
         let SourceMeta {
             warnings,
             selection,
@@ -100,9 +100,9 @@ impl<'a> TenantSource<'a> {
             ..
         } = &self.input.database.description().source;
         let partial = (!selection.is_everything()).then(|| {
-            format!(
+            WarningKind::Other.with(format!(
                 "the snapshot contains only a part of {name}, so rows of the tenant may be missing"
-            )
+            ))
         });
         partial
             .into_iter()
@@ -140,7 +140,7 @@ impl<'a> TenantSource<'a> {
             }
         }
         if self.large_objects.is_empty() {
-            self.subset.warnings.push("all large objects are left out: no row of the tenant names one in a column of the type oid".to_owned());
+            self.subset.warnings.push(WarningKind::MissingRows.with("all large objects are left out: no row of the tenant names one in a column of the type oid"));
         }
         Ok(())
     }

@@ -5,12 +5,14 @@
 //! writes the stream, and a JSON object. Each of them is followed by the `list` lines of its segment lists.
 
 mod format1;
+mod warning;
 
 use std::{borrow::Cow, collections::HashSet, fmt};
 
 use cid::Cid;
 use serde::{Deserialize, Serialize};
 
+pub use self::warning::{SourceWarning, WarningKind};
 use crate::{
     block::{digest_of, raw_cid},
     capsule::Mode,
@@ -158,7 +160,7 @@ pub struct SourceMeta {
     pub selection: Selection,
     /// Parts of the source that could not be exported unchanged, such as files that changed while they were read.
     #[serde(skip_serializing_if = "Vec::is_empty", default)]
-    pub warnings: Vec<String>,
+    pub warnings: Vec<SourceWarning>,
     /// SQL statements that restore owners and privileges. They are in no stream, because they need the roles of a server.
     #[serde(skip_serializing_if = "Vec::is_empty", default)]
     pub grants: Vec<String>,

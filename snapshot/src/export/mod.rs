@@ -27,7 +27,7 @@ use protocol::{
     chunker::Chunker,
     content::ContentKey,
     keys::ClassIdentity,
-    manifest::{SnapshotMeta, SourceMeta},
+    manifest::{SnapshotMeta, SourceMeta, SourceWarning},
     seal::SealError,
     snapshot::SnapshotError,
     unixfs::BuildError,
@@ -171,7 +171,7 @@ pub struct ExportReport {
     pub streams: u64,
     pub rows: u64,
     /// Parts of the sources that could not be exported unchanged.
-    pub warnings: Vec<String>,
+    pub warnings: Vec<SourceWarning>,
     pub coverage: Coverage,
     /// Warnings about sources that are empty, much smaller than in their last accepted export, or without one of their disks. If
     /// there are any, the snapshot does not count towards retention rules until the caller

@@ -7,14 +7,12 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use protocol::manifest::{Engine, SourceMeta};
+use protocol::manifest::{Engine, SourceMeta, WarningKind};
 
-use crate::{
-    coverage::{Coverage, further_warnings},
-    disk::names::unescape,
-};
+use crate::disk::names::unescape;
 
-/// Text after the path in the warnings about files that an export could not read, or not to their end.
+/// Text after the path in the stored warnings about files that an export could not read, or not to their end. Manifests have
+/// the path nowhere else.
 const UNREADABLE: [&str; 2] = [
     " cannot be read, and is left out: ",
     " cannot be read from byte ",
@@ -32,7 +30,7 @@ impl<'a> Gap<'a> {
     /// Returns the gaps in a source.
     pub fn all(source: &'a SourceMeta) -> impl Iterator<Item = Self> {
         let warnings = source.warnings.iter();
-        let warnings = warnings.filter(|warning| Coverage::is_about_data(warning));
+        let warnings = warnings.filter(|warning| warning.kind.is_about_data());
         warnings.map(|warning| {
             let path = |text: &&str| warning.strip_prefix("./")?.rsplit_once(text);
             let found = UNREADABLE.iter().find_map(path).map(|(path, _)| path);
@@ -64,7 +62,7 @@ pub fn may_have_unnamed_copies(source: &SourceMeta, target: &Path) -> bool {
     let is_cut = source
         .warnings
         .iter()
-        .any(|warning| further_warnings(warning).is_some());
+        .any(|warning| matches!(warning.kind, WarningKind::More(_)));
     is_cut && Gap::all(source).any(|gap| gap.unreadable.is_some()) && may_have_data(target)
 }
 

@@ -53,6 +53,8 @@ pub struct RestoredStream {
     pub entries: u64,
     /// Skipped parts, each with the reason.
     pub skipped: Vec<String>,
+    /// Number of the `skipped` parts that the file system of the target cannot store as they are.
+    pub unfit: usize,
     /// Remarks about parts that were left out on purpose.
     pub notes: Vec<String>,
 }
@@ -351,6 +353,7 @@ fn restore_stream(
         erased,
         entries: report.entries,
         skipped,
+        unfit: report.unfit,
         notes: report.notes,
     })
 }

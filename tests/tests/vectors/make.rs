@@ -130,7 +130,7 @@ impl Maker {
                 name: name.into(),
                 version: version.map(Into::into),
                 selection: Selection::default(),
-                warnings,
+                warnings: warnings.into_iter().map(Into::into).collect(),
                 grants: Vec::new(),
                 dialect: None,
             };

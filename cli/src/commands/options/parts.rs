@@ -1,7 +1,7 @@
 //! Warns about snapshots that contain only a part of a source.
 
 use operations::{Error, export::describe, text::Printable};
-use snapshot::{export::Coverage, import::PlannedSource};
+use snapshot::import::PlannedSource;
 
 use crate::context::Context;
 
@@ -17,7 +17,7 @@ pub(crate) fn warn_of_parts(context: &Context, planned: &[PlannedSource<'_>]) ->
             )?;
             // `warn_of_gaps` prints the others.
             let warnings = source.warnings.iter();
-            for warning in warnings.filter(|warning| !Coverage::is_about_data(warning)) {
+            for warning in warnings.filter(|warning| !warning.kind.is_about_data()) {
                 context.warn("partial-source", Printable(warning))?;
             }
         }

@@ -10,6 +10,8 @@ const NOTES_MAX: usize = 1000;
 pub(super) struct Skipped {
     notes: Vec<String>,
     omitted: u64,
+    /// Number of the `notes` about entries that the file system cannot store as they are.
+    pub(super) unfit: usize,
 }
 
 impl Skipped {
@@ -17,6 +19,12 @@ impl Skipped {
     pub(super) fn add_entry(&mut self, path: &[u8], what: &str) {
         let path = name_text(path);
         self.add(format!("./{path} {what}"));
+    }
+
+    /// Adds a note about an entry that the file system cannot store as it is.
+    pub(super) fn add_unfit(&mut self, path: &[u8], what: &str) {
+        self.unfit += usize::from(self.notes.len() < NOTES_MAX);
+        self.add_entry(path, what);
     }
 
     pub(super) fn add(&mut self, note: String) {

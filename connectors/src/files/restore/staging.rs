@@ -142,6 +142,7 @@ impl Staging {
         report.entries -= self.make_symlinks()?;
         self.set_directory_attributes()?;
         report.skipped = reader.skipped.take();
+        report.unfit = std::mem::take(&mut self.skipped.unfit);
         report.skipped.extend(self.skipped.take());
         self.attributes.report(&mut report);
         Ok(report)
@@ -205,7 +206,7 @@ impl Staging {
         if let Some(problem) = created.problem {
             let name = name_text(split(&created.place).1);
             let what = format!("is restored as {name}: {UNFIT} {problem}");
-            self.skipped.add_entry(path, &what);
+            self.skipped.add_unfit(path, &what);
         }
         Ok((created.value, created.place))
     }
@@ -295,7 +296,7 @@ impl Staging {
             Ok(((), place)) => place,
             Err(cause) if is_unsupported(cause) => {
                 let what = format!("is left out: {UNFIT} store a FIFO");
-                self.skipped.add_entry(path, &what);
+                self.skipped.add_unfit(path, &what);
                 return Ok(false);
             }
             Err(cause) => return Err(self.creation_error(path, cause, reader)),
@@ -365,7 +366,7 @@ impl Staging {
                 Err(cause) if is_unsupported(cause) => {
                     let target = name_text(&target);
                     let what = format!("is left out: {UNFIT} store a symbolic link to {target}");
-                    self.skipped.add_entry(&path, &what);
+                    self.skipped.add_unfit(&path, &what);
                     left_out += 1;
                 }
                 Err(cause) => return Err(self.failed(&path, cause.into())),

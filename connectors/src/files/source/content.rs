@@ -8,6 +8,7 @@ use std::{
     sync::Arc,
 };
 
+use protocol::manifest::WarningKind;
 use rustix::{
     fs::{self, Advice, FileType, Mode, OFlags, SeekFrom},
     io::Errno,
@@ -327,17 +328,29 @@ pub(super) fn xattrs(
     names.sort_unstable();
     let mut size = 0;
     if names.iter().any(|name| name.starts_with(b"trusted.")) {
-        warnings.add(path, "has trusted extended attributes, which are left out");
+        warnings.add(
+            WarningKind::Other,
+            path,
+            "has trusted extended attributes, which are left out",
+        );
     }
     for name in names.into_iter().filter(|name| is_portable(name)) {
         let mut value = vec![0; XATTR_SIZE_MAX];
         let Ok(len) = fs::fgetxattr(fd, name, &mut value[..]) else {
-            warnings.add(path, "has an extended attribute that cannot be read");
+            warnings.add(
+                WarningKind::Other,
+                path,
+                "has an extended attribute that cannot be read",
+            );
             continue;
         };
         size += name.len() + len;
         if size > XATTRS_SIZE_MAX {
-            warnings.add(path, "has too many extended attributes; some are left out");
+            warnings.add(
+                WarningKind::Other,
+                path,
+                "has too many extended attributes; some are left out",
+            );
             break;
         }
         value.truncate(len);

@@ -31,7 +31,7 @@ use std::{
 };
 
 use protocol::{
-    manifest::{Engine, SourceMeta, StreamKind, TableKeys},
+    manifest::{Engine, SourceMeta, StreamKind, TableKeys, WarningKind},
     paths::{PathEntry, PathKind},
     selection::Selection,
 };
@@ -180,7 +180,9 @@ impl Source for TreeSource {
         for (path, warning) in
             (self.options.rules.only.iter()).flat_map(|list| list.missing(&self.root))
         {
-            archiver.warnings.add(path, warning);
+            archiver
+                .warnings
+                .add(WarningKind::MissingFile, path, warning);
         }
         let mut group = Group::default();
         while let Some(entry) = walk.next(&mut archiver.warnings)? {
@@ -380,8 +382,11 @@ impl<'a> Archiver<'a> {
         let opened = match content::open(&mut self.root, entry) {
             Ok(Some(opened)) => opened,
             Ok(None) => {
-                self.warnings
-                    .add(&entry.path, "vanished before it was read, and is left out");
+                self.warnings.add(
+                    WarningKind::Changed,
+                    &entry.path,
+                    "vanished before it was read, and is left out",
+                );
                 self.remember_left_out(entry);
                 return Ok(false);
             }
@@ -513,7 +518,7 @@ impl<'a> Archiver<'a> {
     ) -> Result<bool, SourceError> {
         match copied {
             CopyResult::Unchanged => return Ok(true),
-            CopyResult::Changed(how) => self.warnings.add(&entry.path, how),
+            CopyResult::Changed(how) => self.warnings.add(WarningKind::Changed, &entry.path, how),
             CopyResult::Failed(cause, at) => {
                 let cause = std::io::Error::new(cause.kind(), cause.to_string());
                 self.warnings.add_unreadable_from(&entry.path, *at, cause)?;

@@ -8,6 +8,7 @@ use std::{
     rc::Rc,
 };
 
+use protocol::manifest::WarningKind;
 use rustix::fs::{self, AtFlags, FileType, Stat};
 use snapshot::{
     disk::dirs::{Root, join, names, open_list},
@@ -227,11 +228,15 @@ impl<'a> Walk<'a> {
             FileType::Directory if is_foreign => Kind::Directory,
             FileType::Directory => {
                 if self.is_home(meta.dev, meta.ino) {
-                    warnings.add(&path, "is the home of this node, and is left out");
+                    warnings.add(
+                        WarningKind::Other,
+                        &path,
+                        "is the home of this node, and is left out",
+                    );
                     return Ok(None);
                 }
                 if !path.is_empty() && self.rules.is_holder(name, (meta.dev, meta.ino)) {
-                    warnings.add(&path, HOLDER_WARNING);
+                    warnings.add(WarningKind::OwnCopies, &path, HOLDER_WARNING);
                     return Ok(None);
                 }
                 if let Err(cause) = self.descend(dir, name, &path) {
@@ -246,16 +251,17 @@ impl<'a> Walk<'a> {
             },
             FileType::Fifo => Kind::Fifo,
             FileType::Socket => {
-                warnings.add(&path, "is a socket, and is left out");
+                warnings.add(WarningKind::Other, &path, "is a socket, and is left out");
                 return Ok(None);
             }
             _ => {
-                warnings.add(&path, "is a device, and is left out");
+                warnings.add(WarningKind::Other, &path, "is a device, and is left out");
                 return Ok(None);
             }
         };
         if matches!(kind, Kind::Symlink(_) | Kind::Fifo) && meta.nlink > 1 {
             warnings.add(
+                WarningKind::HardLinks,
                 &path,
                 "has several hard links; each is exported as a separate file",
             );

@@ -7,6 +7,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use protocol::manifest::{SourceWarning, WarningKind};
 use snapshot::{
     disk::{dirs::split, names::name_text},
     source::SourceError,
@@ -19,7 +20,7 @@ const WARNINGS_MAX: usize = 1000;
 pub(super) struct Warnings {
     root: PathBuf,
     skip_unreadable: bool,
-    texts: Vec<String>,
+    texts: Vec<SourceWarning>,
     /// Number of the `texts` about unreadable entries. An import needs their paths to protect them.
     unreadable: usize,
     omitted: u64,
@@ -37,9 +38,10 @@ impl Warnings {
     }
 
     /// Adds a warning about the entry at `path`.
-    pub(super) fn add(&mut self, path: &[u8], what: &str) {
+    pub(super) fn add(&mut self, kind: WarningKind, path: &[u8], what: &str) {
         if self.texts.len() - self.unreadable < WARNINGS_MAX {
-            self.texts.push(format!("./{} {what}", name_text(path)));
+            self.texts
+                .push(kind.with(format!("./{} {what}", name_text(path))));
         } else {
             self.omitted += 1;
         }
@@ -52,7 +54,7 @@ impl Warnings {
             "is a SQLite database with further data in {name}{ending}: export it as `sqlite:PATH` to \
              get a consistent copy, and leave out its files with `--exclude`"
         );
-        self.add(path, &what);
+        self.add(WarningKind::OpenDatabase, path, &what);
     }
 
     /// Reports an entry that is left out because it cannot be read. Fails unless unreadable entries may be
@@ -63,7 +65,11 @@ impl Warnings {
         cause: io::Error,
     ) -> Result<(), SourceError> {
         let what = format!("cannot be read, and is left out: {cause}");
-        self.add_or_fail(path, cause, &what)
+        let kind = match rustix::io::Errno::from_io_error(&cause) {
+            Some(rustix::io::Errno::ACCESS) => WarningKind::Denied,
+            _ => WarningKind::Unreadable,
+        };
+        self.add_or_fail(kind, path, cause, &what)
     }
 
     /// Reports a file that cannot be read from `at` on. Fails unless unreadable entries may be skipped.
@@ -74,18 +80,20 @@ impl Warnings {
         cause: io::Error,
     ) -> Result<(), SourceError> {
         let what = format!("cannot be read from byte {at} on, and is filled with zeros: {cause}");
-        self.add_or_fail(path, cause, &what)
+        self.add_or_fail(WarningKind::Unreadable, path, cause, &what)
     }
 
     fn add_or_fail(
         &mut self,
+        kind: WarningKind,
         path: &[u8],
         cause: io::Error,
         what: &str,
     ) -> Result<(), SourceError> {
         if self.skip_unreadable {
             if self.unreadable < WARNINGS_MAX {
-                self.texts.push(format!("./{} {what}", name_text(path)));
+                self.texts
+                    .push(kind.with(format!("./{} {what}", name_text(path))));
                 self.unreadable += 1;
             } else {
                 self.omitted += 1;
@@ -100,9 +108,9 @@ impl Warnings {
     }
 
     /// Returns all warnings.
-    pub(super) fn finish(mut self) -> Vec<String> {
+    pub(super) fn finish(mut self) -> Vec<SourceWarning> {
         if self.omitted > 0 {
-            self.texts.push(format!("and {} more", self.omitted));
+            self.texts.push(SourceWarning::more(self.omitted));
         }
         self.texts
     }

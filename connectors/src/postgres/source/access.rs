@@ -5,6 +5,8 @@
 
 use std::fmt::Write as _;
 
+use protocol::manifest::{SourceWarning, WarningKind};
+
 use super::grants;
 use crate::postgres::{client::Client, failure::Failure};
 
@@ -76,7 +78,7 @@ pub(super) struct Access {
     /// Statements that restore all owners and privileges.
     pub(super) grants: Vec<String>,
     /// Warnings about the parts that are left out.
-    pub(super) warnings: Vec<String>,
+    pub(super) warnings: Vec<SourceWarning>,
 }
 
 impl Access {
@@ -89,10 +91,9 @@ impl Access {
         warnings.extend(settings(client)?);
         let grants = grants::read(client, schema)?;
         if grants.is_none() {
-            warnings.push(
-                "there are too many owners and privileges: `import --grants` cannot restore them"
-                    .to_owned(),
-            );
+            warnings.push(WarningKind::Access.with(
+                "there are too many owners and privileges: `import --grants` cannot restore them",
+            ));
         }
         Ok(Self {
             grants: grants.unwrap_or_default(),
@@ -102,41 +103,41 @@ impl Access {
     }
 }
 
-fn owners(client: &mut Client) -> Result<Option<String>, Failure> {
+fn owners(client: &mut Client) -> Result<Option<SourceWarning>, Failure> {
     let sql = format!(
         "{OBJECTS} SELECT count(*) || ' belong to ' || quote_ident(pg_get_userbyid(owner)) FROM described
          WHERE is_users AND pg_get_userbyid(owner) <> current_user
          GROUP BY owner ORDER BY count(*) DESC, owner"
     );
     Ok(listed(&client.values::<String>(&sql)?).map(|owners| {
-        format!(
+        WarningKind::Grants.with(format!(
             "only `import --grants` restores the owners of objects ({owners}); otherwise they belong to the role that imports them"
-        )
+        ))
     }))
 }
 
-fn privileges(client: &mut Client) -> Result<Option<String>, Failure> {
+fn privileges(client: &mut Client) -> Result<Option<SourceWarning>, Failure> {
     let sql =
         format!("{OBJECTS} SELECT name FROM changed WHERE type <> 'd' ORDER BY name COLLATE \"C\"");
     let names = client.values::<String>(&sql)?;
     Ok(listed(&names).map(|objects| {
-        format!(
+        WarningKind::Grants.with(format!(
             "only `import --grants` restores the privileges (GRANT, REVOKE) on {} objects: {objects}",
             names.len()
-        )
+        ))
     }))
 }
 
 /// Warns about objects whose default PUBLIC privileges come back with a restore.
-fn restored_public_privileges(client: &mut Client) -> Result<Option<String>, Failure> {
+fn restored_public_privileges(client: &mut Client) -> Result<Option<SourceWarning>, Failure> {
     let sql = format!(
         "{OBJECTS} SELECT name FROM changed
          WHERE is_closed AND type <> 'd' AND NOT (is_users AND type IN ('f', 'T')) ORDER BY name COLLATE \"C\""
     );
     Ok(listed(&client.values::<String>(&sql)?).map(|objects| {
-        format!(
+        WarningKind::Grants.with(format!(
             "only `import --grants` restores REVOKE … FROM PUBLIC; otherwise, all roles have the default privileges on: {objects}"
-        )
+        ))
     }))
 }
 
@@ -159,7 +160,7 @@ fn revocations(client: &mut Client) -> Result<String, Failure> {
     Ok(out)
 }
 
-fn settings(client: &mut Client) -> Result<Vec<String>, Failure> {
+fn settings(client: &mut Client) -> Result<Vec<SourceWarning>, Failure> {
     let mut warnings = Vec::new();
     let roles = "SELECT 'ALTER DEFAULT PRIVILEGES FOR ROLE ' || quote_ident(pg_get_userbyid(defaclrole))
                  || coalesce(' IN SCHEMA ' || quote_ident(nspname), '')
@@ -167,9 +168,9 @@ fn settings(client: &mut Client) -> Result<Vec<String>, Failure> {
     let mut defaults = client.values::<String>(roles)?;
     defaults.dedup();
     if let Some(defaults) = listed(&defaults) {
-        warnings.push(format!(
+        warnings.push(WarningKind::Grants.with(format!(
             "only `import --grants` restores default privileges: {defaults}"
-        ));
+        )));
     }
     // List the names only, because a value can be a secret.
     let names = "SELECT CASE setrole WHEN 0 THEN 'ALTER DATABASE'
@@ -178,11 +179,11 @@ fn settings(client: &mut Client) -> Result<Vec<String>, Failure> {
                  FROM pg_db_role_setting s JOIN pg_database d ON d.oid = s.setdatabase, unnest(setconfig) setting
                  WHERE d.datname = current_database() ORDER BY 1";
     if let Some(settings) = listed(&client.values::<String>(names)?) {
-        warnings.push(format!(
+        warnings.push(WarningKind::Access.with(format!(
             "settings of the database were left out: {}",
             // Most encodings lack this character, so the query cannot contain it.
             settings.replace("...", "…")
-        ));
+        )));
     }
     if !client
         .values::<String>(&format!(
@@ -190,12 +191,12 @@ fn settings(client: &mut Client) -> Result<Vec<String>, Failure> {
         ))?
         .is_empty()
     {
-        warnings.push("privileges on the database itself were left out: all roles can connect to a new database".to_owned());
+        warnings.push(WarningKind::Access.with("privileges on the database itself were left out: all roles can connect to a new database"));
     }
     let comment = "SELECT '' FROM pg_database
                    WHERE datname = current_database() AND shobj_description(oid, 'pg_database') IS NOT NULL";
     if !client.values::<String>(comment)?.is_empty() {
-        warnings.push("the comment on the database was left out".to_owned());
+        warnings.push(WarningKind::Other.with("the comment on the database was left out"));
     }
     Ok(warnings)
 }

@@ -2,6 +2,8 @@
 
 use std::{collections::BTreeMap, fmt::Write as _};
 
+use protocol::manifest::{SourceWarning, WarningKind};
+
 use super::{
     locks::{RELATIONS, Relation},
     schema,
@@ -30,7 +32,7 @@ pub(super) struct Catalog {
     /// Statements that create the missing roles that policies and user mappings refer to.
     pub(super) roles: String,
     /// Warnings about contents that are not exported.
-    pub(super) warnings: Vec<String>,
+    pub(super) warnings: Vec<SourceWarning>,
 }
 
 impl Catalog {
@@ -78,9 +80,9 @@ impl Catalog {
     pub(super) fn leave_out_unreadable(&mut self) {
         let unreadable = self.tables.extract_if(.., |table| table.is_unreadable);
         self.warnings.extend(unreadable.map(|Table { name, .. }| {
-            format!(
+            WarningKind::MissingRows.with(format!(
                 "rows of unlogged table {name} were left out, because a standby does not have them"
-            )
+            ))
         }));
     }
 }
@@ -191,37 +193,45 @@ fn roles(client: &mut Client) -> Result<String, Failure> {
     Ok(out)
 }
 
-fn warnings(client: &mut Client, relations: &[Relation]) -> Result<Vec<String>, Failure> {
+fn warnings(client: &mut Client, relations: &[Relation]) -> Result<Vec<SourceWarning>, Failure> {
     let foreign = relations.iter().filter(|r| r.kind == "f");
-    let mut warnings: Vec<String> = foreign
-        .map(|r| format!("rows of foreign table {} were left out", r.name))
+    let mut warnings: Vec<SourceWarning> = foreign
+        .map(|r| {
+            WarningKind::MissingRows.with(format!("rows of foreign table {} were left out", r.name))
+        })
         .collect();
     let sql = "
         SELECT 'publication ' || pubname || ' was left out' FROM pg_publication
         UNION ALL
         SELECT 'subscriptions were left out' WHERE EXISTS (
             SELECT FROM pg_stat_subscription s JOIN pg_database d ON d.datname = current_database()
-            WHERE s.subid IS NOT NULL)
-        UNION ALL
-        SELECT 'security labels were left out' WHERE EXISTS (SELECT FROM pg_seclabel)";
-    warnings.extend(client.values(sql)?);
+            WHERE s.subid IS NOT NULL)";
+    let left_out: Vec<String> = client.values(sql)?;
+    warnings.extend(
+        left_out
+            .into_iter()
+            .map(|text| WarningKind::Other.with(text)),
+    );
+    if !(client.values::<String>("SELECT provider FROM pg_seclabel LIMIT 1")?).is_empty() {
+        warnings.push(WarningKind::Access.with("security labels were left out"));
+    }
     let staged: Vec<String> = client.values(&format!(
         "SELECT nspname FROM pg_namespace WHERE nspname ~ '^{STAGING_PREFIX}[0-9a-f]{{16}}$'
             AND obj_description(oid, 'pg_namespace') LIKE '%\"id\":' || oid || ',%' ORDER BY 1"
     ))?;
     warnings.extend(staged.iter().map(|name| {
-        format!(
+        WarningKind::Other.with(format!(
             "an import into this database is running or was interrupted, so tables can be in the schemas {name}… instead of \
              their own; if it was interrupted, run it again"
-        )
+        ))
     }));
     let installed: Vec<String> = client.values("SELECT extname FROM pg_extension")?;
     for (extension, name) in UNTESTED_EXTENSIONS {
         if installed.iter().any(|found| found == extension) {
-            warnings.push(format!(
+            warnings.push(WarningKind::UntestedExtension.with(format!(
                 "the database uses {name} (extension {extension}), with which restores are not tested: \
                  try one, and also keep a backup made with the tools of {name}"
-            ));
+            )));
         }
     }
     Ok(warnings)

@@ -1,5 +1,6 @@
 //! Exports large objects as single-line statements that create them with the same ids.
 
+use protocol::manifest::{SourceWarning, WarningKind};
 use snapshot::{
     source::SourceError,
     writing::{SnapshotWriter, Stopped, StreamDecl},
@@ -14,11 +15,14 @@ const CHUNK_SIZE: usize = 128 << 10;
 const BATCH: usize = 1000;
 
 /// Returns a warning that the large objects are left out, if there are any.
-pub(super) fn warn_if_any(client: &mut Client) -> Result<Option<String>, SourceError> {
+pub(super) fn warn_if_any(client: &mut Client) -> Result<Option<SourceWarning>, SourceError> {
     let sql = "SELECT oid FROM pg_largeobject_metadata LIMIT 1";
     let found = client.optional::<u32>(sql);
     let found = found.map_err(failed("cannot list the large objects"))?;
-    Ok(found.map(|_| "large objects were left out, because they belong to no table".to_owned()))
+    Ok(found.map(|_| {
+        WarningKind::MissingRows
+            .with("large objects were left out, because they belong to no table")
+    }))
 }
 
 /// Writes the stream of large objects, if there are any.

@@ -34,7 +34,7 @@ use dump::{Dumper, Schema};
 use encoding::StreamEncoding;
 use error::failed;
 use protocol::{
-    manifest::{Engine, SourceMeta, StreamKind, TableKeys},
+    manifest::{Engine, SourceMeta, SourceWarning, StreamKind, TableKeys},
     selection::Selection,
 };
 use readers::Readers;
@@ -163,7 +163,7 @@ impl PostgresSource {
         Err(last.with_hint("if other sessions keep changing the schema, export at a quieter time"))
     }
 
-    fn meta(&self, warnings: Vec<String>, grants: Vec<String>) -> SourceMeta {
+    fn meta(&self, warnings: Vec<SourceWarning>, grants: Vec<String>) -> SourceMeta {
         SourceMeta {
             engine: Engine::POSTGRES,
             name: self.endpoint.database.clone(),

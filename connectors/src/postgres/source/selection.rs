@@ -5,6 +5,7 @@
 
 use std::{collections::BTreeMap, ops::Range};
 
+use protocol::manifest::WarningKind;
 use snapshot::source::SourceError;
 
 use super::{catalog::Catalog, error::failed};
@@ -59,7 +60,7 @@ pub(super) fn apply(
         let DanglingKey {
             table, name, target, ..
         } = key;
-        format!("foreign key {name} of table {table} was left out, because it refers to rows of {target}, which were left out")
+        WarningKind::DanglingKey.with(format!("foreign key {name} of table {table} was left out, because it refers to rows of {target}, which were left out"))
     }));
     without_keys(&post_data, &keys).map_err(failed("cannot leave out a foreign key"))
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use protocol::manifest::{SourceWarning, WarningKind};
 use rusqlite::{Connection, config::DbConfig};
 
 use super::schema::Object;
@@ -12,7 +13,7 @@ use crate::sqlite::{collation, quoted};
 pub(super) struct Marks {
     /// Marked SQL by the name of its table or index.
     marked: BTreeMap<String, String>,
-    pub(super) warnings: Vec<String>,
+    pub(super) warnings: Vec<SourceWarning>,
 }
 
 impl Marks {
@@ -38,11 +39,11 @@ impl Marks {
                 let names = objects.iter().map(|object| object.name.clone());
                 marks.marked.extend(names.zip(marked));
             } else {
-                marks.warnings.push(format!(
+                marks.warnings.push(WarningKind::Other.with(format!(
                     "table {} needs the collation {name}, which SQLite does not include: \
                      `souverain import` can restore it, but recover.sh cannot",
                     objects[0].table
-                ));
+                )));
             }
         }
         Ok(marks)

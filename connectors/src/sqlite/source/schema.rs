@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, fmt::Write};
 
+use protocol::manifest::{SourceWarning, WarningKind};
 use rusqlite::{Connection, config::DbConfig};
 
 use super::collations::Marks;
@@ -70,7 +71,7 @@ pub(super) fn tables(objects: &[Object]) -> impl Iterator<Item = &str> {
 pub(super) struct Script {
     pub(super) before: String,
     pub(super) after: String,
-    pub(super) warnings: Vec<String>,
+    pub(super) warnings: Vec<SourceWarning>,
     pub(super) too_long: Option<String>,
 }
 
@@ -178,31 +179,31 @@ impl Script {
             let module = module(&object.sql)?;
             let known = ["fts3", "fts4", "fts5", "rtree", "rtree_i32"];
             (!known.contains(&module.to_lowercase().as_str())).then(|| {
-                format!(
+                WarningKind::Other.with(format!(
                     "table {} belongs to the module {module}: data that the module stores outside of \
                      the database is not exported",
                     object.name
-                )
+                ))
             })
         }));
     }
 }
 
 /// Creates an object, and returns a warning if this needs a function of the application.
-fn missing_function(scratch: &Connection, object: &Object) -> Option<String> {
+fn missing_function(scratch: &Connection, object: &Object) -> Option<SourceWarning> {
     let made = scratch
         .prepare(&object.sql)
         .and_then(|mut statement| statement.raw_execute());
     let cause = made
         .err()
         .filter(|cause| cause.to_string().contains("no such function"))?;
-    Some(format!(
+    Some(WarningKind::Other.with(format!(
         "{} {} needs a function that SQLite does not include ({}): it can only be restored where the \
          function is registered",
         object.kind,
         object.name,
         message(&cause)
-    ))
+    )))
 }
 
 /// Returns the module of a virtual table: the word after `USING`.

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use protocol::manifest::{ForeignKey, TableKeys};
+use protocol::manifest::{ForeignKey, SourceWarning, TableKeys, WarningKind};
 use rusqlite::Connection;
 use snapshot::source::SourceError;
 
@@ -17,7 +17,7 @@ use crate::tables::TableRules;
 pub(super) struct LeftOut {
     /// Tables without rows, but with a place in the schema.
     rows: BTreeSet<String>,
-    pub(super) warnings: Vec<String>,
+    pub(super) warnings: Vec<SourceWarning>,
 }
 
 impl LeftOut {
@@ -26,17 +26,17 @@ impl LeftOut {
     }
 
     /// Returns a warning for each foreign key of an exported table to rows that were left out.
-    pub(super) fn dangling_keys(&self, table: &str, keys: &TableKeys) -> Vec<String> {
+    pub(super) fn dangling_keys(&self, table: &str, keys: &TableKeys) -> Vec<SourceWarning> {
         let is_left_out = |key: &&ForeignKey| {
             let mut rows = self.rows.iter();
             rows.any(|name| name.eq_ignore_ascii_case(&key.table))
         };
         let warning = |key: &ForeignKey| {
             let columns = key.columns.join(", ");
-            format!(
+            WarningKind::DanglingKey.with(format!(
                 "table {table} ({columns}) refers to rows of {}, which were left out",
                 key.table
-            )
+            ))
         };
         keys.foreign
             .iter()
@@ -92,7 +92,7 @@ impl LeftOut {
             .iter()
             .filter(|table| removed.contains(*table));
         left_out.warnings.extend(removed.map(|table| {
-            format!("virtual table {table} was left out; triggers and views that use it do not work without it")
+            WarningKind::Other.with(format!("virtual table {table} was left out; triggers and views that use it do not work without it"))
         }));
         // Statistics contain samples of the data.
         let statistics = objects.iter().map(|object| &object.name);
