@@ -1,48 +1,44 @@
-//! `souverain group`: manages named groups of peers to share snapshots with.
+//! Lists and changes named groups of peers to share snapshots with.
 
 use std::{collections::BTreeSet, str::FromStr};
 
 use network::{node::PeerId, sharing};
-use operations::{Error, input::OrName};
 use protocol::log::entry::Action;
 use serde::Serialize;
 use snapshot::name::Name;
 
-use super::{
+use crate::{
+    Error, Session,
+    input::OrName,
     peer::lock_names,
     share::{parse_peer_id, refresh_agent},
 };
-use crate::context::Context;
 
-/// List or change groups of peers to share snapshots with
-///
-/// Without a name, lists all groups. A change applies at once to all snapshots that are shared with the group (see
-/// `souverain share`). Removing the last peer deletes the group.
-#[derive(Debug, clap::Args)]
-pub(crate) struct Args {
+#[derive(Clone, Debug, Default, clap::Args)]
+pub struct Options {
     /// Name of the group; without options, prints its peers
     #[arg(value_name = "GROUP")]
-    group: Option<Name>,
+    pub group: Option<Name>,
     /// Add this peer; can be repeated
     #[arg(long, value_name = "PEER", requires = "group")]
-    add: Vec<Member>,
+    pub add: Vec<Member>,
     /// Remove this peer, or `all` peers; can be repeated
     #[arg(long, value_name = "PEER|all", requires = "group")]
-    remove: Vec<Removal>,
+    pub remove: Vec<Removal>,
 }
 
 #[derive(Clone, Debug)]
-struct Member(OrName<PeerId>);
+pub struct Member(pub OrName<PeerId>);
 
 #[derive(Clone, Debug)]
-enum Removal {
+pub enum Removal {
     Peer(OrName<PeerId>),
     All,
 }
 
 #[derive(Debug, thiserror::Error)]
 #[error("not a peer id, such as 12D3…, or the name of a peer")]
-struct MemberError;
+pub struct MemberError;
 
 impl FromStr for Member {
     type Err = MemberError;
@@ -63,10 +59,10 @@ impl FromStr for Removal {
     }
 }
 
-#[derive(Serialize)]
-struct Group {
-    name: String,
-    peers: Vec<String>,
+#[derive(Clone, Debug, Serialize)]
+pub struct Group {
+    pub name: String,
+    pub peers: Vec<String>,
 }
 
 impl Group {
@@ -78,25 +74,36 @@ impl Group {
     }
 }
 
-impl Args {
-    pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
-        let Some(name) = &self.group else {
-            return list(context);
-        };
+/// Changes the named group as the options say, and returns it. Without a name, returns all groups.
+pub fn run(session: &Session, options: &Options) -> Result<Vec<Group>, Error> {
+    match &options.group {
+        Some(name) => Ok(vec![session.logged(|| options.apply(session, name))?]),
+        None => {
+            let groups = sharing::groups(&session.open_store_to_read("group")?)?;
+            Ok(groups
+                .iter()
+                .map(|(name, peers)| Group::new(name, peers))
+                .collect())
+        }
+    }
+}
+
+impl Options {
+    fn apply(&self, session: &Session, name: &Name) -> Result<Group, Error> {
         let is_read_only = self.add.is_empty() && self.remove.is_empty();
         let _lock = match is_read_only {
             true => None,
-            false => Some(lock_names(context, &context.open_home()?)?),
+            false => Some(lock_names(session, &session.open_home()?)?),
         };
-        if context.find_peer(name.as_str())?.is_some() {
+        if session.find_peer(name.as_str())?.is_some() {
             return Err(Error::usage(format!("{name} is the name of a peer"))
                 .with_hint("choose another name: peers and groups share one set of names"));
         }
         let store = if is_read_only {
-            context.open_store_to_read("group")?
+            session.open_store_to_read("group")?
         } else {
-            let store = context.open_store_and_log("group", Action::GROUP)?;
-            context.log_entry.add_detail("group", &name.to_string());
+            let store = session.open_store_and_log("group", Action::GROUP)?;
+            session.log_entry.add_detail("group", &name.to_string());
             store
         };
         let turn = match is_read_only {
@@ -108,37 +115,21 @@ impl Args {
             for removal in &self.remove {
                 match removal {
                     Removal::All => peers.clear(),
-                    Removal::Peer(peer) => drop(peers.remove(&context.peer_id(peer)?)),
+                    Removal::Peer(peer) => drop(peers.remove(&session.peer_id(peer)?)),
                 }
             }
             for Member(peer) in &self.add {
-                peers.insert(context.peer_id(peer)?);
+                peers.insert(session.peer_id(peer)?);
             }
             sharing::set_group(&store, name, &peers)?;
             drop(turn);
             drop(store);
             for peer in &peers {
-                context.log_entry.add_detail("peers", &peer.to_string());
+                session.log_entry.add_detail("peers", &peer.to_string());
             }
-            context.log_entry.record_success()?;
-            refresh_agent(context)?;
+            session.log_entry.record_success()?;
+            refresh_agent(session)?;
         }
-        let group = Group::new(name, &peers);
-        if peers.is_empty() && !context.ui.is_json() {
-            context.note("the group has no peers");
-            return Ok(());
-        }
-        let lines: Vec<String> = group.peers.iter().map(|peer| context.label(peer)).collect();
-        context.ui.print_result("group", &group, lines.join("\n"))
+        Ok(Group::new(name, &peers))
     }
-}
-
-fn list(context: &Context) -> Result<(), Error> {
-    let store = context.open_store_to_read("group")?;
-    for (name, peers) in sharing::groups(&store)? {
-        let group = Group::new(&name, &peers);
-        let line = format!("{name}  {} peers", peers.len());
-        context.ui.print_result("group", &group, line)?;
-    }
-    Ok(())
 }

@@ -1,43 +1,54 @@
-//! `souverain share`: manages who can fetch a snapshot.
+//! Shows and changes who can fetch a snapshot.
 
 use std::{fmt, str::FromStr};
 
+use cid::Cid;
+pub use network::node::PeerId;
 use network::{
     control::Client,
-    node::PeerId,
     sharing::{self, Share},
 };
-use operations::{Error, input::SnapshotRef};
 use protocol::log::entry::Action;
 use serde::Serialize;
 use snapshot::name::Name;
 use store::Store;
 
-use crate::context::Context;
+use crate::{Error, Session, input::SnapshotRef, text::as_text};
 
-/// Show or change who can fetch a snapshot
-///
-/// A snapshot is private by default. Sharing it with a group also covers peers who join later: see `souverain group`. Peers
-/// can copy and verify a shared snapshot, but need a key to read it. Without options, prints who has access.
-#[derive(Debug, clap::Args)]
-pub(crate) struct Args {
+#[derive(Clone, Debug, clap::Args)]
+pub struct Options {
     /// Snapshot: a CID, its start, a tag, or `latest` (see `souverain list --help`)
     #[arg(value_name = "CID")]
-    snapshot: SnapshotRef,
+    pub snapshot: SnapshotRef,
     /// Give access to a peer, a group, or everyone (`public`); can be repeated
     #[arg(long, value_name = "PEER|GROUP|public")]
-    with: Vec<Grantee>,
+    pub with: Vec<Grantee>,
     /// Revoke the access of a peer or a group, `public` access, or `all` access; can be repeated
     #[arg(long, value_name = "PEER|GROUP|public|all")]
-    without: Vec<Grantee>,
+    pub without: Vec<Grantee>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Grantee {
+pub enum Grantee {
     Public,
     All,
     Peer(PeerId),
     Group(Name),
+}
+
+/// Access rights of a snapshot.
+#[derive(Clone, Debug, Serialize)]
+pub struct Report {
+    #[serde(serialize_with = "as_text")]
+    pub cid: Cid,
+    pub public: bool,
+    pub groups: Vec<String>,
+    pub peers: Vec<String>,
+}
+
+/// Gives and revokes access as the options say, and returns the resulting rights.
+pub fn run(session: &Session, options: &Options) -> Result<Report, Error> {
+    session.logged(|| options.clone().apply(session))
 }
 
 impl fmt::Display for Grantee {
@@ -53,7 +64,7 @@ impl fmt::Display for Grantee {
 
 #[derive(Debug, thiserror::Error)]
 #[error("not a peer id (12D3…), the name of a peer or group, or `public`")]
-struct GranteeError;
+pub struct GranteeError;
 
 impl FromStr for Grantee {
     type Err = GranteeError;
@@ -72,59 +83,52 @@ impl FromStr for Grantee {
 }
 
 /// Parses a peer id, or an address that ends with one.
-pub(super) fn parse_peer_id(text: &str) -> Option<PeerId> {
+pub(crate) fn parse_peer_id(text: &str) -> Option<PeerId> {
     text.rsplit('/').next()?.parse().ok()
 }
 
 /// Tells the running agent, if there is one, that access rights have changed.
-pub(super) fn refresh_agent(context: &Context) -> Result<(), Error> {
-    let home = context.home()?;
+pub(crate) fn refresh_agent(session: &Session) -> Result<(), Error> {
+    let home = session.home()?;
     if let Some(Err(error)) = Client::connect(&home).map(Client::refresh) {
-        context.ui.warn(format!(
-            "the running agent has not applied the change yet: {error}"
-        ))?;
+        session.warn(
+            "agent-not-updated",
+            format!("the running agent has not applied the change yet: {error}"),
+        )?;
     }
     Ok(())
 }
 
-#[derive(Serialize)]
-struct Shared {
-    cid: String,
-    public: bool,
-    groups: Vec<String>,
-    peers: Vec<String>,
-}
-
-impl Args {
-    pub(crate) fn run(mut self, context: &Context) -> Result<(), Error> {
+impl Options {
+    fn apply(mut self, session: &Session) -> Result<Report, Error> {
         if self.with.contains(&Grantee::All) {
             return Err(Error::usage("`all` is only for `--without`")
                 .with_hint("pass `--with public` to give access to everyone"));
         }
         for grantee in self.with.iter_mut().chain(&mut self.without) {
             if let Grantee::Group(name) = grantee
-                && let Some(invite) = context.find_peer(name.as_str())?
+                && let Some(invite) = session.find_peer(name.as_str())?
             {
                 *grantee = Grantee::Peer(invite.peer);
             }
         }
         let is_read_only = self.with.is_empty() && self.without.is_empty();
         let store = if is_read_only {
-            context.open_store_to_read("share")?
+            session.open_store_to_read("share")?
         } else {
             let action = match self.with.is_empty() {
                 true => Action::UNSHARE,
                 false => Action::SHARE,
             };
-            context.open_store_and_log("share", action)?
+            session.open_store_and_log("share", action)?
         };
         let turn = match is_read_only {
             true => None,
             false => Some(store.keep_turn()?),
         };
         let root = self.snapshot.resolve(&store)?;
-        context.log_entry.add_subject(&root);
-        self.add_to_log(context);
+        session.log_entry.add_subject(&root);
+        self.add_to_log(session);
         let mut share = sharing::share(&store, &root)?;
         if !is_read_only {
             self.check_groups(&store, &share)?;
@@ -132,36 +136,26 @@ impl Args {
             sharing::set_share(&store, &root, &share)?;
             drop(turn);
             drop(store);
-            context.log_entry.record_success()?;
-            refresh_agent(context)?;
+            session.log_entry.record_success()?;
+            refresh_agent(session)?;
         }
-        let shared = Shared {
-            cid: root.to_string(),
+        Ok(Report {
+            cid: root,
             public: share.public,
             groups: share.groups.iter().map(ToString::to_string).collect(),
             peers: share.peers.iter().map(ToString::to_string).collect(),
-        };
-        let mut lines = shared.groups.clone();
-        lines.extend(shared.peers.iter().map(|peer| context.label(peer)));
-        if share.public {
-            lines.insert(0, "public".to_owned());
-        }
-        if lines.is_empty() && !context.ui.is_json() {
-            context.note("not shared");
-            return Ok(());
-        }
-        context.ui.print_result("share", &shared, lines.join("\n"))
+        })
     }
 
     /// Adds the peers and groups to the log entry.
-    fn add_to_log(&self, context: &Context) {
+    fn add_to_log(&self, session: &Session) {
         for (name, list) in [("with", &self.with), ("without", &self.without)] {
             for grantee in list {
-                context.log_entry.add_detail(name, &grantee.to_string());
+                session.log_entry.add_detail(name, &grantee.to_string());
             }
         }
         if self.with.contains(&Grantee::Public) {
-            context.log_entry.add_holder(&Grantee::Public.to_string());
+            session.log_entry.add_holder(&Grantee::Public.to_string());
         }
     }
 

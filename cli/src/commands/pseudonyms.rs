@@ -1,12 +1,10 @@
 //! `souverain pseudonyms`: lists pseudonym domains, and destroys their keys.
 
-use operations::Error;
-use privacy::domain;
-use protocol::log::entry::Action;
+use operations::{Error, pseudonyms};
 use serde::Serialize;
 use snapshot::name::Name;
 
-use crate::{context::Context, output::is_confirmed};
+use crate::{context::Context, input::is_confirmed};
 
 /// List the pseudonym domains of `souverain anonymize`, or destroy the key of one
 #[derive(Debug, clap::Subcommand)]
@@ -42,29 +40,19 @@ struct Domain<'a> {
 
 impl Command {
     pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
-        let names = domain::list(&context.open_store_to_read("list pseudonym domains")?)?;
         match self {
-            Self::List => names.iter().try_for_each(|name| {
-                context.ui.print_result(
-                    "domain",
-                    &Domain {
-                        domain: name.as_str(),
-                    },
-                    name,
-                )
+            Self::List => pseudonyms::list(context)?.iter().try_for_each(|name| {
+                let domain = name.as_str();
+                context.ui.print_result("domain", &Domain { domain }, name)
             }),
-            Self::Destroy(args) if names.contains(&args.name) => args.run(context),
-            Self::Destroy(args) => Err(Error::failed(format!(
-                "this home has no pseudonym domain {}",
-                args.name
-            ))
-            .with_hint("`souverain pseudonyms list` lists the domains")),
+            Self::Destroy(args) => args.run(context),
         }
     }
 }
 
 impl DestroyArgs {
     fn run(self, context: &Context) -> Result<(), Error> {
+        let planned = pseudonyms::prepare_destruction(context, &self.name)?;
         let (object, key) = (
             Domain {
                 domain: self.name.as_str(),
@@ -83,13 +71,10 @@ impl DestroyArgs {
             return Err(Error::failed("not confirmed; nothing was destroyed")
                 .with_hint(format!("`--yes` {effect}")));
         }
-        let store = context.open_store_and_log("destroy a key", Action::ERASE)?;
-        context.log_entry.add_detail("domain", self.name.as_str());
-        domain::destroy(&store, &self.name)?;
-        context.log_entry.record_printed(context.ui.print_result(
-            "destroyed",
-            &object,
-            format!("destroyed {key}"),
-        ))
+        planned.apply(|| {
+            context
+                .ui
+                .print_result("destroyed", &object, format!("destroyed {key}"))
+        })
     }
 }
