@@ -1,10 +1,9 @@
-//! `souverain prune`: frees the disk space of data that no snapshot needs.
+//! Frees the disk space of data that no snapshot needs.
 
 use std::collections::BTreeSet;
 
 use cid::Cid;
 use network::sharing;
-use operations::{Error, input::Percentage, text::Size};
 use protocol::log::entry::Action;
 use serde::Serialize;
 use snapshot::{
@@ -14,51 +13,41 @@ use snapshot::{
 };
 use store::{COPY_SPACE_MIN, Store};
 
-use super::{forget::keys, verify::repair::repair_snapshots};
-use crate::context::Context;
+use crate::{
+    Error, Session, copy, erased_keys,
+    input::Percentage,
+    text::Size,
+    repair::{Repaired, repair_snapshots},
+};
 
-/// Free the disk space of forgotten snapshots
-///
-/// Also deletes what interrupted exports and pulls left, once it is 7 days old, or at once with --leftovers. Published logs stay. Other commands and the
-/// agent can run meanwhile. Damage that it finds is repaired from holders. After an interruption, run the same command again.
-#[derive(Debug, clap::Args)]
-#[command(after_help = "Example:\n  \
-    souverain forget CID && souverain prune")]
-pub(crate) struct Args {
+#[derive(Clone, Debug, clap::Args)]
+pub struct Options {
     /// Let at most this share of the files be unused; a smaller one frees more, and copies more data
     #[arg(long, value_name = "PERCENT", default_value = "5%", value_parser = Percentage::parse_or_zero)]
-    max_unused: Percentage,
+    pub max_unused: Percentage,
     /// Also delete what interrupted exports and pulls left in the last 7 days; running commands keep their data
     #[arg(long)]
-    leftovers: bool,
+    pub leftovers: bool,
     /// Print how much would be freed, and change nothing
     #[arg(long)]
-    dry_run: bool,
+    pub dry_run: bool,
 }
 
-/// Settings of a prune.
-#[derive(Clone, Copy)]
-pub(super) struct Settings {
-    pub(super) max_unused: Percentage,
-    pub(super) leftovers: bool,
-    /// Prints no size if `--quiet` was passed.
-    pub(super) can_be_silent: bool,
-}
-
-impl Settings {
-    /// Returns the settings of `souverain forget`, with the default of `--max-unused`.
-    pub(super) fn after_forget(leftovers: bool) -> Self {
+impl Default for Options {
+    fn default() -> Self {
         Self {
             max_unused: Percentage { fraction: 0.05 },
-            leftovers,
-            can_be_silent: true,
+            leftovers: false,
+            dry_run: false,
         }
     }
+}
 
-    fn options(self) -> PruneOptions {
-        PruneOptions {
-            max_unused: self.max_unused.fraction,
-            removes_leftovers: self.leftovers,
+impl From<&Options> for PruneOptions {
+    fn from(options: &Options) -> Self {
+        Self {
+            max_unused: options.max_unused.fraction,
+            removes_leftovers: options.leftovers,
         }
     }
 }
@@ -66,55 +55,73 @@ impl Settings {
 /// Number of damaged blocks whose snapshots are named. Finding each takes as long as the prune itself.
 const DAMAGED_NAMED_MAX: usize = 3;
 
-#[derive(Serialize)]
-struct Freed {
-    bytes: u64,
-    blocks: u64,
-    in_use: u64,
-    leftovers: u64,
-    unused: u64,
+#[derive(Clone, Copy)]
+pub enum Event<'a> {
+    /// Keys that a killed `forget` had left are destroyed.
+    Keys(erased_keys::Event<'a>),
+    /// Damage was in the way.
+    Repaired(&'a Repaired),
+    Freed(Freed),
+    WouldFree(Freed),
 }
 
-impl Args {
-    pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
-        let home = context.open_home()?;
-        let settings = Settings {
-            max_unused: self.max_unused,
-            leftovers: self.leftovers,
-            can_be_silent: false,
-        };
-        if !self.dry_run {
-            run(context, &home, settings)?;
-            return super::copy::release_due(context, &home, false);
+/// Sizes in bytes, and the number of deleted blocks.
+#[derive(Clone, Copy, Debug, Serialize)]
+pub struct Freed {
+    pub bytes: u64,
+    pub blocks: u64,
+    /// Data that stays while running commands use it.
+    pub in_use: u64,
+    /// Data of interrupted exports and pulls that stays for some days.
+    pub leftovers: u64,
+    /// Unused data that stays in the files.
+    pub unused: u64,
+}
+
+type OnEvent<'a> = &'a mut dyn FnMut(Event<'_>) -> Result<(), Error>;
+
+/// Prunes the home, and releases the copies of forgotten snapshots whose minimum time is over.
+///
+/// Other commands can run meanwhile, so a dry run only estimates what a later run frees.
+pub fn run(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Result<(), Error> {
+    session.logged(|| {
+        let home = session.open_home()?;
+        if !options.dry_run {
+            free(session, &home, options, on_event)?;
+            return copy::release_due(session, &home, false);
         }
-        super::copy::release_due(context, &home, true)?;
+        copy::release_due(session, &home, true)?;
         let store = Store::open_read(home.path(), "prune")?;
-        dry_run(context, &store, settings, &BTreeSet::new())
-    }
+        dry_run(session, &store, options, &BTreeSet::new(), on_event)
+    })
 }
 
-/// Prunes a home, and prints the number of freed bytes.
-pub(super) fn run(context: &Context, home: &Home, settings: Settings) -> Result<(), Error> {
-    context.log_entry.begin(home, Action::PRUNE)?;
-    let mut store = context.open_store_to_write("prune")?;
+/// Prunes a home, and reports the number of freed bytes.
+pub(crate) fn free(
+    session: &Session,
+    home: &Home,
+    options: &Options,
+    on_event: OnEvent<'_>,
+) -> Result<(), Error> {
+    session.log_entry.begin(home, Action::PRUNE)?;
+    let mut store = session.open_store_to_write("prune")?;
     let erased = forget::finish_erasing(&store)?;
     if !erased.is_empty() {
         drop(store);
-        keys::report_erased(context, home, &erased)?;
-        context.log_entry.begin(home, Action::PRUNE)?;
-        store = context.open_store_to_write("prune")?;
+        erased_keys::record(session, home, &erased, &mut |event| {
+            on_event(Event::Keys(event))
+        })?;
+        session.log_entry.begin(home, Action::PRUNE)?;
+        store = session.open_store_to_write("prune")?;
     }
-    let pruned = prune_and_repair(context, home, store, settings)?;
-    context
+    let pruned = prune_and_repair(session, home, store, options, on_event)?;
+    session
         .log_entry
         .add_detail("bytes", &pruned.freed.to_string());
-    context.log_entry.record_success()?;
-    if !(settings.can_be_silent && context.ui.is_quiet()) {
-        let text = format!("{} freed", Size(pruned.freed));
-        context.ui.print_result("pruned", &freed(&pruned), text)?;
-    }
+    session.log_entry.record_success()?;
+    on_event(Event::Freed(freed(&pruned)))?;
     let store = Store::open_read(home.path(), "prune")?;
-    explain_rest(context, &store, &pruned, settings, &BTreeSet::new())?;
+    explain_rest(session, &store, &pruned, options, &BTreeSet::new())?;
     if pruned.lacks_space == 0 {
         return Ok(());
     }
@@ -130,15 +137,16 @@ pub(super) fn run(context: &Context, home: &Home, settings: Settings) -> Result<
 
 /// Prunes a store. If damage is in the way, repairs it from holders, and prunes again.
 fn prune_and_repair(
-    context: &Context,
+    session: &Session,
     home: &Home,
     mut store: Store,
-    settings: Settings,
+    options: &Options,
+    on_event: OnEvent<'_>,
 ) -> Result<Pruned, Error> {
     let (mut tried, mut freed, mut blocks) = (BTreeSet::new(), 0, 0);
     loop {
-        let bar = context.step("pruning");
-        let result = prune::prune(&store, settings.options(), &other_roots, &context.progress);
+        let bar = session.step("pruning");
+        let result = prune::prune(&store, options.into(), &other_roots, &session.progress);
         drop(bar);
         let mut roots = Vec::new();
         match &result {
@@ -153,24 +161,26 @@ fn prune_and_repair(
         }
         drop(store);
         roots.retain(|root| tried.insert(*root));
-        if roots.is_empty() || !repair_snapshots(context, home, &roots)? {
+        let mut on_repair = |repaired: &Repaired| on_event(Event::Repaired(repaired));
+        if roots.is_empty() || !repair_snapshots(session, home, &roots, &mut on_repair)? {
             return Ok(Pruned {
                 freed,
                 blocks,
                 ..result?
             });
         }
-        context.progress.reset();
-        store = context.open_store_to_write("prune")?;
+        session.progress.reset();
+        store = session.open_store_to_write("prune")?;
     }
 }
 
-/// Prints what a prune would free after forgetting some snapshots.
-pub(super) fn dry_run(
-    context: &Context,
+/// Reports what a prune would free after forgetting some snapshots.
+pub(crate) fn dry_run(
+    session: &Session,
     store: &Store,
-    settings: Settings,
+    options: &Options,
     forgetting: &BTreeSet<Cid>,
+    on_event: OnEvent<'_>,
 ) -> Result<(), Error> {
     // Forgotten snapshots are no longer shared.
     let other_roots = |store: &Store| {
@@ -179,22 +189,21 @@ pub(super) fn dry_run(
         roots.extend(tlog::published(store)?);
         Ok(roots)
     };
-    let bar = context.step("checking");
+    let bar = session.step("checking");
     let pruned = prune::dry_run(
         store,
-        settings.options(),
+        options.into(),
         &other_roots,
         forgetting,
-        &context.progress,
+        &session.progress,
     )?;
     drop(bar);
-    let text = format!("{} would be freed", Size(pruned.freed));
-    context.ui.print_result("dry_run", &freed(&pruned), text)?;
-    explain_rest(context, store, &pruned, settings, forgetting)?;
+    on_event(Event::WouldFree(freed(&pruned)))?;
+    explain_rest(session, store, &pruned, options, forgetting)?;
     if pruned.lacks_space == 0 {
         return Ok(());
     }
-    context.ui.warn(format!(
+    session.warn("disk-full", format!(
         "the disk is too full to free {} more; this needs {} of free space on the disk of the home",
         Size(pruned.lacks_space),
         Size(COPY_SPACE_MIN)
@@ -203,35 +212,35 @@ pub(super) fn dry_run(
 
 /// Explains why some data stays.
 fn explain_rest(
-    context: &Context,
+    session: &Session,
     store: &Store,
     pruned: &Pruned,
-    settings: Settings,
+    options: &Options,
     forgetting: &BTreeSet<Cid>,
 ) -> Result<(), Error> {
     if pruned.in_use > 0 {
-        context.note(format!(
+        session.note(format!(
             "{} of other data stay while running commands use them; run `souverain prune` again later",
             Size(pruned.in_use)
         ));
     }
     if pruned.leftovers > 0 {
-        context.note(format!(
+        session.note(format!(
             "{} of interrupted exports and pulls stay for 7 days, so that these can continue; `souverain prune --leftovers` frees them",
             Size(pruned.leftovers)
         ));
     }
     if pruned.tolerated > 0 {
-        context.note(format!(
+        session.note(format!(
             "{} stay unused, because up to {} of the files may be; this can include forgotten data, which can still be \
              decrypted; `souverain prune --max-unused 0%` deletes it, but copies more data",
             Size(pruned.tolerated),
-            settings.max_unused
+            options.max_unused
         ));
     }
     for damaged in pruned.damaged.iter().take(DAMAGED_NAMED_MAX) {
         let unused = Size(damaged.unused);
-        context.ui.warn(match snapshot_with(store, damaged, forgetting)? {
+        session.warn("unused-beside-damage", match snapshot_with(store, damaged, forgetting)? {
             Some(root) => format!(
                 "{unused} stay unused beside a damaged block of the snapshot {root}; `souverain verify {root}` shows the damage"
             ),
@@ -241,10 +250,10 @@ fn explain_rest(
     let others = pruned.damaged.iter().skip(DAMAGED_NAMED_MAX);
     match others.map(|damaged| damaged.unused).sum() {
         0 => Ok(()),
-        unused => context.ui.warn(format!(
-            "{} stay unused beside other damaged blocks",
-            Size(unused)
-        )),
+        unused => session.warn(
+            "unused-beside-damage",
+            format!("{} stay unused beside other damaged blocks", Size(unused)),
+        ),
     }
 }
 
@@ -259,7 +268,7 @@ fn freed(pruned: &Pruned) -> Freed {
 }
 
 /// Returns the roots of published logs, and of everything else that is shared.
-pub(super) fn other_roots(store: &Store) -> Result<Vec<Cid>, PruneError> {
+pub fn other_roots(store: &Store) -> Result<Vec<Cid>, PruneError> {
     let mut roots = shared(store)?;
     roots.extend(tlog::published(store)?);
     Ok(roots)
