@@ -1,156 +1,186 @@
-//! Prints which snapshots `souverain forget` keeps and forgets.
+//! `souverain forget`: removes snapshots from the home, by name or by retention rules.
 
-use std::collections::BTreeSet;
+use std::io::{self, IsTerminal};
 
-use cid::Cid;
 use operations::{
     Error,
-    text::{Printable, SourceLabels, tag_list},
+    forget::{self, Decision, Event, Loss, OutsideCopy, Planned},
+    text::{Printable, tag_list},
 };
+pub(super) use operations::{forget::RuleOptions as RuleArgs, text::snapshots};
 use serde::Serialize;
-use snapshot::{catalog::SnapshotRecord, retention::Reason};
 
-use crate::context::Context;
+use super::{erased_keys, prune};
+use crate::{context::Context, input::is_confirmed, output::stderr_is_terminal};
 
-/// A snapshot, with the reasons to keep it. It is forgotten if there are none.
-pub(super) struct Decision {
-    pub(super) root: Cid,
-    /// `None` for the root of an interrupted pull or of a log folder.
-    pub(super) record: Option<SnapshotRecord>,
-    /// True if `souverain verify` found damage.
-    pub(super) is_damaged: bool,
-    pub(super) lacks_data: bool,
-    pub(super) reasons: Vec<Reason>,
-}
-
-/// Copies of a snapshot that `souverain forget` affects.
-pub(super) struct Copies {
-    pub(super) is_shared: bool,
-    pub(super) is_pinned: bool,
-    /// Places from which `--unpin` removes it.
-    pub(super) unpin_from: Vec<String>,
+/// Remove snapshots from this home, by name or by rules
+///
+/// With rules, each group of snapshots that have the same sources is treated separately, and one line for each snapshot
+/// says whether it is kept, and why. Snapshots that are damaged, lack data or have a wrong date do not count towards the
+/// rules, and after a suspicious gap between exports, the rules keep everything. The newest snapshot of a source and
+/// the newest good one always stay, except with --all. Peers lose access to forgotten snapshots. The keys of forgotten
+/// erasable snapshots are destroyed, unless others need them; --erase destroys them in any case. With --prune, or when
+/// `souverain prune` runs next, their disk space is freed.
+#[derive(Debug, clap::Args)]
+#[command(after_help = "Examples:\n  \
+    souverain forget --keep-daily 7 --keep-weekly 4 --keep-monthly 12 --prune --dry-run\n  \
+    souverain forget CID\n  \
+    souverain forget CID --erase --dry-run")]
+pub(crate) struct Args {
+    #[command(flatten)]
+    pub(super) options: forget::Options,
+    /// Do not ask before forgetting; required without a terminal
+    #[arg(long)]
+    pub(super) yes: bool,
 }
 
 #[derive(Serialize)]
-struct JsonDecision {
-    cid: String,
-    created: Option<String>,
-    sources: Vec<String>,
-    tags: Vec<String>,
-    damaged: bool,
-    lacks_data: bool,
-    keep: bool,
-    reasons: Vec<String>,
-    shared: bool,
-    pinned: bool,
-    unpin_from: Vec<String>,
+struct JsonRewritten {
+    /// `None` in a dry run.
+    cid: Option<String>,
+    before: String,
 }
 
-struct Line {
-    root: Cid,
-    json: JsonDecision,
-    /// The CID, its time, `keep` or `forget`, the sources, the tags, and the reasons to keep it or what it loses.
-    text: String,
+impl Args {
+    /// Returns true if there is a rule for the snapshots to keep.
+    pub(super) fn has_rules(&self) -> bool {
+        !self.options.rules.is_empty()
+    }
+
+    /// Runs the command, as a stage of the plan with this name if there is one.
+    pub(super) fn run_in_plan(
+        mut self,
+        context: &Context,
+        plan: Option<&str>,
+    ) -> Result<(), Error> {
+        self.options.plan = plan.map(str::to_owned);
+        self.run(context)
+    }
+
+    pub(crate) fn run(mut self, context: &Context) -> Result<(), Error> {
+        self.options.skips_estimate = context.ui.is_quiet();
+        let planned = forget::prepare(context, &self.options, &mut |event| print(context, event))?;
+        let is_shown = !self.yes && confirm(context, &planned)?;
+        planned.apply(&mut |event| match event {
+            Event::Decisions(_) if is_shown => Ok(()),
+            event => print(context, event),
+        })
+    }
 }
 
-/// Lines of the output, one for each snapshot.
-#[derive(Default)]
-pub(super) struct Report {
-    lines: Vec<Line>,
-}
-
-impl Report {
-    pub(super) fn add(&mut self, decision: &Decision, copies: Copies, labels: &SourceLabels) {
-        let record = decision.record.as_ref();
-        let json = JsonDecision {
-            cid: decision.root.to_string(),
-            created: record.map(|record| record.created.clone()),
-            sources: record.map_or_else(Vec::new, |record| record.sources.clone()),
-            tags: record.map_or_else(Vec::new, |record| record.tags.clone()),
-            damaged: decision.is_damaged,
-            lacks_data: decision.lacks_data,
-            keep: !decision.reasons.is_empty(),
-            reasons: decision.reasons.iter().map(ToString::to_string).collect(),
-            shared: copies.is_shared,
-            pinned: copies.is_pinned,
-            unpin_from: copies.unpin_from,
-        };
-        let labels = record.map_or_else(Vec::new, |record| labels.of(record));
-        self.lines.push(Line {
-            root: decision.root,
-            text: text(&json, &labels),
-            json,
+/// Asks before anything is lost. Returns true if the question has put the decisions on the terminal.
+fn confirm(context: &Context, planned: &Planned<'_>) -> Result<bool, Error> {
+    let (what, keys) = match planned.loss() {
+        Some(Loss::Snapshots { count, keys }) => (snapshots(count), keys),
+        Some(Loss::Erasure(effect)) if !is_confirmed(&context.ui, &effect, "erase") => {
+            return Err(Error::failed(format!("this {effect}"))
+                .with_hint("add `--yes` to erase without a question; nothing was forgotten"));
+        }
+        Some(Loss::Erasure(_)) | None => return Ok(false),
+    };
+    if !(io::stdin().is_terminal() && stderr_is_terminal()) {
+        let keys = keys.map(|keys| {
+            format!(" and destroy {keys}, so that no copy could be decrypted any more")
         });
+        let message = format!("this would forget {what}{}", keys.unwrap_or_default());
+        return Err(Error::failed(message)
+            .with_hint("add `--yes` to forget without a question, or `--dry-run` to list the snapshots; nothing was forgotten"));
     }
-
-    /// Removes all snapshots that are not in `roots`.
-    pub(super) fn retain(&mut self, roots: &BTreeSet<Cid>) {
-        self.lines.retain(|line| roots.contains(&line.root));
+    let keys = keys.map(|keys| {
+        format!(" It also destroys {keys}: no copy can be decrypted any more, wherever it is.")
+    });
+    let question = format!("This forgets {what}.{} Continue?", keys.unwrap_or_default());
+    for decision in planned.decisions() {
+        let line = format!("{}\n", text(decision));
+        context.ui.write_stderr(line.as_bytes())?;
     }
-
-    /// Prints all lines to standard output. With `--quiet`, prints only the CIDs of forgotten snapshots.
-    pub(super) fn print(&self, context: &Context) -> Result<(), Error> {
-        for Line { json, text, .. } in &self.lines {
-            match context.ui.is_quiet() {
-                true if json.keep => {}
-                true => context.ui.print_result("retention", json, &json.cid)?,
-                false => context.ui.print_result("retention", json, text)?,
-            }
-        }
-        Ok(())
-    }
-
-    /// Writes all lines to standard error, before a question.
-    pub(super) fn show_plan(&self, context: &Context) -> Result<(), Error> {
-        for line in &self.lines {
-            let line = format!("{}\n", line.text);
-            context.ui.write_stderr(line.as_bytes())?;
-        }
-        Ok(())
-    }
-
-    /// Returns the numbers of kept and forgotten snapshots, such as `keeps 2 snapshots, forgets 1`.
-    pub(super) fn totals(&self, keeps: &str, forgets: &str) -> String {
-        let kept = self.lines.iter().filter(|line| line.json.keep).count();
-        let forgotten = self.lines.len() - kept;
-        match kept {
-            0 => format!("{forgets} {}", snapshots(forgotten)),
-            _ => format!("{keeps} {}, {forgets} {forgotten}", snapshots(kept)),
-        }
+    match context
+        .reporter
+        .prompt()
+        .confirm(&question, "forget", Some("cancel"))
+    {
+        Some(true) => Ok(io::stdout().is_terminal() && !context.ui.is_json()),
+        _ => Err(Error::failed("cancelled; nothing was forgotten")),
     }
 }
 
-/// Returns a number of snapshots, such as `2 snapshots`.
-pub(in crate::commands) fn snapshots(count: usize) -> String {
-    match count {
-        1 => "1 snapshot".to_owned(),
-        _ => format!("{count} snapshots"),
+pub(super) fn print(context: &Context, event: Event<'_>) -> Result<(), Error> {
+    let ui = &context.ui;
+    match event {
+        Event::Decisions(decisions) | Event::PartlyForgotten(decisions) => {
+            decisions.iter().try_for_each(|one| match ui.is_quiet() {
+                true if one.keep => Ok(()),
+                true => ui.print_result("retention", one, one.cid),
+                false => ui.print_result("retention", one, text(one)),
+            })
+        }
+        Event::OutsideCopy(copy) => print_copy(context, copy),
+        Event::Unpinned(pin) if ui.is_json() => ui.print_object("unpinned", pin),
+        Event::Unpinned(pin) => {
+            context.note(format!("unpinned {} from {}", pin.cid, pin.from.join(", ")));
+            Ok(())
+        }
+        Event::Rewritten { old, new } => {
+            let (cid, before) = (Some(new.to_string()), old.to_string());
+            let text = format!("{new}  replaces {old}");
+            ui.print_result("rewritten", &JsonRewritten { cid, before }, text)
+        }
+        Event::WouldRewrite(old) => {
+            let (cid, before) = (None, old.to_string());
+            let text = format!("{old}  would get new keys and a new CID");
+            ui.print_result("would_rewrite", &JsonRewritten { cid, before }, text)
+        }
+        Event::Keys(event) => erased_keys::print(context, event),
+        Event::Prune(operations::prune::Event::Freed(_)) if ui.is_quiet() => Ok(()),
+        Event::Prune(event) => prune::print(context, event),
     }
 }
 
-fn text(json: &JsonDecision, labels: &[String]) -> String {
-    let mut remarks = json.reasons.clone();
-    if json.damaged {
+fn print_copy(context: &Context, copy: &OutsideCopy) -> Result<(), Error> {
+    let holder = copy.holder.as_deref().map(|holder| context.label(holder));
+    let holder = holder.unwrap_or_else(|| "a place that `souverain log show` names".to_owned());
+    let word = match copy.how {
+        "pinned" => "at",
+        "shared" => "with",
+        _ => "to",
+    };
+    let kept = copy
+        .kept_until
+        .as_ref()
+        .map(|until| format!(", which keeps it until {until}"));
+    let text = format!(
+        "{}  copy elsewhere: {} {word} {holder}{}",
+        copy.root,
+        copy.how,
+        kept.unwrap_or_default()
+    );
+    context.ui.print_result("copy", copy, text)
+}
+
+/// Returns the CID, its time, `keep` or `forget`, the sources, the tags, and the reasons to keep it or what it loses.
+fn text(decision: &Decision) -> String {
+    let mut remarks = Vec::from_iter(decision.reasons.iter().map(ToString::to_string));
+    if decision.damaged {
         remarks.push("damaged".to_owned());
     }
-    if json.lacks_data {
+    if decision.lacks_data {
         remarks.push("may lack data".to_owned());
     }
-    if !json.keep {
-        let states = [(json.shared, "shared"), (json.pinned, "pinned")];
+    if !decision.keep {
+        let states = [(decision.shared, "shared"), (decision.pinned, "pinned")];
         let states = states.into_iter().filter(|(is, _)| *is);
         remarks.extend(states.map(|(_, state)| state.to_owned()));
-        let unpin_from = json.unpin_from.iter();
+        let unpin_from = decision.unpin_from.iter();
         remarks.extend(unpin_from.map(|place| format!("unpin from {place}")));
     }
     let mut text = format!(
         "{}  {}  {}",
-        json.cid,
-        json.created.as_deref().unwrap_or("not listed"),
-        if json.keep { "keep  " } else { "forget" },
+        decision.cid,
+        decision.created.as_deref().unwrap_or("not listed"),
+        if decision.keep { "keep  " } else { "forget" },
     );
-    let tags = tag_list(&json.tags).unwrap_or_default();
-    for column in [labels.join(", "), tags, remarks.join(", ")] {
+    let tags = tag_list(&decision.tags).unwrap_or_default();
+    for column in [decision.labels.join(", "), tags, remarks.join(", ")] {
         if !column.is_empty() {
             text.push_str(&format!("  {}", Printable(&column)));
         }

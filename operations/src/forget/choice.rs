@@ -1,14 +1,9 @@
-//! Decides which snapshots `souverain forget` keeps, by their names or by rules.
+//! Decides which snapshots stay, by their names or by rules.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use cid::Cid;
 use jiff::tz::TimeZone;
-use operations::{
-    Error,
-    input::SnapshotRef,
-    text::{Printable, SourceLabels},
-};
 use snapshot::{
     catalog::{self, ListedSnapshot, circumstances},
     clock, forget,
@@ -16,31 +11,29 @@ use snapshot::{
 };
 use store::Store;
 
-use super::{Args, doubts, report::Decision};
-use crate::context::Context;
+use super::{Decision, Options, doubts};
+use crate::{
+    Error, Session,
+    input::SnapshotRef,
+    text::{Printable, SourceLabels},
+};
 
-impl Args {
-    /// Returns the decisions. `plan` is the name of the running plan, if there is one.
-    pub(super) fn decide(
-        &self,
-        context: &Context,
-        store: &Store,
-        labels: &SourceLabels,
-        plan: Option<&str>,
-    ) -> Result<Vec<Decision>, Error> {
+impl Options {
+    pub(super) fn decide(&self, session: &Session, store: &Store) -> Result<Vec<Decision>, Error> {
+        let labels = &SourceLabels::read(store)?;
         let mut listed = catalog::listed(store)?;
         if !self.snapshots.is_empty() {
-            return self.named(context, store, &listed, &newest(&listed, labels));
+            return self.named(session, store, &listed, labels);
         }
         let (rules, now) = (self.rules.rules(self.tag.as_ref()), clock::now());
         if self.accept_gap {
             circumstances::accept_times_in(&mut listed, now, |snapshot| rules.covers(snapshot));
         }
-        let command = match plan {
+        let command = match &self.plan {
             Some(plan) => format!("run `souverain run {} --accept-gap`", Printable(plan)),
             None => "repeat the command with `--accept-gap`".to_owned(),
         };
-        doubts::warn_of_clock(context, &rules, &listed, labels, &command)?;
+        doubts::warn_of_clock(session, &rules, &listed, labels, &command)?;
         let reasons = rules.apply(&listed, now, &TimeZone::system());
         let covered = listed.into_iter().zip(reasons);
         let covered = covered.filter(|(snapshot, _)| rules.covers(snapshot));
@@ -53,26 +46,22 @@ impl Args {
                 }
             }
         }
-        let decisions = snapshots.into_iter().zip(reasons);
-        let decisions = decisions.map(|(snapshot, reasons)| Decision {
-            root: snapshot.root,
-            is_damaged: snapshot.is_damaged,
-            lacks_data: snapshot.lacks_data(),
-            record: Some(snapshot.record),
-            reasons,
+        let decisions = snapshots.iter().zip(reasons);
+        let decisions = decisions.map(|(snapshot, reasons)| {
+            Decision::new(snapshot.root, Some(snapshot), reasons, labels)
         });
         let decisions: Vec<_> = decisions.collect();
-        doubts::note_lacking_data(context, &decisions);
+        doubts::note_lacking_data(session, &decisions);
         Ok(decisions)
     }
 
     /// Returns the named snapshots. Fails if they include the newest data of a source.
     fn named(
         &self,
-        context: &Context,
+        session: &Session,
         store: &Store,
         snapshots: &[ListedSnapshot],
-        newest: &BTreeMap<usize, String>,
+        labels: &SourceLabels,
     ) -> Result<Vec<Decision>, Error> {
         let roots = self.snapshots.iter().map(|named| resolve(named, store));
         let roots = roots.collect::<Result<BTreeSet<Cid>, _>>()?;
@@ -84,12 +73,12 @@ impl Args {
                 );
             }
         }
-        for (&place, source) in newest {
+        for (place, source) in newest(snapshots, labels) {
             let newest = &snapshots[place];
             // A copy with other recipients contains the same data.
             let mut copies = snapshots.iter().filter(|other| other.has_same_data(newest));
             if !self.all && copies.all(|copy| roots.contains(&copy.root)) {
-                let (root, source) = (newest.root, Printable(source));
+                let (root, source) = (newest.root, Printable(&source));
                 let later = snapshots[place + 1..].iter().filter(|later| {
                     newest.is_good()
                         && !later.is_good()
@@ -98,9 +87,10 @@ impl Args {
                 let newest_of = match later.min_by_key(|later| later.is_damaged) {
                     Some(later) if later.is_damaged => "newest undamaged snapshot",
                     Some(_) => {
-                        context.ui.caution(format!(
-                            "the snapshots of {source} after {root} may lack data"
-                        ))?;
+                        session.caution(
+                            "newer-lack-data",
+                            format!("the snapshots of {source} after {root} may lack data"),
+                        )?;
                         continue;
                     }
                     None => "newest snapshot",
@@ -113,13 +103,7 @@ impl Args {
         }
         let decisions = roots.into_iter().map(|root| {
             let listed = snapshots.iter().find(|listed| listed.root == root);
-            Decision {
-                root,
-                record: listed.map(|listed| listed.record.clone()),
-                is_damaged: listed.is_some_and(|listed| listed.is_damaged),
-                lacks_data: listed.is_some_and(ListedSnapshot::lacks_data),
-                reasons: Vec::new(),
-            }
+            Decision::new(root, listed, Vec::new(), labels)
         });
         Ok(decisions.collect())
     }

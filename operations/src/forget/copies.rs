@@ -1,29 +1,31 @@
-//! Lists the copies outside the home that `souverain forget --erase` makes unreadable.
+//! Lists the copies outside the home that an erasure makes unreadable.
 
 use std::collections::BTreeSet;
 
 use cid::Cid;
 use holders::copies::{Records, Settings, UnnamedCopies};
 use network::sharing;
-use operations::Error;
 use serde::Serialize;
 use snapshot::home::Home;
 use store::Store;
 use tlog::CopyKind;
 
-use crate::{commands::copy::in_seconds, context::Context};
+use crate::{
+    Error,
+    text::{as_text, in_seconds},
+};
 
-#[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-pub(super) struct OutsideCopy {
-    #[serde(skip)]
-    pub(super) root: Cid,
-    cid: String,
+/// Copy of a snapshot outside the home.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+pub struct OutsideCopy {
+    #[serde(rename = "cid", serialize_with = "as_text")]
+    pub root: Cid,
     /// `written`, `pinned`, `served`, `shared` or `copied`.
-    how: &'static str,
+    pub how: &'static str,
     /// `None` if the log does not name it in clear text.
-    holder: Option<String>,
+    pub holder: Option<String>,
     /// End of the lock or the minimum time at the holder.
-    kept_until: Option<String>,
+    pub kept_until: Option<String>,
 }
 
 /// Returns the copies that the log and the store know of, and everyone who may have fetched one.
@@ -34,7 +36,7 @@ pub(super) fn find(
 ) -> Result<BTreeSet<OutsideCopy>, Error> {
     let copy = |root: &Cid, how, holder| OutsideCopy {
         root: *root,
-        cid: root.to_string(),
+
         how,
         holder,
         kept_until: None,
@@ -79,28 +81,4 @@ pub(super) fn find(
         found.extend(grantees.map(|grantee| copy(root, "shared", Some(grantee))));
     }
     Ok(found)
-}
-
-pub(super) fn print(context: &Context, copies: &BTreeSet<OutsideCopy>) -> Result<(), Error> {
-    for copy in copies {
-        let holder = copy.holder.as_deref().map(|holder| context.label(holder));
-        let holder = holder.unwrap_or_else(|| "a place that `souverain log show` names".to_owned());
-        let word = match copy.how {
-            "pinned" => "at",
-            "shared" => "with",
-            _ => "to",
-        };
-        let kept = copy
-            .kept_until
-            .as_ref()
-            .map(|until| format!(", which keeps it until {until}"));
-        let text = format!(
-            "{}  copy elsewhere: {} {word} {holder}{}",
-            copy.cid,
-            copy.how,
-            kept.unwrap_or_default()
-        );
-        context.ui.print_result("copy", copy, text)?;
-    }
-    Ok(())
 }

@@ -1,15 +1,10 @@
-//! `souverain forget --erase`: gives the snapshots that stay new keys, and destroys the old ones.
+//! Gives the snapshots that stay new keys, and destroys the old ones.
 
 use std::collections::BTreeSet;
 
 use cid::Cid;
 use network::sharing::{self, Share};
-use operations::{
-    Error,
-    text::{Size, short_cids},
-};
 use protocol::log::entry::{Action, SUBJECTS_MAX};
-use serde::Serialize;
 use snapshot::{
     access, catalog,
     home::Home,
@@ -17,103 +12,128 @@ use snapshot::{
 };
 use store::Store;
 
-use super::{Args, copies, keys, pins::Pins, report::Report, snapshots};
+use super::{Event, OnEvent, Planned, copies, pins::Pins, record_erased};
 use crate::{
-    commands::{copy, share},
-    context::Context,
-    output::is_confirmed,
+    Error, Session, copy, share,
+    text::{Size, short_cids, snapshots},
 };
 
-#[derive(Serialize)]
-struct JsonRewritten {
-    /// `None` in a dry run.
-    cid: Option<String>,
-    before: String,
+/// Work of `--erase`.
+pub(super) struct Erasure {
+    keys: KeyErasure,
+    /// Snapshots that are erased, or written again.
+    unreadable: BTreeSet<Cid>,
+    pins: Pins,
+    /// True if a snapshot that is written again has copies elsewhere.
+    outdates_copies: bool,
+    has_passphrase: bool,
 }
 
-impl Args {
-    pub(super) fn erase(
-        &self,
-        context: &Context,
-        home: &Home,
-        report: &Report,
-        roots: &BTreeSet<Cid>,
-    ) -> Result<(), Error> {
+impl Planned<'_> {
+    /// Reports the decisions and the copies elsewhere. Returns `None` if there is no key to destroy.
+    pub(super) fn plan_erasure(&self, on_event: OnEvent<'_>) -> Result<Option<Erasure>, Error> {
+        let Self {
+            session,
+            options,
+            home,
+            roots,
+            ..
+        } = self;
         let store = Store::open_read(home.path(), "forget")?;
-        let erasure = KeyErasure::plan(&store, roots, self.snapshots.is_empty())?;
-        let staying = erasure.staying();
-        let unreadable = &erasure.erased | &staying;
-        let pins = Pins::find(context, home, &self.backend, self.unpin, &unreadable)?;
+        let keys = KeyErasure::plan(&store, roots, options.snapshots.is_empty())?;
+        let staying = keys.staying();
+        let unreadable = &keys.erased | &staying;
+        let pins = Pins::find(session, home, &options.backend, options.unpin, &unreadable)?;
         let copies = copies::find(home, &store, &unreadable)?;
-        warn_of_isolated_copies(context, &store, roots, &unreadable)?;
+        warn_of_isolated_copies(session, &store, roots, &unreadable)?;
         let has_passphrase = has_passphrase(&store, &staying)?;
         drop(store);
-        report.print(context)?;
-        copies::print(context, &copies)?;
+        on_event(Event::Decisions(&self.decisions))?;
+        for copy in &copies {
+            on_event(Event::OutsideCopy(copy))?;
+        }
         if unreadable.is_empty() {
-            context.note("this home has no keys of these snapshots");
-            return Ok(());
+            session.note("this home has no keys of these snapshots");
+            return Ok(None);
         }
-        let effect = effect(&erasure, &staying);
-        if self.dry_run {
-            for root in &staying {
-                print_rewritten(context, root, None)?;
+        Ok(Some(Erasure {
+            keys,
+            unreadable,
+            pins,
+            outdates_copies: copies.iter().any(|copy| staying.contains(&copy.root)),
+            has_passphrase,
+        }))
+    }
+
+    pub(super) fn erase(&self, erasure: &Erasure, on_event: OnEvent<'_>) -> Result<(), Error> {
+        let Self {
+            session,
+            options,
+            home,
+            roots,
+            ..
+        } = self;
+        if options.dry_run {
+            for root in erasure.keys.staying() {
+                on_event(Event::WouldRewrite(&root))?;
             }
-            context.note(format!("this {effect}; nothing was changed"));
+            session.note(format!("this {}; nothing was changed", erasure.effect()));
             return Ok(());
         }
-        if !self.yes && !is_confirmed(&context.ui, &effect, "erase") {
-            return Err(Error::failed(format!("this {effect}"))
-                .with_hint("add `--yes` to erase without a question; nothing was forgotten"));
-        }
-        let (store, rewritten) = self.rewrite(context, home, &erasure, has_passphrase)?;
-        let erased = replace(context, home, store, &erasure, &rewritten, roots)?;
-        keys::report_erased(context, home, &erased)?;
+        let (store, rewritten) = self.rewrite(&erasure.keys, erasure.has_passphrase)?;
+        let erased = replace(session, home, store, &erasure.keys, &rewritten, roots)?;
+        record_erased(session, home, &erased, on_event)?;
         for copy in &rewritten {
-            print_rewritten(context, &copy.old, Some(&copy.new.root))?;
+            let (old, new) = (&copy.old, &copy.new.root);
+            on_event(Event::Rewritten { old, new })?;
         }
-        if self.unpin {
-            for some in Vec::from_iter(unreadable).chunks(SUBJECTS_MAX) {
-                pins.remove(context, home, some)?;
+        if options.unpin {
+            for some in Vec::from_iter(erasure.unreadable.clone()).chunks(SUBJECTS_MAX) {
+                erasure.pins.remove(session, home, some, on_event)?;
             }
         }
-        if copies.iter().any(|copy| staying.contains(&copy.root)) {
-            context.ui.warn(
+        if erasure.outdates_copies {
+            session.warn(
+                "copies-outdated",
                 "only this home has the snapshots with new CIDs: copy or pin them again, and let peers pull them",
             )?;
         }
-        context.note("also destroy backups of the home, and capsules from `souverain get --capsule`: they contain the old keys");
+        session.note("also destroy backups of the home, and capsules from `souverain get --capsule`: they contain the old keys");
         Ok(())
     }
 
     /// Writes the copies. No prune deletes their blocks while the returned store is open.
     fn rewrite(
         &self,
-        context: &Context,
-        home: &Home,
         erasure: &KeyErasure,
         has_passphrase: bool,
     ) -> Result<(Store, Vec<Rewritten>), Error> {
+        let Self {
+            session,
+            options,
+            home,
+            ..
+        } = self;
         let (identities, passphrase) = match has_passphrase {
             true => {
-                let (identities, passphrase) = self
+                let (identities, passphrase) = options
                     .keys
-                    .load_with_passphrase(Some(home), &context.reporter)?;
+                    .load_with_passphrase(Some(home), &session.reporter)?;
                 (identities, Some(passphrase))
             }
-            false => (self.keys.load(Some(home), &context.reporter)?, None),
+            false => (options.keys.load(Some(home), &session.reporter)?, None),
         };
-        context.log_entry.begin(home, Action::ERASE)?;
-        let store = context.open_store_to_write("forget")?;
-        let _bar = context.step("encrypting again");
+        session.log_entry.begin(home, Action::ERASE)?;
+        let store = session.open_store_to_write("forget")?;
+        let _bar = session.step("encrypting again");
         let rewritten =
-            erasure.rewrite(&store, &identities, passphrase.as_ref(), &context.progress)?;
+            erasure.rewrite(&store, &identities, passphrase.as_ref(), &session.progress)?;
         // Record this first: after a kill, a listed snapshot without an entry would not count as the home's own.
         for copy in &rewritten {
-            context.log_entry.begin(home, Action::REWRITE)?;
-            context.log_entry.add_subject(&copy.new.root);
-            context.log_entry.add_subject(&copy.old);
-            context.log_entry.record_success()?;
+            session.log_entry.begin(home, Action::REWRITE)?;
+            session.log_entry.add_subject(&copy.new.root);
+            session.log_entry.add_subject(&copy.old);
+            session.log_entry.record_success()?;
         }
         Ok((store, rewritten))
     }
@@ -121,15 +141,15 @@ impl Args {
 
 /// Puts the copies in the place of their originals, with the same shares. Returns the roots whose keys are destroyed.
 fn replace(
-    context: &Context,
+    session: &Session,
     home: &Home,
     store: Store,
     erasure: &KeyErasure,
     rewritten: &[Rewritten],
     roots: &BTreeSet<Cid>,
 ) -> Result<Vec<Cid>, Error> {
-    context.stop_if_interrupted()?;
-    context.log_entry.begin(home, Action::FORGET)?;
+    session.stop_if_interrupted()?;
+    session.log_entry.begin(home, Action::FORGET)?;
     let mut forgotten = Vec::from_iter(roots.iter().copied());
     for copy in rewritten {
         let share = sharing::share(&store, &copy.old)?;
@@ -150,48 +170,34 @@ fn replace(
     }
     drop(store);
     for some in forgotten.chunks(SUBJECTS_MAX) {
-        context.log_entry.begin(home, Action::FORGET)?;
+        session.log_entry.begin(home, Action::FORGET)?;
         some.iter()
-            .for_each(|root| context.log_entry.add_subject(root));
-        context.log_entry.record_success()?;
+            .for_each(|root| session.log_entry.add_subject(root));
+        session.log_entry.record_success()?;
     }
     if was_shared {
-        share::refresh_agent(context)?;
+        share::refresh_agent(session)?;
     }
     Ok(erased)
 }
 
-/// Describes an erasure, to follow the word "this".
-fn effect(erasure: &KeyErasure, staying: &BTreeSet<Cid>) -> String {
-    let erased = format!(
-        "destroys the keys of {} ({}), so that no copy can be decrypted any more",
-        snapshots(erasure.erased.len()),
-        short_cids(&erasure.erased)
-    );
-    match staying.len() {
-        0 => erased,
-        count => format!(
-            "{erased}; it writes {} with the same keys again ({}), whose old copies become unreadable too",
-            snapshots(count),
-            Size(erasure.bytes)
-        ),
-    }
-}
-
-fn print_rewritten(context: &Context, old: &Cid, new: Option<&Cid>) -> Result<(), Error> {
-    let json = JsonRewritten {
-        cid: new.map(ToString::to_string),
-        before: old.to_string(),
-    };
-    match new {
-        Some(new) => context
-            .ui
-            .print_result("rewritten", &json, format!("{new}  replaces {old}")),
-        None => context.ui.print_result(
-            "would_rewrite",
-            &json,
-            format!("{old}  would get new keys and a new CID"),
-        ),
+impl Erasure {
+    /// Describes the erasure, to follow the word "this".
+    pub(super) fn effect(&self) -> String {
+        let erasure = &self.keys;
+        let erased = format!(
+            "destroys the keys of {} ({}), so that no copy can be decrypted any more",
+            snapshots(erasure.erased.len()),
+            short_cids(&erasure.erased)
+        );
+        match erasure.staying().len() {
+            0 => erased,
+            count => format!(
+                "{erased}; it writes {} with the same keys again ({}), whose old copies become unreadable too",
+                snapshots(count),
+                Size(erasure.bytes)
+            ),
+        }
     }
 }
 
@@ -206,7 +212,7 @@ fn has_passphrase(store: &Store, roots: &BTreeSet<Cid>) -> Result<bool, Error> {
 
 /// Warns of snapshots that have the same data as an erased one, but keys of their own.
 fn warn_of_isolated_copies(
-    context: &Context,
+    session: &Session,
     store: &Store,
     roots: &BTreeSet<Cid>,
     unreadable: &BTreeSet<Cid>,
@@ -220,10 +226,13 @@ fn warn_of_isolated_copies(
             .iter()
             .filter(|copy| !unreadable.contains(&copy.root))
         {
-            context.ui.warn(format!(
-                "{} stays, and has the same data as {}: name it too to erase that data",
-                copy.root, erased.root
-            ))?;
+            session.warn(
+                "same-data-stays",
+                format!(
+                    "{} stays, and has the same data as {}: name it too to erase that data",
+                    copy.root, erased.root
+                ),
+            )?;
         }
     }
     Ok(())

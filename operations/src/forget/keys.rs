@@ -1,19 +1,11 @@
-//! Says which keys of erasable snapshots `souverain forget` destroys.
+//! Says which keys of erasable snapshots are destroyed, and which stay.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use cid::Cid;
-use operations::{Error, text::short_cids};
-use protocol::log::entry::{Action, SUBJECTS_MAX};
-use serde::Serialize;
-use snapshot::{forget::KeyEffects, home::Home};
+use snapshot::forget::KeyEffects;
 
-use crate::{commands::status, context::Context};
-
-#[derive(Serialize)]
-struct Erased {
-    cids: Vec<String>,
-}
+use crate::{Error, Session, text::short_cids};
 
 /// Returns the irreversible effect, such as `the keys of 2 erasable snapshots`, or `None` if no key would be destroyed.
 pub(super) fn destroyed_keys(effects: &KeyEffects) -> Option<String> {
@@ -25,20 +17,23 @@ pub(super) fn destroyed_keys(effects: &KeyEffects) -> Option<String> {
 }
 
 /// Warns of the keys that would be destroyed.
-pub(super) fn warn_of_destruction(context: &Context, effects: &KeyEffects) -> Result<(), Error> {
+pub(super) fn warn_of_destruction(session: &Session, effects: &KeyEffects) -> Result<(), Error> {
     let Some(keys) = destroyed_keys(effects) else {
         return Ok(());
     };
-    context.ui.warn(format!(
-        "{keys} would be destroyed ({}): no copy could be decrypted any more",
-        short_cids(&effects.destroyed)
-    ))
+    session.warn(
+        "destroys-keys",
+        format!(
+            "{keys} would be destroyed ({}): no copy could be decrypted any more",
+            short_cids(&effects.destroyed)
+        ),
+    )
 }
 
 /// Names forgotten snapshots that stay readable, because others need their keys. This is a warning if the user named the
 /// snapshots; with rules, it happens each time.
 pub(super) fn report_kept_keys(
-    context: &Context,
+    session: &Session,
     effects: &KeyEffects,
     has_rules: bool,
 ) -> Result<(), Error> {
@@ -58,44 +53,9 @@ pub(super) fn report_kept_keys(
             ),
         };
         match has_rules {
-            true => context.note(text),
-            false => context.ui.warn(text)?,
+            true => session.note(text),
+            false => session.warn("keys-stay", text)?,
         }
     }
     Ok(())
-}
-
-/// Records the destruction of keys in the log, and prints it.
-pub(in crate::commands) fn report_erased(
-    context: &Context,
-    home: &Home,
-    erased: &[Cid],
-) -> Result<(), Error> {
-    for some in erased.chunks(SUBJECTS_MAX) {
-        context.log_entry.begin(home, Action::ERASE)?;
-        some.iter()
-            .for_each(|root| context.log_entry.add_subject(root));
-        context.log_entry.record_success()?;
-    }
-    let erased = Erased {
-        cids: erased.iter().map(ToString::to_string).collect(),
-    };
-    if erased.cids.is_empty() {
-        return Ok(());
-    }
-    if context.ui.is_json() {
-        context.ui.print_object("keys_destroyed", &erased)?;
-    } else {
-        for cid in &erased.cids {
-            context.note(format!(
-                "destroyed the keys of {cid}: no copy of it can be decrypted any more"
-            ));
-        }
-    }
-    // The rest of the command must run even if the copy of a member's log is damaged.
-    status::erasures::print(context, home).or_else(|error| {
-        context.ui.warn(format!(
-            "cannot list the members that have to confirm the erasure: {error}"
-        ))
-    })
 }

@@ -7,12 +7,12 @@ use holders::{
     kubo::Kubo,
     pinning::{self, PinningService},
 };
-use operations::Error;
 use protocol::log::entry::Action;
 use serde::Serialize;
 use snapshot::home::Home;
 
-use crate::{commands::options::KuboOptions, context::Context};
+use super::{Event, OnEvent};
+use crate::{Error, Session, pin::KuboOptions, text::as_text};
 
 /// Snapshots that other systems hold for this home.
 pub(super) struct Pins {
@@ -23,23 +23,25 @@ pub(super) struct Pins {
     services: Vec<(String, PinningService, BTreeSet<Cid>)>,
 }
 
-#[derive(Serialize)]
-struct Unpinned {
-    cid: String,
-    from: Vec<String>,
+#[derive(Clone, Debug, Serialize)]
+pub struct Unpinned {
+    #[serde(serialize_with = "as_text")]
+    pub cid: Cid,
+    /// Names of pinning services, or `Kubo`.
+    pub from: Vec<String>,
 }
 
 impl Pins {
     /// Finds the pins of `roots`. Asks the Kubo of `--backend`, and with `unpin` all pinning services of the home.
     pub(super) fn find(
-        context: &Context,
+        session: &Session,
         home: &Home,
         backend: &KuboOptions,
         unpin: bool,
         roots: &BTreeSet<Cid>,
     ) -> Result<Self, Error> {
         let peer = home.peer_id();
-        let kubo = match backend.connect(context)? {
+        let kubo = match backend.connect(session)? {
             Some(kubo) => {
                 let pins = kubo.pins(&peer)?.into_iter().collect();
                 Some((Box::new(kubo), pins))
@@ -52,7 +54,7 @@ impl Pins {
         };
         let mut services = Vec::new();
         for known in known {
-            let stop = context.progress.stop.clone();
+            let stop = session.progress.stop.clone();
             let service = PinningService::open(home.path(), &known.name, stop)?;
             let requests = service.requests(&peer, None)?;
             let pins = requests.into_iter().map(|request| request.cid).collect();
@@ -85,17 +87,18 @@ impl Pins {
     /// Returns the snapshots that are still pinned at a place that was not asked.
     pub(super) fn remove(
         &self,
-        context: &Context,
+        session: &Session,
         home: &Home,
         roots: &[Cid],
+        on_event: OnEvent<'_>,
     ) -> Result<Vec<Cid>, Error> {
         let peer = home.peer_id();
         let mut unpinned = BTreeSet::new();
         if roots.iter().any(|root| !self.places(root).is_empty()) {
-            context.log_entry.begin(home, Action::UNPIN)?;
+            session.log_entry.begin(home, Action::UNPIN)?;
             let kubo = self.kubo.iter().map(|_| &self.kubo_address);
             for holder in kubo.chain(self.services.iter().map(|(name, ..)| name)) {
-                context.log_entry.add_holder(holder);
+                session.log_entry.add_holder(holder);
             }
         }
         for root in roots {
@@ -110,22 +113,13 @@ impl Pins {
                 }
             }
             if unpinned.contains(root) {
-                context.log_entry.add_subject(root);
-                print_unpinned(context, root, self.places(root))?;
+                session.log_entry.add_subject(root);
+                let (cid, from) = (*root, self.places(root));
+                on_event(Event::Unpinned(&Unpinned { cid, from }))?;
             }
         }
-        context.log_entry.record_success()?;
+        session.log_entry.record_success()?;
         let left = self.logged.difference(&unpinned);
         Ok(left.filter(|root| roots.contains(root)).copied().collect())
-    }
-}
-
-fn print_unpinned(context: &Context, root: &Cid, from: Vec<String>) -> Result<(), Error> {
-    let text = format!("unpinned {root} from {}", from.join(", "));
-    context.note(text);
-    let cid = root.to_string();
-    match context.ui.is_json() {
-        true => context.ui.print_object("unpinned", &Unpinned { cid, from }),
-        false => Ok(()),
     }
 }

@@ -1,51 +1,53 @@
-//! `--keep-…` options of `souverain forget`.
+//! Rules for the snapshots to keep.
 
 use std::collections::BTreeSet;
 
-use operations::{Error, input::Age, text::Printable};
 use snapshot::{
     catalog::ListedSnapshot,
     retention::{Period, Rules},
 };
 
+use crate::{Error, input::Age, text::Printable};
+
 /// Number of existing tags that an error names.
 const NAMED_TAGS_MAX: usize = 10;
 
 /// Rules for the snapshots to keep. A snapshot stays if one of them keeps it.
-#[derive(Clone, Debug, clap::Args)]
+#[derive(Clone, Debug, Default, clap::Args)]
 #[command(next_help_heading = "Rules")]
-pub(in crate::commands) struct RuleArgs {
+pub struct RuleOptions {
     /// Keep the last N snapshots
-    #[arg(long, value_name = "N", value_parser = count())]
-    keep_last: Option<u32>,
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
+    pub keep_last: Option<u32>,
     /// Keep the newest snapshot of each of the last N hours that have any
-    #[arg(long, value_name = "N", value_parser = count())]
-    keep_hourly: Option<u32>,
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
+    pub keep_hourly: Option<u32>,
     /// Keep the newest snapshot of each of the last N days that have any
-    #[arg(long, value_name = "N", value_parser = count())]
-    keep_daily: Option<u32>,
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
+    pub keep_daily: Option<u32>,
     /// Keep the newest snapshot of each of the last N weeks that have any; weeks begin on Monday
-    #[arg(long, value_name = "N", value_parser = count())]
-    keep_weekly: Option<u32>,
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
+    pub keep_weekly: Option<u32>,
     /// Keep the newest snapshot of each of the last N months that have any
-    #[arg(long, value_name = "N", value_parser = count())]
-    keep_monthly: Option<u32>,
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
+    pub keep_monthly: Option<u32>,
     /// Keep the newest snapshot of each of the last N years that have any
-    #[arg(long, value_name = "N", value_parser = count())]
-    keep_yearly: Option<u32>,
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
+    pub keep_yearly: Option<u32>,
     /// Keep snapshots that are at most this much older than the newest one, such as 12h, 30d, 6mo or 1y
     #[arg(long, value_name = "AGE")]
-    keep_within: Option<Age>,
+    pub keep_within: Option<Age>,
     /// Keep all snapshots with this label; can be repeated
     #[arg(long, value_name = "TAG")]
-    keep_tag: Vec<String>,
+    pub keep_tag: Vec<String>,
 }
 
-fn count() -> clap::builder::RangedI64ValueParser<u32> {
-    clap::value_parser!(u32).range(1..)
-}
+impl RuleOptions {
+    /// Returns true if there is no rule.
+    pub fn is_empty(&self) -> bool {
+        self.rules(None).is_empty()
+    }
 
-impl RuleArgs {
     /// Fails if no snapshot has one of the tags to keep, because a typing error would forget the tagged snapshots.
     pub(super) fn refuse_unknown_tags(&self, snapshots: &[ListedSnapshot]) -> Result<(), Error> {
         let tags = snapshots.iter().flat_map(|snapshot| &snapshot.record.tags);

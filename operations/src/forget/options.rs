@@ -1,0 +1,114 @@
+//! The options of `forget`, and their checks.
+
+use super::RuleOptions;
+use crate::{
+    Error,
+    input::{CID_START, KeyOptions, SnapshotRef},
+    pin::KuboOptions,
+    prune,
+};
+
+/// Minimum length of an abbreviated CID. All CIDs of snapshots begin with `bafybei`, so a short one could match a wrong
+/// snapshot after a typing error.
+const PREFIX_LEN_MIN: usize = 15;
+
+#[derive(Clone, Debug, Default, clap::Args)]
+pub struct Options {
+    /// Snapshot to forget: its CID, at least the first 15 characters, or a tag that no other snapshot has
+    #[arg(value_name = "CID", conflicts_with = "RuleOptions", value_parser = parse_snapshot)]
+    pub snapshots: Vec<SnapshotRef>,
+    #[command(flatten)]
+    pub rules: RuleOptions,
+    /// Apply the rules only to snapshots with this label, and keep all others
+    #[arg(long, value_name = "TAG", requires = "RuleOptions")]
+    pub tag: Option<String>,
+    /// Confirm that the clock is right, and apply the rules despite a gap between exports
+    #[arg(long, requires = "RuleOptions")]
+    pub accept_gap: bool,
+    /// Also forget the newest snapshot of a source
+    #[arg(long)]
+    pub all: bool,
+    /// Make all copies of these erasable snapshots unreadable; snapshots with the same keys are written again, and get new CIDs
+    #[arg(long)]
+    pub erase: bool,
+    #[command(flatten)]
+    pub keys: KeyOptions,
+    /// Also unpin forgotten snapshots, at all pinning services of this home and in the Kubo of --backend
+    #[arg(long)]
+    pub unpin: bool,
+    #[command(flatten)]
+    pub backend: KuboOptions,
+    /// Then free the disk space, like `souverain prune`
+    #[arg(long)]
+    pub prune: bool,
+    /// With --prune, also delete what interrupted exports and pulls left in the last 7 days
+    #[arg(long, requires = "prune")]
+    pub leftovers: bool,
+    /// Print what would be forgotten, and change nothing
+    #[arg(long)]
+    pub dry_run: bool,
+    /// Name of the running plan, for the commands that warnings propose.
+    #[arg(skip)]
+    pub plan: Option<String>,
+    /// Keeps a dry run from finding out how much space would be freed, which takes as long as a prune.
+    #[arg(skip)]
+    pub skips_estimate: bool,
+}
+
+impl Options {
+    /// Refuses options that choose no snapshots, or that may choose other ones than were meant.
+    pub fn check(&self) -> Result<(), Error> {
+        let has_rules = !self.rules.is_empty();
+        if self.snapshots.is_empty() && !has_rules {
+            return Err(Error::usage("no CID and no rule was passed")
+                .with_hint("name snapshots to forget, or pass a rule for those to keep, such as `--keep-last 3`"));
+        }
+        if !self.snapshots.is_empty() && (has_rules || self.tag.is_some() || self.accept_gap) {
+            return Err(Error::usage(
+                "cannot forget both named snapshots and by rules",
+            ));
+        }
+        if self
+            .rules
+            .rules(None)
+            .periods
+            .iter()
+            .any(|(_, count)| *count == 0)
+        {
+            return Err(Error::usage("a rule must keep at least 1 snapshot"));
+        }
+        self.snapshots
+            .iter()
+            .try_for_each(check_snapshot)
+            .map_err(Error::usage)
+    }
+
+    pub(super) fn of_prune(&self) -> prune::Options {
+        prune::Options {
+            leftovers: self.leftovers,
+            ..prune::Options::default()
+        }
+    }
+}
+
+fn parse_snapshot(text: &str) -> Result<SnapshotRef, String> {
+    let snapshot = text
+        .parse::<SnapshotRef>()
+        .map_err(|error| error.to_string())?;
+    check_snapshot(&snapshot).map(|()| snapshot)
+}
+
+fn check_snapshot(snapshot: &SnapshotRef) -> Result<(), String> {
+    match snapshot {
+        SnapshotRef::Name(name) if name.starts_with(CID_START) && name.len() < PREFIX_LEN_MIN => {
+            Err(format!(
+                "`forget` needs at least the first {PREFIX_LEN_MIN} characters of a CID"
+            ))
+        }
+        // The same command would forget another snapshot each time.
+        SnapshotRef::Latest { .. } => {
+            Err("`forget` needs a CID or a tag, because `latest` changes its meaning".to_owned())
+        }
+        _ => Ok(()),
+    }
+}
