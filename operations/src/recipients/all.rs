@@ -1,10 +1,9 @@
-//! `souverain recipients add --all` and `remove --all`: changes the recipients of all snapshots.
+//! Changes the recipients of all snapshots that this home exported, and then forgets the old versions.
 
-use std::{collections::BTreeSet, ffi::OsString};
+use std::collections::BTreeSet;
 
 use cid::Cid;
 use network::sharing;
-use operations::{Error, input::KeyOptions};
 use protocol::log::entry::{Action, SUBJECTS_MAX};
 use snapshot::{
     access,
@@ -14,13 +13,11 @@ use snapshot::{
 };
 use store::Store;
 
-use super::Changed;
+use super::{Changed, Event, OnEvent};
 use crate::{
-    commands::{
-        forget::{self, snapshots},
-        plan::Stage,
-    },
-    context::Context,
+    Error, Session, forget,
+    input::{KeyOptions, SnapshotRef},
+    text::snapshots,
 };
 
 /// Snapshot whose recipients must change.
@@ -34,18 +31,47 @@ struct Outdated {
     target: BTreeSet<String>,
 }
 
-/// Adds recipients to all snapshots that this home exported, or removes them. Then forgets the old versions.
-pub(super) fn change(
-    context: &Context,
-    action: &Action,
+/// Change of all snapshots, after which this home can still decrypt them.
+pub struct Planned<'a> {
+    session: &'a Session,
+    home: Home,
+    action: Action,
+    given: BTreeSet<String>,
+    identities: Identities,
+    outdated: Vec<Outdated>,
+    /// Number of snapshots whose recipients are unknown.
+    unknown: usize,
+}
+
+/// Finds the snapshots that lack some of the recipients, and changes nothing.
+pub fn prepare_addition<'a>(
+    session: &'a Session,
     recipients: &[String],
     keys: &KeyOptions,
-) -> Result<(), Error> {
-    let given = strings(&context.recipients(recipients)?);
-    let home = context.open_home()?;
-    let identities = keys.load(Some(&home), &context.reporter)?;
-    let is_removal = *action == Action::RECIPIENTS_REMOVE;
-    let store = context.open_store_to_read("recipients")?;
+) -> Result<Planned<'a>, Error> {
+    prepare(session, Action::RECIPIENTS_ADD, recipients, keys)
+}
+
+/// Finds the snapshots that have some of the recipients, and changes nothing.
+pub fn prepare_removal<'a>(
+    session: &'a Session,
+    recipients: &[String],
+    keys: &KeyOptions,
+) -> Result<Planned<'a>, Error> {
+    prepare(session, Action::RECIPIENTS_REMOVE, recipients, keys)
+}
+
+pub(super) fn prepare<'a>(
+    session: &'a Session,
+    action: Action,
+    recipients: &[String],
+    keys: &KeyOptions,
+) -> Result<Planned<'a>, Error> {
+    let given = strings(&session.recipients(recipients)?);
+    let home = session.open_home()?;
+    let identities = keys.load(Some(&home), &session.reporter)?;
+    let is_removal = action == Action::RECIPIENTS_REMOVE;
+    let store = session.open_store_to_read("recipients")?;
     let (mut outdated, mut unknown) = (Vec::new(), 0);
     for copies in catalog::listed(&store)?.chunk_by(ListedSnapshot::has_same_data) {
         unknown += find_outdated(&store, copies, &given, is_removal, &mut outdated)?;
@@ -54,31 +80,119 @@ pub(super) fn change(
     if is_removal {
         refuse_lockout(&outdated, &identities)?;
     }
-    let mut old = Vec::new();
-    // A log entry names each snapshot and its new version.
-    for some in outdated.chunks(SUBJECTS_MAX / 2) {
-        context.stop_if_interrupted()?;
-        change_some(context, &home, action, some, &identities, &mut old)?;
+    Ok(Planned {
+        session,
+        home,
+        action,
+        given,
+        identities,
+        outdated,
+        unknown,
+    })
+}
+
+impl Planned<'_> {
+    /// Returns the snapshots whose recipients change.
+    pub fn snapshots(&self) -> impl Iterator<Item = &Cid> {
+        self.outdated.iter().map(|outdated| &outdated.root)
     }
-    context.note(format!("changed {}", snapshots(outdated.len())));
-    if unknown > 0 {
-        context.ui.warn(format!(
+
+    pub fn apply(self, on_event: OnEvent<'_>) -> Result<(), Error> {
+        self.session.logged(|| self.change(on_event))
+    }
+
+    fn change(&self, on_event: OnEvent<'_>) -> Result<(), Error> {
+        let Self {
+            session,
+            home,
+            action,
+            given,
+            outdated,
+            unknown,
+            ..
+        } = self;
+        let is_removal = *action == Action::RECIPIENTS_REMOVE;
+        let mut old = Vec::new();
+        // A log entry names each snapshot and its new version.
+        for some in outdated.chunks(SUBJECTS_MAX / 2) {
+            session.stop_if_interrupted()?;
+            self.change_some(some, &mut old, on_event)?;
+        }
+        session.note(format!("changed {}", snapshots(outdated.len())));
+        if *unknown > 0 {
+            session.warn("recipients-unchanged", format!(
             "the recipients of {} cannot change: another home exported it, or only a passphrase decrypts it",
-            snapshots(unknown)
+            snapshots(*unknown)
         ))?;
-    }
-    if is_removal && !strings(&home.default_recipients()?).is_disjoint(&given) {
-        context.ui.warn(
+        }
+        if is_removal && !strings(&home.default_recipients()?).is_disjoint(given) {
+            session.warn("removed-recipient-in-use", 
             "later exports still encrypt to a removed recipient: delete it from recipients.txt in the home",
         )?;
+        }
+        if old.is_empty() {
+            return Ok(());
+        }
+        let options = forget::Options {
+            snapshots: old.into_iter().map(SnapshotRef::Cid).collect(),
+            ..forget::Options::default()
+        };
+        forget::run(session, &options, &mut |event| {
+            on_event(Event::Forget(event))
+        })
     }
-    if old.is_empty() {
-        return Ok(());
+
+    /// Changes some snapshots, with one log entry. Adds the old versions to `old`.
+    fn change_some(
+        &self,
+        outdated: &[Outdated],
+        old: &mut Vec<Cid>,
+        on_event: OnEvent<'_>,
+    ) -> Result<(), Error> {
+        let Self {
+            session,
+            home,
+            action,
+            identities,
+            ..
+        } = self;
+        session.log_entry.begin(home, action.clone())?;
+        let recipients = outdated.iter().flat_map(|outdated| &outdated.recipients);
+        for recipient in recipients.collect::<BTreeSet<_>>() {
+            session.log_entry.add_detail("recipient", recipient);
+        }
+        let store = session.open_store_to_write("recipients")?;
+        for Outdated {
+            root,
+            replacement,
+            recipients,
+            ..
+        } in outdated
+        {
+            let set = RecipientSet::parse(recipients)?.with_prompt(session.reporter.prompt());
+            let change = match *action == Action::RECIPIENTS_REMOVE {
+                true => Change::Remove(set),
+                false => Change::Add(set),
+            };
+            let new_root = match replacement {
+                Some(replacement) => *replacement,
+                None => access::change(&store, root, identities, &change)?,
+            };
+            session.log_entry.add_subject(root);
+            session.log_entry.add_subject(&new_root);
+            // The root of an erasable snapshot stays the same.
+            if new_root != *root {
+                replace(&store, root, &new_root)?;
+                old.push(*root);
+            }
+            on_event(Event::Changed(Changed {
+                cid: new_root,
+                before: *root,
+            }))?;
+        }
+        drop(store);
+        session.log_entry.record_success()
     }
-    let mut arguments: Vec<OsString> = old.iter().map(|root| root.to_string().into()).collect();
-    arguments.push("--yes".into());
-    let forget: Result<forget::Args, _> = Stage::Forget.parse(arguments);
-    forget.map_err(Error::failed)?.run(context)
 }
 
 /// Fails if no identity could decrypt a changed snapshot: its old version is forgotten, so its data would be lost.
@@ -134,54 +248,6 @@ fn find_outdated(
         });
     }
     Ok(copies.len() - known.len())
-}
-
-/// Changes some snapshots, with one log entry. Adds the old versions to `old`.
-fn change_some(
-    context: &Context,
-    home: &Home,
-    action: &Action,
-    outdated: &[Outdated],
-    identities: &Identities,
-    old: &mut Vec<Cid>,
-) -> Result<(), Error> {
-    context.log_entry.begin(home, action.clone())?;
-    let recipients = outdated.iter().flat_map(|outdated| &outdated.recipients);
-    for recipient in recipients.collect::<BTreeSet<_>>() {
-        context.log_entry.add_detail("recipient", recipient);
-    }
-    let store = context.open_store_to_write("recipients")?;
-    for Outdated {
-        root,
-        replacement,
-        recipients,
-        ..
-    } in outdated
-    {
-        let set = RecipientSet::parse(recipients)?.with_prompt(context.reporter.prompt());
-        let change = match *action == Action::RECIPIENTS_REMOVE {
-            true => Change::Remove(set),
-            false => Change::Add(set),
-        };
-        let new_root = match replacement {
-            Some(replacement) => *replacement,
-            None => access::change(&store, root, identities, &change)?,
-        };
-        context.log_entry.add_subject(root);
-        context.log_entry.add_subject(&new_root);
-        // The root of an erasable snapshot stays the same.
-        if new_root != *root {
-            replace(&store, root, &new_root)?;
-            old.push(*root);
-        }
-        let changed = Changed {
-            cid: new_root.to_string(),
-            before: root.to_string(),
-        };
-        context.ui.print_result("snapshot", &changed, new_root)?;
-    }
-    drop(store);
-    context.log_entry.record_success()
 }
 
 /// Gives the new version of a snapshot the access rights and the known damage of the old one, which is forgotten next.

@@ -1,13 +1,8 @@
-//! `souverain recipients`: manages who can decrypt a snapshot.
+//! Lists and changes who can decrypt a snapshot.
 
-mod all;
+pub mod all;
 
 use cid::Cid;
-use operations::{
-    Error,
-    input::{KeyOptions, SnapshotRef},
-    text::Printable,
-};
 use protocol::log::entry::Action;
 use serde::Serialize;
 use snapshot::{
@@ -17,173 +12,155 @@ use snapshot::{
 };
 use store::Store;
 
-use crate::context::Context;
+use crate::{
+    Error, Session, forget,
+    input::{KeyOptions, SnapshotRef},
+    text::as_text,
+};
 
-/// List or change who can decrypt a snapshot
-#[derive(Debug, clap::Subcommand)]
-pub(crate) enum Command {
-    List(ListArgs),
-    /// Let more recipients decrypt a snapshot, and print the new CID
-    ///
-    /// This writes only a few KiB, whatever the size of the snapshot. But the new recipients can also read earlier snapshots
-    /// that share its keys, and data that was deleted from the sources before the export. `--isolate` prevents this.
-    Add(AddArgs),
-    /// Remove recipients of a snapshot, and print the new CID
-    ///
-    /// Removed recipients can still decrypt the snapshot with its old CID, if they kept it. Later exports use new keys, which
-    /// they do not get.
-    Remove(ChangeArgs),
-}
-
-/// List the recipients of a snapshot
-///
-/// If another home exported the snapshot, prints only the types of the recipients.
-#[derive(Debug, clap::Args)]
-pub(crate) struct ListArgs {
-    /// Snapshot: a CID, its start, a tag, or `latest` (see `souverain list --help`)
-    #[arg(value_name = "CID")]
-    snapshot: SnapshotRef,
-}
-
-#[derive(Debug, clap::Args)]
-pub(crate) struct AddArgs {
+#[derive(Clone, Debug, Default, clap::Args)]
+pub struct AddOptions {
     #[command(flatten)]
-    change: ChangeArgs,
+    pub change: ChangeOptions,
     /// Write a full copy with new keys, so that the new recipients can read this snapshot and nothing else
     #[arg(long, conflicts_with = "all")]
-    isolate: bool,
+    pub isolate: bool,
 }
 
-#[derive(Debug, clap::Args)]
-pub(crate) struct ChangeArgs {
+#[derive(Clone, Debug, Default, clap::Args)]
+pub struct ChangeOptions {
     /// Snapshot: a CID, its start, a tag, or `latest` (see `souverain list --help`)
     #[arg(value_name = "CID", required_unless_present = "all")]
-    snapshot: Option<SnapshotRef>,
+    pub snapshot: Option<SnapshotRef>,
     /// Recipient: age1…, the name of a peer, an SSH public key, a recipient of an age plugin, or a file with recipients
     #[arg(value_name = "RECIPIENT", required_unless_present = "all")]
-    recipients: Vec<String>,
+    pub recipients: Vec<String>,
     /// Change all snapshots that this home exported; the changed ones replace the old ones in the list
     #[arg(long, value_name = "RECIPIENT", num_args = 1.., conflicts_with_all = ["snapshot", "recipients"])]
-    all: Vec<String>,
+    pub all: Vec<String>,
     #[command(flatten)]
-    keys: KeyOptions,
+    pub keys: KeyOptions,
 }
 
-#[derive(Serialize)]
-struct Recipient<'a> {
-    recipient: Option<&'a str>,
-    kind: Option<&'a str>,
+/// Recipient of a snapshot. If another home exported the snapshot, only the type is known.
+#[derive(Clone, Debug, Serialize)]
+pub struct Recipient {
+    pub recipient: Option<String>,
+    /// Type of the age stanza, such as `X25519` or `scrypt`.
+    pub kind: Option<String>,
 }
 
-#[derive(Serialize)]
-struct Changed {
-    cid: String,
-    before: String,
+#[derive(Clone, Copy, Debug, Serialize)]
+pub struct Changed {
+    /// The same as before if the snapshot is erasable.
+    #[serde(serialize_with = "as_text")]
+    pub cid: Cid,
+    #[serde(serialize_with = "as_text")]
+    pub before: Cid,
 }
 
-impl Command {
-    pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
-        match self {
-            Self::List(args) => args.run(context),
-            Self::Add(args) => args.run(context),
-            Self::Remove(args) => args.run(
-                context,
-                Action::RECIPIENTS_REMOVE,
-                |store, root, identities, gone| {
-                    access::change(store, root, identities, &Change::Remove(gone))
-                },
-            ),
+#[derive(Clone, Copy)]
+pub enum Event<'a> {
+    Changed(Changed),
+    /// A change of all snapshots forgets their old versions.
+    Forget(forget::Event<'a>),
+}
+
+type OnEvent<'a> = &'a mut dyn FnMut(Event<'_>) -> Result<(), Error>;
+
+pub fn list(session: &Session, snapshot: &SnapshotRef) -> Result<Vec<Recipient>, Error> {
+    let store = session.open_store_to_read("recipients list")?;
+    let found = access::list(&store, &snapshot.resolve(&store)?)?;
+    let new = |recipient, kind| Recipient { recipient, kind };
+    Ok(match found.known.filter(|known| !known.is_empty()) {
+        Some(known) => known.into_iter().map(|one| new(Some(one), None)).collect(),
+        None => (found.stanzas.into_iter().map(|kind| new(None, Some(kind)))).collect(),
+    })
+}
+
+/// Lets more recipients decrypt a snapshot, or all snapshots.
+pub fn add(session: &Session, options: &AddOptions, on_event: OnEvent<'_>) -> Result<(), Error> {
+    let AddOptions { change, isolate } = options;
+    let action = Action::RECIPIENTS_ADD;
+    if *isolate {
+        if change.snapshot.is_none() {
+            return Err(Error::usage("`--isolate` needs one snapshot"));
         }
+        return change.run(
+            session,
+            action,
+            on_event,
+            |store, root, identities, more| {
+                let _step = session.step("copying");
+                let _held = store.hold(root);
+                let change = Change::Add(more);
+                isolation::copy(store, root, identities, &change, &session.progress)
+            },
+        );
     }
+    change.run(
+        session,
+        action,
+        on_event,
+        |store, root, identities, more| access::change(store, root, identities, &Change::Add(more)),
+    )?;
+    session.warn(
+        "shared-keys",
+        "the new recipients can also read data that was deleted before the export, and earlier snapshots that share its \
+         keys; to give access to this snapshot only, add them with `--isolate`, and pass on that CID instead",
+    )
 }
 
-impl ListArgs {
-    fn run(self, context: &Context) -> Result<(), Error> {
-        let store = context.open_store_to_read("recipients list")?;
-        let root = self.snapshot.resolve(&store)?;
-        let found = access::list(&store, &root)?;
-        let known = found.known.filter(|known| !known.is_empty());
-        let (known, kinds) = match known {
-            Some(known) => (known, Vec::new()),
-            None => (Vec::new(), found.stanzas),
-        };
-        for recipient in &known {
-            let object = Recipient {
-                recipient: Some(recipient),
-                kind: None,
-            };
-            context
-                .ui
-                .print_result("recipient", &object, context.label(recipient))?;
-        }
-        for kind in &kinds {
-            let object = Recipient {
-                recipient: None,
-                kind: Some(kind),
-            };
-            let text = match kind.as_str() {
-                "scrypt" => "a passphrase".to_owned(),
-                kind => format!("a key of type {}", Printable(kind)),
-            };
-            context.ui.print_result("recipient", &object, text)?;
-        }
-        Ok(())
-    }
+/// Removes recipients of a snapshot, or of all snapshots. They can still decrypt copies that they have kept.
+pub fn remove(
+    session: &Session,
+    options: &ChangeOptions,
+    on_event: OnEvent<'_>,
+) -> Result<(), Error> {
+    let action = Action::RECIPIENTS_REMOVE;
+    options.run(
+        session,
+        action,
+        on_event,
+        |store, root, identities, gone| {
+            access::change(store, root, identities, &Change::Remove(gone))
+        },
+    )
 }
 
-impl AddArgs {
-    fn run(self, context: &Context) -> Result<(), Error> {
-        let action = Action::RECIPIENTS_ADD;
-        if self.isolate {
-            return self
-                .change
-                .run(context, action, |store, root, identities, more| {
-                    let _bar = context.step("copying");
-                    let _held = store.hold(root);
-                    let change = Change::Add(more);
-                    isolation::copy(store, root, identities, &change, &context.progress)
-                });
-        }
-        self.change
-            .run(context, action, |store, root, identities, more| {
-                access::change(store, root, identities, &Change::Add(more))
-            })?;
-        context.ui.warn(
-            "the new recipients can also read data that was deleted before the export, and earlier snapshots that share its \
-             keys; to give access to this snapshot only, add them with `--isolate`, and pass on that CID instead",
-        )
-    }
-}
-
-impl ChangeArgs {
+impl ChangeOptions {
     fn run(
-        self,
-        context: &Context,
+        &self,
+        session: &Session,
         action: Action,
+        on_event: OnEvent<'_>,
         change: impl FnOnce(&Store, &Cid, &Identities, RecipientSet) -> Result<Cid, RecipientsError>,
     ) -> Result<(), Error> {
         let Some(snapshot) = &self.snapshot else {
-            return all::change(context, &action, &self.all, &self.keys);
+            return all::prepare(session, action, &self.all, &self.keys)?.apply(on_event);
         };
-        let set = context
-            .recipients(&self.recipients)?
-            .with_prompt(context.reporter.prompt());
-        let home = context.open_home()?;
-        context.log_entry.begin(&home, action)?;
-        for recipient in set.strings() {
-            context.log_entry.add_detail("recipient", recipient);
-        }
-        let identities = self.keys.load(Some(&home), &context.reporter)?;
-        let store = context.open_store_to_write("recipients")?;
-        let root = snapshot.resolve(&store)?;
-        context.log_entry.add_subject(&root);
-        let new_root = change(&store, &root, &identities, set)?;
-        context.log_entry.add_subject(&new_root);
-        let changed = Changed {
-            cid: new_root.to_string(),
-            before: root.to_string(),
-        };
-        let printed = context.ui.print_result("snapshot", &changed, new_root);
-        context.log_entry.record_printed(printed)
+        session.logged(|| {
+            let set = session
+                .recipients(&self.recipients)?
+                .with_prompt(session.reporter.prompt());
+            let home = session.open_home()?;
+            session.log_entry.begin(&home, action)?;
+            for recipient in set.strings() {
+                session.log_entry.add_detail("recipient", recipient);
+            }
+            let identities = self.keys.load(Some(&home), &session.reporter)?;
+            let store = session.open_store_to_write("recipients")?;
+            let root = snapshot.resolve(&store)?;
+            session.log_entry.add_subject(&root);
+            let new_root = change(&store, &root, &identities, set)?;
+            session.log_entry.add_subject(&new_root);
+            let changed = Changed {
+                cid: new_root,
+                before: root,
+            };
+            session
+                .log_entry
+                .record_printed(on_event(Event::Changed(changed)))
+        })
     }
 }
