@@ -1,61 +1,56 @@
-//! `souverain subject erasures`: copies the list of erasures out of a home, or into it.
+//! Copies the list of erasures out of a home, or into it.
 
 use std::{
     io::{Read, Write},
     path::{Path, PathBuf},
 };
 
-use operations::{
-    Error,
-    input::{KeyOptions, SnapshotInput},
-    output_file::OutputFile,
-};
 use privacy::subject::ErasureList;
 use protocol::log::entry::Action;
 use serde::Serialize;
-use snapshot::home::Home;
 
-use crate::{commands::options::read_list, context::Context};
+use crate::{
+    Error, Session,
+    erasures::read_list,
+    input::{KeyOptions, SnapshotInput},
+    output_file::OutputFile,
+};
 
-/// Copy the encrypted list of erasures to a file, or add a list to this home
-///
-/// With the file and an identity, `--erasures` leaves erased persons out of a restore in any home. `souverain export FILE` gives
-/// the list a CID. Without arguments, prints the number of erasures.
-#[derive(Debug, clap::Args)]
-#[command(after_help = "Examples:\n  \
-    souverain subject erasures /mnt/backup/erasures.txt\n  \
-    souverain subject erasures --add /mnt/backup/erasures.txt")]
-pub(crate) struct Args {
+#[derive(Clone, Debug, Default, clap::Args)]
+pub struct Options {
     /// File to write; an older copy of the list is replaced
     #[arg(value_name = "FILE")]
-    file: Option<PathBuf>,
+    pub file: Option<PathBuf>,
     /// Add the erasures in this list, so that all restores in this home apply them; can be repeated
     #[arg(long, value_name = "CID|FILE")]
-    add: Vec<SnapshotInput>,
+    pub add: Vec<SnapshotInput>,
     #[command(flatten)]
-    keys: KeyOptions,
+    pub keys: KeyOptions,
 }
 
-#[derive(Serialize)]
-struct Listed {
-    erasures: usize,
+#[derive(Clone, Copy, Debug, Serialize)]
+pub struct Report {
+    /// Number of erasures in the list of the home.
+    pub erasures: usize,
 }
 
-impl Args {
-    pub(super) fn run(self, context: &Context, home: &Home) -> Result<(), Error> {
+/// Adds the lists of `add` to that of the home, and then writes it to `file`.
+pub fn run(session: &Session, options: &Options) -> Result<Report, Error> {
+    session.logged(|| {
+        let home = &session.open_home()?;
         let mut list = ErasureList::of_home(home)?.unwrap_or_default();
-        if !self.add.is_empty() {
-            context.log_entry.begin(home, Action::CONFIG)?;
-            for input in &self.add {
-                list.merge(read_list(context, input, &self.keys)?);
+        if !options.add.is_empty() {
+            session.log_entry.begin(home, Action::CONFIG)?;
+            for input in &options.add {
+                list.merge(read_list(session, input, &options.keys)?);
             }
             list = list.add_to(home)?;
-            context
+            session
                 .log_entry
                 .add_detail("erasures", &list.count().to_string());
-            context.log_entry.record_success()?;
+            session.log_entry.record_success()?;
         }
-        if let Some(path) = &self.file {
+        if let Some(path) = &options.file {
             let mut file = match is_older_copy(path, &list) {
                 true => OutputFile::replacing(path)?,
                 false => OutputFile::create(path)?,
@@ -63,13 +58,10 @@ impl Args {
             file.writer().write_all(list.encode().as_bytes())?;
             file.publish()?;
         }
-        let erasures = list.count();
-        context.ui.print_result(
-            "erasures",
-            &Listed { erasures },
-            format!("erasures: {erasures}"),
-        )
-    }
+        Ok(Report {
+            erasures: list.count(),
+        })
+    })
 }
 
 /// Returns true if replacing a file with the list loses nothing.

@@ -1,73 +1,49 @@
-//! `souverain subject`: answers the requests of data subjects.
+//! Answers the requests of data subjects: finds, exports and erases the data of one person.
+//!
+//! Each database first needs a [`map`] of its personal data.
 
-mod erase;
-mod erasures;
-mod export;
-mod map;
-mod requests;
+pub mod erase;
+pub mod erasures;
+pub mod export;
+pub mod map;
+pub mod requests;
 
 use connectors::database::Location;
-use operations::{Error, text::Printable};
 use privacy::{
     Problem,
-    subject::{Inquiry, StoredMap, TenantName, TenantScope, Who},
-    subset::Tenant,
+    subject::{Inquiry, StoredMap, TenantName, TenantScope},
 };
+pub use privacy::{subject::Who, subset::Tenant};
 use snapshot::{home::Home, location};
 
-use crate::context::Context;
+use crate::{Error, Session, text::Printable};
 
-/// Find, export and erase the data of one person
-///
-/// First describe each database with `souverain subject map`. Restores of older snapshots leave erased persons out.
-#[derive(Debug, clap::Subcommand)]
-pub(crate) enum Command {
-    Map(map::Args),
-    Export(export::Args),
-    Erase(erase::Args),
-    Erasures(erasures::Args),
-    Requests(requests::Args),
-}
-
-impl Command {
-    pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
-        let home = &context.open_home()?;
-        match self {
-            Self::Map(args) => args.run(context, home),
-            Self::Export(args) => args.run(context, home),
-            Self::Erase(args) => args.run(context, home),
-            Self::Erasures(args) => args.run(context, home),
-            Self::Requests(args) => args.run(context, home),
-        }
-    }
-}
-
-#[derive(Debug, clap::Args)]
-struct PersonOptions {
+#[derive(Clone, Debug, clap::Args)]
+pub struct PersonOptions {
     /// Value of an identity column, such as alice@example.org, or a row, such as users.id=7
     #[arg(value_name = "WHO")]
-    who: Who,
+    pub who: Who,
     /// Search only this database; can be repeated [default: all that have a map]
     #[arg(long = "database", value_name = "URL")]
-    databases: Vec<String>,
+    pub databases: Vec<String>,
     #[command(flatten)]
-    tenant: TenantOptions,
+    pub tenant: TenantOptions,
     /// Cover the rows of all tenants [default: stop if the person has rows in several]
     #[arg(long, conflicts_with_all = ["tenant", "tenant_schema"])]
-    all_tenants: bool,
+    pub all_tenants: bool,
     /// Include the person's files, as in 'uploads/{attachments.path}' or 'avatars/{users.id}/**'; can be repeated
     #[arg(long, value_name = "PATTERN")]
-    files: Vec<String>,
+    pub files: Vec<String>,
 }
 
-#[derive(Debug, clap::Args)]
-struct TenantOptions {
+#[derive(Clone, Debug, Default, clap::Args)]
+pub struct TenantOptions {
     /// Limit the request to one tenant, as in tenant_id=42 or tenants.id=42
     #[arg(long, value_name = "COLUMN=VALUE")]
-    tenant: Option<Tenant>,
+    pub tenant: Option<Tenant>,
     /// Limit the request to the tenant that has this schema of PostgreSQL
     #[arg(long, value_name = "NAME", conflicts_with = "tenant")]
-    tenant_schema: Option<String>,
+    pub tenant_schema: Option<String>,
 }
 
 impl TenantOptions {
@@ -77,13 +53,47 @@ impl TenantOptions {
     }
 }
 
-impl PersonOptions {
-    fn inquiry<'a>(&'a self, maps: &'a [StoredMap], tenants: &'a TenantScope) -> Inquiry<'a> {
+/// A person, with the maps of the databases to search.
+pub struct Search<'a> {
+    session: &'a Session,
+    person: &'a PersonOptions,
+    home: Home,
+    maps: Vec<StoredMap>,
+    tenants: TenantScope,
+}
+
+impl<'a> Search<'a> {
+    /// Reads the maps. Fails if the home has none, or none of a named database.
+    pub fn new(session: &'a Session, person: &'a PersonOptions) -> Result<Self, Error> {
+        let home = session.open_home()?;
+        Ok(Self {
+            session,
+            person,
+            maps: person.maps(&home)?,
+            home,
+            tenants: person.tenants(),
+        })
+    }
+
+    fn inquiry(&self) -> Inquiry<'_> {
         Inquiry {
-            who: &self.who,
-            maps,
-            tenants,
-            files: &self.files,
+            who: &self.person.who,
+            maps: &self.maps,
+            tenants: &self.tenants,
+            files: &self.person.files,
+        }
+    }
+}
+
+impl PersonOptions {
+    /// Returns the options to search all databases that have a map.
+    pub fn new(who: Who) -> Self {
+        Self {
+            who,
+            databases: Vec::new(),
+            tenant: TenantOptions::default(),
+            all_tenants: false,
+            files: Vec::new(),
         }
     }
 
@@ -129,12 +139,12 @@ impl PersonOptions {
 }
 
 /// Formats a number of rows, such as `1 row`.
-fn rows(count: u64) -> String {
+pub fn rows(count: u64) -> String {
     format!("{count} {}", if count == 1 { "row" } else { "rows" })
 }
 
 /// Warns that requests stay open, once for each reason.
-fn warn_of_gaps(context: &Context, ids: &[u64], gaps: &[Problem]) -> Result<(), Error> {
+fn warn_of_gaps(session: &Session, ids: &[u64], gaps: &[Problem]) -> Result<(), Error> {
     let ids: Vec<String> = ids.iter().map(u64::to_string).collect();
     let start = match &ids[..] {
         [] => "the request would stay open".to_owned(),
@@ -144,14 +154,20 @@ fn warn_of_gaps(context: &Context, ids: &[u64], gaps: &[Problem]) -> Result<(), 
     let mut seen = std::collections::BTreeSet::new();
     let mut gaps = gaps.iter().filter(|gap| seen.insert(&gap.what));
     gaps.try_for_each(|Problem { what, hint, .. }| {
-        context
-            .ui
-            .warn(Printable(&format!("{start}, because {what}; {hint}")))
+        session.warn(
+            "request-stays-open",
+            Printable(&format!("{start}, because {what}; {hint}")),
+        )
     })
 }
 
+fn warn_of_all(session: &Session, warnings: &[String]) -> Result<(), Error> {
+    let mut warnings = warnings.iter();
+    warnings.try_for_each(|warning| session.warn("personal-data", Printable(warning)))
+}
+
 /// Adds requests to the log entry. Their ids are all that the log says about a person.
-fn log_requests(context: &Context, ids: &[u64]) {
+fn log_requests(session: &Session, ids: &[u64]) {
     ids.iter()
-        .for_each(|id| context.log_entry.add_detail("request", &id.to_string()));
+        .for_each(|id| session.log_entry.add_detail("request", &id.to_string()));
 }

@@ -1,16 +1,18 @@
 //! `souverain subject erase`: erases one person from the databases, and from later restores.
 
-use operations::{Error, input::KeyOptions, text::Printable};
-use privacy::subject::{Action, CompletedErasure, DatabasePlan, FileAction, PlannedErasure, Step};
-use protocol::log::entry;
-use serde::Serialize;
-use snapshot::home::Home;
-
-use super::{PersonOptions, log_requests, rows, warn_of_gaps};
-use crate::{
-    context::Context,
-    output::{ProgressBar, is_confirmed},
+use operations::{
+    Error,
+    input::KeyOptions,
+    subject::{
+        PersonOptions, Search,
+        erase::{self, Action, DatabasePlan, Event, FileAction, Report, Step},
+        rows,
+    },
+    text::Printable,
 };
+use serde::Serialize;
+
+use crate::{context::Context, input::is_confirmed};
 
 /// Erase the data of one person, also from restores of older snapshots
 ///
@@ -56,66 +58,41 @@ struct JsonFile<'a> {
     action: FileAction,
 }
 
-#[derive(Serialize)]
-struct Erased<'a> {
-    deleted: u64,
-    overwritten: u64,
-    kept: u64,
-    unlinked: u64,
-    files: usize,
-    views: usize,
-    requests: &'a [u64],
-    closed: bool,
-}
-
 impl Args {
-    pub(super) fn run(self, context: &Context, home: &Home) -> Result<(), Error> {
-        let (maps, tenants, ui) = (self.person.maps(home)?, self.person.tenants(), &context.ui);
-        // Only an earlier erasure of the same person needs an identity.
-        let identities = match self.keys.is_any_given() {
-            true => Some(self.keys.load(Some(home), &context.reporter)?),
-            false => self.keys.load_without_prompt(Some(home)).ok(),
+    pub(super) fn run(self, context: &Context) -> Result<(), Error> {
+        let Self {
+            person,
+            dry_run,
+            yes,
+            keys,
+        } = self;
+        let options = &erase::Options {
+            person,
+            dry_run,
+            keys,
         };
-        let inquiry = self.person.inquiry(&maps, &tenants);
-        let bar = ProgressBar::start(ui, "searching", &context.progress);
-        let planned = PlannedErasure::new(home, inquiry, identities.as_ref(), &context.progress)?;
-        drop(bar);
-        planned
-            .plans
-            .iter()
-            .try_for_each(|plan| print_plan(context, plan))?;
-        if planned.plans.iter().all(is_empty) {
-            ui.warn(match planned.has_unread_erasures() {
-                true => "no database has a row of this person; to use the keys of earlier erasures too, pass `--identity FILE`",
-                false => "no database has a row of this person",
-            })?;
+        let mut print = |event: Event<'_>| match event {
+            Event::Plan(plan) => print_plan(context, plan),
+            Event::Erased(report) => print_result(context, report),
+        };
+        if yes || dry_run {
+            return erase::run(context, options, &mut print).map(drop);
         }
-        if self.dry_run {
-            warn_of_gaps(context, &[], &planned.gaps)?;
-        }
-        if self.dry_run || !planned.knows_person() {
+        let search = Search::new(context, &options.person)?;
+        let Some(planned) = erase::prepare(&search, &options.keys, &mut print)? else {
             return Ok(());
-        }
+        };
         let effect = "erases the person for ever, also from restores of older snapshots";
-        if !self.yes && !is_confirmed(ui, effect, "erase") {
+        if !is_confirmed(&context.ui, effect, "erase") {
             return Err(Error::failed("nothing was erased")
                 .with_hint("add `--yes` to make these changes without a question"));
         }
-        context
-            .log_entry
-            .begin(home, entry::Action::SUBJECT_ERASE)?;
-        let bar = ProgressBar::start(ui, "erasing", &context.progress);
-        let done = planned.run(home, !self.yes, &context.progress)?;
-        drop(bar);
-        log_requests(context, &done.requests);
-        context
-            .log_entry
-            .record_printed(print_result(context, &done))
+        planned.apply(&mut print).map(drop)
     }
 }
 
 fn print_plan(context: &Context, plan: &DatabasePlan) -> Result<(), Error> {
-    if !context.ui.is_json() && !is_empty(plan) {
+    if !context.ui.is_json() && !erase::is_empty(plan) {
         context
             .ui
             .print_raw(format!("{}\n", Printable(&plan.database)).as_bytes())?;
@@ -153,10 +130,7 @@ fn print_plan(context: &Context, plan: &DatabasePlan) -> Result<(), Error> {
             Printable(&text),
         )?;
     }
-    print_views_and_files(context, plan)?;
-    plan.warnings
-        .iter()
-        .try_for_each(|warning| context.ui.warn(Printable(warning)))
+    print_views_and_files(context, plan)
 }
 
 fn print_views_and_files(context: &Context, plan: &DatabasePlan) -> Result<(), Error> {
@@ -190,63 +164,10 @@ fn print_views_and_files(context: &Context, plan: &DatabasePlan) -> Result<(), E
     Ok(())
 }
 
-fn is_empty(plan: &DatabasePlan) -> bool {
-    plan.steps.is_empty() && plan.views.is_empty() && plan.files.is_empty()
-}
-
-fn print_result(context: &Context, erasure: &CompletedErasure) -> Result<(), Error> {
-    let (done, requests) = (&erasure.plans, &erasure.requests);
-    warn_of_gaps(context, requests, &erasure.gaps)?;
-    let files = done.iter().flat_map(|plan| &plan.files);
-    let count = |actions: &[Action]| -> u64 {
-        let steps = done.iter().flat_map(|plan| &plan.steps);
-        steps
-            .filter(|step| actions.contains(&step.action))
-            .map(|step| step.rows)
-            .sum()
-    };
-    let erased = Erased {
-        deleted: count(&[Action::Delete]),
-        overwritten: count(&[Action::Overwrite, Action::OverwriteNeeded]),
-        kept: count(&[
-            Action::Keep,
-            Action::KeepOverwritten,
-            Action::KeepForTenants,
-        ]),
-        unlinked: count(&[Action::Unlink]),
-        files: files
-            .filter(|(_, action)| *action == FileAction::Delete)
-            .count(),
-        views: done.iter().map(|plan| plan.views.len()).sum(),
-        requests,
-        closed: erasure.gaps.is_empty(),
-    };
-    for plan in done {
-        context.log_entry.add_detail("database", &plan.database);
-        plan.warnings
-            .iter()
-            .try_for_each(|warning| context.ui.warn(Printable(warning)))?;
+fn print_result(context: &Context, report: &Report) -> Result<(), Error> {
+    let mut text = format!("erased: {}", report.row_counts());
+    if report.files > 0 {
+        text += &format!("; files deleted: {}", report.files);
     }
-    let Erased {
-        overwritten,
-        kept,
-        unlinked,
-        ..
-    } = erased;
-    let mut counts = format!(
-        "{} deleted, {overwritten} overwritten, {kept} kept, {unlinked} unlinked",
-        rows(erased.deleted)
-    );
-    context.log_entry.add_detail("rows", &counts);
-    if erased.files > 0 {
-        context
-            .log_entry
-            .add_detail("files", &erased.files.to_string());
-        counts += &format!("; files deleted: {}", erased.files);
-    }
-    context
-        .ui
-        .print_result("subject_erased", &erased, format!("erased: {counts}"))?;
-    context.note("keep a new copy of the list of erasures outside this home: `souverain subject erasures FILE`");
-    Ok(())
+    context.ui.print_result("subject_erased", report, text)
 }

@@ -1,0 +1,207 @@
+//! Erases one person from the databases, and from later restores.
+//!
+//! [`prepare`] searches, and [`Planned::apply`] makes the changes that it found. [`run`] does both, without a question in between.
+
+pub use privacy::subject::{Action, DatabasePlan, FileAction, Step};
+use privacy::subject::{CompletedErasure, PlannedErasure};
+use protocol::log::entry;
+use serde::Serialize;
+
+use super::{PersonOptions, Search, Who, log_requests, rows, warn_of_all, warn_of_gaps};
+use crate::{Error, Session, input::KeyOptions};
+
+#[derive(Clone, Debug)]
+pub struct Options {
+    pub person: PersonOptions,
+    pub dry_run: bool,
+    pub keys: KeyOptions,
+}
+
+impl Options {
+    pub fn new(who: Who) -> Self {
+        Self {
+            person: PersonOptions::new(who),
+            dry_run: false,
+            keys: KeyOptions::default(),
+        }
+    }
+}
+
+/// Numbers of rows, files and views that an erasure has changed or kept.
+#[derive(Clone, Debug, Serialize)]
+pub struct Report {
+    pub deleted: u64,
+    pub overwritten: u64,
+    pub kept: u64,
+    pub unlinked: u64,
+    pub files: usize,
+    pub views: usize,
+    /// Ids of the requests that the erasure answers.
+    pub requests: Vec<u64>,
+    /// False if these requests stay open.
+    pub closed: bool,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub enum Event<'a> {
+    /// Changes to one database, before any is made.
+    Plan(&'a DatabasePlan),
+    /// The result, before the log gets its entry.
+    Erased(&'a Report),
+}
+
+type OnEvent<'a> = &'a mut dyn FnMut(Event<'_>) -> Result<(), Error>;
+
+/// Erasure of a person whom the databases or an earlier erasure know.
+pub struct Planned<'a> {
+    search: &'a Search<'a>,
+    erasure: PlannedErasure<'a>,
+}
+
+/// Erases a person, including rows that appear after the search. Returns `None` in a dry run, and for an unknown person.
+pub fn run(
+    session: &Session,
+    options: &Options,
+    on_event: OnEvent<'_>,
+) -> Result<Option<Report>, Error> {
+    let search = Search::new(session, &options.person)?;
+    let planned = Planned::new(&search, &options.keys, on_event)?;
+    if options.dry_run {
+        warn_of_gaps(session, &[], &planned.erasure.gaps)?;
+    }
+    match options.dry_run || !planned.erasure.knows_person() {
+        true => Ok(None),
+        false => planned.erase(false, on_event).map(Some),
+    }
+}
+
+/// Searches the databases, and changes nothing. Returns `None` for an unknown person.
+pub fn prepare<'a>(
+    search: &'a Search<'a>,
+    keys: &KeyOptions,
+    on_event: OnEvent<'_>,
+) -> Result<Option<Planned<'a>>, Error> {
+    let planned = Planned::new(search, keys, on_event)?;
+    Ok(planned.erasure.knows_person().then_some(planned))
+}
+
+/// Returns true if a plan changes and keeps nothing.
+pub fn is_empty(plan: &DatabasePlan) -> bool {
+    plan.steps.is_empty() && plan.views.is_empty() && plan.files.is_empty()
+}
+
+impl<'a> Planned<'a> {
+    /// Makes the planned changes. Fails if the databases have changed, so that the erasure would differ from the plan.
+    pub fn apply(self, on_event: OnEvent<'_>) -> Result<Report, Error> {
+        self.erase(true, on_event)
+    }
+
+    fn new(
+        search: &'a Search<'a>,
+        keys: &KeyOptions,
+        on_event: OnEvent<'_>,
+    ) -> Result<Self, Error> {
+        let Search { session, home, .. } = search;
+        // Only an earlier erasure of the same person needs an identity.
+        let identities = match keys.is_any_given() {
+            true => Some(keys.load(Some(home), &session.reporter)?),
+            false => keys.load_without_prompt(Some(home)).ok(),
+        };
+        let step = session.step("searching");
+        let erasure = PlannedErasure::new(
+            home,
+            search.inquiry(),
+            identities.as_ref(),
+            &session.progress,
+        )?;
+        drop(step);
+        for plan in &erasure.plans {
+            on_event(Event::Plan(plan))?;
+            warn_of_all(session, &plan.warnings)?;
+        }
+        if erasure.plans.iter().all(is_empty) {
+            session.warn("person-not-found", match erasure.has_unread_erasures() {
+                true => "no database has a row of this person; to use the keys of earlier erasures too, pass `--identity FILE`",
+                false => "no database has a row of this person",
+            })?;
+        }
+        Ok(Self { search, erasure })
+    }
+
+    fn erase(self, is_exact: bool, on_event: OnEvent<'_>) -> Result<Report, Error> {
+        let Search { session, home, .. } = self.search;
+        session.logged(|| {
+            session
+                .log_entry
+                .begin(home, entry::Action::SUBJECT_ERASE)?;
+            let step = session.step("erasing");
+            let done = self.erasure.run(home, is_exact, &session.progress)?;
+            drop(step);
+            log_requests(session, &done.requests);
+            let report = Report::new(&done);
+            let reported = report.send(session, &done, on_event);
+            session.log_entry.record_printed(reported)?;
+            Ok(report)
+        })
+    }
+}
+
+impl Report {
+    /// Returns the numbers of rows, such as `2 rows deleted, 1 overwritten, 0 kept, 0 unlinked`.
+    pub fn row_counts(&self) -> String {
+        let (deleted, overwritten) = (rows(self.deleted), self.overwritten);
+        let (kept, unlinked) = (self.kept, self.unlinked);
+        format!("{deleted} deleted, {overwritten} overwritten, {kept} kept, {unlinked} unlinked")
+    }
+
+    fn new(erasure: &CompletedErasure) -> Self {
+        let done = &erasure.plans;
+        let files = done.iter().flat_map(|plan| &plan.files);
+        let count = |actions: &[Action]| -> u64 {
+            let steps = done.iter().flat_map(|plan| &plan.steps);
+            steps
+                .filter(|step| actions.contains(&step.action))
+                .map(|step| step.rows)
+                .sum()
+        };
+        Self {
+            deleted: count(&[Action::Delete]),
+            overwritten: count(&[Action::Overwrite, Action::OverwriteNeeded]),
+            kept: count(&[
+                Action::Keep,
+                Action::KeepOverwritten,
+                Action::KeepForTenants,
+            ]),
+            unlinked: count(&[Action::Unlink]),
+            files: files
+                .filter(|(_, action)| *action == FileAction::Delete)
+                .count(),
+            views: done.iter().map(|plan| plan.views.len()).sum(),
+            requests: erasure.requests.clone(),
+            closed: erasure.gaps.is_empty(),
+        }
+    }
+
+    /// Gives the result to the log entry, the observer and `on_event`.
+    fn send(
+        &self,
+        session: &Session,
+        erasure: &CompletedErasure,
+        on_event: OnEvent<'_>,
+    ) -> Result<(), Error> {
+        warn_of_gaps(session, &erasure.requests, &erasure.gaps)?;
+        for plan in &erasure.plans {
+            session.log_entry.add_detail("database", &plan.database);
+            warn_of_all(session, &plan.warnings)?;
+        }
+        session.log_entry.add_detail("rows", &self.row_counts());
+        if self.files > 0 {
+            session
+                .log_entry
+                .add_detail("files", &self.files.to_string());
+        }
+        on_event(Event::Erased(self))?;
+        session.note("keep a new copy of the list of erasures outside this home: `souverain subject erasures FILE`");
+        Ok(())
+    }
+}
