@@ -31,15 +31,17 @@ impl Session {
     pub(super) fn use_home(&self, home: &Path) -> Result<(), Error> {
         let lock = || try_lock_directory(home, FlockOperation::NonBlockingLockShared);
         // Opening the home reports a missing directory, and a file system without locks only prevents moves.
-        if self.used_home.get().is_none() && lock().is_ok() {
+        if self.used_home.borrow().is_none() && lock().is_ok() {
             let directory = self.wait_for(home, "`souverain home move`", lock)?;
-            self.used_home.get_or_init(|| directory);
+            self.used_home.replace(Some(directory));
         }
         Ok(())
     }
 
     /// Waits until no other command uses a home, and keeps them away until the returned directory is closed.
-    pub fn lock_home(&self, home: &Path) -> Result<File, Error> {
+    pub(crate) fn lock_home(&self, home: &Path) -> Result<File, Error> {
+        // Otherwise this session would wait for itself.
+        self.used_home.take();
         let lock = || try_lock_directory(home, FlockOperation::NonBlockingLockExclusive);
         self.wait_for(home, "another command that uses this home", lock)
     }

@@ -8,7 +8,7 @@ mod origin;
 mod running_export;
 
 use std::{
-    cell::OnceCell,
+    cell::{OnceCell, RefCell},
     fmt,
     fs::File,
     path::PathBuf,
@@ -48,7 +48,7 @@ pub use self::log_entry::LogEntry;
 pub struct Session {
     home: Option<PathBuf>,
     /// Directory of the home, with a shared lock.
-    used_home: OnceCell<File>,
+    used_home: RefCell<Option<File>>,
     /// Members whose names the output shows.
     labelled: OnceCell<Federation>,
     environment: OnceCell<Environment>,
@@ -103,7 +103,7 @@ impl Session {
         let reporter = Reporter::new(observer);
         Self {
             home: options.home,
-            used_home: OnceCell::new(),
+            used_home: RefCell::new(None),
             labelled: OnceCell::new(),
             environment: OnceCell::new(),
             actor: options.actor.clone(),
