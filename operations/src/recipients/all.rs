@@ -126,7 +126,8 @@ impl Planned<'_> {
         ))?;
         }
         if is_removal && !strings(&home.default_recipients()?).is_disjoint(given) {
-            session.warn("removed-recipient-in-use", 
+            session.warn(
+                "removed-recipient-in-use",
             "later exports still encrypt to a removed recipient: delete it from recipients.txt in the home",
         )?;
         }
