@@ -6,7 +6,7 @@ use operations::{
     text::Size,
 };
 
-use super::{erased_keys, verify};
+use super::{erased_keys, verify::repair::print_repaired};
 use crate::context::Context;
 
 /// Free the disk space of forgotten snapshots
@@ -30,7 +30,7 @@ impl Args {
 pub(super) fn print(context: &Context, event: Event<'_>) -> Result<(), Error> {
     let (kind, freed, verb) = match event {
         Event::Keys(event) => return erased_keys::print(context, event),
-        Event::Repaired(repaired) => return verify::print_repaired(context, repaired),
+        Event::Repaired(repaired) => return print_repaired(context, repaired),
         Event::Freed(freed) => ("pruned", freed, "freed"),
         Event::WouldFree(freed) => ("dry_run", freed, "would be freed"),
     };

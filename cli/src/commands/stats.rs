@@ -2,15 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use operations::{
-    Error,
-    text::{Printable, Size, SourceLabels},
-};
+use operations::{Error, text::{Printable, Size, SourceLabels}, prune::other_roots};
 use serde::Serialize;
 use snapshot::prune::stats::stats;
 
-use super::prune::other_roots;
 use crate::context::Context;
+
+
 
 /// Print how much disk space the snapshots of this home take
 ///

@@ -6,6 +6,7 @@ mod time;
 use std::{collections::BTreeSet, fmt};
 
 use cid::Cid;
+use serde::Serializer;
 
 pub use source_labels::SourceLabels;
 pub use time::{day, file_time, in_seconds, iso_time, local_time};
@@ -77,6 +78,26 @@ pub fn short_cids(roots: &BTreeSet<Cid>) -> String {
         0 => names,
         more => format!("{names} and {more} more"),
     }
+}
+
+/// Returns a number of snapshots, such as `2 snapshots`.
+pub fn snapshots(count: usize) -> String {
+    match count {
+        1 => "1 snapshot".to_owned(),
+        _ => format!("{count} snapshots"),
+    }
+}
+
+/// Serialises a field of a report, such as a CID, as its text.
+pub(crate) fn as_text<S: Serializer>(value: &impl fmt::Display, to: S) -> Result<S::Ok, S::Error> {
+    to.collect_str(value)
+}
+
+pub(crate) fn as_texts<S: Serializer>(
+    values: impl IntoIterator<Item = impl fmt::Display>,
+    to: S,
+) -> Result<S::Ok, S::Error> {
+    to.collect_seq(values.into_iter().map(|value| value.to_string()))
 }
 
 #[cfg(test)]
