@@ -36,3 +36,4 @@ mod targets;
 mod text_files;
 mod transcripts;
 mod usage;
+mod use_cases;

@@ -1,0 +1,106 @@
+//! Use cases that delete, called as a library: without the checks of the argument parser.
+
+use std::{fs, time::Duration};
+
+use operations::{
+    Session, Silent,
+    forget::{self, Loss, RuleOptions},
+    home, init, recipients,
+    session::SessionOptions,
+};
+
+use crate::souverain::Sandbox;
+
+/// Returns a home that the library has created, with three snapshots.
+fn three_snapshots() -> (Sandbox, Session, [String; 3]) {
+    let sandbox = Sandbox::new();
+    let options = SessionOptions {
+        home: Some(sandbox.home()),
+        wait_time: Some(Duration::ZERO),
+        ..SessionOptions::default()
+    };
+    let session = Session::new(options, Silent);
+    init::run(&session, &init::Options::default()).expect("creates a home");
+    fs::create_dir(sandbox.path("files")).expect("creates");
+    let roots = ["a", "b", "c"].map(|name| {
+        fs::write(sandbox.path("files").join(name), name).expect("writes");
+        sandbox.ok(&["export", "files"])
+    });
+    (sandbox, session, roots)
+}
+
+fn keep_last(count: u32) -> forget::Options {
+    forget::Options {
+        rules: RuleOptions {
+            keep_last: Some(count),
+            ..RuleOptions::default()
+        },
+        ..forget::Options::default()
+    }
+}
+
+fn listed(sandbox: &Sandbox) -> Vec<String> {
+    let objects = sandbox.run(&["list", "--json"]).succeeded().objects();
+    let cids = objects.iter().filter_map(|object| object["cid"].as_str());
+    cids.map(str::to_owned).collect()
+}
+
+#[test]
+fn forget_applies_its_plan_even_after_another_export() {
+    let (sandbox, session, roots) = three_snapshots();
+    let options = keep_last(1);
+    let planned = forget::prepare(&session, &options, &mut |_| Ok(())).expect("prepares");
+    let (count, keys) = (2, None);
+    assert_eq!(planned.loss(), Some(Loss::Snapshots { count, keys }));
+    assert_eq!(listed(&sandbox), roots);
+
+    fs::write(sandbox.path("files/d"), "d").expect("writes");
+    let later = sandbox.ok(&["export", "files"]);
+    planned.apply(&mut |_| Ok(())).expect("forgets");
+    assert_eq!(listed(&sandbox), [&*roots[2], &later]);
+}
+
+#[test]
+fn options_that_the_parser_refuses_change_nothing() {
+    let (sandbox, session, roots) = three_snapshots();
+    let named = |name: &str, options| forget::Options {
+        snapshots: vec![name.parse().expect("a snapshot")],
+        all: true,
+        ..options
+    };
+    for options in [
+        keep_last(0),
+        named(&roots[0], keep_last(3)),
+        named("latest", forget::Options::default()),
+        named(&roots[0][..14], forget::Options::default()),
+    ] {
+        let result = forget::run(&session, &options, &mut |_| Ok(()));
+        assert!(result.is_err_and(|error| error.is_usage()), "{options:?}");
+    }
+
+    sandbox.ok(&["init", "--home", "friend"]);
+    let friend = sandbox.path("friend/recipients.txt").display().to_string();
+    let isolate_all = recipients::AddOptions {
+        change: recipients::ChangeOptions {
+            all: vec![friend],
+            ..recipients::ChangeOptions::default()
+        },
+        isolate: true,
+    };
+    let result = recipients::add(&session, &isolate_all, &mut |_| Ok(()));
+    assert!(result.is_err_and(|error| error.is_usage()));
+    assert_eq!(listed(&sandbox), roots);
+}
+
+#[test]
+fn session_moves_the_home_that_it_uses() {
+    let (sandbox, session, roots) = three_snapshots();
+    session.open_home().expect("opens");
+    let options = home::Options {
+        to: sandbox.path("moved"),
+        dry_run: false,
+    };
+    home::run(&session, &options, &mut |_| Ok(())).expect("moves");
+    assert!(sandbox.home().is_symlink());
+    assert_eq!(listed(&sandbox), roots);
+}
