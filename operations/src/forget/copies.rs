@@ -63,12 +63,13 @@ pub(super) fn find(
             });
         }
     }
+    let unnamed = UnnamedCopies::read(home.path())?;
     for root in roots {
         // Earlier versions did not log files.
         if found
             .iter()
             .all(|copy| copy.root != *root || copy.how == "served")
-            && let Some(last) = UnnamedCopies::read(home.path())?.last(store, root)?
+            && let Some(last) = unnamed.last(store, root)?
         {
             found.insert(copy(root, "copied", Some(last.place)));
         }
