@@ -16,8 +16,8 @@ use store::{COPY_SPACE_MIN, Store};
 use crate::{
     Error, Session, copy, erased_keys,
     input::Percentage,
-    text::Size,
     repair::{Repaired, repair_snapshots},
+    text::Size,
 };
 
 #[derive(Clone, Debug, clap::Args)]

@@ -2,13 +2,15 @@
 
 use std::collections::BTreeMap;
 
-use operations::{Error, text::{Printable, Size, SourceLabels}, prune::other_roots};
+use operations::{
+    Error,
+    prune::other_roots,
+    text::{Printable, Size, SourceLabels},
+};
 use serde::Serialize;
 use snapshot::prune::stats::stats;
 
 use crate::context::Context;
-
-
 
 /// Print how much disk space the snapshots of this home take
 ///
