@@ -10,11 +10,8 @@ use serde_json::json;
 use crate::context::Context;
 
 pub(super) use operations::{
-    copy::{
-        automatic_holders, mark_forgotten, parse_address, release_due, replace_wanted,
-        report_forgotten,
-    },
-    text::{day, in_seconds},
+    copy::{automatic_holders, parse_address},
+    text::day,
 };
 
 /// Copy snapshots to holders: peers, disks, buckets and IPFS services

@@ -11,7 +11,10 @@ pub(super) use operations::{forget::RuleOptions as RuleArgs, text::snapshots};
 use serde::Serialize;
 
 use super::{erased_keys, prune};
-use crate::{context::Context, input::is_confirmed, output::stderr_is_terminal};
+use crate::{
+    context::Context,
+    output::{is_confirmed, stderr_is_terminal},
+};
 
 /// Remove snapshots from this home, by name or by rules
 ///

@@ -13,7 +13,7 @@ use serde_json::json;
 
 use crate::{context::Context, output::is_confirmed};
 
-pub(super) use operations::peer::{begin_log_entry, lock_names};
+pub(super) use operations::peer::begin_log_entry;
 
 /// Manage the federation: nodes that follow each other's logs
 #[derive(Debug, clap::Subcommand)]

@@ -4,7 +4,7 @@ use operations::{Error, pseudonyms};
 use serde::Serialize;
 use snapshot::name::Name;
 
-use crate::{context::Context, input::is_confirmed};
+use crate::{context::Context, output::is_confirmed};
 
 /// List the pseudonym domains of `souverain anonymize`, or destroy the key of one
 #[derive(Debug, clap::Subcommand)]

@@ -6,7 +6,7 @@ pub(super) mod replace;
 mod trust;
 
 pub(super) use gaps::warn_of_gaps;
-pub(super) use operations::erasures::{ErasureOptions, Erasures, read_list, warn_of_lost_erasures};
+pub(super) use operations::erasures::{ErasureOptions, Erasures, last_erasures};
 pub(super) use operations::restore::{Format as FormatArg, parse_targets};
 pub(super) use operations::{copy::StorageOptions, pin::KuboOptions};
 pub(super) use parts::warn_of_parts;

@@ -12,7 +12,7 @@ use operations::{
 };
 use serde::Serialize;
 
-use crate::{context::Context, input::is_confirmed};
+use crate::{context::Context, output::is_confirmed};
 
 /// Erase the data of one person, also from restores of older snapshots
 ///
