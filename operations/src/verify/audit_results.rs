@@ -2,34 +2,34 @@
 
 use std::path::Path;
 
-use audit::{
-    output::oscal,
-    statement::{Claim, Statement},
-};
-use operations::{Error, input::read_signed, text::Printable};
+use audit::{output::oscal, statement::Statement};
 use serde::Serialize;
 
-use crate::context::Context;
+use super::{Event, Verifier};
+use crate::{Error, input::read_signed};
 
 const RESULTS_SIZE_MAX: usize = 64 << 20;
 const ENVELOPE_SIZE_MAX: usize = 64 << 10;
 
-#[derive(Serialize)]
-struct JsonResults<'a> {
-    signer: String,
-    date: &'a str,
-    digest: String,
-    failures: usize,
+/// Results of an audit with a valid signature.
+#[derive(Debug, Serialize)]
+pub struct AuditResults<'a> {
+    pub signer: String,
+    pub date: &'a str,
+    pub digest: String,
+    /// Number of failed checks.
+    pub failures: usize,
 }
 
-#[derive(Serialize)]
-struct JsonStatement<'a> {
-    signer: String,
+/// Statement of a person with a valid signature.
+#[derive(Debug, Serialize)]
+pub struct SignedStatement<'a> {
+    pub signer: String,
     #[serde(flatten)]
-    statement: &'a Statement,
+    pub statement: &'a Statement,
 }
 
-pub(super) fn verify_results(context: &Context, path: &Path) -> Result<(), Error> {
+pub(super) fn verify_results(verifier: &Verifier<'_>, path: &Path) -> Result<(), Error> {
     let envelope = oscal::envelope_path(path);
     let unverified = || Error::unverified(format!("cannot verify the audit {}", path.display()));
     if !envelope.is_file() {
@@ -47,29 +47,20 @@ pub(super) fn verify_results(context: &Context, path: &Path) -> Result<(), Error
             .with_cause(&cause)
             .with_hint("get both files again, as `souverain audit --oscal` wrote them")
     })?;
-    let results = JsonResults {
+    let results = AuditResults {
         signer: verified.signer.to_string(),
         date: &verified.date,
         digest: verified.digest.to_string(),
         failures: verified.failures,
     };
-    let text = format!(
-        "signed by {}: audit of {}, failed checks: {}, digest {}",
-        context.label(&results.signer),
-        Printable(results.date),
-        results.failures,
-        results.digest
-    );
-    context.ui.print_result("audit_results", &results, text)?;
-    context.note("compare the signer with the peer id that you expect; on that node, `souverain log prove DIGEST` proves the log entry");
-    Ok(())
+    verifier.emit(Event::AuditResults(&results))
 }
 
 /// Verifies the statement of a person, or the results beside their envelope.
-pub(super) fn verify_envelope(context: &Context, path: &Path) -> Result<(), Error> {
+pub(super) fn verify_envelope(verifier: &Verifier<'_>, path: &Path) -> Result<(), Error> {
     let results = path.with_extension("");
     if oscal::envelope_path(&results) == path && results.is_file() {
-        return verify_results(context, &results);
+        return verify_results(verifier, &results);
     }
     let (signer, statement) = Statement::verify(&read_signed(path, ENVELOPE_SIZE_MAX)?)
         .ok_or_else(|| {
@@ -81,22 +72,8 @@ pub(super) fn verify_envelope(context: &Context, path: &Path) -> Result<(), Erro
                 "to verify an audit, pass the file with its results, and keep FILE.dsse beside it",
             )
         })?;
-    let claim = match &statement.claim {
-        Claim::Answer { question, answer } => format!("{question}: {answer}"),
-        Claim::Deleted { holder } => format!("{holder} has deleted its copies"),
-    };
-    let text = format!("{} stated on {}: {claim}", statement.by, statement.date);
-    let stated = JsonStatement {
+    verifier.emit(Event::Statement(&SignedStatement {
         signer: signer.to_string(),
         statement: &statement,
-    };
-    context.ui.print_result(
-        "statement",
-        &stated,
-        format!(
-            "signed by {}: {}",
-            context.label(&stated.signer),
-            Printable(&text)
-        ),
-    )
+    }))
 }

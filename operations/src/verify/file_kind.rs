@@ -2,7 +2,6 @@
 
 use std::{fs::File, io::Read, path::Path};
 
-use operations::{Error, drill, input::secrets};
 use protocol::{
     car,
     log::{
@@ -15,6 +14,9 @@ use protocol::{
     text,
 };
 use snapshot::{blocks::folder::SnapshotFolder, federation::Invite, keys::RecipientSet};
+use tlog::statement::drill::HEADER as DRILL_HEADER;
+
+use crate::{Error, input::secrets};
 
 /// First lines of age files, in binary and as text.
 const AGE_HEADERS: [&[u8]; 2] = [
@@ -143,7 +145,7 @@ impl FileKind {
             PROOF_HEADER => Self::Log,
             FORK_HEADER => Self::Fork,
             STATEMENT_HEADER => Self::Statement,
-            drill::HEADER => Self::Drill,
+            DRILL_HEADER => Self::Drill,
             _ if words.parse::<VerifierKey>().is_ok() => Self::Unverifiable(Unverifiable::LogKey),
             _ if words.parse::<Invite>().is_ok() => Self::Unverifiable(Unverifiable::Invite),
             // The first line of a checkpoint is the name of its log.

@@ -1,28 +1,79 @@
-//! Verifies the statement that `souverain migrate` signed.
+//! Verifies the statements that `souverain migrate` and `souverain drill` signed.
 
 use std::path::Path;
 
-use operations::{Error, input::read_signed, migrate, text::Printable};
-use protocol::{
-    manifest::StreamKind,
-    migration::{Migrated, Omitted},
-    note::NOTE_SIZE_MAX,
-};
+use protocol::{manifest::StreamKind, migration::Omitted, note::NOTE_SIZE_MAX};
 use serde::Serialize;
+use tlog::statement::{drill::Drill, migration};
 
-use crate::context::Context;
+use super::{Event, Verifier};
+use crate::{Error, input::read_signed};
 
-#[derive(Serialize)]
-struct JsonStatement {
-    cid: String,
-    source: String,
-    signer: String,
-    began: String,
-    ended: String,
-    streams: usize,
-    erased: u64,
-    omitted: Vec<String>,
-    differing: Vec<String>,
+/// Statement of a migration with a valid signature.
+#[derive(Debug, Serialize)]
+pub struct MigrationStatement {
+    pub cid: String,
+    /// Peer id of the node that made the snapshot.
+    pub source: String,
+    pub signer: String,
+    pub began: String,
+    pub ended: String,
+    /// Number of migrated streams.
+    pub streams: usize,
+    /// Number of rows that were erased again.
+    pub erased: u64,
+    pub omitted: Vec<String>,
+    /// Streams whose restored data differs from the snapshot.
+    pub differing: Vec<String>,
+    #[serde(skip)]
+    pub has_other_schema: bool,
+}
+
+pub(super) fn verify_migration(verifier: &Verifier<'_>, path: &Path) -> Result<(), Error> {
+    let note = read_signed(path, NOTE_SIZE_MAX)?;
+    let migration = migration::verify(&note).map_err(|cause| invalid(path, &cause, "migrate"))?;
+    let streams = || migration.streams.iter();
+    let differing = streams().filter(|s| s.is_data() && !s.is_same());
+    let statement = MigrationStatement {
+        streams: migration.streams.len(),
+        erased: streams().map(|s| s.erased).fold(0, u64::saturating_add),
+        omitted: migration.omitted.iter().map(describe).collect(),
+        differing: differing.map(|s| s.name.clone()).collect(),
+        has_other_schema: streams().any(|s| !s.is_data() && s.restored.is_some() && !s.is_same()),
+        cid: migration.root,
+        source: migration.source,
+        signer: migration.target,
+        began: migration.began,
+        ended: migration.ended,
+    };
+    verifier.emit(Event::Migration(&statement))?;
+    if statement.differing.is_empty() {
+        return Ok(());
+    }
+    Err(Error::unverified(
+        "the signature is valid, but the statement says that the restored data differs from \
+         the snapshot",
+    ))
+}
+
+pub(super) fn verify_drill(verifier: &Verifier<'_>, path: &Path) -> Result<(), Error> {
+    let note = read_signed(path, NOTE_SIZE_MAX)?;
+    let drill = Drill::verify(&note).map_err(|cause| invalid(path, &cause, "drill"))?;
+    verifier.emit(Event::Drill(&drill, &String::from_utf8_lossy(&note)))?;
+    match drill.passed() {
+        true => Ok(()),
+        false => Err(Error::unverified(
+            "the signature is valid, but the statement says that the drill failed",
+        )),
+    }
+}
+
+fn invalid(path: &Path, cause: &(dyn std::error::Error + 'static), command: &str) -> Error {
+    Error::unverified(format!("cannot verify the statement {}", path.display()))
+        .with_cause(cause)
+        .with_hint(format!(
+            "get the original statement, as `souverain {command}` wrote it"
+        ))
 }
 
 /// Names a stream that was not migrated.
@@ -33,79 +84,4 @@ fn describe(stream: &Omitted) -> String {
         StreamKind::Before => format!("schema of {source}"),
         StreamKind::After => format!("indexes and constraints of {source}"),
     }
-}
-
-/// Verifies the statement in a file, and prints its content.
-pub(super) fn verify_statement(context: &Context, path: &Path) -> Result<(), Error> {
-    let note = read_signed(path, NOTE_SIZE_MAX)?;
-    let migration = migrate::verify(&note).map_err(|cause| {
-        Error::unverified(format!("cannot verify the statement {}", path.display()))
-            .with_cause(&cause)
-            .with_hint("get the original statement, as `souverain migrate` wrote it")
-    })?;
-    let differing = migration
-        .streams
-        .iter()
-        .filter(|s| s.is_data() && !s.is_same());
-    let differing: Vec<String> = differing.map(|s: &Migrated| s.name.clone()).collect();
-    let has_other_schema = migration
-        .streams
-        .iter()
-        .any(|s| !s.is_data() && s.restored.is_some() && !s.is_same());
-    let omitted: Vec<String> = migration.omitted.iter().map(describe).collect();
-    let (count, all) = (
-        migration.streams.len(),
-        migration.streams.len() + omitted.len(),
-    );
-    let mut text = format!(
-        "signed by {}: {} streams of {} were migrated from {} and read back at {}: {}",
-        context.label(&migration.target),
-        match omitted.is_empty() {
-            true => count.to_string(),
-            false => format!("{count} of {all}"),
-        },
-        Printable(&migration.root),
-        context.label(&migration.source),
-        Printable(&migration.ended),
-        match differing.len() {
-            0 if has_other_schema =>
-                "the data equals the snapshot, but the text of a schema differs".to_owned(),
-            0 => "all equal the snapshot".to_owned(),
-            count => format!(
-                "{count} differ from the snapshot: {}",
-                Printable(&differing.join(", "))
-            ),
-        }
-    );
-    let erased = migration
-        .streams
-        .iter()
-        .map(|stream| stream.erased)
-        .fold(0, u64::saturating_add);
-    if erased > 0 {
-        text.push_str(&format!("; rows erased again: {erased}"));
-    }
-    if !omitted.is_empty() {
-        let omitted = omitted.join(", ");
-        text.push_str(&format!("; not included: {}", Printable(&omitted)));
-    }
-    let statement = JsonStatement {
-        cid: migration.root,
-        source: migration.source,
-        signer: migration.target,
-        began: migration.began,
-        ended: migration.ended,
-        streams: count,
-        erased,
-        omitted,
-        differing,
-    };
-    context.ui.print_result("statement", &statement, text)?;
-    if statement.differing.is_empty() {
-        return Ok(());
-    }
-    Err(Error::unverified(
-        "the signature is valid, but the statement says that the restored data differs from \
-         the snapshot",
-    ))
 }

@@ -26,14 +26,6 @@ pub(crate) struct Args {
 }
 
 impl Args {
-    pub(in crate::commands) fn verify(
-        &self,
-        context: &Context,
-        file: &std::path::Path,
-    ) -> Result<(), Error> {
-        print(context, &fork::verify(context, file, &self.vkey)?)
-    }
-
     pub(super) fn run(self, context: &Context) -> Result<(), Error> {
         if let Some(file) = &self.file {
             return print(context, &fork::verify(context, file, &self.vkey)?);

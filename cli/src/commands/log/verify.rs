@@ -107,27 +107,3 @@ fn print_checkpoint(context: &Context, shown: &Checkpoint) -> Result<(), Error> 
     }
     context.ui.print_result("checkpoint", shown, text)
 }
-
-pub(in crate::commands) use operations::log::verify::Requirements;
-
-pub(in crate::commands) fn verify_path(
-    context: &Context,
-    path: &std::path::Path,
-    requirements: &Requirements,
-) -> Result<(), Error> {
-    print(
-        context,
-        &operations::log::verify::verify_path(context, path, requirements)?,
-    )
-}
-
-pub(in crate::commands) fn verify_folder(
-    context: &Context,
-    folder: tlog::LogFolder<'_>,
-    requirements: &Requirements,
-) -> Result<(), Error> {
-    print(
-        context,
-        &operations::log::verify::verify_folder(context, folder, requirements)?,
-    )
-}
