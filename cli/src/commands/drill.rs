@@ -1,19 +1,35 @@
-//! Prints the result of a drill, and the content of its statement.
+//! `souverain drill`: restores a snapshot as a test, and signs a statement of the result.
 
-use std::{path::Path, time::Duration};
+use std::time::Duration;
 
 use operations::{
     Error,
     drill::{
-        Change, Comparison, Completeness, Drift, Drill, HolderShare, HomePart, LiveReport, digest,
+        self, Change, Comparison, Completeness, Drift, Drill, Event, HolderShare, HomePart,
+        Options, Report, digest,
     },
-    input::read_signed,
     text::{Printable, Size},
 };
-use protocol::note::NOTE_SIZE_MAX;
 use serde::Serialize;
 
 use crate::context::Context;
+
+/// Restore a snapshot twice as a test, and sign the result
+///
+/// The drill fetches the snapshot into an empty home, and restores it in a private temporary directory: with this program,
+/// and with recover.sh and stock tools. It compares both results with the manifest, names the rows and files that differ in
+/// the live source, and runs your checks. It writes to no existing database, and deletes all restored data at the end.
+///
+/// With --identity, the identity of the home is not used. Differences from the live source do not make the drill fail.
+#[derive(Debug, clap::Args)]
+#[command(after_help = "Examples:\n  \
+    souverain drill latest -i key.txt\n  \
+    souverain drill latest -i key.txt --block home --block 'Big Cloud' --against postgres://me@db/shop\n  \
+    souverain drill bafybei… -i key.txt --from /media/copies --check-sql 'SELECT count(*) > 0 FROM orders'")]
+pub(crate) struct Args {
+    #[command(flatten)]
+    pub(super) options: Options,
+}
 
 /// The statement, with the numbers that follow from it.
 #[derive(Serialize)]
@@ -46,14 +62,36 @@ struct JsonNotDue<'a> {
     last_began: &'a str,
 }
 
-/// Prints the result. If no `file` has the statement, prints the statement too.
-pub(super) fn print(
-    context: &Context,
-    drill: &Drill,
-    live: &[LiveReport],
-    note: &str,
-    file: Option<&Path>,
-) -> Result<(), Error> {
+impl Args {
+    pub(super) fn run_in_plan(
+        mut self,
+        context: &Context,
+        sources: &[String],
+    ) -> Result<(), Error> {
+        self.options.plan_sources = Some(sources.to_vec());
+        self.run(context)
+    }
+
+    pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
+        drill::run(context, &self.options, &mut |event| print(context, event))
+    }
+}
+
+pub(super) fn print(context: &Context, event: Event<'_>) -> Result<(), Error> {
+    match event {
+        Event::NotDue(last) => print_not_due(context, last),
+        Event::Drilled(report) => print_report(context, report),
+    }
+}
+
+/// Prints the result. If no file has the statement, prints the statement too.
+fn print_report(context: &Context, report: &Report) -> Result<(), Error> {
+    let Report {
+        drill,
+        live,
+        statement: note,
+        file,
+    } = report;
     let mut lines = describe(context, drill);
     for report in live {
         for stream in report.streams.iter().flatten() {
@@ -89,7 +127,7 @@ pub(super) fn print(
         .print_result("drill", &json(drill, note), lines.join("\n"))
 }
 
-pub(super) fn print_not_due(context: &Context, last: &Drill) -> Result<(), Error> {
+fn print_not_due(context: &Context, last: &Drill) -> Result<(), Error> {
     let (last_cid, last_began) = (&*last.root, &*last.began);
     let text = format!("no drill is due: {last_cid} passed one at {last_began}");
     let result = JsonNotDue {
@@ -99,45 +137,15 @@ pub(super) fn print_not_due(context: &Context, last: &Drill) -> Result<(), Error
     context.ui.print_result("drill_not_due", &result, text)
 }
 
-/// Says which live sources cannot be read. The user has not named them.
-pub(super) fn note_unreached(context: &Context, live: &[LiveReport]) {
-    for report in live {
-        if let Err(error) = &report.streams {
-            let reason = snapshot::reading::error_chain(error);
-            let text = format!(
-                "cannot compare with the live source {}: {reason}; `--against` names another one",
-                report.location
-            );
-            context.note(Printable(&text));
-        }
-    }
-}
-
-/// Verifies the statement in a file, and prints its content.
-pub(in crate::commands) fn verify_statement(context: &Context, path: &Path) -> Result<(), Error> {
-    let note = read_signed(path, NOTE_SIZE_MAX)?;
-    let drill = Drill::verify(&note).map_err(|cause| {
-        Error::unverified(format!("cannot verify the statement {}", path.display()))
-            .with_cause(&cause)
-            .with_hint("get the original statement, as `souverain drill` wrote it")
-    })?;
-    let mut lines = describe(context, &drill);
-    let signer = format!(
-        "{} at {}",
-        context.label(&drill.signer),
-        Printable(&drill.ended)
-    );
-    lines.insert(1, line("signed by", signer));
-    let note = String::from_utf8_lossy(&note);
+/// Prints the content of a statement with a valid signature.
+pub(super) fn print_statement(context: &Context, drill: &Drill, note: &str) -> Result<(), Error> {
+    let mut lines = describe(context, drill);
+    let signer = context.label(&drill.signer);
+    let signed = format!("{signer} at {}", Printable(&drill.ended));
+    lines.insert(1, line("signed by", signed));
     context
         .ui
-        .print_result("drill", &json(&drill, &note), lines.join("\n"))?;
-    match drill.passed() {
-        true => Ok(()),
-        false => Err(Error::unverified(
-            "the signature is valid, but the statement says that the drill failed",
-        )),
-    }
+        .print_result("drill", &json(drill, note), lines.join("\n"))
 }
 
 fn json<'a>(drill: &'a Drill, statement: &'a str) -> JsonDrill<'a> {

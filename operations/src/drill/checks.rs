@@ -12,13 +12,13 @@ use super::{
 };
 
 #[derive(Debug, Default)]
-pub struct Checks {
+pub(super) struct Checks {
     /// Each is `[SOURCE=]SQL`, and must return the single value true.
-    pub queries: Vec<String>,
+    pub(super) queries: Vec<String>,
     /// Shell commands, which must exit with 0.
-    pub commands: Vec<String>,
+    pub(super) commands: Vec<String>,
     /// Limit for each check.
-    pub time_limit: Duration,
+    pub(super) time_limit: Duration,
 }
 
 impl Checks {

@@ -4,10 +4,8 @@ use holders::{pull::PullError, puller::PullerError};
 use network::lock::StartError;
 use snapshot::{import::ImportError, open::OpenSnapshotError, target::TargetError};
 
-use crate::{
-    drill::DrillError,
-    error::advice::{Advice, Explain, NO_HINT, failed, unverified, usage},
-};
+use super::DrillError;
+use crate::error::advice::{Advice, Explain, NO_HINT, failed, unverified, usage};
 
 const SCRATCH: &str = "a drill needs about four times the size of the data; `--scratch DIR` chooses another directory";
 

@@ -27,7 +27,7 @@ const FOLDER_DEPTH: usize = 3;
 
 /// Place to fetch blocks from.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Holder {
+pub(super) enum Holder {
     Home(PathBuf),
     /// Canonical path of a CAR file, or of a folder that `get` wrote.
     File(PathBuf),
@@ -39,29 +39,29 @@ pub enum Holder {
 
 /// Holder from `souverain copy add`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Added {
-    pub name: Name,
-    pub address: Address,
+pub(super) struct Added {
+    pub(super) name: Name,
+    pub(super) address: Address,
     /// URL of the server of a bucket.
-    pub endpoint: Option<String>,
+    pub(super) endpoint: Option<String>,
     /// True if the holder has had a complete copy of the snapshot.
-    pub has_copy: bool,
+    pub(super) has_copy: bool,
 }
 
 /// Names that a home has for holders. Without a home, there are none.
 #[derive(Debug, Default)]
-pub struct HolderNames {
-    pub home: Option<PathBuf>,
+pub(super) struct HolderNames {
+    pub(super) home: Option<PathBuf>,
     /// Peer id of the home.
-    pub node: Option<PeerId>,
-    pub places: Places,
-    pub federation: Federation,
-    pub added: Vec<Added>,
+    pub(super) node: Option<PeerId>,
+    pub(super) places: Places,
+    pub(super) federation: Federation,
+    pub(super) added: Vec<Added>,
 }
 
 /// Providers that a drill must not use.
 #[derive(Debug, Default)]
-pub struct Blocked {
+pub(super) struct Blocked {
     /// Holders in the form of `places.toml`.
     holders: Vec<String>,
     /// Canonical paths of the files and directories among them.
@@ -75,7 +75,7 @@ type Server = (String, Option<u16>);
 
 impl Holder {
     #[must_use]
-    pub fn is_added_peer(&self) -> bool {
+    pub(super) fn is_added_peer(&self) -> bool {
         matches!(self, Self::Added(added) if matches!(added.address, Address::Peer(_)))
     }
 }
@@ -83,7 +83,7 @@ impl Holder {
 impl HolderNames {
     /// Returns the holders that a name stands for: `home`, an added holder, a peer, a gateway, a file, a directory, a place or
     /// an operator. Of a directory, returns the copies of `root` in it.
-    pub fn resolve(&self, name: &str, root: &Cid) -> Result<Vec<Holder>, DrillError> {
+    pub(super) fn resolve(&self, name: &str, root: &Cid) -> Result<Vec<Holder>, DrillError> {
         let declared = self.declared(name);
         let added: Vec<_> = self.added_as(name).cloned().map(Holder::Added).collect();
         let others = match declared.is_empty() {
@@ -102,7 +102,7 @@ impl HolderNames {
     /// Returns all holders that may have a copy: the home, the `logged` ones, those in `places.toml`, all peers, and
     /// the added holders that have had one.
     #[must_use]
-    pub fn all(&self, logged: Vec<String>, root: &Cid) -> Vec<Holder> {
+    pub(super) fn all(&self, logged: Vec<String>, root: &Cid) -> Vec<Holder> {
         let declared = self.places.iter().flat_map(|place| place.holders.clone());
         let members = self.federation.members();
         let peers = members.map(|member| member.invite.peer.to_string());
@@ -114,7 +114,7 @@ impl HolderNames {
     }
 
     /// Resolves the names of providers. Refuses unknown ones: with a typing error, the drill would prove nothing.
-    pub fn block(&self, names: &[String]) -> Result<Blocked, DrillError> {
+    pub(super) fn block(&self, names: &[String]) -> Result<Blocked, DrillError> {
         let mut holders = Vec::new();
         for name in names {
             let own = places::canonical(name, &self.federation);
@@ -217,14 +217,14 @@ impl HolderNames {
 
 impl Blocked {
     #[must_use]
-    pub fn includes_home(&self) -> bool {
+    pub(super) fn includes_home(&self) -> bool {
         self.holders.iter().any(|holder| holder == HOME)
     }
 
     /// Returns true if fetching from a holder would involve a blocked provider: also under another name, through a symbolic
     /// link, or as a relay.
     #[must_use]
-    pub fn includes(&self, holder: &Holder) -> bool {
+    pub(super) fn includes(&self, holder: &Holder) -> bool {
         match holder {
             Holder::Home(path) => self.includes_home() || self.is_reached_from(path, 0),
             Holder::File(path) => self.is_reached_from(path, FOLDER_DEPTH),

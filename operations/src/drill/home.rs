@@ -5,11 +5,6 @@ use std::{collections::BTreeSet, path::PathBuf};
 use cid::Cid;
 use holders::copies::{Records, Settings};
 use jiff::{Timestamp, tz::TimeZone};
-use operations::{
-    Error,
-    drill::{self, Added, Drill, Holder, HolderNames},
-    input::Age,
-};
 use protocol::{
     capsule::Mode,
     log::entry::{Action, EntryFields, Outcome},
@@ -24,7 +19,10 @@ use snapshot::{
     retention,
 };
 use store::Store;
-use tlog::CopyKind;
+use tlog::{CopyKind, statement::stored};
+
+use super::{Added, Drill, Holder, HolderNames};
+use crate::{Error, input::Age};
 
 /// Knowledge of a home, which is empty if there is none.
 #[derive(Default)]
@@ -123,7 +121,7 @@ impl<'a> Known<'a> {
                 return None;
             }
             let digest = entry.subject.get(1);
-            let drill = digest.and_then(|digest| drill::stored(home, digest).ok()?);
+            let drill = digest.and_then(|digest| stored::stored(home, digest).ok()?);
             (!drill.as_ref().is_some_and(has_other_sources)).then_some(drill)
         })?;
         let now = clock::now();

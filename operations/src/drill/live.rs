@@ -25,7 +25,7 @@ const NONE: &str = "none";
 
 /// Locations of the live sources.
 #[derive(Debug, Default)]
-pub struct Live {
+pub(super) struct Live {
     /// Locations that the user named. They replace the known ones, and `none` leaves a source out.
     pub named: Option<Targets>,
     /// In the order of the manifest: as an export names them, or as the home has recorded them.

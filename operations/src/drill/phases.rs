@@ -1,6 +1,10 @@
 //! Runs the phases of a drill, and measures them.
 
-use std::{sync::atomic::Ordering, time::Instant};
+use std::{ffi::OsString, path::PathBuf, sync::atomic::Ordering, time::Instant};
+
+use cid::Cid;
+use holders::copies::Caller;
+use network::node::SwarmKey;
 
 use network::lock::lock;
 use protocol::manifest::{Engine, SourceMeta};
@@ -8,12 +12,17 @@ use snapshot::{
     blocks::Blocks,
     clock,
     disk::file_tree,
+    home::Home,
+    import::{self, Selection},
+    keys::Identities,
     open::{self, OpenSnapshot},
+    places::Places,
+    progress::Progress,
 };
 use store::Store;
 
 use super::{
-    DrillError, LiveReport, Phase, PhaseResult, Report, Request, SourceResult,
+    Checks, Drill, DrillError, Holder, Live, LiveReport, Phase, PhaseResult, SourceResult,
     error::at,
     fetch::fetch,
     live::{Limits, Location},
@@ -22,21 +31,65 @@ use super::{
     restore::{Restored, Restorer, StockKeys},
     scratch::Scratch,
 };
+use crate::{Session, erasures::Erasures};
 
 /// Maximum number of streams that an error names.
 const NAMED_MAX: usize = 10;
+
+/// Everything that a drill may use.
+pub(super) struct Request<'a> {
+    pub(super) root: Cid,
+    /// Holders that are not blocked. The drill asks no others.
+    pub(super) holders: Vec<Holder>,
+    /// Command that may use the added holders of a home.
+    pub(super) caller: Option<Caller<'a>>,
+    /// Declared prices of the holders.
+    pub(super) places: &'a Places,
+    /// Home whose peer id the drill uses to ask peers. Without it, the drill has a new id.
+    pub(super) node: Option<&'a Home>,
+    pub(super) swarm_key: Option<SwarmKey>,
+    pub(super) identities: &'a Identities,
+    /// Absolute paths of the files that `identities` came from.
+    pub(super) identity_files: Vec<PathBuf>,
+    /// Capsule of an erasable snapshot.
+    pub(super) capsule: Option<Vec<u8>>,
+    /// Lets a superuser restore, and runs the `recover.sh` of another version.
+    pub(super) is_trusted: bool,
+    pub(super) erasures: &'a Erasures,
+    pub(super) live: Live,
+    /// Maximum number of differing rows or files to name for each stream.
+    pub(super) names_max: usize,
+    pub(super) checks: Checks,
+    /// Directory in which the drill creates its private one.
+    pub(super) scratch: PathBuf,
+    /// Value of `PATH` for stock tools.
+    pub(super) search_path: OsString,
+    pub(super) session: &'a Session,
+    pub(super) progress: &'a Progress,
+}
+
+/// Result of a drill, whether it passed or not.
+#[derive(Debug, Default)]
+pub(super) struct Findings {
+    /// Statement without the fields that only the caller knows: `signer`, `blocked`, `from_home`, and the home's share of
+    /// `full_bytes`.
+    pub(super) drill: Drill,
+    /// Reason for each failure.
+    pub(super) errors: Vec<(Phase, DrillError)>,
+    pub(super) live: Vec<LiveReport>,
+}
 
 /// Runs a drill. Its private directory is deleted on return.
 ///
 /// # Errors
 /// The request cannot be carried out: the private directory cannot be created, the node is in use, or a named source does not
 /// exist. These errors say nothing about the snapshot. All other failures are part of the report.
-pub fn run(request: &Request<'_>) -> Result<Report, DrillError> {
+pub(super) fn run(request: &Request<'_>) -> Result<Findings, DrillError> {
     let scratch = Scratch::create(&request.scratch, &request.search_path)?;
     let mut run = Run {
         request,
         scratch: &scratch,
-        report: Report::default(),
+        report: Findings::default(),
     };
     let drill = &mut run.report.drill;
     drill.root = request.root.to_string();
@@ -64,7 +117,7 @@ pub fn run(request: &Request<'_>) -> Result<Report, DrillError> {
 struct Run<'a> {
     request: &'a Request<'a>,
     scratch: &'a Scratch,
-    report: Report,
+    report: Findings,
 }
 
 impl Run<'_> {
@@ -72,11 +125,11 @@ impl Run<'_> {
     fn phase<T>(
         &mut self,
         phase: Phase,
-        work: impl FnOnce(&mut Report) -> Result<T, DrillError>,
+        work: impl FnOnce(&mut Findings) -> Result<T, DrillError>,
     ) -> Option<T> {
         let progress = self.request.progress;
         progress.reset();
-        (self.request.on_phase)(phase);
+        let _step = self.request.session.step(phase.name());
         let began = Instant::now();
         let result = match progress.stop.load(Ordering::Relaxed) {
             true => Err(DrillError::Interrupted),
@@ -96,7 +149,7 @@ impl Run<'_> {
     fn offline<T: Send>(
         &mut self,
         phase: Phase,
-        work: impl FnOnce(&mut Report) -> Result<T, DrillError> + Send,
+        work: impl FnOnce(&mut Findings) -> Result<T, DrillError> + Send,
     ) -> Option<T> {
         let scratch = self.scratch;
         self.phase(phase, |report| scratch.offline(|| work(report)))
@@ -110,7 +163,7 @@ impl Run<'_> {
             ..
         } = *self.request;
         let capsule = self.request.capsule.clone();
-        self.offline(Phase::Decrypt, |Report { drill, .. }| {
+        self.offline(Phase::Decrypt, |Findings { drill, .. }| {
             let snapshot = open::open(blocks, &root, identities, capsule)?;
             let manifest = &snapshot.manifest;
             drill.created = Some(manifest.snapshot.created.clone());
@@ -147,8 +200,15 @@ impl Run<'_> {
             progress,
             ..
         } = *request;
-        self.report.drill.rows_erased_again =
-            self.phase(Phase::Erase, |_| (request.apply_erasures)(blocks, snapshot))?;
+        self.report.drill.rows_erased_again = self.phase(Phase::Erase, |_| {
+            let all = import::select(snapshot, &Selection::default())?;
+            let erased = request
+                .erasures
+                .apply(request.session, blocks, snapshot, &all);
+            erased.map_err(|error| DrillError::Erasures(error.to_string()))?;
+            let streams = snapshot.manifest.streams.iter();
+            Ok(streams.map(|stream| snapshot.erased_rows(stream)).sum())
+        })?;
         let sources = &snapshot.manifest.sources;
         let server = match sources
             .iter()
@@ -173,7 +233,7 @@ impl Run<'_> {
             snapshot,
             progress,
         };
-        self.offline(Phase::Compare, |Report { drill, .. }| {
+        self.offline(Phase::Compare, |Findings { drill, .. }| {
             let compared = expected.compare(&restored)?;
             drill.completeness.restored = compared.objects;
             for (source, counts) in drill.sources.iter_mut().zip(&compared.sources) {
@@ -203,7 +263,7 @@ impl Run<'_> {
             ..
         } = *restorer;
         let request = self.request;
-        let (snapshot, recovered) = &self.phase(Phase::Recover, |Report { drill, .. }| {
+        let (snapshot, recovered) = &self.phase(Phase::Recover, |Findings { drill, .. }| {
             // Open it again: `recover.sh` knows nothing of erasures, so its result must equal the whole snapshot.
             let snapshot = open::open(
                 blocks,
@@ -216,7 +276,7 @@ impl Run<'_> {
             let recovered = scratch.offline(|| restorer.recover(&snapshot, &keys))?;
             Ok((snapshot, recovered))
         })?;
-        self.offline(Phase::CompareRecovered, |Report { drill, .. }| {
+        self.offline(Phase::CompareRecovered, |Findings { drill, .. }| {
             let compared = Expected {
                 blocks,
                 snapshot,

@@ -6,7 +6,6 @@
 mod audit;
 mod copies;
 mod damage;
-mod drill;
 mod holding;
 mod keys;
 mod log;
