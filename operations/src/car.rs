@@ -1,4 +1,4 @@
-//! `souverain car`: exports and imports CAR files.
+//! Writes snapshots to CAR files, and adds those in CAR files to the home.
 
 use std::{
     fs::File,
@@ -7,17 +7,9 @@ use std::{
 };
 
 use cid::Cid;
-use operations::{
-    Error,
-    input::{KeyOptions, SnapshotRef},
-    output_file::OutputFile,
-    session::{refuse_log, resolve_and_hold},
-    text::Size,
-};
 use protocol::{car, log::entry::Action};
 use serde::Serialize;
 use snapshot::{
-    blocks::Blocks,
     catalog::history::{copies_in, set_copies_in},
     home::Home,
     listing::{self, ReceivedRoots, Unlisted},
@@ -25,105 +17,88 @@ use snapshot::{
 };
 use store::Store;
 
-use super::history;
-use crate::context::Context;
+use crate::{
+    Error, Session, history,
+    input::{KeyOptions, SnapshotRef},
+    output_file::OutputFile,
+    session::{refuse_log, resolve_and_hold},
+    text::Size,
+};
 
 /// Size of the read buffer, in bytes.
 const BUFFER_SIZE: usize = 1 << 20;
-/// Maximum number of printed warnings about snapshots that are not listed.
+/// Maximum number of warnings about snapshots that are not listed.
 const WARNINGS_MAX: usize = 16;
 const DELETED_LATER: &str =
     "`souverain prune` deletes blocks that belong to no listed snapshot after 7 days";
 
-/// Export or import snapshots as CAR files
-#[derive(Debug, clap::Subcommand)]
-pub(crate) enum Command {
-    Export(ExportArgs),
-    Import(ImportArgs),
-}
-
-/// Write a snapshot to a CAR file (version 1)
-#[derive(Debug, clap::Args)]
-pub(crate) struct ExportArgs {
+#[derive(Clone, Debug, clap::Args)]
+pub struct ExportOptions {
     /// Snapshot: a CID, its start, a tag, or `latest` (see `souverain list --help`)
     #[arg(value_name = "CID")]
-    snapshot: SnapshotRef,
+    pub snapshot: SnapshotRef,
     /// File to create, or - for standard output
     #[arg(value_name = "FILE")]
-    file: PathBuf,
+    pub file: PathBuf,
     /// Add no log entry for standard output, because `souverain serve` has added one for the download
     #[arg(long = "logged", hide = true)]
-    is_logged: bool,
+    pub is_logged: bool,
 }
 
-/// Import the snapshots in CAR files (version 1 or 2), and print their CIDs
-///
-/// Every block is checked against its CID. If a file is damaged, its undamaged blocks are still imported and the exit code
-/// is 3. The packs of a home are CAR files too: to recover a damaged home, import them into a new one with
-/// `souverain --home NEW car import HOME/packs/*.car`.
-#[derive(Debug, clap::Args)]
-pub(crate) struct ImportArgs {
+#[derive(Clone, Debug, clap::Args)]
+pub struct ImportOptions {
     /// Files to import, or - for standard input
     #[arg(value_name = "FILE", required = true)]
-    files: Vec<PathBuf>,
+    pub files: Vec<PathBuf>,
 }
 
-#[derive(Serialize)]
-struct Exported {
-    cid: String,
-    path: String,
-    bytes: u64,
+/// Copy of a snapshot in a file or directory.
+#[derive(Clone, Debug, Serialize)]
+pub struct Written {
+    pub cid: String,
+    pub path: String,
+    pub bytes: u64,
 }
 
-#[derive(Serialize)]
-struct Imported {
-    cid: String,
+/// Writes a new CAR file, passes the result to `on_written`, and then logs the copy.
+pub fn export(
+    session: &Session,
+    options: &ExportOptions,
+    on_written: &mut dyn FnMut(&Written) -> Result<(), Error>,
+) -> Result<(), Error> {
+    let store = session.open_store_to_read("car export")?;
+    let (root, _held) = resolve_and_hold(&options.snapshot, &store)?;
+    refuse_log(&store, &root)?;
+    let file = OutputFile::create(&options.file)?;
+    write_file(session, &store, &root, file, &options.file, on_written)
 }
 
-impl Command {
-    pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
-        match self {
-            Self::Export(args) => args.run(context),
-            Self::Import(args) => args.run(context),
-        }
+/// Writes the CAR file to `out`. [`ExportOptions::file`] only names it in errors and in the log.
+pub fn export_to(session: &Session, options: &ExportOptions, out: impl Write) -> Result<(), Error> {
+    let store = session.open_store_to_read("car export")?;
+    let (root, _held) = resolve_and_hold(&options.snapshot, &store)?;
+    refuse_log(&store, &root)?;
+    let (step, out) = (session.step("writing"), BufWriter::new(out));
+    let bytes = transfer::export_car(&store, &root, out, &options.file, &session.progress)?;
+    drop(step);
+    session.note(format!("{root}  {}", Size(bytes)));
+    if options.is_logged {
+        return Ok(());
     }
-}
-
-impl ExportArgs {
-    fn run(self, context: &Context) -> Result<(), Error> {
-        let to_stdout = self.file == Path::new("-");
-        if to_stdout {
-            context.ui.require_binary_stdout()?;
-        }
-        let store = context.open_store_to_read("car export")?;
-        let (root, _held) = resolve_and_hold(&self.snapshot, &store)?;
-        refuse_log(&store, &root)?;
-        if to_stdout {
-            let bar = context.step("writing");
-            let out = BufWriter::new(io::stdout().lock());
-            let bytes = write_car(&store, &root, out, &self.file, context)?;
-            drop(bar);
-            context.note(format!("{root}  {}", Size(bytes)));
-            if self.is_logged {
-                return Ok(());
-            }
-            return context
-                .log_entry
-                .record_copy(&context.open_home()?, &root, &self.file);
-        }
-        let file = OutputFile::create(&self.file)?;
-        write_file(context, &store, &root, file, &self.file)
-    }
+    session
+        .log_entry
+        .record_copy(&session.open_home()?, &root, &options.file)
 }
 
 /// Copies a snapshot to a CAR file, which replaces the copy of an earlier run there, and no other file.
-pub(super) fn replace_copy(
-    context: &Context,
+pub fn replace_copy(
+    session: &Session,
     home: &Home,
     root: &Cid,
     path: &Path,
+    on_written: &mut dyn FnMut(&Written) -> Result<(), Error>,
 ) -> Result<(), Error> {
-    let store = context.open_store_to_write("run")?;
+    let store = session.open_store_to_write("run")?;
     let mut copies = copies_in(&store, path)?;
     if path.symlink_metadata().is_ok() {
         let file = File::open(path).map_err(|cause| Error::cannot_read(path, &cause))?;
@@ -145,101 +120,109 @@ pub(super) fn replace_copy(
     drop(store);
     let store = Store::open_read(home.path(), "run")?;
     let _held = store.hold(root);
-    write_file(context, &store, root, OutputFile::replacing(path)?, path)
+    write_file(
+        session,
+        &store,
+        root,
+        OutputFile::replacing(path)?,
+        path,
+        on_written,
+    )
 }
 
-/// Writes a snapshot to a file, and prints the path of the file.
 fn write_file(
-    context: &Context,
+    session: &Session,
     store: &Store,
     root: &Cid,
     mut file: OutputFile,
     path: &Path,
+    on_written: &mut dyn FnMut(&Written) -> Result<(), Error>,
 ) -> Result<(), Error> {
-    let bar = context.step("writing");
-    let bytes = write_car(store, root, file.writer(), path, context)?;
+    let step = session.step("writing");
+    let bytes = transfer::export_car(store, root, file.writer(), path, &session.progress)?;
     file.publish()?;
-    drop(bar);
-    history::record_copy(context, root, &path.display().to_string());
-    let exported = Exported {
+    drop(step);
+    history::record_copy(session, root, &path.display().to_string());
+    finish_copy(session, root, path, bytes, on_written)
+}
+
+/// Reports a copy, and logs it even if `on_written` fails.
+pub(crate) fn finish_copy(
+    session: &Session,
+    root: &Cid,
+    path: &Path,
+    bytes: u64,
+    on_written: &mut dyn FnMut(&Written) -> Result<(), Error>,
+) -> Result<(), Error> {
+    let reported = on_written(&Written {
         cid: root.to_string(),
         path: path.display().to_string(),
         bytes,
-    };
-    let printed = context.ui.print_result("car", &exported, path.display());
-    context
+    });
+    session
         .log_entry
-        .record_copy(&context.open_home()?, root, path)?;
-    printed
+        .record_copy(&session.open_home()?, root, path)?;
+    reported
 }
 
-fn write_car(
-    blocks: &dyn Blocks,
-    root: &Cid,
-    out: impl Write,
-    name: &Path,
-    context: &Context,
-) -> Result<u64, Error> {
-    Ok(transfer::export_car(
-        blocks,
-        root,
-        out,
-        name,
-        &context.progress,
-    )?)
+/// Adds the blocks in the files to the home, and passes each complete snapshot to `on_snapshot`, also if others are damaged.
+pub fn import(
+    session: &Session,
+    options: &ImportOptions,
+    on_snapshot: &mut dyn FnMut(&Cid) -> Result<(), Error>,
+) -> Result<(), Error> {
+    session.logged(|| import_files(session, &options.files, on_snapshot))
 }
 
-impl ImportArgs {
-    fn run(self, context: &Context) -> Result<(), Error> {
-        let inputs = self.files.iter().map(|file| Ok((file, open(file)?)));
-        let inputs: Vec<_> = inputs.collect::<Result<_, Error>>()?;
-        let store = context.open_store_and_log("car import", Action::CAR_IMPORT)?;
-        for file in &self.files {
-            context
-                .log_entry
-                .add_detail("file", &file.display().to_string());
-            context.log_entry.add_holder_path(file);
-        }
-        let bar = context.step("reading");
-        let (mut roots, mut damage) = (ReceivedRoots::default(), None);
-        for (file, input) in inputs {
-            let found = transfer::read_car(&store, input, &mut roots, &context.progress)?;
-            if let Some(error) = found {
-                if self.files.len() > 1 {
-                    context
-                        .ui
-                        .warn(format!("{} is damaged: {error}", file.display()))?;
-                }
-                damage.get_or_insert(error);
+fn import_files(
+    session: &Session,
+    files: &[PathBuf],
+    on_snapshot: &mut dyn FnMut(&Cid) -> Result<(), Error>,
+) -> Result<(), Error> {
+    let inputs = files.iter().map(|file| Ok((file, open(file)?)));
+    let inputs: Vec<_> = inputs.collect::<Result<_, Error>>()?;
+    let store = session.open_store_and_log("car import", Action::CAR_IMPORT)?;
+    for file in files {
+        session
+            .log_entry
+            .add_detail("file", &file.display().to_string());
+        session.log_entry.add_holder_path(file);
+    }
+    let step = session.step("reading");
+    let (mut roots, mut damage) = (ReceivedRoots::default(), None);
+    for (file, input) in inputs {
+        let found = transfer::read_car(&store, input, &mut roots, &session.progress)?;
+        if let Some(error) = found {
+            if files.len() > 1 {
+                session.warn(
+                    "damaged-file",
+                    format!("{} is damaged: {error}", file.display()),
+                )?;
             }
+            damage.get_or_insert(error);
         }
-        // List snapshots only after the last file: the blocks of one can be in several files.
-        let listed = listing::list_received(&store, &roots, &context.now(), &context.progress)?;
-        drop((bar, store));
-        context.describe_imported(&listed.complete, &KeyOptions::default());
-        let complete = listed.complete.iter();
-        complete.for_each(|root| context.log_entry.add_subject(root));
-        let printed = listed.complete.iter().try_for_each(|root| {
-            let imported = Imported {
-                cid: root.to_string(),
-            };
-            context.ui.print_result("snapshot", &imported, root)
-        });
-        let kept_some = !roots.is_empty() || self.files.len() > 1;
-        let is_refused = !listed.refused.is_empty() || listed.complete.is_empty();
-        let mut unlisted = listed.refused.into_iter().chain(listed.others);
-        let error = match damage.map(Error::from) {
-            Some(error) if kept_some => Some(error.with_more_hints(
-                "the undamaged blocks were imported, and the complete snapshots are listed above",
-            )),
-            Some(error) => Some(error),
-            None => is_refused.then(|| refusal(unlisted.next())),
-        };
-        warn_of_unlisted(context, unlisted)?;
-        match error {
-            None => context.log_entry.record_printed(printed),
-            Some(error) => printed.and(Err(error)),
-        }
+    }
+    // List snapshots only after the last file: the blocks of one can be in several files.
+    let listed = listing::list_received(&store, &roots, &session.now(), &session.progress)?;
+    drop((step, store));
+    session.describe_imported(&listed.complete, &KeyOptions::default());
+    let complete = listed.complete.iter();
+    complete.for_each(|root| session.log_entry.add_subject(root));
+    let reported = listed.complete.iter().try_for_each(on_snapshot);
+    let kept_some = !roots.is_empty() || files.len() > 1;
+    let is_refused = !listed.refused.is_empty() || listed.complete.is_empty();
+    let mut unlisted = listed.refused.into_iter().chain(listed.others);
+    let error = match damage.map(Error::from) {
+        Some(error) if kept_some => Some(error.with_more_hints(
+            "the undamaged blocks were imported, and the complete snapshots are listed above",
+        )),
+        Some(error) => Some(error),
+        None => is_refused.then(|| refusal(unlisted.next())),
+    };
+    warn_of_unlisted(session, unlisted)?;
+    match error {
+        None => session.log_entry.record_printed(reported),
+        Some(error) => reported.and(Err(error)),
     }
 }
 
@@ -260,19 +243,20 @@ fn refusal(unlisted: Option<(Cid, Unlisted)>) -> Error {
 
 /// Warns of received data that no prune keeps.
 fn warn_of_unlisted(
-    context: &Context,
+    session: &Session,
     mut unlisted: impl Iterator<Item = (Cid, Unlisted)>,
 ) -> Result<(), Error> {
     for (root, reason) in unlisted.by_ref().take(WARNINGS_MAX) {
         let advice = advice(&root, &reason);
         let text = format!("{root} is not listed: {reason}; {advice}");
-        context.ui.warn(text)?;
+        session.warn("not-listed", text)?;
     }
     match unlisted.count() {
         0 => Ok(()),
-        more => context
-            .ui
-            .warn(format!("{more} more snapshots are not listed")),
+        more => session.warn(
+            "not-listed",
+            format!("{more} more snapshots are not listed"),
+        ),
     }
 }
 

@@ -1,72 +1,59 @@
-//! `souverain get`: writes the encrypted files of a snapshot.
+//! Writes the encrypted files of a snapshot to a directory.
 
 use std::{io::Write, path::PathBuf};
 
 use cid::Cid;
-use operations::{
-    Error,
+use protocol::capsule::Mode;
+use snapshot::{access, catalog, transfer};
+use store::Store;
+
+use crate::{
+    Error, Session,
     input::SnapshotRef,
     output_file::OutputFile,
     session::{refuse_log, resolve_and_hold},
 };
-use protocol::capsule::Mode;
-use serde::Serialize;
-use snapshot::{access, catalog, transfer};
-use store::Store;
 
-use crate::context::Context;
+pub use crate::car::Written;
 
-/// Write the encrypted files of a snapshot, RECOVER.md and recover.sh to a directory
-///
-/// `ipfs get CID` writes the same files. `sh recover.sh IDENTITY_FILE OUT_DIR`, run in the directory, restores all data with
-/// only `sh`, `age` and `zstd`.
-#[derive(Debug, clap::Args)]
-pub(crate) struct Args {
+#[derive(Clone, Debug, clap::Args)]
+pub struct Options {
     /// Snapshot: a CID, its start, a tag, or `latest` (see `souverain list --help`)
     #[arg(value_name = "CID")]
-    snapshot: SnapshotRef,
+    pub snapshot: SnapshotRef,
     /// Directory to write to; it must be new or empty
     #[arg(value_name = "DIR")]
-    directory: PathBuf,
+    pub directory: PathBuf,
     /// Write the keys of an erasable snapshot (its capsule) to this new file
     ///
     /// Pass this file to `recover.sh` as the third argument. To erase the snapshot, you also have to destroy this file.
     #[arg(long, value_name = "FILE")]
-    capsule: Option<PathBuf>,
+    pub capsule: Option<PathBuf>,
 }
 
-#[derive(Serialize)]
-struct JsonFolder {
-    cid: String,
-    path: String,
-    bytes: u64,
-}
-
-impl Args {
-    pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
-        let store = context.open_store_to_read("get")?;
-        let (root, _held) = resolve_and_hold(&self.snapshot, &store)?;
-        refuse_log(&store, &root)?;
-        let capsule = match &self.capsule {
-            Some(path) => Some(capsule_file(&store, &root, path)?),
-            None => None,
-        };
-        let bar = context.step("writing");
-        let bytes = transfer::export_directory(&store, &root, &self.directory, &context.progress)?;
-        capsule.map_or(Ok(()), OutputFile::publish)?;
-        drop(bar);
-        let path = self.directory.display().to_string();
-        let folder = JsonFolder {
-            cid: root.to_string(),
-            path: path.clone(),
-            bytes,
-        };
-        let printed = context.ui.print_result("folder", &folder, &path);
-        context
-            .log_entry
-            .record_copy(&context.open_home()?, &root, &self.directory)?;
-        printed
-    }
+/// Writes the directory, passes the result to `on_written`, and then logs the copy.
+pub fn run(
+    session: &Session,
+    options: &Options,
+    on_written: &mut dyn FnMut(&Written) -> Result<(), Error>,
+) -> Result<(), Error> {
+    let Options {
+        snapshot,
+        directory,
+        capsule,
+    } = options;
+    let store = session.open_store_to_read("get")?;
+    let (root, _held) = resolve_and_hold(snapshot, &store)?;
+    refuse_log(&store, &root)?;
+    let capsule = capsule
+        .as_ref()
+        .map(|path| capsule_file(&store, &root, path));
+    let capsule = capsule.transpose()?;
+    let step = session.step("writing");
+    let bytes = transfer::export_directory(&store, &root, directory, &session.progress)?;
+    capsule.map_or(Ok(()), OutputFile::publish)?;
+    drop(step);
+    crate::car::finish_copy(session, &root, directory, bytes, on_written)
 }
 
 /// Creates the file for the capsule of an erasable snapshot.

@@ -19,6 +19,7 @@
 pub mod agent_status;
 pub mod anonymize;
 pub mod audit;
+pub mod car;
 pub mod compare;
 pub mod copy;
 pub mod diff;
@@ -29,6 +30,7 @@ pub mod error;
 pub mod export;
 pub mod find;
 pub mod forget;
+pub mod get;
 pub mod group;
 pub mod history;
 pub mod home;
@@ -54,6 +56,7 @@ pub mod show;
 pub mod status;
 pub mod subject;
 pub mod text;
+pub mod verify;
 
 pub use error::Error;
 pub use observer::{Observer, Reporter, Silent, Step, Warning};

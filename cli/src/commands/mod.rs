@@ -15,7 +15,6 @@ mod find;
 mod forget;
 mod get;
 mod group;
-mod history;
 mod home;
 mod import;
 mod init;
