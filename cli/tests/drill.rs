@@ -119,7 +119,7 @@ fn restores_twice_names_differences_and_logs_a_signed_statement() {
         Home::open(&sandbox.home()).expect("opens"),
         digest.parse().expect("a CID"),
     );
-    let stored = operations::drill::stored(&home, &cid)
+    let stored = tlog::statement::stored::stored(&home, &cid)
         .expect("is valid")
         .expect("exists");
     assert!(stored.passed() && stored.age_opened_capsule && stored.is_only_from_home());
@@ -159,7 +159,7 @@ fn restores_twice_names_differences_and_logs_a_signed_statement() {
     sandbox
         .run(&["verify", &file])
         .failed(3, "cannot verify the statement");
-    assert!(operations::drill::stored(&home, &cid).is_err());
+    assert!(tlog::statement::stored::stored(&home, &cid).is_err());
 }
 
 #[test]

@@ -6,7 +6,7 @@ use operations::{
     text::Size,
 };
 
-use super::{erased_keys, verify::repair::print_repaired};
+use super::{erased_keys, verify::print_repaired};
 use crate::context::Context;
 
 /// Free the disk space of forgotten snapshots

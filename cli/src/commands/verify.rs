@@ -148,17 +148,3 @@ fn print_statement(context: &Context, signed: &SignedStatement<'_>) -> Result<()
     let text = format!("signed by {signer}: {}", Printable(&stated));
     context.ui.print_result("statement", signed, text)
 }
-
-pub(super) mod repair {
-    use super::{Context, Error, print_repaired};
-
-    pub(in crate::commands) fn repair_snapshots(
-        context: &Context,
-        home: &snapshot::home::Home,
-        roots: &[cid::Cid],
-    ) -> Result<bool, Error> {
-        operations::repair::repair_snapshots(context, home, roots, &mut |one| {
-            print_repaired(context, one)
-        })
-    }
-}

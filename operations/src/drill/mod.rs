@@ -30,7 +30,6 @@ use tlog::statement::stored;
 
 use self::{
     checks::Checks,
-    error::DrillError,
     holders::{Added, Holder, HolderNames},
     home::Known,
     live::Live,
@@ -39,6 +38,7 @@ use self::{
 use crate::{Error, Session, output_file::OutputFile, text::Printable};
 
 pub use self::{
+    error::DrillError,
     live::{Change, LiveReport, StreamDrift},
     options::Options,
 };
