@@ -44,6 +44,7 @@ mod observer;
 pub mod output_file;
 pub mod peer;
 pub mod pin;
+pub mod plan;
 pub mod prune;
 pub mod pseudonyms;
 pub mod pull;

@@ -5,6 +5,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use operations::plan::ScheduleError;
 use serde::{Deserialize, Serialize};
 use snapshot::{catalog::CatalogError, home::HomeError};
 use store::StoreError;
@@ -66,6 +67,12 @@ pub enum Refusal {
 impl Refusal {
     pub(crate) fn with(self, error: impl fmt::Display, hint: impl fmt::Display) -> ServeError {
         ServeError::Refused(self, Failure::new(error, hint))
+    }
+}
+
+impl From<ScheduleError> for ServeError {
+    fn from(error: ScheduleError) -> Self {
+        Refusal::Invalid.with(&error, error.hint())
     }
 }
 

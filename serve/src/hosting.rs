@@ -5,6 +5,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use operations::plan::Schedule;
 use protocol::log::entry::Action;
 use rustix::fs::{FlockOperation, flock};
 use snapshot::{
@@ -21,7 +22,6 @@ use crate::{
     error::{Refusal, Result, at, not_found},
     jobs::{Job, UNFINISHED},
     plans::{self, Plan, PlanSettings},
-    schedule::Schedule,
     service::event,
     stores,
     tenants::{

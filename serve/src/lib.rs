@@ -21,7 +21,6 @@ mod monitor;
 pub mod plans;
 mod process;
 mod runner;
-pub mod schedule;
 mod server;
 mod service;
 mod snapshots;

@@ -1,6 +1,7 @@
 //! Texts from clients of the API: requests for jobs, schedules, and plans.
 
-use serve::{plans, schedule::Schedule};
+use operations::plan::Schedule;
+use serve::plans;
 
 pub(crate) fn run(input: &[u8]) {
     if let Some(arguments) = serve::job_arguments(input) {

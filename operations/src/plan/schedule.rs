@@ -4,33 +4,52 @@ use croner::{
     Cron,
     parser::{CronParser, Seconds, Year},
 };
-use jiff::tz::TimeZone;
+use jiff::{Timestamp, Zoned, tz::TimeZone};
+use snapshot::clock;
 
-use crate::{
-    Time,
-    error::{Refusal, Result},
-};
+use crate::error::advice::{Advice, Explain, usage};
 
 /// Maximum length of an expression in bytes.
 const LEN_MAX: usize = 200;
 
+/// Times at which something runs. All times are seconds since 1970.
 #[derive(Clone, Debug)]
 pub struct Schedule {
     cron: Cron,
     zone: TimeZone,
     /// True if the expression has six fields, of which the first is the second.
-    pub(crate) has_seconds: bool,
+    pub has_seconds: bool,
+}
+
+#[derive(Debug, thiserror::Error)]
+pub enum ScheduleError {
+    #[error("the schedule is invalid: {0}")]
+    Invalid(String),
+    #[error("the time zone is unknown")]
+    UnknownZone,
+}
+
+impl ScheduleError {
+    pub fn hint(&self) -> &'static str {
+        match self {
+            Self::Invalid(_) => {
+                "write minute, hour, day, month and weekday as for cron, such as `15 3 * * *`"
+            }
+            Self::UnknownZone => "use a name such as Europe/Paris",
+        }
+    }
+}
+
+impl Explain for ScheduleError {
+    fn advice(&self) -> Advice {
+        usage(self.hint())
+    }
 }
 
 impl Schedule {
     /// Parses an expression. The default time zone is UTC.
-    pub fn new(expression: &str, zone: Option<&str>) -> Result<Self> {
-        let invalid = |reason: &dyn std::fmt::Display| {
-            Refusal::Invalid.with(
-                format!("the schedule is invalid: {reason}"),
-                "write minute, hour, day, month and weekday as for cron, such as `15 3 * * *`",
-            )
-        };
+    pub fn new(expression: &str, zone: Option<&str>) -> Result<Self, ScheduleError> {
+        let invalid = |reason: &dyn std::fmt::Display| ScheduleError::Invalid(reason.to_string());
         if expression.len() > LEN_MAX || !expression.is_ascii() {
             return Err(invalid(&"it is too long, or not ASCII"));
         }
@@ -44,40 +63,37 @@ impl Schedule {
         let zone = zone.map_or(Ok(TimeZone::UTC), TimeZone::get);
         let schedule = Self {
             cron: parser.parse(expression).map_err(|error| invalid(&error))?,
-            zone: zone.map_err(|_| {
-                Refusal::Invalid.with(
-                    "the time zone is unknown",
-                    "use a name such as Europe/Paris",
-                )
-            })?,
+            zone: zone.map_err(|_| ScheduleError::UnknownZone)?,
             has_seconds: expression.split_whitespace().count() > 5,
         };
         schedule
-            .next(Time::now())
+            .next(clock::now().as_second())
             .ok_or_else(|| invalid(&"no day matches it"))?;
         Ok(schedule)
     }
 
     /// Returns the first time after `time`. A fixed time that daylight saving time skips moves to the end of the gap.
-    pub(crate) fn next(&self, time: Time) -> Option<Time> {
-        let next = self
-            .cron
-            .find_next_occurrence(&time.timestamp().to_zoned(self.zone.clone()), false);
-        Some(Time(next.ok()?.timestamp().as_second()))
+    pub fn next(&self, time: i64) -> Option<i64> {
+        let next = self.cron.find_next_occurrence(&self.zoned(time), false);
+        Some(next.ok()?.timestamp().as_second())
     }
 
     /// Returns the greatest age that the newest run can have now, in seconds.
     pub fn current_interval(&self) -> Option<i64> {
-        self.interval_before(self.next(Time::now())?)
+        self.interval_before(self.next(clock::now().as_second())?)
     }
 
     /// Returns the longer of the last two intervals up to `next`, in seconds. The newest run can be this old.
-    pub(crate) fn interval_before(&self, next: Time) -> Option<i64> {
-        let earlier = self
-            .cron
-            .iter_before(next.timestamp().to_zoned(self.zone.clone()));
-        let mut earlier = earlier.map(|time| Time(time.timestamp().as_second()));
+    pub fn interval_before(&self, next: i64) -> Option<i64> {
+        let earlier = self.cron.iter_before(self.zoned(next));
+        let mut earlier = earlier.map(|time| time.timestamp().as_second());
         let (last, before) = (earlier.next()?, earlier.next()?);
         Some((next - last).max(last - before))
+    }
+
+    fn zoned(&self, time: i64) -> Zoned {
+        let time = Timestamp::from_second(time.clamp(0, Timestamp::MAX.as_second()));
+        time.expect("it is in the range")
+            .to_zoned(self.zone.clone())
     }
 }

@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use operations::plan::Schedule;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -11,7 +12,6 @@ use crate::{
     error::Result,
     jobs::{Job, JobRequest, JobState, Reason, UNFINISHED},
     plans::{Plan, PlanSettings},
-    schedule::Schedule,
     snapshots::{Snapshot, StoreSummary, last_good},
     tenants::Tenant,
     time::{new_id, seconds_in},
@@ -122,8 +122,8 @@ impl Task {
             }
             Some(Ok(schedule)) => {
                 let offset = if schedule.has_seconds { 0 } else { self.offset };
-                let next = schedule.next(now + -offset);
-                self.due = next.map(|next| next + offset);
+                let next = schedule.next(now.0 - offset);
+                self.due = next.map(|next| Time(next + offset));
                 self.interval = next.and_then(|next| schedule.interval_before(next));
             }
         }

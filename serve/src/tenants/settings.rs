@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use network::node::Multiaddr;
+use operations::plan::Schedule;
 use serde::{Deserialize, Serialize};
 use snapshot::{disk::durable_file, location};
 use utoipa::ToSchema;
@@ -10,7 +11,6 @@ use utoipa::ToSchema;
 use crate::{
     config::{parse_toml, read_text},
     error::{Refusal, Result, at},
-    schedule::Schedule,
 };
 
 pub(super) const FILE: &str = "tenant.toml";
@@ -125,6 +125,7 @@ impl TenantSettings {
             .into_iter()
             .flatten()
             .try_for_each(|cron| Schedule::new(cron, time_zone.as_deref()).map(drop))
+            .map_err(Into::into)
     }
 }
 

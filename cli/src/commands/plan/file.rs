@@ -256,7 +256,7 @@ impl Entry<'_> {
     }
 
     fn check_schedule(&self, cron: &str, zone: Option<&str>) -> Result<(), Error> {
-        let checked = serve::schedule::Schedule::new(cron, zone).map_err(Error::from);
+        let checked = operations::plan::Schedule::new(cron, zone).map_err(Error::from);
         checked.map(drop).map_err(|error| {
             self.error(&error)
                 .with_hint(error.hint().unwrap_or_default())

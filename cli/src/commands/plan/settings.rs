@@ -11,9 +11,9 @@ use jiff::Span;
 use operations::{
     Error,
     input::{Age, TimeLimit},
+    plan::Schedule,
 };
 use privacy::map::DeclaredReference;
-use serve::schedule::Schedule;
 
 use super::stage::Stage;
 use crate::commands::export;
