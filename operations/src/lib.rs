@@ -52,6 +52,7 @@ pub mod recipients;
 pub mod repair;
 pub mod restore;
 pub mod session;
+pub mod settings;
 pub mod share;
 pub mod show;
 pub mod status;
