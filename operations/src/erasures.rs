@@ -18,13 +18,16 @@ use snapshot::{
 use crate::{
     Error, Session,
     input::{KeyOptions, Located, SnapshotInput},
+    settings::{InvalidOption, conflict, text},
     text::Printable,
 };
 
-#[derive(Clone, Debug, Default, clap::Args)]
+#[derive(Clone, Debug, Default, clap::Args, serde::Deserialize)]
+#[serde(default, rename_all = "kebab-case")]
 pub struct ErasureOptions {
     /// Leave out the persons in this list of erasures, in addition to those of the home (see `souverain subject erasures`); can be repeated
     #[arg(long = "erasures", value_name = "CID|FILE")]
+    #[serde(deserialize_with = "text::list", rename = "erasures")]
     pub lists: Vec<SnapshotInput>,
     /// Also restore the rows of persons who were erased after the snapshot was made
     #[arg(long, conflicts_with = "lists")]
@@ -41,6 +44,13 @@ pub struct Erasures {
 }
 
 impl ErasureOptions {
+    pub(crate) fn check(&self) -> Result<(), InvalidOption> {
+        conflict(
+            ("ignore-erasures", self.ignore_erasures),
+            ("erasures", !self.lists.is_empty()),
+        )
+    }
+
     /// Reads the list of the home, and those of `--erasures`.
     pub fn load(&self, session: &Session, keys: &KeyOptions) -> Result<Erasures, Error> {
         let mut list = match session.open_home_if_any()? {

@@ -33,16 +33,19 @@ use crate::{
     erasures::ErasureOptions,
     export::{DetectedDialect, DialectOptions, EncryptionOptions, RowOptions},
     input::KeyOptions,
+    settings::{InvalidOption, conflict, required, text},
     text::Printable,
 };
 
 use self::report_file::ReportFile;
 pub use privacy::report::Report;
 
-#[derive(Clone, Debug, Default, clap::Args)]
+#[derive(Clone, Debug, Default, clap::Args, serde::Deserialize)]
+#[serde(default, rename_all = "kebab-case")]
 pub struct Options {
     /// Database as for `souverain export` (postgres://…, sqlite:, csv:, jsonl: or json:), a snapshot, or a CAR file
     #[arg(value_name = "SOURCE|CID")]
+    #[serde(deserialize_with = "text::one")]
     pub input: OsString,
     /// Apply the rules in this TOML file
     #[arg(long, value_name = "FILE", required_unless_present = "draft")]
@@ -52,12 +55,14 @@ pub struct Options {
     pub draft: bool,
     /// Derive the pseudonyms from the key of this domain, which stays in the home [default: that of the rules, or `default`]
     #[arg(long, value_name = "NAME")]
+    #[serde(deserialize_with = "text::option")]
     pub domain: Option<Name>,
     /// Derive the pseudonyms from a key that is never stored
     #[arg(long, conflicts_with = "domain")]
     pub ephemeral: bool,
     /// Write the risk report to this new file, as .html, .json or .txt; can be repeated [default: text on standard error]
     #[arg(long = "report", value_name = "FILE")]
+    #[serde(rename = "report")]
     pub reports: Vec<PathBuf>,
     /// Run all checks and report the risks, but store neither a snapshot nor a key
     #[arg(long)]
@@ -66,6 +71,7 @@ pub struct Options {
     pub encryption: EncryptionOptions,
     /// Decrypt the snapshot with the identities in this file, in addition to the home's own; can be repeated
     #[arg(long = "identity", short = 'i', value_name = "FILE")]
+    #[serde(rename = "identity")]
     pub identities: Vec<PathBuf>,
     #[command(flatten)]
     pub erasures: ErasureOptions,
@@ -73,12 +79,15 @@ pub struct Options {
     pub rows: RowOptions,
     /// Leave out the rows of a table that do not match a condition, with their children; can be repeated
     #[arg(long = "where", value_name = "TABLE=SQL")]
+    #[serde(deserialize_with = "text::list", rename = "where")]
     pub filters: Vec<Filter>,
     /// Leave out the rows of tables that match this pattern; can be repeated
     #[arg(long = "exclude-table", value_name = "PATTERN")]
+    #[serde(rename = "exclude-table")]
     pub exclude_tables: Vec<String>,
     /// Read only this source of the snapshot (see `souverain show`); can be repeated
     #[arg(long = "source", value_name = "NAME")]
+    #[serde(rename = "source")]
     pub source_names: Vec<String>,
     #[command(flatten)]
     pub csv: DialectOptions,
@@ -97,6 +106,7 @@ type OnEvent<'a> = &'a mut dyn FnMut(Event<'_>) -> Result<(), Error>;
 
 /// Masks a database by the rules, searches the copy for identifiers, stores it as a snapshot, and adds an entry to the log.
 pub fn run(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Result<Report, Error> {
+    options.check()?;
     let request = options.request()?;
     let Some(path) = &options.rules else {
         return Err(Error::usage("cannot mask a database without rules"));
@@ -136,6 +146,11 @@ pub fn run(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Resul
 
 /// Returns proposed rules, as TOML with the reason beside each line.
 pub fn draft(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Result<String, Error> {
+    let options = &Options {
+        draft: true,
+        ..options.clone()
+    };
+    options.check()?;
     let given = options.request()?.map;
     let home = session.open_home_if_any()?;
     let made = options.with_database(session, on_event, |database, trees| {
@@ -169,6 +184,31 @@ pub fn draft(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Res
 }
 
 impl Options {
+    /// Refuses what the command line refuses: values out of their range, and options that do not fit together.
+    pub fn check(&self) -> Result<(), InvalidOption> {
+        required("a source", !self.input.is_empty())?;
+        required("'--rules'", self.rules.is_some() || self.draft)?;
+        let (domain, ephemeral) = (
+            ("domain", self.domain.is_some()),
+            ("ephemeral", self.ephemeral),
+        );
+        for other in [
+            ("rules", self.rules.is_some()),
+            domain,
+            ephemeral,
+            ("report", !self.reports.is_empty()),
+            ("dry-run", self.dry_run),
+            ("where", !self.filters.is_empty()),
+        ] {
+            conflict(("draft", self.draft), other)?;
+        }
+        conflict(ephemeral, domain)?;
+        self.encryption.check()?;
+        self.erasures.check()?;
+        self.rows.check()?;
+        self.csv.check()
+    }
+
     fn request(&self) -> Result<Request, Error> {
         self.csv.check_input(&self.input)?;
         let request = self.rows.request(Map {

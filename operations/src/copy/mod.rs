@@ -14,7 +14,12 @@ use protocol::capsule::Mode;
 use serde::{Serialize, Serializer};
 use snapshot::{catalog, home::Home};
 
-use crate::{Error, Session, input::SnapshotRef, text::in_seconds};
+use crate::{
+    Error, Session,
+    input::SnapshotRef,
+    settings::{InvalidOption, required, text},
+    text::in_seconds,
+};
 
 pub use self::{
     add::parse_address,
@@ -25,13 +30,16 @@ pub use self::{
 pub use snapshot::name::Name;
 
 /// Snapshots to copy, and their holders.
-#[derive(Clone, Debug, Default, clap::Args)]
+#[derive(Clone, Debug, Default, clap::Args, serde::Deserialize)]
+#[serde(default, rename_all = "kebab-case")]
 pub struct Options {
     /// Snapshot: a CID, its start, a tag, or `latest` (see `souverain list --help`)
     #[arg(value_name = "CID", required = true)]
+    #[serde(deserialize_with = "text::list")]
     pub snapshots: Vec<SnapshotRef>,
     /// Copy to the holder of this name; can be repeated
     #[arg(id = "holders", long = "to", value_name = "NAME", required = true)]
+    #[serde(deserialize_with = "text::list", rename = "to")]
     pub holders: Vec<Name>,
 }
 
@@ -62,6 +70,7 @@ pub struct Copied {
 
 /// Copies snapshots to holders. Goes on after a holder has failed, and returns the first error.
 pub fn run(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Result<(), Error> {
+    options.check()?;
     let home = session.open_home()?;
     let holders = options.find_holders(&home).collect::<Result<Vec<_>, _>>()?;
     let store = session.open_store_to_read("copy")?;
@@ -83,6 +92,12 @@ pub fn run(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Resul
 }
 
 impl Options {
+    /// Refuses options without a snapshot or without a holder.
+    pub fn check(&self) -> Result<(), InvalidOption> {
+        required("a snapshot", !self.snapshots.is_empty())?;
+        required("'--to <NAME>'", !self.holders.is_empty())
+    }
+
     /// Looks up the holders in a home.
     pub fn find_holders(&self, home: &Home) -> impl Iterator<Item = Result<Settings, CopyError>> {
         self.holders

@@ -75,6 +75,7 @@ pub fn run(
     options: &Options,
     on_event: &mut dyn FnMut(Event<'_>) -> Result<(), Error>,
 ) -> Result<(), Error> {
+    options.check()?;
     session.logged(|| drill_if_due(session, options, on_event))
 }
 

@@ -18,15 +18,18 @@ use crate::{
     input::{Age, KeyOptions, SnapshotRef, TimeLimit, read_signed},
     pull::read_swarm_key,
     restore::parse_targets,
+    settings::{InvalidOption, text},
 };
 
 /// Maximum size of a capsule file in bytes.
 const CAPSULE_SIZE_MAX: usize = 16 << 20;
 
-#[derive(Clone, Debug, clap::Args)]
+#[derive(Clone, Debug, clap::Args, serde::Deserialize)]
+#[serde(default = "Options::of_latest", rename_all = "kebab-case")]
 pub struct Options {
     /// Full CID of the snapshot, or its name if this home lists it
     #[arg(value_name = "CID")]
+    #[serde(deserialize_with = "text::one")]
     pub snapshot: SnapshotRef,
     #[command(flatten)]
     pub keys: KeyOptions,
@@ -38,6 +41,7 @@ pub struct Options {
     pub block: Vec<String>,
     /// Compare with the live source at this path or URL, or with `none`. With SOURCE=, can be repeated [default: where it was exported from]
     #[arg(long, value_name = "[SOURCE=]LOCATION")]
+    #[serde(deserialize_with = "text::list")]
     pub against: Vec<OsString>,
     /// Name at most this many differing rows or files of each table or file tree
     #[arg(long, value_name = "N", default_value_t = 10)]
@@ -50,6 +54,7 @@ pub struct Options {
     pub check: Vec<String>,
     /// Stop each check after this time
     #[arg(long, value_name = "TIME", default_value = "1h")]
+    #[serde(deserialize_with = "text::one")]
     pub check_timeout: TimeLimit,
     /// Open an erasable snapshot with this capsule, from `souverain get --capsule`, instead of the one in the home
     #[arg(long, value_name = "FILE")]
@@ -73,9 +78,11 @@ pub struct Options {
     pub statement: Option<PathBuf>,
     /// Do nothing if the last drill of the same sources and tags passed within this time, such as 30d, with at least these blocks and as many checks
     #[arg(long, value_name = "AGE")]
+    #[serde(deserialize_with = "text::option")]
     pub every: Option<Age>,
     /// Sources of the plan that runs the drill. Such a drill names no rows.
     #[arg(skip)]
+    #[serde(skip)]
     pub plan_sources: Option<Vec<String>>,
 }
 
@@ -109,6 +116,18 @@ impl Options {
             every: None,
             plan_sources: None,
         }
+    }
+
+    fn of_latest() -> Self {
+        Self::new(SnapshotRef::Latest {
+            source: None,
+            skipped: 0,
+        })
+    }
+
+    /// Refuses options that do not fit together.
+    pub fn check(&self) -> Result<(), InvalidOption> {
+        self.erasures.check()
     }
 
     /// Returns true if an earlier drill was at least as strict. Statements count checks, but do not quote them.

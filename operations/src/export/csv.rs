@@ -9,16 +9,23 @@ use connectors::{
 use privacy::detect::names_a_person;
 use protocol::{dialect::Dialect, manifest::Engine, text::Encoding};
 
-use crate::{Error, Session, text::Printable};
+use crate::{
+    Error, Session,
+    settings::{InvalidOption, conflict, text},
+    text::Printable,
+};
 
-#[derive(Clone, Debug, Default, clap::Args)]
+#[derive(Clone, Debug, Default, clap::Args, serde::Deserialize)]
 #[command(next_help_heading = "CSV files")]
+#[serde(default, rename_all = "kebab-case")]
 pub struct DialectOptions {
     /// Split values at this sign, such as ';' or tab [default: detected]
     #[arg(long, value_name = "SIGN")]
+    #[serde(deserialize_with = "text::option")]
     pub separator: Option<Separator>,
     /// Read the text in this encoding, such as windows-1252 or macintosh [default: detected]
     #[arg(long, value_name = "NAME")]
+    #[serde(deserialize_with = "text::option")]
     pub encoding: Option<Encoding>,
     /// Skip this many lines above the table; the snapshot keeps their text [default: detected]
     #[arg(long, value_name = "N")]
@@ -39,6 +46,7 @@ pub struct DialectOptions {
     #[arg(long)]
     pub fill_short_rows: bool,
     #[arg(skip)]
+    #[serde(skip)]
     pub findings: Findings,
 }
 
@@ -50,6 +58,10 @@ pub struct DetectedDialect {
 }
 
 impl DialectOptions {
+    pub(crate) fn check(&self) -> Result<(), InvalidOption> {
+        conflict(("header", self.header), ("no-header", self.no_header))
+    }
+
     pub(crate) fn options(&self) -> CsvOptions {
         CsvOptions {
             separator: self.separator,
@@ -70,12 +82,12 @@ impl DialectOptions {
         };
         match self.options() == only_header && !connectors::has_prefix(input) {
             true => Ok(()),
-            false => self.check(std::slice::from_ref(input)),
+            false => self.check_sources(std::slice::from_ref(input)),
         }
     }
 
     /// Refuses options that would have no effect on these sources.
-    pub(crate) fn check(&self, sources: &[OsString]) -> Result<(), Error> {
+    pub(crate) fn check_sources(&self, sources: &[OsString]) -> Result<(), Error> {
         let is_csv = |source: &OsString| connectors::engine_of(source) == Some(Engine::CSV);
         if self.options() == CsvOptions::default() || sources.iter().any(is_csv) {
             return Ok(());

@@ -8,9 +8,11 @@ use snapshot::{home::Home, keys::RecipientSet};
 use crate::{
     Error, Session,
     input::{new_tag, passphrase},
+    settings::{InvalidOption, conflict},
 };
 
-#[derive(Clone, Debug, Default, clap::Args)]
+#[derive(Clone, Debug, Default, clap::Args, serde::Deserialize)]
+#[serde(default, rename_all = "kebab-case")]
 pub struct EncryptionOptions {
     /// Also encrypt to this recipient: age1…, the name of a peer, an SSH public key, a recipient of an age plugin, or a file with recipients; can be repeated
     #[arg(long, value_name = "RECIPIENT")]
@@ -29,10 +31,12 @@ pub struct EncryptionOptions {
     pub post_quantum: bool,
     /// Label the snapshot; other commands accept the label in place of the CID; can be repeated
     #[arg(long = "tag", value_name = "TAG", value_parser = new_tag)]
+    #[serde(rename = "tag")]
     pub tags: Vec<String>,
 }
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum, serde::Deserialize)]
+#[serde(rename_all = "kebab-case")]
 pub enum KeyMode {
     /// In the snapshot, encrypted: a CID and an identity are enough to restore
     #[default]
@@ -42,6 +46,16 @@ pub enum KeyMode {
 }
 
 impl EncryptionOptions {
+    pub(crate) fn check(&self) -> Result<(), InvalidOption> {
+        let to = ("to", !self.to.is_empty());
+        conflict(("passphrase", self.passphrase), to)?;
+        conflict(("passphrase-file", self.passphrase_file.is_some()), to)?;
+        self.tags.iter().try_for_each(|tag| {
+            let checked = new_tag(tag).map(drop);
+            checked.map_err(|cause| InvalidOption::value("tag <TAG>", tag, cause))
+        })
+    }
+
     pub(crate) fn mode(&self) -> Mode {
         match self.mode {
             KeyMode::Portable => Mode::Portable,

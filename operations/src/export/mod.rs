@@ -69,6 +69,7 @@ pub fn run(
     options: &Options,
     on_event: OnEvent<'_>,
 ) -> Result<ExportReport, Error> {
+    options.check()?;
     if options.tenant.draft {
         return Err(Error::usage("cannot export and draft a map at once"));
     }
@@ -81,6 +82,7 @@ pub fn run(
 
 /// Returns a complete map for the exports of a tenant, as TOML with the reason beside each line.
 pub fn draft(session: &Session, options: &Options) -> Result<String, Error> {
+    options.check()?;
     options.warn_of_passwords(session)?;
     options.check_selection()?;
     (options.tenant).draft(session, &options.sources, &options.source_options(None)?)
@@ -110,14 +112,14 @@ impl Options {
     }
 
     /// Checks that the sources can be opened, and the recipients read.
-    pub fn check(&self, session: &Session, home: &Home) -> Result<(), Error> {
+    pub fn check_sources(&self, session: &Session, home: &Home) -> Result<(), Error> {
         self.check_selection()?;
         self.encryption.recipients(session, Some(home))?;
         self.with_sources(session, Some(home), |_, _| Ok(()))
     }
 
     fn check_selection(&self) -> Result<(), Error> {
-        self.csv.check(&self.sources)?;
+        self.csv.check_sources(&self.sources)?;
         // The sources of a tenant can come from `--from` and `--files`.
         match self.tenant.rows.has_tenant() {
             true => Ok(()),

@@ -7,12 +7,14 @@ use snapshot::{
 };
 use store::Store;
 
-use crate::{Error, Session, input::PurgeAge, text::Printable};
+use crate::{Error, Session, input::PurgeAge, settings::text, text::Printable};
 
-#[derive(Clone, Copy, Debug, Default, clap::Args)]
+#[derive(Clone, Copy, Debug, Default, clap::Args, serde::Deserialize)]
+#[serde(default, rename_all = "kebab-case")]
 pub struct OneTimeOptions {
     /// Encrypt parts of old data again so that rows and files deleted this long ago, such as 30d, are not in the snapshot; with `now`, none are [default: after 180 to 360 days]
     #[arg(long, value_name = "AGE|now")]
+    #[serde(deserialize_with = "text::option")]
     pub purge_deleted: Option<PurgeAge>,
     /// Accept that sources are empty, much smaller than before or without a mounted disk, and compare the next exports with the new sizes
     #[arg(long)]

@@ -5,16 +5,21 @@ use std::{ffi::OsString, path::PathBuf};
 use super::{
     DialectOptions, EncryptionOptions, OneTimeOptions, RereadOptions, Selection, TenantOptions,
 };
-use crate::pin::{KuboOptions, ServiceOptions};
+use crate::{
+    pin::{KuboOptions, ServiceOptions},
+    settings::{InvalidOption, conflict, in_range, required, text},
+};
 
 const LEVEL: i32 = 3;
 const STDIN_NAME: &str = "stdin";
 const COMMIT_EVERY_MIB: u64 = 64;
 
-#[derive(Clone, Debug, clap::Args)]
+#[derive(Clone, Debug, clap::Args, serde::Deserialize)]
+#[serde(default, rename_all = "kebab-case")]
 pub struct Options {
     /// Directories, files and databases to export
     #[arg(value_name = "SOURCE", required_unless_present = "from")]
+    #[serde(deserialize_with = "text::list")]
     pub sources: Vec<OsString>,
     #[command(flatten)]
     pub encryption: EncryptionOptions,
@@ -57,6 +62,12 @@ pub struct Options {
     pub tenant: TenantOptions,
 }
 
+impl Default for Options {
+    fn default() -> Self {
+        Self::new([""; 0])
+    }
+}
+
 impl Options {
     /// Returns the default options for directories, files and databases, such as `sqlite:shop.sqlite`.
     pub fn new(sources: impl IntoIterator<Item = impl Into<OsString>>) -> Self {
@@ -78,5 +89,44 @@ impl Options {
             csv: DialectOptions::default(),
             tenant: TenantOptions::default(),
         }
+    }
+
+    /// Refuses what the command line refuses: values out of their range, and options that do not fit together.
+    pub fn check(&self) -> Result<(), InvalidOption> {
+        let (tenant, car) = (&self.tenant, ("car", self.car.is_some()));
+        required(
+            "a source",
+            !self.sources.is_empty() || tenant.from.is_some(),
+        )?;
+        if tenant.from.is_some() && !self.sources.is_empty() {
+            return Err(InvalidOption::new(
+                "from",
+                "'--from' cannot be used with sources",
+            ));
+        }
+        in_range("level <N>", &self.level, 1..=19)?;
+        in_range("commit-every <MIB>", &self.commit_every, 1..=1024)?;
+        conflict(
+            car,
+            (
+                "backend",
+                self.backend.backend != KuboOptions::default().backend,
+            ),
+        )?;
+        conflict(car, ("pin-service", self.service.pin_service.is_some()))?;
+        conflict(car, ("dry-run", self.dry_run))?;
+        conflict(("draft", tenant.draft), car)?;
+        conflict(("draft", tenant.draft), ("dry-run", self.dry_run))?;
+        conflict(
+            ("files-from", self.selection.files_from.is_some()),
+            tenant.rows.any_tenant(),
+        )?;
+        conflict(
+            ("table", !self.selection.tables.is_empty()),
+            tenant.rows.any_tenant(),
+        )?;
+        self.encryption.check()?;
+        self.csv.check()?;
+        tenant.check()
     }
 }

@@ -6,12 +6,14 @@ use snapshot::{
     export::{Destination, FullRead},
 };
 
-use crate::{Error, input::Age};
+use crate::{Error, input::Age, settings::text};
 
-#[derive(Clone, Copy, Debug, Default, clap::Args)]
+#[derive(Clone, Copy, Debug, Default, clap::Args, serde::Deserialize)]
+#[serde(default, rename_all = "kebab-case")]
 pub struct RereadOptions {
     /// Read all files if the last export that did so is older than this, such as 30d
     #[arg(long, value_name = "AGE")]
+    #[serde(deserialize_with = "text::option")]
     pub reread_every: Option<Age>,
     /// Do not read files with unchanged times on FAT, FUSE, SMB and tmpfs either, although this can miss changes
     #[arg(long)]

@@ -7,13 +7,18 @@ use privacy::{
     subset::{ForeignRows, Request, Tenant},
 };
 
-use crate::Error;
+use crate::{
+    Error,
+    settings::{InvalidOption, requires, text},
+};
 
-#[derive(Clone, Debug, Default, clap::Args)]
+#[derive(Clone, Debug, Default, clap::Args, serde::Deserialize)]
 #[command(group(clap::ArgGroup::new("any_tenant").multiple(true)))]
+#[serde(default, rename_all = "kebab-case")]
 pub struct RowOptions {
     /// Select the rows of one tenant, such as tenant_id=42 or tenants.id=42, with their children and the parents that they need
     #[arg(long, value_name = "COLUMN=VALUE", group = "any_tenant")]
+    #[serde(deserialize_with = "text::option")]
     pub tenant: Option<Tenant>,
     /// Select the tenant that has this schema of PostgreSQL: its tables, and what they need of shared schemas
     #[arg(long, value_name = "NAME", group = "any_tenant")]
@@ -29,7 +34,8 @@ pub struct RowOptions {
     pub foreign_rows: Option<ForeignRowsAction>,
 }
 
-#[derive(Clone, Copy, Debug, clap::ValueEnum)]
+#[derive(Clone, Copy, Debug, clap::ValueEnum, serde::Deserialize)]
+#[serde(rename_all = "kebab-case")]
 pub enum ForeignRowsAction {
     /// Name the rows, and fail
     Refuse,
@@ -40,6 +46,18 @@ pub enum ForeignRowsAction {
 }
 
 impl RowOptions {
+    pub(crate) fn check(&self) -> Result<(), InvalidOption> {
+        requires(("shared", !self.shared.is_empty()), self.any_tenant())
+    }
+
+    /// Returns the name of the option that chooses a tenant, and true if it is set.
+    pub(super) fn any_tenant(&self) -> (&'static str, bool) {
+        match self.tenant_schema {
+            Some(_) => ("tenant-schema", true),
+            None => ("tenant", self.tenant.is_some()),
+        }
+    }
+
     /// Returns true if there is an option that only has an effect while rows are selected.
     pub(crate) fn describes_references(&self) -> bool {
         self.map.is_some() || self.foreign_rows.is_some()

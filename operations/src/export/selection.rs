@@ -17,14 +17,19 @@ use holders::copies::{Address, Settings};
 use protocol::{size, text};
 use snapshot::home::Home;
 
-use crate::{Error, Session, text::Printable};
+use crate::{
+    Error, Session,
+    settings::text::{list, option_with},
+    text::Printable,
+};
 
 const WINDOWS_PATH: &str =
     "it looks like a Windows path; write it with `/`, relative to the source";
 
 /// Options that choose a part of the sources to export.
-#[derive(Clone, Debug, Default, clap::Args)]
+#[derive(Clone, Debug, Default, clap::Args, serde::Deserialize)]
 #[command(next_help_heading = "Selection")]
+#[serde(default, rename_all = "kebab-case")]
 pub struct Selection {
     /// Leave out files that match this pattern, as in .gitignore, or a path that begins with the source; can be repeated
     #[arg(long, value_name = "PATTERN")]
@@ -37,6 +42,7 @@ pub struct Selection {
     pub exclude_caches: bool,
     /// Leave out files above this size, such as 100M or 2G
     #[arg(long, value_name = "SIZE", value_parser = size::parse)]
+    #[serde(deserialize_with = "read_size")]
     pub exclude_larger_than: Option<u64>,
     /// Leave out other file systems that are mounted below the source
     #[arg(long)]
@@ -46,9 +52,11 @@ pub struct Selection {
     pub files_from: Option<PathBuf>,
     /// Export only the rows of tables that match this pattern, such as orders or log_*; can be repeated
     #[arg(long = "table", value_name = "PATTERN", conflicts_with = "any_tenant")]
+    #[serde(deserialize_with = "list", rename = "table")]
     pub tables: Vec<TablePattern>,
     /// Leave out the rows of tables that match this pattern; can be repeated
     #[arg(long = "exclude-table", value_name = "PATTERN")]
+    #[serde(deserialize_with = "list", rename = "exclude-table")]
     pub exclude_tables: Vec<TablePattern>,
 }
 
@@ -141,6 +149,10 @@ impl Selection {
             without: self.exclude_tables.clone(),
         }
     }
+}
+
+fn read_size<'de, D: serde::Deserializer<'de>>(from: D) -> Result<Option<u64>, D::Error> {
+    option_with(from, size::parse)
 }
 
 /// Returns the folders in which directories hold the copies of a home. Damaged settings must not stop an export.

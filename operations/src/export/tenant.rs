@@ -16,11 +16,13 @@ use crate::{
     Error, Session,
     erasures::ErasureOptions,
     input::{KeyOptions, SnapshotInput},
+    settings::{InvalidOption, requires, text},
     text::Printable,
 };
 
-#[derive(Clone, Debug, Default, clap::Args)]
+#[derive(Clone, Debug, Default, clap::Args, serde::Deserialize)]
 #[command(next_help_heading = "One tenant")]
+#[serde(default, rename_all = "kebab-case")]
 pub struct TenantOptions {
     #[command(flatten)]
     pub rows: RowOptions,
@@ -29,6 +31,7 @@ pub struct TenantOptions {
     pub draft: bool,
     /// Select the files of the tenant, as in 'uploads/{tenant_id}/**', or in 'uploads/{TABLE.COLUMN}' for paths in a column; can be repeated
     #[arg(long, value_name = "PATTERN", requires = "any_tenant")]
+    #[serde(deserialize_with = "text::list")]
     pub files: Vec<FilePattern>,
     /// Read the rows and files from this snapshot or CAR file, instead of a SOURCE
     #[arg(
@@ -37,17 +40,21 @@ pub struct TenantOptions {
         requires = "any_tenant",
         conflicts_with = "sources"
     )]
+    #[serde(deserialize_with = "text::option")]
     pub from: Option<SnapshotInput>,
     /// Read only this source of the snapshot (see `souverain show`); can be repeated
     #[arg(long = "source", value_name = "NAME", requires = "from")]
+    #[serde(rename = "source")]
     pub source_names: Vec<String>,
     /// Decrypt the snapshot with the identities in this file, in addition to the home's own; can be repeated
     #[arg(long = "identity", short = 'i', value_name = "FILE", requires = "from")]
+    #[serde(rename = "identity")]
     pub identities: Vec<PathBuf>,
     #[command(flatten)]
     pub erasures: ErasureOptions,
     /// References that a plan declares.
     #[arg(skip)]
+    #[serde(skip)]
     pub references: Vec<DeclaredReference>,
 }
 
@@ -58,6 +65,17 @@ pub(super) struct OpenSources<'a> {
 }
 
 impl TenantOptions {
+    pub(crate) fn check(&self) -> Result<(), InvalidOption> {
+        let (tenant, from) = (self.rows.any_tenant(), ("from", self.from.is_some()));
+        requires(("draft", self.draft), tenant)?;
+        requires(("files", !self.files.is_empty()), tenant)?;
+        requires(from, tenant)?;
+        requires(("source", !self.source_names.is_empty()), from)?;
+        requires(("identity", !self.identities.is_empty()), from)?;
+        self.rows.check()?;
+        self.erasures.check()
+    }
+
     /// Opens the sources, and calls `f` with them. With `--tenant`, first selects the rows and the files.
     pub(super) fn with_sources<T>(
         &self,

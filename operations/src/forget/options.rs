@@ -2,20 +2,22 @@
 
 use super::RuleOptions;
 use crate::{
-    Error,
     input::{CID_START, KeyOptions, SnapshotRef},
     pin::KuboOptions,
     prune,
+    settings::{InvalidOption, requires, text},
 };
 
 /// Minimum length of an abbreviated CID. All CIDs of snapshots begin with `bafybei`, so a short one could match a wrong
 /// snapshot after a typing error.
 const PREFIX_LEN_MIN: usize = 15;
 
-#[derive(Clone, Debug, Default, clap::Args)]
+#[derive(Clone, Debug, Default, clap::Args, serde::Deserialize)]
+#[serde(default, rename_all = "kebab-case")]
 pub struct Options {
     /// Snapshot to forget: its CID, at least the first 15 characters, or a tag that no other snapshot has
     #[arg(value_name = "CID", conflicts_with = "RuleOptions", value_parser = parse_snapshot)]
+    #[serde(deserialize_with = "text::list")]
     pub snapshots: Vec<SnapshotRef>,
     #[command(flatten)]
     pub rules: RuleOptions,
@@ -49,38 +51,34 @@ pub struct Options {
     pub dry_run: bool,
     /// Name of the running plan, for the commands that warnings propose.
     #[arg(skip)]
+    #[serde(skip)]
     pub plan: Option<String>,
     /// Keeps a dry run from finding out how much space would be freed, which takes as long as a prune.
     #[arg(skip)]
+    #[serde(skip)]
     pub skips_estimate: bool,
 }
 
 impl Options {
     /// Refuses options that choose no snapshots, or that may choose other ones than were meant.
-    pub fn check(&self) -> Result<(), Error> {
+    pub fn check(&self) -> Result<(), InvalidOption> {
         let has_rules = !self.rules.is_empty();
         if self.snapshots.is_empty() && !has_rules {
-            return Err(Error::usage("no CID and no rule was passed")
+            return Err(InvalidOption::new("", "no CID and no rule was passed")
                 .with_hint("name snapshots to forget, or pass a rule for those to keep, such as `--keep-last 3`"));
         }
         if !self.snapshots.is_empty() && (has_rules || self.tag.is_some() || self.accept_gap) {
-            return Err(Error::usage(
+            return Err(InvalidOption::new(
+                "",
                 "cannot forget both named snapshots and by rules",
             ));
         }
-        if self
-            .rules
-            .rules(None)
-            .periods
-            .iter()
-            .any(|(_, count)| *count == 0)
-        {
-            return Err(Error::usage("a rule must keep at least 1 snapshot"));
-        }
+        self.rules.check()?;
+        requires(("leftovers", self.leftovers), ("prune", self.prune))?;
         self.snapshots
             .iter()
             .try_for_each(check_snapshot)
-            .map_err(Error::usage)
+            .map_err(|message| InvalidOption::new("snapshots", message))
     }
 
     pub(super) fn of_prune(&self) -> prune::Options {

@@ -7,14 +7,20 @@ use snapshot::{
     retention::{Period, Rules},
 };
 
-use crate::{Error, input::Age, text::Printable};
+use crate::{
+    Error,
+    input::Age,
+    settings::{InvalidOption, text},
+    text::Printable,
+};
 
 /// Number of existing tags that an error names.
 const NAMED_TAGS_MAX: usize = 10;
 
 /// Rules for the snapshots to keep. A snapshot stays if one of them keeps it.
-#[derive(Clone, Debug, Default, clap::Args)]
+#[derive(Clone, Debug, Default, clap::Args, serde::Deserialize)]
 #[command(next_help_heading = "Rules")]
+#[serde(default, rename_all = "kebab-case")]
 pub struct RuleOptions {
     /// Keep the last N snapshots
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
@@ -36,6 +42,7 @@ pub struct RuleOptions {
     pub keep_yearly: Option<u32>,
     /// Keep snapshots that are at most this much older than the newest one, such as 12h, 30d, 6mo or 1y
     #[arg(long, value_name = "AGE")]
+    #[serde(deserialize_with = "text::option")]
     pub keep_within: Option<Age>,
     /// Keep all snapshots with this label; can be repeated
     #[arg(long, value_name = "TAG")]
@@ -43,6 +50,25 @@ pub struct RuleOptions {
 }
 
 impl RuleOptions {
+    pub(super) fn check(&self) -> Result<(), InvalidOption> {
+        let counts = [
+            ("keep-last <N>", self.keep_last),
+            ("keep-hourly <N>", self.keep_hourly),
+            ("keep-daily <N>", self.keep_daily),
+            ("keep-weekly <N>", self.keep_weekly),
+            ("keep-monthly <N>", self.keep_monthly),
+            ("keep-yearly <N>", self.keep_yearly),
+        ];
+        match counts.iter().find(|(_, count)| *count == Some(0)) {
+            Some((option, _)) => Err(InvalidOption::value(
+                option,
+                0,
+                "a rule must keep at least 1 snapshot",
+            )),
+            None => Ok(()),
+        }
+    }
+
     /// Returns true if there is no rule.
     pub fn is_empty(&self) -> bool {
         self.rules(None).is_empty()

@@ -10,10 +10,12 @@ use snapshot::{
 use super::{passphrase, secrets};
 use crate::{Error, Reporter};
 
-#[derive(Clone, Debug, Default, clap::Args)]
+#[derive(Clone, Debug, Default, clap::Args, serde::Deserialize)]
+#[serde(default, rename_all = "kebab-case")]
 pub struct KeyOptions {
     /// Decrypt with the identities in this file, in addition to the home's own; can be repeated
     #[arg(long = "identity", short = 'i', value_name = "FILE")]
+    #[serde(rename = "identity")]
     pub identities: Vec<PathBuf>,
     /// Decrypt with the passphrase in the first line of this file (or set SOUVERAIN_PASSPHRASE)
     #[arg(long, value_name = "FILE")]

@@ -18,7 +18,8 @@ const FORM: &str =
     "write `bearer:TOKEN` or `basic:USER:PASSWORD`, as in API.Authorizations of Kubo";
 
 /// Options of commands that can use a Kubo node.
-#[derive(Clone, Debug, clap::Args)]
+#[derive(Clone, Debug, clap::Args, serde::Deserialize)]
+#[serde(default, rename_all = "kebab-case")]
 pub struct KuboOptions {
     /// Use only this home (embedded), or also a Kubo node, by the URL, multiaddr or unix:PATH of its RPC API
     // Parsed later: clap prints values that it rejects, and this one can contain a password.

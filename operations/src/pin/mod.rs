@@ -13,20 +13,24 @@ use snapshot::{catalog, home::Home};
 use store::Store;
 
 use self::service::Request;
-use crate::{Error, Session, history::record_copy, input::SnapshotRef};
+use crate::{Error, Session, history::record_copy, input::SnapshotRef, settings::text};
 
 pub use self::{kubo::KuboOptions, service::ServiceOptions};
 pub use holders::pinning::{PinStatus, ServiceName};
 
 /// Snapshot to pin, and the places for it.
-#[derive(Clone, Debug, clap::Args)]
+#[derive(Clone, Debug, clap::Args, serde::Deserialize)]
+#[serde(rename_all = "kebab-case")]
 pub struct Options {
     /// Snapshot: a CID, its start, a tag, or `latest` (see `souverain list --help`)
     #[arg(value_name = "CID")]
+    #[serde(deserialize_with = "text::one")]
     pub snapshot: SnapshotRef,
     #[command(flatten)]
+    #[serde(default)]
     pub backend: KuboOptions,
     #[command(flatten)]
+    #[serde(default)]
     pub service: ServiceOptions,
 }
 

@@ -16,6 +16,7 @@ use super::{PinStatus, ServiceName};
 use crate::{
     Error, Session,
     input::{TimeLimit, secrets},
+    settings::text,
 };
 
 /// Default time to wait for a pinning service.
@@ -36,14 +37,17 @@ pub struct AddOptions {
 }
 
 /// Options of commands that can use a pinning service.
-#[derive(Clone, Debug, Default, clap::Args)]
+#[derive(Clone, Debug, Default, clap::Args, serde::Deserialize)]
+#[serde(default, rename_all = "kebab-case")]
 pub struct ServiceOptions {
     /// Ask this pinning service to store a copy of the snapshot (see `souverain pin service`)
     #[arg(long, value_name = "NAME")]
+    #[serde(deserialize_with = "text::option")]
     pub pin_service: Option<ServiceName>,
     /// Wait at most this long, such as 600s or 10m, for the pinning service and for other commands that write to this home; with 0, return once the service accepts the request [default: 60s for the service]
     // Has the id of the global option, and replaces it here.
     #[arg(long, value_name = "TIME")]
+    #[serde(deserialize_with = "text::option")]
     pub wait: Option<TimeLimit>,
 }
 

@@ -22,6 +22,7 @@ use crate::{
         verify::{Requirements, Verdict},
     },
     repair::Repaired,
+    settings::{InvalidOption, conflict, required, text},
 };
 
 pub use self::{
@@ -31,10 +32,12 @@ pub use self::{
 };
 pub use audit::statement::{Claim, Statement};
 
-#[derive(Clone, Debug, Default, clap::Args)]
+#[derive(Clone, Debug, Default, clap::Args, serde::Deserialize)]
+#[serde(default, rename_all = "kebab-case")]
 pub struct Options {
     /// Snapshot (see `souverain list`), a CAR file, or a folder of `souverain get`; or another file
     #[arg(value_name = "CID|FILE|DIR", required_unless_present = "all")]
+    #[serde(deserialize_with = "text::option")]
     pub input: Option<SnapshotInput>,
     /// Verify all snapshots in this home; segments that several of them contain are read once
     #[arg(long, conflicts_with = "input")]
@@ -44,6 +47,7 @@ pub struct Options {
     pub keyless: bool,
     /// Verify only a random share of the segments, such as 5%
     #[arg(long, value_name = "PERCENT")]
+    #[serde(deserialize_with = "text::option")]
     pub sample: Option<Percentage>,
     /// Fetch damaged and missing blocks from holders, and verify again; with --all, also for copies held for peers
     #[arg(long, conflicts_with = "sample")]
@@ -73,12 +77,13 @@ pub enum Event<'a> {
 
 type OnEvent<'a> = dyn FnMut(Event<'_>) -> Result<(), Error> + 'a;
 
-/// Verifies the input, or all snapshots if there is none. Damage is an error for which [`Error::is_unverified`] is true.
+/// Verifies the input, or all snapshots. Damage is an error for which [`Error::is_unverified`] is true.
 pub fn run(
     session: &Session,
     options: &Options,
     on_event: &mut dyn FnMut(Event<'_>) -> Result<(), Error>,
 ) -> Result<(), Error> {
+    options.check()?;
     let verifier = Verifier {
         session,
         options,
@@ -87,6 +92,26 @@ pub fn run(
     match options.repair {
         true => verifier.verify_and_repair(),
         false => verifier.verify(),
+    }
+}
+
+impl Options {
+    /// Refuses what the command line refuses: values out of their range, and options that do not fit together.
+    pub fn check(&self) -> Result<(), InvalidOption> {
+        required("a snapshot or '--all'", self.input.is_some() || self.all)?;
+        if self.all && self.input.is_some() {
+            return Err(InvalidOption::new(
+                "all",
+                "'--all' cannot be used with a snapshot",
+            ));
+        }
+        let keyless = ("keyless", self.keyless);
+        conflict(keyless, ("identity", !self.keys.identities.is_empty()))?;
+        conflict(
+            keyless,
+            ("passphrase-file", self.keys.passphrase_file.is_some()),
+        )?;
+        conflict(("repair", self.repair), ("sample", self.sample.is_some()))
     }
 }
 

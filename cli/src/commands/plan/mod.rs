@@ -77,7 +77,7 @@ impl CheckArgs {
         hosted::warn(context, home.path(), plans.iter().map(|plan| &plan.name))?;
         for plan in &plans {
             let export = plan.export(&[])?;
-            let checked = export.check(context, &home);
+            let checked = export.check_sources(context, &home);
             checked.map_err(|error| match plans.len() {
                 1 => error,
                 _ => error.with_more_hints(&format!("this concerns the plan {}", plan.name)),
