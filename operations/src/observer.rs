@@ -80,6 +80,8 @@ pub struct Reporter {
 
 #[derive(Default)]
 struct Tally {
+    /// Codes that a use case expects.
+    expected: Vec<&'static str>,
     /// Codes, and parts of texts, that the user accepts.
     accepted: Vec<String>,
     /// Number of other serious warnings.
@@ -126,6 +128,24 @@ impl Reporter {
         self.tally().accepted.extend_from_slice(accepted);
     }
 
+    /// Accepts all warnings that have one of these codes, whatever their texts are.
+    pub(crate) fn expect_warnings(&self, codes: impl IntoIterator<Item = &'static str>) {
+        self.tally().expected.extend(codes);
+    }
+
+    /// Calls `work` with a count that begins at zero. Warnings that `work` accepts count again after it has returned.
+    pub(crate) fn counting_anew<T>(&self, work: impl FnOnce() -> T) -> T {
+        let outer = std::mem::take(&mut *self.tally());
+        self.accept_warnings(&outer.accepted);
+        let result = work();
+        let mut tally = self.tally();
+        *tally = Tally {
+            others: outer.others + tally.others,
+            ..outer
+        };
+        result
+    }
+
     /// Returns the number of serious warnings that were not accepted.
     pub fn unaccepted_warnings(&self) -> u64 {
         self.tally().others
@@ -141,7 +161,8 @@ impl Reporter {
 
     fn accepts(&self, code: &str, text: &str) -> bool {
         let mut tally = self.tally();
-        let is_accepted = (tally.accepted.iter()).any(|one| one == code || text.contains(one));
+        let is_accepted = tally.expected.contains(&code)
+            || (tally.accepted.iter()).any(|one| one == code || text.contains(one));
         tally.others += u64::from(!is_accepted);
         is_accepted
     }
@@ -164,5 +185,19 @@ mod tests {
         }
         reporter.caution("dialect", "z").expect("reports");
         assert_eq!(reporter.unaccepted_warnings(), 1);
+    }
+
+    #[test]
+    fn one_run_neither_counts_nor_accepts_the_warnings_of_another() {
+        let reporter = Reporter::new(Silent);
+        let run = |expected: &[&'static str]| {
+            reporter.counting_anew(|| {
+                reporter.expect_warnings(expected.iter().copied());
+                reporter.warn("gap", "no-key").expect("reports");
+                reporter.unaccepted_warnings()
+            })
+        };
+        assert_eq!([run(&[]), run(&["gap"]), run(&["no-key"])], [1, 0, 1]);
+        assert_eq!(reporter.unaccepted_warnings(), 2);
     }
 }
