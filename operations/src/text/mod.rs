@@ -1,5 +1,6 @@
 //! Formats values for people.
 
+mod quoting;
 mod source_labels;
 mod time;
 
@@ -8,6 +9,7 @@ use std::{collections::BTreeSet, fmt};
 use cid::Cid;
 use serde::Serializer;
 
+pub use quoting::{shell_quoted, unit_quoted};
 pub use source_labels::SourceLabels;
 pub use time::{day, file_time, in_seconds, iso_time, local_time};
 
