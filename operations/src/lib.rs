@@ -51,6 +51,7 @@ pub mod pull;
 pub mod recipients;
 pub mod repair;
 pub mod restore;
+pub mod run;
 pub mod session;
 pub mod settings;
 pub mod share;

@@ -49,12 +49,3 @@ impl Command {
 pub(super) fn print(context: &Context, file: &Written) -> Result<(), Error> {
     context.ui.print_result("car", file, &file.path)
 }
-
-pub(super) fn replace_copy(
-    context: &Context,
-    home: &snapshot::home::Home,
-    root: &cid::Cid,
-    path: &Path,
-) -> Result<(), Error> {
-    car::replace_copy(context, home, root, path, &mut |file| print(context, file))
-}

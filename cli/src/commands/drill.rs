@@ -63,15 +63,6 @@ struct JsonNotDue<'a> {
 }
 
 impl Args {
-    pub(super) fn run_in_plan(
-        mut self,
-        context: &Context,
-        sources: &[String],
-    ) -> Result<(), Error> {
-        self.options.plan_sources = Some(sources.to_vec());
-        self.run(context)
-    }
-
     pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
         drill::run(context, &self.options, &mut |event| print(context, event))
     }

@@ -63,7 +63,7 @@ impl Command {
 
     pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
         match self {
-            Self::Add(options) => add(context, &options),
+            Self::Add(options) => pin::run(context, &options, &mut printer(context)),
             Self::List(location) => {
                 let pins = pin::list(context, &location)?;
                 pins.iter().try_for_each(|pin| print_pin(context, pin))
@@ -103,10 +103,10 @@ impl ServiceCommand {
     }
 }
 
-/// Pins a snapshot, and prints its CID once.
-pub(super) fn add(context: &Context, options: &pin::Options) -> Result<(), Error> {
+/// Returns a function that prints the results for one snapshot, and its CID once.
+pub(super) fn printer(context: &Context) -> impl FnMut(Event<'_>) -> Result<(), Error> {
     let mut is_first = true;
-    pin::run(context, options, &mut |event| {
+    move |event| {
         let (Event::Pinned(pin::Pinned { cid, .. })
         | Event::Requested(service::Request { cid, .. })) = event;
         print(
@@ -114,7 +114,7 @@ pub(super) fn add(context: &Context, options: &pin::Options) -> Result<(), Error
             event,
             std::mem::take(&mut is_first).then_some(cid.as_str()),
         )
-    })
+    }
 }
 
 /// Prints the result at one place. Without `--json`, standard output gets only `text`.
@@ -159,16 +159,4 @@ fn without_embedded(backend: clap::Arg) -> clap::Arg {
         .help("Use the Kubo node with this URL, multiaddr or unix:PATH of its RPC API")
         .value_name("kubo=URL")
         .hide_default_value(true)
-}
-
-#[derive(Debug, clap::Args)]
-pub(crate) struct AddArgs {
-    #[command(flatten)]
-    pub(super) options: pin::Options,
-}
-
-impl AddArgs {
-    pub(super) fn run(self, context: &Context) -> Result<(), Error> {
-        add(context, &self.options)
-    }
 }

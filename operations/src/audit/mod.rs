@@ -16,7 +16,10 @@ use serde::Serialize;
 use snapshot::{clock, home::Home};
 
 use self::files::ReportFiles;
-use crate::{Error, Session};
+use crate::{
+    Error, Session,
+    plan::{self, LastRun},
+};
 
 /// Directories below HOME in which people usually keep identities.
 const KEY_DIRECTORIES: [&str; 5] = ["", ".ssh", ".age", ".config/age", ".config/sops/age"];
@@ -56,9 +59,6 @@ pub struct Key {
     pub pem: String,
 }
 
-/// Function that returns the plans of a home.
-pub type ReadPlans = fn(&std::path::Path) -> Result<Vec<audit::Plan>, Error>;
-
 /// Findings of an audit. They are reported also if a later step fails.
 #[derive(Clone, Copy)]
 pub enum Event<'a> {
@@ -72,13 +72,12 @@ pub enum Event<'a> {
 pub fn run(
     session: &Session,
     options: &Options,
-    read_plans: ReadPlans,
     on_event: &mut dyn FnMut(Event<'_>) -> Result<(), Error>,
 ) -> Result<(), Error> {
     let home = &open_home(session)?;
     // First, so that a wrong path does not leave an audit without its files.
     let files = ReportFiles::create(options.oscal.as_deref(), options.html.as_deref())?;
-    let report = audit::audit(&inputs(session, home, read_plans, options.is_default_home)?)?;
+    let report = audit::audit(&inputs(session, home, options.is_default_home)?)?;
     session.stop_if_interrupted()?;
     let audit = session.logged(|| {
         record(session, home, report.clone()).or_else(|error| {
@@ -172,7 +171,6 @@ fn record(session: &Session, home: &Home, report: Report) -> Result<RecordedAudi
 fn inputs<'a>(
     session: &Session,
     home: &'a Home,
-    read_plans: ReadPlans,
     is_default_home: bool,
 ) -> Result<Inputs<'a>, Error> {
     let user = env::var_os("HOME")
@@ -194,4 +192,15 @@ fn inputs<'a>(
         },
         progress: session.progress.clone(),
     })
+}
+
+fn read_plans(home: &std::path::Path) -> Result<Vec<audit::Plan>, Error> {
+    let plans = plan::read(home)?.into_iter().map(|plan| {
+        Ok(audit::Plan {
+            max_age: plan.max_age.map(|age| age.0.into()),
+            error: LastRun::read(home, &plan.name)?.and_then(|run| run.error),
+            name: plan.name,
+        })
+    });
+    plans.collect()
 }

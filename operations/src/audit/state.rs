@@ -8,7 +8,7 @@ use protocol::log::entry::Action;
 use serde::Serialize;
 use snapshot::{federation::Federation, home::Home, places};
 
-use super::{ReadPlans, inputs, open_home, place::holder_name};
+use super::{inputs, open_home, place::holder_name};
 use crate::{Error, Session, input::nearest, text::Printable};
 
 /// Maximum length of a name or an answer, in characters.
@@ -51,17 +51,13 @@ pub fn answer(
 }
 
 /// Records that a holder has deleted its copies. Fails if the log names no copy there.
-pub fn deleted(
-    session: &Session,
-    options: &DeletedOptions,
-    read_plans: ReadPlans,
-) -> Result<Stated, Error> {
+pub fn deleted(session: &Session, options: &DeletedOptions) -> Result<Stated, Error> {
     let home = &open_home(session)?;
     let holder = places::canonical(
         &holder_name(&options.holder),
         &Federation::load(home.path())?,
     );
-    let known = audit::holders(&inputs(session, home, read_plans, false)?)?;
+    let known = audit::holders(&inputs(session, home, false)?)?;
     if holder.is_empty()
         || !known
             .iter()
@@ -82,9 +78,9 @@ pub fn deleted(
 }
 
 /// Returns the questions that have no valid answer.
-pub fn unanswered(session: &Session, read_plans: ReadPlans) -> Result<Vec<String>, Error> {
+pub fn unanswered(session: &Session) -> Result<Vec<String>, Error> {
     let home = &open_home(session)?;
-    let report = audit::audit(&inputs(session, home, read_plans, false)?)?;
+    let report = audit::audit(&inputs(session, home, false)?)?;
     let open = report
         .with_status(Status::NotChecked)
         .filter_map(|finding| finding.check.strip_prefix("statement-"));

@@ -302,6 +302,15 @@ impl SnapshotInput {
 #[error("neither a CID nor a file")]
 pub struct SnapshotInputError;
 
+impl From<Cid> for SnapshotInput {
+    fn from(root: Cid) -> Self {
+        Self {
+            snapshot: Some(SnapshotRef::Cid(root)),
+            path: root.to_string().into(),
+        }
+    }
+}
+
 impl FromStr for SnapshotInput {
     type Err = SnapshotInputError;
 

@@ -1,42 +1,48 @@
 //! Reads `plans.toml` in the home. Errors name the line.
 
 use std::{
+    collections::BTreeMap,
     fs::File,
     io,
     ops::Range,
     path::{Path, PathBuf},
 };
 
-use operations::{Error, input::nearest, text::Printable};
 use privacy::map::DeclaredReference;
 use protocol::manifest::is_tag;
 use serde::{Deserialize, de::IntoDeserializer};
-use toml_edit::{Document, Item, Key, TableLike, Value};
+use toml_edit::{Document, Item, TableLike, Value};
 
 use super::{
+    Plan, Schedule,
     secret::{SECRET_HINT, is_secret_name, refuse_secret},
-    settings::{Plan, Setting},
     split_source,
-    stage::{Stage, is_flag, is_path},
+    stage::{Stage, is_path},
+};
+use crate::{
+    Error,
+    input::nearest,
+    settings::{Key, Kind, Settings},
+    text::Printable,
 };
 
 /// Maximum size of the file in bytes.
-const SIZE_MAX: usize = 1 << 20;
+pub(super) const SIZE_MAX: usize = 1 << 20;
 /// Keys of a plan, beside the tables of its stages.
-const KEYS: [&str; 13] = [
-    "sources",
-    "max-age",
-    "accept-warnings",
-    "car",
-    "before",
-    "after",
-    "hook-timeout",
-    "reference",
-    "schedule",
-    "time-zone",
-    "agent",
-    "restricted",
-    "whole-database",
+pub(super) static KEYS: [Key; 13] = [
+    Key::new("sources", Kind::Text, true),
+    Key::new("max-age", Kind::Text, false),
+    Key::new("accept-warnings", Kind::Text, true),
+    Key::new("car", Kind::Path, false),
+    Key::new("before", Kind::Text, false),
+    Key::new("after", Kind::Text, false),
+    Key::new("hook-timeout", Kind::Text, false),
+    Key::new("reference", Kind::Text, false),
+    Key::new("schedule", Kind::Text, false),
+    Key::new("time-zone", Kind::Text, false),
+    Key::new("agent", Kind::Flag, false),
+    Key::new("restricted", Kind::Flag, false),
+    Key::new("whole-database", Kind::Flag, false),
 ];
 
 /// Returns the path of the file with the plans of a home.
@@ -55,33 +61,39 @@ pub(super) fn text(path: &Path) -> Result<String, Error> {
 
 /// Returns the plans in the text of a file, in their order.
 pub(super) fn parse(path: &Path, text: &str) -> Result<Vec<Plan>, Error> {
-    let lines = Lines { path, text };
-    let document = Document::parse(text).map_err(|error| {
-        let message = error.message().lines().collect::<Vec<_>>().join(", ");
-        let line = text.lines().nth(lines.number(error.span()) - 1);
-        let error = lines.error(error.span(), message);
-        match line.and_then(syntax_hint) {
-            Some(hint) => error.with_hint(hint),
-            None => error,
-        }
-    })?;
+    let origin = Origin { path, text };
+    let document = document(path, text)?;
     let plans = document.iter().map(|(name, item)| {
-        let span = document.key(name).and_then(Key::span);
+        let span = document.key(name).and_then(toml_edit::Key::span);
         let Some(table) = item.as_table_like() else {
             let message = format!("`{}` is not a plan", Printable(name));
-            return Err(lines.error(span, message).with_hint(
+            return Err(origin.error(span, message).with_hint(
                 "a plan is a table: its name in brackets, such as [nightly], and its keys below",
             ));
         };
         if !is_tag(name) {
             let message = format!("`{}` cannot be the name of a plan", Printable(name));
-            return Err(lines
+            return Err(origin
                 .error(span, message)
                 .with_hint("a name has 1 to 64 bytes without spaces and . / : ~ ,"));
         }
-        lines.plan(name, span, table)
+        origin.plan(name, span, table)
     });
     plans.collect()
+}
+
+/// Parses the syntax of a file.
+pub(super) fn document<'a>(path: &Path, text: &'a str) -> Result<Document<&'a str>, Error> {
+    let origin = Origin { path, text };
+    Document::parse(text).map_err(|error| {
+        let message = error.message().lines().collect::<Vec<_>>().join(", ");
+        let line = text.lines().nth(origin.number(error.span()) - 1);
+        let error = origin.error(error.span(), message);
+        match line.and_then(syntax_hint) {
+            Some(hint) => error.with_hint(hint),
+            None => error,
+        }
+    })
 }
 
 /// Returns the likely cause of a syntax error in a line from Windows or a word processor.
@@ -101,20 +113,39 @@ fn syntax_hint(line: &str) -> Option<&'static str> {
 }
 
 /// Text of the file, for errors with line numbers.
-struct Lines<'a> {
-    path: &'a Path,
-    text: &'a str,
+pub(super) struct Origin<'a> {
+    pub(super) path: &'a Path,
+    pub(super) text: &'a str,
 }
 
-impl Lines<'_> {
-    fn number(&self, span: Option<Range<usize>>) -> usize {
+impl Origin<'_> {
+    pub(super) fn number(&self, span: Option<Range<usize>>) -> usize {
         let before = span.and_then(|span| self.text.get(..span.start));
         before.unwrap_or_default().matches('\n').count() + 1
     }
 
-    fn error(&self, span: Option<Range<usize>>, message: impl std::fmt::Display) -> Error {
+    pub(super) fn error(
+        &self,
+        span: Option<Range<usize>>,
+        message: impl std::fmt::Display,
+    ) -> Error {
         let (path, line) = (self.path.display(), self.number(span));
         Error::usage(format!("{path}, line {line}: {message}"))
+    }
+
+    pub(super) fn entry<'a>(
+        &'a self,
+        table: &dyn TableLike,
+        key: &'a str,
+        item: &'a Item,
+    ) -> Entry<'a> {
+        let span = table.key(key).and_then(toml_edit::Key::span);
+        Entry {
+            origin: self,
+            key,
+            span,
+            item,
+        }
     }
 
     fn plan(
@@ -123,15 +154,10 @@ impl Lines<'_> {
         span: Option<Range<usize>>,
         table: &dyn TableLike,
     ) -> Result<Plan, Error> {
-        let mut plan = Plan::new(name);
+        let (mut plan, mut references) = (Plan::new(name), Vec::new());
+        let mut stages = BTreeMap::from([(Stage::Export, Table::default())]);
         for (key, item) in table.iter() {
-            let span = table.key(key).and_then(Key::span);
-            let entry = Entry {
-                lines: self,
-                key,
-                span,
-                item,
-            };
+            let entry = self.entry(table, key, item);
             // TOML files often have `_` in their keys, and options `-`.
             let key = key.replace('_', "-");
             match key.as_str() {
@@ -141,25 +167,21 @@ impl Lines<'_> {
                 "car" => plan.car = Some(entry.absolute_path()?),
                 "before" => plan.before = Some(entry.text()?),
                 "after" => plan.after = Some(entry.text()?),
-                "reference" => plan.references = entry.references()?,
+                "reference" => references = entry.references()?,
                 "schedule" => entry.check_schedule(plan.schedule.insert(entry.text()?), None)?,
                 "time-zone" => {
                     entry.check_schedule("@daily", Some(plan.time_zone.insert(entry.text()?)))?;
                 }
-                // Only `souverain serve` uses these.
-                "agent" | "restricted" | "whole-database" if item.is_bool() => {}
-                "agent" | "restricted" | "whole-database" => {
-                    return Err(entry.expected("true or false"));
-                }
+                "agent" => plan.agent = entry.flag()?,
+                "restricted" => plan.restricted = entry.flag()?,
+                "whole-database" => plan.whole_database = entry.flag()?,
                 "hook-timeout" => plan.hook_timeout = entry.parsed()?,
                 _ => {
-                    let stage = Stage::ALL.into_iter().find(|stage| stage.name() == key);
-                    let stage = stage.ok_or_else(|| {
-                        let stages = Stage::ALL.map(Stage::name);
-                        entry.unknown(KEYS.into_iter().chain(stages))
+                    let stage = Stage::named(&key).ok_or_else(|| {
+                        let keys = KEYS.iter().map(|key| key.name);
+                        entry.unknown(keys.chain(Stage::ALL.map(Stage::name)))
                     })?;
-                    let settings = entry.settings(stage)?;
-                    plan.stages.insert(stage, settings);
+                    stages.insert(stage, entry.table(stage)?);
                 }
             }
         }
@@ -178,18 +200,29 @@ impl Lines<'_> {
             let hint = "choose a path outside of all sources: otherwise, each copy contains the one before it";
             return Err(self.error(span, message).with_hint(hint));
         }
-        plan.check().map_err(|(line, message)| {
-            let path = self.path.display();
-            let line = line.unwrap_or_else(|| self.number(span));
-            Error::usage(format!("{path}, line {line}: {message}"))
-        })?;
+        for (stage, Table { settings, keys }) in stages {
+            plan.set_options(stage, settings).map_err(|error| {
+                let key = keys.iter().find(|(name, _)| *name == error.name);
+                let key = key.or(keys.first()).map(|(_, span)| span);
+                self.error(key.unwrap_or(&span).clone(), &error)
+            })?;
+        }
+        plan.export.tenant.references = references;
         Ok(plan)
     }
 }
 
+/// Table of a stage.
+#[derive(Default)]
+pub(super) struct Table {
+    pub(super) settings: Settings,
+    /// Places of the keys, for errors.
+    pub(super) keys: Vec<(&'static str, Option<Range<usize>>)>,
+}
+
 /// A key with its value.
-struct Entry<'a> {
-    lines: &'a Lines<'a>,
+pub(super) struct Entry<'a> {
+    origin: &'a Origin<'a>,
     key: &'a str,
     span: Option<Range<usize>>,
     item: &'a Item,
@@ -197,23 +230,16 @@ struct Entry<'a> {
 
 impl Entry<'_> {
     fn error(&self, message: impl std::fmt::Display) -> Error {
-        self.lines.error(self.span.clone(), message)
+        self.origin.error(self.span.clone(), message)
     }
 
     fn expected(&self, what: &str) -> Error {
         self.error(format!("`{}` must be {what}", self.key))
     }
 
-    fn unknown<'a>(&self, known: impl Iterator<Item = &'a str>) -> Error {
+    pub(super) fn unknown<'a>(&self, known: impl Iterator<Item = &'a str>) -> Error {
         let error = self.error(format!("unknown key `{}`", Printable(self.key)));
-        if is_secret_name(self.key) {
-            return error.with_hint(SECRET_HINT);
-        }
-        let known: Vec<&str> = known.collect();
-        match nearest(&self.key.replace('_', "-"), known.iter().copied()) {
-            Some(name) => error.with_hint(format!("did you mean `{name}`?")),
-            None => error.with_hint(format!("known keys: {}", known.join(", "))),
-        }
+        error.with_hint(hint_for_unknown(self.key, known))
     }
 
     /// Returns a value as text, as a command line would contain it.
@@ -231,20 +257,26 @@ impl Entry<'_> {
         }
     }
 
-    fn text(&self) -> Result<String, Error> {
+    pub(super) fn flag(&self) -> Result<bool, Error> {
+        self.item
+            .as_bool()
+            .ok_or_else(|| self.expected("true or false"))
+    }
+
+    pub(super) fn text(&self) -> Result<String, Error> {
         let value = self.item.as_value();
         self.plain(value.ok_or_else(|| self.expected("a text"))?)
     }
 
     /// Returns the texts of a list. A single text is a list of one.
-    fn texts(&self) -> Result<Vec<String>, Error> {
+    pub(super) fn texts(&self) -> Result<Vec<String>, Error> {
         match self.item.as_array() {
             Some(values) => values.iter().map(|value| self.plain(value)).collect(),
             None => Ok(vec![self.text()?]),
         }
     }
 
-    fn parsed<T: std::str::FromStr<Err: std::fmt::Display>>(&self) -> Result<T, Error> {
+    pub(super) fn parsed<T: std::str::FromStr<Err: std::fmt::Display>>(&self) -> Result<T, Error> {
         let text = self.text()?;
         text.parse().map_err(|error| {
             self.error(format!(
@@ -255,15 +287,14 @@ impl Entry<'_> {
         })
     }
 
-    fn check_schedule(&self, cron: &str, zone: Option<&str>) -> Result<(), Error> {
-        let checked = operations::plan::Schedule::new(cron, zone).map_err(Error::from);
-        checked.map(drop).map_err(|error| {
-            self.error(&error)
-                .with_hint(error.hint().unwrap_or_default())
-        })
+    pub(super) fn check_schedule(&self, cron: &str, zone: Option<&str>) -> Result<(), Error> {
+        let checked = Schedule::new(cron, zone);
+        checked
+            .map(drop)
+            .map_err(|error| self.error(&error).with_hint(error.hint()))
     }
 
-    fn references(&self) -> Result<Vec<DeclaredReference>, Error> {
+    pub(super) fn references(&self) -> Result<Vec<DeclaredReference>, Error> {
         let tables = self
             .item
             .clone()
@@ -275,13 +306,13 @@ impl Entry<'_> {
         })
     }
 
-    fn absolute_path(&self) -> Result<PathBuf, Error> {
+    pub(super) fn absolute_path(&self) -> Result<PathBuf, Error> {
         let text = self.text()?;
         self.require_absolute(&text)?;
         Ok(PathBuf::from(text))
     }
 
-    fn sources(&self) -> Result<Vec<String>, Error> {
+    pub(super) fn sources(&self) -> Result<Vec<String>, Error> {
         let sources = self.texts()?;
         for source in &sources {
             if source == "-" {
@@ -309,42 +340,47 @@ impl Entry<'_> {
     }
 
     /// Returns the options in the table of a stage.
-    fn settings(&self, stage: Stage) -> Result<Vec<Setting>, Error> {
+    pub(super) fn table(&self, stage: Stage) -> Result<Table, Error> {
         let Some(table) = self.item.as_table_like() else {
             let name = stage.name();
             return Err(self.expected(&format!("a table of options of `souverain {name}`")));
         };
-        let options = stage.options();
-        let mut settings = Vec::new();
+        let (known, mut found) = (stage.keys(), Table::default());
         for (key, item) in table.iter() {
-            let entry = Entry {
-                lines: self.lines,
-                key,
-                span: table.key(key).and_then(Key::span),
-                item,
-            };
-            let name = key.replace('_', "-");
-            let option = options.iter().find(|o| o.get_long() == Some(&name));
-            let option =
-                option.ok_or_else(|| entry.unknown(options.iter().filter_map(|o| o.get_long())))?;
-            let line = self.lines.number(entry.span.clone());
-            if is_flag(option) {
-                let value = item
-                    .as_bool()
-                    .ok_or_else(|| entry.expected("true or false"))?;
-                if value {
-                    settings.push(Setting::new(line, &name, None));
-                }
-                continue;
-            }
-            for value in entry.texts()? {
-                if is_path(option, &value) {
-                    entry.require_absolute(&value)?;
-                }
-                settings.push(Setting::new(line, &name, Some(&value)));
-            }
+            let entry = self.origin.entry(table, key, item);
+            let option = known
+                .iter()
+                .find(|known| known.name == key.replace('_', "-"));
+            let option = option.ok_or_else(|| entry.unknown(known.iter().map(|key| key.name)))?;
+            found
+                .settings
+                .insert(key.to_owned(), entry.setting(stage, option)?);
+            found.keys.push((option.name, entry.span));
         }
-        Ok(settings)
+        Ok(found)
+    }
+
+    fn setting(&self, stage: Stage, option: &Key) -> Result<serde_json::Value, Error> {
+        if option.kind == Kind::Flag {
+            return Ok(self.flag()?.into());
+        }
+        let values = self.texts()?;
+        for path in values
+            .iter()
+            .filter(|value| is_path(Some(stage), option, value))
+        {
+            self.require_absolute(path)?;
+        }
+        Ok(values.into())
+    }
+}
+
+pub(super) fn hint_for_unknown<'a>(key: &str, known: impl Iterator<Item = &'a str>) -> String {
+    let known: Vec<&str> = known.collect();
+    match nearest(&key.replace('_', "-"), known.iter().copied()) {
+        _ if is_secret_name(key) => SECRET_HINT.to_owned(),
+        Some(name) => format!("did you mean `{name}`?"),
+        None => format!("known keys: {}", known.join(", ")),
     }
 }
 
@@ -366,16 +402,10 @@ mod tests {
         let [plan] = plans.as_slice() else {
             panic!("{plans:?}");
         };
-        let arguments = |stage| {
-            let settings = plan.stages[&stage].iter();
-            let arguments = settings.map(|s| s.argument.to_string_lossy().into_owned());
-            arguments.collect::<Vec<_>>()
-        };
-        assert_eq!(
-            arguments(Stage::Export),
-            ["--tag=a", "--tag=b", "--pad", "--level=9"]
-        );
-        assert_eq!(arguments(Stage::Forget), ["--keep-daily=7"]);
+        let (export, forget) = (&plan.export, plan.forget.as_ref().expect("has the table"));
+        assert_eq!(export.encryption.tags, ["a", "b", "nightly"]);
+        assert_eq!((export.pad, export.level), (true, 9));
+        assert_eq!(forget.rules.keep_daily, Some(7));
         assert_eq!(
             parse(Path::new("plans.toml"), "").expect("is valid").len(),
             0
@@ -430,6 +460,26 @@ mod tests {
             ("[a]\nsources = [\"C:\\Users\\me\"]", "a backslash begins"),
             ("[a]\nsources = [“/x”]", "curly quotes"),
             ("[a]\nsources =\u{a0}['/x']", "no-break space"),
+            (
+                "[a]\nsources = '/x'\nexport.pad = true\nexport.shared = 't'",
+                "line 4: '--shared' needs",
+            ),
+            (
+                "[a]\nsources = '/x'\n[a.verify]\nrepair = true\nsample = '5%'",
+                "line 4: '--repair' cannot be used",
+            ),
+            (
+                "[a]\nsources = '/x'\n[a.verify]\nkeyless = true\nsample = 'x'",
+                "line 5: invalid value 'x' for '--sample'",
+            ),
+            (
+                "[a]\nsources = '/x'\nforget.all = true",
+                "line 3: a rule for the snapshots to keep is missing",
+            ),
+            (
+                "[a]\nsources = '/x'\nexport.map = 'map.toml'",
+                "line 3: `map.toml` is not an absolute path",
+            ),
             ("a = 1", "line 1: `a` is not a plan"),
             ("['a b']", "line 1: `a b` cannot be the name of a plan"),
             ("[a]\n[b]\n[a]", "line 3: duplicate"),

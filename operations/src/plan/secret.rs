@@ -2,8 +2,9 @@
 
 use std::ffi::OsStr;
 
-use operations::input::secrets;
 use snapshot::location::{has_password, redact};
+
+use crate::input::secrets;
 
 const DATABASE_HINT: &str = "leave the password out, and put it into ~/.pgpass or into the file that PGPASSFILE names; the \
      environment variable PGPASSWORD works too, and so does the source env:VARIABLE with the whole URL in that variable";

@@ -1,21 +1,23 @@
-//! Stages of a plan: commands whose options a plan can set.
+//! Stages of a plan: use cases whose options a plan can set.
 //!
-//! The argument parser of each command says which options exist and which values they take. So a plan accepts every new
-//! option of `souverain export`, without any change here.
+//! The struct of each use case says which options exist. So a plan accepts every new option of an export, without any
+//! change here.
 
-use std::{
-    any::TypeId,
-    ffi::OsString,
-    path::{Path, PathBuf},
+use std::path::Path;
+
+use serde::de::DeserializeOwned;
+use serde_json::json;
+
+use super::Plan;
+use crate::{
+    copy, drill, export, forget, pin,
+    settings::{self, InvalidOption, Key, Kind, Settings, keys},
+    verify,
 };
 
-use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, error::ErrorKind};
-
-use crate::commands::{copy, drill, export, forget, pin, verify};
-
-/// Command that `souverain run` executes if the plan has a table with its name.
+/// Use case that a run executes if the plan has a table with its name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(in crate::commands) enum Stage {
+pub enum Stage {
     Export,
     Verify,
     Copy,
@@ -25,7 +27,7 @@ pub(in crate::commands) enum Stage {
 }
 
 impl Stage {
-    pub(super) const ALL: [Self; 6] = [
+    pub const ALL: [Self; 6] = [
         Self::Export,
         Self::Verify,
         Self::Copy,
@@ -35,7 +37,8 @@ impl Stage {
     ];
 
     /// Returns the name of the table, and of the command.
-    pub(in crate::commands) fn name(self) -> &'static str {
+    #[must_use]
+    pub fn name(self) -> &'static str {
         match self {
             Self::Export => "export",
             Self::Verify => "verify",
@@ -46,23 +49,31 @@ impl Stage {
         }
     }
 
-    fn command(self) -> Command {
-        let command = Command::new(self.name()).no_binary_name(true);
-        match self {
-            Self::Export => export::Args::augment_args(command),
-            Self::Verify => verify::Args::augment_args(command),
-            Self::Copy => copy::SendArgs::augment_args(command),
-            Self::Pin => pin::AddArgs::augment_args(command),
-            Self::Drill => drill::Args::augment_args(command),
-            Self::Forget => forget::Args::augment_args(command),
-        }
+    pub(super) fn named(name: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|stage| stage.name() == name)
     }
 
-    /// Returns the names of options that `souverain run` sets itself, or that another stage has.
+    /// Returns the options that a plan can set.
+    #[must_use]
+    pub fn keys(self) -> Vec<Key> {
+        let mut all = match self {
+            Self::Export => keys::<export::Options>(),
+            Self::Verify => keys::<verify::Options>(),
+            Self::Copy => keys::<copy::Options>(),
+            Self::Pin => keys::<pin::Options>(),
+            Self::Drill => keys::<drill::Options>(),
+            Self::Forget => keys::<forget::Options>(),
+        };
+        all.retain(|key| !self.excluded().contains(&key.name));
+        all
+    }
+
+    /// Returns the names of options that a run sets itself, or that another stage has.
     fn excluded(self) -> &'static [&'static str] {
         match self {
             // The snapshot is pinned after it was verified.
             Self::Export => &[
+                "sources",
                 "backend",
                 "kubo-auth",
                 "pin-service",
@@ -71,18 +82,20 @@ impl Stage {
                 "dry-run",
                 "draft",
                 "stdin-name",
+                "commit-every",
                 "from",
                 "source",
                 "erasures",
                 "ignore-erasures",
                 "identity",
             ],
-            Self::Verify => &["all"],
-            Self::Copy | Self::Pin => &[],
-            Self::Drill => &["statement", "differences"],
+            Self::Verify => &["input", "all"],
+            Self::Copy => &["snapshots"],
+            Self::Pin => &["snapshot"],
+            Self::Drill => &["snapshot", "statement", "differences"],
             Self::Forget => &[
+                "snapshots",
                 "tag",
-                "yes",
                 "dry-run",
                 "prune",
                 "erase",
@@ -91,59 +104,61 @@ impl Stage {
             ],
         }
     }
+}
 
-    /// Returns the options that a plan can set.
-    pub(super) fn options(self) -> Vec<Arg> {
-        let command = self.command();
-        let can_be_set = |arg: &&Arg| {
-            let name = arg.get_long();
-            name.is_some_and(|name| !self.excluded().contains(&name)) && !arg.is_hide_set()
-        };
-        command
-            .get_arguments()
-            .filter(can_be_set)
-            .cloned()
-            .collect()
-    }
-
-    /// Parses the arguments of the command.
-    pub(in crate::commands) fn parse<A: FromArgMatches>(
-        self,
-        arguments: Vec<OsString>,
-    ) -> Result<A, clap::Error> {
-        A::from_arg_matches(&self.matches(arguments)?)
-    }
-
-    /// Checks the arguments of the command.
-    pub(super) fn check(self, arguments: Vec<OsString>) -> Result<(), clap::Error> {
-        if self != Self::Forget {
-            return self.matches(arguments).map(|_| ());
+impl Plan {
+    /// Reads and checks the table of a stage. Call this after the sources are known.
+    pub(super) fn set_options(
+        &mut self,
+        stage: Stage,
+        mut table: Settings,
+    ) -> Result<(), InvalidOption> {
+        match stage {
+            Stage::Export => {
+                table.insert("sources".to_owned(), json!(self.sources));
+                self.export = settings::read(&table)?;
+                // The tag says which snapshots belong to the plan.
+                self.export.encryption.tags.push(self.name.clone());
+                self.export.check()
+            }
+            Stage::Verify => self.verify.insert(for_a_snapshot("input", table)?).check(),
+            Stage::Copy => self
+                .copy
+                .insert(for_a_snapshot("snapshots", table)?)
+                .check(),
+            Stage::Pin => for_a_snapshot("snapshot", table).map(|pin| self.pin = Some(pin)),
+            Stage::Drill => {
+                let drill = self.drill.insert(for_a_snapshot("snapshot", table)?);
+                drill.plan_sources = Some(self.sources.clone());
+                drill.check()
+            }
+            Stage::Forget => {
+                let forget = self.forget.insert(settings::read(&table)?);
+                if forget.rules.is_empty() {
+                    let message =
+                        "a rule for the snapshots to keep is missing, such as `keep-daily = 7`";
+                    return Err(InvalidOption::new("", message));
+                }
+                (forget.tag, forget.prune) = (Some(self.name.clone()), true);
+                forget.plan = Some(self.name.clone());
+                forget.check()
+            }
         }
-        let args: forget::Args = self.parse(arguments)?;
-        match args.has_rules() {
-            true => Ok(()),
-            false => Err(clap::Error::raw(
-                ErrorKind::MissingRequiredArgument,
-                "a rule for the snapshots to keep is missing, such as `keep-daily = 7`",
-            )),
-        }
-    }
-
-    fn matches(self, arguments: Vec<OsString>) -> Result<ArgMatches, clap::Error> {
-        self.command().try_get_matches_from(arguments)
     }
 }
 
-/// Returns true for an option without a value.
-pub(super) fn is_flag(option: &Arg) -> bool {
-    matches!(option.get_action(), ArgAction::SetTrue)
+/// Reads the options of a use case whose snapshot does not exist yet. `key` names the option for it.
+fn for_a_snapshot<T: DeserializeOwned>(key: &str, mut table: Settings) -> Result<T, InvalidOption> {
+    table.insert(key.to_owned(), json!("latest"));
+    settings::read(&table)
 }
 
-/// Returns true if the value of an option is a path. It must then be absolute, because timers run in another directory.
-pub(super) fn is_path(option: &Arg, value: &str) -> bool {
-    let takes_path = option.get_value_parser().type_id() == TypeId::of::<PathBuf>();
-    // `--to` takes recipients, and files of recipients.
-    takes_path
-        || option.get_id() == "files"
-        || (option.get_id() == "to" && Path::new(value).is_file())
+/// Returns true if the value of a key is a path. It must then be absolute, because timers run in another directory.
+pub(super) fn is_path(stage: Option<Stage>, key: &Key, value: &str) -> bool {
+    match (stage, key.name) {
+        (Some(Stage::Export), "files") => true,
+        // This option takes recipients, and files of recipients.
+        (Some(Stage::Export), "to") => Path::new(value).is_file(),
+        _ => key.kind == Kind::Path,
+    }
 }

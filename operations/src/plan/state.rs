@@ -10,28 +10,30 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use operations::Error;
 use serde::{Deserialize, Serialize};
 use snapshot::disk::durable_file;
 use store::file_lock::try_lock;
 
-use crate::context::Context;
+use crate::{Error, Session};
+
+/// Extensions of the files with results of runs.
+pub(super) const RESULTS: [&str; 2] = ["json", "dialects"];
 
 /// Result of the last run of a plan.
-#[derive(Debug, Serialize, Deserialize)]
-pub(in crate::commands) struct LastRun {
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct LastRun {
     /// RFC 3339 in UTC.
-    pub(in crate::commands) time: String,
+    pub time: String,
     /// `None` if the run succeeded.
-    pub(in crate::commands) error: Option<String>,
+    pub error: Option<String>,
     /// True if `souverain serve` started the run, and so knows more about it.
     #[serde(default)]
-    pub(super) is_job: bool,
+    pub is_job: bool,
 }
 
 impl LastRun {
     /// Returns the result of the last run that ended or was killed.
-    pub(in crate::commands) fn read(home: &Path, plan: &str) -> Result<Option<Self>, Error> {
+    pub fn read(home: &Path, plan: &str) -> Result<Option<Self>, Error> {
         if let Some(time) = killed_run(&path(home, plan, "lock")) {
             let error = Some("the run was killed".to_owned());
             return Ok(Some(Self {
@@ -63,14 +65,14 @@ fn killed_run(lock: &Path) -> Option<String> {
 }
 
 /// Lock of a running plan. Other runs of the same plan wait until it is dropped.
-pub(super) struct PlanLock {
+pub(crate) struct PlanLock {
     file: File,
     result: PathBuf,
 }
 
 impl PlanLock {
     /// Locks a plan. Waits for another run as long as the options allow.
-    pub(super) fn take(context: &Context, home: &Path, plan: &str) -> Result<Self, Error> {
+    pub(crate) fn take(session: &Session, home: &Path, plan: &str) -> Result<Self, Error> {
         let path = path(home, plan, "lock");
         let cannot_lock = |cause: io::Error| {
             Error::failed(format!("cannot lock {}", path.display())).with_cause(&cause)
@@ -82,10 +84,9 @@ impl PlanLock {
             let created = builder.recursive(true).mode(0o700).create(&directory);
             created.map_err(cannot_lock)?;
         }
-        let other = format!("another run of the plan {plan}");
-        let mut file = context.lock(&path, &other)?;
+        let mut file = wait(session, home, plan)?;
         let written = file.set_len(0);
-        let written = written.and_then(|()| file.write_all(context.now().as_bytes()));
+        let written = written.and_then(|()| file.write_all(session.now().as_bytes()));
         written.map_err(cannot_lock)?;
         Ok(Self {
             file,
@@ -94,7 +95,7 @@ impl PlanLock {
     }
 
     /// Records the result of the run.
-    pub(super) fn record(&self, result: &LastRun) -> Result<(), Error> {
+    pub(crate) fn record(&self, result: &LastRun) -> Result<(), Error> {
         let text = serde_json::to_vec(result).expect("plain structures serialize");
         let written = durable_file::replace(&self.result, &text);
         written
@@ -105,7 +106,13 @@ impl PlanLock {
     }
 }
 
+/// Locks a plan, as soon as no run has its lock.
+pub(super) fn wait(session: &Session, home: &Path, plan: &str) -> Result<File, Error> {
+    let other = format!("another run of the plan {plan}");
+    session.lock(&path(home, plan, "lock"), &other)
+}
+
 /// Returns the path of a file of a plan, whose name is a valid tag.
-pub(super) fn path(home: &Path, plan: &str, extension: &str) -> PathBuf {
+pub(crate) fn path(home: &Path, plan: &str, extension: &str) -> PathBuf {
     home.join("plans").join(format!("{plan}.{extension}"))
 }

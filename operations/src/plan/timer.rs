@@ -1,42 +1,40 @@
-//! `souverain plan timer`: runs a plan every day, with systemd or cron.
+//! Runs a plan every day, with systemd or cron.
 
 use std::{
-    env, fs,
+    fs,
     path::{Path, PathBuf},
     process::{Command, Stdio},
 };
 
 use jiff::civil::Time;
-use operations::{Error, text::Printable};
-use serde::Serialize;
 use snapshot::disk::durable_file;
 
-use crate::context::Context;
+use crate::{
+    Error, Session,
+    text::{Printable, shell_quoted, unit_quoted},
+};
 
 /// First line of the files that this command writes, before the home. It never changes other files.
 const MARK: &str = "# Written by `souverain plan timer` for the home ";
 
-/// Run a plan every day
-///
-/// Installs a timer of systemd for the current user. After the machine was off at that time, the timer runs the plan as soon as
-/// possible. Without systemd, or with --cron, prints a line for `crontab -e`.
-#[derive(Debug, clap::Args)]
-pub(crate) struct TimerArgs {
+/// Plan, and what to do with its timer.
+#[derive(Clone, Debug, clap::Args)]
+pub struct Options {
     /// Name of the plan
     #[arg(value_name = "NAME")]
-    name: String,
+    pub name: String,
     /// Time of day in the time zone of the system, such as 03:15
     #[arg(long, value_name = "HH:MM", value_parser = parse_time, required_unless_present = "remove")]
-    at: Option<Time>,
+    pub at: Option<Time>,
     /// Print a line for cron instead of installing a timer
     #[arg(long)]
-    cron: bool,
+    pub cron: bool,
     /// Print the files of the timer, and change nothing
     #[arg(long)]
-    dry_run: bool,
+    pub dry_run: bool,
     /// Stop and delete the timer of the plan
     #[arg(long, conflicts_with_all = ["at", "cron"])]
-    remove: bool,
+    pub remove: bool,
 }
 
 fn parse_time(text: &str) -> Result<Time, &'static str> {
@@ -50,165 +48,148 @@ fn parse_time(text: &str) -> Result<Time, &'static str> {
     Time::new(hours, minutes, 0, 0).map_err(|_| error)
 }
 
-#[derive(Serialize)]
-struct Installed<'a> {
-    plan: &'a str,
-    files: Vec<String>,
-    /// Line for cron, if no files were written.
-    cron: Option<&'a str>,
+/// Paths that a timer needs.
+#[derive(Clone, Debug)]
+pub struct Machine {
+    /// Directory for the units of the user.
+    pub unit_directory: PathBuf,
+    /// Path of `souverain`.
+    pub program: PathBuf,
+}
+
+#[derive(Debug)]
+pub enum Report {
+    /// Line for `crontab -e`. Nothing was changed.
+    Cron(String),
+    /// Paths and texts of the units, in a dry run.
+    Units([(PathBuf, String); 2]),
+    Installed {
+        timer: String,
+        files: [PathBuf; 2],
+        at: Time,
+    },
+    /// The timer was removed, or would be in a dry run.
+    Removed { timer: String, files: [PathBuf; 2] },
 }
 
 /// Files of a timer.
-struct Units {
+#[derive(Debug)]
+pub(super) struct Units {
     home: PathBuf,
     /// Name without extension.
     name: String,
     directory: PathBuf,
 }
 
-impl TimerArgs {
-    pub(super) fn run(self, context: &Context) -> Result<(), Error> {
-        let home = context.open_home()?;
-        let home = fs::canonicalize(home.path())
-            .map_err(|cause| Error::cannot_read(home.path(), &cause))?;
-        let units = Units {
-            name: format!("souverain-{}", self.name),
-            directory: unit_directory()?,
-            home,
-        };
-        if self.remove {
-            return self.remove(context, &units);
-        }
-        let plan = super::find(&units.home, &self.name)?;
-        let at = self.at.expect("the argument parser requires it");
-        let program = env::current_exe()
-            .map_err(|cause| Error::failed("cannot find this program").with_cause(&cause))?;
-        let words = [
-            &program,
-            Path::new("--home"),
-            &units.home,
-            Path::new("run"),
-            Path::new(&plan.name),
-        ];
-        let words: Option<Vec<&str>> = words.iter().map(|word| word.to_str()).collect();
-        let Some(words) = words.filter(|words| !words.concat().contains(char::is_control)) else {
-            return Err(Error::failed(
-                "the path of the home or of this program cannot be in a timer: it is not plain UTF-8",
-            ));
-        };
-        if self.cron || (!self.dry_run && !has_systemd()) {
-            return self.print_cron_line(context, at, &words);
-        }
-        let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_".contains(&byte);
-        if !self.name.bytes().all(is_allowed) {
-            return Err(Error::failed(format!(
-                "systemd accepts no timer with the name {}",
-                Printable(&self.name)
-            ))
-            .with_hint("name the plan with letters, digits, `-` and `_`, or pass `--cron`"));
-        }
-        let files = units.files(at, &words);
-        if self.dry_run {
-            for (path, text) in &files {
-                context
-                    .ui
-                    .print_raw(format!("# {}\n{text}\n", path.display()).as_bytes())?;
+/// Installs or removes the timer of a plan. Without systemd, returns a line for cron.
+pub fn run(session: &Session, options: &Options, machine: &Machine) -> Result<Report, Error> {
+    let units = Units::new(session, &options.name, &machine.unit_directory)?;
+    if options.remove {
+        return remove(&options.name, options.dry_run, &units);
+    }
+    let plan = super::find(&units.home, &options.name)?;
+    let at = options
+        .at
+        .ok_or_else(|| Error::usage("the time of day is missing"))?;
+    let words = [
+        &machine.program,
+        Path::new("--home"),
+        &units.home,
+        Path::new("run"),
+        Path::new(&plan.name),
+    ];
+    let words: Option<Vec<&str>> = words.iter().map(|word| word.to_str()).collect();
+    let Some(words) = words.filter(|words| !words.concat().contains(char::is_control)) else {
+        return Err(Error::failed(
+            "the path of the home or of this program cannot be in a timer: it is not plain UTF-8",
+        ));
+    };
+    if options.cron || (!options.dry_run && !has_systemd()) {
+        return Ok(Report::Cron(cron_line(at, &words)));
+    }
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_".contains(&byte);
+    if !options.name.bytes().all(is_allowed) {
+        return Err(Error::failed(format!(
+            "systemd accepts no timer with the name {}",
+            Printable(&options.name)
+        ))
+        .with_hint("name the plan with letters, digits, `-` and `_`, or pass `--cron`"));
+    }
+    let files = units.files(at, &words);
+    if options.dry_run {
+        return Ok(Report::Units(files));
+    }
+    units.refuse_foreign()?;
+    files
+        .iter()
+        .try_for_each(|(path, text)| refuse_edited(path, text))?;
+    fs::create_dir_all(&units.directory).map_err(|cause| cannot_write(&units.directory, &cause))?;
+    for (path, text) in &files {
+        durable_file::replace(path, text.as_bytes()).map_err(|cause| cannot_write(path, &cause))?;
+    }
+    systemctl(&["daemon-reload"])?;
+    systemctl(&["enable", "--now", &units.timer()])?;
+    let (timer, files) = (units.timer(), units.paths());
+    Ok(Report::Installed { timer, files, at })
+}
+
+fn cron_line(at: Time, words: &[&str]) -> String {
+    let words: Vec<String> = words.iter().map(|word| shell_quoted(word)).collect();
+    // Cron treats `%` as the end of the command, even in quotes. It mails what is left of the output: warnings and errors.
+    let command = words.join(" ").replace('%', "\\%");
+    format!(
+        "{} {} * * * {command} -q >/dev/null",
+        at.minute(),
+        at.hour()
+    )
+}
+
+pub(super) fn remove(plan: &str, dry_run: bool, units: &Units) -> Result<Report, Error> {
+    let paths = units.paths();
+    if !paths.iter().any(|path| path.exists()) {
+        let message = format!("the plan {} has no timer", Printable(plan));
+        return Err(Error::failed(message).with_hint(format!(
+            "there is no {}; `crontab -e` edits the lines of cron",
+            paths[1].display()
+        )));
+    }
+    units.refuse_foreign()?;
+    if !dry_run {
+        systemctl(&["disable", "--now", &units.timer()])?;
+        for path in &paths {
+            match fs::remove_file(path) {
+                Err(cause) if cause.kind() != std::io::ErrorKind::NotFound => {
+                    return Err(cannot_write(path, &cause));
+                }
+                _ => {}
             }
-            context.note("nothing was changed");
-            return Ok(());
-        }
-        units.refuse_foreign()?;
-        files
-            .iter()
-            .try_for_each(|(path, text)| refuse_edited(path, text))?;
-        fs::create_dir_all(&units.directory)
-            .map_err(|cause| cannot_write(&units.directory, &cause))?;
-        for (path, text) in &files {
-            durable_file::replace(path, text.as_bytes())
-                .map_err(|cause| cannot_write(path, &cause))?;
         }
         systemctl(&["daemon-reload"])?;
-        systemctl(&["enable", "--now", &units.timer()])?;
-        let installed = Installed {
-            plan: &self.name,
-            files: files
-                .iter()
-                .map(|(path, _)| path.display().to_string())
-                .collect(),
-            cron: None,
-        };
-        let text = format!(
-            "{} runs every day at {}",
-            units.timer(),
-            at.strftime("%H:%M")
-        );
-        context.ui.print_result("timer", &installed, text)?;
-        if !lingers() {
-            context.note(
-                "the timer runs only while you are logged in; `loginctl enable-linger` lets it run at any time",
-            );
-        }
-        Ok(())
     }
-
-    fn print_cron_line(&self, context: &Context, at: Time, words: &[&str]) -> Result<(), Error> {
-        let words: Vec<String> = words.iter().map(|word| shell_quoted(word)).collect();
-        // Cron treats `%` as the end of the command, even in quotes. It mails what is left of the output: warnings and errors.
-        let command = words.join(" ").replace('%', "\\%");
-        let line = format!(
-            "{} {} * * * {command} -q >/dev/null",
-            at.minute(),
-            at.hour()
-        );
-        let printed = Installed {
-            plan: &self.name,
-            files: Vec::new(),
-            cron: Some(&line),
-        };
-        context.ui.print_result("timer", &printed, &line)?;
-        context.note("add this line with `crontab -e`; nothing was changed");
-        Ok(())
-    }
-
-    fn remove(&self, context: &Context, units: &Units) -> Result<(), Error> {
-        let paths = units.paths();
-        if !paths.iter().any(|path| path.exists()) {
-            let message = format!("the plan {} has no timer", Printable(&self.name));
-            return Err(Error::failed(message).with_hint(format!(
-                "there is no {}; `crontab -e` edits the lines of cron",
-                paths[1].display()
-            )));
-        }
-        units.refuse_foreign()?;
-        if !self.dry_run {
-            systemctl(&["disable", "--now", &units.timer()])?;
-            for path in &paths {
-                match fs::remove_file(path) {
-                    Err(cause) if cause.kind() != std::io::ErrorKind::NotFound => {
-                        return Err(cannot_write(path, &cause));
-                    }
-                    _ => {}
-                }
-            }
-            systemctl(&["daemon-reload"])?;
-        }
-        let removed = Installed {
-            plan: &self.name,
-            files: paths
-                .iter()
-                .map(|path| path.display().to_string())
-                .collect(),
-            cron: None,
-        };
-        let text = match self.dry_run {
-            true => format!("would remove {}", units.timer()),
-            false => format!("removed {}", units.timer()),
-        };
-        context.ui.print_result("timer_removed", &removed, text)
-    }
+    Ok(Report::Removed {
+        timer: units.timer(),
+        files: paths,
+    })
 }
 
 impl Units {
+    pub(super) fn new(session: &Session, plan: &str, directory: &Path) -> Result<Self, Error> {
+        let home = session.open_home()?;
+        Ok(Self {
+            name: format!("souverain-{plan}"),
+            directory: directory.to_owned(),
+            home: fs::canonicalize(home.path())
+                .map_err(|cause| Error::cannot_read(home.path(), &cause))?,
+        })
+    }
+
+    /// Returns the files that exist, if all of them were written for this home.
+    pub(super) fn own_files(&self) -> Vec<PathBuf> {
+        let paths = self.paths().into_iter().filter(|path| path.exists());
+        self.refuse_foreign()
+            .map_or_else(|_| Vec::new(), |()| paths.collect())
+    }
+
     fn timer(&self) -> String {
         format!("{}.timer", self.name)
     }
@@ -292,21 +273,6 @@ fn refuse_edited(path: &Path, new: &str) -> Result<(), Error> {
     }
 }
 
-/// Returns the directory for units of the current user.
-fn unit_directory() -> Result<PathBuf, Error> {
-    let absolute = |name| {
-        env::var_os(name)
-            .map(PathBuf::from)
-            .filter(|path| path.is_absolute())
-    };
-    let config = absolute("XDG_CONFIG_HOME").or_else(|| Some(absolute("HOME")?.join(".config")));
-    let config = config.ok_or_else(|| {
-        Error::usage("cannot find the directory for timers: HOME is not set")
-            .with_hint("set HOME, or pass `--cron`")
-    })?;
-    Ok(config.join("systemd/user"))
-}
-
 /// Returns true if a systemd manager runs for this user.
 fn has_systemd() -> bool {
     let mut command = Command::new("systemctl");
@@ -334,30 +300,6 @@ fn systemctl(arguments: &[&str]) -> Result<(), Error> {
     Err(Error::failed(message).with_hint("`--cron` prints a line for cron instead"))
 }
 
-/// Returns true if systemd starts the timers of this user without a login.
-fn lingers() -> bool {
-    let user = env::var_os("USER").or_else(|| env::var_os("LOGNAME"));
-    user.is_some_and(|user| Path::new("/var/lib/systemd/linger").join(user).exists())
-}
-
-/// Quotes a word for `ExecStart=`, where `%` begins a specifier and `$` a variable.
-pub(in crate::commands) fn unit_quoted(word: &str) -> String {
-    let escaped = word.replace('\\', "\\\\").replace('"', "\\\"");
-    let escaped = escaped.replace('%', "%%").replace('$', "$$");
-    match escaped == word && !word.contains([' ', '\'', ';']) {
-        true => escaped,
-        false => format!("\"{escaped}\""),
-    }
-}
-
-pub(in crate::commands) fn shell_quoted(word: &str) -> String {
-    let is_plain = |c: char| c.is_alphanumeric() || "/._-+,:@".contains(c);
-    match !word.is_empty() && word.chars().all(is_plain) {
-        true => word.to_owned(),
-        false => format!("'{}'", word.replace('\'', "'\\''")),
-    }
-}
-
 fn cannot_write(path: &Path, cause: &std::io::Error) -> Error {
     Error::failed(format!("cannot write {}", path.display())).with_cause(cause)
 }
@@ -365,14 +307,6 @@ fn cannot_write(path: &Path, cause: &std::io::Error) -> Error {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn quotes_paths_for_systemd_and_the_shell() {
-        assert_eq!(unit_quoted("/a/b"), "/a/b");
-        assert_eq!(unit_quoted("/a b/50%\"$x"), "\"/a b/50%%\\\"$$x\"");
-        assert_eq!(shell_quoted("/a/b"), "/a/b");
-        assert_eq!(shell_quoted("/it's"), "'/it'\\''s'");
-    }
 
     #[test]
     fn parses_times_of_day() {

@@ -3,14 +3,13 @@
 use std::{collections::BTreeMap, fs, path::Path};
 
 use connectors::csv::{Finding, Findings};
-use operations::{Error, export::describe_dialect, text::Printable};
 use protocol::dialect::Dialect;
 use snapshot::disk::durable_file;
 
-use crate::context::Context;
+use crate::{Error, Session, export::describe_dialect, text::Printable};
 
 /// Compares the dialects of an export with those in the file `record`, and then puts them there.
-pub(super) fn compare(context: &Context, record: &Path, findings: &Findings) -> Result<(), Error> {
+pub(super) fn compare(session: &Session, record: &Path, findings: &Findings) -> Result<(), Error> {
     // Without a readable record, there is nothing to compare with.
     let last = fs::read(record)
         .ok()
@@ -22,7 +21,7 @@ pub(super) fn compare(context: &Context, record: &Path, findings: &Findings) -> 
         let before = last.get(&path);
         let known = Known::of(finding, before);
         if let Some(before) = before.filter(|before| known.differs_from(before)) {
-            context.ui.caution(format!(
+            session.caution("changed-dialect", format!(
                 "{} has another dialect than in the last run: now {}; before {}. Check its columns with `souverain dump`",
                 Printable(&path),
                 describe_dialect(&known.dialect),

@@ -8,10 +8,9 @@ use std::{
     time::{Duration, Instant},
 };
 
-use operations::{Error, input::TimeLimit};
 use rustix::process::{Pid, Signal, kill_process_group};
 
-use crate::context::Context;
+use crate::{Error, Session, input::TimeLimit};
 
 /// Interval for checking whether the command has ended.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -32,7 +31,7 @@ impl Hook<'_> {
     /// If `interruptible` is true, a signal to this program also stops the command.
     pub(super) fn run(
         &self,
-        context: &Context,
+        session: &Session,
         variables: &[(&str, String)],
         interruptible: bool,
     ) -> Result<(), Error> {
@@ -54,7 +53,7 @@ impl Hook<'_> {
             if let Some(status) = child.try_wait()? {
                 return self.check(status);
             }
-            if interruptible && let Err(interrupted) = context.stop_if_interrupted() {
+            if interruptible && let Err(interrupted) = session.stop_if_interrupted() {
                 stop(&mut child)?;
                 return Err(interrupted);
             }

@@ -1,95 +1,79 @@
-//! `souverain run`: executes a plan.
+//! Executes a [plan](crate::plan): exports, verifies, copies the snapshot, drills, and forgets old snapshots.
 //!
-//! Each stage calls the code of its command in this process. So a run has one session in the log, and one set of signal
-//! handlers.
+//! Each stage calls its use case, which has its own entry in the log. After a stage that fails, or a warning that the plan does
+//! not accept, the run keeps all old snapshots and the old CAR file.
 
 mod dialects;
 mod hook;
-mod state;
+mod report;
 
 use std::time::Instant;
 
 use cid::Cid;
-use operations::export::{OneTimeOptions, SizeUpdate};
-use operations::{Error, input::TimeLimit, text::Printable};
 use protocol::log::entry::Action;
-use serde::Serialize;
 use snapshot::{
     catalog::{circumstances, recovered, series},
-    export::ExportReport,
     home::Home,
 };
 
-use self::{hook::Hook, state::PlanLock};
-use super::{
-    car, copy, drill, export, forget, pin,
-    plan::{self, Plan, Stage},
+use self::hook::Hook;
+use crate::{
+    Error, Session, car, copy, drill,
+    export::{self, ExportReport, OneTimeOptions, SizeUpdate},
+    forget,
+    input::{SnapshotInput, SnapshotRef, TimeLimit},
+    pin,
+    plan::{
+        self, LastRun, Plan,
+        state::{self, PlanLock},
+    },
     verify,
 };
-use crate::context::Context;
 
-pub(super) use self::state::LastRun;
+pub use self::report::{Event, FinishedStage, Report};
 
-/// Run a plan: export, verify, copy the snapshot, drill, and forget old ones
-///
-/// If a stage fails, or gives a warning that the plan does not accept, the run keeps all old snapshots and the old CAR file, and ends
-/// with an error.
-/// `souverain plan add` adds a plan, and `souverain plan timer` runs it every day.
-#[derive(Debug, clap::Args)]
-pub(crate) struct Args {
+#[derive(Clone, Debug, Default, clap::Args, serde::Deserialize)]
+#[serde(default, rename_all = "kebab-case")]
+pub struct Options {
     /// Name of the plan
     #[arg(value_name = "PLAN")]
-    name: String,
+    pub name: String,
     /// Print what would be exported and forgotten, and change nothing
     #[arg(long)]
-    dry_run: bool,
+    pub dry_run: bool,
     #[command(flatten)]
-    one_time: OneTimeOptions,
+    pub one_time: OneTimeOptions,
+    /// Keeps a dry run from finding out how much space would be freed, which takes as long as a prune.
+    #[arg(skip)]
+    #[serde(skip)]
+    pub skips_estimate: bool,
 }
 
-#[derive(Serialize)]
-struct Summary<'a> {
-    plan: &'a str,
-    ok: bool,
-    cid: Option<String>,
-    /// Number of warnings that the plan does not accept.
-    warnings: u64,
-    seconds: f64,
-    stages: &'a [FinishedStage],
-}
+type OnEvent<'a> = &'a mut dyn FnMut(Event<'_>) -> Result<(), Error>;
 
-#[derive(Serialize)]
-struct FinishedStage {
-    stage: &'static str,
-    ok: bool,
-    /// True if the agent does the work later.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    queued: bool,
-    seconds: f64,
-}
-
-impl Args {
-    pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
-        let home = context.open_home()?;
-        let plan = plan::find(home.path(), &self.name)?;
-        if self.dry_run {
-            return dry_run(context, &plan, self.one_time);
+/// Runs a plan of the home, and returns the first error. The output of its shell commands goes to standard error.
+pub fn run(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Result<(), Error> {
+    session.reporter.counting_anew(|| {
+        let home = session.open_home()?;
+        let mut plan = plan::find(home.path(), &options.name)?;
+        plan.export.one_time = options.one_time.or(plan.export.one_time);
+        if options.dry_run {
+            return dry_run(session, plan, options.skips_estimate, on_event);
         }
         // Otherwise one run could forget the snapshot that the other one still verifies or copies.
-        let lock = PlanLock::take(context, home.path(), &plan.name)?;
-        context.reporter.accept_warnings(&plan.accepted_warnings());
-        if home.identity_path().is_none() {
-            // Taking the identity offline must not break the plans.
-            context
-                .reporter
-                .accept_warnings(&["no key in this home can decrypt the snapshot".to_owned()]);
-        }
+        let lock = PlanLock::take(session, home.path(), &plan.name)?;
+        session.reporter.accept_warnings(&plan.accepted_warnings);
+        // Taking the identity offline must not break the plans.
+        let no_key = home.identity_path().is_none().then_some("no-key");
+        session
+            .reporter
+            .expect_warnings(plan.expected_warnings().chain(no_key));
         let mut run = Run {
-            context,
+            session,
             home: &home,
             plan: &plan,
+            on_event,
             lock,
-            one_time: self.one_time,
             began: Instant::now(),
             exported: None,
             stages: Vec::new(),
@@ -97,31 +81,35 @@ impl Args {
         };
         run.run_stages();
         run.finish()
-    }
+    })
 }
 
-fn dry_run(context: &Context, plan: &Plan, one_time: OneTimeOptions) -> Result<(), Error> {
-    let mut export = plan.export(&["--dry-run"])?;
-    export.one_time = one_time.or(export.one_time);
-    let accepts_gap = export.one_time.accept_gap;
-    export::Args { options: export }.run(context)?;
-    if plan.includes(Stage::Forget) {
-        let mut more = vec!["--tag", &plan.name, "--dry-run", "--prune"];
-        more.extend(accepts_gap.then_some("--accept-gap"));
-        let forget: forget::Args = plan.arguments(Stage::Forget, &more)?;
-        forget.run_in_plan(context, Some(&plan.name))?;
-    }
-    Ok(())
+fn dry_run(
+    session: &Session,
+    mut plan: Plan,
+    skips_estimate: bool,
+    on_event: OnEvent<'_>,
+) -> Result<(), Error> {
+    plan.export.dry_run = true;
+    export::run(session, &plan.export, &mut |event| {
+        on_event(Event::Export(event))
+    })?;
+    let Some(mut rules) = plan.forget else {
+        return Ok(());
+    };
+    (rules.dry_run, rules.skips_estimate) = (true, skips_estimate);
+    rules.accept_gap |= plan.export.one_time.accept_gap;
+    forget::run(session, &rules, &mut |event| on_event(Event::Forget(event)))
 }
 
 /// Records whether the new snapshot of a plan can take the place of older ones. After a warning that the plan does not accept,
 /// the sizes to compare with stay, so that every run fails until the user accepts that a source is much smaller.
-fn assess(context: &Context, plan: &Plan, report: &ExportReport) -> Result<(), Error> {
+fn assess(session: &Session, plan: &Plan, report: &ExportReport) -> Result<(), Error> {
     let Some(root) = &report.root else {
         return Ok(());
     };
-    let store = context.open_store_to_write("run")?;
-    if context.reporter.unaccepted_warnings() == 0 {
+    let store = session.open_store_to_write("run")?;
+    if session.reporter.unaccepted_warnings() == 0 {
         circumstances::set_lacks_data(&store, root, false)?;
         series::accept_sizes(&store, &report.sizes)?;
     } else if report.coverage.left_out > 0 {
@@ -133,11 +121,11 @@ fn assess(context: &Context, plan: &Plan, report: &ExportReport) -> Result<(), E
 
 /// State of a run.
 struct Run<'a> {
-    context: &'a Context,
+    session: &'a Session,
     home: &'a Home,
     plan: &'a Plan,
     lock: PlanLock,
-    one_time: OneTimeOptions,
+    on_event: OnEvent<'a>,
     began: Instant,
     exported: Option<ExportReport>,
     stages: Vec<FinishedStage>,
@@ -147,93 +135,111 @@ struct Run<'a> {
 
 impl Run<'_> {
     fn run_stages(&mut self) {
-        let (context, home, plan) = (self.context, self.home, self.plan);
+        let (session, home, plan) = (self.session, self.home, self.plan);
         if let Some(command) = &plan.before {
             let hook = hook("before", command, plan.hook_timeout);
             let variables = [("SOUVERAIN_PLAN", plan.name.clone())];
-            if !self.stage("before", || hook.run(context, &variables, true)) {
+            if !self.stage("before", |_| hook.run(session, &variables, true)) {
                 return;
             }
         }
-        let (one_time, mut exported) = (self.one_time, None);
-        self.stage("export", || {
-            let mut export = plan.export(&[])?;
-            export.one_time = one_time.or(export.one_time);
-            let report = exported.insert(export.run_to_store(
-                context,
+        let mut exported = None;
+        self.stage("export", |on_event| {
+            let on_event = &mut |event: export::Event<'_>| on_event(Event::Export(event));
+            let report = exported.insert(plan.export.run_to_store(
+                session,
                 SizeUpdate::Later,
-                &mut |event| export::print(context, event),
+                on_event,
             )?);
-            assess(context, plan, report)?;
+            assess(session, plan, report)?;
             let record = state::path(home.path(), &plan.name, "dialects");
-            dialects::compare(context, &record, &export.csv.findings)
+            dialects::compare(session, &record, &plan.export.csv.findings)
         });
         self.exported = exported;
-        let Some(root) = self.root() else {
-            return;
-        };
-        let cid = root.to_string();
-        // A damaged snapshot must not replace good copies.
-        if plan.includes(Stage::Verify)
-            && !self.stage("verify", || {
-                let verify: verify::Args = plan.arguments(Stage::Verify, &[&cid])?;
-                verify.run(context)
-            })
-        {
-            return;
+        if let Some(root) = self.root() {
+            self.run_stages_with(&root);
         }
-        self.copy(&root);
-        if plan.includes(Stage::Pin) {
-            self.stage("pin", || {
-                let pin: pin::AddArgs = plan.arguments(Stage::Pin, &[&cid])?;
-                pin.run(context)
+    }
+
+    /// Runs the stages after the export.
+    fn run_stages_with(&mut self, root: &Cid) {
+        let (session, home, plan) = (self.session, self.home, self.plan);
+        if let Some(mut options) = plan.verify.clone() {
+            let is_intact = self.stage("verify", |on_event| {
+                options.input = Some(SnapshotInput::from(*root));
+                verify::run(session, &options, &mut |event| {
+                    on_event(Event::Verify(event))
+                })
+            });
+            // A damaged snapshot must not replace good copies.
+            if !is_intact {
+                return;
+            }
+        }
+        self.copy(root);
+        if let Some(mut options) = plan.pin.clone() {
+            options.snapshot = SnapshotRef::Cid(*root);
+            self.stage("pin", |on_event| {
+                pin::run(session, &options, &mut |event| on_event(Event::Pin(event)))
             });
         }
         // The last copy may be the only one with data that the source has lost.
-        if let Some(file) = &plan.car
-            && self.is_clean()
-        {
-            self.stage("car", || car::replace_copy(context, home, &root, file));
-        }
-        // After the copies, so that the drill can use them. If it fails, the old snapshots stay.
-        if plan.includes(Stage::Drill) && self.is_clean() {
-            self.stage("drill", || {
-                let drill: drill::Args = plan.arguments(Stage::Drill, &[&cid])?;
-                drill.run_in_plan(context, &plan.sources)
+        if let Some(file) = plan.car.as_ref().filter(|_| self.is_clean()) {
+            self.stage("car", |on_event| {
+                car::replace_copy(session, home, root, file, &mut |file| {
+                    on_event(Event::Car(file))
+                })
             });
         }
-        if plan.includes(Stage::Forget) && self.is_clean() {
-            self.stage("forget", || {
-                let more = ["--tag", &plan.name, "--yes", "--prune"];
-                let forget: forget::Args = plan.arguments(Stage::Forget, &more)?;
-                forget.run_in_plan(context, Some(&plan.name))
+        // After the copies, so that the drill can use them. If it fails, the old snapshots stay.
+        if let Some(mut options) = plan.drill.clone().filter(|_| self.is_clean()) {
+            options.snapshot = SnapshotRef::Cid(*root);
+            self.stage("drill", |on_event| {
+                drill::run(session, &options, &mut |event| {
+                    on_event(Event::Drill(event))
+                })
+            });
+        }
+        if let Some(options) = plan.forget.as_ref().filter(|_| self.is_clean()) {
+            self.stage("forget", |on_event| {
+                forget::run(session, options, &mut |event| {
+                    on_event(Event::Forget(event))
+                })
             });
         }
     }
 
     /// Copies the snapshot to the holders that the plan names, and to those that get every export.
     fn copy(&mut self, root: &Cid) {
-        let (context, home, plan) = (self.context, self.home, self.plan);
+        let (session, home, plan) = (self.session, self.home, self.plan);
         let automatic = copy::automatic_holders(home);
-        if !plan.includes(Stage::Copy) && automatic.as_ref().is_ok_and(Vec::is_empty) {
+        if plan.copy.is_none() && automatic.as_ref().is_ok_and(Vec::is_empty) {
             return;
         }
         let mut is_queued = false;
-        self.stage("copy", || {
+        self.stage("copy", |on_event| {
             let (mut holders, mut named) = (automatic?, Ok(()));
-            if plan.includes(Stage::Copy) {
-                let args: copy::SendArgs = plan.arguments(Stage::Copy, &[&root.to_string()])?;
-                // A holder that was removed must not keep the snapshot from the others.
-                for found in args.holders(home) {
-                    match found {
-                        Ok(found) if holders.iter().any(|known| known.name == found.name) => {}
-                        Ok(found) => holders.push(found),
-                        Err(error) => named = Err(error),
-                    }
+            // A holder that was removed must not keep the snapshot from the others.
+            for found in plan
+                .copy
+                .iter()
+                .flat_map(|options| options.find_holders(home))
+            {
+                match found {
+                    Ok(found) if holders.iter().any(|known| known.name == found.name) => {}
+                    Ok(found) => holders.push(found),
+                    Err(error) => named = Err(error),
                 }
             }
-            is_queued =
-                copy::run_in_plan(context, home, root, &holders, plan.includes(Stage::Drill))?;
+            let on_event = &mut |event: copy::Event<'_>| on_event(Event::Copy(event));
+            is_queued = copy::run_in_plan(
+                session,
+                home,
+                root,
+                &holders,
+                plan.drill.is_some(),
+                on_event,
+            )?;
             Ok(named?)
         });
         if let Some(stage) = self.stages.last_mut() {
@@ -242,11 +248,17 @@ impl Run<'_> {
     }
 
     /// Runs one stage. Returns true if it succeeded.
-    fn stage(&mut self, stage: &'static str, work: impl FnOnce() -> Result<(), Error>) -> bool {
-        let context = self.context;
+    fn stage(
+        &mut self,
+        stage: &'static str,
+        work: impl FnOnce(OnEvent<'_>) -> Result<(), Error>,
+    ) -> bool {
+        let session = self.session;
         let began = Instant::now();
-        context.progress.reset();
-        let done = context.stop_if_interrupted().and_then(|()| work());
+        session.progress.reset();
+        let done = session
+            .stop_if_interrupted()
+            .and_then(|()| work(self.on_event));
         self.stages.push(FinishedStage {
             stage,
             ok: done.is_ok(),
@@ -256,19 +268,19 @@ impl Run<'_> {
         let Err(error) = done else {
             return true;
         };
-        if let Err(log_error) = context.log_entry.record_failure(&error) {
+        if let Err(log_error) = session.log_entry.record_failure(&error) {
             self.add_error(log_error);
         }
         self.add_error(error);
         false
     }
 
-    /// Keeps the first error, and prints others as warnings.
+    /// Keeps the first error, and reports others as warnings.
     fn add_error(&mut self, error: Error) {
         match self.error {
             None => self.error = Some(error),
-            // The run fails anyway, also if the warning cannot be printed.
-            Some(_) => drop(self.context.ui.warn(error)),
+            // The run fails anyway, also if the warning cannot be shown.
+            Some(_) => drop(self.session.warn("stage-failed", error)),
         }
     }
 
@@ -277,13 +289,13 @@ impl Run<'_> {
     }
 
     fn is_clean(&self) -> bool {
-        self.error.is_none() && self.context.reporter.unaccepted_warnings() == 0
+        self.error.is_none() && self.session.reporter.unaccepted_warnings() == 0
     }
 
-    /// Runs the last command, adds the run to the log, and prints the summary.
+    /// Runs the last command, adds the run to the log, and reports it.
     fn finish(mut self) -> Result<(), Error> {
-        let (context, plan) = (self.context, self.plan);
-        let warnings = context.reporter.unaccepted_warnings();
+        let (session, plan) = (self.session, self.plan);
+        let warnings = session.reporter.unaccepted_warnings();
         if self.error.is_none() && warnings > 0 {
             self.error = Some(self.unaccepted(warnings));
         }
@@ -292,7 +304,7 @@ impl Run<'_> {
             let variables = self.outcome();
             // After an interruption, the command must still run, for example to start a service again.
             let began = Instant::now();
-            let done = hook.run(context, &variables, false);
+            let done = hook.run(session, &variables, false);
             self.stages.push(FinishedStage {
                 stage: "after",
                 ok: done.is_ok(),
@@ -307,14 +319,15 @@ impl Run<'_> {
             self.add_error(error);
         }
         let result = LastRun {
-            time: context.now(),
-            is_job: context.ui.is_job(),
+            time: session.now(),
+            is_job: session.is_job(),
             error: self.error.as_ref().map(ToString::to_string),
         };
         if let Err(error) = self.lock.record(&result) {
             self.add_error(error);
         }
-        self.print_summary(warnings)?;
+        let report = self.report(warnings);
+        (self.on_event)(Event::Finished(&report))?;
         self.error.map_or(Ok(()), Err)
     }
 
@@ -336,7 +349,7 @@ impl Run<'_> {
                     .to_owned()
             }
         };
-        let kept = match (self.plan.includes(Stage::Forget), self.plan.car.is_some()) {
+        let kept = match (self.plan.forget.is_some(), self.plan.car.is_some()) {
             (true, true) => "; old snapshots and the old CAR file were kept",
             (true, false) => "; old snapshots were kept",
             (false, true) => "; the old CAR file was kept",
@@ -364,7 +377,7 @@ impl Run<'_> {
 
     /// Adds an entry for the whole run to the log. Each stage has its own entry before.
     fn record(&self) -> Result<(), Error> {
-        let entry = &self.context.log_entry;
+        let entry = &self.session.log_entry;
         entry.begin_with_late_check(self.home, Action::RUN)?;
         entry.add_detail("plan", &self.plan.name);
         for stage in &self.stages {
@@ -379,35 +392,15 @@ impl Run<'_> {
         }
     }
 
-    fn print_summary(&self, warnings: u64) -> Result<(), Error> {
-        let summary = Summary {
-            plan: &self.plan.name,
+    fn report(&self, warnings: u64) -> Report {
+        Report {
+            plan: self.plan.name.clone(),
             ok: self.error.is_none(),
             cid: self.root().map(|root| root.to_string()),
             warnings,
             seconds: self.began.elapsed().as_secs_f64(),
-            stages: &self.stages,
-        };
-        let stages: Vec<String> = self.stages.iter().map(ToString::to_string).collect();
-        let text = format!(
-            "{} {} in {:.1} s: {}",
-            Printable(&self.plan.name),
-            if summary.ok { "succeeded" } else { "failed" },
-            summary.seconds,
-            stages.join(", ")
-        );
-        self.context.ui.print_result("run", &summary, text)
-    }
-}
-
-impl std::fmt::Display for FinishedStage {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let outcome = match (self.ok, self.queued) {
-            (true, true) => "queued",
-            (true, false) => "ok",
-            (false, _) => "failed",
-        };
-        write!(f, "{} {outcome}", self.stage)
+            stages: self.stages.clone(),
+        }
     }
 }
 

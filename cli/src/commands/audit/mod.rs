@@ -13,7 +13,6 @@ use operations::{
     text::Printable,
 };
 
-use super::{plan, run::LastRun};
 use crate::context::Context;
 
 /// Check where the data is, who can read it, and whether it can be restored
@@ -88,9 +87,7 @@ impl Args {
                 ui.print_result("place", place, text)
             }),
             Some(Command::State(args)) => args.run(context),
-            Some(Command::Deleted(options)) => {
-                state::print(context, &deleted(context, &options, read_plans)?)
-            }
+            Some(Command::Deleted(options)) => state::print(context, &deleted(context, &options)?),
             Some(Command::Backup(options)) => {
                 let tested = backup::run(context, &options)?;
                 let (file, recipients) = (options.file.display(), tested.recipients.join(", "));
@@ -108,19 +105,8 @@ impl Args {
 pub(super) fn run(context: &Context, mut options: Options) -> Result<(), Error> {
     options.is_default_home = context.is_default_home();
     let language = options.language.get();
-    audit::run(context, &options, read_plans, &mut |event| match event {
+    audit::run(context, &options, &mut |event| match event {
         Event::Recorded(audit) => print::audit(context, audit, language),
         Event::Unrecorded(report) => print::findings(context, report, language),
     })
-}
-
-fn read_plans(home: &std::path::Path) -> Result<Vec<::audit::Plan>, Error> {
-    let plans = plan::read(home)?.into_iter().map(|plan| {
-        Ok(::audit::Plan {
-            max_age: plan.max_age.map(|age| age.0.into()),
-            error: LastRun::read(home, &plan.name)?.and_then(|run| run.error),
-            name: plan.name,
-        })
-    });
-    plans.collect()
 }

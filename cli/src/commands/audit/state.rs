@@ -51,10 +51,9 @@ impl AnswerArgs {
                 )),
             );
         }
-        let questions = self.question.map_or_else(
-            || state::unanswered(context, super::read_plans),
-            |question| Ok(vec![question]),
-        )?;
+        let questions = self
+            .question
+            .map_or_else(|| state::unanswered(context), |question| Ok(vec![question]))?;
         if questions.is_empty() {
             context.note("all questions have valid answers; name a question to answer it again");
             return Ok(());

@@ -1,24 +1,22 @@
 //! `souverain plan`: manages the named exports in `plans.toml`.
 
 mod add;
-mod file;
+mod edit;
 mod hosted;
-mod secret;
-mod settings;
-mod stage;
 mod timer;
 
-use std::path::Path;
-
-use operations::{Error, input::nearest, text::Printable};
+use operations::{
+    Error,
+    plan::{self, Plan},
+    text::Printable,
+};
 use serde::Serialize;
 
 use crate::context::Context;
 
-pub(super) use {
-    settings::{Plan, first_paragraph},
-    stage::Stage,
-    timer::{shell_quoted, unit_quoted},
+pub(super) use operations::{
+    plan::{find, read},
+    text::{shell_quoted, unit_quoted},
 };
 
 /// Manage plans: named exports with retention and copies, which `souverain run` executes
@@ -53,7 +51,7 @@ impl Command {
         match self {
             Self::Add(args) => args.run(context),
             Self::List(ListArgs {}) => {
-                for plan in read(context.open_home()?.path())? {
+                for plan in plan::read(context.open_home()?.path())? {
                     print_plan(context, "plan", &plan, &plan.sources.join(", "))?;
                 }
                 Ok(())
@@ -67,17 +65,10 @@ impl Command {
 impl CheckArgs {
     fn run(self, context: &Context) -> Result<(), Error> {
         let home = context.open_home()?;
-        let plans = match self.names.as_slice() {
-            [] => read(home.path())?,
-            names => {
-                let plans = names.iter().map(|name| find(home.path(), name));
-                plans.collect::<Result<_, _>>()?
-            }
-        };
+        let plans = plan::find_all(home.path(), &self.names)?;
         hosted::warn(context, home.path(), plans.iter().map(|plan| &plan.name))?;
         for plan in &plans {
-            let export = plan.export(&[])?;
-            let checked = export.check_sources(context, &home);
+            let checked = plan.check_sources(context);
             checked.map_err(|error| match plans.len() {
                 1 => error,
                 _ => error.with_more_hints(&format!("this concerns the plan {}", plan.name)),
@@ -97,44 +88,15 @@ fn print_plan(context: &Context, kind: &str, plan: &Plan, text: &str) -> Result<
     context.ui.print_result(kind, &printed, line)
 }
 
-/// Splits a source into its prefix, such as `sqlite:` or nothing, and its path. Returns `None` for an address.
-fn split_source(source: &str) -> Option<(&str, &str)> {
-    if source.contains("://") || connectors::is_remote(source.as_ref()) {
-        return None;
-    }
-    let prefix_len = match connectors::has_prefix(source.as_ref()) {
-        true => source.find(':').map_or(0, |colon| colon + 1),
-        false => 0,
-    };
-    Some(source.split_at(prefix_len))
-}
-
-/// Returns the plans of a home, in the order of the file.
-pub(super) fn read(home: &Path) -> Result<Vec<Plan>, Error> {
-    let path = file::path(home);
-    file::parse(&path, &file::text(&path)?)
-}
-
-/// Checks a text before it becomes the file of a home.
 pub(super) fn check_text(text: &str) -> Result<(), Error> {
-    file::parse(&file::path(Path::new("")), text).map(drop)
+    plan::parse(text).map(drop)
 }
 
-/// Returns the plan with this name.
-pub(super) fn find(home: &Path, name: &str) -> Result<Plan, Error> {
-    let mut plans = read(home)?;
-    if let Some(place) = plans.iter().position(|plan| plan.name == name) {
-        return Ok(plans.swap_remove(place));
-    }
-    let known: Vec<&str> = plans.iter().map(|plan| plan.name.as_str()).collect();
-    let error = Error::failed(format!("there is no plan {}", Printable(name)));
-    Err(
-        match (nearest(name, known.iter().copied()), known.as_slice()) {
-            (Some(meant), _) => error.with_hint(format!("did you mean `{meant}`?")),
-            (None, []) => error.with_hint("`souverain plan add NAME SOURCE…` adds a plan"),
-            (None, known) => {
-                error.with_hint(format!("the plans of this home: {}", known.join(", ")))
-            }
-        },
-    )
+/// Returns the message of the argument parser, without its advice on the usage.
+pub(super) fn first_paragraph(error: &clap::Error) -> String {
+    let text = error.render().to_string();
+    let first = text.split("\n\n").next().unwrap_or_default();
+    let words: Vec<&str> = first.split_whitespace().collect();
+    let line = words.join(" ");
+    line.strip_prefix("error: ").unwrap_or(&line).to_owned()
 }

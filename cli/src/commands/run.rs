@@ -1,0 +1,52 @@
+//! `souverain run`: executes a plan.
+
+use operations::{
+    Error,
+    run::{self, Event, Report},
+    text::Printable,
+};
+
+use super::{car, copy, drill, export, forget, pin, verify};
+use crate::context::Context;
+
+pub(super) use operations::plan::LastRun;
+
+/// Run a plan: export, verify, copy the snapshot, drill, and forget old ones
+///
+/// If a stage fails, or gives a warning that the plan does not accept, the run keeps all old snapshots and the old CAR file, and ends
+/// with an error.
+/// `souverain plan add` adds a plan, and `souverain plan timer` runs it every day.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Args {
+    #[command(flatten)]
+    pub(super) options: run::Options,
+}
+
+impl Args {
+    pub(crate) fn run(mut self, context: &Context) -> Result<(), Error> {
+        self.options.skips_estimate = context.ui.is_quiet();
+        let mut print_pin = pin::printer(context);
+        run::run(context, &self.options, &mut |event| match event {
+            Event::Export(event) => export::print(context, event),
+            Event::Verify(event) => verify::print(context, event),
+            Event::Copy(event) => copy::print(context, event),
+            Event::Pin(event) => print_pin(event),
+            Event::Car(file) => car::print(context, file),
+            Event::Drill(event) => drill::print(context, event),
+            Event::Forget(event) => forget::print(context, event),
+            Event::Finished(report) => print(context, report),
+        })
+    }
+}
+
+fn print(context: &Context, report: &Report) -> Result<(), Error> {
+    let stages: Vec<String> = report.stages.iter().map(ToString::to_string).collect();
+    let text = format!(
+        "{} {} in {:.1} s: {}",
+        Printable(&report.plan),
+        if report.ok { "succeeded" } else { "failed" },
+        report.seconds,
+        stages.join(", ")
+    );
+    context.ui.print_result("run", report, text)
+}
