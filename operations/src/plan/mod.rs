@@ -3,6 +3,7 @@
 //! Each table of a plan has the options of the use case with its name. [`crate::run`] executes a plan.
 
 mod edit;
+mod entry;
 mod file;
 mod schedule;
 mod secret;

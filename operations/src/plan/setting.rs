@@ -5,7 +5,8 @@ use std::path;
 use toml_edit::{Item, TableLike, Value};
 
 use super::{
-    file::{KEYS, hint_for_unknown},
+    entry::hint_for_unknown,
+    file::KEYS,
     split_source,
     stage::{Stage, is_path},
 };
