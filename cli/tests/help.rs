@@ -25,6 +25,8 @@ const PAGES: &[&str] = &[
     "run",
     "plan",
     "plan add",
+    "plan set",
+    "plan remove",
     "plan list",
     "plan check",
     "plan timer",

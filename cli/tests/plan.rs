@@ -1,4 +1,4 @@
-//! `souverain plan`: adds, lists and checks plans, and installs their timers.
+//! `souverain plan`: adds, changes, removes, lists and checks plans, and installs their timers.
 
 use std::{fs, os::unix::fs::PermissionsExt};
 
@@ -260,4 +260,168 @@ fn adds_plans_to_a_linked_file() {
             .expect("reads")
             .starts_with("[nightly]")
     );
+}
+
+/// Two plans, as a person writes them.
+const WRITTEN: &str = "# Plans of the office\n\n\
+    # Every night\n[a]\nsources = '/x'\nmax_age   = '26h' # for the monitor\n\
+    # before = 'stop'\nafter = 'start'\nverify.sample = '5%'\nexport = { pad = true, level = 9 }\n\n\
+    [a.pin]\npin-service = 'far'\n\n\
+    # Every hour\n[b]\nsources = [ '/y' ]\n";
+
+fn write_plans(sandbox: &Sandbox, text: &str) {
+    fs::write(sandbox.home().join("plans.toml"), text).expect("writes");
+}
+
+#[test]
+fn set_changes_only_the_named_keys() {
+    let sandbox = sandbox();
+    let sources = format!("[\"{}\", \"/z\"]", sandbox.path("tree").display());
+    for (args, old, new) in [
+        (&["max-age=2d"][..], "'26h'", "\"2d\""),
+        (&["sources=tree", "sources=/z"], "'/x'", &sources),
+        (&["export.level=5"], "level = 9", "level = 5"),
+        (&["export.pad=false"], "pad = true", "pad = false"),
+        (
+            &["forget.keep_daily=7"],
+            "'far'\n",
+            "'far'\n\n[a.forget]\nkeep-daily = 7\n",
+        ),
+        (&["pin.wait=1m"], "'far'\n", "'far'\nwait = \"1m\"\n"),
+        (&["--unset", "after"], "after = 'start'\n", ""),
+        (&["--unset", "export.pad"], "pad = true, ", ""),
+        (&["--unset", "pin"], "[a.pin]\npin-service = 'far'\n\n", ""),
+    ] {
+        write_plans(&sandbox, WRITTEN);
+        let set = [&["plan", "set", "a"], args].concat();
+        let announced = sandbox.ok(&[&set[..], &["--dry-run"]].concat());
+        assert_eq!(plans(&sandbox), WRITTEN);
+        assert_eq!(sandbox.ok(&set), announced);
+        assert_eq!(plans(&sandbox), WRITTEN.replace(old, new), "{args:?}");
+    }
+    // The plan still verifies.
+    let changed = sandbox.ok(&["plan", "set", "a", "--unset", "verify.sample"]);
+    assert!(
+        changed.contains("[a.verify]") && !changed.contains("sample"),
+        "{changed}"
+    );
+}
+
+#[test]
+fn set_writes_nothing_unless_all_settings_are_valid() {
+    let sandbox = sandbox();
+    write_plans(&sandbox, WRITTEN);
+    for (setting, code, message) in [
+        ("export.level=20", 2, "invalid value '20'"),
+        ("export.levl=3", 2, "did you mean `level`?"),
+        ("exprt.level=3", 2, "did you mean `export`?"),
+        ("export.pad=yes", 2, "must be true or false"),
+        ("export.dry-run=true", 2, "unknown key"),
+        ("forget.keep-daily=0", 2, "at least 1 snapshot"),
+        ("verify.repair=true", 2, "cannot be used with '--sample'"),
+        ("schedule=often", 2, "the schedule is invalid"),
+        (
+            "before=PGPASSWORD=hunter2 psql",
+            2,
+            "cannot contain a secret",
+        ),
+        ("copy.to=vault", 1, "vault"),
+        ("hunter2", 2, "write KEY=VALUE"),
+        ("--unset=sources", 2, "has no sources"),
+        ("--unset=drill.every", 2, "has no setting `drill.every`"),
+    ] {
+        let ran = sandbox.run(&["plan", "set", "a", "max-age=2d", setting]);
+        assert!(!ran.stderr.contains("hunter2"), "{ran:?}");
+        ran.failed(code, message);
+        assert_eq!(plans(&sandbox), WRITTEN, "{setting}");
+    }
+    sandbox
+        .run(&["plan", "set", "c", "max-age=2d"])
+        .failed(1, "there is no plan c");
+}
+
+#[test]
+fn set_and_remove_repair_a_file_with_invalid_plans() {
+    let sandbox = sandbox();
+    write_plans(
+        &sandbox,
+        "[a]\nsources = '/x'\nretension = 7\n\n['../node']\n",
+    );
+    let outside = sandbox.home().join("node.json");
+    fs::create_dir(sandbox.home().join("plans")).expect("creates");
+    fs::write(&outside, "mine").expect("writes");
+    sandbox.ok(&["plan", "set", "a", "--unset", "retension"]);
+    sandbox.ok(&["plan", "remove", "../node", "--yes"]);
+    assert_eq!(plans(&sandbox), "[a]\nsources = '/x'\n");
+    assert!(outside.exists());
+}
+
+#[test]
+fn remove_keeps_other_plans_and_their_comments() {
+    let sandbox = sandbox();
+    write_plans(&sandbox, WRITTEN);
+    let announced = sandbox.ok(&["plan", "remove", "a", "--dry-run"]);
+    sandbox
+        .run(&["plan", "remove", "a"])
+        .failed(1, "add `--yes`");
+    assert_eq!(plans(&sandbox), WRITTEN);
+    assert_eq!(sandbox.ok(&["plan", "remove", "a", "--yes"]), announced);
+    assert_eq!(
+        plans(&sandbox),
+        "# Plans of the office\n\n# Every hour\n[b]\nsources = [ '/y' ]\n"
+    );
+    assert_eq!(
+        plans(&sandbox),
+        WRITTEN.replace(&format!("{announced}\n\n"), "")
+    );
+    sandbox
+        .run(&["plan", "remove", "a", "--yes"])
+        .failed(1, "there is no plan a");
+}
+
+#[test]
+fn remove_deletes_the_timer_and_the_last_result_but_no_snapshot() {
+    let sandbox = sandbox();
+    sandbox.ok(&["plan", "add", "nightly", "tree", "--after", "false"]);
+    sandbox.run(&["run", "nightly"]).failed(1, "`after`");
+    let install = ["plan", "timer", "nightly", "--at", "03:15"];
+    with_systemctl(&sandbox, true, &install).succeeded();
+    let snapshots = sandbox.ok(&["list"]);
+    let timer = sandbox.path(".config/systemd/user/souverain-nightly.timer");
+    let files = [
+        timer.with_extension("service"),
+        timer.clone(),
+        sandbox.home().join("plans/nightly.json"),
+    ];
+    for (option, verb, stay) in [
+        ("--dry-run", "would delete", true),
+        ("--yes", "deleted", false),
+    ] {
+        let ran =
+            with_systemctl(&sandbox, true, &["plan", "remove", "nightly", option]).succeeded();
+        for file in &files {
+            assert!(
+                ran.stderr.contains(&format!("{verb} {}\n", file.display())),
+                "{ran:?}"
+            );
+            assert_eq!(file.exists(), stay);
+        }
+        let calls = fs::read_to_string(sandbox.path("calls")).expect("reads");
+        assert_eq!(
+            calls.contains("disable --now souverain-nightly.timer"),
+            !stay
+        );
+    }
+    assert_eq!(sandbox.ok(&["list"]), snapshots);
+
+    // A new plan of this name has no failed run.
+    sandbox.ok(&["plan", "add", "nightly", "tree"]);
+    sandbox.ok(&["status"]);
+    with_systemctl(&sandbox, true, &install).succeeded();
+    let remove = ["plan", "remove", "nightly", "--yes"];
+    with_systemctl(&sandbox, false, &remove).failed(1, "the plan is removed, but not its timer");
+    sandbox.ok(&["plan", "add", "nightly", "tree"]);
+    fs::write(&timer, "[Timer]\n").expect("writes");
+    with_systemctl(&sandbox, true, &remove).succeeded();
+    assert!(timer.exists());
 }

@@ -7,10 +7,11 @@ use std::{
 };
 
 use snapshot::{disk::durable_file, name::Name};
+use toml_edit::{Document, DocumentMut, Item, TableLike};
 
 use super::{
-    Plan, Setting, Stage, file, select,
-    setting::quoted_key,
+    Plan, Setting, Stage, file, lines, select,
+    setting::{quoted_key, spelling, split_key, table_of},
     split_source,
 };
 use crate::{Error, Session, text::Printable};
@@ -68,6 +69,28 @@ pub fn prepare_add(session: &Session, name: &str, settings: &[Setting]) -> Resul
     };
     let after = format!("{before}{line_end}{separator}{text}");
     Planned::checked(path, lock, name, text, after, "the new plan")
+}
+
+/// Prepares changes of a plan. `removed` has keys such as `max-age`, `export.pad`, or `pin` for a whole table.
+///
+/// Only the changed plan must be valid, so this can also correct one.
+pub fn prepare_set(
+    session: &Session,
+    name: &str,
+    settings: &[Setting],
+    removed: &[String],
+) -> Result<Planned, Error> {
+    let home = session.open_home()?;
+    find_holders(home.path(), settings)?;
+    let (path, lock, mut after) = open(session, home.path())?;
+    for key in removed {
+        after = unset(&path, &after, name, key)?;
+    }
+    after = edited(&path, &after, name, |plan| {
+        settings.iter().try_for_each(|setting| setting.put(plan))
+    })?;
+    let (text, _) = lines::cut(&after, document_with(&path, &after, name)?.as_table(), name);
+    Planned::checked(path, lock, name, text, after, "the changed plan")
 }
 
 impl Planned {
@@ -170,4 +193,51 @@ fn find_holders(home: &Path, settings: &[Setting]) -> Result<(), Error> {
         holders::copies::Settings::find(home, &name)?;
     }
     Ok(())
+}
+
+/// Parses the syntax of a file. Fails unless it has this plan.
+pub(super) fn document_with<'a>(
+    path: &Path,
+    text: &'a str,
+    name: &str,
+) -> Result<Document<&'a str>, Error> {
+    let document = file::document(path, text)?;
+    match document.contains_key(name) {
+        true => Ok(document),
+        false => Err(super::unknown(name, document.iter().map(|(name, _)| name))),
+    }
+}
+
+/// Returns the text of a file after a change to the table of a plan.
+fn edited(
+    path: &Path,
+    text: &str,
+    name: &str,
+    change: impl FnOnce(&mut dyn TableLike) -> Result<(), Error>,
+) -> Result<String, Error> {
+    let mut document: DocumentMut = document_with(path, text, name)?.into_mut();
+    let plan = document[name].as_table_like_mut();
+    change(plan.ok_or_else(|| Error::usage(format!("`{}` is not a plan", Printable(name))))?)?;
+    Ok(document.to_string())
+}
+
+/// Returns the text of a file without a key or a table of a plan.
+fn unset(path: &Path, text: &str, name: &str, key: &str) -> Result<String, Error> {
+    let (stage, last) = split_key(key)?;
+    let document = document_with(path, text, name)?;
+    let plan = &document[name];
+    let parent = stage.map_or(Some(plan), |stage| plan.get(stage.name()));
+    let found = (parent.and_then(Item::as_table_like)).and_then(|table| spelling(table, last));
+    let found = found
+        .ok_or_else(|| Error::usage(format!("the plan has no setting `{}`", Printable(key))))?;
+    let after = match parent.and_then(Item::as_table) {
+        // The editor of TOML would also remove the comments above the key.
+        Some(table) => lines::cut(text, table, &found).1,
+        None => edited(path, text, name, |plan| {
+            table_of(plan, stage)?.remove(&found);
+            Ok(())
+        })?,
+    };
+    // A stage stays on, also if its table had no header and no other key.
+    edited(path, &after, name, |plan| table_of(plan, stage).map(drop))
 }

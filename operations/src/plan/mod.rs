@@ -5,6 +5,8 @@
 mod edit;
 mod entry;
 mod file;
+mod lines;
+mod removal;
 mod schedule;
 mod secret;
 mod setting;
@@ -21,7 +23,8 @@ use jiff::Span;
 use protocol::manifest::WarningKind;
 
 pub use self::{
-    edit::{Planned, prepare_add},
+    edit::{Planned, prepare_add, prepare_set},
+    removal::{Removal, prepare_remove},
     schedule::{Schedule, ScheduleError},
     setting::Setting,
     stage::Stage,

@@ -70,7 +70,7 @@ impl Args for AddArgs {
             .about("Add a plan to plans.toml in the home")
             .long_about(
                 "Add a plan to plans.toml in the home\n\n\
-                 Takes the options of `souverain export` and the rules of `souverain forget`. Edit the file to change a plan.",
+                 Takes the options of `souverain export` and the rules of `souverain forget`. `souverain plan set` changes a plan.",
             )
             .after_help(
                 "Example:\n  \

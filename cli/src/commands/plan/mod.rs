@@ -23,6 +23,8 @@ pub(super) use operations::{
 #[derive(Debug, clap::Subcommand)]
 pub(crate) enum Command {
     Add(Box<add::AddArgs>),
+    Set(edit::SetArgs),
+    Remove(edit::RemoveArgs),
     List(ListArgs),
     Check(CheckArgs),
     Timer(timer::TimerArgs),
@@ -50,6 +52,8 @@ impl Command {
     pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
         match self {
             Self::Add(args) => args.run(context),
+            Self::Set(args) => args.run(context),
+            Self::Remove(args) => args.run(context),
             Self::List(ListArgs {}) => {
                 for plan in plan::read(context.open_home()?.path())? {
                     print_plan(context, "plan", &plan, &plan.sources.join(", "))?;

@@ -1,0 +1,107 @@
+//! Removes a plan with its timer and the results of its runs. Snapshots and their copies stay.
+
+use std::{
+    fs,
+    path::{Path, PathBuf},
+};
+
+use protocol::manifest::is_tag;
+
+use super::{
+    edit::{document_with, open, write},
+    file, lines, state,
+    timer::{self, Units},
+};
+use crate::{Error, Session};
+
+/// Removal of a plan that is not carried out yet.
+#[derive(Debug)]
+pub struct Removal {
+    /// Path of `plans.toml`.
+    pub path: PathBuf,
+    /// Lines that are deleted.
+    pub text: String,
+    /// Files with the results of earlier runs.
+    pub results: Vec<PathBuf>,
+    /// Units of systemd that [`timer::run`] wrote for this plan and this home.
+    pub timer: Vec<PathBuf>,
+    name: String,
+    units: Option<Units>,
+}
+
+/// Prepares the removal of a plan, which need not be valid. Without `unit_directory`, a timer stays.
+pub fn prepare_remove(
+    session: &Session,
+    name: &str,
+    unit_directory: Option<&Path>,
+) -> Result<Removal, Error> {
+    let home = session.open_home()?;
+    let path = file::path(home.path());
+    let (text, _) = cut(&path, &file::text(&path)?, name)?;
+    let units = unit_directory.filter(|_| is_tag(name));
+    let units = units
+        .map(|directory| Units::new(session, name, directory))
+        .transpose()?;
+    Ok(Removal {
+        path,
+        text,
+        results: existing(home.path(), name, &state::RESULTS),
+        timer: units.iter().flat_map(Units::own_files).collect(),
+        name: name.to_owned(),
+        units,
+    })
+}
+
+impl Removal {
+    /// Waits until a run of the plan has ended, and deletes the lines and the files. Fails if the plan was changed meanwhile.
+    pub fn apply(&mut self, session: &Session) -> Result<(), Error> {
+        let (home, name) = (session.open_home()?, &self.name);
+        let has_run = !existing(home.path(), name, &["lock"]).is_empty();
+        let run = has_run
+            .then(|| state::wait(session, home.path(), name))
+            .transpose()?;
+        let (path, _lock, before) = open(session, home.path())?;
+        let (text, after) = cut(&path, &before, name)?;
+        if text != self.text {
+            return Err(
+                Error::failed("the plan was changed meanwhile; nothing was removed")
+                    .with_hint("run the same command again"),
+            );
+        }
+        write(&path, &after)?;
+        // A later plan of this name must not inherit the result of a run, or the mark of a killed one.
+        self.results = existing(home.path(), name, &state::RESULTS);
+        let deleted = self.results.iter().try_for_each(fs::remove_file);
+        (deleted.and_then(|()| run.map_or(Ok(()), |lock| lock.set_len(0)))).map_err(|cause| {
+            Error::failed("the plan is removed, but not the result of its last run")
+                .with_cause(&cause)
+        })?;
+        let Some(units) = self.units.as_ref().filter(|_| !self.timer.is_empty()) else {
+            return Ok(());
+        };
+        timer::remove(name, false, units)
+            .map(drop)
+            .map_err(|error| {
+                let hint = format!("`souverain plan timer {name} --remove` tries again");
+                error
+                    .within("the plan is removed, but not its timer")
+                    .with_hint(hint)
+            })
+    }
+}
+
+/// Returns the lines of a plan, and the file without them.
+fn cut(path: &Path, text: &str, name: &str) -> Result<(String, String), Error> {
+    Ok(lines::cut(
+        text,
+        document_with(path, text, name)?.as_table(),
+        name,
+    ))
+}
+
+fn existing(home: &Path, name: &str, extensions: &[&str]) -> Vec<PathBuf> {
+    // The name of an invalid plan could be a path.
+    let extensions = extensions.iter().filter(|_| is_tag(name));
+    let files = extensions.map(|extension| state::path(home, name, extension));
+    files.filter(|file| file.exists()).collect()
+}
