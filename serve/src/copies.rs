@@ -8,7 +8,7 @@ use holders::{
 };
 
 use crate::{
-    Failure, Service,
+    Failure, ServeError,
     alerts::{Finding, Kind},
     tenants::{self, Stamp, Tenant},
 };
@@ -37,7 +37,7 @@ pub(crate) fn records(tenant: &Tenant) -> Vec<(String, Records)> {
 }
 
 /// Returns one finding for each holder at which a copy or a check has failed.
-pub(crate) fn findings(service: &Service, tenant: &Tenant) -> Vec<Finding> {
+pub(crate) fn findings(tenant: &Tenant) -> Vec<Finding> {
     let finding = |subject, failure| Finding {
         kind: Kind::CopyFailed,
         subject,
@@ -45,7 +45,7 @@ pub(crate) fn findings(service: &Service, tenant: &Tenant) -> Vec<Finding> {
     };
     let names = match Settings::names(&tenant.home) {
         Ok(names) => names,
-        Err(error) => return vec![finding(None, service.explain(&error.into()))],
+        Err(error) => return vec![finding(None, ServeError::from(error).failure())],
     };
     let check = |name| {
         let read =
@@ -57,7 +57,7 @@ pub(crate) fn findings(service: &Service, tenant: &Tenant) -> Vec<Finding> {
                     "`souverain copy test {name}` checks the holder, and sends what is missing"
                 ),
             ),
-            Err(error) => service.explain(&error.into()),
+            Err(error) => ServeError::from(error).failure(),
         };
         Some(finding(Some(name.to_string()), failure))
     };

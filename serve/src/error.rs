@@ -92,6 +92,22 @@ impl Failure {
     }
 }
 
+impl From<operations::Error> for Failure {
+    fn from(error: operations::Error) -> Self {
+        Self {
+            error: error.to_string(),
+            hint: error.hint().map(str::to_owned),
+        }
+    }
+}
+
+impl ServeError {
+    /// Returns the error in the words of the command line.
+    pub(crate) fn failure(&self) -> Failure {
+        operations::Error::from(self).into()
+    }
+}
+
 /// Returns a function that adds a path to an error.
 pub(crate) fn at(path: &Path) -> impl Fn(io::Error) -> ServeError {
     move |cause| ServeError::File {

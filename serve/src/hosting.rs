@@ -13,7 +13,7 @@ use snapshot::{
     home::{Home, InitOptions},
     name::Name,
 };
-use store::{Disk, private_file};
+use store::Disk;
 
 use crate::{
     ServeError, Service, Time,
@@ -28,6 +28,7 @@ use crate::{
         OWN_TENANT, REMOVED, Tenant, TenantSettings,
         access::Resources,
         databases::{Databases, Export},
+        lock_file,
     },
     tokens::{Scope, Token},
 };
@@ -46,7 +47,10 @@ pub fn add_tenant(
     let directory = directory(service)?;
     check_name(name)?;
     check_settings(service, &settings)?;
-    let (path, _lock) = (directory.join(name), lock(&service.path("tenants.lock"))?);
+    let (path, _lock) = (
+        directory.join(name),
+        lock_file(&service.path("tenants.lock"))?,
+    );
     if path.symlink_metadata().is_ok() || name == OWN_TENANT {
         return Err(Refusal::Conflict.with(
             format!("there is already a tenant {name}"),
@@ -97,7 +101,7 @@ pub fn set_tenant<E: From<ServeError>>(
     tenant: &Tenant,
     change: impl FnOnce(Result<TenantSettings>) -> Result<TenantSettings, E>,
 ) -> Result<(), E> {
-    let _lock = lock(&tenant.home.join("plans.lock"))?;
+    let _lock = lock_file(&tenant.home.join("plans.lock"))?;
     let settings = change(TenantSettings::read(&tenant.home))?;
     check_settings(service, &settings)?;
     service.record(
@@ -125,7 +129,7 @@ pub fn path_after_removal(service: &Service, tenant: &Tenant) -> Result<PathBuf>
 
 /// Revokes the tokens of a tenant, and moves its home out of the way. Deletes no snapshot and no key.
 pub fn remove_tenant(service: &Service, token: Option<&str>, tenant: &Tenant) -> Result<PathBuf> {
-    let _lock = lock(&service.path("tenants.lock"))?;
+    let _lock = lock_file(&service.path("tenants.lock"))?;
     let target = path_after_removal(service, tenant)?;
     // Every command has a shared lock on its home.
     let home = File::open(&tenant.home).map_err(at(&tenant.home))?;
@@ -172,7 +176,7 @@ pub(crate) fn set_plan(
         .try_for_each(|new| check_scopes(caller, new).and_then(|()| check_schedule(caller, new)))?;
     let (path, _lock) = (
         tenant.home.join(plans::FILE),
-        lock(&tenant.home.join("plans.lock"))?,
+        lock_file(&tenant.home.join("plans.lock"))?,
     );
     let text = read_text(&path)?;
     let all = plans::parse(&text)?;
@@ -247,7 +251,7 @@ fn authorize(
         Export::of_plan(&settings),
         old.map(|old| Export::of_plan(&old.settings)),
     );
-    Databases::of(&service.tenants)?.admit(Some(caller), tenant, &new, old.as_ref())?;
+    Databases::of(&service.tenants)?.admit(caller.asker(), tenant, &new, old.as_ref())?;
     Ok(Plan {
         settings,
         is_restricted,
@@ -326,17 +330,6 @@ fn check_settings(service: &Service, settings: &TenantSettings) -> Result<()> {
         )),
         None => Ok(()),
     }
-}
-
-/// Waits for the lock of a file. Its holders only edit settings.
-pub(crate) fn lock(path: &Path) -> Result<File> {
-    let file = private_file()
-        .create(true)
-        .truncate(false)
-        .open(path)
-        .map_err(at(path))?;
-    flock(&file, FlockOperation::LockExclusive).map_err(|errno| at(path)(errno.into()))?;
-    Ok(file)
 }
 
 /// Deletes everything that the server knows of a tenant, so that a later one with its name inherits nothing.

@@ -2,10 +2,11 @@
 //!
 //! Homes stay the only source of truth for plans, snapshots and logs. Everything else is in one SQLite database, so that a
 //! killed server loses nothing. Modules depend only on those to their left: `plans`, `tenants`, `service`, `tokens`, `snapshots`,
-//! `jobs`, `tasks`, `alerts`, `http`, `api`, `server`.
+//! `jobs`, `tasks`, `alerts`, `http`, `api`, `server`, `admin`.
 
+pub mod admin;
 mod agents;
-pub mod alerts;
+mod alerts;
 mod api;
 pub mod config;
 mod copies;
@@ -30,10 +31,11 @@ pub mod tenants;
 mod time;
 pub mod tokens;
 
+pub use admin::hosted;
 pub use api::description;
 pub use error::{Failure, Refusal, ServeError};
 pub use metrics::{ALERT_RULES, DASHBOARD, describe_metrics};
-pub use server::{Server, check};
+pub use server::Server;
 pub use service::{LastStart, Program, Service};
 pub use time::Time;
 

@@ -113,7 +113,7 @@ fn check_home(
     tenant: &Tenant,
     agent: Option<Result<(), Failure>>,
 ) -> Result<()> {
-    let failure = |result: Result<()>| result.err().map(|error| service.explain(&error));
+    let failure = |result: Result<()>| result.err().map(|error| error.failure());
     let unreadable = failure(snapshots::refresh(service, tenant));
     let damaged = StoreSummary::of(service.database.read(), tenant)?.damaged;
     let hint = "`souverain pull` or `souverain car import` repairs a snapshot from a copy; then verify it again";
@@ -137,7 +137,7 @@ fn check_home(
             failure: failure?,
         })
     });
-    let copies = copies::findings(service, tenant);
+    let copies = copies::findings(tenant);
     service.database.write(|tables| {
         // The tenant may have been removed during the checks.
         if service.tenants.find(&tenant.name).is_ok() {
@@ -254,7 +254,7 @@ fn check_server(service: &Service, tenants: &[Arc<Tenant>]) -> Result<()> {
     let mut findings = Vec::from_iter(log.map(|error| Finding {
         kind: Kind::LogConflict,
         subject: None,
-        failure: service.explain(&error),
+        failure: error.failure(),
     }));
     service.database.write(|tables| {
         // The incident ends only well above the limit, so that temporary files cause no series of alerts.

@@ -113,7 +113,7 @@ fn start_waiting(service: &Arc<Service>) -> Result<()> {
             Err(error) => {
                 match is_cancelled(&service, &job) {
                     true => job.state = JobState::Cancelled,
-                    false => job.fail(Reason::Refused, service.explain(&error)),
+                    false => job.fail(Reason::Refused, error.failure()),
                 }
                 finish(&service, job);
             }
@@ -234,7 +234,7 @@ fn follow(service: &Service, mut job: Job) {
     } else if job.state == JobState::Running
         && let Err(error) = tenant.and_then(|tenant| resume(&tenant, &mut job))
     {
-        job.fail(Reason::Killed, service.explain(&error));
+        job.fail(Reason::Killed, error.failure());
     }
     finish(service, job);
 }

@@ -45,7 +45,7 @@ pub struct Server {
 }
 
 impl Server {
-    pub fn start(service: Service) -> Result<Self> {
+    pub(crate) fn start(service: Service) -> Result<Self> {
         snapshot::clock::check_http_date()
             .map_err(|error| Refusal::Unavailable.with(error, "correct the system clock"))?;
         let (service, runtime) = (
@@ -127,7 +127,7 @@ impl Server {
 }
 
 /// Checks the configuration, and returns the problem of each tenant that has one.
-pub fn check(service: &Service) -> Result<Vec<(String, Failure)>> {
+pub(crate) fn check(service: &Service) -> Result<Vec<(String, Failure)>> {
     check_config(&service.config)?;
     listener::tls(&service.config)?;
     for (name, channel) in &service.config.alerts {
@@ -143,7 +143,7 @@ pub fn check(service: &Service) -> Result<Vec<(String, Failure)>> {
         }
     }
     let check = |tenant: &Tenant| {
-        let explain = |error| service.explain(&error);
+        let explain = |error: crate::ServeError| error.failure();
         (service.program.check_plans)(
             &read_text(&tenant.home.join(plans::FILE)).map_err(explain)?,
         )?;

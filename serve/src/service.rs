@@ -13,7 +13,7 @@ use store::Disk;
 use tlog::{Event, OwnLog, now_ms};
 
 use crate::{
-    Failure, ServeError,
+    Failure,
     config::{Config, parse_toml, read_text},
     database::Database,
     error::{Refusal, Result, at},
@@ -32,7 +32,7 @@ const ENVIRONMENT: [&str; 6] = [
     "SSL_CERT_DIR",
 ];
 
-/// The command line, which runs the jobs and words the errors.
+/// The command line, which runs the jobs.
 #[derive(Clone, Debug)]
 pub struct Program {
     pub path: PathBuf,
@@ -42,7 +42,6 @@ pub struct Program {
     pub check_plans: fn(&str) -> Result<(), Failure>,
     /// Checks the arguments of a command.
     pub check_arguments: fn(&[String]) -> Result<(), Failure>,
-    pub explain: fn(&ServeError) -> Failure,
 }
 
 pub struct Service {
@@ -94,7 +93,7 @@ impl Service {
                 "rename it: the home of the server has this name",
             ));
         }
-        let tenants = Tenants::new(own_home, directory, program.explain);
+        let tenants = Tenants::new(own_home, directory);
         Ok(Self {
             config,
             tenants,
@@ -139,16 +138,10 @@ impl Service {
         let _ = self.wake.0.try_send(());
     }
 
-    pub(crate) fn explain(&self, error: &ServeError) -> Failure {
-        (self.program.explain)(error)
-    }
-
     /// Logs the error of work that nobody waits for, and that is tried again later.
     pub(crate) fn report<T>(&self, work: &str, result: Result<T>) -> Option<T> {
         result
-            .inspect_err(|error| {
-                tracing::error!(error = self.explain(error).error, "cannot {work}")
-            })
+            .inspect_err(|error| tracing::error!(error = error.failure().error, "cannot {work}"))
             .ok()
     }
 

@@ -1,4 +1,4 @@
-//! `souverain serve install`: writes a unit for systemd.
+//! Writes a unit for systemd that runs the server.
 
 use std::{
     ffi::OsStr,
@@ -8,52 +8,56 @@ use std::{
     path::PathBuf,
 };
 
-use operations::Error;
-use serde_json::json;
-use serve::Program;
+use operations::{Error, Session};
 use snapshot::disk::durable_file;
 
 use super::options::ServerOptions;
-use crate::{commands::plan::unit_quoted, context::Context};
+use crate::LastStart;
 
 /// Start of the first line of a unit. The hash of the other lines follows, so that edits are never overwritten.
 const MARK: &str =
     "# Written by `souverain serve install`; `systemctl edit` adds settings. Checksum:";
 
-/// Install a hardened systemd unit that runs the server with these options
-///
-/// The service runs as the owner of the home. It can write only to the home, the tenants, and the directories of --writable.
-#[derive(Debug, clap::Args)]
+#[derive(Clone, Debug, clap::Args)]
 #[group(id = "install")]
-pub(super) struct Args {
+pub struct Options {
     #[command(flatten)]
-    options: ServerOptions,
+    pub server: ServerOptions,
     /// Let the service write below this directory, for CAR files and SQLite databases in WAL mode; can be repeated
     #[arg(long, value_name = "DIR")]
-    writable: Vec<PathBuf>,
+    pub writable: Vec<PathBuf>,
     /// Write the unit to this file
     #[arg(
         long,
         value_name = "FILE",
         default_value = "/etc/systemd/system/souverain.service"
     )]
-    unit: PathBuf,
+    pub unit: PathBuf,
     /// Print the unit, and change nothing
     #[arg(long)]
-    dry_run: bool,
+    pub dry_run: bool,
 }
 
-impl Args {
-    pub(super) fn run(self, context: &Context, program: Program) -> Result<(), Error> {
-        let (path, text) = (
-            std::path::absolute(&self.unit)?,
-            with_mark(&self.text(context, program)?),
-        );
-        let object = json!({ "file": path.display().to_string(), "text": text });
-        if self.dry_run {
-            return context.ui.print_result("dry_run", &object, text.trim_end());
-        }
-        match fs::read_to_string(&path) {
+/// Unit that is not written yet.
+#[derive(Debug)]
+pub struct Planned {
+    pub path: PathBuf,
+    pub text: String,
+}
+
+/// Checks the directories, and returns the unit.
+pub fn prepare(session: &Session, options: &Options) -> Result<Planned, Error> {
+    Ok(Planned {
+        path: std::path::absolute(&options.unit)?,
+        text: with_mark(&options.text(session)?),
+    })
+}
+
+impl Planned {
+    /// Writes the unit, unless its file has a text that this program did not write.
+    pub fn apply(&self) -> Result<(), Error> {
+        let Self { path, text } = self;
+        match fs::read_to_string(path) {
             Err(cause) if cause.kind() == io::ErrorKind::NotFound => {}
             Ok(old)
                 if old
@@ -67,42 +71,37 @@ impl Args {
                 .with_hint("rename it, or choose another file with `--unit`"));
             }
         }
-        durable_file::replace(&path, text.as_bytes())
-            .and_then(|()| fs::set_permissions(&path, Permissions::from_mode(0o644)))
+        durable_file::replace(path, text.as_bytes())
+            .and_then(|()| fs::set_permissions(path, Permissions::from_mode(0o644)))
             .map_err(|cause| {
                 Error::failed(format!("cannot write {}", path.display()))
                     .with_cause(&cause)
                     .with_hint("run this command as root, with `--home DIR`")
-            })?;
-        context
-            .ui
-            .print_result("installed", &object, path.display())?;
-        context.note(format!(
-            "`systemctl daemon-reload && systemctl enable --now {}` starts the server",
-            path.display()
-        ));
-        Ok(())
+            })
     }
+}
 
+impl Options {
     /// Writes nothing to the home, because root would own the new files.
-    fn text(&self, context: &Context, program: Program) -> Result<String, Error> {
+    fn text(&self, session: &Session) -> Result<String, Error> {
         let resolve = |path: &PathBuf| {
             path.canonicalize()
                 .map_err(|cause| Error::cannot_read(path, &cause))
         };
-        let home = resolve(&context.home()?)?;
+        let home = resolve(&session.home()?)?;
         let owner = home.metadata()?;
         if owner.uid() == 0 {
-            context.ui.warn(
+            session.warn(
+"service-as-root",
                 "the service will run as root, who owns the home, but cannot read the private files of other users; a user of its own is safer",
             )?;
         }
         let tenants = self
-            .options
+            .server
             .location
-            .config(context)?
+            .config(session)?
             .tenants
-            .or(serve::LastStart::read(&home)?.tenants);
+            .or(LastStart::read(&home)?.tenants);
         if let Some(directory) = tenants.as_ref().filter(|path| {
             !path
                 .metadata()
@@ -123,23 +122,20 @@ impl Args {
             .chain(&self.writable)
             .map(resolve)
             .collect::<Result<Vec<_>, _>>()?;
+        let program = std::env::current_exe()?;
         if writable
             .iter()
-            .chain([&program.path])
+            .chain([&program])
             .any(|path| path.starts_with("/var/tmp"))
         {
-            context
-                .ui
-                .warn("the service has its own /var/tmp, and will not find its files there")?;
+            session.warn(
+                "service-files-hidden",
+                "the service has its own /var/tmp, and will not find its files there",
+            )?;
         }
         let command = [
-            vec![
-                program.path.into(),
-                "--home".into(),
-                home.into(),
-                "serve".into(),
-            ],
-            self.options.arguments()?,
+            vec![program.into(), "--home".into(), home.into(), "serve".into()],
+            self.server.arguments()?,
         ]
         .concat();
         // Only commands have variables.
@@ -171,4 +167,13 @@ fn quoted(words: &[impl AsRef<OsStr>]) -> Result<String, Error> {
         .collect::<Option<Vec<_>>>()
         .ok_or_else(|| Error::usage("a path cannot be in a unit: it is not plain UTF-8"))?
         .join(" "))
+}
+
+fn unit_quoted(word: &str) -> String {
+    let escaped = word.replace('\\', "\\\\").replace('"', "\\\"");
+    let escaped = escaped.replace('%', "%%").replace('$', "$$");
+    match escaped == word && !word.contains([' ', '\'', ';']) {
+        true => escaped,
+        false => format!("\"{escaped}\""),
+    }
 }

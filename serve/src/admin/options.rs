@@ -6,14 +6,13 @@ use std::{
     path::{self, PathBuf},
 };
 
-use operations::Error;
-use serve::{Failure, Program, Service, config::Config};
+use operations::{Error, Session};
 use snapshot::home::{Home, InitOptions};
 
-use crate::{commands::plan, context::Context};
+use crate::{Program, Service, config::Config};
 
-#[derive(Debug, Default, clap::Args)]
-pub(crate) struct Location {
+#[derive(Clone, Debug, Default, clap::Args)]
+pub struct Location {
     /// Read the settings of the server from this file [default: serve.toml in the home]
     #[arg(
         long,
@@ -21,7 +20,7 @@ pub(crate) struct Location {
         env = "SOUVERAIN_CONFIG",
         hide_env_values = true
     )]
-    config: Option<PathBuf>,
+    pub config: Option<PathBuf>,
     /// Use this directory with a home for each tenant [default: that of the last server, if any]
     #[arg(
         long,
@@ -29,13 +28,13 @@ pub(crate) struct Location {
         env = "SOUVERAIN_TENANTS",
         hide_env_values = true
     )]
-    tenants: Option<PathBuf>,
+    pub tenants: Option<PathBuf>,
 }
 
-#[derive(Debug, clap::Args)]
-pub(super) struct ServerOptions {
+#[derive(Clone, Debug, Default, clap::Args)]
+pub struct ServerOptions {
     #[command(flatten)]
-    pub(super) location: Location,
+    pub location: Location,
     /// Listen on this address: IP:PORT, or PORT on 127.0.0.1 [default: 127.0.0.1:8480]
     #[arg(
         long,
@@ -43,7 +42,7 @@ pub(super) struct ServerOptions {
         env = "SOUVERAIN_LISTEN",
         hide_env_values = true
     )]
-    listen: Option<String>,
+    pub listen: Option<String>,
     /// Answer requests for this host name, beside localhost and IP addresses; can be repeated
     #[arg(
         long,
@@ -52,7 +51,7 @@ pub(super) struct ServerOptions {
         hide_env_values = true,
         value_delimiter = ','
     )]
-    host: Vec<String>,
+    pub host: Vec<String>,
     /// Use TLS with the certificates in this PEM file
     #[arg(
         long,
@@ -60,7 +59,7 @@ pub(super) struct ServerOptions {
         env = "SOUVERAIN_TLS_CERT",
         hide_env_values = true
     )]
-    tls_cert: Option<PathBuf>,
+    pub tls_cert: Option<PathBuf>,
     /// Use TLS with the key in this PEM file
     #[arg(
         long,
@@ -68,27 +67,27 @@ pub(super) struct ServerOptions {
         env = "SOUVERAIN_TLS_KEY",
         hide_env_values = true
     )]
-    tls_key: Option<PathBuf>,
+    pub tls_key: Option<PathBuf>,
     /// Run at most this many jobs at once; a hosted tenant gets at most half of them, and at most 2 [default: 4]
     #[arg(long, value_name = "N", env = "SOUVERAIN_JOBS", hide_env_values = true)]
-    jobs: Option<NonZeroUsize>,
+    pub jobs: Option<NonZeroUsize>,
 }
 
 impl Location {
-    pub(super) fn open(&self, context: &Context, program: Program) -> Result<Service, Error> {
+    pub fn open(&self, session: &Session, program: Program) -> Result<Service, Error> {
         Ok(Service::open(
-            &context.open_home()?,
-            self.config(context)?,
+            &session.open_home()?,
+            self.config(session)?,
             program,
         )?)
     }
 
     /// Creates the home of a server for tenants, which needs one only for its tokens and its own log.
-    pub(super) fn create_home_for_tenants(&self, context: &Context) -> Result<(), Error> {
-        if self.config(context)?.tenants.is_some() && context.open_home_if_any()?.is_none() {
-            let home = Home::init(&context.home()?, &InitOptions::default())?;
+    pub(super) fn create_home_for_tenants(&self, session: &Session) -> Result<(), Error> {
+        if self.config(session)?.tenants.is_some() && session.open_home_if_any()?.is_none() {
+            let home = Home::init(&session.home()?, &InitOptions::default())?;
             drop(store::Store::open(home.path(), "init")?);
-            context.note(format!(
+            session.note(format!(
                 "created the home {} for the tokens and the log of the server",
                 home.path().display()
             ));
@@ -96,12 +95,12 @@ impl Location {
         Ok(())
     }
 
-    pub(super) fn config(&self, context: &Context) -> Result<Config, Error> {
+    pub(super) fn config(&self, session: &Session) -> Result<Config, Error> {
         let path = match &self.config {
             Some(path) => path
                 .canonicalize()
                 .map_err(|cause| Error::cannot_read(path, &cause))?,
-            None => context.home()?.join("serve.toml"),
+            None => session.home()?.join("serve.toml"),
         };
         let mut config = Config::read(&path)?;
         config.tenants = self.tenants.clone().or(config.tenants);
@@ -110,8 +109,8 @@ impl Location {
 }
 
 impl ServerOptions {
-    pub(super) fn open(&self, context: &Context, program: Program) -> Result<Service, Error> {
-        let mut config = self.location.config(context)?;
+    pub fn open(&self, session: &Session, program: Program) -> Result<Service, Error> {
+        let mut config = self.location.config(session)?;
         config.listen = self.listen.clone().unwrap_or(config.listen);
         config.hosts = Some(self.host.clone())
             .filter(|hosts| !hosts.is_empty())
@@ -119,7 +118,7 @@ impl ServerOptions {
         config.tls_cert = self.tls_cert.clone().or(config.tls_cert);
         config.tls_key = self.tls_key.clone().or(config.tls_key);
         config.jobs = self.jobs.unwrap_or(config.jobs);
-        Ok(Service::open(&context.open_home()?, config, program)?)
+        Ok(Service::open(&session.open_home()?, config, program)?)
     }
 
     /// Returns the options for a command in another directory.
@@ -143,26 +142,5 @@ impl ServerOptions {
         arguments.extend(self.host.iter().map(|host| format!("--host={host}").into()));
         arguments.extend(self.jobs.map(|jobs| format!("--jobs={jobs}").into()));
         Ok(arguments)
-    }
-}
-
-/// Describes this program to the server.
-pub(in crate::commands) fn program(
-    context: &Context,
-    check_arguments: fn(&[String]) -> Result<(), Failure>,
-) -> Result<Program, Error> {
-    Ok(Program {
-        path: std::env::current_exe()?,
-        session: context.id.into_bytes(),
-        check_plans: |text| plan::check_text(text).map_err(failure),
-        check_arguments,
-        explain: |error| failure(error.into()),
-    })
-}
-
-pub(in crate::commands) fn failure(error: Error) -> Failure {
-    Failure {
-        error: error.to_string(),
-        hint: error.hint().map(str::to_owned),
     }
 }

@@ -8,7 +8,7 @@ mod webhook;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-pub use self::outbox::send_test;
+pub(crate) use self::outbox::send_test;
 use crate::{
     Failure, Service, Time,
     config::Severity,

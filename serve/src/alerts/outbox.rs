@@ -118,7 +118,7 @@ fn deliver_all(service: &Service, channel: &str) -> Result<()> {
 }
 
 /// Sends a test alert at once, whatever the minimum severity of the channel.
-pub fn send_test(service: &Service, channel: &str) -> Result<()> {
+pub(crate) fn send_test(service: &Service, channel: &str) -> Result<()> {
     let failure = Failure::new("none; this is a test", "nothing needs to be done");
     let incident = Incident::new(
         None,
@@ -161,7 +161,7 @@ fn send(
             ),
         )
     });
-    let failure = sent.as_ref().err().map(|error| service.explain(error));
+    let failure = sent.as_ref().err().map(crate::ServeError::failure);
     service.database.write(|tables| {
         tables.put(&ChannelStatus {
             last_attempt: Some(Time::now()),

@@ -78,10 +78,8 @@ impl Guard {
         client: Client,
         network: Network,
     ) -> Response {
-        let mut response = problem::explain(
-            &self.service,
-            self.admit(request, client, network).await.into_response(),
-        );
+        let mut response =
+            problem::explain(self.admit(request, client, network).await.into_response());
         for (name, value) in RESPONSE_HEADERS {
             response
                 .headers_mut()

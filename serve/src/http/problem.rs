@@ -11,7 +11,7 @@ use serde::Serialize;
 use snapshot::home::HomeError;
 use utoipa::ToSchema;
 
-use crate::{Failure, Refusal, ServeError, Service};
+use crate::{Failure, Refusal, ServeError};
 
 pub(crate) const MEDIA_TYPE: &str = "application/problem+json";
 
@@ -43,11 +43,11 @@ impl IntoResponse for ServeError {
 }
 
 /// Adds the body to the response for an error.
-pub(super) fn explain(service: &Service, response: Response) -> Response {
+pub(super) fn explain(response: Response) -> Response {
     let Some(error) = response.extensions().get::<Arc<ServeError>>() else {
         return response;
     };
-    let mut problem = render(response.status(), service.explain(error));
+    let mut problem = render(response.status(), error.failure());
     problem.headers_mut().extend(
         response
             .headers()

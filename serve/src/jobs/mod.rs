@@ -186,7 +186,7 @@ pub(crate) fn submit(
     }
     authorize(service, tenant, &request, caller.is_operator())?;
     if let Some(export) = request.export() {
-        Databases::of(&service.tenants)?.admit(Some(caller), tenant, &export, None)?;
+        Databases::of(&service.tenants)?.admit(caller.asker(), tenant, &export, None)?;
     }
     (service.program.check_arguments)(&request.arguments(tenant))
         .map_err(|failure| ServeError::Refused(Refusal::Invalid, failure))?;

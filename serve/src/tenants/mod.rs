@@ -6,13 +6,15 @@ mod settings;
 
 use std::{
     collections::{BTreeMap, HashMap},
-    fs,
+    fs::{self, File},
     os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
     sync::{Arc, Mutex},
 };
 
+use rustix::fs::{FlockOperation, flock};
 use snapshot::name::Name;
+use store::private_file;
 
 pub use self::settings::{Maintenance, Quota, TenantSettings};
 use crate::{
@@ -52,25 +54,30 @@ pub(crate) fn stamps(home: &Path, files: &[&str]) -> Vec<Stamp> {
         .collect()
 }
 
+/// Waits for the lock of a file. Its holders only edit settings.
+pub(crate) fn lock_file(path: &Path) -> Result<File> {
+    let file = private_file()
+        .create(true)
+        .truncate(false)
+        .open(path)
+        .map_err(at(path))?;
+    flock(&file, FlockOperation::LockExclusive).map_err(|errno| at(path)(errno.into()))?;
+    Ok(file)
+}
+
 /// All homes that a server serves.
 pub struct Tenants {
     /// Home of the server itself.
     pub(crate) own_home: PathBuf,
     pub(crate) directory: Option<PathBuf>,
-    explain: fn(&ServeError) -> Failure,
     loaded: Mutex<HashMap<String, Arc<Tenant>>>,
 }
 
 impl Tenants {
-    pub(crate) fn new(
-        own_home: PathBuf,
-        directory: Option<PathBuf>,
-        explain: fn(&ServeError) -> Failure,
-    ) -> Self {
+    pub(crate) fn new(own_home: PathBuf, directory: Option<PathBuf>) -> Self {
         Self {
             own_home,
             directory,
-            explain,
             loaded: Mutex::default(),
         }
     }
@@ -157,7 +164,7 @@ impl Tenants {
                 .as_ref()
                 .err()
                 .or(plans.as_ref().err())
-                .map(self.explain),
+                .map(ServeError::failure),
             settings: settings.unwrap_or_default(),
             plans: plans.unwrap_or_default(),
             has_identity: stamps[1].is_some(),

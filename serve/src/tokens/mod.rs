@@ -17,6 +17,7 @@ use crate::{
     database::{Record, Tables},
     error::{Refusal, Result, not_found},
     service::event,
+    tenants::databases::Asker,
     time::{DAY, new_id, seconds_in},
 };
 
@@ -113,6 +114,14 @@ impl Token {
 
     pub(crate) fn is_operator(&self) -> bool {
         self.tenant.is_none() && self.scopes.contains(&Scope::Admin)
+    }
+
+    pub(crate) fn asker(&self) -> Asker {
+        match self.tenant {
+            _ if self.is_operator() => Asker::Operator,
+            None => Asker::OfAllTenants,
+            Some(_) => Asker::OfOneTenant,
+        }
     }
 
     pub(crate) fn sees(&self, tenant: &str) -> bool {

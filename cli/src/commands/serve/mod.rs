@@ -1,25 +1,22 @@
 //! `souverain serve`, and the commands that manage its tenants, tokens and alerts.
 
 pub(super) mod alert;
-mod install;
-mod options;
 pub(super) mod tenant;
 pub(super) mod token;
 
-use std::collections::BTreeSet;
-
-use operations::{Error, text::Printable};
+use operations::Error;
 use secrecy::ExposeSecret;
 use serde_json::json;
-use serve::{Failure, Program, Server, tenants::databases::Databases, tokens};
+use serve::{
+    Failure, Program,
+    admin::{self, Location, ServerOptions, install},
+    tokens,
+};
 
-use self::options::{Location, ServerOptions};
 use crate::{
     context::{Context, signals},
     output::stderr_is_terminal,
 };
-
-pub(super) use self::options::{failure, program};
 
 /// Run the API, the schedules, the alerts and the console
 ///
@@ -43,7 +40,10 @@ enum Command {
     Login,
     /// Check the configuration, and the settings and plans of all tenants
     Check(ServerOptions),
-    Install(install::Args),
+    /// Install a hardened systemd unit that runs the server with these options
+    ///
+    /// The service runs as the owner of the home. It can write only to the home, the tenants, and the directories of --writable.
+    Install(install::Options),
     /// Print a file for other programs
     Print {
         /// File to print
@@ -77,7 +77,7 @@ impl Args {
                 )
             }
             Some(Command::Check(options)) => check(context, program, &options),
-            Some(Command::Install(args)) => args.run(context, program),
+            Some(Command::Install(options)) => install(context, &options),
             Some(Command::Print { file }) => context.ui.print_raw(
                 match file {
                     ShippedFile::Openapi => serve::description(),
@@ -93,17 +93,7 @@ impl Args {
 
 fn serve(context: &Context, program: Program, options: &ServerOptions) -> Result<(), Error> {
     let stop = signals::pipe()?;
-    options.location.create_home_for_tenants(context)?;
-    let service = options.open(context, program)?;
-    if service.config.tenants.is_none()
-        && let Some(directory) = service.tenants_directory()
-    {
-        context.note(format!(
-            "serving the tenants in {}, as before",
-            directory.display()
-        ));
-    }
-    let server = Server::start(service)?;
+    let server = admin::start(context, options, program)?;
     context.ui.print_result(
         "http",
         &json!({ "url": server.url }),
@@ -123,56 +113,43 @@ fn serve(context: &Context, program: Program, options: &ServerOptions) -> Result
     Ok(())
 }
 
-/// Prints each distinct warning with its hint.
-pub(super) fn warn_of(
-    context: &Context,
-    warnings: impl IntoIterator<Item = Failure>,
-) -> Result<(), Error> {
-    let lines = warnings.into_iter().map(|warning| match warning.hint {
-        Some(hint) => format!("{}; {hint}", warning.error),
-        None => warning.error,
-    });
-    let lines: BTreeSet<String> = lines.collect();
-    lines
-        .iter()
-        .try_for_each(|line| context.ui.warn(Printable(line)))
+fn check(context: &Context, program: Program, options: &ServerOptions) -> Result<(), Error> {
+    let valid = admin::check(context, &options.open(context, program)?)?;
+    let text = format!(
+        "valid; tenants: {}, plans: {}, channels for alerts: {}",
+        valid.tenants, valid.plans, valid.channels
+    );
+    context.ui.print_result("valid", &valid, text)
 }
 
-fn check(context: &Context, program: Program, options: &ServerOptions) -> Result<(), Error> {
-    let service = options.open(context, program)?;
-    let problems = serve::check(&service)?;
-    let (tenants, databases) = (service.tenants.all()?, Databases::of(&service.tenants)?);
-    for one in &tenants {
-        tenant::warn_of_doubts(context, &tenants, one)?;
-        for plan in one.plans.keys() {
-            warn_of(context, databases.warnings(one, plan))?;
-            warn_of(context, databases.unknown_variable(one, plan))?;
-        }
+fn install(context: &Context, options: &install::Options) -> Result<(), Error> {
+    let unit = install::prepare(context, options)?;
+    let (path, text) = (unit.path.display(), &unit.text);
+    let object = json!({ "file": path.to_string(), "text": text });
+    if options.dry_run {
+        return context.ui.print_result("dry_run", &object, text.trim_end());
     }
-    for (tenant, failure) in &problems {
-        let hint = failure
-            .hint
-            .as_ref()
-            .map(|hint| format!("; {hint}"))
-            .unwrap_or_default();
-        context
-            .ui
-            .warn(Printable(&format!("{tenant}: {}{hint}", failure.error)))?;
-    }
-    if !problems.is_empty() {
-        return Err(
-            Error::failed(format!("tenants with problems: {}", problems.len()))
-                .with_hint("correct the files in their homes; other tenants are not affected"),
-        );
-    }
-    let channels = service.config.alerts.len();
-    let (tenants, plans): (usize, usize) = (
-        tenants.len(),
-        tenants.iter().map(|tenant| tenant.plans.len()).sum(),
-    );
-    context.ui.print_result(
-        "valid",
-        &json!({ "tenants": tenants, "plans": plans, "channels": channels }),
-        format!("valid; tenants: {tenants}, plans: {plans}, channels for alerts: {channels}"),
-    )
+    unit.apply()?;
+    context.ui.print_result("installed", &object, &path)?;
+    context.note(format!(
+        "`systemctl daemon-reload && systemctl enable --now {path}` starts the server"
+    ));
+    Ok(())
+}
+
+/// Describes this program to the server.
+pub(super) fn program(
+    context: &Context,
+    check_arguments: fn(&[String]) -> Result<(), Failure>,
+) -> Result<Program, Error> {
+    Ok(Program {
+        path: std::env::current_exe()?,
+        session: context.id.into_bytes(),
+        check_plans: |text| super::plan::check_text(text).map_err(failure),
+        check_arguments,
+    })
+}
+
+pub(super) fn failure(error: Error) -> Failure {
+    error.into()
 }

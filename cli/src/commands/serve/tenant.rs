@@ -1,21 +1,19 @@
 //! `souverain tenant`: manages the homes that a server hosts.
 
-use std::{
-    path::{self, PathBuf},
-    sync::Arc,
-};
+use std::path::PathBuf;
 
 use operations::{Error, text::Printable};
-use protocol::size::{self, SizeError};
 use serde_json::json;
 use serve::{
-    Program, Service, hosting,
-    tenants::{Tenant, TenantSettings, databases::Databases},
+    Program, Service,
+    admin::{
+        Location,
+        tenants::{self, Changes},
+    },
+    hosting,
+    tenants::Tenant,
 };
-use snapshot::home::Home;
-use tlog::{OwnLog, now_ms};
 
-use super::options::Location;
 use crate::{context::Context, output::is_confirmed};
 
 /// Manage the tenants of `souverain serve`, with or without a running server
@@ -92,128 +90,48 @@ pub(crate) struct RemoveArgs {
     yes: bool,
 }
 
-#[derive(Debug, clap::Args)]
-struct Changes {
-    /// Let the tenant name sources below this directory; can be repeated
-    #[arg(long, value_name = "DIR")]
-    root: Vec<PathBuf>,
-    /// Let the tenant use this whole database, or this gateway, Kubo node or peer address; can be repeated
-    #[arg(long, value_name = "URL")]
-    url: Vec<String>,
-    /// Limit the encrypted data in the home, such as 500GiB or `unlimited`
-    #[arg(long, value_name = "SIZE", value_parser = |text: &str| parse_limit(text, size::parse))]
-    max_bytes: Option<Limit>,
-    /// Limit the number of waiting and running jobs [default: 16]
-    #[arg(long, value_name = "N")]
-    max_jobs: Option<u32>,
-    /// Stop jobs after this time [default: 12h]
-    #[arg(long, value_name = "TIME")]
-    max_time: Option<operations::input::TimeLimit>,
-    /// Limit downloads, pulls and the agent, in bytes per second, such as 10MiB or `unlimited`
-    #[arg(long, value_name = "RATE", value_parser = |text: &str| parse_limit(text, size::parse_rate))]
-    max_bandwidth: Option<Limit>,
-}
-
-type Limit = Option<u64>;
-
-fn parse_limit(text: &str, parse: fn(&str) -> Result<u64, SizeError>) -> Result<Limit, SizeError> {
-    let is_limited = !text.eq_ignore_ascii_case("unlimited");
-    is_limited.then(|| parse(text)).transpose()
-}
-
-impl Changes {
-    fn apply(self, mut settings: TenantSettings) -> Result<TenantSettings, Error> {
-        for root in self.root {
-            settings.roots.push(
-                path::absolute(root)?
-                    .components()
-                    .as_path()
-                    .display()
-                    .to_string(),
-            );
-        }
-        settings.urls.extend(self.url);
-        for list in [&mut settings.roots, &mut settings.urls] {
-            list.sort();
-            list.dedup();
-        }
-        let quota = &mut settings.quota;
-        quota.bytes = self.max_bytes.unwrap_or(quota.bytes);
-        quota.jobs = self.max_jobs.or(quota.jobs);
-        quota.job_seconds = self
-            .max_time
-            .map(|limit| limit.0.as_secs().try_into().unwrap_or(u32::MAX))
-            .or(quota.job_seconds);
-        quota.bandwidth = self.max_bandwidth.unwrap_or(quota.bandwidth);
-        Ok(settings)
-    }
-}
-
 impl Command {
     pub(in crate::commands) fn run(self, context: &Context, program: Program) -> Result<(), Error> {
-        match self {
-            Self::Add(args) => args.run(context, program),
-            Self::List(location) => location
-                .open(context, program)?
-                .tenants
-                .all()?
-                .iter()
-                .try_for_each(|tenant| print(context, tenant)),
-            Self::Set(args) => args.named.change(context, program, |settings| {
-                args.changes.apply(withdraw(settings, &args.without)?)
-            }),
-            Self::Suspend(named) => named.change(context, program, |settings| {
-                Ok(TenantSettings {
-                    suspended: true,
-                    ..settings
-                })
-            }),
-            Self::Resume(named) => named.change(context, program, |settings| {
-                Ok(TenantSettings {
-                    suspended: false,
-                    ..settings
-                })
-            }),
-            Self::Remove(args) => args.run(context, &args.named.location.open(context, program)?),
-        }
-    }
-}
-
-impl Named {
-    fn change(
-        &self,
-        context: &Context,
-        program: Program,
-        change: impl FnOnce(TenantSettings) -> Result<TenantSettings, Error>,
-    ) -> Result<(), Error> {
-        let service = self.location.open(context, program)?;
-        let tenant = service.tenants.find(&self.name)?;
-        hosting::set_tenant(&service, None, &tenant, |old| change(old?))?;
-        let tenant = service.tenants.find(&self.name)?;
-        warn(context, &service, &tenant)?;
-        print(context, &tenant)
-    }
-}
-
-impl AddArgs {
-    fn run(self, context: &Context, program: Program) -> Result<(), Error> {
-        let Named { name, location } = self.named;
-        location.create_home_for_tenants(context)?;
-        let service = location.open(context, program)?;
-        hosting::add_tenant(
-            &service,
-            None,
-            &name,
-            self.to,
-            self.changes.apply(TenantSettings::default())?,
-        )?;
-        let tenant = service.tenants.find(&name)?;
-        warn(context, &service, &tenant)?;
-        print(context, &tenant)?;
-        let vkey =
-            OwnLog::new(&Home::open(&tenant.home)?, context.id.into_bytes()).vkey(now_ms())?;
-        context.note(format!("Give the tenant the key of its log: {vkey}"));
-        Ok(())
+        let open = |location: &Location| location.open(context, program.clone());
+        let changed = match &self {
+            Self::Add(AddArgs {
+                named, to, changes, ..
+            }) => {
+                let tenant = tenants::add(
+                    context,
+                    &named.location,
+                    program.clone(),
+                    &named.name,
+                    to.clone(),
+                    changes,
+                )?;
+                print(context, &tenant)?;
+                let key = tenants::log_key(context, &tenant)?;
+                context.note(format!("Give the tenant the key of its log: {key}"));
+                return Ok(());
+            }
+            Self::List(location) => {
+                let all = open(location)?.tenants.all()?;
+                return all.iter().try_for_each(|tenant| print(context, tenant));
+            }
+            Self::Set(SetArgs {
+                named,
+                changes,
+                without,
+            }) => tenants::set(
+                context,
+                &open(&named.location)?,
+                &named.name,
+                changes,
+                without,
+            )?,
+            Self::Suspend(named) | Self::Resume(named) => {
+                let suspends = matches!(self, Self::Suspend(_));
+                tenants::set_suspended(context, &open(&named.location)?, &named.name, suspends)?
+            }
+            Self::Remove(args) => return args.run(context, &open(&args.named.location)?),
+        };
+        print(context, &changed)
     }
 }
 
@@ -246,47 +164,6 @@ impl RemoveArgs {
             hosting::remove_tenant(service, None, &tenant)?,
         )
     }
-}
-
-/// Warns of the new settings of a tenant.
-fn warn(context: &Context, service: &Service, tenant: &Tenant) -> Result<(), Error> {
-    warn_of_doubts(context, &service.tenants.all()?, tenant)?;
-    let databases = Databases::of(&service.tenants)?;
-    super::warn_of(
-        context,
-        databases.warnings_of_others(tenant, &tenant.settings.urls),
-    )
-}
-
-pub(super) fn warn_of_doubts(
-    context: &Context,
-    all: &[Arc<Tenant>],
-    tenant: &Tenant,
-) -> Result<(), Error> {
-    tenant.doubts(all).iter().try_for_each(|doubt| {
-        context
-            .ui
-            .warn(format!("{}: {}", tenant.name, Printable(doubt)))
-    })
-}
-
-fn withdraw(mut settings: TenantSettings, rights: &[String]) -> Result<TenantSettings, Error> {
-    for right in rights {
-        let path = path::absolute(right)?;
-        if settings
-            .roots
-            .extract_if(.., |root| path == path::Path::new(root))
-            .count()
-            + settings.urls.extract_if(.., |url| url == right).count()
-            == 0
-        {
-            return Err(
-                Error::usage(format!("the tenant has no root or URL {right}"))
-                    .with_hint("`souverain tenant list` prints them"),
-            );
-        }
-    }
-    Ok(settings)
 }
 
 fn print(

@@ -4,10 +4,10 @@ use operations::Error;
 use secrecy::ExposeSecret;
 use serve::{
     Program,
+    admin::Location,
     tokens::{self, Scope, Token, TokenRequest},
 };
 
-use super::options::Location;
 use crate::context::Context;
 
 /// Manage the tokens for the API of `souverain serve`

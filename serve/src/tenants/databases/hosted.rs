@@ -9,9 +9,9 @@ use std::{
 
 use snapshot::disk::durable_file;
 
-use super::{Databases, Export};
+use super::{Asker, Databases, Export};
 use crate::{
-    Failure, ServeError,
+    Failure,
     error::{Result, at},
     plans,
     tenants::{Tenant, Tenants, settings},
@@ -28,13 +28,13 @@ pub struct HostedHome {
 
 impl HostedHome {
     /// Returns `None` unless the home is in a directory of tenants.
-    pub fn find(home: &Path, explain: fn(&ServeError) -> Failure) -> Result<Option<Self>> {
+    pub fn find(home: &Path) -> Result<Option<Self>> {
         // The home can be a link in that directory, or be named by a link to it.
         let paths = [path::absolute(home), home.canonicalize()];
         let found = paths.into_iter().flatten().find_map(|home| {
             let (directory, name) = (home.parent()?, home.file_name()?.to_str()?);
             let server = server_home(&home)?;
-            let tenants = Tenants::new(server, Some(directory.to_owned()), explain);
+            let tenants = Tenants::new(server, Some(directory.to_owned()));
             Some((tenants.find(name).ok()?, tenants))
         });
         let hosted = |(tenant, tenants)| {
@@ -48,7 +48,8 @@ impl HostedHome {
     pub fn admit(&self, text: &str) -> Result<()> {
         plans::parse(text)?.values().try_for_each(|plan| {
             let export = Export::of_plan(&plan.settings);
-            self.databases.admit(None, &self.tenant, &export, None)
+            self.databases
+                .admit(Asker::Operator, &self.tenant, &export, None)
         })
     }
 

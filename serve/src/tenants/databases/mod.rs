@@ -13,7 +13,6 @@ use crate::{
     Failure,
     error::{Refusal, Result},
     plans::{ExportOptions, PlanSettings, RowFilter},
-    tokens::Token,
 };
 
 const PLAN_HINT: &str = "select the rows of the tenant with a row filter (`--tenant COLUMN=VALUE`, `export.tenant`); \
@@ -58,6 +57,15 @@ impl<'a> Export<'a> {
         (self.filter, self.whole_database, tables(self))
             == (other.filter, other.whole_database, tables(other))
     }
+}
+
+/// Author of a plan or a job.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Asker {
+    Operator,
+    /// Token that is valid for all tenants, and may know their names.
+    OfAllTenants,
+    OfOneTenant,
 }
 
 /// Databases that the tenants of a server use, at one time.
@@ -106,10 +114,10 @@ impl Databases {
 
     /// Fails if a plan or a job would newly give its tenant a whole shared database without the operator's consent.
     ///
-    /// `caller` is `None` on the command line. Check its access to the sources first: the answer tells it that others use them.
+    /// Check the access of the asker to the sources first: the answer tells it that others use them.
     pub(crate) fn admit(
         &self,
-        caller: Option<&Token>,
+        asker: Asker,
         tenant: &Tenant,
         new: &Export<'_>,
         old: Option<&Export<'_>>,
@@ -122,7 +130,7 @@ impl Databases {
         }
         // Shared tables are exported with all their rows.
         let shares = new.options.is_some_and(ExportOptions::has_shared_tables);
-        let is_operator = caller.is_none_or(Token::is_operator);
+        let is_operator = asker == Asker::Operator;
         let kept = old.filter(|old| old.selects_like(new));
         let mut added = (new.sources.iter())
             .filter(|source| !kept.is_some_and(|old| old.sources.contains(source)))
@@ -147,7 +155,7 @@ impl Databases {
             true => ("plan", PLAN_HINT),
             false => ("job", JOB_HINT),
         };
-        let sharer = Some(sharer).filter(|_| caller.is_none_or(|token| token.tenant.is_none()));
+        let sharer = Some(sharer).filter(|_| asker != Asker::OfOneTenant);
         let error = format!(
             "the {kind} would give {}",
             describe(tenant, &source, sharer)

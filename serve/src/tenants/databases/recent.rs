@@ -8,8 +8,7 @@ use crate::{
     Time,
     config::read_text,
     error::{Result, at},
-    hosting,
-    tenants::Tenant,
+    tenants::{Tenant, lock_file},
     time::DAY,
 };
 
@@ -46,7 +45,7 @@ pub(crate) fn record(tenant: &Tenant, export: &Export<'_>) -> Result<()> {
     if uses.is_empty() {
         return Ok(());
     }
-    let _lock = hosting::lock(&tenant.home.join("plans.lock"))?;
+    let _lock = lock_file(&tenant.home.join("plans.lock"))?;
     let is_other = |old: &RecentUse| {
         old.selects_rows != export.filter.is_some() || !export.sources.contains(&old.source)
     };
