@@ -1,6 +1,6 @@
 //! Records of the copies at places that are no holders of the home: pins that were made by hand, and CAR files.
 //!
-//! They are the [`Records`] of a holder without settings. No copier finds that holder, so these copies are never checked or
+//! A holder without settings keeps these [`Records`]. No copier finds that holder, so these copies are never checked or
 //! released. Each snapshot has a record of its last such copy; the log has all of them.
 
 use std::{

@@ -37,7 +37,7 @@ pub struct Report {
     pub holders: Vec<String>,
     /// True if both of its countries are allowed.
     pub allowed: bool,
-    /// Its operator and countries, in words.
+    /// Operator and countries of the place, in words.
     #[serde(skip)]
     pub facts: String,
 }

@@ -68,7 +68,7 @@ pub type ReadPlans = fn(&std::path::Path, &[String]) -> Result<Vec<Plan>, Error>
 pub struct Plan {
     pub name: String,
     pub sources: Vec<String>,
-    /// Its own limit, or that of its schedule.
+    /// Maximum age of the last good export: `max-age`, or the limit that follows from the schedule.
     pub max_age: Option<Age>,
     pub last_run: Option<LastRun>,
 }

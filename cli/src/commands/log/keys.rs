@@ -33,7 +33,7 @@ pub(crate) enum AuditorCommand {
     Add(ChangeArgs),
     /// Remove auditors
     ///
-    /// They can still decrypt the details of earlier entries.
+    /// Removed auditors can still decrypt the details of earlier entries.
     Remove(ChangeArgs),
 }
 
