@@ -37,7 +37,7 @@ pub struct Unconfirmed {
 }
 
 /// Returns each member from which a receipt is missing.
-pub fn unconfirmed(home: &Home) -> Result<Vec<Unconfirmed>, Error> {
+pub(crate) fn unconfirmed(home: &Home) -> Result<Vec<Unconfirmed>, Error> {
     let unconfirmed = erasure::unconfirmed(home.path())?;
     let members = unconfirmed.chunk_by(|a, b| a.member == b.member);
     let members = members.map(|erasures| {

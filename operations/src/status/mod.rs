@@ -19,6 +19,7 @@ use store::{Store, free_space};
 use self::{copies::Copies, exports::Export};
 use crate::{
     Error, Session,
+    erased_keys::{self, Unconfirmed},
     input::Age,
     text::{Printable, SourceLabels},
 };
@@ -97,6 +98,8 @@ pub enum Event<'a> {
         root: Cid,
         held: bool,
     },
+    /// A member that has not confirmed an erasure.
+    Unconfirmed(&'a Unconfirmed),
 }
 
 pub type OnEvent<'a> = &'a mut dyn FnMut(Event<'_>) -> Result<(), Error>;
@@ -131,6 +134,9 @@ pub fn run(
         true => held::report(&home, on_event)?.or(scrub::report(session, &home, on_event)?),
         false => None,
     };
+    for member in erased_keys::unconfirmed(&home)? {
+        on_event(Event::Unconfirmed(&member))?;
+    }
     let problem = failing.first().map(|(first, problem)| {
         explain(
             session,

@@ -1,7 +1,6 @@
 //! `souverain status`: says whether the last runs and exports worked.
 
 mod copies;
-pub(super) mod erasures;
 
 use jiff::Timestamp;
 use operations::{
@@ -12,7 +11,7 @@ use operations::{
 use serde::Serialize;
 use snapshot::{clock, retention::ClockDoubt};
 
-use super::{plan, run::LastRun};
+use super::{erased_keys::print_unconfirmed, plan, run::LastRun};
 use crate::context::Context;
 
 /// Print when each plan and source was last exported, verified and copied
@@ -65,7 +64,6 @@ impl Args {
         let report = status::run(context, &self.options, read_plans, &mut |event| {
             print(context, event)
         })?;
-        erasures::print(context, &context.open_home()?)?;
         let free_bytes = report.free_bytes;
         let text = format!("free space: {}", Size(free_bytes));
         context
@@ -106,6 +104,7 @@ fn print(context: &Context, event: Event<'_>) -> Result<(), Error> {
             forgotten,
         } => copies::print_copy(context, copy, root, forgotten),
         Event::Held(held) => copies::print_held(context, held),
+        Event::Unconfirmed(member) => print_unconfirmed(context, member),
         Event::Unreadable(account) => {
             let text = format!("for an unknown owner: DAMAGED: {}", account.damage);
             context.ui.print_result("held_unreadable", account, text)
