@@ -1,7 +1,7 @@
 //! Decrypts the manifest of a snapshot: its sources and streams.
 
 use cid::Cid;
-use protocol::manifest::Manifest;
+use protocol::manifest::{Engine, Manifest};
 use snapshot::catalog;
 
 use crate::{
@@ -44,4 +44,12 @@ pub fn run(session: &Session, options: &Options) -> Result<Report, Error> {
             labels,
         })
     })
+}
+
+/// Returns the name of an engine for people. An engine of a later version keeps the name that the manifest has.
+pub fn engine_title(engine: &Engine) -> String {
+    match connectors::of(engine) {
+        Ok(connector) => connector.about().title.to_owned(),
+        Err(_) => engine.to_string(),
+    }
 }

@@ -94,16 +94,7 @@ fn print(context: &Context, snapshot: &Report) -> Result<(), Error> {
 
 /// Formats a source and its warnings.
 fn format_source(source: &SourceMeta, name: &str) -> String {
-    let engine = source.engine.to_string();
-    let engine = match engine.as_str() {
-        "tree" => "files",
-        "sqlite" => "SQLite",
-        "postgres" => "PostgreSQL",
-        "csv" => "CSV",
-        "jsonl" => "JSON Lines",
-        "json" => "JSON",
-        other => other,
-    };
+    let engine = show::engine_title(&source.engine);
     let version = source.version.as_deref().unwrap_or_default();
     let line = format!(
         "source {}: {engine} {}",
