@@ -8,6 +8,7 @@ use std::{
 
 use cid::Cid;
 use protocol::block::{raw_cid, sha256};
+use serde::de::DeserializeOwned;
 use snapshot::home::{Home, write_private};
 
 use crate::AuditError;
@@ -34,6 +35,12 @@ pub(crate) fn read(home: &Home, digest: &Cid) -> Result<Vec<u8>, AuditError> {
         }
         _ => Err(AuditError::Attachment { path }),
     }
+}
+
+pub(crate) fn parse<T: DeserializeOwned>(home: &Home, digest: &Cid) -> Result<T, AuditError> {
+    serde_json::from_slice(&read(home, digest)?).map_err(|_| AuditError::Attachment {
+        path: path(home, digest),
+    })
 }
 
 pub(crate) fn path(home: &Home, digest: &Cid) -> PathBuf {

@@ -23,5 +23,4 @@ pub mod text;
 pub use error::AuditError;
 pub use evidence::{Inputs, Plan, quote};
 pub use finding::{Finding, Fix, Status};
-pub use record::RecordedAudit;
-pub use report::{Change, Report, Scope, audit, holders};
+pub use report::{Change, RecordedAudit, Report, Scope, audit, holders};

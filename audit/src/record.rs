@@ -9,18 +9,10 @@ use protocol::log::{
 use snapshot::home::Home;
 use tlog::LogError;
 
-use crate::{AuditError, Report, attachments, output::oscal};
+use crate::{AuditError, RecordedAudit, Report, attachments, output::oscal};
 
 /// Number of entries to read at a time.
 const BATCH_SIZE: usize = 256;
-
-/// Audit whose results are in the home.
-#[derive(Debug)]
-pub struct RecordedAudit {
-    pub report: Report,
-    /// Subjects of the log entry: the digests of the OSCAL results, and of the report.
-    pub digests: [Cid; 2],
-}
 
 impl RecordedAudit {
     /// Stores the results. They count once the caller has added a log entry with the digests.
@@ -40,21 +32,10 @@ impl RecordedAudit {
             .transpose()
     }
 
-    pub(crate) fn read(home: &Home, digests: [Cid; 2]) -> Result<Self, AuditError> {
-        let report = parse(home, &digests[1])?;
-        Ok(Self { report, digests })
-    }
-
     /// Returns the results in OSCAL, as the program that made the audit wrote them.
     pub fn oscal(&self, home: &Home) -> Result<serde_json::Value, AuditError> {
-        parse(home, &self.digests[0])
+        attachments::parse(home, &self.digests[0])
     }
-}
-
-fn parse<T: serde::de::DeserializeOwned>(home: &Home, digest: &Cid) -> Result<T, AuditError> {
-    serde_json::from_slice(&attachments::read(home, digest)?).map_err(|_| AuditError::Attachment {
-        path: attachments::path(home, digest),
-    })
 }
 
 fn last_digests(home: &Home, wanted: Option<&Cid>) -> Result<Option<[Cid; 2]>, LogError> {

@@ -1,11 +1,13 @@
 //! Runs all checks, and compares their findings with those of the last audit.
 
+use cid::Cid;
 use data_encoding::BASE64;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
+use snapshot::home::Home;
 
 use crate::{
-    AuditError, Finding, Inputs, RecordedAudit, Status,
+    AuditError, Finding, Inputs, Status, attachments,
     checks::CHECKS,
     evidence::Evidence,
     text::{Language, Message, Text, message, rfc_3339},
@@ -55,6 +57,21 @@ pub struct Change {
     pub after: Option<Status>,
     /// Title of the new finding, or of the old one if that was a failure or is gone.
     pub title: Message,
+}
+
+/// Audit whose results are in the home.
+#[derive(Debug)]
+pub struct RecordedAudit {
+    pub report: Report,
+    /// Subjects of the log entry: the digests of the OSCAL results, and of the report.
+    pub digests: [Cid; 2],
+}
+
+impl RecordedAudit {
+    pub(crate) fn read(home: &Home, digests: [Cid; 2]) -> Result<Self, AuditError> {
+        let report = attachments::parse(home, &digests[1])?;
+        Ok(Self { report, digests })
+    }
 }
 
 /// Audits a home, and changes nothing in it.
