@@ -1,8 +1,8 @@
 //! The `souverain` program: arguments, output, errors, progress and exit codes.
 //!
-//! This is the only crate that reads the environment, knows `$HOME` or uses the terminal. Each command is a module in
-//! [`commands`]: it reads its arguments, calls the other crates and prints the result. Standard output carries only
-//! results, and standard error everything else.
+//! This is the only crate that knows the default home or uses the terminal. Each command is a module in [`commands`]: it
+//! reads its arguments, calls a use case of [`operations`] and prints the result. Standard output carries only results, and
+//! standard error everything else.
 //!
 //! Modules depend only on those to their left: `output`, `input`, `context`, `commands`.
 

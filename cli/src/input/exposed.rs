@@ -1,9 +1,12 @@
 //! Refuses secrets in the arguments and the environment, where other users can read them.
 
-use std::{ffi::OsString, path::Path};
+use std::ffi::OsString;
 
 use clap::error::{ContextKind, ContextValue, ErrorKind};
-use operations::{Error, input::secrets::has_key};
+use operations::{
+    Error,
+    input::secrets::{has_key, may_be_source},
+};
 use snapshot::location;
 
 /// Option of `export` that asks for a passphrase, and takes no value.
@@ -36,7 +39,7 @@ pub(crate) fn refuse_passphrase(arguments: impl Iterator<Item = OsString>) -> Re
         let text = argument.to_string_lossy();
         let value = text.strip_prefix(PASSPHRASE_FLAG);
         let has_value = value.is_some_and(|value| value.starts_with('='));
-        if has_value || (after_flag && !may_be_source(&text)) {
+        if has_value || (after_flag && !text.starts_with('-') && !may_be_source(&text)) {
             return Err(Error::usage("`--passphrase` takes no value").with_hint(
                 "the program asks for the passphrase; or set SOUVERAIN_PASSPHRASE, or pass `--passphrase-file FILE`. If you \
                  typed a passphrase, consider it exposed: other users of this machine could read it, and it may be in the \
@@ -46,14 +49,6 @@ pub(crate) fn refuse_passphrase(arguments: impl Iterator<Item = OsString>) -> Re
         after_flag = value == Some("");
     }
     Ok(())
-}
-
-fn may_be_source(text: &str) -> bool {
-    let is_url = text.starts_with("sqlite:") || text.contains("://");
-    text.starts_with('-')
-        || is_url
-        || Path::new(text).exists()
-        || !location::may_be_passphrase(text)
 }
 
 /// Removes an invalid CID or an unexpected argument from an error of the parser if it may be a passphrase.

@@ -27,6 +27,14 @@ pub fn require_file<'a>(option: &str, path: &'a Path) -> Result<&'a Path, Error>
     }
 }
 
+/// Returns false for a text that names no source, and looks like a passphrase.
+pub fn may_be_source(text: &str) -> bool {
+    connectors::has_prefix(text.as_ref())
+        || text.contains("://")
+        || Path::new(text).exists()
+        || !snapshot::location::may_be_passphrase(text)
+}
+
 /// Returns true if a text contains a secret key.
 pub fn has_key(text: &OsStr) -> bool {
     let text = text.to_string_lossy();
