@@ -95,6 +95,8 @@ pub enum FailureKind {
     Unreachable,
     /// Received data is invalid.
     Unverified,
+    /// The home has reached its quota.
+    OverQuota,
     Other,
 }
 

@@ -139,7 +139,7 @@ impl Explain for ControlError {
                 FailureKind::Unreachable => failed(NOT_THERE),
                 FailureKind::Missing => failed(NOT_SHARED),
                 FailureKind::Unverified => unverified(OTHER_CID),
-                FailureKind::Other => NO_HINT,
+                FailureKind::OverQuota | FailureKind::Other => NO_HINT,
             },
             Self::Io(_) | Self::Unexpected => {
                 failed("check the agent with `souverain agent status`, and restart it if it hangs")
