@@ -38,8 +38,17 @@ pub mod sqlite;
 mod table_file;
 pub mod tables;
 
+/// Streams of the kind `Tree`, which have the same format for every source.
+pub mod tree {
+    pub use crate::files::{
+        compare::{Aspect, compare},
+        restore::read_file,
+    };
+}
+
 pub use registry::{
-    CONNECTORS, PLANNER, RECOVERED_TABLES, UnknownEngine, may_have_erasures, named, of,
+    CONNECTORS, PLANNER, RECOVERED_TABLES, UnknownEngine, is_tree, may_have_erasures, named, of,
+    server_of,
 };
 
 use connector::Connector;

@@ -10,7 +10,7 @@ use snapshot::{
 };
 
 use crate::{
-    connector::Connector,
+    connector::{Connector, Server},
     csv::Csv,
     files::Files,
     json::{Json, Layout},
@@ -63,6 +63,18 @@ pub fn named(engine: &str) -> Option<&'static dyn Connector> {
 #[must_use]
 pub fn may_have_erasures(engine: &Engine) -> bool {
     !of(engine).is_ok_and(|connector| connector.dbms().is_none())
+}
+
+/// Returns true if the sources of this engine are file trees, and have no tables.
+#[must_use]
+pub fn is_tree(engine: &Engine) -> bool {
+    PLANNER.0(engine).is_tree
+}
+
+/// Returns the server of an engine, or `None` if its sources are files or it is unknown.
+#[must_use]
+pub fn server_of(engine: &Engine) -> Option<&'static dyn Server> {
+    of(engine).ok()?.server()
 }
 
 /// Returns the connector that an address or a prefix names.

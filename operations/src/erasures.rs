@@ -3,8 +3,9 @@
 use std::{fs::File, io::Read, path::Path};
 
 use cid::Cid;
+use connectors::{PLANNER, may_have_erasures};
 use privacy::subject::{ErasureList, lost_erasures};
-use protocol::manifest::{Engine, Stream};
+use protocol::manifest::Stream;
 use snapshot::{
     blocks::Blocks,
     clock,
@@ -42,6 +43,10 @@ pub struct Erasures {
     is_ignored: bool,
     keys: KeyOptions,
 }
+
+/// Proof that the erasures were applied to a snapshot. No restore writes without it.
+#[derive(Clone, Copy, Debug)]
+pub struct Erased(());
 
 impl ErasureOptions {
     pub(crate) fn check(&self) -> Result<(), InvalidOption> {
@@ -120,14 +125,15 @@ impl Erasures {
         blocks: &dyn Blocks,
         snapshot: &OpenSnapshot,
         planned: &[PlannedSource<'_>],
-    ) -> Result<(), Error> {
+    ) -> Result<Erased, Error> {
         self.apply_to(
             session,
             blocks,
             snapshot,
             &databases(planned),
             "are restored too",
-        )
+        )?;
+        Ok(Erased(()))
     }
 
     /// Does the same as [`Erasures::apply`] for a source from which a new snapshot is made.
@@ -138,8 +144,8 @@ impl Erasures {
         snapshot: &OpenSnapshot,
         source: usize,
     ) -> Result<(), Error> {
-        let sources =
-            Some(source).filter(|&source| is_database(&snapshot.manifest.sources[source].engine));
+        let sources = Some(source)
+            .filter(|&source| may_have_erasures(&snapshot.manifest.sources[source].engine));
         let effect = "are copied too, and their erasures will not apply to the new snapshot";
         self.apply_to(session, blocks, snapshot, sources.as_slice(), effect)
     }
@@ -252,15 +258,11 @@ pub fn last_erasures(
 fn databases(planned: &[PlannedSource<'_>]) -> Vec<usize> {
     let first_streams = planned
         .iter()
-        .filter(|part| is_database(&part.source.engine))
+        .filter(|part| may_have_erasures(&part.source.engine))
         .filter_map(|part| part.streams.first());
     first_streams
         .map(|stream| stream.meta.source as usize)
         .collect()
-}
-
-fn is_database(engine: &Engine) -> bool {
-    [Engine::POSTGRES, Engine::SQLITE].contains(engine)
 }
 
 /// Reads a list from a file, or from a snapshot or CAR file that contains only this file.
@@ -305,9 +307,9 @@ fn read_only_file(
     blocks: &dyn Blocks,
     snapshot: &OpenSnapshot,
 ) -> Result<Vec<u8>, Error> {
-    let planned = import::select(snapshot, &Selection::default())?;
+    let planned = PLANNER.select(snapshot, &Selection::default())?;
     let tree = match &planned[..] {
-        [part] if part.source.engine == Engine::TREE => part.streams.first(),
+        [part] if part.placement().is_tree => part.streams.first(),
         _ => None,
     };
     let tree = *tree
@@ -323,7 +325,7 @@ fn read_only_file(
         snapshot,
         tree.into(),
         &session.progress.uncounted(),
-        |content| connectors::files::restore::read_file(&tree.meta, content, &mut append),
+        |content| connectors::tree::read_file(&tree.meta, content, &mut append),
     )?;
     Ok(bytes)
 }

@@ -4,7 +4,7 @@ use snapshot::{
     access,
     catalog::{self, ListedSnapshot},
     contents::{self, FileVersion, PathPattern, Search},
-    import::{self, Selection},
+    import::Selection,
     open,
 };
 
@@ -50,7 +50,7 @@ pub fn run(
             unreadable += 1;
             continue;
         };
-        let trees = import::select(&snapshot, &Selection::default())?;
+        let trees = connectors::PLANNER.select(&snapshot, &Selection::default())?;
         let trees = contents::trees(&trees);
         let ids = listed.record.source_ids.iter();
         let locations = ids.map(|id| catalog::source_location(&store, id));
@@ -77,7 +77,8 @@ pub fn run(
         let message = format!("no file in the snapshots matches {}", options.pattern);
         let mut hint = "`souverain ls` lists the files of a snapshot".to_owned();
         if let Some(snapshot) = &newest {
-            let trees = contents::trees(&import::select(snapshot, &Selection::default())?);
+            let trees =
+                contents::trees(&connectors::PLANNER.select(snapshot, &Selection::default())?);
             let missed = contents::no_match(
                 &store,
                 snapshot,

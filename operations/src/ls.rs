@@ -6,7 +6,7 @@ use protocol::{
 };
 use snapshot::{
     contents::{self, PathPattern},
-    import::{self, Selection},
+    import::Selection,
 };
 
 use crate::{
@@ -55,7 +55,7 @@ pub fn run(
             sources: options.sources.clone(),
             ..Selection::default()
         };
-        let sources = import::select(&snapshot, &selection)?;
+        let sources = connectors::PLANNER.select(&snapshot, &selection)?;
         let (trees, pattern) = (contents::trees(&sources), options.path.as_ref());
 
         let mut count = 0;

@@ -17,11 +17,7 @@ use protocol::{
     log::entry::Action,
 };
 use serde::Serialize;
-use snapshot::{
-    blocks::arrivals::Arrivals,
-    import::{self, Selection},
-    location,
-};
+use snapshot::{blocks::arrivals::Arrivals, import::Selection, location};
 use store::Store;
 
 use crate::{
@@ -165,7 +161,7 @@ impl Options {
             streams: self.streams.clone(),
             ..Selection::default()
         };
-        let streams = import::select(&snapshot, &selection)?;
+        let streams = connectors::PLANNER.select(&snapshot, &selection)?;
         let streams: Vec<_> = streams.into_iter().flat_map(|part| part.streams).collect();
         report.add(pull_streams(
             puller,

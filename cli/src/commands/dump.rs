@@ -70,7 +70,7 @@ impl Args {
                 format: self.format.map(Into::into),
                 ..Selection::default()
             };
-            let sources = import::select(&snapshot, &selection)?;
+            let sources = connectors::PLANNER.select(&snapshot, &selection)?;
             let Some(item) = &self.item else {
                 let source = std::slice::from_ref(only_source_with_tables(&sources)?);
                 let erasures = self.erasures.load(context, &self.keys)?;
@@ -87,7 +87,9 @@ impl Args {
                 );
                 warn_of_gaps(context, &sources, files)?;
                 let progress = &context.progress;
-                match import::plan_files(blocks, &snapshot, &into, &selection, files, progress) {
+                match connectors::PLANNER
+                    .plan_files(blocks, &snapshot, &into, &selection, files, progress)
+                {
                     Ok(files) => write_file(context, blocks, &snapshot, &files)?,
                     Err(error) => {
                         table = find_table(&snapshot, &tables, &name)?;
@@ -290,7 +292,7 @@ fn write_plain_table(
         streams: vec![table.meta.name.clone()],
         ..Selection::default()
     };
-    let planned = import::select(snapshot, &selection)?;
+    let planned = connectors::PLANNER.select(snapshot, &selection)?;
     write_plain(context, blocks, snapshot, &planned, format)
 }
 

@@ -235,14 +235,15 @@ impl RestoreOptions {
     ) -> Result<Vec<PlannedSource<'a>>, Error> {
         let (paths, progress) = (&self.paths, &context.progress);
         let sources = match paths.is_empty() && into.locations() != ["-"] {
-            true => import::plan(snapshot, into, selection)?,
-            false => import::select(snapshot, selection)?,
+            true => connectors::PLANNER.plan(snapshot, into, selection)?,
+            false => connectors::PLANNER.select(snapshot, selection)?,
         };
         // First, because a gap can be the reason why a path matches nothing.
         warn_of_gaps(context, &sources, paths)?;
         Ok(match paths.is_empty() {
             true => sources,
-            false => import::plan_files(blocks, snapshot, into, selection, paths, progress)?,
+            false => connectors::PLANNER
+                .plan_files(blocks, snapshot, into, selection, paths, progress)?,
         })
     }
 

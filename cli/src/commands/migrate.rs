@@ -116,7 +116,7 @@ impl Args {
             ..Selection::default()
         };
         connectors::check_target_names(&into)?;
-        let planned = import::plan(&snapshot, &into, &selection)?;
+        let planned = connectors::PLANNER.plan(&snapshot, &into, &selection)?;
         if let Some(part) = planned.iter().find(|part| part.format.is_some()) {
             return Err(TargetError::Unsuitable(format!(
                 "cannot migrate {} to a directory: plain files cannot be compared with the snapshot",

@@ -73,6 +73,10 @@ pub struct About {
     pub has_types: bool,
     /// Endings of the files that belong to a source beside its path.
     pub side_files: &'static [&'static str],
+    /// First bytes of a file that is a source of this engine, or nothing if there are no such bytes.
+    pub magic: &'static [u8],
+    /// Directories with the system's settings for clients, which a confined job may read.
+    pub system_paths: &'static [&'static str],
     /// Advice for a column whose name identifies a person.
     pub renaming_hint: &'static str,
 }
@@ -98,6 +102,8 @@ impl About {
             notes_are_warnings: false,
             has_types: true,
             side_files: &[],
+            magic: &[],
+            system_paths: &[],
             renaming_hint: "rename the column",
         }
     }

@@ -12,14 +12,12 @@ use snapshot::{
 use crate::{registry, rows::LARGE_OBJECTS};
 
 /// Reads each schema as an import does, and returns what an import would refuse. Ignores damage, which other checks report.
-///
-/// # Errors
-/// A schema belongs to an unknown engine.
+#[must_use]
 pub fn check_schemas(
     blocks: &dyn Blocks,
     snapshot: &OpenSnapshot,
     progress: &Progress,
-) -> Result<Vec<String>, TargetError> {
+) -> Vec<String> {
     let mut problems = Vec::new();
     for stream in &snapshot.manifest.streams {
         let meta = &stream.meta;
@@ -28,8 +26,12 @@ pub fn check_schemas(
         {
             continue;
         }
-        let connector = registry::of(&snapshot.manifest.sources[meta.source as usize].engine)?;
-        let Some(check) = connector.dbms().and_then(|dbms| dbms.schema_check()) else {
+        let connector = registry::of(&snapshot.manifest.sources[meta.source as usize].engine);
+        // An import refuses an unknown engine for a reason that is no damage.
+        let Some(check) = connector
+            .ok()
+            .and_then(|known| known.dbms()?.schema_check())
+        else {
             continue;
         };
         let checked = import::read(
@@ -43,7 +45,7 @@ pub fn check_schemas(
             problems.push(refusal.to_string());
         }
     }
-    Ok(problems)
+    problems
 }
 
 /// Returns the first bytes of the schema of the source with this index, which can name its encoding.

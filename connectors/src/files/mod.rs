@@ -47,6 +47,8 @@ impl Connector for Files {
             notes_are_warnings: false,
             has_types: true,
             side_files: &[],
+            magic: &[],
+            system_paths: &[],
             renaming_hint: "rename the column",
         }
     }

@@ -50,6 +50,8 @@ impl Connector for Postgres {
             notes_are_warnings: false,
             has_types: true,
             side_files: &[],
+            magic: &[],
+            system_paths: &["/etc/postgresql", "/etc/postgresql-common"],
             renaming_hint: "rename the column",
         }
     }

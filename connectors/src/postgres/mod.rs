@@ -18,10 +18,9 @@ mod scratch;
 pub(crate) mod script;
 mod session;
 pub mod source;
-pub mod stored;
+
 pub(crate) mod syntax;
 
-pub use address::without_environment;
 pub(crate) use connector::Postgres;
 
 /// Start of the names of the schemas in which a large import builds its objects.

@@ -42,6 +42,8 @@ impl Connector for Sqlite {
             notes_are_warnings: true,
             has_types: true,
             side_files: &["-wal", "-shm", "-journal"],
+            magic: b"SQLite format 3\0",
+            system_paths: &[],
             renaming_hint: "rename the column",
         }
     }

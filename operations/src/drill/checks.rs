@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use protocol::manifest::{Engine, SourceMeta};
+use connectors::connector::Dbms;
+use protocol::manifest::SourceMeta;
 
 use super::{
     DrillError,
-    postgres::{self, PORT},
     restore::{RESTORED, Restored, Restorer},
     tool::Tool,
 };
@@ -45,8 +45,9 @@ impl Checks {
                 .map_err(|error| failed(check, error.to_string()))
         };
         let queries = self.queries.iter().map(|query| {
-            let (index, sql) = database_of(query, sources)?;
-            match run(query, query_tool(restorer, &restored[index], sql))?.as_str() {
+            let (index, dbms, sql) = database_of(query, sources)?;
+            let program = dbms.query(&restored[index].location, sql);
+            match run(query, Tool::of(restorer.scratch, program))?.as_str() {
                 "t" | "1" => Ok(()),
                 "f" | "0" => Err(failed(query, "it returned false".to_owned())),
                 // The value can be personal data.
@@ -68,20 +69,23 @@ fn failed(check: &str, reason: String) -> DrillError {
     DrillError::Check { check, reason }
 }
 
-/// Returns the position of the database of a query, and its SQL.
-fn database_of<'a>(query: &'a str, sources: &[SourceMeta]) -> Result<(usize, &'a str), DrillError> {
-    let is_database =
-        |index: &usize| [Engine::SQLITE, Engine::POSTGRES].contains(&sources[*index].engine);
-    let databases: Vec<usize> = (0..sources.len()).filter(is_database).collect();
-    let named = databases.iter().find_map(|&index| {
+/// Returns the position and the engine of the database of a query, and its SQL.
+fn database_of<'a>(
+    query: &'a str,
+    sources: &[SourceMeta],
+) -> Result<(usize, &'static dyn Dbms, &'a str), DrillError> {
+    let database =
+        |index: usize| Some((index, connectors::of(&sources[index].engine).ok()?.dbms()?));
+    let databases: Vec<_> = (0..sources.len()).filter_map(database).collect();
+    let named = databases.iter().find_map(|&(index, dbms)| {
         let sql = query
             .strip_prefix(&sources[index].name)?
             .strip_prefix('=')?;
-        Some((index, sql))
+        Some((index, dbms, sql))
     });
     match (named, &databases[..]) {
         (Some(named), _) => Ok(named),
-        (None, &[only]) => Ok((only, query)),
+        (None, &[(index, dbms)]) => Ok((index, dbms, query)),
         (None, _) => Err(DrillError::Ambiguous {
             what: "a query",
             count: sources.len(),
@@ -89,33 +93,18 @@ fn database_of<'a>(query: &'a str, sources: &[SourceMeta]) -> Result<(usize, &'a
     }
 }
 
-fn query_tool<'a>(restorer: &Restorer<'a>, database: &Restored, sql: &str) -> Tool<'a> {
-    let scratch = restorer.scratch;
-    if database.engine == Engine::POSTGRES {
-        return postgres::psql(scratch, &database.location.to_string_lossy()).args(["-c", sql]);
-    }
-    let sqlite = Tool::new(scratch, "sqlite3", "sqlite3").without_environment();
-    let sqlite = sqlite.args(["-batch", "-bail", "-readonly", "-init", "/dev/null"]);
-    // With the space, SQL that begins with a comment is no option.
-    let sql = format!(" {sql}");
-    sqlite
-        .args([scratch.path(RESTORED).join(&database.name)])
-        .args([sql])
-}
-
-/// Returns a shell in the directory of the restored sources. Its `psql` reaches the first restored PostgreSQL database.
+/// Returns a shell in the directory of the restored sources. Stock clients in it reach the first restored database of each server.
 fn shell<'a>(restorer: &Restorer<'a>, restored: &[Restored], command: &str) -> Tool<'a> {
     let mut shell = Tool::shell(restorer.scratch, "the command", command);
     let command = &mut shell.command;
     command.current_dir(restorer.scratch.path(RESTORED));
-    let database = restored
-        .iter()
-        .find(|source| source.engine == Engine::POSTGRES);
-    if let Some((server, database)) = restorer.server.zip(database) {
-        command.env("PGHOST", &server.directory).env("PGPORT", PORT);
-        command
-            .env("PGUSER", &server.role)
-            .env("PGDATABASE", &database.name);
+    for server in restorer.servers {
+        if let Some(database) = restored
+            .iter()
+            .find(|source| source.engine == server.engine)
+        {
+            command.envs(server.private.variables(&database.name));
+        }
     }
     shell
 }

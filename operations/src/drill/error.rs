@@ -6,6 +6,7 @@ use std::{
     process::ExitStatus,
 };
 
+use connectors::connector::ScratchError;
 use holders::{copies::CopyError, puller::PullerError};
 use network::lock::StartError;
 use snapshot::{
@@ -44,10 +45,8 @@ pub enum DrillError {
     UnknownSource { name: String },
     #[error("cannot choose one of {count} sources for {what}")]
     Ambiguous { what: &'static str, count: usize },
-    #[error("cannot find the programs of a PostgreSQL server")]
-    NoPostgres,
-    #[error("cannot start PostgreSQL as root: there is no user `postgres` or `nobody`")]
-    NoPostgresUser,
+    #[error(transparent)]
+    Server(#[from] ScratchError),
     #[error("the recover.sh of the snapshot is not the one of this program")]
     OtherScript,
     /// Another program failed.

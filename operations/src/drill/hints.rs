@@ -1,5 +1,6 @@
 //! Hints for drills.
 
+use connectors::connector::ScratchError;
 use holders::{pull::PullError, puller::PullerError};
 use network::lock::StartError;
 use snapshot::{import::ImportError, open::OpenSnapshotError, target::TargetError};
@@ -8,6 +9,7 @@ use super::DrillError;
 use crate::error::advice::{Advice, Explain, NO_HINT, failed, unverified, usage};
 
 const SCRATCH: &str = "a drill needs about four times the size of the data; `--scratch DIR` chooses another directory";
+const TOOLS: &str = "a drill needs age, zstd and tar, and for databases sqlite3 or psql; post-quantum keys need age 1.3";
 
 impl Explain for DrillError {
     fn advice(&self) -> Advice {
@@ -35,30 +37,23 @@ impl Explain for DrillError {
             Self::UnknownSource { .. } | Self::Ambiguous { .. } => {
                 usage("write SOURCE= before the value; `souverain show CID` lists the sources")
             }
-            Self::NoPostgres | Self::NoPostgresUser => failed(
-                "install the PostgreSQL server (`apt install postgresql`), or add the directory of its `initdb` to PATH",
-            ),
+            Self::Server(ScratchError::Missing { hint, .. }) => failed(*hint),
             Self::OtherScript => {
                 failed("if you trust the creator of the snapshot, pass `--trust-snapshot`")
             }
-            Self::Tool {
-                tool: "initdb" | "postgres",
-                ..
-            } => failed(
-                "pass `--scratch DIR` with a short path that the user `postgres` can reach, such as /var/tmp",
-            ),
-            Self::Tool { .. } => failed(
-                "a drill needs age, zstd and tar, and for databases sqlite3 or psql; post-quantum keys need age 1.3",
-            ),
+            Self::Tool { tool, .. } => {
+                let own = connectors::servers().find_map(|server| server.scratch_hint(tool));
+                failed(own.unwrap_or(TOOLS))
+            }
             Self::Differs { .. } => unverified(
                 "to look at the data, restore it with `souverain import`, or with `souverain get` and recover.sh",
             ),
             Self::Check { .. } => failed(
                 "correct the check, or look at the data with `souverain import`; checks have no network, and no more time than `--check-timeout`",
             ),
-            Self::Io { .. } | Self::Import(ImportError::Target(TargetError::NoSpace { .. })) => {
-                failed(SCRATCH)
-            }
+            Self::Io { .. }
+            | Self::Server(ScratchError::Io { .. })
+            | Self::Import(ImportError::Target(TargetError::NoSpace { .. })) => failed(SCRATCH),
             Self::Import(ImportError::Target(TargetError::Database { .. })) => failed(
                 "the temporary server needs the extensions of the source; for some of them and for roles, a snapshot of another home needs `--trust-snapshot`",
             ),

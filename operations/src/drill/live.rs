@@ -7,7 +7,11 @@ use std::{
     path::Path,
 };
 
-use connectors::files::compare::{Aspect, compare};
+use connectors::{
+    is_tree,
+    tree::{Aspect, compare},
+    with_prefix,
+};
 use protocol::manifest::{Engine, SourceMeta};
 use snapshot::{import::Targets, location, progress::Progress, reading::error_chain};
 
@@ -15,8 +19,7 @@ use super::{
     Drift, DrillError,
     error::at,
     manifest::Expected,
-    postgres::percent_encoded,
-    restore::{Restored, only_file, with_prefix},
+    restore::{Restored, only_file},
     rows,
 };
 
@@ -125,7 +128,7 @@ impl Location {
             is_named: true,
         };
         let text = &location.text;
-        match *engine == Engine::TREE {
+        match is_tree(engine) {
             true => fs::metadata(text)
                 .map(drop)
                 .map_err(|cause| location.unreadable(&cause))?,
@@ -159,7 +162,7 @@ impl LiveReport {
     ) -> Self {
         let source = &expected.snapshot.manifest.sources[index];
         let live = &location.text;
-        let streams = match source.engine == Engine::TREE {
+        let streams = match is_tree(&source.engine) {
             true => compare_trees(
                 &source.name,
                 restored.location.as_ref(),
@@ -213,7 +216,7 @@ fn choose(sources: &[SourceMeta], location: &OsStr) -> Result<usize, DrillError>
             connectors::engine_of(location).is_none_or(|engine| source.engine == engine)
         }
         Some(scheme) => source.engine.to_string() == scheme,
-        None => source.engine == Engine::TREE,
+        None => is_tree(&source.engine),
     };
     let fitting: Vec<usize> = (0..sources.len())
         .filter(|&index| fits(&sources[index]))
@@ -232,25 +235,11 @@ fn recorded(engine: &Engine, text: &str) -> Option<OsString> {
     if connectors::has_prefix(text.as_ref()) {
         return Some(text.into());
     }
-    if *engine != Engine::POSTGRES {
-        return text.starts_with('/').then(|| text.into());
+    match connectors::server_of(engine) {
+        Some(_) if text.starts_with("snapshot of ") => None,
+        Some(server) => server.recorded_address(text).map(OsString::from),
+        None => text.starts_with('/').then(|| text.into()),
     }
-    // The home records `HOST:PORT/DATABASE`, where the host can be a directory or an IPv6 address.
-    let (host, rest) = text
-        .rsplit_once(':')
-        .filter(|_| !text.starts_with("snapshot of "))?;
-    let (port, database) = rest.split_once('/')?;
-    let host = match host.contains(':') {
-        true => format!("[{host}]"),
-        false => percent_encoded(host.as_bytes()),
-    };
-    Some(
-        format!(
-            "postgres://{host}:{port}/{}",
-            percent_encoded(database.as_bytes())
-        )
-        .into(),
-    )
 }
 
 fn compare_trees(

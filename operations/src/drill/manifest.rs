@@ -11,7 +11,7 @@ use std::{
 
 use protocol::{
     content::ContentHash,
-    manifest::{Engine, SourceMeta, Stream, StreamKind},
+    manifest::{SourceMeta, Stream, StreamKind},
     migration::Migrated,
     paths::{PathEntry, PathKind},
 };
@@ -19,7 +19,7 @@ use snapshot::{
     blocks::Blocks,
     contents::{self, ContentsError, Item},
     export::Coverage,
-    import::{self, Selection},
+    import::Selection,
     open::OpenSnapshot,
     progress::Progress,
 };
@@ -75,7 +75,7 @@ impl Expected<'_> {
                 engine: copy.engine.clone(),
                 ..source.clone()
             };
-            let mut planned = import::select(self.snapshot, &selection)?;
+            let mut planned = connectors::PLANNER.select(self.snapshot, &selection)?;
             for part in &mut planned {
                 (part.source, part.target) = (&as_restored, copy.location.clone());
             }
@@ -83,7 +83,9 @@ impl Expected<'_> {
             let mut counts = Comparison::default();
             let streams = planned.iter().flat_map(|part| part.streams.iter().copied());
             let results: Vec<_> = streams.zip(&results).collect();
-            let is_moved = source.engine == Engine::POSTGRES && has_only_moved_rows(&results);
+            let moves_rows =
+                connectors::of(&source.engine).is_ok_and(|known| known.about().moves_rows);
+            let is_moved = moves_rows && has_only_moved_rows(&results);
             for &(stream, result) in &results {
                 if result.is_same() {
                     counts.equal += 1;

@@ -13,10 +13,10 @@ mod live;
 mod manifest;
 mod options;
 mod phases;
-mod postgres;
 mod restore;
 mod rows;
 mod scratch;
+mod server;
 mod tool;
 
 use std::{

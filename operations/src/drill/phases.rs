@@ -7,13 +7,13 @@ use holders::copies::Caller;
 use network::node::SwarmKey;
 
 use network::lock::lock;
-use protocol::manifest::{Engine, SourceMeta};
+use protocol::manifest::SourceMeta;
 use snapshot::{
     blocks::Blocks,
     clock,
     disk::file_tree,
     home::Home,
-    import::{self, Selection},
+    import::Selection,
     keys::Identities,
     open::{self, OpenSnapshot},
     places::Places,
@@ -27,9 +27,9 @@ use super::{
     fetch::fetch,
     live::{Limits, Location},
     manifest::{Compared, Expected},
-    postgres::Server,
     restore::{Restored, Restorer, StockKeys},
     scratch::Scratch,
+    server,
 };
 use crate::{Session, erasures::Erasures};
 
@@ -201,7 +201,7 @@ impl Run<'_> {
             ..
         } = *request;
         self.report.drill.rows_erased_again = self.phase(Phase::Erase, |_| {
-            let all = import::select(snapshot, &Selection::default())?;
+            let all = connectors::PLANNER.select(snapshot, &Selection::default())?;
             let erased = request
                 .erasures
                 .apply(request.session, blocks, snapshot, &all);
@@ -210,19 +210,17 @@ impl Run<'_> {
             Ok(streams.map(|stream| snapshot.erased_rows(stream)).sum())
         })?;
         let sources = &snapshot.manifest.sources;
-        let server = match sources
-            .iter()
-            .find(|source| source.engine == Engine::POSTGRES)
-        {
-            Some(source) => Some(self.offline(Phase::Prepare, |_| {
-                Server::start(scratch, source.version.as_deref(), is_trusted, progress)
-            })?),
-            None => None,
+        let needs_server = |source: &SourceMeta| connectors::server_of(&source.engine).is_some();
+        let servers = match sources.iter().any(needs_server) {
+            true => self.offline(Phase::Prepare, |_| {
+                server::start_all(scratch, sources, is_trusted, progress)
+            })?,
+            false => Vec::new(),
         };
         let restorer = &Restorer {
             scratch,
             blocks,
-            server: server.as_ref(),
+            servers: &servers,
             is_trusted,
             progress,
         };
@@ -317,9 +315,10 @@ impl Run<'_> {
                     progress,
                 };
                 let live = LiveReport::new(expected, index, &restored[index], location, limits);
-                if source.engine == Engine::POSTGRES {
-                    report.drill.connections.push(without_login(&live.location));
-                }
+                report
+                    .drill
+                    .connections
+                    .extend(connection(source, &live.location));
                 report.drill.sources[index].live = live.drift();
                 match &live.streams {
                     Err(cause) if location.is_named => result = Err(location.unreadable(cause)),
@@ -357,9 +356,12 @@ fn require_equal(compared: Compared, by: &'static str) -> Result<(), DrillError>
     }
 }
 
-fn without_login(url: &str) -> String {
+/// Returns the address of a live source without the login, or `None` if the source has no server.
+fn connection(source: &SourceMeta, url: &str) -> Option<String> {
+    let connector = connectors::of(&source.engine).ok()?;
+    connector.server()?;
     match url.split_once('@') {
-        Some((_, address)) => format!("postgres://{address}"),
-        None => url.to_owned(),
+        Some((_, address)) => connector.argument(&[address]),
+        None => Some(url.to_owned()),
     }
 }

@@ -1,12 +1,13 @@
 //! Restores a snapshot in the private directory: with this program, and with `recover.sh` and stock tools.
 
 use std::{
-    ffi::{OsStr, OsString},
+    ffi::OsString,
     fs,
     path::{Path, PathBuf},
     sync::Arc,
 };
 
+use connectors::{RECOVERED_TABLES, connector::ScratchServer, database::schema_start, with_prefix};
 use protocol::{
     block::{raw_cid, sha256},
     capsule::Capsule,
@@ -23,18 +24,12 @@ use snapshot::{
     keys::{Identities, NoPrompt},
     open::{self, OpenSnapshot},
     progress::Progress,
-    target::ImportOptions,
+    target::{ImportOptions, TargetError},
     transfer,
 };
 use zeroize::Zeroizing;
 
-use super::{
-    DrillError, Request,
-    error::at,
-    postgres::{self, Server},
-    scratch::Scratch,
-    tool::Tool,
-};
+use super::{DrillError, Request, error::at, scratch::Scratch, server::Server, tool::Tool};
 
 /// Directory in the scratch directory with the result of this program's restore.
 pub(super) const RESTORED: &str = "restored";
@@ -56,8 +51,7 @@ pub(super) struct Restored {
 pub(super) struct Restorer<'a> {
     pub(super) scratch: &'a Scratch,
     pub(super) blocks: &'a dyn Blocks,
-    /// Present if the snapshot has a PostgreSQL source.
-    pub(super) server: Option<&'a Server>,
+    pub(super) servers: &'a [Server],
     pub(super) is_trusted: bool,
     pub(super) progress: &'a Progress,
 }
@@ -79,10 +73,10 @@ impl Restorer<'_> {
             let name = plain_name(&source.name, index);
             let target = self.target(snapshot, index, &directory.join(&name), &name)?;
             let into = Targets::BySource(vec![(source.name.clone(), target.clone())]);
-            let planned = import::plan(snapshot, &into, &Selection::default())?;
+            let planned = connectors::PLANNER.plan(snapshot, &into, &Selection::default())?;
             let options = ImportOptions {
                 // No other user can reach a setuid program in the private directory.
-                is_trusted: self.is_trusted || source.engine == Engine::TREE,
+                is_trusted: self.is_trusted || connectors::is_tree(&source.engine),
                 ..ImportOptions::default()
             };
             let targets = connectors::open_targets(&planned).map_err(ImportError::from)?;
@@ -126,29 +120,21 @@ impl Restorer<'_> {
             let file = out.join(stream.map_or("", |stream| &stream.file));
             // No source has such a name in the first restore.
             let name = format!("_recovered{index}");
-            let kind = match &source.engine {
-                engine if *engine == Engine::TREE => "tar",
-                engine if *engine == Engine::SQLITE => "sqlite",
-                engine if *engine == Engine::POSTGRES => "postgres",
-                _ => {
-                    let location = with_prefix(&Engine::JSONL, file.as_os_str());
-                    let engine = Engine::JSONL;
-                    all.push(Restored {
-                        engine,
-                        name,
-                        location,
-                    });
-                    continue;
-                }
+            let connector = connectors::of(&source.engine)
+                .map_err(|unknown| ImportError::from(TargetError::from(unknown)))?;
+            let Some(kind) = connector.about().load_kind else {
+                all.push(Restored {
+                    engine: RECOVERED_TABLES,
+                    name,
+                    location: with_prefix(&RECOVERED_TABLES, file.as_os_str()),
+                });
+                continue;
             };
             let target = self.target(snapshot, index, &directory.join(&name), &name)?;
             let load = Tool::new(self.scratch, "load.sh", "sh").without_environment();
             let load = load.args([out.join("load.sh")]).args([kind]).args([&file]);
-            let place = match target
-                .to_str()
-                .filter(|_| source.engine == Engine::POSTGRES)
-            {
-                Some(url) => postgres::for_tools(url).as_ref(),
+            let place = match self.server(&source.engine).zip(target.to_str()) {
+                Some((server, address)) => server.for_tools(address).as_ref(),
                 None => target.as_os_str(),
             };
             load.args([place]).run(self.progress)?;
@@ -192,7 +178,7 @@ impl Restorer<'_> {
         file_tree::remove(&folder).map_err(at(&folder))
     }
 
-    /// Returns `path`, or for PostgreSQL the URL of a new database.
+    /// Returns `path`, or the address of a new database if the engine has a server.
     fn target(
         &self,
         snapshot: &OpenSnapshot,
@@ -200,15 +186,18 @@ impl Restorer<'_> {
         path: &Path,
         name: &str,
     ) -> Result<OsString, DrillError> {
-        let is_postgres = snapshot.manifest.sources[source].engine == Engine::POSTGRES;
-        let Some(server) = self.server.filter(|_| is_postgres) else {
+        let Some(server) = self.server(&snapshot.manifest.sources[source].engine) else {
             return Ok(path.into());
         };
-        let encoding =
-            connectors::postgres::stored::encoding(self.blocks, snapshot, source, self.progress)?;
-        Ok(server
-            .create_database(self.scratch, name, &encoding, self.progress)?
-            .into())
+        let schema = schema_start(self.blocks, snapshot, source, self.progress)?;
+        let (create, address) = server.create_database(name, &schema);
+        Tool::of(self.scratch, create).run(self.progress)?;
+        Ok(address.into())
+    }
+
+    fn server(&self, engine: &Engine) -> Option<&dyn ScratchServer> {
+        let found = self.servers.iter().find(|server| server.engine == *engine);
+        found.map(|server| &*server.private)
     }
 }
 
@@ -266,14 +255,6 @@ impl StockKeys {
     }
 }
 
-/// Returns a location as an export names it: a database in a file begins with its engine.
-pub(super) fn with_prefix(engine: &Engine, location: &OsStr) -> OsString {
-    if [Engine::TREE, Engine::POSTGRES].contains(engine) || connectors::has_prefix(location) {
-        return location.to_owned();
-    }
-    OsString::from_iter([format!("{engine}:").as_ref(), location])
-}
-
 /// Returns the file in a directory that contains nothing else.
 pub(super) fn only_file(directory: &Path) -> Option<PathBuf> {
     let mut entries = fs::read_dir(directory).ok()?;
@@ -283,10 +264,8 @@ pub(super) fn only_file(directory: &Path) -> Option<PathBuf> {
 
 /// Returns the name of a source if it is safe for a file and a database, and otherwise one with its position.
 fn plain_name(name: &str, index: usize) -> String {
-    let is_reserved = name.starts_with("template")
-        || ["-wal", "-shm", "-journal"]
-            .iter()
-            .any(|end| name.ends_with(end));
+    let is_reserved =
+        name.starts_with("template") || connectors::side_files().any(|end| name.ends_with(end));
     match is_safe_file(name) && name.len() <= NAME_LEN_MAX && !is_reserved {
         true => name.to_owned(),
         false => format!("_source{}", index + 1),

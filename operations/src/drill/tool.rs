@@ -12,6 +12,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use connectors::connector::Program;
 use snapshot::progress::Progress;
 
 use super::{DrillError, error::at, scratch::Scratch};
@@ -49,24 +50,28 @@ pub(super) struct Running {
 }
 
 impl<'a> Tool<'a> {
-    /// Prepares a program that inherits the environment, except the variables of PostgreSQL. `name` is for errors.
+    /// Prepares a program that inherits the environment, except the variables that lead to database servers. `name` is for errors.
     pub(super) fn new(
         scratch: &'a Scratch,
         name: &'static str,
         program: impl AsRef<OsStr>,
     ) -> Self {
-        Self::stopped_by(scratch, name, program, "KILL")
+        let tool = Self::guarded(scratch, name, "KILL");
+        tool.args(scratch.offline_prefix()).args([program])
     }
 
-    /// Prepares a program that another signal than `KILL` stops.
-    pub(super) fn stopped_by(
-        scratch: &'a Scratch,
-        name: &'static str,
-        program: impl AsRef<OsStr>,
-        signal: &str,
-    ) -> Self {
-        let tool = Self::guarded(scratch, name, signal);
-        tool.args(scratch.offline_prefix()).args([program])
+    /// Prepares a stock program of an engine, without the user's settings.
+    pub(super) fn of(scratch: &'a Scratch, program: Program) -> Self {
+        let tool = Self::guarded(scratch, program.name, program.stop_signal);
+        let tool = tool.args(scratch.offline_prefix()).args([program.path]);
+        let mut tool = tool.without_environment().args(program.args);
+        if let Some(directory) = &program.directory {
+            tool.command.current_dir(directory).env("TMPDIR", directory);
+        }
+        if let Some((uid, gid)) = program.user {
+            tool.command.uid(uid).gid(gid);
+        }
+        tool
     }
 
     /// Prepares a shell command. If a PID namespace is permitted, even its daemons end with it.
@@ -80,7 +85,8 @@ impl<'a> Tool<'a> {
         let mut command = Command::new("/bin/sh");
         command.args(["-c", GUARD, "sh", signal]);
         for (variable, _) in std::env::vars_os() {
-            if variable.as_encoded_bytes().starts_with(b"PG") {
+            let mut prefixes = connectors::servers().map(|server| server.variable_prefix());
+            if prefixes.any(|prefix| variable.as_encoded_bytes().starts_with(prefix.as_bytes())) {
                 command.env_remove(variable);
             }
         }
@@ -94,7 +100,7 @@ impl<'a> Tool<'a> {
         }
     }
 
-    /// Removes the user's settings. They could lead `psql` to a live server.
+    /// Removes the user's settings. They could lead a client to a live server.
     pub(super) fn without_environment(mut self) -> Self {
         let private = self.scratch.path("");
         self.command.env_clear();

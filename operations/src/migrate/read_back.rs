@@ -117,7 +117,7 @@ fn all_same(part: &PlannedSource<'_>, expected: &[Content], found: &HashMap<Key,
 /// Returns the possible ways to read a target back. If a single file was exported, it is now in a directory.
 fn candidate_paths(part: &PlannedSource<'_>) -> Vec<OsString> {
     let mut candidate_paths = vec![part.target.clone()];
-    if part.source.engine == Engine::TREE
+    if connectors::is_tree(&part.source.engine)
         && let Ok(mut entries) = fs::read_dir(&part.target)
         && let (Some(Ok(only)), None) = (entries.next(), entries.next())
         && only.file_type().is_ok_and(|kind| kind.is_file())
@@ -127,13 +127,12 @@ fn candidate_paths(part: &PlannedSource<'_>) -> Vec<OsString> {
     candidate_paths
 }
 
-/// Identity of a stream. PostgreSQL has several streams of SQL with fixed names. Otherwise, only the tables of SQLite
-/// are compared by name: other streams exist once per source, and their name may depend on the source.
+/// Identity of a stream. The name is empty for a kind that exists once in a source: its name may depend on the source.
 type Key = (StreamKind, String);
 
 fn key(engine: &Engine, kind: StreamKind, name: &str) -> Key {
     let is_named =
-        *engine == Engine::POSTGRES || (*engine == Engine::SQLITE && kind == StreamKind::Table);
+        connectors::of(engine).is_ok_and(|known| known.about().named_streams.contains(&kind));
     (kind, if is_named { name } else { "" }.to_owned())
 }
 

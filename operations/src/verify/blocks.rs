@@ -98,8 +98,7 @@ impl Verifier<'_> {
                 let (sample, progress) = (Some(&*sample), &session.progress);
                 let mut opened =
                     verify::check_content(blocks, &snapshot, &named, sample, progress)?;
-                let unreadable =
-                    connectors::postgres::stored::check_schemas(blocks, &snapshot, progress);
+                let unreadable = connectors::database::check_schemas(blocks, &snapshot, progress);
                 opened.mismatches.extend(unreadable);
                 Ok(Some(opened))
             };

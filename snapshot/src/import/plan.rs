@@ -183,52 +183,6 @@ impl Planner {
     }
 }
 
-const BUILT_IN: Planner = Planner(|engine| Placement {
-    is_tree: *engine == Engine::TREE,
-    format: match engine {
-        _ if [Engine::TREE, Engine::SQLITE].contains(engine) => None,
-        _ if *engine == Engine::JSONL => Some(TableFormat::Jsonl),
-        _ if *engine == Engine::JSON => Some(TableFormat::Json),
-        _ => Some(TableFormat::Csv),
-    },
-    suffix: if *engine == Engine::SQLITE {
-        ".sqlite"
-    } else {
-        ""
-    },
-    partial_runs_after: *engine == Engine::SQLITE,
-    takes_grants: *engine == Engine::POSTGRES,
-});
-
-/// See [`Planner::plan`].
-pub fn plan<'a>(
-    snapshot: &'a OpenSnapshot,
-    into: &Targets,
-    selection: &Selection,
-) -> Result<Vec<PlannedSource<'a>>, ImportError> {
-    BUILT_IN.plan(snapshot, into, selection)
-}
-
-/// See [`Planner::plan_files`].
-pub fn plan_files<'a>(
-    blocks: &dyn Blocks,
-    snapshot: &'a OpenSnapshot,
-    into: &Targets,
-    selection: &Selection,
-    patterns: &[PathPattern],
-    progress: &Progress,
-) -> Result<Vec<PlannedSource<'a>>, ImportError> {
-    BUILT_IN.plan_files(blocks, snapshot, into, selection, patterns, progress)
-}
-
-/// See [`Planner::select`].
-pub fn select<'a>(
-    snapshot: &'a OpenSnapshot,
-    selection: &Selection,
-) -> Result<Vec<PlannedSource<'a>>, ImportError> {
-    BUILT_IN.select(snapshot, selection)
-}
-
 fn with_targets<'a>(
     mut planned: Vec<PlannedSource<'a>>,
     into: &Targets,

@@ -41,7 +41,7 @@ use self::{
 const HEADERS_PER_INDEX_BYTE: u64 = 48;
 
 /// Part of each report about something that the file system of the target lacks.
-pub const UNFIT: &str = "the file system cannot";
+const UNFIT: &str = "the file system cannot";
 
 /// Directory to restore a tree to.
 #[derive(Debug)]

@@ -86,7 +86,7 @@ pub(crate) fn is_address(text: &str) -> bool {
 
 /// Returns the query of a URL that leaves nothing for the environment to fill in, except the host, the user and the database.
 #[must_use]
-pub fn without_environment() -> String {
+pub(crate) fn without_environment() -> String {
     let is_optional = |key: &&str| !["host", "port", "dbname"].contains(key);
     let keys = VARIABLES.iter().map(|(key, _)| *key).filter(is_optional);
     keys.map(|key| format!("{key}=&")).collect()
