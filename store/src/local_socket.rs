@@ -67,6 +67,7 @@ mod tests {
     use super::*;
 
     #[test]
+    #[expect(clippy::print_stderr, reason = "marks the test as skipped")]
     fn root_does_not_trust_processes_of_other_users() {
         let (own, _other_end) = UnixStream::pair().expect("a pair");
         assert!(is_trusted(&own));
@@ -77,6 +78,8 @@ mod tests {
             });
             let (foreign, _other_end) = foreign.join().expect("no panic");
             assert!(!is_trusted(&foreign));
+        } else {
+            eprintln!("NOT TESTED: only root can act as another user");
         }
     }
 }
