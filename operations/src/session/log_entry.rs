@@ -33,7 +33,7 @@ pub struct LogEntry {
     pending: RefCell<Option<PendingEntry>>,
 }
 
-struct PendingEntry {
+pub(crate) struct PendingEntry {
     home: Home,
     event: Event,
     /// Leads to an entry in the log if this program is killed. Removed after the entry was recorded.
@@ -105,6 +105,15 @@ impl LogEntry {
         if let Err(error) = running_export::take_killed(home.path(), record) {
             tracing::info!(%error, "cannot record a killed export");
         }
+    }
+
+    /// Takes the entry out of the session, so that other use cases can run before [`LogEntry::resume`].
+    pub(crate) fn set_aside(&self) -> Option<PendingEntry> {
+        self.pending.take()
+    }
+
+    pub(crate) fn resume(&self, entry: Option<PendingEntry>) {
+        self.pending.replace(entry);
     }
 
     /// Adds a CID that the operation is about.

@@ -1,5 +1,6 @@
 //! Everything that a use case needs: the home, the store, the observer, the log entry and the flag that stops it.
 
+mod held;
 mod listed;
 mod lock;
 mod log_entry;
@@ -24,15 +25,14 @@ use holders::copies::{Caller, Environment};
 use protocol::log::entry::Action;
 use snapshot::{
     access,
-    blocks::{Blocks, CarFile},
-    catalog,
+    blocks::Blocks,
     federation::Federation,
     home::{Home, HomeError},
     location,
     open::{OpenSnapshot, OpenSnapshotError},
     progress::Progress,
 };
-use store::{InUse, Store, WaitLimit, WaitNotice};
+use store::{Store, WaitLimit, WaitNotice};
 use tlog::LogFolder;
 use uuid::Uuid;
 
@@ -42,7 +42,8 @@ use crate::{
     text::Printable,
 };
 
-pub use self::log_entry::LogEntry;
+pub(crate) use self::{held::HeldBlocks, log_entry::PendingEntry};
+pub use self::{held::resolve_and_hold, log_entry::LogEntry};
 
 /// Use of a home by one program, for one use case at a time.
 pub struct Session {
@@ -246,46 +247,6 @@ impl Session {
         )?)
     }
 
-    /// Calls `f` with the blocks and the root of a snapshot.
-    pub fn with_blocks<T>(
-        &self,
-        input: &SnapshotInput,
-        keys: &KeyOptions,
-        purpose: &str,
-        f: impl FnOnce(&dyn Blocks, Cid) -> Result<T, Error>,
-    ) -> Result<T, Error> {
-        match self.locate(input)? {
-            Located::Snapshot(snapshot) => {
-                self.examine_name(snapshot, keys)?;
-                let store = self.open_store_to_read(purpose)?;
-                let (root, _held) = resolve_and_hold(snapshot, &store)?;
-                let record = catalog::snapshot(&store, &root)?;
-                let is_partial = record.is_some_and(|record| record.is_partial);
-                f(&store, root).map_err(|error| match is_partial {
-                    true if error.is_unverified() => error.with_hint(format!(
-                        "this home has only some streams of the snapshot; `souverain pull {root}` fetches the rest"
-                    )),
-                    _ => error,
-                })
-            }
-            Located::File(path) if !path.exists() => {
-                let path = path.to_string_lossy();
-                let given = match location::may_be_passphrase(&path) {
-                    true => "the snapshot argument",
-                    false => &path,
-                };
-                let error = Error::failed(format!(
-                    "{given} is neither a snapshot nor an existing file"
-                ));
-                Err(error.with_hint("`souverain list` lists the snapshots in this home"))
-            }
-            Located::File(path) => {
-                let car = CarFile::open(path)?;
-                f(&car, car.root())
-            }
-        }
-    }
-
     /// Returns the root of a snapshot that may not be in this home yet. Names work only for listed snapshots.
     pub fn root_to_fetch(&self, snapshot: &SnapshotRef) -> Result<Cid, Error> {
         snapshot.full_cid().or_else(|not_a_cid| {
@@ -388,22 +349,6 @@ impl Session {
         }
         Ok(())
     }
-}
-
-/// Returns the root of a snapshot to read. No prune deletes its blocks until the second value is dropped, unless the home
-/// is not writable.
-pub fn resolve_and_hold(
-    snapshot: &SnapshotRef,
-    store: &Store,
-) -> Result<(Cid, Option<InUse>), Error> {
-    let root = snapshot.resolve(store)?;
-    let was_listed = catalog::snapshot(store, &root)?.is_some();
-    let held = store.hold(&root);
-    // A prune may have begun to delete it before it was held.
-    if was_listed && catalog::snapshot(store, &root)?.is_none() {
-        return Err(Error::failed(format!("{root} was just forgotten")));
-    }
-    Ok((root, held))
 }
 
 /// Creates a session id from the time and 74 random bits.

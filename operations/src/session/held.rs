@@ -1,0 +1,111 @@
+//! Opens the blocks of a snapshot in the home or in a CAR file, and keeps a prune from deleting them.
+
+use cid::Cid;
+use snapshot::{
+    blocks::{Blocks, CarFile},
+    catalog, location,
+};
+use store::{InUse, Store};
+
+use super::Session;
+use crate::{
+    Error,
+    input::{KeyOptions, Located, SnapshotInput, SnapshotRef},
+};
+
+impl Session {
+    /// Calls `f` with the blocks and the root of a snapshot.
+    pub fn with_blocks<T>(
+        &self,
+        input: &SnapshotInput,
+        keys: &KeyOptions,
+        purpose: &str,
+        f: impl FnOnce(&dyn Blocks, Cid) -> Result<T, Error>,
+    ) -> Result<T, Error> {
+        let held = self.hold_blocks(input, keys, purpose)?;
+        f(&*held.blocks, held.root).map_err(|error| held.explain(error))
+    }
+
+    pub(crate) fn hold_blocks(
+        &self,
+        input: &SnapshotInput,
+        keys: &KeyOptions,
+        purpose: &str,
+    ) -> Result<HeldBlocks, Error> {
+        match self.locate(input)? {
+            Located::Snapshot(snapshot) => {
+                self.examine_name(snapshot, keys)?;
+                let store = self.open_store_to_read(purpose)?;
+                let (root, in_use) = resolve_and_hold(snapshot, &store)?;
+                let record = catalog::snapshot(&store, &root)?;
+                Ok(HeldBlocks {
+                    _in_use: in_use,
+                    is_partial: record.is_some_and(|record| record.is_partial),
+                    ..HeldBlocks::new(store, root)
+                })
+            }
+            Located::File(path) if !path.exists() => {
+                let path = path.to_string_lossy();
+                let given = match location::may_be_passphrase(&path) {
+                    true => "the snapshot argument",
+                    false => &path,
+                };
+                let error = Error::failed(format!(
+                    "{given} is neither a snapshot nor an existing file"
+                ));
+                Err(error.with_hint("`souverain list` lists the snapshots in this home"))
+            }
+            Located::File(path) => {
+                let car = CarFile::open(path)?;
+                let root = car.root();
+                Ok(HeldBlocks::new(car, root))
+            }
+        }
+    }
+}
+
+/// Blocks of a snapshot. No prune deletes them while this value exists.
+pub(crate) struct HeldBlocks {
+    _in_use: Option<InUse>,
+    pub(crate) blocks: Box<dyn Blocks>,
+    pub(crate) root: Cid,
+    is_partial: bool,
+}
+
+impl HeldBlocks {
+    pub(crate) fn new(blocks: impl Blocks + 'static, root: Cid) -> Self {
+        Self {
+            _in_use: None,
+            blocks: Box::new(blocks),
+            root,
+            is_partial: false,
+        }
+    }
+
+    /// Corrects the hint of an error about missing blocks, if only some streams were pulled.
+    pub(crate) fn explain(&self, error: Error) -> Error {
+        match self.is_partial && error.is_unverified() {
+            true => error.with_hint(format!(
+                "this home has only some streams of the snapshot; `souverain pull {}` fetches the rest",
+                self.root
+            )),
+            false => error,
+        }
+    }
+}
+
+/// Returns the root of a snapshot to read. No prune deletes its blocks until the second value is dropped, unless the home
+/// is not writable.
+pub fn resolve_and_hold(
+    snapshot: &SnapshotRef,
+    store: &Store,
+) -> Result<(Cid, Option<InUse>), Error> {
+    let root = snapshot.resolve(store)?;
+    let was_listed = catalog::snapshot(store, &root)?.is_some();
+    let held = store.hold(&root);
+    // A prune may have begun to delete it before it was held.
+    if was_listed && catalog::snapshot(store, &root)?.is_none() {
+        return Err(Error::failed(format!("{root} was just forgotten")));
+    }
+    Ok((root, held))
+}
