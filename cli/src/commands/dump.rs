@@ -6,7 +6,9 @@ use cid::Cid;
 use connectors::plain::TableTarget;
 use operations::{
     Error,
+    erasures::ErasureOptions,
     input::{KeyOptions, SnapshotInput, path_pattern},
+    restore::{Format as FormatArg, gaps::warn_of_gaps},
     text::Printable,
 };
 use protocol::{
@@ -23,7 +25,6 @@ use snapshot::{
     target::{Content, ImportOptions, TableFormat, Target, TargetError},
 };
 
-use super::options::{ErasureOptions, FormatArg, warn_of_gaps};
 use crate::context::Context;
 
 /// Write one file or table of a snapshot to standard output
@@ -192,35 +193,6 @@ pub(super) fn begin_log_entry(context: &Context, root: &Cid, target: &str) -> Re
         context.log_entry.add_detail("target", target);
     }
     Ok(())
-}
-
-/// Writes the only selected file or table to standard output, or a workbook with all selected tables.
-pub(super) fn write_selected(
-    context: &Context,
-    blocks: &dyn Blocks,
-    snapshot: &OpenSnapshot,
-    sources: &[PlannedSource<'_>],
-    selection: &Selection,
-) -> Result<(), Error> {
-    if sources.iter().any(|part| part.files.is_some()) {
-        return write_file(context, blocks, snapshot, sources);
-    }
-    if selection.format == Some(TableFormat::Xlsx) {
-        let source = std::slice::from_ref(only_source_with_tables(sources)?);
-        return write_plain(context, blocks, snapshot, source, TableFormat::Xlsx);
-    }
-    let streams = sources.iter().flat_map(|part| &part.streams);
-    let is_wanted = |stream: &&&_| {
-        let Stream { meta, .. } = **stream;
-        meta.kind == StreamKind::Table && selection.streams.contains(&meta.name)
-    };
-    match streams.filter(is_wanted).collect::<Vec<_>>()[..] {
-        [&table] => write_table(context, blocks, snapshot, table, selection.format),
-        _ => Err(
-            Error::usage("only one file or table can be written to standard output")
-                .with_hint("choose one with `--path PATH` or `--stream TABLE`"),
-        ),
-    }
 }
 
 fn write_file(

@@ -23,7 +23,7 @@ mod log;
 mod ls;
 mod man;
 mod migrate;
-mod options;
+
 mod peer;
 mod pin;
 mod plan;

@@ -200,14 +200,15 @@ impl Run<'_> {
             progress,
             ..
         } = *request;
-        self.report.drill.rows_erased_again = self.phase(Phase::Erase, |_| {
+        let erased = self.phase(Phase::Erase, |Findings { drill, .. }| {
             let all = connectors::PLANNER.select(snapshot, &Selection::default())?;
             let erased = request
                 .erasures
                 .apply(request.session, blocks, snapshot, &all);
-            erased.map_err(|error| DrillError::Erasures(error.to_string()))?;
+            let erased = erased.map_err(|error| DrillError::Erasures(error.to_string()))?;
             let streams = snapshot.manifest.streams.iter();
-            Ok(streams.map(|stream| snapshot.erased_rows(stream)).sum())
+            drill.rows_erased_again = streams.map(|stream| snapshot.erased_rows(stream)).sum();
+            Ok(erased)
         })?;
         let sources = &snapshot.manifest.sources;
         let needs_server = |source: &SourceMeta| connectors::server_of(&source.engine).is_some();
@@ -225,7 +226,7 @@ impl Run<'_> {
             progress,
         };
         self.report.drill.restriction = scratch.restriction;
-        let restored = self.offline(Phase::Restore, |_| restorer.import(snapshot))?;
+        let restored = self.offline(Phase::Restore, |_| restorer.import(snapshot, erased))?;
         let expected = Expected {
             blocks,
             snapshot,

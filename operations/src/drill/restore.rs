@@ -20,16 +20,17 @@ use snapshot::{
     blocks::Blocks,
     disk::file_tree,
     home::write_private,
-    import::{self, ImportError, Selection, Targets},
+    import::ImportError,
     keys::{Identities, NoPrompt},
     open::{self, OpenSnapshot},
     progress::Progress,
-    target::{ImportOptions, TargetError},
+    target::TargetError,
     transfer,
 };
 use zeroize::Zeroizing;
 
 use super::{DrillError, Request, error::at, scratch::Scratch, server::Server, tool::Tool};
+use crate::{erasures::Erased, restore::Sequence};
 
 /// Directory in the scratch directory with the result of this program's restore.
 pub(super) const RESTORED: &str = "restored";
@@ -66,29 +67,23 @@ pub(super) struct StockKeys {
 
 impl Restorer<'_> {
     /// Restores all sources as `souverain import` does.
-    pub(super) fn import(&self, snapshot: &OpenSnapshot) -> Result<Vec<Restored>, DrillError> {
+    pub(super) fn import(
+        &self,
+        snapshot: &OpenSnapshot,
+        erased: Erased,
+    ) -> Result<Vec<Restored>, DrillError> {
         let directory = self.scratch.directory(RESTORED)?;
         let mut all = Vec::new();
         for (index, source) in snapshot.manifest.sources.iter().enumerate() {
             let name = plain_name(&source.name, index);
             let target = self.target(snapshot, index, &directory.join(&name), &name)?;
-            let into = Targets::BySource(vec![(source.name.clone(), target.clone())]);
-            let planned = connectors::PLANNER.plan(snapshot, &into, &Selection::default())?;
-            let options = ImportOptions {
-                // No other user can reach a setuid program in the private directory.
-                is_trusted: self.is_trusted || connectors::is_tree(&source.engine),
-                ..ImportOptions::default()
-            };
-            let targets = connectors::open_targets(&planned).map_err(ImportError::from)?;
-            import::import(
-                self.blocks,
-                snapshot,
-                &planned,
-                targets,
-                options,
-                self.progress,
-            )?;
-            let is_plain = planned.iter().any(|part| part.format.is_some());
+            // No other user can reach a setuid program in the private directory.
+            let is_trusted = self.is_trusted || connectors::is_tree(&source.engine);
+            let (blocks, into) = (self.blocks, (source.name.clone(), target.clone()));
+            let (sequence, checked) =
+                Sequence::private(blocks, snapshot, into, is_trusted, self.progress)?;
+            sequence.write(blocks, &checked, erased, self.progress)?;
+            let is_plain = sequence.sources.iter().any(|part| part.format.is_some());
             let location = match only_file(Path::new(&target)).filter(|_| is_plain) {
                 Some(file) => with_prefix(&source.engine, file.as_os_str()),
                 None => with_prefix(&source.engine, &target),

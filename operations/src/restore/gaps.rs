@@ -2,20 +2,19 @@
 
 use std::path::Path;
 
-use operations::{Error, text::Printable};
 use snapshot::{
     contents::PathPattern,
     import::{Gap, PlannedSource, may_have_unnamed_copies, only_copies},
 };
 
-use crate::context::Context;
+use crate::{Error, Session, text::Printable};
 
 /// Maximum number of gaps to print for each source.
 const SHOWN_MAX: usize = 20;
 
 /// Warns about the gaps in some sources. If there are `patterns`, leaves out unreadable files that they do not select.
-pub(crate) fn warn_of_gaps(
-    context: &Context,
+pub fn warn_of_gaps(
+    session: &Session,
     sources: &[PlannedSource<'_>],
     patterns: &[PathPattern],
 ) -> Result<(), Error> {
@@ -30,11 +29,11 @@ pub(crate) fn warn_of_gaps(
         let incomplete = format!("the snapshot of {} is incomplete", Printable(&source.name));
         for gap in gaps.by_ref().take(SHOWN_MAX) {
             let warning = Printable(gap.warning);
-            context.ui.warn(format!("{incomplete}: {warning}"))?;
+            session.warn("incomplete-snapshot", format!("{incomplete}: {warning}"))?;
         }
         if gaps.next().is_some() {
             let text = format!("{incomplete}: `souverain show` lists more of what it lacks");
-            context.ui.warn(text)?;
+            session.warn("incomplete-snapshot", text)?;
         }
     }
     Ok(())

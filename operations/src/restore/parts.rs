@@ -1,24 +1,23 @@
 //! Warns about snapshots that contain only a part of a source.
 
-use operations::{Error, export::describe, text::Printable};
 use snapshot::import::PlannedSource;
 
-use crate::context::Context;
+use crate::{Error, Session, export::describe, text::Printable};
 
 /// Warns about each source of which the snapshot contains only a part, and about the consequences that the export noticed,
 /// such as missing foreign keys.
-pub(crate) fn warn_of_parts(context: &Context, planned: &[PlannedSource<'_>]) -> Result<(), Error> {
+pub(super) fn warn_of_parts(session: &Session, planned: &[PlannedSource<'_>]) -> Result<(), Error> {
     for source in planned.iter().map(|part| part.source) {
         if let Some(rules) = describe(&source.selection) {
             let (name, rules) = (Printable(&source.name), Printable(&rules));
-            context.warn(
+            session.warn(
                 "partial-source",
                 format!("the snapshot contains only a part of {name}: {rules}"),
             )?;
             // `warn_of_gaps` prints the others.
             let warnings = source.warnings.iter();
             for warning in warnings.filter(|warning| !warning.kind.is_about_data()) {
-                context.warn("partial-source", Printable(warning))?;
+                session.warn("partial-source", Printable(warning))?;
             }
         }
     }

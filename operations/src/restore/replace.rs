@@ -1,106 +1,41 @@
-//! `--replace`: lists the data in a target, and asks before deleting it.
+//! `--replace`: describes the data that a restore deletes, and protects the files that are still needed.
 
 use std::{
     env, fmt, fs,
-    io::{self, IsTerminal},
     path::{Path, PathBuf},
 };
 
 use holders::copies::Settings;
-use operations::{
-    Error,
-    text::{Printable, Size},
-};
-use serde::Serialize;
 use snapshot::{
     disk::deletion::{list_objects, needed_file_error},
-    target::{Deletion, Existing},
+    target::Deletion,
 };
 
-use crate::{context::Context, output::stderr_is_terminal};
+use crate::{
+    Error, Session,
+    text::{Printable, Size},
+};
 
-#[derive(Debug, clap::Args)]
-pub(crate) struct ReplaceOptions {
+#[derive(Clone, Debug, Default, clap::Args)]
+pub struct ReplaceOptions {
     /// Replace the target, and delete everything in it
     #[arg(long)]
-    replace: bool,
+    pub replace: bool,
     /// Do not ask before --replace deletes data; required without a terminal
     #[arg(long, requires = "replace")]
-    yes: bool,
-}
-
-#[derive(Serialize)]
-struct WouldDelete<'a> {
-    target: &'a str,
-    files: u64,
-    directories: u64,
-    bytes: u64,
-    objects: &'a [String],
-}
-
-impl ReplaceOptions {
-    /// Returns the way to treat a target that is not empty.
-    pub(crate) fn existing(&self) -> Existing {
-        if self.replace {
-            Existing::Replace
-        } else {
-            Existing::Refuse
-        }
-    }
-
-    /// Fails unless there is nothing to delete, or the user agrees to delete it. With `--yes`, prints what is deleted.
-    pub(crate) fn confirm(&self, context: &Context, deletions: &[Deletion]) -> Result<(), Error> {
-        if deletions.is_empty() {
-            return Ok(());
-        }
-        let lost: Vec<String> = deletions.iter().map(|d| Contents(d).to_string()).collect();
-        let lost = lost.join("; ");
-        if self.yes {
-            return context.ui.warn(format!("This deletes {lost}"));
-        }
-        if !(io::stdin().is_terminal() && stderr_is_terminal()) {
-            return Err(Error::failed(format!("`--replace` would delete {lost}"))
-                .with_hint("add `--yes` to delete this data, or choose an empty target"));
-        }
-        let question = format!("This deletes {lost}. Continue?");
-        match context
-            .reporter
-            .prompt()
-            .confirm(&question, "delete", Some("cancel"))
-        {
-            Some(true) => Ok(()),
-            _ => Err(Error::failed("cancelled; nothing was deleted")
-                .with_hint("choose an empty target to keep this data")),
-        }
-    }
-}
-
-/// Prints the data that an import would delete.
-pub(crate) fn print_deletions(context: &Context, deletions: &[Deletion]) -> Result<(), Error> {
-    for deletion in deletions {
-        let object = WouldDelete {
-            target: &deletion.target,
-            files: deletion.files,
-            directories: deletion.directories,
-            bytes: deletion.bytes,
-            objects: &deletion.objects,
-        };
-        let text = format!("would delete {}", Contents(deletion));
-        context.ui.print_result("would_delete", &object, text)?;
-    }
-    Ok(())
+    pub yes: bool,
 }
 
 /// Refuses to delete the home directory of the user, the directories and credentials of holders, and `inputs`, the files that
 /// the command reads.
-pub(crate) fn refuse_deletion_of_inputs(
-    context: &Context,
+pub(super) fn refuse_deletion_of_inputs(
+    session: &Session,
     deletions: &[Deletion],
     inputs: &[PathBuf],
 ) -> Result<(), Error> {
     let user_home = env::var_os("HOME").and_then(|home| fs::canonicalize(home).ok());
     // A restore must also work without a home, or with a damaged one.
-    let holders = context
+    let holders = session
         .home()
         .ok()
         .and_then(|home| Settings::list(&home).ok());
@@ -117,7 +52,8 @@ pub(crate) fn refuse_deletion_of_inputs(
 }
 
 /// Summary of a deletion: `2 files and 1 directory (12 B) in /srv/data`.
-struct Contents<'a>(&'a Deletion);
+#[derive(Debug)]
+pub struct Contents<'a>(pub &'a Deletion);
 
 impl fmt::Display for Contents<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

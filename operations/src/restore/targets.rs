@@ -7,7 +7,7 @@ use snapshot::import::Targets;
 use crate::{Error, Session};
 
 /// Parses the values of `--into`, and warns of passwords in them.
-pub fn parse_targets(session: &Session, into: &[OsString]) -> Result<Targets, Error> {
+pub(crate) fn parse_targets(session: &Session, into: &[OsString]) -> Result<Targets, Error> {
     let targets = Targets::parse(into)?;
     for given in targets.locations() {
         session.warn_of_password(&given.to_string_lossy())?;

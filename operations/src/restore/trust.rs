@@ -1,8 +1,5 @@
 //! `--trust-snapshot`: allows imports that a malicious snapshot could abuse.
 
-use cid::Cid;
-use operations::Error;
-use protocol::manifest::Engine;
 use snapshot::{
     blocks::Blocks,
     import::{self, ImportError, PlannedSource},
@@ -11,13 +8,13 @@ use snapshot::{
 };
 
 use super::gaps::refuse_only_copies;
-use crate::context::Context;
+use crate::{Error, Session};
 
-#[derive(Debug, clap::Args)]
-pub(crate) struct TrustOptions {
+#[derive(Clone, Debug, Default, clap::Args)]
+pub struct TrustOptions {
     /// Trust a snapshot of others: allow PostgreSQL roles that can run programs, SQLite databases of any size, and setuid programs
     #[arg(long)]
-    trust_snapshot: bool,
+    pub trust_snapshot: bool,
 }
 
 impl TrustOptions {
@@ -25,11 +22,10 @@ impl TrustOptions {
     ///
     /// Unless the user trusts the snapshot or this home exported it, PostgreSQL roles that can run programs are refused, and
     /// root restores no setuid bits, setgid bits and capabilities.
-    pub(crate) fn check(
+    pub(super) fn check(
         &self,
-        context: &Context,
+        session: &Session,
         blocks: &dyn Blocks,
-        root: &Cid,
         snapshot: &OpenSnapshot,
         planned: &[PlannedSource<'_>],
         options: ImportOptions,
@@ -43,7 +39,7 @@ impl TrustOptions {
                 ..options
             };
             let targets = connectors::open_targets(planned)?;
-            let progress = &context.progress;
+            let progress = &session.progress;
             let deletions = import::check(blocks, snapshot, planned, targets, options, progress)?;
             Ok((options, deletions))
         };
@@ -53,17 +49,15 @@ impl TrustOptions {
                 let (mut options, deletions) = checked?;
                 // Files with the setuid bit, which only root restores, could run programs of the exporter as root.
                 let gives_privileges = rustix::process::geteuid().is_root()
-                    && planned
-                        .iter()
-                        .any(|part| part.source.engine == Engine::TREE);
-                options.is_trusted =
-                    self.trust_snapshot || (gives_privileges && context.is_own(root, snapshot)?);
+                    && planned.iter().any(|part| part.placement().is_tree);
+                options.is_trusted = self.trust_snapshot
+                    || (gives_privileges && session.is_own(&snapshot.root, snapshot)?);
                 return Ok((options, deletions));
             }
         };
         if self.trust_snapshot {
-            context.ui.warn(&refusal)?;
-        } else if !context.is_own(root, snapshot)? {
+            session.warn("powerful-role", &refusal)?;
+        } else if !session.is_own(&snapshot.root, snapshot)? {
             return Err(refusal.into());
         }
         Ok(check(true)?)
