@@ -49,6 +49,7 @@ pub mod prune;
 pub mod pseudonyms;
 pub mod pull;
 pub mod recipients;
+pub mod recover;
 pub mod repair;
 pub mod restore;
 pub mod run;

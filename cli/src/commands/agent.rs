@@ -1,6 +1,5 @@
 //! `souverain agent`: runs the node.
 
-pub(super) use operations::pull::read_swarm_key;
 use operations::{
     Error,
     agent_status::{self, PeerStatus, Status},

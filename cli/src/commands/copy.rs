@@ -9,10 +9,7 @@ use serde_json::json;
 
 use crate::context::Context;
 
-pub(super) use operations::{
-    copy::{automatic_holders, parse_address},
-    text::day,
-};
+pub(super) use operations::{copy::automatic_holders, text::day};
 
 /// Copy snapshots to holders: peers, disks, buckets and IPFS services
 ///

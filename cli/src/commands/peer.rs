@@ -13,8 +13,6 @@ use serde_json::json;
 
 use crate::{context::Context, output::is_confirmed};
 
-pub(super) use operations::peer::begin_log_entry;
-
 /// Manage the federation: nodes that follow each other's logs
 #[derive(Debug, clap::Subcommand)]
 pub(crate) enum Command {

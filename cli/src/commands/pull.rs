@@ -8,8 +8,6 @@ use operations::{
 
 use crate::context::Context;
 
-pub(super) use operations::pull::{Sources as PullSources, add_holders};
-
 /// Fetch a snapshot from peers, gateways or Kubo into this home
 ///
 /// Each block is checked against its CID, and stored when it arrives. After an interruption, run the same command again: it

@@ -1,17 +1,18 @@
-//! `souverain migrate`: fetches, restores and compares a snapshot, and signs a statement of the result.
+//! Migrations: pull a snapshot from peers and import it into a target in one step, with a signed statement
+//! about the result.
+//!
+//! The import runs while later segments still arrive. Afterwards the target is read back, and the statement
+//! contains the hashes of both the snapshot and the target.
 
-use std::{ffi::OsString, path::PathBuf};
+mod read_back;
+mod transfer;
 
+use std::{ffi::OsString, io::Write, path::PathBuf};
+
+use cid::Cid;
 use holders::{
-    pull::Scope,
+    pull::{PullReport, Scope},
     puller::{Puller, pull_streams},
-};
-use operations::{
-    Error,
-    input::{KeyOptions, SnapshotRef},
-    migrate::{self, MigrationReport, StatementError},
-    output_file::OutputFile,
-    text::{Printable, Size},
 };
 use protocol::{
     log::entry::Action,
@@ -21,102 +22,169 @@ use protocol::{
 use serde::Serialize;
 use snapshot::{
     blocks::arrivals::Arrivals,
-    import::{self, PlannedSource, Selection, SourceReport},
-    open::OpenSnapshot,
-    target::{ImportOptions, TargetError},
+    home::Home,
+    import::{SourceReport, Targets},
+    target::TargetError,
 };
-use store::Store;
+use tlog::statement::migration::{self, StatementError};
 
-use super::{
-    import::{print_plan, print_restored},
-    options::{
-        ErasureOptions, Erasures, ReplaceOptions, TrustOptions, parse_targets, replace,
-        warn_of_gaps, warn_of_parts,
+use crate::{
+    Error, Session,
+    erasures::{ErasureOptions, Erasures},
+    input::{KeyOptions, SnapshotRef},
+    output_file::OutputFile,
+    pull::{self, add_holders},
+    restore::{
+        Preview, ReplaceOptions, Restored, Sequence, Settings, TrustOptions, parse_targets,
+        report::{is_complete, report_streams},
     },
-    pull::PullSources,
+    text::{Printable, Size},
 };
-use crate::{context::Context, output::ProgressBar};
 
-/// Fetch and restore a snapshot, compare the result, and sign a statement
-///
-/// The data is restored while it arrives, and appears all at once at the end. Then the target is read back and compared with
-/// the snapshot. The statement of the result is signed by this node, and `souverain verify FILE` verifies it. After an
-/// interruption, run the same command again: it fetches only missing blocks.
-#[derive(Debug, clap::Args)]
-#[command(after_help = "Examples:\n  \
-    souverain migrate bafybei… --peer /dns/old.example/tcp/4001/p2p/12D3… -i key.txt --into ./data --dry-run\n  \
-    souverain migrate bafybei… --peer … -i key.txt --into postgres://me@db/shop > statement.txt\n  \
-    souverain verify statement.txt")]
-pub(crate) struct Args {
+pub(crate) use self::{read_back::read_back, transfer::MigrateError};
+
+#[derive(Clone, Debug, clap::Args)]
+pub struct Options {
     /// Full CID of the snapshot, or its name if this home lists it
     #[arg(value_name = "CID")]
-    snapshot: SnapshotRef,
+    pub snapshot: SnapshotRef,
     #[command(flatten)]
-    pull_sources: PullSources,
+    pub pull_sources: pull::Sources,
     /// Directory or database to restore to, as for `souverain import`. With SOURCE=, can be repeated
     #[arg(long, value_name = "[SOURCE=]TARGET", required = true)]
-    into: Vec<OsString>,
+    pub into: Vec<OsString>,
     /// Migrate only this stream, a table or a file tree; can be repeated
     #[arg(long = "stream", value_name = "NAME")]
-    streams: Vec<String>,
+    pub streams: Vec<String>,
     /// Migrate only this source; can be repeated
     #[arg(long = "source", value_name = "NAME")]
-    sources: Vec<String>,
+    pub sources: Vec<String>,
     #[command(flatten)]
-    keys: KeyOptions,
+    pub keys: KeyOptions,
     #[command(flatten)]
-    replace: ReplaceOptions,
+    pub replace: ReplaceOptions,
     /// Restore the owners and privileges of a PostgreSQL database, as far as the roles exist
     #[arg(long)]
-    grants: bool,
+    pub grants: bool,
     /// Leave out the objects and tables that PostgreSQL refuses, and list them; the exit code is then 3
     #[arg(long, conflicts_with = "replace")]
-    keep_going: bool,
+    pub keep_going: bool,
     #[command(flatten)]
-    trust: TrustOptions,
+    pub trust: TrustOptions,
     #[command(flatten)]
-    erasures: ErasureOptions,
+    pub erasures: ErasureOptions,
     /// Write the statement to this new file instead of standard output
     #[arg(long, value_name = "FILE")]
-    statement: Option<PathBuf>,
+    pub statement: Option<PathBuf>,
     /// Print what would be restored and deleted; only the description of the snapshot is fetched
     #[arg(long)]
-    dry_run: bool,
+    pub dry_run: bool,
 }
 
-#[derive(Serialize)]
-struct JsonResult<'a> {
-    cid: String,
-    same: bool,
-    bytes_pulled: u64,
-    statement: &'a str,
+#[derive(Clone, Copy, Debug)]
+pub enum Event<'a> {
+    /// The targets are checked, and still unchanged. An error cancels the migration, and a dry run ends here.
+    Planned(&'a Preview),
+    Restored(&'a Restored<'a>),
+    /// The result. It comes before the error of a migration whose data differs.
+    Compared(&'a Report),
 }
 
-impl Args {
-    pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
-        let into = parse_targets(context, &self.into)?;
-        context.examine_name(&self.snapshot, &self.keys)?;
-        let root = context.root_to_fetch(&self.snapshot)?;
-        let home = context.open_home()?;
-        let began = context.now();
-        if !self.dry_run {
-            context.log_entry.begin(&home, Action::MIGRATE)?;
-            context.log_entry.add_subject(&root);
-            context.log_entry.add_detail("target", &into.to_string());
-        }
-        let erasures = self.fetch_erasures(context)?;
-        let puller = self.pull_sources.puller(context, root)?;
-        let (arrivals, progress) = (Arrivals::default(), &context.progress);
-        puller.pull(&Scope::Top, &began, &arrivals, progress)?;
-        let store = puller.store()?;
-        let snapshot = context.open_snapshot(&*store, &root, &self.keys)?;
-        let selection = Selection {
-            sources: self.sources.clone(),
-            streams: self.streams.clone(),
-            ..Selection::default()
+#[derive(Clone, Debug, Serialize)]
+pub struct Report {
+    pub cid: String,
+    /// True if data and schemas in the targets equal the snapshot.
+    pub same: bool,
+    pub bytes_pulled: u64,
+    /// Signed text. Empty if there are too many streams for it.
+    pub statement: String,
+}
+
+type OnEvent<'a> = dyn FnMut(Event<'_>) -> Result<(), Error> + 'a;
+
+/// Restored and compared data.
+struct Finished {
+    sources: Vec<SourceReport>,
+    pulled: PullReport,
+    migration: Migration,
+    statement_file: Option<OutputFile>,
+}
+
+/// Fetches, restores and compares a snapshot, signs the statement, and logs the migration. Returns `None` after a dry run.
+pub fn run(
+    session: &Session,
+    options: &Options,
+    on_event: &mut dyn FnMut(Event<'_>) -> Result<(), Error>,
+) -> Result<Option<Report>, Error> {
+    session.logged(|| {
+        let into = parse_targets(session, &options.into)?;
+        session.examine_name(&options.snapshot, &options.keys)?;
+        let root = session.root_to_fetch(&options.snapshot)?;
+        let home = session.open_home()?;
+        let Some(done) = options.migrate(session, &home, root, &into, on_event)? else {
+            return Ok(None);
         };
-        connectors::check_target_names(&into)?;
-        let planned = connectors::PLANNER.plan(&snapshot, &into, &selection)?;
+        let statement = sign(session, &done.migration, &home)?;
+        let mut data = done
+            .migration
+            .streams
+            .iter()
+            .filter(|stream| stream.is_data());
+        if is_complete(&done.sources) && !data.any(differs) {
+            session.log_entry.record_success()?;
+        }
+        session.describe_imported(&[root], &options.keys);
+        report(session, done, statement, on_event).map(Some)
+    })
+}
+
+impl Options {
+    /// Migrates with all defaults of the command line.
+    pub fn new(
+        snapshot: SnapshotRef,
+        pull_sources: pull::Sources,
+        target: impl Into<OsString>,
+    ) -> Self {
+        Self {
+            snapshot,
+            pull_sources,
+            into: vec![target.into()],
+            streams: Vec::new(),
+            sources: Vec::new(),
+            keys: KeyOptions::default(),
+            replace: ReplaceOptions::default(),
+            grants: false,
+            keep_going: false,
+            trust: TrustOptions::default(),
+            erasures: ErasureOptions::default(),
+            statement: None,
+            dry_run: false,
+        }
+    }
+
+    /// Begins the log entry, restores, and reads the targets back. Returns `None` after a dry run.
+    fn migrate(
+        &self,
+        session: &Session,
+        home: &Home,
+        root: Cid,
+        into: &Targets,
+        on_event: &mut OnEvent<'_>,
+    ) -> Result<Option<Finished>, Error> {
+        let (began, settings) = (session.now(), self.settings());
+        if !self.dry_run {
+            session.log_entry.begin(home, Action::MIGRATE)?;
+            session.log_entry.add_subject(&root);
+            session.log_entry.add_detail("target", &into.to_string());
+        }
+        let erasures = self.fetch_erasures(session)?;
+        let puller = self.pull_sources.puller(session, root)?;
+        let (arrivals, progress) = (Arrivals::default(), &session.progress);
+        puller.pull(&Scope::Top, &began, &arrivals, progress)?;
+        let store = &*puller.store()?;
+        let snapshot = &session.open_snapshot(store, &root, &self.keys)?;
+        let sequence = Sequence::plan(session, store, snapshot, into, true, &settings)?;
+        let planned = &sequence.sources;
         if let Some(part) = planned.iter().find(|part| part.format.is_some()) {
             return Err(TargetError::Unsuitable(format!(
                 "cannot migrate {} to a directory: plain files cannot be compared with the snapshot",
@@ -124,179 +192,175 @@ impl Args {
             ))
             .into());
         }
-        warn_of_gaps(context, &planned, &[])?;
-        let trust = &self.trust;
-        let (options, deletions) =
-            trust.check(context, &*store, &root, &snapshot, &planned, self.options())?;
-        replace::refuse_deletion_of_inputs(context, &deletions, &self.keys.files())?;
+        let checked = sequence.check(session, store, &settings, &[])?;
+        let preview = Preview::new(&sequence, Some(&checked), &settings);
+        on_event(Event::Planned(&preview))?;
         if self.dry_run {
-            print_plan(context, &snapshot, &planned)?;
-            return replace::print_deletions(context, &deletions);
+            return Ok(None);
         }
-        warn_of_parts(context, &planned)?;
-        self.replace.confirm(context, &deletions)?;
-        let out = self
-            .statement
-            .as_deref()
-            .map(OutputFile::create)
-            .transpose()?;
+        preview.warn_of_deletions(session)?;
+        let statement_file = self.statement.as_deref().map(OutputFile::create);
+        let statement_file = statement_file.transpose()?;
         // The search for erased persons needs all tables before the first row is restored.
-        let needed = erasures.needed_streams(&snapshot, &planned);
-        let early = pull_streams(&puller, &snapshot, &needed, &began, &arrivals, progress)?;
-        erasures.apply(context, &*store, &snapshot, &planned)?;
-        let mut done = self.migrate(context, &puller, &store, &snapshot, &planned, options)?;
-        done.pulled.add(early);
-        let bar = ProgressBar::start(&context.ui, "reading back", &Default::default());
-        let streams = migrate::read_back(&*store, &snapshot, &planned, progress)?;
-        drop(bar);
+        let needed = erasures.needed_streams(snapshot, planned);
+        let early = pull_streams(&puller, snapshot, &needed, &began, &arrivals, progress)?;
+        let erased = erasures.apply(session, store, snapshot, planned)?;
+        let (created, step) = (session.now(), session.step("migrating"));
+        let (sources, mut pulled) = transfer::pull_and_import(
+            &puller, store, &sequence, &checked, erased, &created, progress,
+        )?;
+        drop(step);
+        self.pull_rest(session, &puller, &created, &mut pulled)?;
+        add_holders(session, &pulled);
+        pulled.add(early);
+        let observer = session.reporter.observer();
+        let step = observer.step("reading back", &Default::default());
+        let streams = read_back(store, snapshot, planned, progress)?;
+        drop(step);
         let migration = Migration {
             root: root.to_string(),
             source: snapshot.manifest.snapshot.node.clone(),
             target: home.peer_id().to_string(),
             began,
-            ended: context.now(),
+            ended: session.now(),
             streams,
-            omitted: migrate::omitted(&snapshot, &planned),
+            omitted: read_back::omitted(snapshot, planned),
         };
-        let statement = match migrate::sign(&migration, home.node_key()) {
-            // Do not fail: the data is restored and compared.
-            Err(StatementError::Note(NoteError::TooLong)) => {
-                let count = migration.streams.len();
-                let text =
-                    format!("cannot write the statement: {count} streams are too many for it");
-                context.ui.warn(text)?;
-                String::new()
-            }
-            signed => signed?,
-        };
-        let skipped = |source: &SourceReport| source.streams.iter().any(|s| !s.skipped.is_empty());
-        let differs = |stream: &Migrated| stream.restored.is_some() && !stream.is_same();
-        let mut data = migration.streams.iter().filter(|stream| stream.is_data());
-        if !done.sources.iter().any(skipped) && !data.any(differs) {
-            context.log_entry.record_success()?;
+        Ok(Some(Finished {
+            sources,
+            pulled,
+            migration,
+            statement_file,
+        }))
+    }
+
+    fn settings(&self) -> Settings {
+        Settings {
+            streams: self.streams.clone(),
+            sources: self.sources.clone(),
+            keys: self.keys.clone(),
+            replace: self.replace.clone(),
+            grants: self.grants,
+            keep_going: self.keep_going,
+            trust: self.trust.clone(),
+            dry_run: self.dry_run,
+            ..Settings::default()
         }
-        drop((store, puller));
-        context.describe_imported(&[root], &self.keys);
-        self.print_report(context, &done, &migration, &statement, out)
     }
 
     /// Reads the lists of erasures, after fetching those that have a CID.
-    fn fetch_erasures(&self, context: &Context) -> Result<Erasures, Error> {
+    fn fetch_erasures(&self, session: &Session) -> Result<Erasures, Error> {
         for root in self.erasures.roots() {
-            let puller = self.pull_sources.puller(context, root)?;
+            let puller = self.pull_sources.puller(session, root)?;
             puller.pull(
                 &Scope::Whole,
-                &context.now(),
+                &session.now(),
                 &Arrivals::default(),
-                &context.progress,
+                &session.progress,
             )?;
         }
-        self.erasures.load(context, &self.keys)
+        self.erasures.load(session, &self.keys)
     }
 
-    fn options(&self) -> ImportOptions {
-        ImportOptions {
-            existing: self.replace.existing(),
-            restores_grants: self.grants,
-            keeps_going: self.keep_going,
-            ..ImportOptions::default()
-        }
-    }
-
-    /// Restores data while it arrives. Without `--stream` and `--source`, then fetches the rest of the snapshot.
-    fn migrate(
+    /// Fetches the rest of the snapshot, unless only some streams or sources are migrated.
+    fn pull_rest(
         &self,
-        context: &Context,
+        session: &Session,
         puller: &Puller,
-        store: &Store,
-        snapshot: &OpenSnapshot,
-        planned: &[PlannedSource<'_>],
-        options: ImportOptions,
-    ) -> Result<MigrationReport, Error> {
-        let (created, progress) = (context.now(), &context.progress);
-        let bar = ProgressBar::start(&context.ui, "migrating", progress);
-        let arrivals = Arrivals::default();
-        let mut done = migrate::pull_and_import(
-            puller, store, snapshot, planned, options, &created, progress,
-        )?;
-        drop(bar);
-        if self.streams.is_empty() && self.sources.is_empty() {
-            match puller.pull(&Scope::Whole, &created, &arrivals, progress) {
-                Ok(rest) => done.pulled.add(rest),
-                // Do not fail: all data is restored.
-                Err(error) => context.ui.warn(format!(
-                    "all data is restored, but this home does not have the whole snapshot \
-                     ({error}); `souverain pull` fetches the rest"
-                ))?,
-            }
-        }
-        super::pull::add_holders(context, &done.pulled);
-        Ok(done)
-    }
-
-    fn print_report(
-        &self,
-        context: &Context,
-        done: &MigrationReport,
-        migration: &Migration,
-        statement: &str,
-        out: Option<OutputFile>,
+        created: &str,
+        pulled: &mut PullReport,
     ) -> Result<(), Error> {
-        let ui = &context.ui;
-        let restored = print_restored(context, &done.sources, |kind, restored, text| {
-            if ui.is_json() {
-                return ui.print_object(kind, restored);
+        if self.streams.is_empty() && self.sources.is_empty() {
+            match puller.pull(
+                &Scope::Whole,
+                created,
+                &Arrivals::default(),
+                &session.progress,
+            ) {
+                Ok(rest) => pulled.add(rest),
+                // Do not fail: all data is restored.
+                Err(error) => session.warn(
+                    "partial-snapshot",
+                    format!(
+                        "all data is restored, but this home does not have the whole snapshot \
+                     ({error}); `souverain pull` fetches the rest"
+                    ),
+                )?,
             }
-            ui.note(text);
-            Ok(())
-        });
-        ui.note(format!(
-            "fetched {} in {} blocks",
-            Size(done.pulled.bytes),
-            done.pulled.blocks
-        ));
-        let differs = |stream: &&Migrated| stream.restored.is_some() && !stream.is_same();
-        let (data, schema): (Vec<_>, Vec<_>) = migration
-            .streams
-            .iter()
-            .filter(differs)
-            .partition(|stream| stream.is_data());
-        if let Some(mut out) = out {
-            std::io::Write::write_all(out.writer(), statement.as_bytes())?;
-            out.publish()?;
-        }
-        let body = JsonResult {
-            cid: migration.root.clone(),
-            same: data.is_empty() && schema.is_empty(),
-            bytes_pulled: done.pulled.bytes,
-            statement,
-        };
-        match &self.statement {
-            _ if ui.is_json() => ui.print_object("migrated", &body)?,
-            Some(path) => ui.print_result("migrated", &body, path.display())?,
-            None => ui.print_raw(statement.as_bytes())?,
-        }
-        for stream in schema {
-            ui.warn(format!(
-                "the schema of {} differs in the target; another version of the database can \
-                 cause this",
-                Printable(&stream.source)
-            ))?;
-        }
-        restored?;
-        if let Some(first) = data.first() {
-            return Err(Error::unverified(format!(
-                "{} of {} restored streams differ from the snapshot; the first is {}",
-                data.len(),
-                migration.streams.len(),
-                Printable(&first.name)
-            ))
-            .with_hint(
-                "the statement lists the hashes of both. Another program may have changed the \
-                 target meanwhile, or the target cannot store everything, such as the owners \
-                 of files",
-            ));
         }
         Ok(())
     }
+}
+
+fn sign(session: &Session, migration: &Migration, home: &Home) -> Result<String, Error> {
+    match migration::sign(migration, home.node_key()) {
+        // Do not fail: the data is restored and compared.
+        Err(StatementError::Note(NoteError::TooLong)) => {
+            let count = migration.streams.len();
+            let text = format!("cannot write the statement: {count} streams are too many for it");
+            session.warn("no-statement", text)?;
+            Ok(String::new())
+        }
+        signed => Ok(signed?),
+    }
+}
+
+fn differs(stream: &Migrated) -> bool {
+    stream.restored.is_some() && !stream.is_same()
+}
+
+/// Writes the statement, and reports the result. Fails if data was left out, or differs.
+fn report(
+    session: &Session,
+    done: Finished,
+    statement: String,
+    on_event: &mut OnEvent<'_>,
+) -> Result<Report, Error> {
+    let (pulled, migration) = (&done.pulled, &done.migration);
+    let restored = report_streams(session, &done.sources, &mut |one| {
+        on_event(Event::Restored(one))
+    });
+    session.note(format!(
+        "fetched {} in {} blocks",
+        Size(pulled.bytes),
+        pulled.blocks
+    ));
+    let differing = migration.streams.iter().filter(|stream| differs(stream));
+    let (data, schema): (Vec<_>, Vec<_>) = differing.partition(|stream| stream.is_data());
+    if let Some(mut file) = done.statement_file {
+        file.writer().write_all(statement.as_bytes())?;
+        file.publish()?;
+    }
+    let report = Report {
+        cid: migration.root.clone(),
+        same: data.is_empty() && schema.is_empty(),
+        bytes_pulled: pulled.bytes,
+        statement,
+    };
+    on_event(Event::Compared(&report))?;
+    for stream in schema {
+        session.warn(
+            "schema-differs",
+            format!(
+                "the schema of {} differs in the target; another version of the database can \
+                 cause this",
+                Printable(&stream.source)
+            ),
+        )?;
+    }
+    restored?;
+    if let Some(first) = data.first() {
+        return Err(Error::unverified(format!(
+            "{} of {} restored streams differ from the snapshot; the first is {}",
+            data.len(),
+            migration.streams.len(),
+            Printable(&first.name)
+        ))
+        .with_hint(
+            "the statement lists the hashes of both. Another program may have changed the \
+                 target meanwhile, or the target cannot store everything, such as the owners \
+                 of files",
+        ));
+    }
+    Ok(report)
 }

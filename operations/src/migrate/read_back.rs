@@ -32,7 +32,7 @@ const QUEUE: usize = 4;
 ///
 /// # Errors
 /// A target cannot be read.
-pub fn read_back(
+pub(crate) fn read_back(
     blocks: &dyn Blocks,
     snapshot: &OpenSnapshot,
     planned: &[PlannedSource<'_>],
@@ -75,7 +75,7 @@ pub fn read_back(
 
 /// Returns the streams of the snapshot that an import leaves out.
 #[must_use]
-pub fn omitted(snapshot: &OpenSnapshot, planned: &[PlannedSource<'_>]) -> Vec<Omitted> {
+pub(crate) fn omitted(snapshot: &OpenSnapshot, planned: &[PlannedSource<'_>]) -> Vec<Omitted> {
     let manifest = &snapshot.manifest;
     let is_planned = |stream: &Stream| {
         let mut streams = planned.iter().flat_map(|part| &part.streams);

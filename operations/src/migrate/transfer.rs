@@ -1,10 +1,4 @@
-//! Migrations: pull a snapshot from peers and import it into a target in one step, with a signed statement
-//! about the result.
-//!
-//! The import runs while later segments still arrive. Afterwards the target is read back, and the statement
-//! contains the hashes of both the snapshot and the target.
-
-mod read_back;
+//! Restores streams while they are pulled.
 
 use std::{sync::atomic::Ordering, thread};
 
@@ -12,28 +6,19 @@ use holders::{
     pull::PullReport,
     puller::{Puller, PullerError, pull_streams},
 };
-use protocol::manifest::Stream;
 use snapshot::{
     blocks::{Arriving, BlocksError, arrivals::Arrivals},
-    import::{self, ImportError, PlannedSource, SourceReport},
-    open::OpenSnapshot,
+    import::{ImportError, SourceReport},
     progress::Progress,
     source::SourceError,
-    target::ImportOptions,
 };
 use store::Store;
 
-pub use read_back::{omitted, read_back};
-pub use tlog::statement::migration::{StatementError, sign, verify};
-
-/// Result of a migration.
-#[derive(Debug)]
-pub struct MigrationReport {
-    /// Results of the import.
-    pub sources: Vec<SourceReport>,
-    /// Results of the pull.
-    pub pulled: PullReport,
-}
+use crate::{
+    erasures::Erased,
+    error::advice::{Advice, Explain},
+    restore::{Checked, Sequence},
+};
 
 /// Error of a migration.
 #[derive(Debug, thiserror::Error)]
@@ -46,22 +31,32 @@ pub enum MigrateError {
     ReadBack(#[from] SourceError),
     #[error(transparent)]
     Blocks(#[from] BlocksError),
-    #[error("{0}")]
-    Damaged(String),
+}
+
+impl Explain for MigrateError {
+    fn advice(&self) -> Advice {
+        match self {
+            Self::Pull(cause) => cause.advice(),
+            Self::Import(cause) => cause.advice(),
+            Self::ReadBack(cause) => cause.advice(),
+            Self::Blocks(cause) => cause.advice(),
+        }
+    }
 }
 
 /// Pulls the planned streams, and imports them as they arrive. The target changes only after all data has
 /// arrived and was verified. The pulled blocks stay in the store in any case.
-pub fn pull_and_import(
+pub(super) fn pull_and_import(
     puller: &Puller,
     store: &Store,
-    snapshot: &OpenSnapshot,
-    planned: &[PlannedSource<'_>],
-    options: ImportOptions,
+    sequence: &Sequence<'_>,
+    checked: &Checked,
+    erased: Erased,
     created: &str,
     progress: &Progress,
-) -> Result<MigrationReport, MigrateError> {
-    let streams: Vec<&Stream> = planned.iter().flat_map(|p| p.streams.clone()).collect();
+) -> Result<(Vec<SourceReport>, PullReport), MigrateError> {
+    let Sequence { snapshot, sources } = sequence;
+    let streams: Vec<_> = sources.iter().flat_map(|p| p.streams.clone()).collect();
     let arrivals = Arrivals::default();
     // Separate stop flag: if the import fails, the pull must stop too.
     let pulling = Progress::default();
@@ -73,11 +68,7 @@ pub fn pull_and_import(
             arrivals: &arrivals,
             stop: &progress.stop,
         };
-        let imported = connectors::open_targets(planned)
-            .map_err(ImportError::from)
-            .and_then(|targets| {
-                import::import(&blocks, snapshot, planned, targets, options, progress)
-            });
+        let imported = sequence.write(&blocks, checked, erased, progress);
         let is_stopped = imported.is_err() && !pulled.is_finished();
         if is_stopped {
             pulling.stop.store(true, Ordering::Relaxed);
@@ -86,7 +77,7 @@ pub fn pull_and_import(
             .join()
             .unwrap_or_else(|panic| std::panic::resume_unwind(panic));
         match (imported, pulled) {
-            (Ok(sources), Ok(pulled)) => Ok(MigrationReport { sources, pulled }),
+            (Ok(sources), Ok(pulled)) => Ok((sources, pulled)),
             (Err(error), Err(_)) if is_stopped => Err(error.into()),
             // Prefer the pull error: the import only knows that a block is missing, not why.
             (_, Err(error)) => Err(error.into()),

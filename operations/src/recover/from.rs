@@ -8,25 +8,25 @@ use holders::{
     recovery::Source,
 };
 use network::node::Multiaddr;
-use operations::Error;
 use snapshot::{federation::Invite, keys::Identities};
 
 use crate::{
-    commands::{agent::read_swarm_key, copy, options::StorageOptions},
-    context::Context,
+    Error, Session,
+    copy::{self, StorageOptions},
+    pull::read_swarm_key,
 };
 
-#[derive(Debug, clap::Args)]
-pub(super) struct FromOptions {
+#[derive(Clone, Debug, Default, clap::Args)]
+pub struct FromOptions {
     /// Holder with the copies: a directory, s3://BUCKET/PREFIX, gs://…, az://…, or the invite or the address (…/p2p/PEER) of a peer
     // Parsed later: clap prints values that it rejects, and this one can contain a password.
     #[arg(long, value_name = "ADDRESS")]
-    from: String,
+    pub from: String,
     #[command(flatten)]
-    storage: StorageOptions,
+    pub storage: StorageOptions,
     /// Join the private network of the peer with this key
     #[arg(long, value_name = "FILE")]
-    swarm_key: Option<PathBuf>,
+    pub swarm_key: Option<PathBuf>,
 }
 
 impl FromOptions {
@@ -37,14 +37,14 @@ impl FromOptions {
         addresses.ok().filter(|_| !Path::new(&self.from).is_dir())
     }
 
-    pub(super) fn open(&self, context: &Context, identities: &Identities) -> Result<Source, Error> {
+    pub(super) fn open(&self, session: &Session, identities: &Identities) -> Result<Source, Error> {
         Ok(match self.peer() {
             Some(addresses) => {
-                Source::Peer(Box::new(self.open_peer(context, &addresses, identities)?))
+                Source::Peer(Box::new(self.open_peer(session, &addresses, identities)?))
             }
             None => {
-                let (address, options) = self.storage(context)?;
-                let (environment, progress) = (context.environment(), &context.progress);
+                let (address, options) = self.storage(session)?;
+                let (environment, progress) = (session.environment(), &session.progress);
                 Source::Packs(Box::new(Finder::open(
                     &address,
                     &options,
@@ -57,7 +57,7 @@ impl FromOptions {
 
     pub(super) fn open_peer(
         &self,
-        context: &Context,
+        session: &Session,
         addresses: &[Multiaddr],
         identities: &Identities,
     ) -> Result<Recovery, Error> {
@@ -66,12 +66,12 @@ impl FromOptions {
             addresses,
             identities,
             private,
-            &context.progress,
+            &session.progress,
         )?)
     }
 
     /// Returns the address and the options of a directory or bucket.
-    pub(super) fn storage(&self, context: &Context) -> Result<(Address, Options), Error> {
+    pub(super) fn storage(&self, session: &Session) -> Result<(Address, Options), Error> {
         let unsupported = || {
             Error::usage("`--from` names no directory, bucket or address of a peer").with_hint(
                 "write a path with a slash, s3://BUCKET/PREFIX, gs://…, az://…, or /ip4/…/p2p/PEER; `souverain pull CID` fetches from IPFS",
@@ -85,7 +85,7 @@ impl FromOptions {
         };
         let options = self
             .storage
-            .apply_to(StorageOptions::defaults(context, &address))?;
+            .apply_to(StorageOptions::defaults(session, &address))?;
         Ok((address, options))
     }
 }

@@ -1,4 +1,4 @@
-//! `souverain recover`: lists and restores the snapshots at a holder without a home, or makes a new home from them.
+//! Lists and restores the snapshots at a holder without a home, or makes a new home from them.
 
 mod from;
 mod list;
@@ -11,46 +11,82 @@ use holders::{
     copies::packs::Skipped,
     recovery::{Source, Survey},
 };
-use operations::{Error, input::SnapshotRef, text::Printable};
 use snapshot::keys::Identities;
 use store::Store;
 
-use self::{from::FromOptions, new_home::NewHomeOptions};
-use super::import::RestoreOptions;
-use crate::context::Context;
+use crate::{
+    Error, Session,
+    input::SnapshotRef,
+    restore::{Planned, Settings},
+    text::Printable,
+};
+
+pub use self::{
+    from::FromOptions,
+    list::{SkippedFile, Snapshot, Unreadable},
+    new_home::{NewHomeOptions, RecoveredHome},
+};
 
 const OTHER_HOLDER: &str =
     "run the same command with `--from` another holder, which then sends only what is missing";
 
-/// Get your data back from a holder, after the home was lost
-///
-/// Needs only your identity. Without --into and --new-home, this lists the snapshots that the holder has for it. Anyone can
-/// encrypt to a public key, so a holder could add a forged snapshot: check the nodes and times in that list. After an
-/// interruption, run the same command again.
-#[derive(Debug, clap::Args)]
-#[command(after_help = "Examples:\n  \
-    souverain recover --from s3://bucket/backups -i identity.txt\n  \
-    souverain recover --from /mnt/disk -i identity.txt --into ./restored\n  \
-    souverain recover --from /ip4/192.0.2.7/tcp/4001/p2p/12D3… -i identity.txt --new-home")]
-pub(crate) struct Args {
+#[derive(Clone, Debug, Default, clap::Args)]
+pub struct Options {
     /// Snapshot to restore: a CID, a tag, `latest:SOURCE`, … [default: latest]
     #[arg(value_name = "CID", requires = "into")]
-    snapshot: Option<SnapshotRef>,
+    pub snapshot: Option<SnapshotRef>,
     #[command(flatten)]
-    from: FromOptions,
+    pub from: FromOptions,
     /// Use only the copies of the node with this peer id
     #[arg(long, value_name = "PEER")]
-    node: Option<String>,
+    pub node: Option<String>,
     /// Restore a snapshot to this directory or database, as `souverain import` does
     #[arg(long, value_name = "[SOURCE=]TARGET", conflicts_with = "new_home")]
-    into: Vec<OsString>,
+    pub into: Vec<OsString>,
     /// Keep the encrypted blocks here until they are restored [default: ~/.cache/souverain]
     #[arg(long, value_name = "DIR", requires = "into")]
-    cache: Option<PathBuf>,
+    pub cache: Option<PathBuf>,
     #[command(flatten)]
-    home: NewHomeOptions,
+    pub home: NewHomeOptions,
     #[command(flatten)]
-    restore: RestoreOptions,
+    pub restore: Settings,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub enum Event<'a> {
+    /// The copies that cannot be recovered. This comes first, also if there are none.
+    Unreadable(&'a Unreadable<'a>),
+    /// A snapshot that is listed, chosen for the restore, or complete in the new home.
+    Snapshot(&'a Snapshot<'a>),
+    Recovered(&'a RecoveredHome<'a>),
+}
+
+type OnEvent<'a> = dyn FnMut(Event<'_>) -> Result<(), Error> + 'a;
+
+/// Restores a snapshot if there are targets, makes a new home if the options say so, and otherwise lists the snapshots.
+///
+/// `finish` gets the restore, usually to call [`Planned::apply`]. If it succeeds, the fetched blocks are deleted.
+pub fn run(
+    session: &Session,
+    options: &Options,
+    on_event: &mut dyn FnMut(Event<'_>) -> Result<(), Error>,
+    finish: impl FnOnce(Planned<'_>) -> Result<(), Error>,
+) -> Result<(), Error> {
+    if !options.restore.keys.is_any_given() {
+        return Err(Error::usage("no identity was passed")
+            .with_hint("pass your copy of the lost home's identity: `-i identity.txt`"));
+    }
+    if !options.into.is_empty() {
+        return options.restore(session, on_event, finish);
+    }
+    if options.restore.is_any_given() {
+        return Err(Error::usage("an option for restoring needs a target")
+            .with_hint("pass `--into TARGET`; without it and `--new-home`, nothing is written"));
+    }
+    match options.home.new_home {
+        true => session.logged(|| options.make_home(session, on_event)),
+        false => options.list(session, on_event),
+    }
 }
 
 /// Holder, and what it has for the identities.
@@ -82,32 +118,11 @@ impl Found {
     }
 }
 
-impl Args {
-    pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
-        if !self.restore.keys.is_any_given() {
-            return Err(Error::usage("no identity was passed")
-                .with_hint("pass your copy of the lost home's identity: `-i identity.txt`"));
-        }
-        if !self.into.is_empty() {
-            return self.restore(context);
-        }
-        if self.restore.is_any_given() {
-            return Err(
-                Error::usage("an option for restoring needs a target").with_hint(
-                    "pass `--into TARGET`; without it and `--new-home`, nothing is written",
-                ),
-            );
-        }
-        match self.home.new_home {
-            true => self.make_home(context),
-            false => self.list(context),
-        }
-    }
-
+impl Options {
     /// Connects to the holder, and reads its manifests. Fails if the identities decrypt none.
-    fn find(&self, context: &Context) -> Result<Found, Error> {
-        let identities = self.restore.keys.load(None, &context.reporter)?;
-        let mut source = self.from.open(context, &identities)?;
+    fn find(&self, session: &Session, on_event: &mut OnEvent<'_>) -> Result<Found, Error> {
+        let identities = self.restore.keys.load(None, &session.reporter)?;
+        let mut source = self.from.open(session, &identities)?;
         let only = match &self.snapshot {
             Some(SnapshotRef::Cid(root)) => Some(root),
             _ => None,
@@ -116,13 +131,13 @@ impl Args {
         offers.retain(|offer| self.node.as_ref().is_none_or(|node| offer.owner == *node));
         let directory = tempfile::Builder::new().prefix("souverain-").tempdir()?;
         let manifests = Store::open(directory.path(), "recover")?;
-        let bar = context.step("listing");
-        let survey = source.survey(offers, &identities, &manifests, &context.progress);
-        drop(bar);
-        context.progress.reset();
-        let skipped = list::report_skipped(context, &mut source)?;
+        let step = session.step("listing");
+        let survey = source.survey(offers, &identities, &manifests, &session.progress);
+        drop(step);
+        session.progress.reset();
+        let skipped = list::report_skipped(session, &mut source)?;
         let survey = survey?;
-        list::explain_others(context, &survey, &skipped)?;
+        list::explain_others(session, &survey, &skipped, on_event)?;
         if survey.readable.is_empty() {
             return Err(nothing_found(&survey, &skipped, &source));
         }

@@ -9,7 +9,6 @@ use holders::{
     recovery::{self, ConfirmedLog, NewHome, Source, is_damage},
 };
 use network::node::Multiaddr;
-use operations::{Error, input::secrets};
 use protocol::log::entry::Action;
 use serde::Serialize;
 use snapshot::{
@@ -22,46 +21,46 @@ use snapshot::{
 use store::Store;
 use tlog::{OwnLog, Recorded, now_ms, open_own};
 
-use super::{Args, Found, OTHER_HOLDER, list};
-use crate::{
-    commands::{forget::snapshots, peer},
-    context::Context,
-    output::ProgressBar,
-};
+use super::{Event, Found, OTHER_HOLDER, OnEvent, list};
+use crate::{Error, Session, input::secrets, peer, text::snapshots};
 
-#[derive(Debug, clap::Args)]
-pub(super) struct NewHomeOptions {
+#[derive(Clone, Debug, Default, clap::Args)]
+pub struct NewHomeOptions {
     /// Create a home with all snapshots, which takes over the copies of the lost one
     #[arg(long)]
-    pub(super) new_home: bool,
+    pub new_home: bool,
     /// Give the holder this name in the new home [default: recovered]
     #[arg(long, value_name = "NAME", requires = "new_home")]
-    name: Option<Name>,
+    pub name: Option<Name>,
     /// Keep the identity out of the new home, and encrypt its exports to this recipient; can be repeated
     #[arg(long, value_name = "RECIPIENT", requires = "new_home")]
-    to: Vec<String>,
+    pub to: Vec<String>,
     /// Continue the old log from the copy of the peer, with the recovery key in this file
     #[arg(long, value_name = "FILE", requires = "new_home")]
-    recovery_key: Option<PathBuf>,
+    pub recovery_key: Option<PathBuf>,
     /// Also ask the member at this address for its copy of the log; can be repeated
     #[arg(long, value_name = "MULTIADDR", requires = "recovery_key")]
-    confirm_with: Vec<Multiaddr>,
+    pub confirm_with: Vec<Multiaddr>,
 }
 
-#[derive(Serialize)]
-struct JsonHome<'a> {
-    home: String,
-    peer: String,
-    recipients: Vec<&'a str>,
-    log: String,
-    log_continued: bool,
-    holder: &'a str,
-    snapshots: usize,
-    damaged: Vec<String>,
+#[derive(Debug, Serialize)]
+pub struct RecoveredHome<'a> {
+    pub home: String,
+    pub peer: String,
+    pub recipients: Vec<&'a str>,
+    pub log: String,
+    pub log_continued: bool,
+    pub holder: &'a str,
+    pub snapshots: usize,
+    pub damaged: Vec<String>,
 }
 
-impl Args {
-    pub(super) fn make_home(&self, context: &Context) -> Result<(), Error> {
+impl super::Options {
+    pub(super) fn make_home(
+        &self,
+        session: &Session,
+        on_event: &mut OnEvent<'_>,
+    ) -> Result<(), Error> {
         if let Some(key) = &self.home.recovery_key {
             secrets::require_file("--recovery-key", key)?;
             if self.from.peer().is_none() {
@@ -70,45 +69,45 @@ impl Args {
                 ));
             }
         }
-        let mut found = self.find(context)?;
+        let mut found = self.find(session, on_event)?;
         let identities = self.restore.keys.identity_files();
-        let new = NewHome::check(&context.home()?, identities, &self.home.to)?;
+        let new = NewHome::check(&session.home()?, identities, &self.home.to)?;
         let owner = found.owner()?.to_owned();
-        let mut holder = self.holder(context, &found.source)?;
-        let confirmed = self.confirm_log(context, &new, &found, &owner)?;
+        let mut holder = self.holder(session, &found.source)?;
+        let confirmed = self.confirm_log(session, &new, &found, &owner)?;
         new.create()?;
-        let home = context.open_home()?;
-        let _lock = context.lock(
+        let home = session.open_home()?;
+        let _lock = session.lock(
             &home.path().join("holders.lock"),
             "another `souverain recover`",
         )?;
-        let (store, _) = Store::open_salvaging(home.path(), "recover", &context.wait_limit())?;
-        let session = context.id.into_bytes();
+        let (store, _) = Store::open_salvaging(home.path(), "recover", &session.wait_limit())?;
+        let id = session.id.into_bytes();
         let log = match &self.home.recovery_key {
-            Some(key) => recovery::continue_log(&home, session, confirmed, key)?,
-            None => OwnLog::new(&home, session).record(now_ms(), &[])?,
+            Some(key) => recovery::continue_log(&home, id, confirmed, key)?,
+            None => OwnLog::new(&home, id).record(now_ms(), &[])?,
         };
-        context.log_entry.begin(&home, Action::RECOVER)?;
+        session.log_entry.begin(&home, Action::RECOVER)?;
         let address = match found.source {
             Source::Packs(_) => Finder::holder_of(&holder.address, &owner)?.0.in_log(),
             Source::Peer(_) => holder.address.in_log(),
         };
-        context.log_entry.add_holder(&address);
-        let damaged = fetch_all(context, &mut found, &store)?;
+        session.log_entry.add_holder(&address);
+        let damaged = fetch_all(session, &mut found, &store, on_event)?;
         let listed = catalog::snapshots(&store)?;
         drop(store);
         // The audit takes these for copies at the holder. An earlier run may have recovered others elsewhere.
         for snapshot in found.survey.readable.iter().rev() {
-            context.log_entry.add_subject(&snapshot.offer.root);
+            session.log_entry.add_subject(&snapshot.offer.root);
         }
-        context.log_entry.record_success()?;
-        context.log_entry.begin(&home, Action::HOLDER_ADD)?;
-        context.log_entry.add_holder(&address);
-        add_holder(context, &home, &mut found, &mut holder, &owner, &damaged)?;
+        session.log_entry.record_success()?;
+        session.log_entry.begin(&home, Action::HOLDER_ADD)?;
+        session.log_entry.add_holder(&address);
+        add_holder(session, &home, &mut found, &mut holder, &owner, &damaged)?;
         let count = listed.len();
         let is_lost = |root: &Cid| listed.iter().all(|(other, _)| other != root);
         let lost: Vec<Cid> = damaged.into_iter().filter(is_lost).collect();
-        self.print_home(context, &home, &log, &holder, count, &lost)?;
+        report_home(session, &home, &log, &holder, count, &lost, on_event)?;
         if lost.is_empty() {
             return Ok(new.finish()?);
         }
@@ -120,9 +119,9 @@ impl Args {
     }
 
     /// Returns the settings of the holder in the new home.
-    fn holder(&self, context: &Context, source: &Source) -> Result<Settings, Error> {
+    fn holder(&self, session: &Session, source: &Source) -> Result<Settings, Error> {
         let (address, options) = match source {
-            Source::Packs(_) => self.from.storage(context)?,
+            Source::Packs(_) => self.from.storage(session)?,
             Source::Peer(peer) => {
                 let options = Options {
                     gets_every_export: true,
@@ -134,7 +133,7 @@ impl Args {
         let default = || "recovered".parse().expect("a valid name");
         let name: Name = self.home.name.clone().unwrap_or_else(default);
         // An earlier run may have added a holder. If its address names a folder, the home has that of its parent.
-        for other in Settings::list(&context.home()?)? {
+        for other in Settings::list(&session.home()?)? {
             let folder = other.options.folder.as_deref().unwrap_or_default();
             let known = other.address.to_string();
             if other.address == address
@@ -161,7 +160,7 @@ impl Args {
     /// Fetches the old log if it is to continue, unless an earlier run has done so.
     fn confirm_log(
         &self,
-        context: &Context,
+        session: &Session,
         new: &NewHome,
         found: &Found,
         owner: &str,
@@ -169,12 +168,12 @@ impl Args {
         let (Some(key), Source::Peer(first)) = (&self.home.recovery_key, &found.source) else {
             return Ok(None);
         };
-        if open_own(&context.home()?)?.is_some() {
+        if open_own(&session.home()?)?.is_some() {
             return Ok(None);
         }
         let open = |address: &Multiaddr| {
             self.from
-                .open_peer(context, std::slice::from_ref(address), &found.identities)
+                .open_peer(session, std::slice::from_ref(address), &found.identities)
         };
         let others: Vec<_> = self
             .home
@@ -188,96 +187,88 @@ impl Args {
             &peers,
             owner,
             key,
-            &context.progress,
+            &session.progress,
         )?))
-    }
-
-    fn print_home(
-        &self,
-        context: &Context,
-        home: &Home,
-        log: &Recorded,
-        holder: &Settings,
-        count: usize,
-        lost: &[Cid],
-    ) -> Result<(), Error> {
-        let recipients = home.default_recipients()?;
-        let json = JsonHome {
-            home: home.path().display().to_string(),
-            peer: home.peer_id().to_string(),
-            recipients: recipients.strings().collect(),
-            log: log.vkey.to_string(),
-            log_continued: log.epoch > 1,
-            holder: holder.name.as_str(),
-            snapshots: count,
-            damaged: lost.iter().map(Cid::to_string).collect(),
-        };
-        let mut lines = vec![
-            format!("recovered {} into {}", snapshots(count), json.home),
-            format!("peer: {}", json.peer),
-        ];
-        lines.extend(
-            json.recipients
-                .iter()
-                .map(|line| format!("recipient: {line}")),
-        );
-        lines.push(format!("log: {}\nholder: {}", json.log, json.holder));
-        context
-            .ui
-            .print_result("recovered", &json, lines.join("\n"))?;
-        context.note(match (json.log_continued, &holder.address) {
-            (true, _) => "The old log continues, with a new key.",
-            (false, Address::Peer(_)) => {
-                "This home has begun a new log, because `--recovery-key` was not passed."
-            }
-            (false, _) => {
-                "This home has begun a new log, because directories and buckets hold no log."
-            }
-        });
-        let key = home.log_recovery_path(log.epoch);
-        context.note(format!(
-            "Its new recovery key is {}: move it offline.",
-            key.display()
-        ));
-        if matches!(holder.address, Address::Peer(_)) {
-            context.note("For new copies, send `souverain peer invite` to the holder, who runs `souverain peer add INVITE --replaces NAME`.");
-        }
-        context.note("Add your plans again, and set `--keep-at-least` again with `souverain copy add`: no settings are taken from a holder.");
-        Ok(())
     }
 }
 
+fn report_home(
+    session: &Session,
+    home: &Home,
+    log: &Recorded,
+    holder: &Settings,
+    count: usize,
+    lost: &[Cid],
+    on_event: &mut OnEvent<'_>,
+) -> Result<(), Error> {
+    let recipients = home.default_recipients()?;
+    let recovered = RecoveredHome {
+        home: home.path().display().to_string(),
+        peer: home.peer_id().to_string(),
+        recipients: recipients.strings().collect(),
+        log: log.vkey.to_string(),
+        log_continued: log.epoch > 1,
+        holder: holder.name.as_str(),
+        snapshots: count,
+        damaged: lost.iter().map(Cid::to_string).collect(),
+    };
+    on_event(Event::Recovered(&recovered))?;
+    session.note(match (recovered.log_continued, &holder.address) {
+        (true, _) => "The old log continues, with a new key.",
+        (false, Address::Peer(_)) => {
+            "This home has begun a new log, because `--recovery-key` was not passed."
+        }
+        (false, _) => "This home has begun a new log, because directories and buckets hold no log.",
+    });
+    let key = home.log_recovery_path(log.epoch);
+    session.note(format!(
+        "Its new recovery key is {}: move it offline.",
+        key.display()
+    ));
+    if matches!(holder.address, Address::Peer(_)) {
+        session.note("For new copies, send `souverain peer invite` to the holder, who runs `souverain peer add INVITE --replaces NAME`.");
+    }
+    session.note("Add your plans again, and set `--keep-at-least` again with `souverain copy add`: no settings are taken from a holder.");
+    Ok(())
+}
+
 /// Fetches and lists all readable snapshots. Returns those whose copies are damaged.
-fn fetch_all(context: &Context, found: &mut Found, store: &Store) -> Result<Vec<Cid>, Error> {
+fn fetch_all(
+    session: &Session,
+    found: &mut Found,
+    store: &Store,
+    on_event: &mut OnEvent<'_>,
+) -> Result<Vec<Cid>, Error> {
     let mut damaged: Vec<Cid> = found
         .survey
         .damaged
         .iter()
         .map(|(offer, _)| offer.root)
         .collect();
-    let (mut complete, progress) = (Vec::new(), &context.progress);
+    let (mut complete, progress) = (Vec::new(), &session.progress);
     for snapshot in &found.survey.readable {
         let root = snapshot.offer.root;
-        let bar = ProgressBar::start(&context.ui, "fetching", progress);
+        let step = session.step("fetching");
         let fetched = found.source.fetch(&root, &Scope::Whole, store, progress);
-        drop(bar);
-        list::report_skipped(context, &mut found.source)?;
+        drop(step);
+        list::report_skipped(session, &mut found.source)?;
         let problem = match fetched {
             Err(error) if is_damage(&error) => Some(error.to_string()),
             Err(error) => return Err(error.into()),
             Ok(_) => {
-                list_if_complete(store, &root, &context.now(), progress)?.map(|why| why.to_string())
+                list_if_complete(store, &root, &session.now(), progress)?.map(|why| why.to_string())
             }
         };
         match problem {
             Some(problem) => {
-                context
-                    .ui
-                    .warn(format!("the copy of {root} is damaged: {problem}"))?;
+                session.warn(
+                    "damaged-copy",
+                    format!("the copy of {root} is damaged: {problem}"),
+                )?;
                 damaged.push(root);
             }
             None => {
-                list::print(context, snapshot)?;
+                list::report(snapshot, on_event)?;
                 complete.push(snapshot);
             }
         }
@@ -288,7 +279,7 @@ fn fetch_all(context: &Context, found: &mut Found, store: &Store) -> Result<Vec<
 
 /// Adds the holder to the home, with the records of its copies, and ends the log entry about that.
 fn add_holder(
-    context: &Context,
+    session: &Session,
     home: &Home,
     found: &mut Found,
     holder: &mut Settings,
@@ -299,7 +290,7 @@ fn add_holder(
         Source::Packs(finder) => finder.adopt(home.path(), holder, owner)?,
         Source::Peer(_) => holder.save(home.path())?,
     }
-    list::report_skipped(context, &mut found.source)?;
+    list::report_skipped(session, &mut found.source)?;
     Records::update(home.path(), &holder.name, |records| {
         if matches!(found.source, Source::Peer(_)) {
             let offers = found.survey.readable.iter().map(|one| &one.offer);
@@ -314,15 +305,15 @@ fn add_holder(
             }
         }
     })?;
-    context.log_entry.record_success()?;
+    session.log_entry.record_success()?;
     match &found.source {
-        Source::Peer(peer) => add_member(context, home, &holder.name, peer.holder.clone()),
+        Source::Peer(peer) => add_member(session, home, &holder.name, peer.holder.clone()),
         Source::Packs(_) => Ok(()),
     }
 }
 
 /// Adds the peer to the federation. This comes last: from now on, each log entry waits for its answer.
-fn add_member(context: &Context, home: &Home, name: &Name, invite: Invite) -> Result<(), Error> {
+fn add_member(session: &Session, home: &Home, name: &Name, invite: Invite) -> Result<(), Error> {
     let member = Member {
         roles: [Role::Tenant].into(),
         name: Some(name.clone()),
@@ -334,7 +325,7 @@ fn add_member(context: &Context, home: &Home, name: &Name, invite: Invite) -> Re
     };
     let mut federation = Federation::load(home.path())?;
     federation.insert(member.clone())?;
-    peer::begin_log_entry(context, home, &member)?;
+    peer::begin_log_entry(session, home, &member)?;
     federation.save(home)?;
-    context.log_entry.record_success()
+    session.log_entry.record_success()
 }

@@ -14,41 +14,52 @@ use holders::{
     pull::Scope,
     recovery::{self, Readable, is_damage, is_future},
 };
-use operations::{Error, input::SnapshotRef, text::Printable};
-use snapshot::{disk::staging::StagingDirectory, open};
+use snapshot::{blocks::Blocks, disk::staging::StagingDirectory, open};
 use store::Store;
 
-use super::{Args, Found, OTHER_HOLDER, list};
-use crate::{commands::options::parse_targets, context::Context};
+use super::{Found, OTHER_HOLDER, OnEvent, Options, list};
+use crate::{
+    Error, Session,
+    input::SnapshotRef,
+    restore::{Planned, parse_targets},
+    session::HeldBlocks,
+    text::Printable,
+};
 
 const NAME_A_CID: &str =
     "name the snapshot by its CID; without `--into`, this command lists the snapshots";
 
-impl Args {
-    pub(super) fn restore(mut self, context: &Context) -> Result<(), Error> {
-        let into = parse_targets(context, &self.into)?;
+impl Options {
+    pub(super) fn restore(
+        &self,
+        session: &Session,
+        on_event: &mut OnEvent<'_>,
+        finish: impl FnOnce(Planned<'_>) -> Result<(), Error>,
+    ) -> Result<(), Error> {
+        let into = parse_targets(session, &self.into)?;
         connectors::check_target_names(&into)?;
-        let mut found = self.find(context)?;
-        let chosen = self.choose(context, &found)?;
+        let mut found = self.find(session, on_event)?;
+        let chosen = self.choose(session, &found)?;
         let root = chosen.offer.root;
-        if let Ok((Address::Directory(holder), _)) = self.from.storage(context) {
+        let mut inputs = Vec::new();
+        if let Ok((Address::Directory(holder), _)) = self.from.storage(session) {
             let folder = holder.join(&chosen.offer.owner);
-            self.restore.holder = vec![folder.join("packs"), folder.join("snapshots")];
+            inputs = vec![folder.join("packs"), folder.join("snapshots")];
         }
         // Standard output has the data.
         if into.locations() != ["-"] {
-            list::print(context, chosen)?;
+            list::report(chosen, on_event)?;
         }
         let cache = self.cache_for(&root)?;
-        let _lock = context.lock(&cache.join("recover.lock"), "another `souverain recover`")?;
-        let (store, _) = Store::open_salvaging(&cache, "recover", &context.wait_limit())?;
-        let mut restore = || -> Result<(), Error> {
-            let bar = context.step("fetching");
+        let _lock = session.lock(&cache.join("recover.lock"), "another `souverain recover`")?;
+        let (store, _) = Store::open_salvaging(&cache, "recover", &session.wait_limit())?;
+        let restore = || -> Result<(), Error> {
+            let step = session.step("fetching");
             let fetched = found
                 .source
-                .fetch(&root, &Scope::Whole, &store, &context.progress);
-            drop(bar);
-            list::report_skipped(context, &mut found.source)?;
+                .fetch(&root, &Scope::Whole, &store, &session.progress);
+            drop(step);
+            list::report_skipped(session, &mut found.source)?;
             match fetched {
                 Err(error) if is_damage(&error) && self.restore.skip_damaged => {}
                 Err(error) if is_damage(&error) => {
@@ -58,27 +69,37 @@ impl Args {
                 }
                 fetched => drop(fetched?),
             }
-            context.progress.reset();
-            let open = || Ok(open::open(&store, &root, &found.identities, None)?);
-            self.restore.restore(context, &store, root, &into, open)
+            session.progress.reset();
+            let open = |blocks: &dyn Blocks, root: &Cid| {
+                Ok(open::open(blocks, root, &found.identities, None)?)
+            };
+            let input = HeldBlocks::new(store, root);
+            finish(Planned::new(
+                session,
+                input,
+                open,
+                into,
+                &self.restore,
+                &inputs,
+            )?)
         };
         let restored = restore();
-        drop(store);
         if restored.is_err() || self.restore.dry_run {
             let cache = cache.display();
-            context.note(format!(
+            session.note(format!(
                 "the fetched blocks stay in {cache}, for the next run"
             ));
         } else if let Err(error) = remove(&cache) {
-            context
-                .ui
-                .warn(format!("cannot delete {}: {error}", cache.display()))?;
+            session.warn(
+                "cache-not-deleted",
+                format!("cannot delete {}: {error}", cache.display()),
+            )?;
         }
         restored
     }
 
     /// Finds the snapshot that the user has named. Does not guess if a wrong guess could go unnoticed.
-    fn choose<'a>(&self, context: &Context, found: &'a Found) -> Result<&'a Readable, Error> {
+    fn choose<'a>(&self, session: &Session, found: &'a Found) -> Result<&'a Readable, Error> {
         let readable: Vec<_> = found.survey.readable.iter().collect();
         recovery::list(&found.manifests, &readable)?;
         let name = self.snapshot.clone().unwrap_or(SnapshotRef::Latest {
@@ -104,7 +125,7 @@ impl Args {
             return Err(Error::failed(error).with_hint(hint));
         }
         found.owner()?;
-        context.warn_of_lacking_data(&found.manifests, &root)?;
+        session.warn_of_lacking_data(&found.manifests, &root)?;
         Ok(chosen)
     }
 

@@ -17,12 +17,12 @@ use snapshot::{
     transfer::TransferError,
 };
 use store::{COPY_SPACE_MIN, StoreError};
+use tlog::statement::migration::StatementError;
 
 use crate::{
     error::advice::{
         Advice, Explain, LATER_VERSION, MAKE_ROOM, NO_HINT, OTHER_COPY, failed, unverified, usage,
     },
-    migrate::{MigrateError, StatementError},
     text::{Printable, Size},
 };
 
@@ -319,18 +319,6 @@ impl Explain for TransferError {
             Self::NotEmpty { .. } => failed("pass a new or empty directory"),
             Self::Target(cause) => cause.advice(),
             Self::Interrupted => NO_HINT,
-        }
-    }
-}
-
-impl Explain for MigrateError {
-    fn advice(&self) -> Advice {
-        match self {
-            Self::Pull(cause) => cause.advice(),
-            Self::Import(cause) => cause.advice(),
-            Self::ReadBack(cause) => cause.advice(),
-            Self::Blocks(cause) => cause.advice(),
-            Self::Damaged(_) => NO_HINT,
         }
     }
 }
