@@ -5,7 +5,7 @@ use std::{fs, time::Duration};
 use operations::{
     Session, Silent,
     forget::{self, Loss, RuleOptions},
-    home, init, recipients,
+    home, init, recipients, restore,
     session::SessionOptions,
 };
 
@@ -103,4 +103,44 @@ fn session_moves_the_home_that_it_uses() {
     home::run(&session, &options, &mut |_| Ok(())).expect("moves");
     assert!(sandbox.home().is_symlink());
     assert_eq!(listed(&sandbox), roots);
+}
+
+#[test]
+fn restore_writes_and_logs_only_when_it_is_applied() {
+    let (sandbox, session, roots) = three_snapshots();
+    let imports = || {
+        let entries = sandbox.run(&["log", "show", "--json"]).objects();
+        let imports = entries.iter().filter(|entry| entry["action"] == "import");
+        imports
+            .map(|entry| entry["outcome"].clone())
+            .collect::<Vec<_>>()
+    };
+    let mut options =
+        restore::Options::new(roots[0].parse().expect("a CID"), sandbox.path("files"));
+    options.settings.replace.replace = true;
+    drop(restore::prepare(&session, &options).expect("prepares"));
+    let planned = restore::prepare(&session, &options).expect("prepares");
+    assert_eq!(planned.preview().deletions[0].files, 3);
+    assert!(sandbox.path("files/c").exists() && imports().is_empty());
+
+    // Another use case does not take the log entry of the restore.
+    forget::run(&session, &keep_last(2), &mut |_| Ok(())).expect("forgets");
+    planned.apply().expect("restores");
+    assert!(sandbox.path("files/a").exists() && !sandbox.path("files/c").exists());
+    assert_eq!(imports(), ["ok"]);
+}
+
+#[test]
+fn restore_neither_applies_a_dry_run_nor_replaces_a_target_with_one_file() {
+    let (sandbox, session, roots) = three_snapshots();
+    let mut options =
+        restore::Options::new(roots[0].parse().expect("a CID"), sandbox.path("files"));
+    (options.settings.replace.replace, options.settings.dry_run) = (true, true);
+    let planned = restore::prepare(&session, &options).expect("prepares");
+    assert!(planned.apply().is_err_and(|error| error.is_usage()));
+
+    options.settings.dry_run = false;
+    options.settings.paths = vec![restore::PathPattern::new("a".as_ref()).expect("a pattern")];
+    assert!(restore::prepare(&session, &options).is_err_and(|error| error.is_usage()));
+    assert!(sandbox.path("files/c").exists());
 }

@@ -32,3 +32,28 @@ fn example_exports_a_snapshot_and_logs_success_and_failure() {
     outcomes.sort_unstable();
     assert_eq!(outcomes, [Some("failed"), Some("ok")]);
 }
+
+#[test]
+fn example_restores_a_snapshot_and_logs_success_and_failure() {
+    let sandbox = Sandbox::new();
+    fs::create_dir(sandbox.path("data")).expect("creates");
+    fs::write(sandbox.path("data/a.txt"), "one").expect("writes");
+    sandbox.ok(&["export", "data"]);
+    let tests = env::current_exe().expect("has a path");
+    let restore = || {
+        child::command(tests.with_file_name("../examples/restore"))
+            .args([sandbox.home(), "latest".into(), sandbox.path("restored")])
+            .output()
+            .expect("`cargo build --examples` has built it")
+    };
+    let restored = restore();
+    assert!(restored.status.success(), "{restored:?}");
+    assert!(!restore().status.success(), "the target is not empty");
+
+    assert_eq!(tree(&sandbox.path("restored")), tree(&sandbox.path("data")));
+    let entries = sandbox.run(&["log", "show", "--json"]).objects();
+    let imports = entries.iter().filter(|entry| entry["action"] == "import");
+    let mut outcomes: Vec<_> = imports.map(|entry| entry["outcome"].as_str()).collect();
+    outcomes.sort_unstable();
+    assert_eq!(outcomes, [Some("failed"), Some("ok")]);
+}
