@@ -18,7 +18,6 @@ mod scratch;
 pub(crate) mod script;
 mod session;
 pub mod source;
-
 pub(crate) mod syntax;
 
 pub(crate) use connector::Postgres;

@@ -108,7 +108,7 @@ fn the_environment_fills_what_the_url_leaves_open() {
     assert_eq!(e.to_string(), "u@h:5432/db");
     let closed = format!(
         "postgres://a@b:1/c?{}",
-        crate::postgres::without_environment()
+        crate::postgres::address::without_environment()
     );
     let hostile = [("PGSERVICE", "x"), ("PGGSSENCMODE", "require")];
     parse_with(&closed, &hostile).expect("reads no variable");
