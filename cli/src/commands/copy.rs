@@ -3,13 +3,11 @@
 use operations::{
     Error,
     copy::{self, Event, Holder, Name, add, test},
-    text::{Printable, Size},
+    text::{Printable, Size, day},
 };
 use serde_json::json;
 
 use crate::context::Context;
-
-pub(super) use operations::{copy::automatic_holders, text::day};
 
 /// Copy snapshots to holders: peers, disks, buckets and IPFS services
 ///
@@ -140,31 +138,4 @@ fn describe(context: &Context, holder: &Holder) -> String {
         holder.limit.as_ref().map(|limit| format!("limit {limit}")),
     ];
     parts.into_iter().flatten().collect::<Vec<_>>().join("  ")
-}
-
-#[derive(Debug, clap::Args)]
-pub(crate) struct SendArgs {
-    #[command(flatten)]
-    pub(super) options: copy::Options,
-}
-
-impl SendArgs {
-    pub(super) fn holders(
-        &self,
-        home: &snapshot::home::Home,
-    ) -> impl Iterator<Item = Result<holders::copies::Settings, holders::copies::CopyError>> {
-        self.options.find_holders(home)
-    }
-}
-
-pub(super) fn run_in_plan(
-    context: &Context,
-    home: &snapshot::home::Home,
-    root: &cid::Cid,
-    holders: &[holders::copies::Settings],
-    must_wait: bool,
-) -> Result<bool, Error> {
-    copy::run_in_plan(context, home, root, holders, must_wait, &mut |event| {
-        print(context, event)
-    })
 }

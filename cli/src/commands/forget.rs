@@ -5,9 +5,8 @@ use std::io::{self, IsTerminal};
 use operations::{
     Error,
     forget::{self, Decision, Event, Loss, OutsideCopy, Planned},
-    text::{Printable, tag_list},
+    text::{Printable, snapshots, tag_list},
 };
-pub(super) use operations::{forget::RuleOptions as RuleArgs, text::snapshots};
 use serde::Serialize;
 
 use super::{erased_keys, prune};
@@ -45,21 +44,6 @@ struct JsonRewritten {
 }
 
 impl Args {
-    /// Returns true if there is a rule for the snapshots to keep.
-    pub(super) fn has_rules(&self) -> bool {
-        !self.options.rules.is_empty()
-    }
-
-    /// Runs the command, as a stage of the plan with this name if there is one.
-    pub(super) fn run_in_plan(
-        mut self,
-        context: &Context,
-        plan: Option<&str>,
-    ) -> Result<(), Error> {
-        self.options.plan = plan.map(str::to_owned);
-        self.run(context)
-    }
-
     pub(crate) fn run(mut self, context: &Context) -> Result<(), Error> {
         self.options.skips_estimate = context.ui.is_quiet();
         let planned = forget::prepare(context, &self.options, &mut |event| print(context, event))?;
