@@ -1,122 +1,222 @@
-//! `souverain dump`: writes one file or table to standard output.
+//! Reads one file or table of a snapshot: as bytes with [`run`], or as values with [`rows`].
+//!
+//! The rows of erased persons are left out, and the log of the home gets an entry. Nothing is written to a database or a directory,
+//! so a snapshot of others needs no `--trust-snapshot`.
 
-use std::io::{self, IsTerminal, Write};
+use std::{ops::ControlFlow, slice};
 
-use cid::Cid;
-use connectors::plain::TableTarget;
-use operations::{
-    Error,
-    erasures::ErasureOptions,
-    input::{KeyOptions, SnapshotInput, path_pattern},
-    restore::{Format as FormatArg, gaps::warn_of_gaps},
-    text::Printable,
+use connectors::{
+    PLANNER,
+    database::{Database, MalformedRow, RowCodec, Scan, StoredDatabase},
 };
-use protocol::{
-    log::entry::Action,
-    manifest::{Stream, StreamKind},
-    paths::PathKind,
-};
+use protocol::manifest::Stream;
 use snapshot::{
     blocks::Blocks,
-    contents::{self, Item, PathPattern},
-    import::{self, PlannedSource, Selection},
+    contents::{self, Item},
+    import::{PlannedSource, Selection, Targets},
     open::OpenSnapshot,
-    reading::Excerpt,
-    target::{Content, ImportOptions, TableFormat, Target, TargetError},
+    target::TableFormat,
 };
 
-use crate::context::Context;
+use crate::{
+    Error, Session,
+    erasures::ErasureOptions,
+    input::{KeyOptions, SnapshotInput, path_pattern},
+    restore::{
+        Format, OpenWriter, PathPattern, begin_log_entry,
+        gaps::warn_of_gaps,
+        output::{Output, only_source_with_tables},
+    },
+};
 
-/// Write one file or table of a snapshot to standard output
-///
-/// Without --format, a table is written as SQL, which the program of the database can load into an existing table: INSERT
-/// statements for sqlite3, or COPY for psql. With --format xlsx and no table, all tables of a source become one workbook.
-#[derive(Debug, clap::Args)]
-#[command(after_help = "Examples:\n  \
-    souverain dump latest uploads/42/contract.txt | less\n  \
-    souverain dump latest~3 public.orders | psql shop\n  \
-    souverain dump latest public.orders --format csv > orders.csv\n  \
-    souverain dump latest --format xlsx > shop.xlsx")]
-pub(crate) struct Args {
+pub use connectors::database::{Value, ValueKind};
+
+#[derive(Clone, Debug, clap::Args)]
+pub struct Options {
     /// Snapshot (see `souverain list --help`), or a CAR file
     #[arg(value_name = "CID|FILE.car")]
-    input: SnapshotInput,
+    pub input: SnapshotInput,
     /// File or table, as `souverain ls` prints it; if both have this name, the table. The schema of a table can be left out
     #[arg(value_name = "PATH|TABLE", value_parser = path_pattern(), required_unless_present = "format")]
-    item: Option<PathPattern>,
+    pub item: Option<PathPattern>,
     /// Look only in this source (see `souverain show`); can be repeated
     #[arg(long = "source", value_name = "NAME")]
-    sources: Vec<String>,
+    pub sources: Vec<String>,
     /// Write a table in this plain format
     #[arg(long, value_name = "FORMAT", value_enum)]
-    format: Option<FormatArg>,
+    pub format: Option<Format>,
     #[command(flatten)]
-    keys: KeyOptions,
+    pub keys: KeyOptions,
     #[command(flatten)]
-    erasures: ErasureOptions,
+    pub erasures: ErasureOptions,
 }
 
-impl Args {
-    pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
-        if self.item.is_none() && self.format != Some(FormatArg::Xlsx) {
-            return Err(Error::usage("this format takes only one table").with_hint(
-                "name a table (see `souverain ls`), or write all with `--format xlsx`",
-            ));
+/// Row of a table, without its generated columns.
+#[derive(Clone, Copy, Debug)]
+pub struct Row<'a> {
+    pub columns: &'a [String],
+    /// Value of each column, or `None` for NULL.
+    pub values: &'a [Option<Value<'a>>],
+}
+
+impl Options {
+    /// Reads a snapshot with the identity of the home.
+    pub fn new(input: SnapshotInput) -> Self {
+        Self {
+            input,
+            item: None,
+            sources: Vec::new(),
+            format: None,
+            keys: KeyOptions::default(),
+            erasures: ErasureOptions::default(),
         }
-        context.with_blocks(&self.input, &self.keys, "dump", |blocks, root| {
-            begin_log_entry(context, &root, "standard output")?;
-            let snapshot = context.open_snapshot(blocks, &root, &self.keys)?;
-            let selection = Selection {
-                sources: self.sources.clone(),
-                format: self.format.map(Into::into),
-                ..Selection::default()
-            };
-            let sources = connectors::PLANNER.select(&snapshot, &selection)?;
-            let Some(item) = &self.item else {
-                let source = std::slice::from_ref(only_source_with_tables(&sources)?);
-                let erasures = self.erasures.load(context, &self.keys)?;
-                erasures.apply(context, blocks, &snapshot, source)?;
-                write_plain(context, blocks, &snapshot, source, TableFormat::Xlsx)?;
-                return context.log_entry.record_restore();
-            };
-            let (tables, name) = (contents::tables(&sources), item.to_string());
-            let mut table = tables.iter().find(|table| table.name == name);
-            if table.is_none() {
-                let (into, files) = (
-                    import::Targets::Common("-".into()),
-                    std::slice::from_ref(item),
-                );
-                warn_of_gaps(context, &sources, files)?;
-                let progress = &context.progress;
-                match connectors::PLANNER
-                    .plan_files(blocks, &snapshot, &into, &selection, files, progress)
-                {
-                    Ok(files) => write_file(context, blocks, &snapshot, &files)?,
-                    Err(error) => {
-                        table = find_table(&snapshot, &tables, &name)?;
-                        if table.is_none() {
-                            return Err(error.into());
-                        }
-                    }
-                }
-            }
-            if let Some(table) = table {
-                let has_table = |part: &PlannedSource<'_>| {
-                    part.streams
-                        .iter()
-                        .any(|stream| std::ptr::eq(*stream, table.stream))
-                };
-                let source = sources
-                    .iter()
-                    .find(|part| has_table(part))
-                    .map_or(&[][..], std::slice::from_ref);
-                let erasures = self.erasures.load(context, &self.keys)?;
-                erasures.apply(context, blocks, &snapshot, source)?;
-                write_table(context, blocks, &snapshot, table.stream, selection.format)?;
-            }
-            context.log_entry.record_restore()
+    }
+
+    fn selection(&self) -> Selection {
+        Selection {
+            sources: self.sources.clone(),
+            format: self.format.map(Into::into),
+            ..Selection::default()
+        }
+    }
+
+    /// Opens the snapshot for `work`, and logs that its data went to `target`.
+    fn read(
+        &self,
+        session: &Session,
+        target: &str,
+        work: impl FnOnce(&dyn Blocks, &OpenSnapshot, &[PlannedSource<'_>]) -> Result<(), Error>,
+    ) -> Result<(), Error> {
+        self.erasures.check()?;
+        session.logged(|| {
+            session.with_blocks(&self.input, &self.keys, "dump", |blocks, root| {
+                begin_log_entry(session, &root, target)?;
+                let snapshot = session.open_snapshot(blocks, &root, &self.keys)?;
+                let sources = PLANNER.select(&snapshot, &self.selection())?;
+                work(blocks, &snapshot, &sources)?;
+                session.log_entry.record_restore()
+            })
         })
     }
+
+    fn apply_erasures(
+        &self,
+        session: &Session,
+        blocks: &dyn Blocks,
+        snapshot: &OpenSnapshot,
+        source: &[PlannedSource<'_>],
+    ) -> Result<(), Error> {
+        let erasures = self.erasures.load(session, &self.keys)?;
+        erasures.apply(session, blocks, snapshot, source).map(drop)
+    }
+}
+
+/// Writes [`Options::item`], or without it a workbook with all tables of a source.
+pub fn run(session: &Session, options: &Options, open: &OpenWriter<'_>) -> Result<(), Error> {
+    if options.item.is_none() && options.format != Some(Format::Xlsx) {
+        return Err(Error::usage("this format takes only one table")
+            .with_hint("name a table (see `souverain ls`), or write all with `--format xlsx`"));
+    }
+    options.read(session, "standard output", |blocks, snapshot, sources| {
+        let output = Output {
+            session,
+            blocks,
+            snapshot,
+            open,
+        };
+        let Some(item) = &options.item else {
+            let source = slice::from_ref(only_source_with_tables(sources)?);
+            options.apply_erasures(session, blocks, snapshot, source)?;
+            return output.write_plain(source, TableFormat::Xlsx);
+        };
+        let (tables, name) = (contents::tables(sources), item.to_string());
+        let selection = options.selection();
+        let table = match tables.iter().find(|table| table.name == name) {
+            Some(table) => table,
+            None => {
+                let (into, files) = (Targets::Common("-".into()), slice::from_ref(item));
+                warn_of_gaps(session, sources, files)?;
+                let progress = &session.progress;
+                match PLANNER.plan_files(blocks, snapshot, &into, &selection, files, progress) {
+                    Ok(files) => return output.write_file(&files),
+                    Err(error) => find_table(snapshot, &tables, &name)?.ok_or(error)?,
+                }
+            }
+        };
+        options.apply_erasures(session, blocks, snapshot, source_of(sources, table.stream))?;
+        output.write_table(table.stream, selection.format)
+    })
+}
+
+/// Passes each row of a table to `visit`, and stops at its first error. The name of the table can lack the schema.
+///
+/// The observer gets a warning if the export left out data of the source. [`Options::item`] and [`Options::format`] have no effect.
+pub fn rows(
+    session: &Session,
+    options: &Options,
+    table: &str,
+    mut visit: impl FnMut(Row<'_>) -> Result<(), Error>,
+) -> Result<(), Error> {
+    let options = &Options {
+        format: None,
+        ..options.clone()
+    };
+    let unknown = || {
+        Error::failed(format!("the snapshot has no table {table}"))
+            .with_hint("`souverain ls` lists the contents of the snapshot")
+    };
+    let malformed = |_: MalformedRow| Error::unverified(format!("a row of {table} is malformed"));
+    options.read(session, "a program", |blocks, snapshot, sources| {
+        let tables = contents::tables(sources);
+        let found = match tables.iter().find(|known| known.name == table) {
+            None => find_table(snapshot, &tables, table)?,
+            exact => exact,
+        };
+        let stream = found.ok_or_else(unknown)?.stream;
+        let source = source_of(sources, stream);
+        warn_of_gaps(session, source, &[])?;
+        options.apply_erasures(session, blocks, snapshot, source)?;
+
+        let source = stream.meta.source as usize;
+        let mut database = StoredDatabase::open(blocks, snapshot, source, &session.progress)?;
+        let description = database.description();
+        let mut known = description.tables.iter().enumerate();
+        let (index, described) = known
+            .find(|(_, known)| known.name == stream.meta.name)
+            .ok_or_else(unknown)?;
+        let codec = RowCodec::new(description.syntax, described);
+        let columns: Vec<_> = described
+            .row_columns()
+            .map(|column| column.name.clone())
+            .collect();
+        let (mut fields, mut outcome) = (Vec::new(), Ok(()));
+        database.read_rows(Scan::all(index), &mut |line| {
+            let values = codec.split(line, &mut fields).and_then(|()| {
+                let values = fields
+                    .iter()
+                    .map(|field| codec.decode(&line[field.clone()]));
+                values.collect::<Result<Vec<_>, _>>()
+            });
+            outcome = values.map_err(malformed).and_then(|values| {
+                visit(Row {
+                    columns: &columns,
+                    values: &values,
+                })
+            });
+            match outcome {
+                Ok(()) => ControlFlow::Continue(()),
+                Err(_) => ControlFlow::Break(()),
+            }
+        })?;
+        outcome
+    })
+}
+
+/// Returns the source that has this stream.
+fn source_of<'p, 's>(sources: &'p [PlannedSource<'s>], table: &Stream) -> &'p [PlannedSource<'s>] {
+    let has_table =
+        |part: &&PlannedSource<'_>| part.streams.iter().any(|own| std::ptr::eq(*own, table));
+    sources.iter().find(has_table).map_or(&[], slice::from_ref)
 }
 
 /// Finds a table by a name that can contain the source, as in `shop/orders`, and can lack the schema.
@@ -146,185 +246,4 @@ fn find_table<'a>(
             Err(Error::failed(message).with_hint(format!("choose one: {}", names.join(", "))))
         }
     }
-}
-
-/// Returns the source whose tables become a workbook.
-fn only_source_with_tables<'p, 's>(
-    sources: &'p [PlannedSource<'s>],
-) -> Result<&'p PlannedSource<'s>, Error> {
-    let has_tables = |part: &&PlannedSource<'_>| {
-        let mut streams = part.streams.iter();
-        streams.any(|stream| stream.meta.kind == StreamKind::Table)
-    };
-    match sources.iter().filter(has_tables).collect::<Vec<_>>()[..] {
-        [] => Err(Error::failed("cannot write a workbook: there is no table")
-            .with_hint("`souverain ls` lists the contents of the snapshot")),
-        [source] => Ok(source),
-        ref several => {
-            let names: Vec<_> = several.iter().map(|part| &*part.source.name).collect();
-            let message = format!(
-                "a workbook takes one source, but {} have tables",
-                names.len()
-            );
-            let hint = format!(
-                "choose one with `--source`: {}",
-                Printable(&names.join(", "))
-            );
-            Err(Error::usage(message).with_hint(hint))
-        }
-    }
-}
-
-/// Prints remarks about data that is complete. They change no exit code, even if nobody can read them.
-pub(super) fn print_cautions(context: &Context, cautions: &[String]) {
-    for caution in cautions {
-        let _ = context.ui.caution(Printable(caution));
-    }
-}
-
-/// Begins the log entry of a restore.
-pub(super) fn begin_log_entry(context: &Context, root: &Cid, target: &str) -> Result<(), Error> {
-    if let Some(home) = context.open_home_if_any()? {
-        // A restore must work even if others have to confirm the log first.
-        context
-            .log_entry
-            .begin_with_late_check(&home, Action::IMPORT)?;
-        context.log_entry.add_subject(root);
-        context.log_entry.add_detail("target", target);
-    }
-    Ok(())
-}
-
-fn write_file(
-    context: &Context,
-    blocks: &dyn Blocks,
-    snapshot: &OpenSnapshot,
-    sources: &[PlannedSource<'_>],
-) -> Result<(), Error> {
-    let files: Vec<_> = sources.iter().flat_map(|part| &part.files).collect();
-    let count: u64 = files.iter().map(|files| files.count).sum();
-    let file = match files[..] {
-        [file] if count == 1 => file,
-        _ => {
-            let message = format!("cannot write {count} files to standard output");
-            return Err(Error::failed(message)
-                .with_hint("`souverain ls` lists them; `souverain import --path` restores them"));
-        }
-    };
-    if !matches!(file.kind, PathKind::File | PathKind::HardLink) {
-        let message = format!(
-            "cannot write a {} to standard output",
-            super::ls::kind(file.kind).1
-        );
-        return Err(Error::failed(message).with_hint("`souverain import --path` restores it"));
-    }
-    let excerpt = file.excerpt();
-    write(context, blocks, snapshot, excerpt, |content, out| {
-        connectors::files::restore::read_file(&excerpt.stream.meta, content, out)
-    })
-}
-
-fn write_table(
-    context: &Context,
-    blocks: &dyn Blocks,
-    snapshot: &OpenSnapshot,
-    table: &Stream,
-    format: Option<TableFormat>,
-) -> Result<(), Error> {
-    if let Some(format) = format {
-        return write_plain_table(context, blocks, snapshot, table, format);
-    }
-    write(context, blocks, snapshot, table.into(), |content, out| {
-        loop {
-            let bytes = content.fill_buf().map_err(|cause| TargetError::Content {
-                stream: table.meta.name.clone(),
-                cause,
-            })?;
-            if bytes.is_empty() {
-                return Ok(());
-            }
-            out(bytes)?;
-            let len = bytes.len();
-            content.consume(len);
-        }
-    })
-}
-
-/// Writes a table in a plain format. This also reads the schema, which has the encoding of the text.
-fn write_plain_table(
-    context: &Context,
-    blocks: &dyn Blocks,
-    snapshot: &OpenSnapshot,
-    table: &Stream,
-    format: TableFormat,
-) -> Result<(), Error> {
-    let source = &snapshot.manifest.sources[table.meta.source as usize];
-    let selection = Selection {
-        sources: vec![source.name.clone()],
-        streams: vec![table.meta.name.clone()],
-        ..Selection::default()
-    };
-    let planned = connectors::PLANNER.select(snapshot, &selection)?;
-    write_plain(context, blocks, snapshot, &planned, format)
-}
-
-/// Writes the selected tables of one source in a plain format.
-fn write_plain(
-    context: &Context,
-    blocks: &dyn Blocks,
-    snapshot: &OpenSnapshot,
-    planned: &[PlannedSource<'_>],
-    format: TableFormat,
-) -> Result<(), Error> {
-    refuse_json(context)?;
-    if format == TableFormat::Xlsx && io::stdout().is_terminal() {
-        return Err(
-            Error::usage("cannot write a workbook to the terminal: it is binary")
-                .with_hint("redirect the output: add `> FILE.xlsx`"),
-        );
-    }
-    context.log_entry.add_detail("format", format.name());
-    let target = TableTarget::new(io::stdout(), "standard output", format);
-    let (options, progress) = (ImportOptions::default(), &context.progress);
-    let targets: Vec<Box<dyn Target>> = vec![Box::new(target)];
-    for report in import::import(blocks, snapshot, planned, targets, options, progress)? {
-        print_cautions(context, &report.cautions);
-    }
-    Ok(())
-}
-
-/// Refuses `--json`: standard output is for the data.
-fn refuse_json(context: &Context) -> Result<(), Error> {
-    match context.ui.is_json() {
-        true => Err(
-            Error::usage("cannot write both JSON and data to standard output")
-                .with_hint("leave out `--json`"),
-        ),
-        false => Ok(()),
-    }
-}
-
-type Output<'a> = dyn FnMut(&[u8]) -> Result<(), TargetError> + 'a;
-
-fn write(
-    context: &Context,
-    blocks: &dyn Blocks,
-    snapshot: &OpenSnapshot,
-    excerpt: Excerpt<'_>,
-    copy: impl FnOnce(&mut dyn Content, &mut Output<'_>) -> Result<(), TargetError>,
-) -> Result<(), Error> {
-    refuse_json(context)?;
-    let mut stdout = io::stdout().lock();
-    let mut out = |bytes: &[u8]| {
-        stdout.write_all(bytes).map_err(|cause| TargetError::Io {
-            path: "standard output".into(),
-            cause,
-        })
-    };
-    let progress = &context.progress;
-    import::read(blocks, snapshot, excerpt, progress, |content| {
-        copy(content, &mut out)
-    })?;
-    stdout.flush()?;
-    Ok(())
 }

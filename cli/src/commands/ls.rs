@@ -14,8 +14,6 @@ use snapshot::disk::names::name_text;
 
 use crate::{context::Context, output::Lines};
 
-pub(super) use ls::kind;
-
 /// List the files and tables of a snapshot
 ///
 /// Prints the kind, size, time and name of each file, and the number of rows of each table. `souverain dump` accepts
@@ -61,7 +59,7 @@ fn print_file(lines: &mut Lines<'_>, name: &[u8], entry: &PathEntry) -> Result<(
         "" => ".",
         name => name,
     };
-    let (letter, kind) = kind(entry.kind);
+    let (letter, kind) = ls::kind(entry.kind);
     let file = JsonFile {
         name,
         kind,

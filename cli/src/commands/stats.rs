@@ -4,11 +4,10 @@ use std::collections::BTreeMap;
 
 use operations::{
     Error,
-    prune::other_roots,
-    text::{Printable, Size, SourceLabels},
+    stats::{self, Report},
+    text::{Printable, Size},
 };
 use serde::Serialize;
-use snapshot::prune::stats::stats;
 
 use crate::context::Context;
 
@@ -42,15 +41,7 @@ struct OfSnapshot<'a> {
 
 impl Args {
     pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
-        let store = context.open_store_to_read("stats")?;
-        let stats = stats(&store, &other_roots)?;
-        for (root, directory) in &stats.incomplete {
-            context.ui.warn(format!(
-                "the directory {directory} of the snapshot {root} is missing or damaged, so the sizes are incomplete; repair it \
-                 with `souverain pull {root}` or `souverain car import FILE`"
-            ))?;
-        }
-        let labels = SourceLabels::read(&store)?;
+        let Report { stats, labels } = stats::run(context)?;
         for snapshot in &stats.snapshots {
             let record = &snapshot.record;
             let shown = OfSnapshot {
