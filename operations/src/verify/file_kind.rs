@@ -24,15 +24,12 @@ const AGE_HEADERS: [&[u8]; 2] = [
     b"-----BEGIN AGE ENCRYPTED FILE-----",
 ];
 
-/// First bytes of a SQLite database.
-const SQLITE_HEADER: &[u8] = b"SQLite format 3\0";
-
 /// Size of the keys of a home that are plain random bytes: all but `node.key`.
 const SEED_SIZE: usize = 32;
 /// First bytes of `node.key`: an Ed25519 key in the protobuf encoding of libp2p.
 const NODE_KEY_START: [u8; 4] = [0x08, 0x01, 0x12, 0x40];
 
-/// FileKind of a file or folder.
+/// Kind of a file or folder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum FileKind {
     /// A CAR, or a file that is damaged from its first byte on.
@@ -67,7 +64,11 @@ pub(super) enum Unverifiable {
     HomeFile,
     Recipients,
     Sealed,
-    Database,
+    /// A source of an export, with the noun and the prefix of its engine.
+    Database {
+        noun: &'static str,
+        prefix: &'static str,
+    },
     Policy,
     Folder,
     Text,
@@ -110,8 +111,14 @@ impl FileKind {
         if AGE_HEADERS.iter().any(|header| start.starts_with(header)) {
             return Ok(Self::Unverifiable(Unverifiable::Sealed));
         }
-        if start.starts_with(SQLITE_HEADER) {
-            return Ok(Self::Unverifiable(Unverifiable::Database));
+        let mut engines = connectors::CONNECTORS
+            .iter()
+            .map(|connector| connector.about());
+        if let Some(about) =
+            engines.find(|about| !about.magic.is_empty() && start.starts_with(about.magic))
+        {
+            let (noun, prefix) = (about.noun, about.prefix.unwrap_or_default());
+            return Ok(Self::Unverifiable(Unverifiable::Database { noun, prefix }));
         }
         let is_text = |text: &&str| !text.is_empty() && !text.contains('\0');
         let text = std::str::from_utf8(&start).ok().filter(is_text);
@@ -205,10 +212,15 @@ impl Unverifiable {
                 "`souverain verify CID` or `souverain verify DIR` verifies the snapshot that \
                  it belongs to",
             ),
-            Self::Database => (
-                "a SQLite database, not a snapshot",
-                "`souverain export sqlite:FILE` writes it to a snapshot, and `souverain verify CID` verifies that",
-            ),
+            Self::Database { noun, prefix } => {
+                let message = format!(
+                    "cannot verify {}: it is {noun}, not a snapshot",
+                    path.display()
+                );
+                return Error::failed(message).with_hint(format!(
+                    "`souverain export {prefix}FILE` writes it to a snapshot, and `souverain verify CID` verifies that"
+                ));
+            }
             Self::Policy => (
                 "a witness policy",
                 "`souverain log verify --policy FILE` verifies a log with it",
