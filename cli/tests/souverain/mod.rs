@@ -153,12 +153,5 @@ pub(crate) fn write_tree(path: &Path) {
 
 /// Returns bytes that cannot be compressed.
 pub(crate) fn noise(len: usize) -> Vec<u8> {
-    let mut state = 7_u64;
-    let bytes = std::iter::repeat_with(|| {
-        state = state
-            .wrapping_mul(6_364_136_223_846_793_005)
-            .wrapping_add(1);
-        (state >> 56) as u8
-    });
-    bytes.take(len).collect()
+    souverain_tests::program::noise(7, len)
 }
