@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use cid::Cid;
 use network::sharing;
 use protocol::log::entry::Action;
-use serde::Serialize;
+use serde::{Deserialize, Deserializer, Serialize, de};
 use snapshot::{
     forget,
     home::Home,
@@ -20,10 +20,12 @@ use crate::{
     text::Size,
 };
 
-#[derive(Clone, Debug, clap::Args)]
+#[derive(Clone, Debug, clap::Args, Deserialize)]
+#[serde(default, rename_all = "kebab-case")]
 pub struct Options {
     /// Let at most this share of the files be unused; a smaller one frees more, and copies more data
     #[arg(long, value_name = "PERCENT", default_value = "5%", value_parser = Percentage::parse_or_zero)]
+    #[serde(deserialize_with = "read_share")]
     pub max_unused: Percentage,
     /// Also delete what interrupted exports and pulls left in the last 7 days; running commands keep their data
     #[arg(long)]
@@ -31,6 +33,10 @@ pub struct Options {
     /// Print how much would be freed, and change nothing
     #[arg(long)]
     pub dry_run: bool,
+}
+
+fn read_share<'de, D: Deserializer<'de>>(from: D) -> Result<Percentage, D::Error> {
+    Percentage::parse_or_zero(&String::deserialize(from)?).map_err(de::Error::custom)
 }
 
 impl Default for Options {

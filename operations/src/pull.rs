@@ -24,47 +24,64 @@ use crate::{
     Error, Session,
     input::{KeyOptions, OrName, SnapshotRef, peer_address, secrets},
     pin::{KuboOptions, pin_error},
+    settings::text,
 };
 
 pub use holders::pull::PeerShare;
 
 /// Snapshot to fetch, and its sources.
-#[derive(Clone, Debug, clap::Args)]
+#[derive(Clone, Debug, clap::Args, serde::Deserialize)]
 pub struct Options {
     /// Full CID of the snapshot, or its name if this home lists it
     #[arg(value_name = "CID")]
+    #[serde(deserialize_with = "text::one")]
     pub snapshot: SnapshotRef,
     #[command(flatten)]
+    #[serde(default)]
     pub sources: Sources,
     #[command(flatten)]
+    #[serde(default)]
     pub backend: KuboOptions,
     /// Fetch only this stream, a table or a file tree, to import it with the same option; can be repeated
     #[arg(long = "stream", value_name = "NAME")]
+    #[serde(default, rename = "stream")]
     pub streams: Vec<String>,
     #[command(flatten)]
+    #[serde(default)]
     pub keys: KeyOptions,
 }
 
 /// Peers and gateways that have a snapshot.
-#[derive(Clone, Debug, Default, clap::Args)]
+#[derive(Clone, Debug, Default, clap::Args, serde::Deserialize)]
+#[serde(default, rename_all = "kebab-case")]
 pub struct Sources {
     /// Fetch from the peer with this name or address, as printed by its `souverain agent run`: …/p2p/PEER; can be repeated
     ///
     /// By default, the running agent asks its own peers and its DHT. If this home already has all blocks, no peer is needed.
     #[arg(long, value_name = "NAME|MULTIADDR", value_parser = peer_address)]
+    #[serde(deserialize_with = "read_peers")]
     pub peer: Vec<OrName<Multiaddr>>,
     /// Fetch from this trustless gateway, of Souverain or any other IPFS software: https://HOST; can be repeated
     #[arg(long, value_name = "URL")]
+    #[serde(deserialize_with = "text::list")]
     pub gateway: Vec<GatewayUrl>,
     /// Follow redirects only to this gateway; `souverain serve` passes the URLs of a tenant
     #[arg(long, value_name = "URL", hide = true)]
+    #[serde(deserialize_with = "text::list")]
     pub redirect_within: Vec<GatewayUrl>,
     /// Use the private network with this key, as in Kubo's swarm.key; not possible with a running agent, which has its own
     #[arg(long, value_name = "FILE")]
     pub swarm_key: Option<PathBuf>,
     /// Limit the download, in bytes per second, such as 10MiB; not possible with a running agent, which has its own limit
     #[arg(long, value_name = "RATE", default_value = "unlimited")]
+    #[serde(deserialize_with = "text::one")]
     pub limit_download: Schedule,
+}
+
+fn read_peers<'de, D: serde::Deserializer<'de>>(
+    from: D,
+) -> Result<Vec<OrName<Multiaddr>>, D::Error> {
+    text::list_with(from, peer_address)
 }
 
 /// Result of a pull.

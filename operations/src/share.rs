@@ -13,18 +13,22 @@ use serde::Serialize;
 use snapshot::name::Name;
 use store::Store;
 
-use crate::{Error, Session, input::SnapshotRef, text::as_text};
+use crate::{Error, Session, input::SnapshotRef, settings::text, text::as_text};
 
-#[derive(Clone, Debug, clap::Args)]
+#[derive(Clone, Debug, clap::Args, serde::Deserialize)]
+#[serde(rename_all = "kebab-case")]
 pub struct Options {
     /// Snapshot: a CID, its start, a tag, or `latest` (see `souverain list --help`)
     #[arg(value_name = "CID")]
+    #[serde(deserialize_with = "text::one")]
     pub snapshot: SnapshotRef,
     /// Give access to a peer, a group, or everyone (`public`); can be repeated
     #[arg(long, value_name = "PEER|GROUP|public")]
+    #[serde(default, deserialize_with = "text::list")]
     pub with: Vec<Grantee>,
     /// Revoke the access of a peer or a group, `public` access, or `all` access; can be repeated
     #[arg(long, value_name = "PEER|GROUP|public|all")]
+    #[serde(default, deserialize_with = "text::list")]
     pub without: Vec<Grantee>,
 }
 

@@ -7,18 +7,30 @@ use snapshot::home::Home;
 use tlog::ArchiveSelection;
 
 use super::log_option::{LogOption, resolve_origin};
-use crate::{Error, Session};
+use crate::{Error, Session, settings::text};
 
-#[derive(Clone, Debug, clap::Args)]
+#[derive(Clone, Debug, clap::Args, serde::Deserialize)]
+#[serde(default, rename_all = "kebab-case")]
 pub struct Options {
     #[command(flatten)]
     pub log: LogOption,
     /// Archive entries that are at least this old, such as 12h, 90d or 1y
     #[arg(long, value_name = "AGE", default_value = "90d")]
+    #[serde(deserialize_with = "text::one")]
     pub older_than: Span,
     /// Print how many entries would be archived, and write nothing
     #[arg(long)]
     pub dry_run: bool,
+}
+
+impl Default for Options {
+    fn default() -> Self {
+        Self {
+            log: LogOption::default(),
+            older_than: Span::new().days(90),
+            dry_run: false,
+        }
+    }
 }
 
 /// CAR file with the entries `from` to `to`, both included.

@@ -5,12 +5,14 @@ use std::{io::Write, path::PathBuf};
 use serde::Serialize;
 
 use super::log_option::LogOption;
-use crate::{Error, Session, input::SnapshotRef, output_file::OutputFile};
+use crate::{Error, Session, input::SnapshotRef, output_file::OutputFile, settings::text};
 
-#[derive(Clone, Debug, clap::Args)]
+#[derive(Clone, Debug, clap::Args, serde::Deserialize)]
+#[serde(rename_all = "kebab-case")]
 pub struct Options {
     /// Number of the entry, or a snapshot for the latest entry about it
     #[arg(value_name = "CID|SEQ")]
+    #[serde(deserialize_with = "text::one")]
     pub entry: EntryRef,
     /// With a CID: prove its latest entry with this action, such as `export`
     #[arg(long, value_name = "ACTION")]
@@ -19,6 +21,7 @@ pub struct Options {
     #[arg(short, long, value_name = "FILE")]
     pub output: Option<PathBuf>,
     #[command(flatten)]
+    #[serde(default)]
     pub log: LogOption,
 }
 
