@@ -344,6 +344,7 @@ fn kind(error: &PullError) -> FailureKind {
         PullError::Missing { .. } | PullError::NoProvider { .. } => FailureKind::Missing,
         PullError::Unreachable { .. } => FailureKind::Unreachable,
         PullError::NotSnapshot { .. } | PullError::Node { .. } => FailureKind::Unverified,
+        PullError::Store(store::StoreError::OverQuota { .. }) => FailureKind::OverQuota,
         _ => FailureKind::Other,
     }
 }

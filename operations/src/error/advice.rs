@@ -10,6 +10,8 @@ pub const OTHER_COPY: &str = "`souverain verify --all --repair` repairs a home f
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ErrorKind {
     Failed,
+    /// A failure because the home has reached its quota.
+    OverQuota,
     Usage,
     /// Data does not match its CID, hash or signature.
     Unverified,
@@ -42,6 +44,11 @@ pub const NO_HINT: Advice = Advice {
 
 pub fn failed(hint: impl Into<String>) -> Advice {
     advice(ErrorKind::Failed, hint)
+}
+
+pub fn over_quota() -> Advice {
+    let hint = "earlier snapshots are intact; ask the operator for a larger quota, or run `souverain prune --leftovers`, which deletes the data of failed exports and forgotten snapshots";
+    advice(ErrorKind::OverQuota, hint)
 }
 
 pub fn usage(hint: impl Into<String>) -> Advice {

@@ -111,7 +111,7 @@ impl Error {
     /// Converts a failure to an interruption if the user asked to stop. `is_resumable` is true if the next run can continue
     /// this one.
     pub fn interrupted_if(self, interrupted: &AtomicBool, is_resumable: bool) -> Self {
-        if self.kind != ErrorKind::Failed || !interrupted.load(Ordering::Relaxed) {
+        if !self.is_failure() || !interrupted.load(Ordering::Relaxed) {
             return self;
         }
         Self::new(ErrorKind::Interrupted, "interrupted").with_hint(if is_resumable {
@@ -135,7 +135,17 @@ impl Error {
 
     /// Returns true if the work failed, and neither the command line nor the data is known to be wrong.
     pub fn is_failure(&self) -> bool {
-        self.kind == ErrorKind::Failed
+        matches!(self.kind, ErrorKind::Failed | ErrorKind::OverQuota)
+    }
+
+    /// Returns true if the work failed because the home has reached its quota.
+    pub fn is_over_quota(&self) -> bool {
+        self.kind == ErrorKind::OverQuota
+    }
+
+    /// Returns true if the user asked to stop: see [`Error::interrupted_if`].
+    pub fn is_interrupted(&self) -> bool {
+        self.kind == ErrorKind::Interrupted
     }
 
     /// Returns true if data does not match its CID, hash or signature.
@@ -153,7 +163,10 @@ impl Error {
 
     pub fn exit_code(&self) -> u8 {
         match self.kind {
-            ErrorKind::Failed | ErrorKind::BrokenPipe | ErrorKind::Interrupted => EXIT_FAILED,
+            ErrorKind::Failed
+            | ErrorKind::OverQuota
+            | ErrorKind::BrokenPipe
+            | ErrorKind::Interrupted => EXIT_FAILED,
             ErrorKind::Usage => EXIT_USAGE,
             ErrorKind::Unverified => EXIT_UNVERIFIED,
             ErrorKind::Bug => EXIT_BUG,

@@ -10,7 +10,7 @@ use network::{
 };
 use snapshot::federation::{FederationError, InviteError};
 
-use crate::error::advice::{Advice, Explain, NO_HINT, failed, unverified, usage};
+use crate::error::advice::{Advice, Explain, NO_HINT, failed, over_quota, unverified, usage};
 
 const NOT_SHARED: &str = "on the node that has the snapshot, run `souverain share CID --with PEER`; `souverain agent status` \
      prints the PEER of this node. A gateway serves only snapshots that are shared with `public`";
@@ -139,7 +139,8 @@ impl Explain for ControlError {
                 FailureKind::Unreachable => failed(NOT_THERE),
                 FailureKind::Missing => failed(NOT_SHARED),
                 FailureKind::Unverified => unverified(OTHER_CID),
-                FailureKind::OverQuota | FailureKind::Other => NO_HINT,
+                FailureKind::OverQuota => over_quota(),
+                FailureKind::Other => NO_HINT,
             },
             Self::Io(_) | Self::Unexpected => {
                 failed("check the agent with `souverain agent status`, and restart it if it hangs")

@@ -21,7 +21,8 @@ use tlog::statement::migration::StatementError;
 
 use crate::{
     error::advice::{
-        Advice, Explain, LATER_VERSION, MAKE_ROOM, NO_HINT, OTHER_COPY, failed, unverified, usage,
+        Advice, Explain, LATER_VERSION, MAKE_ROOM, NO_HINT, OTHER_COPY, failed, over_quota,
+        unverified, usage,
     },
     text::{Printable, Size},
 };
@@ -45,9 +46,7 @@ impl Explain for StoreError {
                 "free some disk space and run the same command again; data that is already stored is kept",
             ),
             Self::Schema { .. } => failed(LATER_VERSION),
-            Self::OverQuota { .. } => failed(
-                "earlier snapshots are intact; ask the operator for a larger quota, or run `souverain prune --leftovers`, which deletes the data of failed exports and forgotten snapshots",
-            ),
+            Self::OverQuota { .. } => over_quota(),
             Self::LogFull { .. } => failed(MAKE_ROOM),
             Self::ArchiveMissing { last, root, .. } => failed(format!(
                 "put the archive back in its place: its CID is {root}. `souverain log show --from {}` shows the entries after it",
