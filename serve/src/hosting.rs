@@ -5,7 +5,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use operations::plan::Schedule;
+use operations::plan::{self, Schedule};
 use protocol::log::entry::Action;
 use rustix::fs::{FlockOperation, flock};
 use snapshot::{
@@ -215,8 +215,7 @@ pub(crate) fn set_plan(
         ));
     }
     if plan.is_some() {
-        (service.program.check_plans)(&text)
-            .map_err(|failure| ServeError::Refused(Refusal::Invalid, failure))?;
+        plan::parse(&text).map_err(|error| ServeError::Refused(Refusal::Invalid, error.into()))?;
     }
     service.record(&tenant.home, &[entry])?;
     // The file can be a link into a repository of settings.
@@ -232,7 +231,7 @@ fn authorize(
     caller: &Token,
     tenant: &Tenant,
     old: Option<&Plan>,
-    settings: PlanSettings,
+    mut settings: PlanSettings,
 ) -> Result<Plan> {
     if settings.sources.is_empty() {
         return Err(Refusal::Invalid.with(
@@ -246,6 +245,11 @@ fn authorize(
     let is_restricted = access.is_ok() && old.is_none_or(|old| old.is_restricted);
     if !caller.is_operator() {
         access?;
+        for (_, options) in settings.stages() {
+            options.require_all_for_tenants()?;
+            // An empty value would remove a setting of the operator.
+            options.retain_common();
+        }
     }
     let (new, old) = (
         Export::of_plan(&settings),
@@ -263,11 +267,11 @@ fn check_scopes(caller: &Token, plan: &PlanSettings) -> Result<()> {
     let needs = [
         (Scope::Run, plan.schedule.is_some()),
         (Scope::Share, plan.agent),
-        (Scope::Pin, plan.pin != Default::default()),
+        (Scope::Pin, plan.pin.has_one_for_tenants()),
         // A tag puts snapshots under the rules of the plan with that name.
         (
             Scope::Forget,
-            plan.forget != Default::default() || !plan.export.tag.is_empty(),
+            plan.forget.has_one_for_tenants() || plan.export.is_set("tag"),
         ),
     ];
     needs

@@ -1,7 +1,7 @@
 //! `souverain serve`: runs the commands of many homes, on request and by schedule, and reports problems.
 //!
 //! Homes stay the only source of truth for plans, snapshots and logs. Everything else is in one SQLite database, so that a
-//! killed server loses nothing. Modules depend only on those to their left: `plans`, `tenants`, `service`, `tokens`, `snapshots`,
+//! killed server loses nothing. Modules depend only on those to their left: `options`, `plans`, `tenants`, `service`, `tokens`, `snapshots`,
 //! `jobs`, `tasks`, `alerts`, `http`, `api`, `server`, `admin`.
 
 pub mod admin;
@@ -19,6 +19,7 @@ mod jobs;
 mod logs;
 mod metrics;
 mod monitor;
+mod options;
 pub mod plans;
 mod process;
 mod runner;
@@ -34,15 +35,20 @@ pub mod tokens;
 pub use admin::hosted;
 pub use api::description;
 pub use error::{Failure, Refusal, ServeError};
+pub use jobs::work::Work;
 pub use metrics::{ALERT_RULES, DASHBOARD, describe_metrics};
 pub use server::Server;
-pub use service::{LastStart, Program, Service};
+pub use service::{LastStart, Service};
 pub use time::Time;
 
-/// Decodes the body of a request for a job, and returns the arguments of its command. For fuzzing.
+/// Decodes the body of a request for a job, and returns the standard input of the job. For fuzzing, so it also decodes the
+/// body as such an input.
 #[must_use]
-pub fn job_arguments(body: &[u8]) -> Option<Vec<String>> {
+pub fn job_input(body: &[u8]) -> Option<String> {
+    let _ = jobs::work::Message::read(body).and_then(|message| message.work());
     let request: jobs::JobRequest = http::input::decode(body).ok()?;
     request.check_syntax().ok()?;
-    Some(request.arguments(&tenants::Tenant::default()))
+    let message = request.message(&tenants::Tenant::default(), false);
+    let _ = message.work();
+    serde_json::to_string(&message).ok()
 }

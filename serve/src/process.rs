@@ -5,7 +5,7 @@
 
 use std::{
     fs::{self, File},
-    io::{self, BufRead, BufReader, Read, Seek, SeekFrom},
+    io::{self, BufRead, BufReader, Read, Seek, SeekFrom, Write},
     os::unix::process::CommandExt,
     path::PathBuf,
     process::Command,
@@ -16,6 +16,7 @@ use rustix::{
     fs::{FlockOperation, flock},
     process::{Pid, Signal, kill_process, kill_process_group},
 };
+use serde::Serialize;
 use serde_json::Value;
 use store::{Disk, private_file};
 
@@ -44,6 +45,16 @@ impl Process {
             Err(cause) if cause.kind() != io::ErrorKind::NotFound => Err(at(&self.0)(cause)),
             _ => Ok(()),
         }
+    }
+
+    /// Returns a file in the prepared directory with a message in JSON. Unlike a pipe, it outlives the server.
+    pub(crate) fn input(&self, message: &impl Serialize) -> Result<File> {
+        let write = || {
+            let mut file = tempfile::tempfile_in(&self.0)?;
+            file.write_all(&serde_json::to_vec(message)?)?;
+            file.rewind().map(|()| file)
+        };
+        write().map_err(at(&self.0))
     }
 
     /// Starts the program as the job `id`, in a prepared directory.

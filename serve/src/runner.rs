@@ -8,7 +8,6 @@ use std::{
     time::{Duration, Instant},
 };
 
-use network::fetch::GatewayUrl;
 use protocol::log::entry::Outcome;
 use snapshot::home::Home;
 
@@ -137,23 +136,18 @@ fn start(service: &Service, job: &Job) -> Result<()> {
     }
     let is_operator = token.is_some_and(|token| token.is_operator());
     let is_confined = jobs::authorize(service, &tenant, &job.request, is_operator)?;
-    let (process, mut command, mut arguments) = (
-        job.process(service),
-        service.command(&tenant),
-        job.request.arguments(&tenant),
+    let (process, mut command) = (job.process(service), service.command(&tenant));
+    let (arguments, message) = (
+        ["job".to_owned()],
+        job.request.message(&tenant, is_operator),
     );
-    if !is_operator && matches!(job.request, JobRequest::Pull { .. }) {
-        // The gateways of the job are among these, so the list is empty only if it has none.
-        let urls = tenant.settings.urls.iter();
-        let gateways = urls.filter_map(|url| url.parse::<GatewayUrl>().ok());
-        arguments.splice(1..1, gateways.map(|url| format!("--redirect-within={url}")));
-    }
     command.args(job.token.iter().map(|id| format!("--actor={id}")));
     process.prepare()?;
+    command.stdin(process.input(&message)?);
     tracing::info!(
         tenant = job.tenant,
         job = job.id,
-        command = arguments[0],
+        command = message.command,
         "starting a job"
     );
     if !is_confined {
@@ -169,7 +163,7 @@ fn start(service: &Service, job: &Job) -> Result<()> {
             .iter()
             .flat_map(|root| ["--within".as_ref(), root.as_os_str()]),
     );
-    paths.extend([tenant.home.clone(), service.program.path.clone()]);
+    paths.extend([tenant.home.clone(), service.program.clone()]);
     paths.extend(copies::paths(&tenant));
     confine::within(&paths, || process.start(command, &job.id, &arguments))
 }
@@ -242,20 +236,21 @@ fn follow(service: &Service, mut job: Job) {
 /// Reads the output of an ended command. The job stays in the state `Running` if a signal ended the command.
 fn read_results(process: &Process, job: &mut Job) {
     let (mut results, mut size) = (VecDeque::new(), 0);
+    let (mut is_interrupted, mut is_over_quota) = (false, false);
     (job.warnings, job.results_omitted) = (0, 0);
     for object in process.objects() {
         let kind = object["type"].as_str().unwrap_or_default();
         match kind {
             "job_done" => job.state = JobState::Done,
+            "job_interrupted" => is_interrupted = true,
+            "job_over_quota" => is_over_quota = true,
             "warning" => job.warnings += 1,
             "exported" | "anonymized" => job.snapshot = object["cid"].as_str().map(str::to_owned),
             _ => {}
         }
-        if let Some(failure) =
-            process::failure(&object).filter(|failure| failure.error != "interrupted")
-        {
+        if let Some(failure) = process::failure(&object).filter(|_| !is_interrupted) {
             let reason = match object["exit"].as_u64() {
-                Some(1) if failure.error.contains("exceed its quota") => Reason::Quota,
+                Some(1) if is_over_quota => Reason::Quota,
                 Some(1) => Reason::Error,
                 Some(2) => Reason::Usage,
                 Some(3) => Reason::Damage,

@@ -144,9 +144,7 @@ pub(crate) fn check(service: &Service) -> Result<Vec<(String, Failure)>> {
     }
     let check = |tenant: &Tenant| {
         let explain = |error: crate::ServeError| error.failure();
-        (service.program.check_plans)(
-            &read_text(&tenant.home.join(plans::FILE)).map_err(explain)?,
-        )?;
+        operations::plan::parse(&read_text(&tenant.home.join(plans::FILE)).map_err(explain)?)?;
         tenant.problem.clone().map_or(Ok(()), Err)?;
         let mut plans = tenant.plans.keys().filter(|_| !tenant.settings.suspended);
         plans

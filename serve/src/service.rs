@@ -11,9 +11,9 @@ use serde::{Deserialize, Serialize};
 use snapshot::home::Home;
 use store::Disk;
 use tlog::{Event, OwnLog, now_ms};
+use uuid::Uuid;
 
 use crate::{
-    Failure,
     config::{Config, parse_toml, read_text},
     database::Database,
     error::{Refusal, Result, at},
@@ -32,22 +32,13 @@ const ENVIRONMENT: [&str; 6] = [
     "SSL_CERT_DIR",
 ];
 
-/// The command line, which runs the jobs.
-#[derive(Clone, Debug)]
-pub struct Program {
-    pub path: PathBuf,
-    /// Id of this process in the log.
-    pub session: [u8; 16],
-    /// Checks the text of `plans.toml`.
-    pub check_plans: fn(&str) -> Result<(), Failure>,
-    /// Checks the arguments of a command.
-    pub check_arguments: fn(&[String]) -> Result<(), Failure>,
-}
-
 pub struct Service {
     pub config: Config,
     pub tenants: Tenants,
-    pub(crate) program: Program,
+    /// Path of this program, which runs the jobs.
+    pub(crate) program: PathBuf,
+    /// Id of this process in the log.
+    session: Uuid,
     pub(crate) database: Database,
     /// Tells the runner that a job may be ready to start.
     pub(crate) wake: (Sender<()>, Receiver<()>),
@@ -71,7 +62,7 @@ impl LastStart {
 
 impl Service {
     /// Opens the state in `HOME/serve`, or creates it.
-    pub fn open(home: &Home, config: Config, program: Program) -> Result<Self> {
+    pub fn open(home: &Home, config: Config, session: Uuid) -> Result<Self> {
         let create = |path: &Path| {
             Disk::default()
                 .create_dir(path)
@@ -97,7 +88,8 @@ impl Service {
         Ok(Self {
             config,
             tenants,
-            program,
+            program: std::env::current_exe()?,
+            session,
             database,
             wake: bounded(1),
         })
@@ -147,7 +139,7 @@ impl Service {
 
     /// Returns a command line for the home of a tenant.
     pub(crate) fn command(&self, tenant: &Tenant) -> Command {
-        let mut command = Command::new(&self.program.path);
+        let mut command = Command::new(&self.program);
         if tenant.name != OWN_TENANT {
             let inherited = ENVIRONMENT
                 .iter()
@@ -180,7 +172,7 @@ impl Service {
         let home = Home::open(home)?;
         let has_followers = tlog::confirm_log(&home)?;
         tlog::check_disk_space(&home)?;
-        OwnLog::new(&home, self.program.session).record(now_ms(), events)?;
+        OwnLog::new(&home, self.session.into_bytes()).record(now_ms(), events)?;
         if has_followers && !events.is_empty() {
             self.report(
                 "submit new log entries",

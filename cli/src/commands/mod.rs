@@ -18,6 +18,7 @@ mod group;
 mod home;
 mod import;
 mod init;
+mod job;
 mod list;
 mod log;
 mod ls;
@@ -120,6 +121,9 @@ pub(crate) enum Command {
     Token(serve::token::Command),
     #[command(subcommand)]
     Alert(serve::alert::Command),
+    /// Run a job of `souverain serve`, with its options as JSON on standard input
+    #[command(hide = true)]
+    Job,
     Quickstart(quickstart::Args),
     Completions(completions::Args),
     Man(man::Args),
@@ -142,11 +146,6 @@ impl Command {
     }
 
     pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
-        let program = || {
-            serve::program(context, |words| {
-                check_arguments(words).map_err(serve::failure)
-            })
-        };
         match self {
             Self::Init(args) => args.run(context),
             Self::Export(args) => args.run(context),
@@ -183,28 +182,16 @@ impl Command {
             Self::Pin(command) => command.run(context),
             Self::Log(command) => command.run(context),
             Self::Agent(command) => command.run(context),
-            Self::Serve(args) => args.run(context, program()?),
-            Self::Tenant(command) => command.run(context, program()?),
-            Self::Token(command) => command.run(context, program()?),
-            Self::Alert(command) => command.run(context, program()?),
+            Self::Serve(args) => args.run(context),
+            Self::Tenant(command) => command.run(context),
+            Self::Token(command) => command.run(context),
+            Self::Alert(command) => command.run(context),
+            Self::Job => job::run(context),
             Self::Quickstart(args) => args.run(context),
             Self::Completions(args) => args.run(context, Arguments::command()),
             Self::Man(args) => args.run(context, Arguments::command()),
         }
     }
-}
-
-/// Checks the arguments of a job before it waits in the queue.
-fn check_arguments(words: &[String]) -> Result<(), Error> {
-    let parsed = Arguments::command()
-        .no_binary_name(true)
-        .try_get_matches_from(words);
-    parsed.map(drop).map_err(|error| {
-        Error::usage(plan::first_paragraph(&error)).with_hint(format!(
-            "`souverain help {}` describes the options",
-            words[0]
-        ))
-    })
 }
 
 #[cfg(test)]

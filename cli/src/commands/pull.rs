@@ -16,7 +16,7 @@ use crate::context::Context;
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     #[command(flatten)]
-    options: pull::Options,
+    pub(super) options: pull::Options,
 }
 
 impl Args {

@@ -4,9 +4,9 @@ use operations::plan::Schedule;
 use serve::plans;
 
 pub(crate) fn run(input: &[u8]) {
-    if let Some(arguments) = serve::job_arguments(input) {
-        let options = arguments.iter().skip(2).take_while(|word| *word != "--");
-        assert!(options.into_iter().all(|word| word.starts_with("--") && !word.starts_with("--identity")) || arguments[1] == "--");
+    if let Some(message) = serve::job_input(input) {
+        // In a text, the quotes would be escaped.
+        assert!(![r#"{"identity":"#, r#","identity":"#].iter().any(|member| message.contains(member)));
     }
     let text = String::from_utf8_lossy(input);
     let _ = Schedule::new(&text, None);

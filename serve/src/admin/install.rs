@@ -8,7 +8,7 @@ use std::{
     path::PathBuf,
 };
 
-use operations::{Error, Session};
+use operations::{Error, Session, text::unit_quoted};
 use snapshot::disk::durable_file;
 
 use super::options::ServerOptions;
@@ -167,13 +167,4 @@ fn quoted(words: &[impl AsRef<OsStr>]) -> Result<String, Error> {
         .collect::<Option<Vec<_>>>()
         .ok_or_else(|| Error::usage("a path cannot be in a unit: it is not plain UTF-8"))?
         .join(" "))
-}
-
-fn unit_quoted(word: &str) -> String {
-    let escaped = word.replace('\\', "\\\\").replace('"', "\\\"");
-    let escaped = escaped.replace('%', "%%").replace('$', "$$");
-    match escaped == word && !word.contains([' ', '\'', ';']) {
-        true => escaped,
-        false => format!("\"{escaped}\""),
-    }
 }

@@ -11,7 +11,7 @@ use operations::{Error, Session, text::Printable};
 use serde::Serialize;
 
 pub use self::options::{Location, ServerOptions};
-use crate::{Failure, Program, Server, Service, alerts, server, tenants::databases::Databases};
+use crate::{Failure, Server, Service, alerts, server, tenants::databases::Databases};
 
 /// Contents of a valid configuration.
 #[derive(Debug, Serialize)]
@@ -22,13 +22,9 @@ pub struct Counts {
 }
 
 /// Starts a server. One for tenants creates its own home if that is missing.
-pub fn start(
-    session: &Session,
-    options: &ServerOptions,
-    program: Program,
-) -> Result<Server, Error> {
+pub fn start(session: &Session, options: &ServerOptions) -> Result<Server, Error> {
     options.location.create_home_for_tenants(session)?;
-    let service = options.open(session, program)?;
+    let service = options.open(session)?;
     if service.config.tenants.is_none()
         && let Some(directory) = service.tenants_directory()
     {

@@ -9,7 +9,7 @@ use std::{
 use operations::{Error, Session};
 use snapshot::home::{Home, InitOptions};
 
-use crate::{Program, Service, config::Config};
+use crate::{Service, config::Config};
 
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct Location {
@@ -74,11 +74,11 @@ pub struct ServerOptions {
 }
 
 impl Location {
-    pub fn open(&self, session: &Session, program: Program) -> Result<Service, Error> {
+    pub fn open(&self, session: &Session) -> Result<Service, Error> {
         Ok(Service::open(
             &session.open_home()?,
             self.config(session)?,
-            program,
+            session.id,
         )?)
     }
 
@@ -109,7 +109,7 @@ impl Location {
 }
 
 impl ServerOptions {
-    pub fn open(&self, session: &Session, program: Program) -> Result<Service, Error> {
+    pub fn open(&self, session: &Session) -> Result<Service, Error> {
         let mut config = self.location.config(session)?;
         config.listen = self.listen.clone().unwrap_or(config.listen);
         config.hosts = Some(self.host.clone())
@@ -118,7 +118,7 @@ impl ServerOptions {
         config.tls_cert = self.tls_cert.clone().or(config.tls_cert);
         config.tls_key = self.tls_key.clone().or(config.tls_key);
         config.jobs = self.jobs.unwrap_or(config.jobs);
-        Ok(Service::open(&session.open_home()?, config, program)?)
+        Ok(Service::open(&session.open_home()?, config, session.id)?)
     }
 
     /// Returns the options for a command in another directory.

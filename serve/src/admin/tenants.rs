@@ -12,7 +12,7 @@ use tlog::{OwnLog, now_ms};
 
 use super::{Location, warn_of_databases};
 use crate::{
-    Program, Service, hosting,
+    Service, hosting,
     tenants::{Tenant, TenantSettings, databases::Databases},
 };
 
@@ -78,13 +78,12 @@ impl Changes {
 pub fn add(
     session: &Session,
     location: &Location,
-    program: Program,
     name: &str,
     recipients: Vec<String>,
     changes: &Changes,
 ) -> Result<Arc<Tenant>, Error> {
     location.create_home_for_tenants(session)?;
-    let service = location.open(session, program)?;
+    let service = location.open(session)?;
     let settings = changes.apply(TenantSettings::default())?;
     hosting::add_tenant(&service, None, name, recipients, settings)?;
     review(session, &service, name)

@@ -106,6 +106,7 @@ pub fn description() -> String {
         .into_iter()
         .flatten()
     {
+        merge_parts(variant);
         variant["additionalProperties"] = json!(false);
     }
     components["securitySchemes"]["token"] = json!({ "type": "http", "scheme": "bearer" });
@@ -137,6 +138,19 @@ pub fn description() -> String {
         }
     }
     format!("{document:#}\n")
+}
+
+/// Replaces the parts of a schema with flattened options by their properties. Each part would refuse those of the others.
+fn merge_parts(schema: &mut Value) {
+    let parts = schema.as_object_mut().and_then(|all| all.remove("allOf"));
+    for part in parts.iter().filter_map(Value::as_array).flatten() {
+        schema["type"] = json!("object");
+        for (name, property) in part["properties"].as_object().into_iter().flatten() {
+            schema["properties"][name] = property.clone();
+        }
+        let required = [&schema["required"], &part["required"]].map(Value::as_array);
+        schema["required"] = required.into_iter().flatten().flatten().cloned().collect();
+    }
 }
 
 async fn scrape(caller: Caller, headers: HeaderMap) -> Result<impl IntoResponse> {

@@ -188,7 +188,7 @@ fn databases(caller: &Caller) -> Result<Databases> {
     }
 }
 
-/// Adds the warnings, and hides the operator's commands from others: they often contain secret URLs.
+/// Adds the warnings, and hides the operator's options and commands from others. Commands often contain secret URLs.
 fn visible(
     caller: &Caller,
     databases: &Databases,
@@ -198,6 +198,9 @@ fn visible(
     plan.warnings = databases.warnings(tenant, &plan.name);
     if !caller.token.is_operator() {
         (plan.settings.before, plan.settings.after) = (None, None);
+        for (_, options) in plan.settings.stages() {
+            options.retain_common();
+        }
     }
     plan
 }

@@ -5,6 +5,7 @@
 
 use std::{io, path::PathBuf, thread};
 
+use connectors::CONNECTORS;
 use landlock::{
     ABI, Access, AccessFs, Ruleset, RulesetAttr, RulesetCreatedAttr, RulesetError, RulesetStatus,
     path_beneath_rules,
@@ -15,7 +16,7 @@ use crate::error::Result;
 /// First version that can allow moves between directories.
 const VERSION: ABI = ABI::V2;
 /// Programs, libraries, certificates, and the files for looking up names.
-const SYSTEM: [&str; 21] = [
+const SYSTEM: [&str; 19] = [
     "/usr",
     "/bin",
     "/lib",
@@ -32,8 +33,6 @@ const SYSTEM: [&str; 21] = [
     "/etc/nsswitch.conf",
     "/etc/passwd",
     "/etc/pki/ca-trust",
-    "/etc/postgresql",
-    "/etc/postgresql-common",
     "/etc/resolv.conf",
     "/etc/ssl/certs",
     "/etc/perl",
@@ -60,11 +59,17 @@ pub(crate) fn is_supported() -> bool {
 }
 
 fn restrict(paths: &[PathBuf]) -> Result<RulesetStatus, RulesetError> {
+    let of_engines = CONNECTORS
+        .iter()
+        .flat_map(|connector| connector.about().system_paths);
     // Even a reader of SQLite creates files beside the database.
     let rules = Ruleset::default()
         .handle_access(AccessFs::from_all(VERSION))?
         .create()?
-        .add_rules(path_beneath_rules(SYSTEM, AccessFs::from_read(VERSION)))?
+        .add_rules(path_beneath_rules(
+            SYSTEM.iter().chain(of_engines),
+            AccessFs::from_read(VERSION),
+        ))?
         .add_rules(path_beneath_rules(
             paths.iter().chain([&"/dev/null".into()]),
             AccessFs::from_all(VERSION),

@@ -3,6 +3,7 @@
 pub(crate) mod confine;
 mod request;
 pub(crate) mod usage;
+pub(crate) mod work;
 
 use protocol::log::entry::Action;
 use serde::{Deserialize, Serialize};
@@ -11,7 +12,7 @@ use utoipa::ToSchema;
 
 pub(crate) use self::request::{JobRequest, parse_cid};
 use crate::{
-    Failure, ServeError, Service, Time,
+    Failure, Service, Time,
     database::{Record, Tables},
     error::{Refusal, Result, not_found},
     process::Process,
@@ -181,15 +182,25 @@ pub(crate) fn submit(
         return Ok(job);
     }
     request.check_syntax()?;
-    if matches!(request, JobRequest::Forget { prune: true, .. }) {
+    if matches!(&request, JobRequest::Forget { options, .. } if options.is_set("prune")) {
         caller.require(Scope::Prune)?;
     }
     authorize(service, tenant, &request, caller.is_operator())?;
     if let Some(export) = request.export() {
         Databases::of(&service.tenants)?.admit(caller.asker(), tenant, &export, None)?;
     }
-    (service.program.check_arguments)(&request.arguments(tenant))
-        .map_err(|failure| ServeError::Refused(Refusal::Invalid, failure))?;
+    let message = request.message(tenant, caller.is_operator());
+    message.work().map_err(|error| {
+        let command = if request.scope() == Scope::Log {
+            "log"
+        } else {
+            &message.command
+        };
+        Refusal::Invalid.with(
+            error,
+            format!("`souverain help {command}` describes the options"),
+        )
+    })?;
     if request.is_change() {
         // The command adds the entry. This only shows that it can.
         service.record(&tenant.home, &[])?;
@@ -237,8 +248,10 @@ pub(crate) fn authorize(
     let is_restricted = match request {
         JobRequest::Run { plan, .. } => tenant.plans[plan].is_restricted,
         // Such snapshots would count as runs of the plan, and make it forget the real ones.
-        JobRequest::Export { options, .. }
-            if options.tag.iter().any(|tag| tenant.plans.contains_key(tag)) =>
+        _ if request
+            .tags()
+            .iter()
+            .any(|tag| tenant.plans.contains_key(*tag)) =>
         {
             return Err(Refusal::Conflict.with(
                 "a tag is the name of a plan",
@@ -257,6 +270,9 @@ pub(crate) fn authorize(
     };
     if is_restricted {
         service.tenants.check_access(tenant, &resources)?;
+    }
+    if !is_operator {
+        request.require_all_for_tenants()?;
     }
     Ok(is_restricted && !resources.sources.is_empty())
 }
@@ -298,6 +314,34 @@ pub(crate) fn cancel(service: &Service, caller: &Token, job: Job) -> Result<Job>
 mod tests {
     use super::*;
     use crate::{database::Database, time::new_id};
+
+    #[test]
+    fn requests_that_earlier_releases_stored_keep_their_members() {
+        let cid = "bafybeigdyrzt5sfp7udm7hu76uh7y26nf3efuylqabf3oclgtqy55fbzdi";
+        for stored in [
+            r#"{"command":"export","sources":["/a"],"whole_database":false,"dry_run":true,"options":{"tag":["t"],"exclude":[],"table":[],
+                "exclude_table":[],"tenant":null,"tenant_schema":null,"shared":[],"files":[],"map":null,"skip_unreadable":false,"reread_every":"30d"}}"#,
+            r#"{"command":"run","plan":"p","accept_smaller":true,"accept_gap":false}"#,
+            r#"{"command":"verify","snapshot":null,"sample":"5%"}"#,
+            r#"{"command":"pull","snapshot":"CID","peer":["friend"],"gateway":[]}"#,
+            r#"{"command":"share","snapshot":"CID","with":["public"],"without":[]}"#,
+            r#"{"command":"pin","snapshot":"CID","options":{"backend":null,"pin_service":"s"}}"#,
+            r#"{"command":"forget","snapshot":null,"tag":"t","all":false,"prune":true,"dry_run":false,"rules":{"keep_last":3,
+                "keep_hourly":null,"keep_daily":null,"keep_weekly":null,"keep_monthly":null,"keep_yearly":null,"keep_within":"30d"}}"#,
+            r#"{"command":"prune","leftovers":true,"dry_run":false}"#,
+            r#"{"command":"anonymize","source":"sqlite:/a","rules":"r","tenant":"id=1","tenant_schema":null,"whole_database":false,
+                "to":[],"dry_run":false}"#,
+            r#"{"command":"prove","entry":"7"}"#,
+            r#"{"command":"archive_log","older_than":null}"#,
+        ] {
+            let stored: Value = serde_json::from_str(&stored.replace("CID", cid)).unwrap();
+            let request = JobRequest::deserialize(&stored).unwrap();
+            assert_eq!(serde_json::json!(request), stored);
+            request.require_all_for_tenants().unwrap();
+            let input = serde_json::to_vec(&request.message(&Tenant::default(), false)).unwrap();
+            work::Work::read(&input[..]).unwrap();
+        }
+    }
 
     #[test]
     fn keeps_the_last_thousand_jobs_of_each_tenant_and_all_unfinished_ones() {

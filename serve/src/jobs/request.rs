@@ -1,15 +1,27 @@
-//! Commands that can run as jobs, and their arguments.
+//! Requests for jobs, as the API has them.
 
 use cid::Cid;
+use network::fetch::GatewayUrl;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use snapshot::name::Name;
 use utoipa::ToSchema;
 
+use super::work::Message;
 use crate::{
     error::{Refusal, Result, not_found},
-    plans::{ExportOptions, KeepRules, PinOptions, row_filter},
-    tenants::{Tenant, access::Resources, databases::Export},
+    options::{
+        Options,
+        groups::{
+            AnonymizeOptions, ArchiveOptions, ExportOptions, ForgetOptions, KeepRules, PinOptions,
+            ProveOptions, PruneOptions, PullOptions, RunOptions, ShareOptions, VerifyOptions,
+        },
+    },
+    tenants::{
+        Tenant,
+        access::{self, Resources},
+        databases::Export,
+    },
     tokens::Scope,
 };
 
@@ -31,33 +43,31 @@ pub(crate) enum JobRequest {
     #[schema(title = "RunJob")]
     Run {
         plan: String,
-        #[serde(default)]
-        accept_smaller: bool,
-        /// Confirms the clock, so that the plan forgets old snapshots despite a gap between exports.
-        #[serde(default)]
-        accept_gap: bool,
+        #[serde(flatten)]
+        #[schema(inline)]
+        options: RunOptions,
     },
     /// Verifies one snapshot, or all. A home without an identity verifies the encrypted blocks.
     #[schema(title = "VerifyJob")]
     Verify {
         snapshot: Option<String>,
-        sample: Option<String>,
+        #[serde(flatten)]
+        #[schema(inline)]
+        options: VerifyOptions,
     },
     #[schema(title = "PullJob")]
     Pull {
         snapshot: String,
-        #[serde(default)]
-        peer: Vec<String>,
-        #[serde(default)]
-        gateway: Vec<String>,
+        #[serde(flatten)]
+        #[schema(inline)]
+        options: PullOptions,
     },
     #[schema(title = "ShareJob")]
     Share {
         snapshot: String,
-        #[serde(default)]
-        with: Vec<String>,
-        #[serde(default)]
-        without: Vec<String>,
+        #[serde(flatten)]
+        #[schema(inline)]
+        options: ShareOptions,
     },
     #[schema(title = "PinJob")]
     Pin {
@@ -70,20 +80,15 @@ pub(crate) enum JobRequest {
         snapshot: Option<String>,
         #[serde(default)]
         rules: KeepRules,
-        tag: Option<String>,
-        #[serde(default)]
-        all: bool,
-        #[serde(default)]
-        prune: bool,
-        #[serde(default)]
-        dry_run: bool,
+        #[serde(flatten)]
+        #[schema(inline)]
+        options: ForgetOptions,
     },
     #[schema(title = "PruneJob")]
     Prune {
-        #[serde(default)]
-        leftovers: bool,
-        #[serde(default)]
-        dry_run: bool,
+        #[serde(flatten)]
+        #[schema(inline)]
+        options: PruneOptions,
     },
     /// Masks a live database.
     #[schema(title = "AnonymizeJob")]
@@ -91,27 +96,28 @@ pub(crate) enum JobRequest {
         source: String,
         /// NAME of the file `rules/NAME.toml` in the home. Only the operator can write it, because rules can run programs.
         rules: String,
-        /// Selects rows by `COLUMN=VALUE`.
-        tenant: Option<String>,
-        /// Selects the tenant that has this schema of PostgreSQL.
-        tenant_schema: Option<String>,
         /// Lets a hosted tenant have all rows of a database that other tenants use too. Only for the operator.
         #[serde(default)]
         whole_database: bool,
-        /// Further recipients. Only for the operator.
-        #[serde(default)]
-        to: Vec<String>,
-        #[serde(default)]
-        dry_run: bool,
+        #[serde(flatten)]
+        #[schema(inline)]
+        options: AnonymizeOptions,
     },
     /// Proves that an entry is in the log.
     #[schema(title = "ProveJob")]
     Prove {
         /// Number of the entry, or the CID of a snapshot.
         entry: String,
+        #[serde(flatten)]
+        #[schema(inline)]
+        options: ProveOptions,
     },
     #[schema(title = "ArchiveLogJob")]
-    ArchiveLog { older_than: Option<String> },
+    ArchiveLog {
+        #[serde(flatten)]
+        #[schema(inline)]
+        options: ArchiveOptions,
+    },
 }
 
 impl JobRequest {
@@ -136,10 +142,14 @@ impl JobRequest {
             Self::Run { plan, .. } => Some(plan),
             Self::Verify {
                 snapshot: None,
-                sample: None,
-            } => Some(":verify"),
-            Self::Prune { dry_run: false, .. } => Some(":prune"),
-            Self::ArchiveLog { .. } => Some(":archive_log"),
+                options,
+            } if !options.is_set("sample") => Some(":verify"),
+            Self::Prune { options } if !options.is_set("dry_run") => Some(":prune"),
+            Self::ArchiveLog { options }
+                if !options.is_set("dry_run") && !options.is_set("origin") =>
+            {
+                Some(":archive_log")
+            }
             _ => None,
         }
     }
@@ -149,17 +159,17 @@ impl JobRequest {
         match task {
             ":verify" => Self::Verify {
                 snapshot: None,
-                sample: None,
+                options: Default::default(),
             },
             ":prune" => Self::Prune {
-                leftovers: false,
-                dry_run: false,
+                options: Default::default(),
             },
-            ":archive_log" => Self::ArchiveLog { older_than: None },
+            ":archive_log" => Self::ArchiveLog {
+                options: Default::default(),
+            },
             plan => Self::Run {
                 plan: plan.to_owned(),
-                accept_smaller: false,
-                accept_gap: false,
+                options: Default::default(),
             },
         }
     }
@@ -167,6 +177,35 @@ impl JobRequest {
     /// Returns true if the command adds an entry to the log.
     pub(crate) fn is_change(&self) -> bool {
         !matches!(self, Self::Verify { .. } | Self::Prove { .. })
+    }
+
+    /// Fails if the request sets an option that is not marked as allowed for tenants.
+    pub(crate) fn require_all_for_tenants(&self) -> Result<()> {
+        let options: &Options = match self {
+            Self::Export { options, .. } => options,
+            Self::Run { options, .. } => options,
+            Self::Verify { options, .. } => options,
+            Self::Pull { options, .. } => options,
+            Self::Share { options, .. } => options,
+            Self::Pin { options, .. } => options,
+            Self::Forget { options, rules, .. } => {
+                rules.require_all_for_tenants().map(|()| options)?
+            }
+            Self::Prune { options } => options,
+            Self::Anonymize { options, .. } => options,
+            Self::Prove { options, .. } => options,
+            Self::ArchiveLog { options } => options,
+        };
+        options.require_all_for_tenants()
+    }
+
+    /// Returns the tags of the snapshot that the job makes without a plan.
+    pub(crate) fn tags(&self) -> Vec<&str> {
+        match self {
+            Self::Export { options, .. } => options.texts("tag"),
+            Self::Anonymize { options, .. } => options.texts("tag"),
+            _ => Vec::new(),
+        }
     }
 
     pub(crate) fn resources<'a>(&'a self, tenant: &'a Tenant) -> Result<Resources<'a>> {
@@ -182,19 +221,27 @@ impl JobRequest {
                     .settings,
             ),
             Self::Pin { options, .. } => Resources::of_pin(options),
-            Self::Pull { peer, gateway, .. } => {
+            Self::Pull { options, .. } => {
+                let mut urls = options.texts("peer");
                 // Only the operator can give a peer a name.
-                let addresses = peer.iter().filter(|peer| peer.parse::<Name>().is_err());
+                urls.retain(|peer| peer.parse::<Name>().is_err());
+                urls.extend(options.texts("gateway"));
+                urls.extend(access::kubo_url(options));
                 Resources {
-                    urls: addresses.chain(gateway).map(String::as_str).collect(),
+                    urls,
                     ..Resources::default()
                 }
             }
-            Self::Anonymize { source, to, .. } => Resources {
-                holders: &[],
+            Self::Forget { options, .. } => Resources {
+                urls: Vec::from_iter(access::kubo_url(options)),
+                ..Resources::default()
+            },
+            Self::Anonymize {
+                source, options, ..
+            } => Resources {
                 sources: std::slice::from_ref(source),
-                urls: Vec::new(),
-                privileged: to.first().map(|_| "add recipients"),
+                privileged: options.is_set("to").then_some("add recipients"),
+                ..Resources::default()
             },
             _ => Resources::default(),
         })
@@ -210,18 +257,17 @@ impl JobRequest {
                 ..
             } => (
                 &sources[..],
-                options.filter(),
+                options.row_filter(),
                 Some(options),
                 whole_database,
             ),
             Self::Anonymize {
                 source,
-                tenant,
-                tenant_schema,
+                options,
                 whole_database,
                 ..
             } => {
-                let filter = row_filter(tenant.as_deref(), tenant_schema.as_deref());
+                let filter = options.row_filter();
                 (std::slice::from_ref(source), filter, None, whole_database)
             }
             _ => return None,
@@ -260,10 +306,8 @@ impl JobRequest {
                 snapshot: None,
                 rules,
                 ..
-            } if *rules == KeepRules::default() => {
-                invalid("nothing to forget", "name a `snapshot`, or `rules`")
-            }
-            Self::Pin { options, .. } if *options == PinOptions::default() => invalid(
+            } if rules.is_empty() => invalid("nothing to forget", "name a `snapshot`, or `rules`"),
+            Self::Pin { options, .. } if !options.has_one_for_tenants() => invalid(
                 "no place for the pin",
                 "set `backend` or `pin_service` in `options`",
             ),
@@ -271,41 +315,33 @@ impl JobRequest {
         }
     }
 
-    /// Returns the arguments of the program. Options have the form `--name=value`, and operands follow `--`.
-    pub(crate) fn arguments(&self, tenant: &Tenant) -> Vec<String> {
-        let mut options = json!(self);
-        let mut operands = Vec::new();
-        for name in ["sources", "source", "plan", "snapshot", "entry"] {
-            push_arguments("", &options[name].take(), &mut operands);
-        }
-        let command = options["command"].take();
+    /// Returns the options that the use case gets: those of the request, and those that the server chooses.
+    pub(crate) fn message(&self, tenant: &Tenant, is_operator: bool) -> Message {
+        let mut message: Message = serde_json::from_value(json!(self)).expect("it has a command");
+        let settings = &mut message.settings;
         // Only the server uses this.
-        options["whole_database"].take();
-        let words = match self {
-            Self::Pin { .. } => "pin add",
-            Self::Prove { .. } => "log prove",
-            Self::ArchiveLog { .. } => "log archive",
-            _ => command.as_str().unwrap_or_default(),
-        };
-        match self {
-            Self::Verify { snapshot, .. } => {
-                options["all"] = json!(snapshot.is_none());
-                options["keyless"] = json!(!tenant.has_identity);
+        settings.remove("whole_database");
+        for group in ["options", "rules"] {
+            if let Some(Value::Object(members)) = settings.remove(group) {
+                settings.extend(members);
             }
-            Self::Forget { dry_run, .. } => options["yes"] = json!(!dry_run),
-            Self::Anonymize { rules, .. } => {
-                options["rules"] = json!(format!("{}/rules/{rules}.toml", tenant.home.display()))
-            }
-            // An agent has its own limit.
-            Self::Pull { .. } if network::control::Client::connect(&tenant.home).is_none() => {
-                options["limit_download"] = json!(tenant.settings.quota.bandwidth)
-            }
-            _ => {}
         }
-        let mut arguments: Vec<String> = words.split(' ').map(str::to_owned).collect();
-        push_arguments("", &options, &mut arguments);
-        arguments.push("--".to_owned());
-        [arguments, operands].concat()
+        let mut operand = |name| settings.remove(name).unwrap_or_default();
+        let chosen = match self {
+            Self::Verify { snapshot, .. } => {
+                json!({ "input": operand("snapshot"), "all": snapshot.is_none(), "keyless": !tenant.has_identity })
+            }
+            Self::Run { .. } => json!({ "name": operand("plan") }),
+            Self::Forget { .. } => json!({ "snapshots": operand("snapshot") }),
+            Self::Anonymize { rules, .. } => {
+                let rules = format!("{}/rules/{rules}.toml", tenant.home.display());
+                json!({ "input": operand("source"), "rules": rules })
+            }
+            Self::Pull { .. } => pull_limits(tenant, is_operator),
+            _ => return message,
+        };
+        settings.extend(chosen.as_object().cloned().into_iter().flatten());
+        message
     }
 }
 
@@ -316,17 +352,14 @@ pub(crate) fn parse_cid(text: &str) -> Option<Cid> {
         .filter(|cid: &Cid| cid.to_string() == text)
 }
 
-fn push_arguments(prefix: &str, value: &Value, out: &mut Vec<String>) {
-    match value {
-        Value::Null | Value::Bool(false) => {}
-        Value::Bool(true) => out.push(prefix.trim_end_matches('=').to_owned()),
-        Value::Number(number) => out.push(format!("{prefix}{number}")),
-        Value::String(text) => out.push(format!("{prefix}{text}")),
-        Value::Array(items) => items
-            .iter()
-            .for_each(|item| push_arguments(prefix, item, out)),
-        Value::Object(members) => members.iter().for_each(|(name, member)| {
-            push_arguments(&format!("--{}=", name.replace('_', "-")), member, out)
-        }),
-    }
+fn pull_limits(tenant: &Tenant, is_operator: bool) -> Value {
+    // The gateways of a tenant's job are among these, so the list is empty only if it has none.
+    let urls = tenant.settings.urls.iter().filter(|_| !is_operator);
+    let gateways: Vec<_> = urls
+        .filter(|url| url.parse::<GatewayUrl>().is_ok())
+        .collect();
+    // An agent has its own limit.
+    let rate = tenant.settings.quota.bandwidth;
+    let rate = rate.filter(|_| network::control::Client::connect(&tenant.home).is_none());
+    json!({ "redirect_within": gateways, "limit_download": rate })
 }

@@ -2,17 +2,16 @@
 
 mod settings;
 
-use std::{collections::BTreeMap, path::Path};
+use std::{collections::BTreeMap, iter::zip, path::Path};
 
 use serde_json::{Map, Value, json};
 use toml_edit::{DocumentMut, Item, TableLike};
 
-pub(crate) use self::settings::{
-    ExportOptions, KeepRules, PinOptions, PlanSettings, RowFilter, row_filter,
-};
+pub(crate) use self::settings::PlanSettings;
 use crate::{
     config::parse_toml,
     error::{Refusal, Result},
+    options::{Options, is_empty, member},
 };
 
 pub(crate) const FILE: &str = "plans.toml";
@@ -27,10 +26,8 @@ pub struct Plan {
 /// Returns the plans in the text of a file, by name.
 pub fn parse(text: &str) -> Result<BTreeMap<String, Plan>> {
     let tables: Map<String, Value> = parse_toml(Path::new(FILE), text)?;
-    let template = json!(PlanSettings::default());
     let plan = |(name, table): (String, Value)| {
-        let settings = serde_json::from_value(pick("", &template, &table));
-        let settings = settings.map_err(|error| {
+        let settings = read_settings(&table).map_err(|error| {
             Refusal::Invalid.with(
                 format!("the plan {name} is invalid: {error}"),
                 "`souverain plan check` names the line",
@@ -49,42 +46,47 @@ pub fn parse(text: &str) -> Result<BTreeMap<String, Plan>> {
 
 /// Returns the text with a plan added, changed or removed. In a home without an identity, plans verify without a key.
 pub fn edit(text: &str, name: &str, new: Option<&Plan>, has_identity: bool) -> Result<String> {
-    let old = parse(text)?.remove(name).unwrap_or_default();
+    let mut old = parse(text)?.remove(name).unwrap_or_default();
     let mut document: DocumentMut = text.parse().expect("it was just parsed");
     let keys = |plan: &Plan| {
         let mut keys = json!(plan.settings);
         keys["restricted"] = json!(plan.is_restricted);
-        keys["verify"]["keyless"] = json!(!has_identity && plan.settings.verify.sample.is_some());
+        keys["verify"]["keyless"] = json!(!has_identity && !plan.settings.verify.is_empty());
         keys
     };
-    match new {
-        Some(new) => update(document.as_table_mut(), name, &keys(&old), &keys(new)),
+    match new.cloned() {
+        Some(mut new) => {
+            for ((_, old), (_, new)) in zip(old.settings.stages(), new.settings.stages()) {
+                Options::retain_changes(old, new);
+            }
+            update(document.as_table_mut(), name, &keys(&old), &keys(&new));
+        }
         None => drop(document.remove(name)),
     }
     Ok(document.to_string())
 }
 
-/// Returns the part of `value` that has the keys of `template`. The file also allows a text for a list or a number.
-fn pick(key: &str, template: &Value, value: &Value) -> Value {
-    let is_count = key.starts_with("keep_") && key != "keep_within";
-    match (template, value) {
-        (_, Value::Null) => template.clone(),
-        (Value::Object(members), _) => {
-            let member = |key: &String| value.get(key.replace('_', "-")).unwrap_or(&value[key]);
-            members
-                .iter()
-                .map(|(key, template)| (key.clone(), pick(key, template, member(key))))
-                .collect()
-        }
-        (Value::Array(_), Value::Array(items)) => items
-            .iter()
-            .map(|item| pick(key, &Value::Null, item))
-            .collect(),
-        (Value::Array(_), item) => json!([pick(key, &Value::Null, item)]),
-        (_, Value::String(text)) if is_count => text.parse().unwrap_or_else(|_| value.clone()),
-        (_, Value::Number(number)) if !is_count => json!(number.to_string()),
-        _ => value.clone(),
+/// Reads the keys of a plan that the API has. The file also allows a text for a list, and a number for a text.
+fn read_settings(table: &Value) -> Result<PlanSettings, String> {
+    let text = |value: &Value| match value {
+        Value::Number(number) => json!(number.to_string()),
+        other => other.clone(),
+    };
+    let mut keys = json!(PlanSettings::default());
+    for (name, value) in keys.as_object_mut().into_iter().flatten() {
+        *value = match (&*value, member(table, name)) {
+            (Value::Object(_), _) | (_, Value::Null) => continue,
+            (Value::Array(_), Value::Array(items)) => items.iter().map(text).collect(),
+            (Value::Array(_), item) => json!([text(item)]),
+            (_, item) => text(item),
+        };
     }
+    let mut settings: PlanSettings =
+        serde_json::from_value(keys).map_err(|error| error.to_string())?;
+    for (name, options) in settings.stages() {
+        options.read_table(&table[name])?;
+    }
+    Ok(settings)
 }
 
 /// Changes the value of a key where `new` differs from `old`.
@@ -125,15 +127,6 @@ fn update(table: &mut dyn TableLike, key: &str, old: &Value, new: &Value) {
     }
 }
 
-fn is_empty(value: &Value) -> bool {
-    match value {
-        Value::Null | Value::Bool(false) => true,
-        Value::Array(items) => items.is_empty(),
-        Value::Object(members) => members.values().all(is_empty),
-        _ => false,
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -151,5 +144,41 @@ mod tests {
             edit(text, "a", Some(&plan), false).unwrap(),
             "# Shop\n[a]\n# Uploads\nsources = [\"/new\"]\nmax_age = \"3d\"\nverify = { keyless = true, sample = \"5%\" }\n[a.export]\nlevel = 9\n"
         );
+    }
+
+    #[test]
+    fn options_of_the_operator_change_only_if_they_are_named() {
+        let text = "[a]\nsources = ['/x']\nexport = { level = 9, pad = true }\nforget = { keep-last = 3, keep-tag = 'x' }\n";
+        let edited = |export: Value, forget: Value| {
+            let settings = json!({ "sources": ["/x"], "export": export, "forget": forget });
+            let plan = Plan {
+                settings: serde_json::from_value(settings).unwrap(),
+                is_restricted: false,
+            };
+            parse_toml::<Value>(
+                Path::new(FILE),
+                &edit(text, "a", Some(&plan), true).unwrap(),
+            )
+            .unwrap()["a"]
+                .take()
+        };
+        let changed = edited(
+            json!({ "pad": false, "trim": true }),
+            json!({ "keep_last": 4 }),
+        );
+        assert_eq!(changed["export"], json!({ "level": 9, "trim": true }));
+        assert_eq!(
+            changed["forget"],
+            json!({ "keep-last": 4, "keep-tag": "x" })
+        );
+        // The console sends back what it has read. Alone, that rule would forget all other snapshots.
+        assert!(edited(json!({}), json!({ "keep_tag": ["x"] }))["forget"].is_null());
+
+        let text = "[a]\nsources = ['/x']\npin = { kubo-auth = '/k', wait = '1h' }\n";
+        let settings = json!({ "sources": ["/x"], "pin": { "kubo_auth": null } });
+        let mut plan = parse(text).unwrap().remove("a").unwrap();
+        plan.settings = serde_json::from_value(settings).unwrap();
+        let changed = edit(text, "a", Some(&plan), true).unwrap();
+        assert!(changed.contains("wait") && !changed.contains("kubo-auth"));
     }
 }

@@ -10,7 +10,11 @@ use snapshot::name::Name;
 use super::{Tenant, Tenants, settings::refuse_password};
 use crate::{
     error::{Refusal, Result},
-    plans::{ExportOptions, PinOptions, PlanSettings},
+    options::{
+        Options,
+        groups::{ExportOptions, PinOptions},
+    },
+    plans::PlanSettings,
 };
 
 /// Resources outside of the home that a job or a plan names.
@@ -19,36 +23,28 @@ pub(crate) struct Resources<'a> {
     pub(crate) sources: &'a [String],
     pub(crate) urls: Vec<&'a str>,
     /// Names of holders.
-    pub(crate) holders: &'a [String],
+    pub(crate) holders: Vec<&'a str>,
     /// Description of an option that only the operator may use.
     pub(crate) privileged: Option<&'static str>,
 }
 
 impl<'a> Resources<'a> {
     pub(crate) fn of_export(sources: &'a [String], options: &ExportOptions) -> Self {
-        let names_files = options.map.is_some() || !options.files.is_empty();
+        let names_files = options.is_set("map") || options.is_set("files");
         Self {
             sources,
-            urls: Vec::new(),
-            holders: &[],
             privileged: names_files.then_some("use `files` and `map`"),
+            ..Self::default()
         }
     }
 
     pub(crate) fn of_pin(options: &'a PinOptions) -> Self {
-        let urls = options
-            .backend
-            .iter()
-            .map(|backend| backend.strip_prefix("kubo=").unwrap_or(backend));
-        let is_odd = options
-            .pin_service
-            .as_ref()
-            .is_some_and(|name| name.parse::<Name>().is_err());
+        let is_odd =
+            (options.text("pin_service")).is_some_and(|name| name.parse::<Name>().is_err());
         Self {
-            sources: &[],
-            urls: urls.collect(),
-            holders: &[],
+            urls: Vec::from_iter(kubo_url(options)),
             privileged: is_odd.then_some("name such a pinning service"),
+            ..Self::default()
         }
     }
 
@@ -64,7 +60,7 @@ impl<'a> Resources<'a> {
             .map(|_| "let a plan run commands");
         Self {
             urls: pin.urls,
-            holders: &plan.copy.to,
+            holders: plan.copy.texts("to"),
             privileged: hooks.or(export.privileged).or(pin.privileged),
             ..export
         }
@@ -205,7 +201,7 @@ impl Tenant {
         let selecting = self
             .plans
             .values()
-            .filter(|plan| plan.settings.export.filter().is_some());
+            .filter(|plan| plan.settings.export.row_filter().is_some());
         let shared = selecting
             .flat_map(|plan| &plan.settings.sources)
             .filter(|source| connectors::has_prefix(source.as_ref()))
@@ -219,6 +215,12 @@ impl Tenant {
     fn sources(&self) -> impl Iterator<Item = &String> {
         self.plans.values().flat_map(|plan| &plan.settings.sources)
     }
+}
+
+/// Returns the address in the option `backend`.
+pub(crate) fn kubo_url(options: &Options) -> Option<&str> {
+    let backend = options.text("backend")?;
+    Some(backend.strip_prefix("kubo=").unwrap_or(backend))
 }
 
 /// Returns the path in a source, or `None` for a database server.

@@ -6,8 +6,9 @@ use operations::{
     text::{Printable, printable_lines},
 };
 use serde_json::json;
+use serve::hosted;
 
-use super::{hosted, timer::unit_directory};
+use super::timer::unit_directory;
 use crate::{context::Context, output::is_confirmed};
 
 /// Change or remove settings of a plan

@@ -2,7 +2,6 @@
 
 mod add;
 mod edit;
-mod hosted;
 mod timer;
 
 use operations::{
@@ -11,13 +10,11 @@ use operations::{
     text::Printable,
 };
 use serde::Serialize;
+use serve::hosted;
 
 use crate::context::Context;
 
-pub(super) use operations::{
-    plan::{find, read},
-    text::{shell_quoted, unit_quoted},
-};
+pub(super) use operations::plan::{find, read};
 
 /// Manage plans: named exports with retention and copies, which `souverain run` executes
 #[derive(Debug, clap::Subcommand)]
@@ -90,17 +87,4 @@ fn print_plan(context: &Context, kind: &str, plan: &Plan, text: &str) -> Result<
     };
     let line = format!("{}  {}", plan.name, Printable(text));
     context.ui.print_result(kind, &printed, line)
-}
-
-pub(super) fn check_text(text: &str) -> Result<(), Error> {
-    plan::parse(text).map(drop)
-}
-
-/// Returns the message of the argument parser, without its advice on the usage.
-pub(super) fn first_paragraph(error: &clap::Error) -> String {
-    let text = error.render().to_string();
-    let first = text.split("\n\n").next().unwrap_or_default();
-    let words: Vec<&str> = first.split_whitespace().collect();
-    let line = words.join(" ");
-    line.strip_prefix("error: ").unwrap_or(&line).to_owned()
 }

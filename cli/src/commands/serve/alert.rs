@@ -2,10 +2,7 @@
 
 use operations::Error;
 use serde_json::json;
-use serve::{
-    Program,
-    admin::{self, Location},
-};
+use serve::admin::{self, Location};
 
 use crate::context::Context;
 
@@ -26,9 +23,9 @@ pub(crate) struct TestArgs {
 }
 
 impl Command {
-    pub(in crate::commands) fn run(self, context: &Context, program: Program) -> Result<(), Error> {
+    pub(in crate::commands) fn run(self, context: &Context) -> Result<(), Error> {
         let Self::Test(TestArgs { channel, location }) = self;
-        let service = location.open(context, program)?;
+        let service = location.open(context)?;
         admin::test_alerts(context, &service, channel.as_deref(), &mut |name| {
             let text = format!("{name}  delivered");
             context

@@ -8,7 +8,6 @@ use operations::Error;
 use secrecy::ExposeSecret;
 use serde_json::json;
 use serve::{
-    Failure, Program,
     admin::{self, Location, ServerOptions, install},
     tokens,
 };
@@ -65,18 +64,18 @@ enum ShippedFile {
 }
 
 impl Args {
-    pub(super) fn run(self, context: &Context, program: Program) -> Result<(), Error> {
+    pub(super) fn run(self, context: &Context) -> Result<(), Error> {
         match self.command {
-            None => serve(context, program, &self.options),
+            None => serve(context, &self.options),
             Some(Command::Login) => {
-                let link = tokens::login_link(&Location::default().open(context, program)?)?;
+                let link = tokens::login_link(&Location::default().open(context)?)?;
                 context.ui.print_result(
                     "login",
                     &json!({ "url": link.expose_secret() }),
                     link.expose_secret(),
                 )
             }
-            Some(Command::Check(options)) => check(context, program, &options),
+            Some(Command::Check(options)) => check(context, &options),
             Some(Command::Install(options)) => install(context, &options),
             Some(Command::Print { file }) => context.ui.print_raw(
                 match file {
@@ -91,9 +90,9 @@ impl Args {
     }
 }
 
-fn serve(context: &Context, program: Program, options: &ServerOptions) -> Result<(), Error> {
+fn serve(context: &Context, options: &ServerOptions) -> Result<(), Error> {
     let stop = signals::pipe()?;
-    let server = admin::start(context, options, program)?;
+    let server = admin::start(context, options)?;
     context.ui.print_result(
         "http",
         &json!({ "url": server.url }),
@@ -113,8 +112,8 @@ fn serve(context: &Context, program: Program, options: &ServerOptions) -> Result
     Ok(())
 }
 
-fn check(context: &Context, program: Program, options: &ServerOptions) -> Result<(), Error> {
-    let valid = admin::check(context, &options.open(context, program)?)?;
+fn check(context: &Context, options: &ServerOptions) -> Result<(), Error> {
+    let valid = admin::check(context, &options.open(context)?)?;
     let text = format!(
         "valid; tenants: {}, plans: {}, channels for alerts: {}",
         valid.tenants, valid.plans, valid.channels
@@ -135,21 +134,4 @@ fn install(context: &Context, options: &install::Options) -> Result<(), Error> {
         "`systemctl daemon-reload && systemctl enable --now {path}` starts the server"
     ));
     Ok(())
-}
-
-/// Describes this program to the server.
-pub(super) fn program(
-    context: &Context,
-    check_arguments: fn(&[String]) -> Result<(), Failure>,
-) -> Result<Program, Error> {
-    Ok(Program {
-        path: std::env::current_exe()?,
-        session: context.id.into_bytes(),
-        check_plans: |text| super::plan::check_text(text).map_err(failure),
-        check_arguments,
-    })
-}
-
-pub(super) fn failure(error: Error) -> Failure {
-    error.into()
 }

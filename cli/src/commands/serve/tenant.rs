@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use operations::{Error, text::Printable};
 use serde_json::json;
 use serve::{
-    Program, Service,
+    Service,
     admin::{
         Location,
         tenants::{self, Changes},
@@ -91,20 +91,14 @@ pub(crate) struct RemoveArgs {
 }
 
 impl Command {
-    pub(in crate::commands) fn run(self, context: &Context, program: Program) -> Result<(), Error> {
-        let open = |location: &Location| location.open(context, program.clone());
+    pub(in crate::commands) fn run(self, context: &Context) -> Result<(), Error> {
+        let open = |location: &Location| location.open(context);
         let changed = match &self {
             Self::Add(AddArgs {
                 named, to, changes, ..
             }) => {
-                let tenant = tenants::add(
-                    context,
-                    &named.location,
-                    program.clone(),
-                    &named.name,
-                    to.clone(),
-                    changes,
-                )?;
+                let tenant =
+                    tenants::add(context, &named.location, &named.name, to.clone(), changes)?;
                 print(context, &tenant)?;
                 let key = tenants::log_key(context, &tenant)?;
                 context.note(format!("Give the tenant the key of its log: {key}"));

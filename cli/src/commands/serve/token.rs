@@ -3,7 +3,6 @@
 use operations::Error;
 use secrecy::ExposeSecret;
 use serve::{
-    Program,
     admin::Location,
     tokens::{self, Scope, Token, TokenRequest},
 };
@@ -53,7 +52,7 @@ pub(crate) struct CreateArgs {
 }
 
 impl Command {
-    pub(in crate::commands) fn run(self, context: &Context, program: Program) -> Result<(), Error> {
+    pub(in crate::commands) fn run(self, context: &Context) -> Result<(), Error> {
         match self {
             Self::Create(CreateArgs {
                 scope,
@@ -63,7 +62,7 @@ impl Command {
                 location,
             }) => {
                 let new = tokens::create(
-                    &location.open(context, program)?,
+                    &location.open(context)?,
                     TokenRequest {
                         name,
                         scopes: scope,
@@ -81,12 +80,12 @@ impl Command {
                 Ok(())
             }
             Self::List => {
-                let all = tokens::list(&Location::default().open(context, program)?, None)?;
+                let all = tokens::list(&Location::default().open(context)?, None)?;
                 all.iter()
                     .try_for_each(|token| context.ui.print_result("token", token, line(token)))
             }
             Self::Revoke { id, dry_run } => {
-                let service = Location::default().open(context, program)?;
+                let service = Location::default().open(context)?;
                 let family = tokens::family(&service, &id)?;
                 if !dry_run {
                     tokens::revoke(&service, None, &id)?;

@@ -12,7 +12,8 @@ use super::{OWN_TENANT, REMOVED, Tenant, Tenants};
 use crate::{
     Failure,
     error::{Refusal, Result},
-    plans::{ExportOptions, PlanSettings, RowFilter},
+    options::{RowFilter, groups::ExportOptions},
+    plans::PlanSettings,
 };
 
 const PLAN_HINT: &str = "select the rows of the tenant with a row filter (`--tenant COLUMN=VALUE`, `export.tenant`); \
@@ -34,15 +35,19 @@ impl<'a> Export<'a> {
     pub(crate) fn of_plan(plan: &'a PlanSettings) -> Self {
         Self {
             sources: &plan.sources,
-            filter: plan.export.filter(),
+            filter: plan.export.row_filter(),
             options: Some(&plan.export),
             whole_database: plan.whole_database,
             is_plan: true,
         }
     }
 
+    fn has_shared_tables(&self) -> bool {
+        self.options.is_some_and(|options| options.is_set("shared"))
+    }
+
     fn require_filter_for_shared_tables(&self) -> Result<()> {
-        match self.filter.is_none() && self.options.is_some_and(ExportOptions::has_shared_tables) {
+        match self.filter.is_none() && self.has_shared_tables() {
             true => Err(Refusal::Invalid.with(
                 "shared tables need a row filter",
                 "add the filter, or remove the shared tables",
@@ -53,7 +58,10 @@ impl<'a> Export<'a> {
 
     /// Returns true if both take the same rows from a database, with the same consent.
     fn selects_like(&self, other: &Self) -> bool {
-        let tables = |export: &Self| export.options.map(ExportOptions::tables);
+        let tables = |export: &Self| {
+            let options = export.options?;
+            Some(["table", "exclude_table", "shared"].map(|name| options.texts(name)))
+        };
         (self.filter, self.whole_database, tables(self))
             == (other.filter, other.whole_database, tables(other))
     }
@@ -129,7 +137,7 @@ impl Databases {
             ));
         }
         // Shared tables are exported with all their rows.
-        let shares = new.options.is_some_and(ExportOptions::has_shared_tables);
+        let shares = new.has_shared_tables();
         let is_operator = asker == Asker::Operator;
         let kept = old.filter(|old| old.selects_like(new));
         let mut added = (new.sources.iter())
@@ -267,7 +275,7 @@ fn uses(tenant: &Tenant) -> Vec<(Source, Use)> {
     };
     let (mut named, jobs) = (Vec::new(), recent::read(tenant));
     for plan in tenant.plans.values().map(|plan| &plan.settings) {
-        let kind = kind(plan.export.filter().is_some());
+        let kind = kind(plan.export.row_filter().is_some());
         named.extend(plan.sources.iter().map(|source| (source, kind)));
     }
     named.extend(jobs.iter().map(|job| (&job.source, kind(job.selects_rows))));
@@ -286,7 +294,7 @@ fn unfiltered_sources<'a>(
 ) -> impl Iterator<Item = Source> + use<'a> {
     let plan = tenant.plans.get(plan).filter(|_| tenant.name != OWN_TENANT);
     plan.map(|plan| &plan.settings)
-        .filter(|plan| plan.export.filter().is_none() && !plan.whole_database)
+        .filter(|plan| plan.export.row_filter().is_none() && !plan.whole_database)
         .into_iter()
         .flat_map(|plan| &plan.sources)
         .map(|text| Source::new(tenant, text))

@@ -49,7 +49,7 @@ impl Source {
         source
     }
 
-    /// Returns the hosts and the name of each PostgreSQL database that the source can stand for.
+    /// Returns the hosts and the name of each database on a server that the source can stand for.
     fn servers(&self) -> impl Iterator<Item = (&Vec<(String, u16)>, &String)> {
         let locations = self.location.iter().chain(&self.by_hand);
         locations.filter_map(|location| match location {

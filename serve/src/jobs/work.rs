@@ -1,0 +1,96 @@
+//! The message with which the server starts a job, and the options that the job reads from it.
+
+use std::{io::Read, path::Path};
+
+use operations::{
+    Error, anonymize, export, forget,
+    log::{archive, prove},
+    pin, prune, pull, run,
+    settings::{InvalidOption, Settings, read},
+    share, verify,
+};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use snapshot::disk::staging::{self, StagingLock};
+
+/// Maximum size of a message in bytes.
+const SIZE_MAX: usize = 1 << 20;
+
+/// Use case of a job, with its options.
+#[derive(Debug)]
+pub enum Work {
+    Export(Box<export::Options>),
+    Run(run::Options),
+    Verify(verify::Options),
+    Pull(pull::Options),
+    Share(share::Options),
+    Pin(pin::Options),
+    Forget(forget::Options),
+    Prune(prune::Options),
+    Anonymize(anonymize::Options),
+    Prove(prove::Options),
+    ArchiveLog(archive::Options),
+}
+
+/// Standard input of a job, in JSON.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Message {
+    pub(crate) command: String,
+    /// Options of the use case, by name.
+    #[serde(flatten)]
+    pub(crate) settings: Settings,
+}
+
+impl Work {
+    /// Reads a message of the server. The locks keep the job from deleting a staging directory with a file that it names.
+    pub fn read(input: impl Read) -> Result<(Self, Vec<StagingLock>), Error> {
+        let message = Message::read(input)?;
+        let values = message.settings.values().flat_map(|value| match value {
+            Value::Array(items) => items.as_slice(),
+            value => std::slice::from_ref(value),
+        });
+        let paths = values.filter_map(Value::as_str).map(Path::new);
+        Ok((
+            message.work()?,
+            paths.flat_map(staging::lock_around).collect(),
+        ))
+    }
+
+    fn check(&self) -> Result<(), InvalidOption> {
+        match self {
+            Self::Export(options) => options.check(),
+            Self::Verify(options) => options.check(),
+            Self::Forget(options) => options.check(),
+            Self::Anonymize(options) => options.check(),
+            _ => Ok(()),
+        }
+    }
+}
+
+impl Message {
+    pub(crate) fn read(input: impl Read) -> Result<Self, Error> {
+        serde_json::from_str(&protocol::text::read(input, SIZE_MAX)?)
+            .map_err(|cause| Error::usage("cannot read the request of the job").with_cause(&cause))
+    }
+
+    /// Fails if a value is wrong, or if options do not fit together.
+    pub(crate) fn work(&self) -> Result<Work, Error> {
+        let settings = &self.settings;
+        let work = match self.command.as_str() {
+            "export" => Work::Export(read(settings)?),
+            "run" => Work::Run(read(settings)?),
+            "verify" => Work::Verify(read(settings)?),
+            "pull" => Work::Pull(read(settings)?),
+            "share" => Work::Share(read(settings)?),
+            "pin" => Work::Pin(read(settings)?),
+            "forget" => Work::Forget(read(settings)?),
+            "prune" => Work::Prune(read(settings)?),
+            "anonymize" => Work::Anonymize(read(settings)?),
+            "prove" => Work::Prove(read(settings)?),
+            "archive_log" => Work::ArchiveLog(read(settings)?),
+            _ => return Err(Error::usage("the command of the job is unknown")),
+        };
+        work.check()?;
+        Ok(work)
+    }
+}
