@@ -10,14 +10,21 @@ URL = f"http://127.0.0.1:{PORT}"
 # Members that name a place, each with a place that the test made.
 PLACES = {
     "backend": f"kubo={URL}",
+    "exclude_from": FOLDER,
     "files": FOLDER,
+    "files_from": FOLDER,
     "gateway": URL,
+    "kubo_auth": FOLDER,
     "listen": "/ip4/127.0.0.1/tcp/0",
     "map": FOLDER,
+    "output": FOLDER,
     "peer": f"/ip4/127.0.0.1/tcp/{PORT}",
+    "report": FOLDER,
     "roots": FOLDER,
     "source": FOLDER,
     "sources": FOLDER,
+    "swarm_key": FOLDER,
+    "to": FOLDER,
     "urls": URL,
 }
 

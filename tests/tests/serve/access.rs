@@ -214,6 +214,82 @@ fn tenant_reaches_only_its_roots_and_urls() {
 }
 
 #[test]
+fn only_the_operator_may_use_options_that_are_not_marked_for_tenants() {
+    let host = Host::new(&["a"], "");
+    let token = host.token("a", "admin");
+    host.write("a/skipped", &"x".repeat(1000));
+    host.write("patterns", "skipped");
+    let export = "'export','sources':['~/a'],'options':{'exclude_from':['~/patterns']}";
+    for members in [
+        export,
+        "'prove','entry':'0','output':'~/proof'",
+        "'forget','rules':{'keep_tag':['x']}",
+        "'prune','max_unused':'0%'",
+    ] {
+        host.call_as(
+            &token,
+            &format!("POST tenants/a/jobs {{'command':{members}}}"),
+        )
+        .refused(403, "only the operator may use");
+    }
+    let cid = text(&host.job(export, "done")["snapshot"]);
+    assert!(
+        !host
+            .cli(&format!("--home tenants/a ls {cid} -i home/identity.txt"))
+            .contains("skipped")
+    );
+    for (members, status, reason) in [
+        (
+            "'export','sources':['~/a'],'options':{'level':20}",
+            422,
+            "--level",
+        ),
+        (
+            "'export','sources':['~/a'],'options':{'level':'9'}",
+            400,
+            "wrong type",
+        ),
+        (
+            "'verify','repair':true,'sample':'5%'",
+            422,
+            "cannot be used with",
+        ),
+        (
+            "'verify','identity':['~/home/identity.txt']",
+            400,
+            "unknown field",
+        ),
+        ("'prune','level':null", 400, "unknown field"),
+        (
+            "'forget','rules':{'keep_last':1},'backend':'kubo=http://me:pw@127.0.0.1:0'",
+            422,
+            "password",
+        ),
+    ] {
+        host.call(&format!("POST tenants/a/jobs {{'command':{members}}}"))
+            .refused(status, reason);
+    }
+
+    let put = |token, options: &str| {
+        host.call_as(
+            token,
+            &format!("PUT tenants/a/plans/p {{'sources':['~/a'],'export':{{{options}}}}}"),
+        )
+    };
+    let level = || host.call("GET tenants/a/plans/p").ok()["settings"]["export"]["level"].take();
+    put(&host.admin, "'level':9").ok();
+    put(&token, "'level':9").refused(403, "`level`");
+    let seen = put(&token, "'level':null,'exclude':['*.tmp']").ok();
+    assert!(
+        seen["settings"]["export"].get("level").is_none() && level() == 9,
+        "{seen}"
+    );
+    host.ends(&host.start(&token, "'run','plan':'p'"), "done");
+    put(&host.admin, "'level':null").ok();
+    assert!(level().is_null());
+}
+
+#[test]
 fn tokens_create_only_narrower_ones_which_end_with_them() {
     let host = Host::new(&["a"], "");
     let parent = host.token("a", "read run --expires-in 1h");

@@ -166,6 +166,8 @@ fn export_over_quota_fails_and_keeps_earlier_snapshots() {
         failed["reason"] == "quota" && text(&failed["failure"]["hint"]).contains("--leftovers"),
         "{failed}"
     );
+    host.call("PUT tenants/a/plans/p {'sources':['~/a']}").ok();
+    assert_eq!(host.job("'run','plan':'p'", "failed")["reason"], "quota");
     assert!(host.call("GET tenants/a").ok()["stored_bytes"].as_u64() <= Some(2 << 20));
     host.in_home("a", &format!("verify {cid} -i home/identity.txt"));
     fs::write(host.path("a/large"), noise(2, 3 << 19)).expect("writes");
