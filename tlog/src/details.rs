@@ -10,7 +10,7 @@
 use std::{
     cell::RefCell,
     collections::BTreeMap,
-    io::{self, Read},
+    io,
     path::{Path, PathBuf},
 };
 
@@ -31,6 +31,7 @@ use store::{
 
 use super::{
     clear_details,
+    file::{read_start, remove_if_present},
     paths::{auditors_file, details_dir, open_own},
 };
 
@@ -154,17 +155,14 @@ pub fn remove_auditors(home: &Home, removed: &RecipientSet) -> Result<(), Detail
 ///
 /// # Errors
 /// The file cannot be written.
-pub fn set_auditors(home: &Home, auditors: Option<&RecipientSet>) -> Result<(), DetailsError> {
+fn set_auditors(home: &Home, auditors: Option<&RecipientSet>) -> Result<(), DetailsError> {
     let path = auditors_file(home.path());
     let done = match auditors {
         Some(auditors) => {
             let lines = auditors.strings().map(|line| format!("{line}\n"));
             durable_file::replace(&path, lines.collect::<String>().as_bytes())
         }
-        None => match std::fs::remove_file(&path) {
-            Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(()),
-            removed => removed,
-        },
+        None => remove_if_present(&path),
     };
     done.map_err(|cause| DetailsError::Write { path, cause })
 }
@@ -220,14 +218,10 @@ impl SealedDetails {
 /// Returns a sealed block that has its own file.
 pub(crate) fn read_file(home: &Path, cid: &Cid) -> Result<Option<Block>, DetailsError> {
     let path = file(home, cid);
-    let opened = match std::fs::File::open(&path) {
-        Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(None),
-        opened => opened,
+    let read = read_start(&path, SEALED_SIZE_MAX);
+    let Some(bytes) = read.map_err(|cause| DetailsError::Io { path, cause })? else {
+        return Ok(None);
     };
-    let mut bytes = Vec::new();
-    opened
-        .and_then(|file| file.take(SEALED_SIZE_MAX).read_to_end(&mut bytes))
-        .map_err(|cause| DetailsError::Io { path, cause })?;
     let block = UnverifiedBlock { cid: *cid, bytes };
     let verified = block.verify();
     verified
@@ -238,12 +232,7 @@ pub(crate) fn read_file(home: &Path, cid: &Cid) -> Result<Option<Block>, Details
 /// Removes the file of a sealed block, if it exists. The block must be in an archive.
 pub(crate) fn remove_file(home: &Path, cid: &Cid) -> Result<(), DetailsError> {
     let path = file(home, cid);
-    match std::fs::remove_file(&path) {
-        Err(cause) if cause.kind() != io::ErrorKind::NotFound => {
-            Err(DetailsError::Write { path, cause })
-        }
-        _ => Ok(()),
-    }
+    remove_if_present(&path).map_err(|cause| DetailsError::Write { path, cause })
 }
 
 /// Decrypts the details in a sealed block.

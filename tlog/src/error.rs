@@ -1,6 +1,6 @@
 //! Error of all operations on the logs of a home.
 
-use std::io;
+use std::{io, path::Path};
 
 use network::web;
 use protocol::log::{
@@ -136,4 +136,12 @@ pub enum LogError {
     /// The operating system gave no random bytes.
     #[error("cannot get random bytes from the operating system")]
     Random,
+}
+
+impl LogError {
+    /// Returns the error of a file operation. `what` is its verb, such as "read".
+    pub(crate) fn io(what: &'static str, path: &Path, cause: io::Error) -> Self {
+        let path = path.to_owned();
+        Self::Store(StoreError::Io { what, path, cause })
+    }
 }

@@ -53,7 +53,7 @@ impl LogRemoval {
     /// The home has no such log, the log is still followed, or it cannot be read.
     pub fn find(home: &Path, genesis: &Cid) -> Result<Self, ForgetError> {
         let (dir, origin) = (followed_dir(home, genesis), origin_of(genesis));
-        let failed = |cause| ForgetError::Log(failed("read", &dir, cause));
+        let failed = |cause| ForgetError::Log(LogError::io("read", &dir, cause));
         let listed = match fs::read_dir(&dir) {
             Err(e) if e.kind() == io::ErrorKind::NotFound => {
                 return Err(ForgetError::Unknown(origin));
@@ -100,23 +100,23 @@ impl LogRemoval {
     pub fn remove(self) -> Result<(), ForgetError> {
         let lock = self.dir.join(LOCK);
         for path in self.files.iter().chain([&lock]) {
-            file_tree::remove(path).map_err(|cause| failed("remove", path, cause))?;
+            file_tree::remove(path).map_err(|cause| LogError::io("remove", path, cause))?;
         }
         let parent = self.dir.parent().unwrap_or(&self.dir);
         let synced = match fs::remove_dir(&self.dir) {
             Ok(()) => parent,
             Err(e) if e.kind() == io::ErrorKind::DirectoryNotEmpty => &self.dir,
-            Err(cause) => return Err(failed("remove", &self.dir, cause).into()),
+            Err(cause) => return Err(LogError::io("remove", &self.dir, cause).into()),
         };
         let synced = File::open(synced).and_then(|dir| dir.sync_all());
-        Ok(synced.map_err(|cause| failed("sync", &self.dir, cause))?)
+        Ok(synced.map_err(|cause| LogError::io("sync", &self.dir, cause))?)
     }
 }
 
 /// Locks the log, so that no other process appends to it.
 fn lock(dir: &Path) -> Result<File, LogError> {
     let path = dir.join(LOCK);
-    let (file, is_locked) = try_lock(&path).map_err(|cause| failed("lock", &path, cause))?;
+    let (file, is_locked) = try_lock(&path).map_err(|cause| LogError::io("lock", &path, cause))?;
     match is_locked {
         true => Ok(file),
         false => Err(LogError::Store(StoreError::InUse {
@@ -124,12 +124,4 @@ fn lock(dir: &Path) -> Result<File, LogError> {
             purpose: "appending to the log".to_owned(),
         })),
     }
-}
-
-fn failed(what: &'static str, path: &Path, cause: io::Error) -> LogError {
-    LogError::Store(StoreError::Io {
-        what,
-        path: path.to_owned(),
-        cause,
-    })
 }

@@ -14,7 +14,7 @@ use protocol::log::{
     keys::origin_of,
 };
 use sha2::{Digest, Sha256};
-use store::{Disk, StoreError, log::LogReader};
+use store::{Disk, log::LogReader};
 
 use super::{
     LogError,
@@ -39,13 +39,7 @@ pub struct StoredFork {
 /// Returns all fork proofs of a home.
 pub fn stored_forks(home: &Path) -> Result<Vec<StoredFork>, LogError> {
     let logs = home.join("log");
-    let failed = |cause| {
-        LogError::Store(StoreError::Io {
-            what: "read",
-            path: logs.clone(),
-            cause,
-        })
-    };
+    let failed = |cause| LogError::io("read", &logs, cause);
     let listed = match fs::read_dir(&logs) {
         Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
         listed => listed.map_err(failed)?,
@@ -107,13 +101,8 @@ pub(crate) fn store(disk: &Disk, dir: &Path, fork: &Fork) -> io::Result<()> {
 
 /// Stores a fork proof about the node's own log, in the same place as proofs from members.
 pub(crate) fn store_own(home: &Path, fork: &Fork) -> Result<(), LogError> {
-    store(&Disk::default(), &own_dir(home), fork).map_err(|cause| {
-        LogError::Store(StoreError::Io {
-            what: "keep a fork proof in",
-            path: own_dir(home),
-            cause,
-        })
-    })
+    store(&Disk::default(), &own_dir(home), fork)
+        .map_err(|cause| LogError::io("keep a fork proof in", &own_dir(home), cause))
 }
 
 /// Returns true if a file is complete, and not a temporary one that is being written or was left by a crash.
@@ -124,7 +113,7 @@ pub(crate) fn is_complete(path: &Path) -> bool {
 /// Returns the fork proofs next to a log, with their files. Skips invalid ones.
 pub(crate) fn read_forks(dir: &Path) -> Result<Vec<(PathBuf, UnverifiedFork)>, LogError> {
     let dir = dir.join("forks");
-    let failed = |cause| failed(&dir, cause);
+    let failed = |cause| LogError::io("use", &dir, cause);
     let listed = match fs::read_dir(&dir) {
         Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
         listed => listed.map_err(failed)?,
@@ -146,12 +135,4 @@ pub(crate) fn read_forks(dir: &Path) -> Result<Vec<(PathBuf, UnverifiedFork)>, L
     }
     found.sort_by(|a, b| a.0.cmp(&b.0));
     Ok(found)
-}
-
-fn failed(path: &Path, cause: io::Error) -> LogError {
-    LogError::Store(StoreError::Io {
-        what: "use",
-        path: path.to_owned(),
-        cause,
-    })
 }

@@ -11,6 +11,7 @@ mod copies;
 pub mod cosigned_checkpoints;
 pub mod details;
 mod error;
+mod file;
 pub mod follower;
 mod forget;
 mod fork_proofs;
@@ -32,7 +33,7 @@ pub use archive::{
 };
 pub use bundle::{BundleFileError, Inclusions, is_bundle, verify_bundle, write_bundle};
 pub use copies::{CopyEvent, CopyKind, HOLDER_NAME, LoggedCopy, copies, pinned};
-pub use details::{add_auditors, auditors, remove_auditors, set_auditors};
+pub use details::{add_auditors, auditors, remove_auditors};
 pub use error::LogError;
 pub use forget::{ForgetError, LogRemoval};
 pub use fork_proofs::{StoredFork, stored_forks};

@@ -30,6 +30,7 @@ use store::{
 
 use crate::{
     LogError,
+    file::read_start,
     fork_proofs::{self, is_complete, read_forks},
     paths::{cosigned_dir, cosigned_file, make_dir, own_dir},
     state::{continue_chain, is_control, key_history, verified_checkpoint},
@@ -128,7 +129,7 @@ impl Files {
         if !covers {
             self.disk
                 .replace(&dir.join("target"), note.as_bytes())
-                .map_err(|cause| file_error(&dir.join("target"), cause))?;
+                .map_err(|cause| LogError::io("use", &dir.join("target"), cause))?;
         }
         if !entries.is_empty() {
             writer.stage(entries)?;
@@ -200,7 +201,7 @@ impl Files {
     /// A file cannot be read. The node must then not cosign anything, because it could contradict itself.
     pub(super) fn cosigned(&self) -> Result<BTreeMap<Origin, SignedCheckpoint>, LogError> {
         let dir = cosigned_dir(&self.home);
-        let failed = |cause| file_error(&dir, cause);
+        let failed = |cause| LogError::io("use", &dir, cause);
         let listed = match fs::read_dir(&dir) {
             Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(BTreeMap::new()),
             listed => listed.map_err(failed)?,
@@ -310,20 +311,7 @@ fn open(
 
 fn target(dir: &Path) -> Result<Option<UnverifiedCheckpoint>, LogError> {
     let path = dir.join("target");
-    let mut note = Vec::new();
-    match File::open(&path) {
-        Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(None),
-        opened => opened
-            .and_then(|file| file.take(NOTE_SIZE_MAX).read_to_end(&mut note))
-            .map_err(|cause| file_error(&path, cause))?,
-    };
-    Ok(UnverifiedCheckpoint::parse(&note).ok())
-}
-
-fn file_error(path: &Path, cause: io::Error) -> LogError {
-    LogError::Store(StoreError::Io {
-        what: "use",
-        path: path.to_owned(),
-        cause,
-    })
+    let note =
+        read_start(&path, NOTE_SIZE_MAX).map_err(|cause| LogError::io("use", &path, cause))?;
+    Ok(note.and_then(|note| UnverifiedCheckpoint::parse(&note).ok()))
 }

@@ -129,13 +129,7 @@ impl FollowerThread {
         let thread = thread::Builder::new()
             .name("replica".to_owned())
             .spawn(move || follower.run(channel.events, received, &runtime))
-            .map_err(|cause| {
-                LogError::Store(StoreError::Io {
-                    what: "start the thread for",
-                    path: own_dir(home.path()),
-                    cause,
-                })
-            })?;
+            .map_err(|cause| LogError::io("start the thread for", &own_dir(home.path()), cause))?;
         Ok(Self {
             commands,
             thread: Some(thread),

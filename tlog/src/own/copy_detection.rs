@@ -13,7 +13,6 @@ use std::{
 };
 
 use snapshot::{disk::durable_file, federation::Federation};
-use store::StoreError;
 
 use crate::{LogError, OwnPolicy, paths::own_dir};
 
@@ -32,9 +31,9 @@ pub(crate) fn check(home: &Path) -> Result<(), LogError> {
 pub(crate) fn is_copied(home: &Path) -> Result<bool, LogError> {
     let recorded = match fs::read_to_string(record(home)) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(false),
-        recorded => recorded.map_err(|cause| failed(record(home), cause))?,
+        recorded => recorded.map_err(|cause| LogError::io("read", &record(home), cause))?,
     };
-    let created = entries_id(home).map_err(|cause| failed(entries(home), cause))?;
+    let created = entries_id(home).map_err(|cause| LogError::io("read", &entries(home), cause))?;
     Ok(recorded != created)
 }
 
@@ -89,11 +88,6 @@ fn identity(file: &Metadata) -> String {
         Some(time) => format!("time {}.{:09}\n", time.as_secs(), time.subsec_nanos()),
         None => format!("inode {}\n", file.ino()),
     }
-}
-
-fn failed(path: PathBuf, cause: io::Error) -> LogError {
-    let what = "read";
-    LogError::Store(StoreError::Io { what, path, cause })
 }
 
 #[cfg(test)]

@@ -9,7 +9,7 @@
 
 use std::{
     fmt,
-    fs::{self, File},
+    fs::File,
     io::{self, Read},
     path::{Path, PathBuf},
 };
@@ -22,7 +22,12 @@ use protocol::log::{
 use snapshot::disk::durable_file;
 use store::StoreError;
 
-use crate::{Answers, CosignError, LogError, OwnPolicy, Witness, fork_proofs, paths::own_dir};
+use crate::{
+    Answers, CosignError, LogError, OwnPolicy, Witness,
+    file::{read_start, remove_if_present},
+    fork_proofs,
+    paths::own_dir,
+};
 
 /// Maximum size of a checkpoint in bytes.
 const CHECKPOINT_SIZE_MAX: u64 = 1 << 20;
@@ -37,10 +42,7 @@ pub(crate) fn record_newer(home: &Path, seen: &SignedCheckpoint) -> Result<(), L
 /// Deletes the `behind` marker, so that the node can sign again.
 pub(crate) fn clear_newer(home: &Path) -> Result<(), LogError> {
     let path = own_dir(home).join("behind");
-    match fs::remove_file(&path) {
-        Err(e) if e.kind() != io::ErrorKind::NotFound => Err(failed("remove", &path, e)),
-        _ => Ok(()),
-    }
+    remove_if_present(&path).map_err(|cause| LogError::io("remove", &path, cause))
 }
 
 /// Stores the newer checkpoints, fork proofs and claims in the answers of witnesses. Deletes the earlier claim of each
@@ -143,7 +145,7 @@ fn claims(home: &Path) -> Result<Vec<Claim>, LogError> {
         Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
         opened => opened
             .and_then(|file| file.take(CLAIMS_SIZE_MAX).read_to_string(&mut text))
-            .map_err(|cause| failed("read", &path, cause))?,
+            .map_err(|cause| LogError::io("read", &path, cause))?,
     };
     let claims: Option<Vec<_>> = text.lines().map(Claim::parse).collect();
     claims.ok_or_else(|| {
@@ -224,14 +226,12 @@ pub(crate) fn record_fork(home: &Path, proof: &Fork) -> Result<(), LogError> {
 /// Returns the newer checkpoint of the own log that others have, if there is one.
 fn newer_checkpoint(home: &Path) -> Result<Option<UnverifiedCheckpoint>, LogError> {
     let path = own_dir(home).join("behind");
-    let mut note = Vec::new();
-    match File::open(&path) {
-        Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(None),
-        opened => opened
-            .and_then(|file| file.take(CHECKPOINT_SIZE_MAX).read_to_end(&mut note))
-            .map_err(|cause| failed("read", &path, cause))?,
-    };
-    Ok(Some(UnverifiedCheckpoint::parse(&note)?))
+    let note = read_start(&path, CHECKPOINT_SIZE_MAX);
+    let note = note.map_err(|cause| LogError::io("read", &path, cause))?;
+    Ok(note
+        .as_deref()
+        .map(UnverifiedCheckpoint::parse)
+        .transpose()?)
 }
 
 /// Returns the path of the fork proof, if it exists.
@@ -245,15 +245,7 @@ pub(crate) fn forked_file(home: &Path) -> PathBuf {
 }
 
 fn write(path: &Path, text: &str) -> Result<(), LogError> {
-    durable_file::replace(path, text.as_bytes()).map_err(|cause| failed("write", path, cause))
-}
-
-fn failed(what: &'static str, path: &Path, cause: io::Error) -> LogError {
-    LogError::Store(StoreError::Io {
-        what,
-        path: path.to_owned(),
-        cause,
-    })
+    durable_file::replace(path, text.as_bytes()).map_err(|cause| LogError::io("write", path, cause))
 }
 
 #[cfg(test)]

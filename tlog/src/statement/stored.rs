@@ -1,10 +1,6 @@
 //! Keeps the statements of drills in `HOME/drills/`, each under its digest, which the log contains.
 
-use std::{
-    fs::File,
-    io::{self, Read},
-    path::{Path, PathBuf},
-};
+use std::{io, path::PathBuf};
 
 use cid::Cid;
 use protocol::{
@@ -14,6 +10,7 @@ use protocol::{
 use snapshot::home::{Home, HomeError, write_private};
 
 use super::{drill::Drill, migration::StatementError};
+use crate::file::read_start;
 
 const DIRECTORY: &str = "drills";
 
@@ -56,9 +53,9 @@ pub fn keep(home: &Home, note: &str) -> Result<PathBuf, HomeError> {
 /// The file does not match the digest, or the node of this home has not signed it.
 pub fn stored(home: &Home, digest: &Cid) -> Result<Option<Drill>, StoredError> {
     let path = path(home, digest);
-    let note = match read(&path) {
-        Ok(note) => note,
-        Err(cause) if cause.kind() == io::ErrorKind::NotFound => return Ok(None),
+    let note = match read_start(&path, NOTE_SIZE_MAX as u64 + 1) {
+        Ok(Some(note)) => note,
+        Ok(None) => return Ok(None),
         Err(cause) => return Err(StoredError::Io { path, cause }),
     };
     if self::digest(&note) != *digest {
@@ -73,10 +70,4 @@ pub fn stored(home: &Home, digest: &Cid) -> Result<Option<Drill>, StoredError> {
 
 fn path(home: &Home, digest: &Cid) -> PathBuf {
     home.path().join(DIRECTORY).join(format!("{digest}.txt"))
-}
-
-fn read(path: &Path) -> io::Result<Vec<u8>> {
-    let mut note = Vec::new();
-    let mut file = File::open(path)?.take(NOTE_SIZE_MAX as u64 + 1);
-    file.read_to_end(&mut note).map(|_| note)
 }

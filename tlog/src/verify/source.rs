@@ -3,8 +3,7 @@
 //! The data is not verified here. Callers must check it.
 
 use std::{
-    fs::File,
-    io::{self, Read},
+    io,
     path::{Path, PathBuf},
     time::Duration,
 };
@@ -19,6 +18,7 @@ use store::{StoreError, log::LogReader};
 use tokio::runtime::Runtime;
 
 use super::folder::LogFolder;
+use crate::file::read_start;
 
 /// Time limit for fetching one tile.
 const TILE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -203,14 +203,9 @@ fn read(path: &Path, limit: usize) -> Result<Option<Vec<u8>>, SourceError> {
         path: path.to_owned(),
         cause,
     };
-    let file = match File::open(path) {
-        Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(None),
-        opened => opened.map_err(failed)?,
+    let Some(bytes) = read_start(path, limit as u64 + 1).map_err(failed)? else {
+        return Ok(None);
     };
-    let mut bytes = Vec::new();
-    file.take(limit as u64 + 1)
-        .read_to_end(&mut bytes)
-        .map_err(failed)?;
     if bytes.len() > limit {
         return Err(SourceError::TooLong {
             name: path.display().to_string(),
