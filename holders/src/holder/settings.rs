@@ -1,6 +1,7 @@
 //! Settings of the holders of a home, each in `holders/NAME/holder.json`.
 
 use std::{
+    ffi::OsString,
     fs::{self, DirBuilder, File},
     io,
     os::unix::fs::DirBuilderExt,
@@ -65,15 +66,10 @@ impl Settings {
     /// Returns the sorted names of the holders of a home, also of those whose settings are damaged.
     pub fn names(home: &Path) -> Result<Vec<Name>, CopyError> {
         let directory = home.join(DIRECTORY);
-        let entries = match fs::read_dir(&directory) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
-            entries => entries.map_err(CopyError::io("read", &directory))?,
-        };
         let mut names = Vec::new();
-        for entry in entries {
-            let entry = entry.map_err(CopyError::io("read", &directory))?;
-            let name = entry.file_name().to_string_lossy().parse::<Name>().ok();
-            names.extend(name.filter(|_| entry.path().join(FILE).exists()));
+        for name in names_in(&directory)? {
+            let parsed = name.to_string_lossy().parse::<Name>().ok();
+            names.extend(parsed.filter(|_| directory.join(name).join(FILE).exists()));
         }
         names.sort();
         Ok(names)
@@ -191,6 +187,19 @@ pub(crate) fn create_directory(path: &Path) -> Result<(), CopyError> {
         parents.try_for_each(|parent| File::open(parent)?.sync_all())
     };
     create().map_err(CopyError::io("create", path))
+}
+
+/// Returns the names in a directory, or none if it does not exist.
+pub(crate) fn names_in(directory: &Path) -> Result<Vec<OsString>, CopyError> {
+    let read = || {
+        fs::read_dir(directory)?
+            .map(|entry| Ok(entry?.file_name()))
+            .collect::<io::Result<_>>()
+    };
+    match read() {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
+        names => names.map_err(CopyError::io("read", directory)),
+    }
 }
 
 /// Returns `None` if the file does not exist.

@@ -5,7 +5,6 @@
 use std::{
     collections::BTreeSet,
     fs::{self, File},
-    io,
     path::{Path, PathBuf},
     sync::atomic::Ordering,
     thread,
@@ -31,7 +30,7 @@ use super::{Ledger, PeerError, genesis, random};
 use crate::{
     holder::{
         CopyError,
-        settings::{create_directory, lock_directory, read_json, write_json},
+        settings::{create_directory, lock_directory, names_in, read_json, write_json},
     },
     lost_packs::give_up_lost_packs,
 };
@@ -371,14 +370,8 @@ impl Account {
 
 fn directories(home: &Path) -> Result<Vec<PathBuf>, CopyError> {
     let parent = home.join(DIRECTORY);
-    let entries = match fs::read_dir(&parent) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
-        entries => entries.map_err(CopyError::io("read", &parent))?,
-    };
-    let paths: io::Result<Vec<_>> = entries.map(|entry| Ok(entry?.path())).collect();
-    let mut paths = paths.map_err(CopyError::io("read", &parent))?;
-    paths.retain(|path| path.is_dir());
-    Ok(paths)
+    let paths = names_in(&parent)?.into_iter().map(|name| parent.join(name));
+    Ok(paths.filter(|path| path.is_dir()).collect())
 }
 
 fn read<T: serde::de::DeserializeOwned>(path: &Path) -> Result<Option<T>, CopyError> {

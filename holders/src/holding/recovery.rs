@@ -16,7 +16,7 @@ use snapshot::{
 use store::Store;
 
 use super::{
-    PeerError, genesis,
+    PeerError,
     link::{Remote, TemporaryNode},
 };
 use crate::{holder::CopyError, pull::Scope};
@@ -46,14 +46,6 @@ pub struct RecoveredOwner {
     /// Snapshots in the order of their arrival.
     pub snapshots: Vec<HeldSnapshot>,
     account: String,
-}
-
-impl RecoveredOwner {
-    /// Returns the CID of the first entry of the owner's log.
-    #[must_use]
-    pub fn genesis(&self) -> Cid {
-        genesis(&self.invite)
-    }
 }
 
 impl Recovery {

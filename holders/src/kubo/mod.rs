@@ -33,7 +33,7 @@ pub use self::{
 };
 
 /// Maximum number of pins of a home on a Kubo node.
-pub const PINS_MAX: usize = 65_536;
+const PINS_MAX: usize = 65_536;
 /// Maximum number of concurrent queries for blocks.
 const QUERIES_MAX: usize = 16;
 
@@ -42,7 +42,6 @@ const QUERIES_MAX: usize = 16;
 pub struct Kubo {
     rpc: Rpc,
     runtime: &'static Runtime,
-    version: String,
     /// Rate limit for uploads.
     limit: Option<Meter>,
 }
@@ -71,7 +70,6 @@ impl Kubo {
         Ok(Self {
             rpc,
             runtime,
-            version,
             limit: None,
         })
     }
@@ -80,11 +78,6 @@ impl Kubo {
     pub(crate) fn limited(self, limit: Meter) -> Self {
         let limit = Some(limit);
         Self { limit, ..self }
-    }
-
-    #[must_use]
-    pub fn version(&self) -> &str {
-        &self.version
     }
 
     /// Returns the roots that a home has pinned on this node.

@@ -98,6 +98,16 @@ pub enum ServiceError {
     },
 }
 
+impl ServiceError {
+    fn io(verb: &'static str, path: &Path) -> impl Fn(io::Error) -> Self {
+        move |cause| Self::Io {
+            verb,
+            path: path.to_owned(),
+            cause,
+        }
+    }
+}
+
 /// Adds a service to a home. Checks that its token can be read. Durable on return.
 ///
 /// # Errors
@@ -109,11 +119,8 @@ pub fn add(
     token_file: &Path,
 ) -> Result<Service, ServiceError> {
     let endpoint = parse(endpoint)?;
-    let io = |verb, path: &Path| {
-        let path = path.to_owned();
-        move |cause| ServiceError::Io { verb, path, cause }
-    };
-    let token_file = std::path::absolute(token_file).map_err(io("find", token_file))?;
+    let token_file =
+        std::path::absolute(token_file).map_err(ServiceError::io("find", token_file))?;
     secret_file::read(&token_file)?;
     if list(home)?.len() >= SERVICES_MAX {
         return Err(ServiceError::TooMany);
@@ -123,14 +130,14 @@ pub fn add(
         .recursive(true)
         .mode(0o700)
         .create(&directory)
-        .map_err(io("make", &directory))?;
+        .map_err(ServiceError::io("make", &directory))?;
     let record = Record {
         v: 1,
         endpoint: endpoint.to_string(),
         token_file: token_file.clone(),
     };
     let path = file_of(home, &name);
-    let failed = io("write", &path);
+    let failed = ServiceError::io("write", &path);
     let written = serde_json::to_vec(&record)
         .map_err(io::Error::from)
         .and_then(|json| {
@@ -161,11 +168,7 @@ pub fn add(
 /// The home cannot be read, or is damaged.
 pub fn list(home: &Path) -> Result<Vec<Service>, ServiceError> {
     let path = home.join(DIRECTORY);
-    let failed = |cause| ServiceError::Io {
-        verb: "read",
-        path: path.clone(),
-        cause,
-    };
+    let failed = ServiceError::io("read", &path);
     let entries = match fs::read_dir(&path) {
         Ok(entries) => entries,
         Err(cause) if cause.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
@@ -173,7 +176,7 @@ pub fn list(home: &Path) -> Result<Vec<Service>, ServiceError> {
     };
     let mut found = Vec::new();
     for entry in entries {
-        let file = entry.map_err(failed)?.file_name();
+        let file = entry.map_err(&failed)?.file_name();
         let name = file.to_str().and_then(|file| file.strip_suffix(SUFFIX));
         // Ignore other files, which a crash can leave behind.
         if let Some(Ok(name)) = name.map(str::parse) {
@@ -200,10 +203,7 @@ pub fn find(home: &Path, name: &ServiceName) -> Result<Service, ServiceError> {
         Err(cause) if cause.kind() == io::ErrorKind::NotFound => {
             return Err(ServiceError::Unknown { name: name.clone() });
         }
-        Err(cause) => {
-            let verb = "read";
-            return Err(ServiceError::Io { verb, path, cause });
-        }
+        Err(cause) => return Err(ServiceError::io("read", &path)(cause)),
     }
     let record: Option<Record> = serde_json::from_slice(&json).ok();
     record
@@ -229,10 +229,7 @@ pub fn remove(home: &Path, name: &ServiceName) -> Result<(), ServiceError> {
         Err(cause) if cause.kind() == io::ErrorKind::NotFound => {
             Err(ServiceError::Unknown { name: name.clone() })
         }
-        Err(cause) => {
-            let verb = "remove";
-            Err(ServiceError::Io { verb, path, cause })
-        }
+        Err(cause) => Err(ServiceError::io("remove", &path)(cause)),
     }
 }
 

@@ -25,7 +25,7 @@ use snapshot::{
 use store::{Store, StoreError};
 use tlog::LogError;
 
-pub use crate::copies::is_damage;
+pub use crate::copies::{is_damage, packs::Offer};
 use crate::{
     copies::{
         CopyError,
@@ -51,20 +51,6 @@ pub enum Source {
     /// Directory or bucket.
     Packs(Box<Finder>),
     Peer(Box<Recovery>),
-}
-
-/// Copy that a holder says it has.
-#[derive(Clone, Debug)]
-pub struct Offer {
-    pub root: Cid,
-    /// Name under which the holder keeps the copies of one node.
-    pub owner: String,
-    /// Time of the copy, according to the holder. `None` if its record cannot be read.
-    pub since: Option<Timestamp>,
-    /// Time of the last upload of the record, by the clock of a bucket.
-    pub uploaded: Option<Timestamp>,
-    /// Snapshots that were exported before this one, although they have later dates.
-    pub follows: Vec<Cid>,
 }
 
 /// Copy that the identities decrypt.
@@ -207,15 +193,7 @@ impl Source {
     pub fn offers(&mut self, only: Option<&Cid>) -> Result<Vec<Offer>, CopyError> {
         let mut offers = Vec::new();
         match self {
-            Self::Packs(finder) => {
-                offers.extend(finder.snapshots(only)?.into_iter().map(|found| Offer {
-                    root: found.root,
-                    owner: found.folder,
-                    since: found.since,
-                    uploaded: found.uploaded,
-                    follows: found.follows,
-                }));
-            }
+            Self::Packs(finder) => offers = finder.snapshots(only)?,
             Self::Peer(peer) => {
                 for owner in &peer.owners {
                     offers.extend(owner.snapshots.iter().map(|held| Offer {

@@ -24,13 +24,13 @@ use crate::{
     pull::Scope,
 };
 
-/// Snapshot that a holder has a record of. Anyone with access to the holder can write such a record.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Found {
+/// Copy that a holder says it has. Anyone with access to the holder can write the record of such a copy.
+#[derive(Clone, Debug)]
+pub struct Offer {
     pub root: Cid,
-    /// Folder of the node that made the copy, usually its peer id. Empty if the address names the folder.
-    pub folder: String,
-    /// Time of the copy. `None` if no version of the record can be read.
+    /// Name under which the holder keeps the copies of one node, usually its peer id. Empty if the address names its folder.
+    pub owner: String,
+    /// Time of the copy, according to the holder. `None` if no version of the record can be read.
     pub since: Option<Timestamp>,
     /// Time of the last upload of the record, by the clock of a bucket. The times of files in a directory prove nothing.
     pub uploaded: Option<Timestamp>,
@@ -76,7 +76,7 @@ impl Finder {
     }
 
     /// Returns the snapshots in the folders of all nodes, or only the one with this root, in the order of their copies.
-    pub fn snapshots(&mut self, only: Option<&Cid>) -> Result<Vec<Found>, CopyError> {
+    pub fn snapshots(&mut self, only: Option<&Cid>) -> Result<Vec<Offer>, CopyError> {
         let files = match (self.list(""), only) {
             (Err(error @ StorageError::Denied { .. }), Some(root)) => {
                 self.skipped.push(Skipped::refused("", &error));
@@ -103,10 +103,10 @@ impl Finder {
                 .first()
                 .into_iter()
                 .flat_map(|(_, record)| &record.follows);
-            found.push(Found {
+            found.push(Offer {
                 follows: follows.filter_map(|root| root.parse().ok()).collect(),
                 root: *root,
-                folder: folder.clone(),
+                owner: folder.clone(),
                 since: valid.first().map(|(_, record)| record.since),
                 uploaded: versions.and_then(|versions| versions.last()?.uploaded),
             });
@@ -143,7 +143,7 @@ impl Finder {
         skipped
     }
 
-    /// Returns the folders of nodes whose records cannot be listed, named as in [`Found`].
+    /// Returns the folders of nodes whose records cannot be listed, named as in [`Offer`].
     #[must_use]
     pub fn closed_folders(&self) -> &[String] {
         &self.closed

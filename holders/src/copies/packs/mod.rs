@@ -33,7 +33,7 @@ use self::{
     written::{Pack, Snapshot, Written},
 };
 pub use self::{
-    finder::{Finder, Found},
+    finder::{Finder, Offer},
     skipped::Skipped,
 };
 use super::{

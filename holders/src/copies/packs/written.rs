@@ -15,7 +15,7 @@ use snapshot::disk::durable_file;
 use super::format::{Index, Record, is_pack_name};
 use crate::{
     copies::{CopyError, storage::Stamp},
-    holder::settings::{create_directory, read_json, write_json},
+    holder::settings::{create_directory, names_in, read_json, write_json},
 };
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -114,16 +114,8 @@ impl Written {
 }
 
 fn names(directory: &Path) -> Result<Vec<String>, CopyError> {
-    let read = || -> io::Result<Vec<String>> {
-        let entries = fs::read_dir(directory)?;
-        entries
-            .map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned()))
-            .collect()
-    };
-    match read() {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
-        names => names.map_err(CopyError::io("read", directory)),
-    }
+    let names = names_in(directory)?.into_iter();
+    Ok(names.flat_map(|name| name.into_string()).collect())
 }
 
 /// Need not be durable: a file that returns names something that the holder no longer lists.
