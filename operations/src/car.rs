@@ -91,7 +91,7 @@ pub fn export_to(session: &Session, options: &ExportOptions, out: impl Write) ->
 }
 
 /// Copies a snapshot to a CAR file, which replaces the copy of an earlier run there, and no other file.
-pub fn replace_copy(
+pub(crate) fn replace_copy(
     session: &Session,
     home: &Home,
     root: &Cid,

@@ -101,7 +101,7 @@ impl ErasureOptions {
 
 impl Erasures {
     /// Returns the streams that [`Erasures::apply`] may read, whether they are restored or not.
-    pub fn needed_streams<'s>(
+    pub(crate) fn needed_streams<'s>(
         &self,
         snapshot: &'s OpenSnapshot,
         planned: &[PlannedSource<'_>],
@@ -137,7 +137,7 @@ impl Erasures {
     }
 
     /// Does the same as [`Erasures::apply`] for a source from which a new snapshot is made.
-    pub fn apply_to_origin(
+    pub(crate) fn apply_to_origin(
         &self,
         session: &Session,
         blocks: &dyn Blocks,
@@ -202,7 +202,7 @@ impl Erasures {
 }
 
 /// Warns if a list lacks erasures that answered requests of the home.
-pub fn warn_of_lost_erasures(
+pub(crate) fn warn_of_lost_erasures(
     session: &Session,
     home: &Home,
     list: &ErasureList,

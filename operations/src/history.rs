@@ -29,7 +29,7 @@ pub struct Verified {
 }
 
 /// Records that snapshots were verified, and whether they are damaged.
-pub fn record_verifications(session: &Session, verified: &[Verified]) {
+pub(crate) fn record_verifications(session: &Session, verified: &[Verified]) {
     record(session, |home| {
         let limit = WaitLimit {
             time: Some(WAIT_TIMEOUT),
@@ -61,7 +61,7 @@ pub fn record_verifications(session: &Session, verified: &[Verified]) {
 }
 
 /// Records that a snapshot was copied to a place that is no holder of the home.
-pub fn record_copy(session: &Session, root: &Cid, place: &str) {
+pub(crate) fn record_copy(session: &Session, root: &Cid, place: &str) {
     record(session, |home| {
         Ok(UnnamedCopies::add(home.path(), root, place)?)
     });

@@ -24,7 +24,7 @@ pub struct Repaired {
 }
 
 /// Repairs those of some snapshots that are damaged. Returns true if any block was repaired.
-pub fn repair_snapshots(
+pub(crate) fn repair_snapshots(
     session: &Session,
     home: &Home,
     roots: &[Cid],
@@ -65,7 +65,7 @@ pub fn repair_snapshots(
 }
 
 /// Verifies and repairs the copies that this node holds for peers.
-pub fn repair_held(
+pub(crate) fn repair_held(
     session: &Session,
     home: &Home,
     on_result: &mut dyn FnMut(&Repaired) -> Result<(), Error>,

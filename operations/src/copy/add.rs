@@ -172,7 +172,7 @@ impl Options {
 }
 
 /// Parses the address of a holder, in which a path can be relative.
-pub fn parse_address(text: &str) -> Result<Address, Error> {
+pub(crate) fn parse_address(text: &str) -> Result<Address, Error> {
     let has_scheme = text
         .split('/')
         .next()

@@ -21,10 +21,12 @@ use crate::{
     text::in_seconds,
 };
 
-pub use self::{
+pub(crate) use self::{
     add::parse_address,
-    list::{Holder, list, remove},
     release::{mark_forgotten, release_due, replace_wanted, report_forgotten},
+};
+pub use self::{
+    list::{Holder, list, remove},
     storage::StorageOptions,
 };
 pub use snapshot::name::Name;
@@ -99,7 +101,10 @@ impl Options {
     }
 
     /// Looks up the holders in a home.
-    pub fn find_holders(&self, home: &Home) -> impl Iterator<Item = Result<Settings, CopyError>> {
+    pub(crate) fn find_holders(
+        &self,
+        home: &Home,
+    ) -> impl Iterator<Item = Result<Settings, CopyError>> {
         self.holders
             .iter()
             .map(|name| Settings::find(home.path(), name))
@@ -107,7 +112,7 @@ impl Options {
 }
 
 /// Returns the holders that get every export.
-pub fn automatic_holders(home: &Home) -> Result<Vec<Settings>, Error> {
+pub(crate) fn automatic_holders(home: &Home) -> Result<Vec<Settings>, Error> {
     let mut holders = Settings::list(home.path())?;
     holders.retain(|settings| settings.options.gets_every_export);
     Ok(holders)
@@ -115,7 +120,7 @@ pub fn automatic_holders(home: &Home) -> Result<Vec<Settings>, Error> {
 
 /// Copies the new snapshot of a plan, and does the other work of these holders. Leaves that to a running agent, unless
 /// `must_wait` is true. Returns true if it has left any work.
-pub fn run_in_plan(
+pub(crate) fn run_in_plan(
     session: &Session,
     home: &Home,
     root: &Cid,

@@ -11,7 +11,7 @@ use super::{is_left_to_agent, open};
 use crate::{Error, Session, text::day};
 
 /// Says which copies go with these snapshots, and when.
-pub fn report_forgotten(
+pub(crate) fn report_forgotten(
     session: &Session,
     home: &Home,
     roots: &BTreeSet<Cid>,
@@ -50,7 +50,7 @@ pub fn report_forgotten(
 }
 
 /// Notes at each holder that these snapshots are about to be forgotten. A copy is released only once its snapshot has left the list.
-pub fn mark_forgotten(home: &Home, store: &Store, roots: &[Cid]) -> Result<(), Error> {
+pub(crate) fn mark_forgotten(home: &Home, store: &Store, roots: &[Cid]) -> Result<(), Error> {
     let listed = catalog::listed(store)?;
     for name in Settings::names(home.path())? {
         Records::update(home.path(), &name, |records| {
@@ -68,7 +68,7 @@ pub fn mark_forgotten(home: &Home, store: &Store, roots: &[Cid]) -> Result<(), E
 }
 
 /// Lets each holder of a snapshot that was written again get the new one.
-pub fn replace_wanted(home: &Home, rewritten: &[Rewritten]) -> Result<(), Error> {
+pub(crate) fn replace_wanted(home: &Home, rewritten: &[Rewritten]) -> Result<(), Error> {
     for name in Settings::names(home.path())? {
         Records::update(home.path(), &name, |records| {
             for snapshot in rewritten {
@@ -82,7 +82,7 @@ pub fn replace_wanted(home: &Home, rewritten: &[Rewritten]) -> Result<(), Error>
 }
 
 /// Releases the copies whose minimum time is over. A holder that fails is tried again by the next call.
-pub fn release_due(session: &Session, home: &Home, dry_run: bool) -> Result<(), Error> {
+pub(crate) fn release_due(session: &Session, home: &Home, dry_run: bool) -> Result<(), Error> {
     for settings in Settings::list(home.path())? {
         let name = &settings.name;
         let Due {

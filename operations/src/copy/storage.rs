@@ -22,7 +22,7 @@ pub struct StorageOptions {
 
 impl StorageOptions {
     /// Returns `earlier` with the options that the user has passed.
-    pub fn apply_to(&self, earlier: Options) -> Result<Options, Error> {
+    pub(crate) fn apply_to(&self, earlier: Options) -> Result<Options, Error> {
         let credentials = match &self.credentials {
             Some(path) => Some(std::path::absolute(secrets::require_file(
                 "--credentials",

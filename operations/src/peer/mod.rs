@@ -206,7 +206,7 @@ fn peer_name(text: &str) -> Result<Name, String> {
 }
 
 /// Keeps other commands from changing members and groups, until the returned file is closed.
-pub fn lock_names(session: &Session, home: &Home) -> Result<std::fs::File, Error> {
+pub(crate) fn lock_names(session: &Session, home: &Home) -> Result<std::fs::File, Error> {
     session.lock(
         &home.path().join("names.lock"),
         "another command that changes peers or groups",
@@ -286,7 +286,11 @@ fn report_remains(session: &Session, home: &Home, member: &Member) -> Result<(),
 }
 
 /// Begins the log entry for a change of a member.
-pub fn begin_log_entry(session: &Session, home: &Home, member: &Member) -> Result<(), Error> {
+pub(crate) fn begin_log_entry(
+    session: &Session,
+    home: &Home,
+    member: &Member,
+) -> Result<(), Error> {
     session.log_entry.begin(home, Action::FEDERATION)?;
     let origin = member.invite.log.name();
     if let Some(Ok(genesis)) = origin.strip_prefix(ORIGIN_PREFIX).map(str::parse) {

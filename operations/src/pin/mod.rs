@@ -193,7 +193,7 @@ impl<'a> Places<'a> {
     }
 
     /// Pins a snapshot that was just exported, with a log entry for each place.
-    pub fn pin_exported(
+    pub(crate) fn pin_exported(
         mut self,
         store: &Store,
         root: &Cid,

@@ -13,7 +13,7 @@ use crate::{Error, Session, text::Printable};
 const SHOWN_MAX: usize = 20;
 
 /// Warns about the gaps in some sources. If there are `patterns`, leaves out unreadable files that they do not select.
-pub fn warn_of_gaps(
+pub(crate) fn warn_of_gaps(
     session: &Session,
     sources: &[PlannedSource<'_>],
     patterns: &[PathPattern],

@@ -12,7 +12,7 @@
 //! ```
 
 mod format;
-pub mod gaps;
+pub(crate) mod gaps;
 mod options;
 pub(crate) mod output;
 mod parts;
@@ -41,10 +41,11 @@ pub use self::{
     options::{Options, Settings},
     output::OpenWriter,
     replace::{Contents, ReplaceOptions},
-    report::{PlannedStream, Preview, Restored, warn_of_cautions},
+    report::{PlannedStream, Preview, Restored},
     trust::TrustOptions,
 };
 pub(crate) use self::{
+    report::warn_of_cautions,
     sequence::{Checked, Sequence},
     targets::parse_targets,
 };

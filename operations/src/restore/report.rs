@@ -168,7 +168,7 @@ pub(crate) fn report_streams(
 }
 
 /// Reports remarks about data that is complete. They change no exit code, even if nobody can read them.
-pub fn warn_of_cautions(session: &Session, cautions: &[String]) {
+pub(crate) fn warn_of_cautions(session: &Session, cautions: &[String]) {
     for caution in cautions {
         let _ = session.caution("plain-format", Printable(caution));
     }

@@ -96,7 +96,7 @@ impl HeldBlocks {
 
 /// Returns the root of a snapshot to read. No prune deletes its blocks until the second value is dropped, unless the home
 /// is not writable.
-pub fn resolve_and_hold(
+pub(crate) fn resolve_and_hold(
     snapshot: &SnapshotRef,
     store: &Store,
 ) -> Result<(Cid, Option<InUse>), Error> {

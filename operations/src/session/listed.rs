@@ -13,7 +13,7 @@ use crate::{
 impl Session {
     /// Makes a name such as `latest` follow the exports that only `keys` decrypt, and warns if it stands for a snapshot that may
     /// lack data. The caller reports a name that stands for none.
-    pub fn examine_name(&self, name: &SnapshotRef, keys: &KeyOptions) -> Result<(), Error> {
+    pub(crate) fn examine_name(&self, name: &SnapshotRef, keys: &KeyOptions) -> Result<(), Error> {
         if matches!(name, SnapshotRef::Cid(_)) {
             return Ok(());
         }
@@ -44,7 +44,7 @@ impl Session {
     }
 
     /// Reads the times of the snapshots that only the named keys decrypt, so that `latest` does not follow their arrival.
-    pub fn describe_with_named_keys(&self, keys: &KeyOptions) {
+    pub(crate) fn describe_with_named_keys(&self, keys: &KeyOptions) {
         if !keys.is_any_given() || !keys.can_be_read_again() {
             return;
         }
@@ -61,7 +61,7 @@ impl Session {
     }
 
     /// Warns if a name such as `latest` stands for a snapshot that may lack data, and an earlier one does not.
-    pub fn warn_of_lacking_data(&self, store: &Store, root: &Cid) -> Result<(), Error> {
+    pub(crate) fn warn_of_lacking_data(&self, store: &Store, root: &Cid) -> Result<(), Error> {
         let listed = catalog::listed(store)?;
         let mut earlier = listed.iter().rev().skip_while(|one| one.root != *root);
         let Some(named) = earlier.next().filter(|named| named.lacks_data()) else {

@@ -61,7 +61,7 @@ impl LogEntry {
 
     /// Begins an entry for a command that must run in any case. Other nodes are asked for a newer version of the log only when
     /// the entry is recorded.
-    pub fn begin_with_late_check(&self, home: &Home, action: Action) -> Result<(), Error> {
+    pub(crate) fn begin_with_late_check(&self, home: &Home, action: Action) -> Result<(), Error> {
         self.set_pending(home, action, None)
     }
 
@@ -117,7 +117,7 @@ impl LogEntry {
     }
 
     /// Adds a CID that the operation is about.
-    pub fn add_subject(&self, cid: &Cid) {
+    pub(crate) fn add_subject(&self, cid: &Cid) {
         if let Some(pending) = &mut *self.pending.borrow_mut() {
             let subject = &mut pending.event.subject;
             if subject.len() <= PARTS_MAX && !subject.contains(cid) {
@@ -128,7 +128,7 @@ impl LogEntry {
 
     /// Adds a detail, which can be personal: the log contains only a salted hash of it, and the text is stored encrypted.
     /// Passwords from the arguments are removed.
-    pub fn add_detail(&self, name: &'static str, value: &str) {
+    pub(crate) fn add_detail(&self, name: &'static str, value: &str) {
         let value = &redact(value.to_owned());
         if let Some(pending) = &mut *self.pending.borrow_mut() {
             if name == "source"
@@ -160,7 +160,7 @@ impl LogEntry {
     }
 
     /// Names a file or directory as a holder, or standard input or output for `-`.
-    pub fn add_holder_path(&self, path: &Path) {
+    pub(crate) fn add_holder_path(&self, path: &Path) {
         if path == Path::new("-") {
             return self.add_holder("pipe");
         }
@@ -194,7 +194,7 @@ impl LogEntry {
     }
 
     /// Records success. Later errors of the command are not recorded.
-    pub fn record_success(&self) -> Result<(), Error> {
+    pub(crate) fn record_success(&self) -> Result<(), Error> {
         match self.pending.take() {
             Some(pending) => self.record(&pending).map_err(explain_missing_entry),
             None => Ok(()),
@@ -203,13 +203,13 @@ impl LogEntry {
 
     /// Records success after the result was printed, even if printing failed. So the user has the result even if the log
     /// cannot be written.
-    pub fn record_printed(&self, printed: Result<(), Error>) -> Result<(), Error> {
+    pub(crate) fn record_printed(&self, printed: Result<(), Error>) -> Result<(), Error> {
         self.record_success()?;
         printed
     }
 
     /// Records an operation as done before its result is published. If that fails, the caller must not publish it.
-    pub fn record_before_publishing(&self) -> Result<(), Error> {
+    pub(crate) fn record_before_publishing(&self) -> Result<(), Error> {
         match self.pending.take() {
             Some(pending) => Ok(self.record(&pending)?),
             None => Ok(()),
@@ -217,13 +217,13 @@ impl LogEntry {
     }
 
     /// Records that a restore is done. If the log cannot have an entry now, this only warns: the data is restored.
-    pub fn record_restore(&self) -> Result<(), Error> {
+    pub(crate) fn record_restore(&self) -> Result<(), Error> {
         self.record_or_warn("the data is restored")
     }
 
     /// Records that a snapshot was written to a file or folder. If the log cannot have an entry now, this only warns: the
     /// copy may be the rescue from a failing disk.
-    pub fn record_copy(&self, home: &Home, root: &Cid, path: &Path) -> Result<(), Error> {
+    pub(crate) fn record_copy(&self, home: &Home, root: &Cid, path: &Path) -> Result<(), Error> {
         self.begin_with_late_check(home, Action::COPY)?;
         self.add_subject(root);
         self.add_holder_path(path);
@@ -248,14 +248,14 @@ impl LogEntry {
     }
 
     /// Makes the failure of this command count as a refusal, although it is no error of usage.
-    pub fn mark_refused(&self) {
+    pub(crate) fn mark_refused(&self) {
         if let Some(pending) = &mut *self.pending.borrow_mut() {
             pending.event.outcome = Outcome::Refused;
         }
     }
 
     /// Records a failure, unless the entry was already recorded.
-    pub fn record_failure(&self, error: &Error) -> Result<(), Error> {
+    pub(crate) fn record_failure(&self, error: &Error) -> Result<(), Error> {
         self.add_detail("error", &error.to_string());
         match self.pending.take() {
             Some(mut pending) => {

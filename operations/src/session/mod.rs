@@ -42,8 +42,11 @@ use crate::{
     text::Printable,
 };
 
-pub(crate) use self::{held::HeldBlocks, log_entry::PendingEntry};
-pub use self::{held::resolve_and_hold, log_entry::LogEntry};
+pub use self::log_entry::LogEntry;
+pub(crate) use self::{
+    held::{HeldBlocks, resolve_and_hold},
+    log_entry::PendingEntry,
+};
 
 /// Use of a home by one program, for one use case at a time.
 pub struct Session {
@@ -204,14 +207,14 @@ impl Session {
     }
 
     /// Opens the store for reading. Another process can write to it meanwhile.
-    pub fn open_store_to_read(&self, purpose: &str) -> Result<Store, Error> {
+    pub(crate) fn open_store_to_read(&self, purpose: &str) -> Result<Store, Error> {
         let home = self.open_home()?;
         Ok(Store::open_read(home.path(), purpose)?)
     }
 
     /// Returns the limit of waiting for other processes that write to the store: the time of `--wait`, or until the user
     /// interrupts.
-    pub fn wait_limit(&self) -> WaitLimit {
+    pub(crate) fn wait_limit(&self) -> WaitLimit {
         let reporter = self.reporter.clone();
         let notify = move |pid: u32, purpose: &str| {
             let purpose = Printable(purpose);
@@ -227,7 +230,7 @@ impl Session {
     }
 
     /// Opens the store for writing. Takes turns with other processes that write.
-    pub fn open_store_to_write(&self, purpose: &str) -> Result<Store, Error> {
+    pub(crate) fn open_store_to_write(&self, purpose: &str) -> Result<Store, Error> {
         let home = self.open_home()?;
         Ok(Store::open_within(
             home.path(),
@@ -237,7 +240,7 @@ impl Session {
     }
 
     /// Opens the store for writing, and begins a log entry for `action`.
-    pub fn open_store_and_log(&self, purpose: &str, action: Action) -> Result<Store, Error> {
+    pub(crate) fn open_store_and_log(&self, purpose: &str, action: Action) -> Result<Store, Error> {
         let home = self.open_home()?;
         self.log_entry.begin(&home, action)?;
         Ok(Store::open_within(
@@ -248,7 +251,7 @@ impl Session {
     }
 
     /// Returns the root of a snapshot that may not be in this home yet. Names work only for listed snapshots.
-    pub fn root_to_fetch(&self, snapshot: &SnapshotRef) -> Result<Cid, Error> {
+    pub(crate) fn root_to_fetch(&self, snapshot: &SnapshotRef) -> Result<Cid, Error> {
         snapshot.full_cid().or_else(|not_a_cid| {
             let store = self.open_store_to_read("look up a name");
             store
@@ -266,7 +269,7 @@ impl Session {
     }
 
     /// Decrypts a snapshot with the named keys, or with the identity of the home.
-    pub fn open_snapshot(
+    pub(crate) fn open_snapshot(
         &self,
         blocks: &dyn Blocks,
         root: &Cid,
@@ -276,7 +279,7 @@ impl Session {
     }
 
     /// Decrypts a snapshot as [`Session::open_snapshot`] does. Returns `None` if no key was named, and the home has no identity for it.
-    pub fn open_snapshot_if_possible(
+    pub(crate) fn open_snapshot_if_possible(
         &self,
         blocks: &dyn Blocks,
         root: &Cid,
@@ -332,14 +335,14 @@ impl Session {
     }
 
     /// Returns a seed that nobody can predict: the session id has 74 random bits.
-    pub fn random_seed(&self) -> [u8; 32] {
+    pub(crate) fn random_seed(&self) -> [u8; 32] {
         let mut seed = [0; 32];
         seed[..16].copy_from_slice(self.id.as_bytes());
         seed
     }
 
     /// Warns if a URL in the arguments contains a password.
-    pub fn warn_of_password(&self, url: &str) -> Result<(), Error> {
+    pub(crate) fn warn_of_password(&self, url: &str) -> Result<(), Error> {
         if location::has_password(url) {
             self.warn(
                 "password-in-arguments",
@@ -359,7 +362,7 @@ fn new_id() -> Uuid {
 }
 
 /// Fails if a root is that of a published log, which is also a folder, but not a snapshot.
-pub fn refuse_log(blocks: &dyn Blocks, root: &Cid) -> Result<(), Error> {
+pub(crate) fn refuse_log(blocks: &dyn Blocks, root: &Cid) -> Result<(), Error> {
     match LogFolder::find(blocks, *root)? {
         None => Ok(()),
         Some(_) => Err(

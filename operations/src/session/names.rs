@@ -18,7 +18,7 @@ use crate::{
 
 impl Session {
     /// Returns the invite of the peer with a name.
-    pub fn named_peer(&self, name: &Name) -> Result<Invite, Error> {
+    pub(crate) fn named_peer(&self, name: &Name) -> Result<Invite, Error> {
         let federation = self.federation()?;
         if let Some(member) = federation.by_name(name) {
             return Ok(member.invite.clone());
@@ -34,7 +34,7 @@ impl Session {
     }
 
     /// Returns the invite of a peer if `text` is its name.
-    pub fn find_peer(&self, text: &str) -> Result<Option<Invite>, Error> {
+    pub(crate) fn find_peer(&self, text: &str) -> Result<Option<Invite>, Error> {
         let Ok(name) = text.parse() else {
             return Ok(None);
         };

@@ -35,7 +35,7 @@ impl Session {
 
     /// Calls `f` with the only database of a snapshot, and with its trees. If there are `names`, only these sources count.
     /// Before that, `erase` gets the snapshot and the index of the database.
-    pub fn with_stored_database<T>(
+    pub(crate) fn with_stored_database<T>(
         &self,
         input: &SnapshotInput,
         names: &[String],

@@ -29,7 +29,7 @@ use crate::{
 };
 
 /// Verifies a folder with a log, or a file made from a log.
-pub fn verify_path(
+pub(crate) fn verify_path(
     session: &Session,
     path: &Path,
     requirements: &Requirements,
@@ -68,7 +68,7 @@ pub fn verify_path(
 }
 
 /// Verifies a folder of a log in blocks: a published log, or an archive.
-pub fn verify_folder(
+pub(crate) fn verify_folder(
     session: &Session,
     folder: LogFolder<'_>,
     requirements: &Requirements,

@@ -16,9 +16,9 @@ use super::{
 };
 use crate::{Error, Session, input::SnapshotRef};
 
+pub(crate) use self::file::{verify_folder, verify_path};
 pub(super) use self::verdict::warn_of_revoked_entries;
 pub use self::{
-    file::{verify_folder, verify_path},
     requirements::Requirements,
     verdict::{Archive, Bundled, Checkpoint, Disclosed, Proof, Verdict, VerifiedLog},
 };
