@@ -35,9 +35,9 @@ impl Context {
         let session = Session::new(settings, ui.clone());
         signals::install(session.interrupted(), &session.progress.stop)?;
         Ok(Self {
-            ui: ui.with_reporter(session.reporter.clone()),
             session,
             is_default_home,
+            ui,
         })
     }
 

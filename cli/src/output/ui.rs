@@ -8,7 +8,7 @@ use std::{
 };
 
 use indicatif::MultiProgress;
-use operations::{Error, Observer, Reporter, Step, Warning, text::printable_lines};
+use operations::{Error, Observer, Step, Warning, text::printable_lines};
 use serde::Serialize;
 use snapshot::{keys::Prompt, progress::Progress};
 use zeroize::Zeroizing;
@@ -17,8 +17,6 @@ use super::{ProgressBar, options::OutputOptions, terminal_prompt};
 
 /// Version of the JSON objects, printed as `v`.
 const JSON_VERSION: u8 = 1;
-/// Code of the warnings that commands give themselves. A plan can accept them only by their text.
-const NO_CODE: &str = "";
 
 /// Output settings. Cheap to clone.
 #[derive(Clone)]
@@ -29,7 +27,6 @@ pub(crate) struct Ui {
     color: bool,
     progress: bool,
     bars: MultiProgress,
-    reporter: Option<Reporter>,
 }
 
 #[derive(Serialize)]
@@ -44,7 +41,6 @@ struct Object<'a, T> {
 #[derive(Serialize)]
 struct WarningObject<'a> {
     warning: &'a str,
-    #[serde(skip_serializing_if = "str::is_empty")]
     code: &'a str,
 }
 
@@ -63,7 +59,6 @@ impl Ui {
             color: color && stderr_is_terminal(),
             progress: false,
             bars: MultiProgress::new(),
-            reporter: None,
         }
     }
 
@@ -186,26 +181,6 @@ impl Ui {
             // The command still succeeds if standard error is closed.
             let _ = self.write_stderr(format!("{text}\n").as_bytes());
         }
-    }
-
-    /// Returns these settings with a way for commands to warn through the session.
-    pub(crate) fn with_reporter(self, reporter: Reporter) -> Self {
-        Self {
-            reporter: Some(reporter),
-            ..self
-        }
-    }
-
-    pub(crate) fn warn(&self, text: impl fmt::Display) -> Result<(), Error> {
-        self.reporter
-            .as_ref()
-            .map_or(Ok(()), |to| to.warn(NO_CODE, text))
-    }
-
-    pub(crate) fn caution(&self, text: impl fmt::Display) -> Result<(), Error> {
-        self.reporter
-            .as_ref()
-            .map_or(Ok(()), |to| to.caution(NO_CODE, text))
     }
 
     /// Writes to standard error without damaging the progress bars.
