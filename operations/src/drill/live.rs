@@ -15,13 +15,8 @@ use connectors::{
 use protocol::manifest::{Engine, SourceMeta};
 use snapshot::{import::Targets, location, progress::Progress, reading::error_chain};
 
-use super::{
-    Drift, DrillError,
-    error::at,
-    manifest::Expected,
-    restore::{Restored, only_file},
-    rows,
-};
+use super::{Drift, DrillError, error::at, manifest::Expected, restore::Restored, rows};
+use crate::migrate::only_file;
 
 /// Location that stands for no comparison.
 const NONE: &str = "none";

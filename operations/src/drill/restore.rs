@@ -30,7 +30,7 @@ use snapshot::{
 use zeroize::Zeroizing;
 
 use super::{DrillError, Request, error::at, scratch::Scratch, server::Server, tool::Tool};
-use crate::{erasures::Erased, restore::Sequence};
+use crate::{erasures::Erased, migrate::only_file, restore::Sequence};
 
 /// Directory in the scratch directory with the result of this program's restore.
 pub(super) const RESTORED: &str = "restored";
@@ -248,13 +248,6 @@ impl StockKeys {
             capsule: None,
         })
     }
-}
-
-/// Returns the file in a directory that contains nothing else.
-pub(super) fn only_file(directory: &Path) -> Option<PathBuf> {
-    let mut entries = fs::read_dir(directory).ok()?;
-    let only = entries.next()?.ok()?;
-    (entries.next().is_none() && only.file_type().ok()?.is_file()).then(|| only.path())
 }
 
 /// Returns the name of a source if it is safe for a file and a database, and otherwise one with its position.

@@ -3,11 +3,11 @@
 use std::{ffi::OsString, path::PathBuf};
 
 use connectors::{
-    csv::{CsvOptions, Doubt, Finding, Findings, HeaderVerdict, Separator, judge_header},
+    csv::{self, CsvOptions, Doubt, Finding, Findings, HeaderVerdict, Separator, judge_header},
     database::Database,
 };
 use privacy::detect::names_a_person;
-use protocol::{dialect::Dialect, manifest::Engine, text::Encoding};
+use protocol::{dialect::Dialect, text::Encoding};
 
 use crate::{
     Error, Session,
@@ -88,7 +88,7 @@ impl DialectOptions {
 
     /// Refuses options that would have no effect on these sources.
     pub(crate) fn check_sources(&self, sources: &[OsString]) -> Result<(), Error> {
-        let is_csv = |source: &OsString| connectors::engine_of(source) == Some(Engine::CSV);
+        let is_csv = |source: &OsString| csv::is_source(source);
         if self.options() == CsvOptions::default() || sources.iter().any(is_csv) {
             return Ok(());
         }

@@ -41,7 +41,10 @@ use crate::{
     text::{Printable, Size},
 };
 
-pub(crate) use self::{read_back::read_back, transfer::MigrateError};
+pub(crate) use self::{
+    read_back::{only_file, read_back},
+    transfer::MigrateError,
+};
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct Options {
@@ -283,7 +286,7 @@ impl Options {
                     "partial-snapshot",
                     format!(
                         "all data is restored, but this home does not have the whole snapshot \
-                     ({error}); `souverain pull` fetches the rest"
+                         ({error}); `souverain pull` fetches the rest"
                     ),
                 )?,
             }
@@ -358,8 +361,8 @@ fn report(
         ))
         .with_hint(
             "the statement lists the hashes of both. Another program may have changed the \
-                 target meanwhile, or the target cannot store everything, such as the owners \
-                 of files",
+             target meanwhile, or the target cannot store everything, such as the owners \
+             of files",
         ));
     }
     Ok(report)

@@ -3,7 +3,9 @@
 use std::{
     collections::HashMap,
     ffi::{OsStr, OsString},
-    fs, thread,
+    fs,
+    path::{Path, PathBuf},
+    thread,
 };
 
 use crossbeam_channel::bounded;
@@ -118,13 +120,18 @@ fn all_same(part: &PlannedSource<'_>, expected: &[Content], found: &HashMap<Key,
 fn candidate_paths(part: &PlannedSource<'_>) -> Vec<OsString> {
     let mut candidate_paths = vec![part.target.clone()];
     if connectors::is_tree(&part.source.engine)
-        && let Ok(mut entries) = fs::read_dir(&part.target)
-        && let (Some(Ok(only)), None) = (entries.next(), entries.next())
-        && only.file_type().is_ok_and(|kind| kind.is_file())
+        && let Some(file) = only_file(part.target.as_ref())
     {
-        candidate_paths.insert(0, only.path().into_os_string());
+        candidate_paths.insert(0, file.into());
     }
     candidate_paths
+}
+
+/// Returns the file in a directory that contains nothing else.
+pub(crate) fn only_file(directory: &Path) -> Option<PathBuf> {
+    let mut entries = fs::read_dir(directory).ok()?;
+    let only = entries.next()?.ok()?;
+    (entries.next().is_none() && only.file_type().ok()?.is_file()).then(|| only.path())
 }
 
 /// Identity of a stream. The name is empty for a kind that exists once in a source: its name may depend on the source.

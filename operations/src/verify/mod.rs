@@ -23,6 +23,7 @@ use crate::{
     },
     repair::Repaired,
     settings::{InvalidOption, conflict, required, text},
+    text::snapshots,
 };
 
 pub use self::{
@@ -298,11 +299,4 @@ fn record_damage(session: &Session, damaged: &[Cid]) -> Result<(), Error> {
             ),
         )
     })
-}
-
-fn snapshots(count: usize) -> String {
-    match count {
-        1 => "1 snapshot".to_owned(),
-        _ => format!("{count} snapshots"),
-    }
 }
