@@ -425,3 +425,16 @@ fn remove_deletes_the_timer_and_the_last_result_but_no_snapshot() {
     with_systemctl(&sandbox, true, &remove).succeeded();
     assert!(timer.exists());
 }
+
+#[test]
+fn accepts_the_url_of_kubo_unless_it_has_a_password() {
+    let (sandbox, trap) = (sandbox(), Trap::start());
+    let backend = format!("kubo=http://{}", trap.address);
+    let added = sandbox.ok(&["plan", "add", "a", "tree", "--backend", &backend]);
+    assert!(added.ends_with(&format!("[a.pin]\nbackend = \"{backend}\"")));
+    let secret = format!("pin.backend=kubo=http://me:hunter2@{}", trap.address);
+    let ran = sandbox.run(&["plan", "set", "a", &secret]);
+    assert!(!ran.stderr.contains("hunter2"), "{ran:?}");
+    ran.failed(2, "password of a URL");
+    trap.assert_unused();
+}

@@ -17,7 +17,10 @@ const SECRET_NAMES: [&str; 4] = ["pass", "pwd", "token", "secret"];
 /// Fails with a message and a hint if a value in a plan contains a secret. They do not repeat it.
 pub(super) fn refuse_secret(text: &str) -> Result<(), (&'static str, &'static str)> {
     let is_url = |word: &str| word.contains("://");
-    let mut words = text.split_whitespace();
+    // With its prefix, the value of `backend` is no URL, and would be hidden as a whole.
+    let mut words = text
+        .split_whitespace()
+        .map(|word| word.strip_prefix("kubo=").unwrap_or(word));
     if has_password(text) && connectors::is_remote(text.as_ref())
         || words.any(|word| is_url(word) && (has_password(word) || redact(word).ends_with('…')))
     {
