@@ -308,6 +308,21 @@ fn set_changes_only_the_named_keys() {
 }
 
 #[test]
+fn set_and_remove_keep_the_byte_order_mark_and_the_line_ends() {
+    let sandbox = sandbox();
+    let from_windows = |text: &str| format!("\u{feff}{}", text.replace('\n', "\r\n"));
+    write_plans(&sandbox, &from_windows(WRITTEN));
+    sandbox.ok(&["plan", "set", "a", "export.level=5"]);
+    let changed = WRITTEN.replace("level = 9", "level = 5");
+    assert_eq!(plans(&sandbox), from_windows(&changed));
+    sandbox.ok(&["plan", "remove", "b", "--yes"]);
+    let (kept, _) = changed
+        .split_once("\n# Every hour")
+        .expect("has the comment");
+    assert_eq!(plans(&sandbox), from_windows(kept));
+}
+
+#[test]
 fn set_writes_nothing_unless_all_settings_are_valid() {
     let sandbox = sandbox();
     write_plans(&sandbox, WRITTEN);
@@ -325,7 +340,7 @@ fn set_writes_nothing_unless_all_settings_are_valid() {
             2,
             "cannot contain a secret",
         ),
-        ("copy.to=vault", 1, "vault"),
+        ("copy.to=vault", 2, "there is no holder vault"),
         ("hunter2", 2, "write KEY=VALUE"),
         ("--unset=sources", 2, "has no sources"),
         ("--unset=drill.every", 2, "has no setting `drill.every`"),

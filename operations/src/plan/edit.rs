@@ -1,7 +1,7 @@
 //! Adds and changes plans. The rest of the file stays as it is, with its comments.
 
 use std::{
-    fs::File,
+    fs::{self, File},
     io,
     path::{Path, PathBuf},
 };
@@ -90,6 +90,7 @@ pub fn prepare_set(
         settings.iter().try_for_each(|setting| setting.put(plan))
     })?;
     let (text, _) = lines::cut(&after, document_with(&path, &after, name)?.as_table(), name);
+    let after = in_form_of(&path, &after);
     Planned::checked(path, lock, name, text, after, "the changed plan")
 }
 
@@ -173,6 +174,17 @@ pub(super) fn open(session: &Session, home: &Path) -> Result<(PathBuf, File, Str
     let path = file::path(home);
     let text = file::text(&path)?;
     Ok((path, lock, text))
+}
+
+/// Returns a text with the byte order mark of UTF-8 and with CRLF, if the file has them.
+pub(super) fn in_form_of(path: &Path, text: &str) -> String {
+    let saved = fs::read(path).unwrap_or_default();
+    let mark = Some("\u{feff}").filter(|mark| saved.starts_with(mark.as_bytes()));
+    let first_line = saved.split_inclusive(|byte| *byte == b'\n').next();
+    let line_end = first_line
+        .filter(|line| line.ends_with(b"\r\n"))
+        .map_or("\n", |_| "\r\n");
+    mark.unwrap_or_default().to_owned() + &text.replace('\n', line_end)
 }
 
 pub(super) fn write(path: &Path, text: &str) -> Result<(), Error> {

@@ -8,7 +8,7 @@ use std::{
 use protocol::manifest::is_tag;
 
 use super::{
-    edit::{document_with, open, write},
+    edit::{document_with, in_form_of, open, write},
     file, lines, state,
     timer::{self, Units},
 };
@@ -68,7 +68,7 @@ impl Removal {
                     .with_hint("run the same command again"),
             );
         }
-        write(&path, &after)?;
+        write(&path, &in_form_of(&path, &after))?;
         // A later plan of this name must not inherit the result of a run, or the mark of a killed one.
         self.results = existing(home.path(), name, &state::RESULTS);
         let deleted = self.results.iter().try_for_each(fs::remove_file);
