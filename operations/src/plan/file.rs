@@ -266,6 +266,10 @@ mod tests {
                 "line 3: a rule for the snapshots to keep is missing",
             ),
             (
+                "[a]\nsources = '/x'\n[a.forget]\nkeep-last = 1\nleftovers = true",
+                "line 5: '--leftovers' needs '--prune'",
+            ),
+            (
                 "[a]\nsources = '/x'\nexport.map = 'map.toml'",
                 "line 3: `map.toml` is not an absolute path",
             ),

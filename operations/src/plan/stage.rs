@@ -139,9 +139,11 @@ impl Plan {
                         "a rule for the snapshots to keep is missing, such as `keep-daily = 7`";
                     return Err(InvalidOption::new("", message));
                 }
+                // Before `prune` is set: this refuses `leftovers`, which is no option for unattended runs.
+                forget.check()?;
                 (forget.tag, forget.prune) = (Some(self.name.clone()), true);
                 forget.plan = Some(self.name.clone());
-                forget.check()
+                Ok(())
             }
         }
     }
