@@ -54,6 +54,7 @@ targets! {
     password_format
     paths
     plain
+    plan
     postgres
     profiles
     rules
