@@ -5,7 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use crate::souverain::{Sandbox, running::RunningAgent, write_tree};
+use crate::souverain::{RunningAgent, Sandbox, write_tree};
 use serde_json::Value;
 use souverain_tests::loopback::Trap;
 
@@ -27,11 +27,7 @@ fn wait_until(sandbox: &Sandbox, expected: impl Fn(&Value) -> bool) -> Value {
 }
 
 fn homes(count: usize) -> Vec<Sandbox> {
-    let homes: Vec<Sandbox> = (0..count).map(|_| Sandbox::new()).collect();
-    for home in &homes {
-        home.ok(&["init"]);
-    }
-    homes
+    (0..count).map(|_| Sandbox::new()).collect()
 }
 
 #[test]
@@ -51,12 +47,11 @@ fn listens_on_loopback_and_stops_on_sigterm() {
         };
         assert_eq!((mode("agent.sock"), mode("agent.lock")), (0o600, 0o600));
         agent.signal(signal);
-        let output = agent.wait();
-        assert!(output.status.success(), "{output:?}");
-        assert_eq!((output.stdout, output.stderr), (vec![], vec![]));
+        let output = agent.wait().succeeded();
+        assert_eq!((&*output.stdout, &*output.stderr), ("", ""));
         assert!(!home.home().join("agent.sock").exists());
         home.run(&["agent", "status"])
-            .failed(1, "no agent is running on this home");
+            .exited(1, "no agent is running on this home");
     }
 }
 
@@ -91,14 +86,14 @@ fn http_server_has_no_gateway_without_the_option() {
     let other = &homes(1)[0];
     other
         .run(&["agent", "run", "--http", taken])
-        .failed(1, &format!("cannot listen on {taken}"));
+        .exited(1, &format!("cannot listen on {taken}"));
     agent.stop();
     other
         .run(&["agent", "run", "--gateway"])
-        .failed(2, "--http");
+        .exited(2, "--http");
     other
         .run(&["agent", "run", "--http", "localhost:0"])
-        .failed(2, "invalid address");
+        .exited(2, "invalid address");
 }
 
 #[test]
@@ -119,7 +114,7 @@ fn silent_connections_do_not_delay_commands() {
 fn rejects_second_agent_on_one_home() {
     let home = &homes(1)[0];
     let agent = RunningAgent::start(home, &[]);
-    home.run(&["agent", "run"]).failed(
+    home.run(&["agent", "run"]).exited(
         1,
         "another command already runs the node of this home (process ",
     );
@@ -128,7 +123,7 @@ fn rejects_second_agent_on_one_home() {
     // The files of a killed agent do not prevent a new one from starting.
     assert!(home.home().join("agent.sock").exists());
     home.run(&["agent", "status"])
-        .failed(1, "no agent is running on this home");
+        .exited(1, "no agent is running on this home");
     RunningAgent::start(home, &[]).stop();
 }
 
@@ -202,11 +197,11 @@ fn private_network_rejects_nodes_without_its_key() {
     let quic = ["--listen", "/ip4/127.0.0.1/udp/0/quic-v1"];
     homes[0]
         .run(&[&["agent", "run"], with_key, &quic].concat())
-        .failed(1, "private networks do not support QUIC");
+        .exited(1, "private networks do not support QUIC");
     std::fs::write(homes[0].path("swarm.key"), "5555").expect("writes");
     homes[0]
         .run(&[&["agent", "run"], with_key].concat())
-        .failed(1, "cannot use the swarm key swarm.key");
+        .exited(1, "cannot use the swarm key swarm.key");
 }
 
 #[test]
@@ -246,7 +241,7 @@ fn rejects_invalid_addresses() {
         assert!(ran.stderr.contains("Hint: ") || code == 2, "{ran:?}");
         let is_empty_cause = |line: &str| line.trim() == "1:";
         assert!(!ran.stderr.lines().any(is_empty_cause), "{ran:?}");
-        ran.failed(code, text);
+        ran.exited(code, text);
     }
     trap.assert_unused();
 }
@@ -389,7 +384,7 @@ fn limits_upload_and_rejects_invalid_limits() {
     for bad in ["fast", "25:00-26:00=1M"] {
         source
             .run(&["agent", "run", "--limit-upload", bad])
-            .failed(2, "Error: invalid value");
+            .exited(2, "Error: invalid value");
     }
 }
 

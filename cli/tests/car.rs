@@ -38,7 +38,7 @@ fn write_pack<'a>(sandbox: &Sandbox, name: &str, blocks: impl IntoIterator<Item 
 
 #[test]
 fn salvages_snapshots_from_the_packs_of_a_home() {
-    let sandbox = Sandbox::new();
+    let sandbox = Sandbox::empty();
     let (first, _) = exported_blocks(&sandbox);
     fs::write(sandbox.path("data/new"), "new").expect("writes");
     let second = sandbox.ok(&["export", "data"]);
@@ -59,7 +59,7 @@ fn salvages_snapshots_from_the_packs_of_a_home() {
 
 #[test]
 fn lists_a_snapshot_once_all_of_its_files_are_imported() {
-    let sandbox = Sandbox::new();
+    let sandbox = Sandbox::empty();
     let (cid, blocks) = exported_blocks(&sandbox);
     let (nodes, leaves): (Vec<&Block>, Vec<&Block>) = blocks
         .iter()
@@ -74,7 +74,7 @@ fn lists_a_snapshot_once_all_of_its_files_are_imported() {
         sandbox.ok(&["--home", home, "init"]);
         let ran = sandbox
             .run(&["--home", home, "car", "import", before])
-            .failed(3, problem);
+            .exited(3, problem);
         assert!(ran.stderr.contains("after 7 days"), "{ran:?}");
         assert_eq!(sandbox.ok(&["--home", home, "list"]), "");
         assert_eq!(sandbox.ok(&["--home", home, "car", "import", after]), cid);
@@ -87,7 +87,7 @@ fn lists_a_snapshot_once_all_of_its_files_are_imported() {
 
 #[test]
 fn import_rejects_a_malformed_snapshot() {
-    let sandbox = Sandbox::new();
+    let sandbox = Sandbox::empty();
     let (_, blocks) = exported_blocks(&sandbox);
     let Ok(Node::Directory(mut entries)) = Node::decode(&blocks[0]) else {
         panic!("the root comes first");
@@ -113,7 +113,7 @@ fn import_rejects_a_malformed_snapshot() {
     sandbox.ok(&["--home", "other", "init"]);
     for file in ["forged.car", "forged-pack.car"] {
         let ran = sandbox.run(&["--home", "other", "car", "import", file]);
-        ran.failed(3, &format!("snapshot {cid} is malformed: s: "));
+        ran.exited(3, &format!("snapshot {cid} is malformed: s: "));
         assert_eq!(sandbox.ok(&["--home", "other", "list"]), "");
     }
 }
@@ -121,7 +121,6 @@ fn import_rejects_a_malformed_snapshot() {
 #[test]
 fn rejects_files_that_are_not_cars() {
     let sandbox = Sandbox::new();
-    sandbox.ok(&["init"]);
     std::fs::write(
         sandbox.path("text.car"),
         "this is no CAR at all, only text\n",
@@ -142,7 +141,6 @@ fn rejects_files_that_are_not_cars() {
 #[test]
 fn rejects_json_and_a_car_on_standard_output() {
     let sandbox = Sandbox::new();
-    sandbox.ok(&["init"]);
     let ran = sandbox.run(&["car", "export", "bafybeig", "-", "--json"]);
     assert_eq!(ran.code, Some(2), "{ran:?}");
 }
@@ -150,24 +148,22 @@ fn rejects_json_and_a_car_on_standard_output() {
 #[test]
 fn get_creates_missing_parents_and_car_export_names_them() {
     let sandbox = Sandbox::new();
-    sandbox.ok(&["init"]);
     write_tree(&sandbox.path("data"));
     let cid = sandbox.ok(&["export", "data"]);
     sandbox.ok(&["get", &cid, "new/a/b"]);
     assert!(sandbox.path("new/a/b/RECOVER.md").exists());
     sandbox
         .run(&["get", &cid, "data/one.txt"])
-        .failed(1, "data/one.txt is not a directory")
-        .failed(1, "Hint: pass a new or empty directory");
+        .exited(1, "data/one.txt is not a directory")
+        .exited(1, "Hint: pass a new or empty directory");
     let missing = sandbox.run(&["car", "export", &cid, "none/a.car"]);
-    let missing = missing.failed(1, "cannot write none/a.car: there is no directory none\n");
+    let missing = missing.exited(1, "cannot write none/a.car: there is no directory none\n");
     assert!(!missing.stderr.contains(".souverain"), "{missing:?}");
 }
 
 #[test]
 fn verify_checks_the_folder_of_a_snapshot() {
     let sandbox = Sandbox::new();
-    sandbox.ok(&["init"]);
     write_tree(&sandbox.path("data"));
     let cid = sandbox.ok(&["export", "data"]);
     sandbox.ok(&["get", &cid, "folder"]);
@@ -193,7 +189,7 @@ fn verify_checks_the_folder_of_a_snapshot() {
     fs::write(segment(), bytes).expect("writes");
     sandbox
         .run(&["--home", "nowhere", "verify", "folder"])
-        .failed(3, "1 problem found");
+        .exited(3, "1 problem found");
     fs::remove_file(segment()).expect("removes");
     let ran = sandbox.run(&["verify", "folder"]);
     assert_eq!(ran.code, Some(3), "{ran:?}");
@@ -202,7 +198,6 @@ fn verify_checks_the_folder_of_a_snapshot() {
 #[test]
 fn verify_names_the_type_of_unverifiable_files() {
     let sandbox = Sandbox::new();
-    sandbox.ok(&["init"]);
     fs::write(sandbox.path("one"), "text").expect("writes");
     let erasable = sandbox.ok(&["export", "one", "--mode", "erasable"]);
     sandbox.ok(&["get", &erasable, "folder", "--capsule", "capsule.age"]);
@@ -225,7 +220,7 @@ fn verify_names_the_type_of_unverifiable_files() {
         let secret = fs::read(&key).expect("reads");
         let ran = sandbox
             .run(&["verify", &key])
-            .failed(1, "a secret key of a home");
+            .exited(1, "a secret key of a home");
         let printed = ran.stderr.as_bytes();
         assert!(
             !printed
@@ -280,7 +275,7 @@ fn verify_names_the_type_of_unverifiable_files() {
         ),
     ] {
         let code = if file == "one" { 3 } else { 1 };
-        let ran = sandbox.run(&["verify", file]).failed(code, what);
+        let ran = sandbox.run(&["verify", file]).exited(code, what);
         assert!(ran.stderr.contains(command), "{ran:?}");
         assert!(!ran.stderr.contains("damaged"), "{ran:?}");
         assert!(!ran.stderr.contains("AGE-SECRET-KEY-"), "{ran:?}");
@@ -290,7 +285,6 @@ fn verify_names_the_type_of_unverifiable_files() {
 #[test]
 fn import_ignores_blocks_with_other_hash_functions() {
     let sandbox = Sandbox::new();
-    sandbox.ok(&["init"]);
     write_tree(&sandbox.path("data"));
     let cid = sandbox.ok(&["export", "data"]);
     sandbox.ok(&["car", "export", &cid, "one.car"]);

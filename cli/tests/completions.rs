@@ -9,7 +9,7 @@ use crate::souverain::Sandbox;
 #[test]
 fn completions_contain_all_commands() {
     for shell in ["bash", "zsh", "fish"] {
-        let script = Sandbox::new().ok(&["completions", shell]);
+        let script = Sandbox::empty().ok(&["completions", shell]);
         for verb in ["export", "recipients", "quickstart", "skip-damaged"] {
             assert!(script.contains(verb), "{shell}: {verb}");
         }
@@ -18,7 +18,7 @@ fn completions_contain_all_commands() {
 
 #[test]
 fn bash_completions_are_valid() {
-    let script = Sandbox::new().ok(&["completions", "bash"]);
+    let script = Sandbox::empty().ok(&["completions", "bash"]);
     let mut bash = child::command("bash")
         .args(["--norc", "-n"])
         .stdin(Stdio::piped())

@@ -15,7 +15,6 @@ const PEOPLE: &str = "Durand,c.durand@example.test\nMoreau,l.moreau@example.test
 
 fn sandbox(csv: &[u8]) -> Sandbox {
     let sandbox = Sandbox::new();
-    sandbox.ok(&["init"]);
     write(&sandbox, "t.csv", csv);
     sandbox
 }
@@ -79,10 +78,10 @@ fn a_plain_file_has_no_record() {
 fn a_workbook_gets_advice() {
     let sandbox = sandbox(b"PK\x03\x04\x14\0\x06\0\x08\0\0\0!\0");
     let _ = (sandbox.run(&["export", "csv:t.csv"]))
-        .failed(1, "it is a workbook")
-        .failed(1, "as \"CSV UTF-8\"");
-    let _ = (sandbox.run(&["export", "t.csv", "--separator", ";"])).failed(2, "csv:FILE");
-    let _ = (sandbox.run(&["export", "csv:t.csv", "--encoding", "ansi"])).failed(2, "windows-1252");
+        .exited(1, "it is a workbook")
+        .exited(1, "as \"CSV UTF-8\"");
+    let _ = (sandbox.run(&["export", "t.csv", "--separator", ";"])).exited(2, "csv:FILE");
+    let _ = (sandbox.run(&["export", "csv:t.csv", "--encoding", "ansi"])).exited(2, "windows-1252");
 }
 
 #[test]
@@ -97,7 +96,7 @@ fn no_row_passes_masking_as_names_of_columns() {
     );
     let refused = sandbox
         .run(&["anonymize", "csv:t.csv", "--draft"])
-        .failed(1, "`--no-header`");
+        .exited(1, "`--no-header`");
     assert!(!format!("{refused:?}").contains("durand"), "{refused:?}");
 
     let rules = b"[tables.t]\ncolumn_1 = 'hash'\ncolumn_2 = 'hash'\n";
@@ -121,7 +120,7 @@ fn masking_refuses_a_doubtful_header_also_in_a_snapshot() {
     let sandbox = sandbox(b"C001;Xavo\nC002;Quirl\n");
     sandbox.ok(&["export", "csv:t.csv"]);
     let _ = (sandbox.run(&["anonymize", "latest", "--draft"]))
-        .failed(1, "export the file again with `--no-header`");
+        .exited(1, "export the file again with `--no-header`");
     assert!(
         sandbox
             .ok(&["anonymize", "latest", "--draft", "--header"])
@@ -134,7 +133,7 @@ fn masking_refuses_a_doubtful_header_also_in_a_snapshot() {
         b"Dossier de Xavo;Secret\nnom;ville\nRoux;Paris\n",
     );
     let _ = (sandbox.run(&["anonymize", "csv:t.csv", "--draft"]))
-        .failed(1, "`--skip-lines 1 --separator ';'`");
+        .exited(1, "`--skip-lines 1 --separator ';'`");
 }
 
 #[test]

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use snapshot::home::Home;
 use souverain_tests::child;
 
-use crate::souverain::{CommandOutput, Sandbox, write_tree};
+use crate::souverain::{CommandOutput, Sandbox, damage_block_of, write_tree};
 
 const SHOP: &str = "CREATE TABLE orders (id INTEGER PRIMARY KEY, item TEXT);
     CREATE TABLE notes (text); CREATE INDEX by_item ON orders (item);
@@ -21,7 +21,6 @@ fn sql(sandbox: &Sandbox, sql: &str) {
 /// Returns a home with a snapshot of `files` and `shop.db`, and its CID. `key.txt` is a copy of the identity.
 pub(crate) fn exported(options: &[&str]) -> (Sandbox, String) {
     let sandbox = Sandbox::new();
-    sandbox.ok(&["init"]);
     write_tree(&sandbox.path("files"));
     sql(&sandbox, SHOP);
     fs::create_dir(sandbox.path("tmp")).expect("creates");
@@ -158,7 +157,7 @@ fn restores_twice_names_differences_and_logs_a_signed_statement() {
     .expect("writes");
     sandbox
         .run(&["verify", &file])
-        .failed(3, "cannot verify the statement");
+        .exited(3, "cannot verify the statement");
     assert!(tlog::statement::stored::stored(&home, &cid).is_err());
 }
 
@@ -213,11 +212,11 @@ fn fails_for_a_wrong_key_a_failed_check_a_broken_tool_and_damage() {
     fs::set_permissions(&tool, fs::Permissions::from_mode(0o755)).expect("sets");
     let mut command = sandbox.command(&["drill", "latest", "--json", "--scratch", "tmp"]);
     command.env("PATH", format!("{}:{path}", sandbox.path("bin").display()));
-    let output = CommandOutput::of(&[], command.output().expect("runs"));
+    let output = CommandOutput::of(command.output().expect("runs"));
     assert_eq!(failure(&output, 3, "shop/orders"), ["compare-recovered"]);
     assert_eq!(result(&output)["recover_sh_worked"], false);
 
-    sandbox.damage_block_of(&root, &[]);
+    damage_block_of(&sandbox, &root, &[]);
     assert_eq!(
         failure(&drill(&sandbox, &["latest"]), 3, "does not match"),
         ["fetch"]
@@ -266,10 +265,10 @@ fn blocks_providers_and_counts_the_price_of_the_others() {
     );
     sandbox
         .run(&["drill", "latest", "--block", "Big Clod"])
-        .failed(2, "cannot block");
+        .exited(2, "cannot block");
     sandbox
         .run(&["drill", "latest", "--block", "home"])
-        .failed(2, "no key");
+        .exited(2, "no key");
 }
 
 #[test]

@@ -81,7 +81,7 @@ fn refuses_an_unreadable_live_source_and_compares_those_that_are_not_named() {
     for typo in ["sqlite:typo.db", "files=typo"] {
         sandbox
             .run(&["drill", "latest", "--against", typo])
-            .failed(1, "cannot read the live source");
+            .exited(1, "cannot read the live source");
         assert_eq!(last_entry(&sandbox)["outcome"], "refused");
     }
     assert!(!sandbox.path("home/drills").exists() && !sandbox.path("typo.db").exists());

@@ -10,7 +10,7 @@ use std::{
 use serde_json::{Value, json};
 use souverain_tests::child;
 
-use crate::souverain::{Sandbox, noise};
+use crate::souverain::{Sandbox, damage_block_of, noise};
 
 const CANARY: &str = "canary-4711";
 const ERASABLE: [&str; 3] = ["export", "--mode", "erasable"];
@@ -18,7 +18,6 @@ const ERASABLE: [&str; 3] = ["export", "--mode", "erasable"];
 /// Returns a home with three snapshots that share keys and segments. Only the first uses the row with the canary.
 fn three_snapshots(options: &[&str]) -> (Sandbox, Vec<String>) {
     let sandbox = Sandbox::new();
-    sandbox.ok(&["init"]);
     sandbox.ok(&["init", "--home", "friend"]);
     fs::write(sandbox.path("words"), "correct horse battery staple").expect("writes");
     fs::create_dir(sandbox.path("files")).expect("creates");
@@ -136,7 +135,7 @@ fn no_remaining_key_opens_any_copy_under_an_old_cid() {
         sandbox.path(&format!("{}.car", old[0]))
     ])));
     assert!(copies.contains(&json!([old[2], "shared", "public"])));
-    sandbox.run(&erase[..3]).failed(1, "--yes");
+    sandbox.run(&erase[..3]).exited(1, "--yes");
     assert_eq!(
         listed(&sandbox),
         [&old[..], std::slice::from_ref(&other)].concat()
@@ -194,7 +193,7 @@ fn no_remaining_key_opens_any_copy_under_an_old_cid() {
         ] {
             sandbox
                 .run(&["--home", home, "dump", copy, "t", "-i", "keys"])
-                .failed(1, "erasable");
+                .exited(1, "erasable");
         }
     }
 
@@ -235,14 +234,14 @@ fn destroys_nothing_unless_everything_that_stays_is_copied() {
     let portable = sandbox.ok(&["export", "words"]);
     sandbox
         .run(&["forget", &portable, "--all", "--erase", "--yes"])
-        .failed(1, "it is portable");
+        .exited(1, "it is portable");
     let (erase, before) = (["forget", &old[0], "--erase", "--yes"], listed(&sandbox));
     fs::rename(sandbox.path("home/identity.txt"), sandbox.path("key.txt")).expect("moves");
-    sandbox.run(&erase).failed(1, "cannot encrypt");
-    sandbox.damage_block_of(&old[2], &[]);
+    sandbox.run(&erase).exited(1, "cannot encrypt");
+    damage_block_of(&sandbox, &old[2], &[]);
     sandbox
         .run(&[&erase[..], &["-i", "key.txt"]].concat())
-        .failed(3, "does not match");
+        .exited(3, "does not match");
     assert_eq!(listed(&sandbox), before);
     assert!(
         sandbox

@@ -9,19 +9,12 @@ use souverain_tests::{
 
 use crate::{
     files::run_unprivileged,
-    souverain::{CommandOutput, Sandbox, souverain, write_tree},
+    souverain::{CommandOutput, sandbox_with_tree, souverain},
 };
-
-fn sandbox() -> Sandbox {
-    let sandbox = Sandbox::new();
-    sandbox.ok(&["init"]);
-    write_tree(&sandbox.path("tree"));
-    sandbox
-}
 
 #[test]
 fn prints_only_the_cid_and_reuses_earlier_data() {
-    let sandbox = sandbox();
+    let sandbox = sandbox_with_tree();
     let ran = sandbox.run(&["export", "tree"]).succeeded();
     assert_eq!(ran.stdout.lines().count(), 1, "{ran:?}");
     assert!(ran.stdout.starts_with("bafybei"), "{ran:?}");
@@ -39,7 +32,7 @@ fn prints_only_the_cid_and_reuses_earlier_data() {
 
 #[test]
 fn dry_run_writes_nothing() {
-    let sandbox = sandbox();
+    let sandbox = sandbox_with_tree();
     let ran = sandbox.run(&["export", "tree", "--dry-run"]).succeeded();
     assert!(ran.stdout.starts_with("would have read "), "{ran:?}");
     assert_eq!(sandbox.ok(&["list"]), "");
@@ -47,7 +40,7 @@ fn dry_run_writes_nothing() {
 
 #[test]
 fn exports_to_car_without_a_home() {
-    let sandbox = sandbox();
+    let sandbox = sandbox_with_tree();
     let recipient = fs::read_to_string(sandbox.home().join("recipients.txt")).expect("reads");
     let ran = |car: &str| {
         let mut command = souverain();
@@ -60,8 +53,7 @@ fn exports_to_car_without_a_home() {
     let output = ran("-").stdout(Stdio::piped()).output().expect("runs");
     assert!(output.status.success(), "{output:?}");
     fs::write(sandbox.path("piped.car"), &output.stdout).expect("writes");
-    let to_file =
-        CommandOutput::of(&["export"], ran("file.car").output().expect("runs")).succeeded();
+    let to_file = CommandOutput::of(ran("file.car").output().expect("runs")).succeeded();
     assert!(to_file.stdout.starts_with("bafybei"), "{to_file:?}");
     assert!(!sandbox.path("nobody").exists());
     for car in ["piped.car", "file.car"] {
@@ -70,20 +62,19 @@ fn exports_to_car_without_a_home() {
         let one = fs::read(sandbox.path(&format!("{car}.tree/one.txt"))).expect("restored");
         assert_eq!(one, b"one\n");
     }
-    CommandOutput::of(&["export"], ran("file.car").output().expect("runs"))
-        .failed(1, "already exists");
+    CommandOutput::of(ran("file.car").output().expect("runs")).exited(1, "already exists");
 }
 
 #[test]
 fn passphrase_decrypts_its_snapshot() {
-    let sandbox = sandbox();
+    let sandbox = sandbox_with_tree();
     fs::write(sandbox.path("secret"), "correct horse\n").expect("writes");
     let cid = sandbox.ok(&["export", "tree", "--passphrase-file", "secret"]);
     let hint = "Hint: set SOUVERAIN_PASSPHRASE or pass `--passphrase-file FILE`";
     for verb in ["show", "verify"] {
         let ran = sandbox.run(&[verb, &cid]);
-        let ran = ran.failed(1, "without its passphrase");
-        ran.failed(1, hint);
+        let ran = ran.exited(1, "without its passphrase");
+        ran.exited(1, hint);
     }
     sandbox.ok(&["show", &cid, "--passphrase-file", "secret"]);
     let shown = sandbox
@@ -94,50 +85,50 @@ fn passphrase_decrypts_its_snapshot() {
     fs::write(sandbox.path("wrong"), "battery\n").expect("writes");
     sandbox
         .run(&["show", &cid, "--passphrase-file", "wrong"])
-        .failed(1, "wrong passphrase for")
-        .failed(1, hint);
+        .exited(1, "wrong passphrase for")
+        .exited(1, hint);
     let asked = sandbox.run(&["export", "tree", "--passphrase"]);
     assert_eq!(asked.code, Some(1), "there is no terminal: {asked:?}");
 }
 
 #[test]
 fn keys_of_erasable_snapshots_stay_in_the_home() {
-    let sandbox = sandbox();
+    let sandbox = sandbox_with_tree();
     let cid = sandbox.ok(&["export", "tree", "--mode", "erasable"]);
     sandbox.ok(&["verify", &cid]);
     sandbox.ok(&["car", "export", &cid, "out.car"]);
     sandbox.ok(&["verify", "out.car", "--keyless"]);
-    sandbox.run(&["show", "out.car"]).failed(1, "is erasable");
+    sandbox.run(&["show", "out.car"]).exited(1, "is erasable");
     sandbox
         .run(&["export", "tree", "--mode", "erasable", "--car", "x.car"])
-        .failed(2, "erasable");
+        .exited(2, "erasable");
 }
 
 #[test]
 fn unreadable_files_fail_the_export_or_are_skipped() {
-    let sandbox = sandbox();
+    let sandbox = sandbox_with_tree();
     sandbox
         .run(&["export", "none"])
-        .failed(1, "cannot read none");
+        .exited(1, "cannot read none");
     sandbox
         .run(&["export", "ftp:x"])
-        .failed(2, "Hint: a SOURCE is");
+        .exited(2, "Hint: a SOURCE is");
     let socket = SocketTrap::at(&sandbox.path("socket"));
     sandbox
         .run(&["export", "socket"])
-        .failed(1, "Hint: a SOURCE is");
+        .exited(1, "Hint: a SOURCE is");
     socket.assert_unused();
     let secret = sandbox.path("tree/secret");
     fs::write(&secret, "x").expect("writes");
     fs::set_permissions(&secret, fs::Permissions::from_mode(0o000)).expect("hides");
-    run_unprivileged(&sandbox, &["export", "tree"]).failed(1, "--skip-unreadable");
+    run_unprivileged(&sandbox, &["export", "tree"]).exited(1, "--skip-unreadable");
     let ran = run_unprivileged(&sandbox, &["export", "tree", "--skip-unreadable"]).succeeded();
     assert!(ran.stderr.contains("Warning: "), "{ran:?}");
 }
 
 #[test]
 fn warns_of_password_in_arguments_without_repeating_it() {
-    let sandbox = sandbox();
+    let sandbox = sandbox_with_tree();
     let url = format!("postgres://me:hunter2@{}/db", loopback::closed());
     let ran = sandbox.run(&["export", &url]);
     assert_eq!(ran.code, Some(1), "{ran:?}");
@@ -148,7 +139,7 @@ fn warns_of_password_in_arguments_without_repeating_it() {
 
 #[test]
 fn prints_cid_to_stderr_if_the_car_goes_to_stdout() {
-    let sandbox = sandbox();
+    let sandbox = sandbox_with_tree();
     let ran = sandbox
         .run(&["export", "-q", "tree", "--car", "-"])
         .succeeded();
@@ -162,17 +153,17 @@ fn prints_cid_to_stderr_if_the_car_goes_to_stdout() {
 
 #[test]
 fn rejects_the_home_as_source_and_skips_it_in_larger_ones() {
-    let sandbox = sandbox();
+    let sandbox = sandbox_with_tree();
     let home = sandbox.home();
     let itself = home.to_str().expect("is UTF-8");
     let key = home.join("identity.txt");
     sandbox
         .run(&["export", key.to_str().expect("is UTF-8")])
-        .failed(1, "in the home of a node");
+        .exited(1, "in the home of a node");
     for more in [&[][..], &["--dry-run"], &["--car", "x.car"]] {
         let ran = sandbox.run(&[&["export", itself], more].concat());
-        let ran = ran.failed(1, "in the home of a node");
-        ran.failed(1, "copy the directory");
+        let ran = ran.exited(1, "in the home of a node");
+        ran.exited(1, "copy the directory");
     }
     assert!(!sandbox.path("x.car").exists());
     let parent = home.parent().expect("a parent").to_str();
@@ -185,7 +176,7 @@ fn rejects_the_home_as_source_and_skips_it_in_larger_ones() {
 
 #[test]
 fn warns_of_file_attributes_that_are_not_exported() {
-    let sandbox = sandbox();
+    let sandbox = sandbox_with_tree();
     let links = ["tree/link", "tree/other"].map(|name| sandbox.path(name));
     fs::hard_link(&links[0], &links[1]).expect("links");
     let (file, flags) = (

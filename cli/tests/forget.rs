@@ -6,7 +6,7 @@ use souverain_tests::child;
 
 use crate::{
     recipients::recipient_of,
-    souverain::{CommandOutput, Sandbox, noise},
+    souverain::{CommandOutput, Sandbox, damage_block_of, noise},
 };
 
 /// Creates a home with a snapshot for each text. Returns the CIDs.
@@ -28,7 +28,7 @@ fn listed(sandbox: &Sandbox) -> Vec<String> {
 
 #[test]
 fn rules_say_what_they_keep_and_why() {
-    let sandbox = Sandbox::new();
+    let sandbox = Sandbox::empty();
     let made = home_with(&sandbox, &["1", "2", "3"], &[]);
     let rule = ["forget", "--keep-last", "2"];
     let plan = sandbox
@@ -52,7 +52,7 @@ fn rules_say_what_they_keep_and_why() {
     assert_eq!(listed(&sandbox), made);
     let refused = sandbox.run(&rule);
     assert_eq!(refused.stdout, "");
-    refused.failed(1, "add `--yes`");
+    refused.exited(1, "add `--yes`");
     assert_eq!(listed(&sandbox), made);
     let objects = sandbox
         .run(&[&rule[..], &["--yes", "--json"]].concat())
@@ -67,7 +67,7 @@ fn rules_say_what_they_keep_and_why() {
 
 #[test]
 fn ambiguous_ages_and_short_cids_are_refused() {
-    let sandbox = Sandbox::new();
+    let sandbox = Sandbox::empty();
     let made = home_with(&sandbox, &["1", "2"], &[]);
     for (argument, error) in [
         (
@@ -81,7 +81,7 @@ fn ambiguous_ages_and_short_cids_are_refused() {
         ("--keep-within=30s", "less than one hour"),
         (&made[0][..14], "at least the first 15 characters"),
     ] {
-        sandbox.run(&["forget", "--yes", argument]).failed(2, error);
+        sandbox.run(&["forget", "--yes", argument]).exited(2, error);
     }
     assert_eq!(listed(&sandbox), made);
     sandbox.ok(&["forget", "--yes", &made[0][..15]]);
@@ -90,12 +90,12 @@ fn ambiguous_ages_and_short_cids_are_refused() {
 
 #[test]
 fn an_unknown_tag_forgets_nothing() {
-    let sandbox = Sandbox::new();
+    let sandbox = Sandbox::empty();
     let made = home_with(&sandbox, &["1"], &["--tag", "release", "--tag", "v1"]);
     let forget = ["forget", "--yes", "--keep-last", "1", "--keep-tag"];
     let unknown = [&forget[..], &["nosuch"]].concat();
     let error = "no snapshot has the tag nosuch\nHint: existing tags: release, v1;";
-    sandbox.run(&unknown).failed(1, error);
+    sandbox.run(&unknown).exited(1, error);
     let kept = sandbox.ok(&[&forget[..], &["release"]].concat());
     let line = "keep    tree  tags: release, v1  tag release, last 1";
     assert!(kept.ends_with(line), "{kept}");
@@ -108,7 +108,7 @@ fn an_unknown_tag_forgets_nothing() {
 
 #[test]
 fn a_failed_forget_prints_no_result() {
-    let sandbox = Sandbox::new();
+    let sandbox = Sandbox::empty();
     let made = home_with(&sandbox, &["1", "2"], &[]);
     // Like a full disk: each write to a file fails.
     let script = "trap '' XFSZ; ulimit -f 0; exec \"$0\" forget --yes --keep-last 1";
@@ -117,19 +117,19 @@ fn a_failed_forget_prints_no_result() {
         .env("SOUVERAIN_HOME", sandbox.home())
         .output()
         .expect("runs");
-    let ran = CommandOutput::of(&[script], ran);
+    let ran = CommandOutput::of(ran);
     assert_eq!((ran.code, ran.stdout.as_str()), (Some(1), ""), "{ran:?}");
     assert_eq!(listed(&sandbox), made);
 }
 
 #[test]
 fn the_newest_snapshot_of_a_source_stays() {
-    let sandbox = Sandbox::new();
+    let sandbox = Sandbox::empty();
     let made = home_with(&sandbox, &["1", "2"], &[]);
     let newest = ["forget", "--yes", &made[1]];
     sandbox
         .run(&newest)
-        .failed(1, "is the newest snapshot of tree");
+        .exited(1, "is the newest snapshot of tree");
     let kept = sandbox.ok(&["forget", "--yes", "--keep-last", "1"]);
     assert!(kept.ends_with("last 1"), "{kept}");
     assert_eq!(listed(&sandbox), made[1..]);
@@ -146,14 +146,14 @@ fn the_newest_snapshot_of_a_source_stays() {
 
 #[test]
 fn a_damaged_snapshot_does_not_replace_an_undamaged_one() {
-    let sandbox = Sandbox::new();
+    let sandbox = Sandbox::empty();
     let made = home_with(&sandbox, &["1", "2", "3"], &[]);
-    sandbox.damage_block_of(&made[2], &made[..2]);
+    damage_block_of(&sandbox, &made[2], &made[..2]);
     let verified = sandbox.run(&["verify", "--all"]);
-    verified.failed(3, "1 of 3 snapshots are damaged");
+    verified.exited(3, "1 of 3 snapshots are damaged");
     sandbox
         .run(&["forget", "--yes", &made[1]])
-        .failed(1, "is the newest undamaged snapshot of tree");
+        .exited(1, "is the newest undamaged snapshot of tree");
     let rule = ["forget", "--yes", "--keep-last", "1", "--prune"];
     let kept = sandbox.ok(&rule);
     let lines: Vec<_> = kept.lines().collect();
@@ -172,9 +172,9 @@ fn a_damaged_snapshot_does_not_replace_an_undamaged_one() {
 
 #[test]
 fn a_copy_with_other_recipients_does_not_replace_the_newest_data() {
-    let sandbox = Sandbox::new();
+    let sandbox = Sandbox::empty();
     let made = home_with(&sandbox, &["1", "2"], &[]);
-    let recipient = recipient_of(&Sandbox::new());
+    let recipient = recipient_of(&Sandbox::empty());
     let copy = sandbox.ok(&["recipients", "add", &made[0], &recipient, "-q"]);
     assert_eq!(
         listed(&sandbox),
@@ -186,7 +186,7 @@ fn a_copy_with_other_recipients_does_not_replace_the_newest_data() {
     assert_eq!(listed(&sandbox), [made[1].clone(), newest_copy.clone()]);
     sandbox
         .run(&["forget", "--yes", &made[1], &newest_copy])
-        .failed(1, "is the newest snapshot of tree");
+        .exited(1, "is the newest snapshot of tree");
     sandbox.ok(&["forget", "--yes", &made[1]]);
     sandbox.ok(&["verify", &newest_copy]);
 }
@@ -194,7 +194,6 @@ fn a_copy_with_other_recipients_does_not_replace_the_newest_data() {
 #[test]
 fn directories_with_the_same_name_are_different_sources() {
     let sandbox = Sandbox::new();
-    sandbox.ok(&["init"]);
     let mut made = Vec::new();
     for data in ["a/data", "b/data", "b/data"] {
         fs::create_dir_all(sandbox.path(data)).expect("creates");
@@ -203,7 +202,7 @@ fn directories_with_the_same_name_are_different_sources() {
     }
     sandbox
         .run(&["forget", "--yes", &made[0]])
-        .failed(1, "is the newest snapshot of data (/");
+        .exited(1, "is the newest snapshot of data (/");
     for command in [&["list"][..], &["stats"], &["show", &made[0]]] {
         let printed = sandbox.ok(command);
         assert!(printed.contains("/a/data)"), "{command:?} {printed}");
@@ -215,7 +214,7 @@ fn directories_with_the_same_name_are_different_sources() {
 
 #[test]
 fn a_shared_snapshot_is_named_and_shared_no_longer() {
-    let sandbox = Sandbox::new();
+    let sandbox = Sandbox::empty();
     let made = home_with(&sandbox, &["1", "2"], &[]);
     sandbox.ok(&["share", &made[0], "--with", "public"]);
     let said = sandbox.ok(&["forget", "--yes", &made[0]]);
@@ -225,7 +224,7 @@ fn a_shared_snapshot_is_named_and_shared_no_longer() {
 
 #[test]
 fn the_keys_of_erasable_snapshots_are_destroyed_with_the_last_one() {
-    let sandbox = Sandbox::new();
+    let sandbox = Sandbox::empty();
     let made = home_with(&sandbox, &["1", "2"], &["--mode", "erasable"]);
     let plan = ["forget", "--all", "--dry-run", &made[0]];
     let needed_by = format!("{} need the same keys", &made[1][..16]);
@@ -242,7 +241,7 @@ fn the_keys_of_erasable_snapshots_are_destroyed_with_the_last_one() {
     sandbox.ok(&["car", "export", &made[1], "copy.car"]);
     sandbox
         .run(&["forget", "--all", &made[1]])
-        .failed(1, "destroy the keys of 2 erasable snapshots");
+        .exited(1, "destroy the keys of 2 erasable snapshots");
     let last = sandbox
         .run(&["forget", "--yes", "--all", &made[1]])
         .succeeded();
@@ -270,7 +269,7 @@ fn the_next_forget_or_prune_destroys_keys_that_an_interrupted_forget_left() {
 }
 
 fn destroys_keys_that_an_interrupted_forget_left(command: &[&str]) {
-    let sandbox = Sandbox::new();
+    let sandbox = Sandbox::empty();
     let made = home_with(&sandbox, &["1"], &["--mode", "erasable"]);
     let root: cid::Cid = made[0].parse().expect("a CID");
     {
@@ -296,7 +295,7 @@ fn destroys_keys_that_an_interrupted_forget_left(command: &[&str]) {
 
 #[test]
 fn only_snapshots_can_be_forgotten() {
-    let sandbox = Sandbox::new();
+    let sandbox = Sandbox::empty();
     let made = home_with(&sandbox, &["1"], &[]);
     let store = store::Store::open(&sandbox.home(), "a test").expect("opens");
     let root = made[0].parse().expect("a CID");
@@ -312,10 +311,10 @@ fn only_snapshots_can_be_forgotten() {
     let directory = directory.expect("a directory").cid.to_string();
     sandbox
         .run(&["forget", "--yes", &directory])
-        .failed(1, "is not the CID of a snapshot");
+        .exited(1, "is not the CID of a snapshot");
     sandbox
         .run(&["forget", "--all", "--dry-run"])
-        .failed(2, "`--keep-last 3`");
+        .exited(2, "`--keep-last 3`");
     // Another `forget` of the same snapshot does no harm.
     for _ in 0..2 {
         sandbox.ok(&["forget", "--yes", "--all", &made[0]]);
@@ -324,7 +323,7 @@ fn only_snapshots_can_be_forgotten() {
 
 #[test]
 fn prune_frees_as_much_as_the_dry_run_says() {
-    let sandbox = Sandbox::new();
+    let sandbox = Sandbox::empty();
     let texts = ["1", "2", "3"].map(|text| text.repeat(50_000));
     let made = home_with(&sandbox, &texts.each_ref().map(String::as_str), &[]);
     let bytes = |args: &[&str], kind: &str| {
@@ -350,11 +349,11 @@ fn prune_frees_as_much_as_the_dry_run_says() {
 
 #[test]
 fn nothing_is_unpinned_or_forgotten_while_another_forget_runs() {
-    let sandbox = Sandbox::new();
+    let sandbox = Sandbox::empty();
     let made = home_with(&sandbox, &["1", "2"], &[]);
     let lock = store::file_lock::try_lock(&sandbox.home().join("forget.lock")).expect("locks");
     let forget = ["forget", "--yes", "--unpin", &made[0]];
-    sandbox.run(&[&forget[..], &["--no-wait"]].concat()).failed(
+    sandbox.run(&[&forget[..], &["--no-wait"]].concat()).exited(
         1,
         "another `souverain forget` has not ended\nHint: nothing was changed",
     );
@@ -366,7 +365,7 @@ fn nothing_is_unpinned_or_forgotten_while_another_forget_runs() {
 
 #[test]
 fn the_data_of_imported_snapshots_has_an_unknown_size() {
-    let (sandbox, other) = (Sandbox::new(), Sandbox::new());
+    let (sandbox, other) = (Sandbox::empty(), Sandbox::empty());
     let made = home_with(&sandbox, &["1"], &[]);
     let copy = sandbox.path("copy.car");
     sandbox.ok(&["car", "export", &made[0], "copy.car"]);
@@ -384,7 +383,7 @@ fn the_data_of_imported_snapshots_has_an_unknown_size() {
 
 #[test]
 fn stats_warn_of_a_damaged_snapshot() {
-    let sandbox = Sandbox::new();
+    let sandbox = Sandbox::empty();
     let made = home_with(&sandbox, &["1"], &[]);
     let root: cid::Cid = made[0].parse().expect("a CID");
     let pack = sandbox.home().join("packs/00000000.car");
@@ -400,7 +399,7 @@ fn stats_warn_of_a_damaged_snapshot() {
 
 #[test]
 fn prune_says_how_to_free_the_rest() {
-    let sandbox = Sandbox::new();
+    let sandbox = Sandbox::empty();
     let kept = noise(200_000);
     fs::create_dir_all(sandbox.path("kept")).expect("creates");
     fs::write(sandbox.path("kept/file"), kept).expect("writes");
@@ -418,7 +417,7 @@ fn prune_says_how_to_free_the_rest() {
 
 #[test]
 fn a_quiet_forget_prints_only_what_it_forgets() {
-    let sandbox = Sandbox::new();
+    let sandbox = Sandbox::empty();
     let made = home_with(&sandbox, &["1", "2"], &[]);
     let forget = ["forget", "-q", "--keep-last", "1", "--prune", "--yes"];
     let first = sandbox.run(&forget).succeeded();
@@ -430,7 +429,7 @@ fn a_quiet_forget_prints_only_what_it_forgets() {
 
 #[test]
 fn a_forget_without_prune_says_what_a_prune_frees() {
-    let sandbox = Sandbox::new();
+    let sandbox = Sandbox::empty();
     let made = home_with(&sandbox, &[&"1".repeat(50_000), "2"], &[]);
     let dry_run = sandbox.ok(&["forget", "--dry-run", &made[0]]);
     assert!(dry_run.ends_with(" would be freed"), "{dry_run}");
@@ -441,7 +440,7 @@ fn a_forget_without_prune_says_what_a_prune_frees() {
 
 #[test]
 fn leftovers_of_an_interrupted_pull_are_deleted_on_request() {
-    let sandbox = Sandbox::new();
+    let sandbox = Sandbox::empty();
     home_with(&sandbox, &["1"], &[]);
     let store = store::Store::open(&sandbox.home(), "a test").expect("opens");
     let bytes = noise(300_000);
@@ -457,7 +456,7 @@ fn leftovers_of_an_interrupted_pull_are_deleted_on_request() {
     let hint = "`souverain prune --leftovers` frees them";
     assert!(pruned.stderr.contains(hint), "{pruned:?}");
     let forget = ["forget", "--keep-last", "1", "--yes", "--leftovers"];
-    sandbox.run(&forget).failed(2, "--prune");
+    sandbox.run(&forget).exited(2, "--prune");
     let freed = sandbox.ok(&[&forget[..], &["--prune"]].concat());
     // Also frees the headers of the blocks.
     assert!(freed.contains("\n293.0"), "{freed}");

@@ -4,13 +4,11 @@ use std::{fs, io::Write, path::Path, process::Stdio};
 
 use souverain_tests::child;
 
-use crate::souverain::{Sandbox, write_tree};
+use crate::souverain::{Sandbox, sandbox_with_tree, write_tree};
 
 #[test]
 fn second_writer_waits_but_readers_do_not() {
-    let sandbox = Sandbox::new();
-    sandbox.ok(&["init"]);
-    write_tree(&sandbox.path("tree"));
+    let sandbox = sandbox_with_tree();
     let cid = sandbox.ok(&["export", "tree"]);
     sandbox.ok(&["car", "export", &cid, "x.car"]);
     let car = fs::read(sandbox.path("x.car")).expect("reads");
@@ -41,19 +39,17 @@ fn second_writer_waits_but_readers_do_not() {
 fn rejects_home_that_other_users_can_read() {
     use std::os::unix::fs::PermissionsExt;
     let sandbox = Sandbox::new();
-    sandbox.ok(&["init"]);
     let identity = sandbox.home().join("identity.txt");
     fs::set_permissions(&identity, fs::Permissions::from_mode(0o644)).expect("changes");
     sandbox
         .run(&["list"])
-        .failed(1, "other users can access")
-        .failed(1, "Hint: run `chmod 600 ");
+        .exited(1, "other users can access")
+        .exited(1, "Hint: run `chmod 600 ");
 }
 
 #[test]
 fn does_not_write_through_symbolic_links_in_the_home() {
     let sandbox = Sandbox::new();
-    sandbox.ok(&["init"]);
     let victim = sandbox.path("victim");
     fs::write(&victim, [7; 5_000]).expect("writes");
     fs::create_dir(sandbox.path("empty")).expect("creates");
@@ -70,7 +66,7 @@ fn does_not_write_through_symbolic_links_in_the_home() {
         std::os::unix::fs::symlink(sandbox.path(target), &path).expect("links");
         for args in [&["list"][..], &["log", "vkey"]] {
             let refused = format!("home/{name}\nCaused by: it is a symbolic link");
-            sandbox.run(args).failed(1, &refused);
+            sandbox.run(args).exited(1, &refused);
         }
         fs::remove_file(&path).expect("is still a link");
         if had {
@@ -85,9 +81,7 @@ fn does_not_write_through_symbolic_links_in_the_home() {
 
 #[test]
 fn log_messages_contain_the_session_and_no_secrets() {
-    let sandbox = Sandbox::new();
-    sandbox.ok(&["init"]);
-    write_tree(&sandbox.path("tree"));
+    let sandbox = sandbox_with_tree();
     let logged = |args: &[&str]| {
         let mut command = sandbox.command(args);
         let output = command
@@ -111,7 +105,6 @@ fn log_messages_contain_the_session_and_no_secrets() {
 #[test]
 fn import_never_changes_a_home() {
     let sandbox = Sandbox::new();
-    sandbox.ok(&["init"]);
     sandbox.ok(&["--home", "user/other", "init"]);
     write_tree(&sandbox.path("tree"));
     fs::create_dir_all(sandbox.path("backup/other")).expect("creates");
@@ -137,7 +130,7 @@ fn import_never_changes_a_home() {
         (&forged, "user", &["--merge"]),
     ] {
         let args = [&["import", cid, "--into", into], how].concat();
-        let ran = sandbox.run(&args).failed(1, "Hint: ");
+        let ran = sandbox.run(&args).exited(1, "Hint: ");
         assert!(ran.stderr.contains("the home of a node"), "{ran:#?}");
         if how != ["--merge"] {
             let dry = sandbox.run(&[&args[..], &["--dry-run"]].concat());
@@ -152,7 +145,6 @@ fn import_never_changes_a_home() {
 #[test]
 fn import_never_replaces_home_files_with_databases() {
     let sandbox = Sandbox::new();
-    sandbox.ok(&["init"]);
     let mut sqlite = child::command("sqlite3");
     let made = sqlite.args([&sandbox.path("shop.sqlite"), Path::new("CREATE TABLE a(x)")]);
     assert!(made.status().expect("runs").success());
@@ -166,16 +158,14 @@ fn import_never_replaces_home_files_with_databases() {
     ] {
         sandbox
             .run(&["import", &cid, "--into", into, "--replace", "--yes"])
-            .failed(1, "is the home of a node");
+            .exited(1, "is the home of a node");
     }
     assert_eq!(fs::read(&identity).expect("is still there"), before);
 }
 
 #[test]
 fn no_command_writes_its_output_into_a_home() {
-    let sandbox = Sandbox::new();
-    sandbox.ok(&["init"]);
-    write_tree(&sandbox.path("tree"));
+    let sandbox = sandbox_with_tree();
     let cid = sandbox.ok(&["export", "tree"]);
     let new = ["home/log-2.key", "home/packs/new"];
     for new in new {
@@ -186,7 +176,7 @@ fn no_command_writes_its_output_into_a_home() {
             &["log", "prove", "0", "-o", new],
             &["export", "tree", "--car", new],
         ] {
-            sandbox.run(args).failed(1, "is the home of a node");
+            sandbox.run(args).exited(1, "is the home of a node");
             assert!(!sandbox.path(new).exists(), "{args:?}");
         }
     }

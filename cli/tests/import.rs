@@ -7,7 +7,9 @@ use std::{
     process::Stdio,
 };
 
-use crate::souverain::{CommandOutput, Sandbox, write_tree};
+use crate::souverain::{
+    CommandOutput, Sandbox, damage_block, damage_block_of, sandbox_with_tree, write_tree,
+};
 use protocol::car::Reader;
 use snapshot::{listing::list_partial, progress::Progress};
 use souverain_tests::child;
@@ -25,9 +27,7 @@ fn sqlite(sandbox: &Sandbox, file: &str, sql: &str) -> String {
 
 /// Creates a home with a snapshot of a directory and a database, and returns it with the CID.
 fn exported() -> (Sandbox, String) {
-    let sandbox = Sandbox::new();
-    sandbox.ok(&["init"]);
-    write_tree(&sandbox.path("tree"));
+    let sandbox = sandbox_with_tree();
     sqlite(
         &sandbox,
         "shop.sqlite",
@@ -72,7 +72,7 @@ fn restores_each_source_to_a_subdirectory() {
     );
     let rows = sqlite(&sandbox, "out/shop.sqlite", "SELECT * FROM a ORDER BY x");
     assert_eq!(rows, "1|one\n2|\n");
-    sandbox.run(&["import", &cid, "--into", "out"]).failed(
+    sandbox.run(&["import", &cid, "--into", "out"]).exited(
         1,
         "is not empty\nHint: choose an empty target, delete everything in this one with `--replace`, or add files to it with `souverain import --merge`",
     );
@@ -81,8 +81,8 @@ fn restores_each_source_to_a_subdirectory() {
     assert!(sandbox.path("new/below/it/tree/one.txt").exists());
     sandbox
         .run(&["import", &cid, "--into", "shop.sqlite"])
-        .failed(1, "shop.sqlite is not a directory")
-        .failed(1, "Hint: pass a new or empty directory");
+        .exited(1, "shop.sqlite is not a directory")
+        .exited(1, "Hint: pass a new or empty directory");
     sandbox
         .run(&[
             "import",
@@ -92,7 +92,7 @@ fn restores_each_source_to_a_subdirectory() {
             "--into",
             "sqlite:shop.sqlite",
         ])
-        .failed(1, "Hint: choose a new or empty database");
+        .exited(1, "Hint: choose a new or empty database");
 }
 
 #[test]
@@ -111,10 +111,10 @@ fn restores_one_stream_of_one_source() {
     assert_eq!(sqlite(&sandbox, "b.sqlite", "SELECT * FROM b"), "7\n");
     sandbox
         .run(&["import", &cid, "--stream", "c", "--into", "sqlite:c.sqlite"])
-        .failed(1, "Hint: `souverain show`");
+        .exited(1, "Hint: `souverain show`");
     sandbox
         .run(&["import", &cid, "--into", "sqlite:all.sqlite"])
-        .failed(1, "--source NAME");
+        .exited(1, "--source NAME");
 }
 
 #[test]
@@ -122,13 +122,12 @@ fn rejects_other_identities() {
     let (sandbox, cid) = exported();
     sandbox.ok(&["car", "export", &cid, "x.car"]);
     let other = Sandbox::new();
-    other.ok(&["init"]);
     let car = sandbox.path("x.car").display().to_string();
-    other.run(&["show", &car]).failed(1, "no identity matches");
+    other.run(&["show", &car]).exited(1, "no identity matches");
     let theirs = other.home().join("identity.txt").display().to_string();
     other
         .run(&["verify", &car, "-i", &theirs])
-        .failed(1, "no identity matches");
+        .exited(1, "no identity matches");
     // Without `-i`, `verify` checks only the encrypted blocks.
     let keyless = other.ok(&["verify", &car, "--keyless"]);
     assert_eq!(other.ok(&["verify", &car]), keyless);
@@ -140,7 +139,7 @@ fn rejects_other_identities() {
     assert_eq!(verified["ok"], true);
     assert_eq!(verified["opened"]["rows"], 3);
     // The import also works without a home.
-    let bare = Sandbox::new();
+    let bare = Sandbox::empty();
     bare.ok(&["import", &car, "-i", &identity, "--into", "back"]);
     assert!(bare.path("back/tree/empty").is_dir());
 }
@@ -151,7 +150,7 @@ fn reports_damage_and_restores_the_rest() {
     sandbox.ok(&["car", "export", &cid, "x.car"]);
     damage(&sandbox, "x.car");
     for args in [&["verify", "x.car"][..], &["verify", "x.car", "--keyless"]] {
-        let ran = sandbox.run(args).failed(3, "is damaged: ");
+        let ran = sandbox.run(args).exited(3, "is damaged: ");
         assert!(ran.stdout.contains("does not match its CID"), "{ran:?}");
         assert!(!ran.stdout.contains("in no segment list"), "{ran:?}");
     }
@@ -167,18 +166,18 @@ fn reports_damage_and_restores_the_rest() {
     );
     sandbox
         .run(&["import", "x.car", "--into", "out"])
-        .failed(3, "--skip-damaged");
+        .exited(3, "--skip-damaged");
     assert!(!sandbox.path("out").exists());
     sandbox
         .run(&["import", "x.car", "--into", "out", "--skip-damaged"])
-        .failed(3, "Warning: ./two.bin is damaged, and is left out");
+        .exited(3, "Warning: ./two.bin is damaged, and is left out");
     assert_eq!(
         sqlite(&sandbox, "out/shop.sqlite", "SELECT count(*) FROM a"),
         "2\n"
     );
     sandbox
         .run(&["car", "import", "x.car"])
-        .failed(3, "invalid block");
+        .exited(3, "invalid block");
 }
 
 #[test]
@@ -212,7 +211,7 @@ fn get_writes_a_folder_with_a_working_recovery_script() {
     sandbox.ok(&["get", &cid, "folder"]);
     sandbox
         .run(&["get", &cid, "folder"])
-        .failed(1, "Hint: pass a new or empty directory");
+        .exited(1, "Hint: pass a new or empty directory");
     let identity = sandbox.home().join("identity.txt");
     let output = child::command("sh")
         .arg("recover.sh")
@@ -252,7 +251,6 @@ fn beside_the_home(sandbox: &Sandbox) -> String {
 #[test]
 fn restores_sources_with_equal_names_to_different_directories() {
     let sandbox = Sandbox::new();
-    sandbox.ok(&["init"]);
     for (directory, text) in [("shop", "a"), ("b/shop", "b")] {
         fs::create_dir_all(sandbox.path(directory)).expect("creates");
         fs::write(sandbox.path(directory).join("in"), text).expect("writes");
@@ -292,13 +290,12 @@ fn restores_sources_with_equal_names_to_different_directories() {
         .run(&[
             "import", &cid, "--source", "shop", "--source", "x", "--into", "none",
         ])
-        .failed(1, "unknown source x");
+        .exited(1, "unknown source x");
 }
 
 #[test]
 fn finds_colliding_paths_before_writing() {
     let sandbox = Sandbox::new();
-    sandbox.ok(&["init"]);
     fs::create_dir(sandbox.path("shop.sqlite")).expect("creates");
     fs::write(sandbox.path("shop.sqlite/in"), "1").expect("writes");
     sqlite(
@@ -389,7 +386,6 @@ fn dry_run_of_a_merge_does_not_read_large_files() {
     // More than the import reads ahead. This makes the test slow.
     const TEXT_SIZE: usize = 40 << 20;
     let sandbox = Sandbox::new();
-    sandbox.ok(&["init"]);
     let lines = (0..).flat_map(|number: u64| format!("{number:015}\n").into_bytes());
     let mut content: Vec<u8> = lines.take(TEXT_SIZE).collect();
     write_tree(&sandbox.path("noise"));
@@ -405,18 +401,16 @@ fn dry_run_of_a_merge_does_not_read_large_files() {
     fs::write(sandbox.path("to/old"), "1").expect("writes");
     let args = ["import", "x.car", "--into", "to", "--merge", "--dry-run"];
     sandbox.ok(&args);
-    sandbox.run(&args[..5]).failed(3, "--skip-damaged");
+    sandbox.run(&args[..5]).exited(3, "--skip-damaged");
     fs::create_dir(sandbox.path("to/last")).expect("creates");
     sandbox
         .run(&args)
-        .failed(1, "is a directory, but the snapshot has a file there");
+        .exited(1, "is a directory, but the snapshot has a file there");
 }
 
 #[test]
 fn cleanup_after_a_killed_import_keeps_input_files() {
-    let sandbox = Sandbox::new();
-    sandbox.ok(&["init"]);
-    write_tree(&sandbox.path("tree"));
+    let sandbox = sandbox_with_tree();
     let cid = sandbox.ok(&["export", "tree"]);
     sandbox.ok(&["car", "export", &cid, "x.car"]);
     let stale = sandbox.path(".souverain-import-killed");
@@ -484,7 +478,7 @@ fn damaged_block_counts_once() {
     damage(&sandbox, "x.car");
     sandbox
         .run(&["verify", "x.car"])
-        .failed(3, "is damaged: 1 problem found");
+        .exited(3, "is damaged: 1 problem found");
 }
 
 #[test]
@@ -495,8 +489,8 @@ fn known_damage_stays_recorded_until_everything_is_verified() {
         status.objects().iter().any(|one| one["damaged"] == true)
     };
     sandbox.ok(&["car", "export", &cid, "copy.car"]);
-    sandbox.damage_block_of(&cid, &[]);
-    sandbox.run(&["verify", "--all"]).failed(3, "are damaged");
+    damage_block_of(&sandbox, &cid, &[]);
+    sandbox.run(&["verify", "--all"]).exited(3, "are damaged");
     assert!(is_damaged());
     // Most of these samples do not contain the damaged segment.
     for _ in 0..4 {
@@ -522,7 +516,6 @@ fn verifies_the_pulled_part_of_a_snapshot() {
     blocks.pop();
     let pulled = blocks.last().expect("a block").bytes().to_vec();
     let partial = Sandbox::new();
-    partial.ok(&["init"]);
     let store = Store::open(&partial.home(), "test").expect("opens");
     for block in blocks {
         store.put(block).expect("puts");
@@ -537,10 +530,10 @@ fn verifies_the_pulled_part_of_a_snapshot() {
         verified.stderr.contains("only some streams"),
         "{verified:?}"
     );
-    partial.damage_block(&pulled);
+    damage_block(&partial, &pulled);
     partial
         .run(&["verify", "--all"])
-        .failed(3, "1 of 1 snapshots are damaged");
+        .exited(3, "1 of 1 snapshots are damaged");
 }
 
 /// Runs the program on a pseudo-terminal. `typed` is the user's input.
@@ -597,8 +590,8 @@ fn replace_deletes_nothing_without_confirmation() {
     );
     sandbox
         .run(&tree)
-        .failed(1, &format!("would delete {lost}"))
-        .failed(1, "Hint: add `--yes`");
+        .exited(1, &format!("would delete {lost}"))
+        .exited(1, "Hint: add `--yes`");
     let printed = on_a_terminal(&sandbox, &tree, "n\n");
     assert!(
         printed.contains(&format!("This deletes {lost}")),
@@ -627,8 +620,8 @@ fn rejects_replacing_a_shared_directory_with_one_source() {
         for more in [&["--into", "site"][..], &["--into", "site", "--dry-run"]] {
             sandbox
                 .run(&[&args[..], more].concat())
-                .failed(1, "it contains tree, shop.sqlite of this snapshot")
-                .failed(1, &format!("`--into {own}`"));
+                .exited(1, "it contains tree, shop.sqlite of this snapshot")
+                .exited(1, &format!("`--into {own}`"));
         }
         assert_eq!(beside_the_home(&sandbox), before);
         sandbox.ok(&[&args[..], &["--into", own, "--dry-run"]].concat());
@@ -652,7 +645,7 @@ fn replace_lists_the_tables_that_it_drops() {
         "sqlite:full.sqlite",
         "--replace",
     ];
-    sandbox.run(&args).failed(1, "with table mine, view v in ");
+    sandbox.run(&args).exited(1, "with table mine, view v in ");
     assert_eq!(
         sqlite(&sandbox, "full.sqlite", "SELECT count(*) FROM mine"),
         "0\n"
@@ -674,8 +667,8 @@ fn replacing_selected_tables_deletes_no_others() {
         for how in [&[][..], &["--dry-run"]] {
             sandbox
                 .run(&[&["import", &cid][..], streams, &into, how].concat())
-                .failed(1, "also contains table mine\nHint: restore")
-                .failed(1, "into a new file");
+                .exited(1, "also contains table mine\nHint: restore")
+                .exited(1, "into a new file");
         }
     }
     assert_eq!(sqlite(&sandbox, "full.sqlite", "SELECT * FROM mine"), "5\n");
@@ -701,14 +694,14 @@ fn replace_never_deletes_its_input_or_the_home_directory() {
             "--replace",
             "--yes",
         ];
-        sandbox.run(&args).failed(1, "this would delete");
+        sandbox.run(&args).exited(1, "this would delete");
         let mut command = sandbox.command(&["import", &cid, "--source", "tree", "--into", into]);
         let command = command.args(["--replace", "--yes"]);
         let output = command
             .env("HOME", sandbox.path("user/box"))
             .output()
             .expect("runs");
-        CommandOutput::of(&args, output).failed(1, "this would delete");
+        CommandOutput::of(output).exited(1, "this would delete");
     }
     assert!(sandbox.path("user/box/x.car").exists());
 }

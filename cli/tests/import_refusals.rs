@@ -12,7 +12,6 @@ use crate::souverain::{CommandOutput, Sandbox};
 /// Creates a home with a snapshot of the directory `data`, and returns it with the CID.
 fn exported() -> (Sandbox, String) {
     let sandbox = Sandbox::new();
-    sandbox.ok(&["init"]);
     fs::create_dir_all(sandbox.path("data/sub")).expect("creates");
     fs::write(sandbox.path("data/a.txt"), "a").expect("writes");
     fs::write(sandbox.path("data/sub/b.txt"), "b").expect("writes");
@@ -45,7 +44,7 @@ fn merge_never_replaces_its_input_files() {
     ] {
         for how in [&["--dry-run"][..], &[]] {
             let ran = sandbox.run(&[args, &into, how].concat());
-            ran.failed(1, "this would delete").failed(1, "Hint: ");
+            ran.exited(1, "this would delete").exited(1, "Hint: ");
             assert_eq!(read(), before, "{args:?}");
         }
     }
@@ -79,7 +78,7 @@ fn replace_deletes_no_device_socket_or_fifo() {
         let before = fs::symlink_metadata(sandbox.path(place)).expect("exists");
         for how in ["--dry-run", "--yes"] {
             let args = ["import", &cid, "--into", place, "--replace", how];
-            sandbox.run(&args).failed(1, reason);
+            sandbox.run(&args).exited(1, reason);
         }
         let after = fs::symlink_metadata(sandbox.path(place)).expect("exists");
         assert_eq!(before.file_type(), after.file_type());
@@ -105,7 +104,7 @@ fn merge_with_mount(
         .args(import.get_args())
         .env("SOUVERAIN_HOME", sandbox.home())
         .current_dir(sandbox.path("."));
-    let ran = CommandOutput::of(&args, command.output().expect("starts"));
+    let ran = CommandOutput::of(command.output().expect("starts"));
     let is_mounted = ran.code != Some(77) && !ran.stderr.starts_with("unshare: ");
     is_mounted.then_some(ran)
 }
@@ -121,7 +120,7 @@ fn merge_refuses_mount_points_before_it_changes_anything() {
                 not_permitted("mount anything");
                 return;
             };
-            ran.failed(1, "it is on another file system than the target\nHint: ");
+            ran.exited(1, "it is on another file system than the target\nHint: ");
             let text = fs::read(sandbox.path("to/a.txt")).expect("reads");
             assert_eq!(text, b"old", "{place}");
         }
@@ -148,7 +147,7 @@ fn merge_refuses_immutable_files_and_directories() {
         let runs = [&args[..], &args[..5]].map(|args| sandbox.run(args));
         assert!(is_done(&sandbox, "chattr", &[&format!("-{flag}"), place]));
         for ran in runs {
-            ran.failed(1, &format!("{reason}\nHint: "));
+            ran.exited(1, &format!("{reason}\nHint: "));
         }
         let text = fs::read(sandbox.path("to/a.txt")).expect("reads");
         assert_eq!(text, b"old", "{place}");
@@ -171,7 +170,7 @@ fn replace_refuses_an_immutable_target() {
         let runs = ["--dry-run", "--yes"].map(|how| sandbox.run(&[&args[..], &[how]].concat()));
         assert!(is_done(&sandbox, "chattr", &["-i", place]));
         for ran in runs {
-            ran.failed(1, "cannot be deleted: it is immutable\nHint: ");
+            ran.exited(1, "cannot be deleted: it is immutable\nHint: ");
         }
     }
 }
@@ -180,7 +179,6 @@ fn replace_refuses_an_immutable_target() {
 fn restores_from_a_copied_home_with_an_unconfirmed_log() {
     let (sandbox, cid) = exported();
     let member = Sandbox::new();
-    member.ok(&["init"]);
     let invite = member.ok(&["peer", "invite", "--address", &loopback::closed_multiaddr()]);
     sandbox.ok(&["peer", "add", &invite]);
     assert!(is_done(&sandbox, "cp", &["-a", "home", "copy"]));

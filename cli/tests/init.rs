@@ -6,7 +6,7 @@ use crate::souverain::Sandbox;
 
 #[test]
 fn prints_peer_and_recipient_but_not_the_identity() {
-    let sandbox = Sandbox::new();
+    let sandbox = Sandbox::empty();
     let ran = sandbox.run(&["init"]).succeeded();
     let lines: Vec<_> = ran.stdout.lines().collect();
     assert!(lines[0].starts_with("peer: 12D3KooW"), "{ran:?}");
@@ -24,7 +24,7 @@ fn prints_peer_and_recipient_but_not_the_identity() {
 
 #[test]
 fn prints_one_json_object() {
-    let ran = Sandbox::new()
+    let ran = Sandbox::empty()
         .run(&["init", "--json", "--post-quantum"])
         .succeeded();
     let [made] = &ran.objects()[..] else {
@@ -39,16 +39,15 @@ fn prints_one_json_object() {
 #[test]
 fn rejects_existing_home() {
     let sandbox = Sandbox::new();
-    sandbox.ok(&["init"]);
     sandbox
         .run(&["init"])
-        .failed(1, "is already initialised\nHint: ");
+        .exited(1, "is already initialised\nHint: ");
 }
 
 #[test]
 fn creates_home_without_identity() {
-    let sandbox = Sandbox::new();
-    let other = Sandbox::new().ok(&["init"]);
+    let sandbox = Sandbox::empty();
+    let other = Sandbox::empty().ok(&["init"]);
     let recipient = other
         .lines()
         .find_map(|line| line.strip_prefix("recipient: "))
@@ -60,21 +59,20 @@ fn creates_home_without_identity() {
 
 #[test]
 fn rejects_identity_as_recipient_without_repeating_it() {
-    let sandbox = Sandbox::new();
+    let sandbox = Sandbox::empty();
     let secret = "AGE-SECRET-KEY-1GFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPQ4EGAEX";
     let ran = sandbox
         .run(&["init", "--recipient-only", "--to", secret])
-        .failed(2, "Error: ");
+        .exited(2, "Error: ");
     assert!(!ran.stderr.contains(secret), "{ran:?}");
 }
 
 #[test]
 fn refuses_a_home_inside_another_one() {
     let sandbox = Sandbox::new();
-    sandbox.ok(&["init"]);
     let inner = sandbox.home().join(".local/share/souverain");
     sandbox
         .run(&["--home", &inner.to_string_lossy(), "init"])
-        .failed(1, "would be inside the home");
+        .exited(1, "would be inside the home");
     assert!(!sandbox.home().join(".local").exists());
 }

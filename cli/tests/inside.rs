@@ -7,7 +7,6 @@ use crate::souverain::Sandbox;
 /// Returns a home with three snapshots of a tree and a database, from the oldest to the newest.
 fn home_with_history() -> (Sandbox, Vec<String>) {
     let sandbox = Sandbox::new();
-    sandbox.ok(&["init"]);
     fs::create_dir_all(sandbox.path("files/uploads/42")).expect("creates");
     let mut made = Vec::new();
     for text in ["first", "second", "second"] {
@@ -68,7 +67,6 @@ fn ls_lists_files_and_tables() {
 #[test]
 fn names_contain_the_source_if_there_are_several_trees() {
     let sandbox = Sandbox::new();
-    sandbox.ok(&["init"]);
     for name in ["a", "b"] {
         fs::create_dir(sandbox.path(name)).expect("creates");
         fs::write(sandbox.path(name).join("same.txt"), name).expect("writes");
@@ -132,7 +130,7 @@ fn dump_writes_one_file_or_table() {
             "only one file or table",
         ),
     ] {
-        let refused = sandbox.run(args).failed(code, error);
+        let refused = sandbox.run(args).exited(code, error);
         assert!(refused.stdout.is_empty(), "{refused:?}");
     }
 }
@@ -151,14 +149,13 @@ fn import_restores_single_files_in_their_places() {
     assert_eq!(fs::read(&contract).expect("restored"), b"first");
     assert!(sandbox.path("out/0.md").exists());
     import(&["--merge", "--path", "0.md", "--path", "uploads/42/contrakt.txt"])
-        .failed(1, "nothing in the snapshot matches uploads/42/contrakt.txt\nHint: the nearest name is uploads/42/contract.txt");
-    import(&["--replace", "--path", "0.md"]).failed(2, "cannot be used with");
+        .exited(1, "nothing in the snapshot matches uploads/42/contrakt.txt\nHint: the nearest name is uploads/42/contract.txt");
+    import(&["--replace", "--path", "0.md"]).exited(2, "cannot be used with");
 }
 
 #[test]
 fn finds_every_file_in_a_tree_with_a_large_index() {
     let sandbox = Sandbox::new();
-    sandbox.ok(&["init"]);
     // A directory comes before these names, although a slash is greater than a space and a period.
     let directories = ["a", "a b", "a.d", "b"];
     for directory in directories {
@@ -191,7 +188,6 @@ fn finds_every_file_in_a_tree_with_a_large_index() {
 #[test]
 fn a_hard_link_is_restored_with_its_file() {
     let sandbox = Sandbox::new();
-    sandbox.ok(&["init"]);
     fs::create_dir_all(sandbox.path("tree/sub")).expect("creates");
     fs::write(sandbox.path("tree/a"), "data").expect("writes");
     fs::hard_link(sandbox.path("tree/a"), sandbox.path("tree/sub/b")).expect("links");
@@ -210,7 +206,7 @@ fn a_hard_link_is_restored_with_its_file() {
     ];
     sandbox
         .run(&merge)
-        .failed(1, "a hard link to a, which `--merge` would replace too");
+        .exited(1, "a hard link to a, which `--merge` would replace too");
     assert_eq!(fs::read(sandbox.path("out/a")).expect("reads"), b"newer");
     sandbox.ok(&[&merge[..], &["--path", "a"]].concat());
     assert_eq!(fs::read(sandbox.path("out/a")).expect("reads"), b"data");
@@ -219,7 +215,6 @@ fn a_hard_link_is_restored_with_its_file() {
 #[test]
 fn dump_fills_holes_with_zeros() {
     let sandbox = Sandbox::new();
-    sandbox.ok(&["init"]);
     fs::create_dir(sandbox.path("tree")).expect("creates");
     let mut file = fs::File::create(sandbox.path("tree/sparse")).expect("creates");
     std::io::Write::write_all(&mut file, b"begin").expect("writes");
@@ -257,13 +252,12 @@ fn find_lists_each_version_with_its_snapshots() {
     assert_eq!(sandbox.ok(&["find", "*.md"]).lines().count(), 3);
     sandbox
         .run(&["find", "absent"])
-        .failed(1, "no file in the snapshots matches absent");
+        .exited(1, "no file in the snapshots matches absent");
 }
 
 #[test]
 fn find_accepts_names_with_and_without_the_source() {
     let sandbox = Sandbox::new();
-    sandbox.ok(&["init"]);
     for name in ["pa", "pb"] {
         fs::create_dir(sandbox.path(name)).expect("creates");
         fs::write(sandbox.path(name).join("1"), name).expect("writes");
@@ -282,7 +276,6 @@ fn find_accepts_names_with_and_without_the_source() {
 #[test]
 fn the_name_of_a_file_comes_before_a_glob() {
     let sandbox = Sandbox::new();
-    sandbox.ok(&["init"]);
     fs::create_dir(sandbox.path("tree")).expect("creates");
     let names = ["a[1].txt", "a1.txt", "b*", "bc", "open["];
     for name in names {

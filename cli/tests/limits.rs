@@ -17,12 +17,11 @@ fn limited(sandbox: &Sandbox, args: &[&str]) -> CommandOutput {
         .env("SOUVERAIN_HOME", sandbox.home())
         .env("HOME", sandbox.path(""))
         .current_dir(sandbox.path(""));
-    CommandOutput::of(args, command.output().expect("runs"))
+    CommandOutput::of(command.output().expect("runs"))
 }
 
 fn sandbox_with(name: &str, content: &str) -> Sandbox {
     let sandbox = Sandbox::new();
-    sandbox.ok(&["init"]);
     fs::write(sandbox.path(name), content).expect("writes");
     sandbox
 }
@@ -37,7 +36,7 @@ fn a_long_row_comes_out_again_and_masking_names_its_limit() {
     let dumped = limited(&sandbox, &["dump", "latest", "t", "--format", "csv"]);
     assert!(dumped.stdout == csv, "{}", dumped.stderr);
     let refused = limited(&sandbox, &["anonymize", "jsonl:t.jsonl", "--draft"]);
-    refused.failed(1, "but the limit of the process is 420 MiB");
+    refused.exited(1, "but the limit of the process is 420 MiB");
 }
 
 #[test]
@@ -60,7 +59,7 @@ fn lack_of_memory_is_not_reported_as_damage() {
         &sandbox,
         &["import", "latest", "--into", "sqlite:new.sqlite"],
     );
-    refused.failed(1, "allow the program more memory");
+    refused.exited(1, "allow the program more memory");
     assert!(!sandbox.path("new.sqlite").exists());
 }
 

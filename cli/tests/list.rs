@@ -5,52 +5,49 @@ use crate::souverain::Sandbox;
 #[test]
 fn new_home_has_no_snapshots() {
     let sandbox = Sandbox::new();
-    sandbox.ok(&["init"]);
     assert_eq!(sandbox.ok(&["list"]), "");
     assert_eq!(sandbox.ok(&["list", "--json"]), "");
 }
 
 #[test]
 fn missing_home_error_suggests_init() {
-    Sandbox::new()
+    Sandbox::empty()
         .run(&["list"])
-        .failed(1, "Hint: run `souverain init` first");
+        .exited(1, "Hint: run `souverain init` first");
 }
 
 #[test]
 fn rejects_unknown_and_ambiguous_references() {
     let sandbox = Sandbox::new();
-    sandbox.ok(&["init"]);
     let cid = "bafybeigdyrzt5sfp7udm7hu76uh7y26nf3efuylqabf3oclgtqy55fbzdi";
     sandbox
         .run(&["verify", cid])
-        .failed(1, "is not in this home");
+        .exited(1, "is not in this home");
     sandbox
         .run(&["show", "bafybeig"])
-        .failed(1, "begins with bafybeig");
+        .exited(1, "begins with bafybeig");
     sandbox
         .run(&["show", &cid.replace("bzdi", "bzdz")])
-        .failed(1, "is not a valid CID\nHint: check it for a typing error");
+        .exited(1, "is not a valid CID\nHint: check it for a typing error");
     sandbox
         .run(&["show", "none.car"])
-        .failed(1, "neither a snapshot nor an existing file");
+        .exited(1, "neither a snapshot nor an existing file");
     sandbox
         .run(&["get", cid, "out"])
-        .failed(1, "is not in this home");
+        .exited(1, "is not in this home");
     assert!(!sandbox.path("out").exists());
 }
 
 #[test]
 fn lists_snapshots_by_the_age_of_their_data() {
     let sandbox = Sandbox::new();
-    sandbox.ok(&["init"]);
     std::fs::create_dir(sandbox.path("tree")).expect("creates");
     let mut made = Vec::new();
     for text in ["1", "2", "3", "4", "5"] {
         std::fs::write(sandbox.path("tree/in"), text).expect("writes");
         made.push(sandbox.ok(&["export", "-q", "tree"]));
     }
-    let friend = Sandbox::new().ok(&["init"]);
+    let friend = Sandbox::empty().ok(&["init"]);
     let friend = friend
         .lines()
         .find_map(|line| line.strip_prefix("recipient: "))
@@ -64,7 +61,6 @@ fn lists_snapshots_by_the_age_of_their_data() {
 #[test]
 fn commands_accept_other_names_of_snapshots() {
     let sandbox = Sandbox::new();
-    sandbox.ok(&["init"]);
     let mut made = Vec::new();
     for (source, tag) in [("a", "weekly"), ("b", "weekly"), ("a", "other")] {
         std::fs::create_dir_all(sandbox.path(source)).expect("creates");
@@ -95,23 +91,22 @@ fn commands_accept_other_names_of_snapshots() {
         ("latest:c", "this home has no snapshot latest:c"),
         ("monthly", "neither a snapshot nor an existing file"),
     ] {
-        sandbox.run(&["show", name]).failed(1, error);
+        sandbox.run(&["show", name]).exited(1, error);
     }
     sandbox
         .run(&["forget", "latest", "--yes"])
-        .failed(2, "`latest` changes its meaning");
+        .exited(2, "`latest` changes its meaning");
     sandbox
         .run(&["forget", "weekly", "--yes"])
-        .failed(1, "2 snapshots have the tag weekly");
+        .exited(1, "2 snapshots have the tag weekly");
     sandbox
         .run(&["export", "a", "--tag", "latest-good"])
-        .failed(2, "begin other names of snapshots");
+        .exited(2, "begin other names of snapshots");
 }
 
 #[test]
 fn filters_select_snapshots() {
     let sandbox = Sandbox::new();
-    sandbox.ok(&["init"]);
     let mut made = Vec::new();
     for (source, tag) in [("a", "x"), ("b", "x"), ("a", "y")] {
         std::fs::create_dir_all(sandbox.path(source)).expect("creates");
@@ -135,7 +130,6 @@ fn filters_select_snapshots() {
 #[test]
 fn imported_snapshots_keep_their_time_and_sources() {
     let sandbox = Sandbox::new();
-    sandbox.ok(&["init"]);
     std::fs::create_dir(sandbox.path("tree")).expect("creates");
     let cid = sandbox.ok(&["export", "-q", "tree", "--tag", "x"]);
     let listed = sandbox.ok(&["list"]);

@@ -2,21 +2,20 @@
 
 use std::{fs, path::Path};
 
-use crate::souverain::{Sandbox, write_tree};
+use crate::souverain::{Sandbox, sandbox_with_tree, write_tree};
 use serde_json::Value;
 
 /// Creates a home whose log contains successful, failed and refused operations. Returns it with the CID of its
 /// snapshot.
 fn logged() -> (Sandbox, String) {
     let sandbox = Sandbox::new();
-    sandbox.ok(&["init"]);
     write_tree(&sandbox.path("data"));
     let cid = sandbox.ok(&["export", "data"]);
-    sandbox.run(&["export", "nothing-there"]).failed(1, "");
+    sandbox.run(&["export", "nothing-there"]).exited(1, "");
     sandbox.ok(&["share", &cid, "--with", "public"]);
     sandbox
         .run(&["share", &cid, "--with", "nobody"])
-        .failed(2, "no group");
+        .exited(2, "no group");
     (sandbox, cid)
 }
 
@@ -188,12 +187,12 @@ fn verifies_proof_with_only_the_public_key() {
     let proven = sandbox.ok(&[&nowhere[..], &["--vkey", &vkey]].concat());
     assert!(proven.starts_with("entry 3 of 5 is in "), "{proven}");
     assert!(proven.ends_with(&format!(": share {cid}")), "{proven}");
-    sandbox.run(&nowhere).failed(2, "the key of its log");
+    sandbox.run(&nowhere).exited(2, "the key of its log");
     sandbox.ok(&["log", "verify", "proof.txt"]);
     let other = sandbox.ok(&["--home", "other", "log", "vkey"]);
     sandbox
         .run(&[&nowhere[..], &["--vkey", &other]].concat())
-        .failed(3, "is from log");
+        .exited(3, "is from log");
     let good = fs::read_to_string(sandbox.path("proof.txt")).expect("reads");
     for bad in [
         good.replace("index 3", "index 2"),
@@ -205,11 +204,11 @@ fn verifies_proof_with_only_the_public_key() {
         let forged = ["--home", "nowhere", "log", "verify", "forged.txt"];
         sandbox
             .run(&[&forged[..], &["--vkey", &vkey]].concat())
-            .failed(3, "Error: ");
+            .exited(3, "Error: ");
     }
     sandbox
         .run(&["log", "prove", "5"])
-        .failed(1, "has no entry 5");
+        .exited(1, "has no entry 5");
     let proof = sandbox.run(&["log", "prove", "0"]).succeeded().stdout;
     fs::write(sandbox.path("genesis.txt"), proof).expect("writes");
     assert!(
@@ -247,7 +246,7 @@ fn shows_files_without_a_key() {
     let mut bytes = fs::read(sandbox.path("bundle.car")).expect("reads");
     *bytes.last_mut().expect("not empty") ^= 1;
     fs::write(sandbox.path("changed.car"), bytes).expect("writes");
-    assert_eq!(show("changed.car").failed(3, "Error: ").stdout, "");
+    assert_eq!(show("changed.car").exited(3, "Error: ").stdout, "");
 }
 
 #[test]
@@ -265,7 +264,7 @@ fn verifies_proof_with_the_key_of_its_time() {
         let proven = sandbox.ok(&["log", "verify", file]);
         assert!(proven.starts_with("entry 1 of "), "{proven}");
         nowhere(file, good).succeeded();
-        let stderr = nowhere(file, other).failed(3, "not signed by").stderr;
+        let stderr = nowhere(file, other).exited(3, "not signed by").stderr;
         let hint = "the key that the log had when the proof was made";
         assert!(
             stderr.contains(hint) && stderr.contains("log prove"),
@@ -274,7 +273,7 @@ fn verifies_proof_with_the_key_of_its_time() {
     }
     let stderr = sandbox
         .run(&["--home", "nowhere", "log", "verify", "old.txt"])
-        .failed(2, "the key of its log")
+        .exited(2, "the key of its log")
         .stderr;
     assert!(stderr.contains("when the file was made"), "{stderr}");
 }
@@ -299,7 +298,7 @@ fn error_asks_for_the_key_of_the_time_of_the_file() {
     for file in ["old.car", "old.txt", "old"] {
         verify(file, &first).succeeded();
         let stderr = verify(file, &second)
-            .failed(3, "is not signed with this key")
+            .exited(3, "is not signed with this key")
             .stderr;
         let hint = "the key that the log had when the file was made";
         assert!(stderr.contains(hint), "{file}: {stderr}");
@@ -322,13 +321,13 @@ fn verifies_published_log_by_its_cid() {
         &["car", "export", &cid, "out"],
         &["show", &cid],
     ] {
-        let stderr = sandbox.run(args).failed(1, "is a published log").stderr;
+        let stderr = sandbox.run(args).exited(1, "is a published log").stderr;
         assert!(stderr.contains("souverain verify CID"), "{stderr}");
         assert!(!sandbox.path("out").exists());
     }
     sandbox
         .run(&["log", "verify", &snapshot])
-        .failed(1, "no log of");
+        .exited(1, "no log of");
 }
 
 #[test]
@@ -440,7 +439,7 @@ fn changed_log_exits_with_3_and_names_the_entry() {
         let mut bytes = fs::read(&path).expect("reads");
         change(&mut bytes);
         fs::write(&path, bytes).expect("writes");
-        sandbox.run(&with_key).failed(3, "Error: ").stderr
+        sandbox.run(&with_key).exited(3, "Error: ").stderr
     };
     let last = change("entries", &|bytes| {
         let end = bytes.len();
@@ -455,7 +454,7 @@ fn changed_log_exits_with_3_and_names_the_entry() {
         "{tile}"
     );
     let by_tree = [&with_key[..], &["--tree"]].concat();
-    sandbox.run(&by_tree).failed(3, "entries from 2");
+    sandbox.run(&by_tree).exited(3, "entries from 2");
     copy(&own, &sandbox.path("copy"));
     let verified_log = sandbox.ok(&by_tree);
     assert!(
@@ -477,10 +476,10 @@ fn rejects_invalid_origins() {
     let none = format!("no log of {origin}");
     sandbox
         .run(&["log", "show", "--origin", origin])
-        .failed(1, &none);
+        .exited(1, &none);
     sandbox
         .run(&["log", "show", "--origin", "souverain/x"])
-        .failed(2, "is not the origin of a log");
+        .exited(2, "is not the origin of a log");
     let checkpoint = sandbox.run(&["log", "checkpoint"]).succeeded().stdout;
     assert!(
         checkpoint.starts_with(&format!("{origin}\n5\n")),
@@ -493,14 +492,14 @@ fn rejects_invalid_origins() {
     assert_eq!(object["checkpoint"], checkpoint.as_str());
     sandbox
         .run(&["log", "verify", "neither"])
-        .failed(1, "cannot find a log named neither");
+        .exited(1, "cannot find a log named neither");
     sandbox
         .run(&["log", "prove", &cid.replace("bafy", "bafk")])
-        .failed(1, "");
+        .exited(1, "");
     sandbox
         .run(&["log", "prove", &cid, "--action", "expotr"])
-        .failed(1, "the log has no entry with the action \"expotr\" about ")
-        .failed(1, "Hint: `souverain log show --about CID`");
+        .exited(1, "the log has no entry with the action \"expotr\" about ")
+        .exited(1, "Hint: `souverain log show --about CID`");
 }
 
 #[test]
@@ -541,15 +540,15 @@ fn verifies_bundle_without_a_home() {
     );
     sandbox.ok(&["init", "--home", "other"]);
     let other = sandbox.ok(&["--home", "other", "log", "vkey"]);
-    verify("all.car", &["--vkey", &other]).failed(3, "is from log");
+    verify("all.car", &["--vkey", &other]).exited(3, "is from log");
     fs::write(sandbox.path("policy"), "quorum none\n").expect("writes");
     verify("all.car", &["--vkey", &vkey, "--policy", "policy"]).succeeded();
     let witness = "witness w witness.example+6f8b42a7+BGQ3f+rvYTqXSXS1ltmbVOMhSNMUwDpZ2KgLxXNmzFsV\nquorum w\n";
     fs::write(sandbox.path("policy"), witness).expect("writes");
-    verify("all.car", &["--vkey", &vkey, "--policy", "policy"]).failed(2, "policy");
+    verify("all.car", &["--vkey", &vkey, "--policy", "policy"]).exited(2, "policy");
     for (from, to, code) in [("3", "2", 2), ("0", "5", 2)] {
         let none = ["log", "bundle", "none.car", "--from", from, "--to", to];
-        sandbox.run(&none).failed(code, "cannot bundle entries");
+        sandbox.run(&none).exited(code, "cannot bundle entries");
         assert!(!sandbox.path("none.car").exists());
     }
 }
@@ -565,7 +564,7 @@ fn rejects_changed_bundle() {
         let verify = [
             "--home", "nowhere", "log", "verify", "bad.car", "--vkey", &vkey,
         ];
-        sandbox.run(&verify).failed(3, "Error: ");
+        sandbox.run(&verify).exited(3, "Error: ");
     };
     for at in (0..good.len()).step_by(97) {
         let mut bad = good.clone();
@@ -604,15 +603,15 @@ fn rotates_and_recovers_the_log_key() {
     fs::rename(recovery, &offline).expect("moves");
     sandbox
         .run(&["log", "key", "recover", "--from", "6"])
-        .failed(1, "--recovery-file FILE");
+        .exited(1, "--recovery-file FILE");
     sandbox
         .run(&["log", "key", "recover", "--from", "6"])
-        .failed(1, "log-recovery-1.key");
+        .exited(1, "log-recovery-1.key");
     sandbox.ok(&["--home", "other", "init"]);
     let wrong = ["--recovery-file", "other/log-recovery-1.key"];
     sandbox
         .run(&[&["log", "key", "recover", "--from", "6"][..], &wrong].concat())
-        .failed(1, "not the recovery key");
+        .exited(1, "not the recovery key");
     fn recover(from: &str) -> [&str; 7] {
         let file = "stick.key";
         [
@@ -625,7 +624,7 @@ fn rotates_and_recovers_the_log_key() {
             file,
         ]
     }
-    sandbox.run(&recover("0")).failed(3, "");
+    sandbox.run(&recover("0")).exited(3, "");
     let ran = sandbox.run(&recover("6")).succeeded();
     assert!(ran.stderr.contains("log-recovery-3.key"), "{ran:?}");
     let third = ran.stdout.trim_end().to_owned();
@@ -636,7 +635,7 @@ fn rotates_and_recovers_the_log_key() {
         "{revoked}"
     );
     // A recovery key works only once. Each recovery creates the next one.
-    sandbox.run(&recover("8")).failed(1, "not the recovery key");
+    sandbox.run(&recover("8")).exited(1, "not the recovery key");
     sandbox.ok(&["log", "bundle", "audit.car", "--from", "7"]);
     for vkey in [&first, &second, &third] {
         sandbox.ok(&[
@@ -664,7 +663,7 @@ fn rotates_and_recovers_the_log_key() {
     fs::remove_file(recovery(4)).expect("removes");
     sandbox
         .run(&["log", "key", "recover", "--from", "9"])
-        .failed(1, "log-recovery-4.key");
+        .exited(1, "log-recovery-4.key");
 }
 
 #[test]
@@ -677,9 +676,9 @@ fn auditor_decrypts_only_details_of_later_entries() {
     assert_eq!(sandbox.ok(&["log", "auditor", "list"]), "");
     sandbox
         .run(&["log", "auditor", "add", "nobody"])
-        .failed(2, "neither a recipient");
+        .exited(2, "neither a recipient");
     assert_eq!(sandbox.ok(&["log", "auditor", "add", recipient]), recipient);
-    sandbox.run(&["export", "not-there-either"]).failed(1, "");
+    sandbox.run(&["export", "not-there-either"]).exited(1, "");
     sandbox.ok(&["log", "bundle", "audit.car", "--from", "6", "--details"]);
     // The auditor has no home and uses the bundle.
     let show = ["--home", "nowhere", "log", "show", "audit.car", "--details"];
@@ -701,7 +700,7 @@ fn auditor_decrypts_only_details_of_later_entries() {
     };
     has_none("1");
     assert_eq!(sandbox.ok(&["log", "auditor", "remove", recipient]), "");
-    sandbox.run(&["export", "nor-there"]).failed(1, "");
+    sandbox.run(&["export", "nor-there"]).exited(1, "");
     has_none("8");
 }
 
@@ -714,8 +713,8 @@ fn refuses_to_replace_a_missing_log() {
     for args in [&["export", "data"][..], &["log", "vkey"], &["log", "show"]] {
         sandbox
             .run(args)
-            .failed(1, "the audit log of this home is missing")
-            .failed(1, "Hint: put the folder `log` of the home back");
+            .exited(1, "the audit log of this home is missing")
+            .exited(1, "Hint: put the folder `log` of the home back");
     }
     let import = ["import", &cid, "--into", "restored"];
     let ran = sandbox.run(&import).succeeded();
@@ -766,13 +765,13 @@ fn commands_print_their_result_although_the_log_is_damaged() {
     }
     let own = entries.parent().expect("a folder").to_str().expect("UTF-8");
     for args in [&["log", "verify"][..], &["log", "verify", own]] {
-        sandbox.run(args).failed(3, "entries is damaged");
+        sandbox.run(args).exited(3, "entries is damaged");
     }
 }
 
 #[test]
 fn verifies_a_proof_whose_line_ends_a_mail_program_changed() {
-    let sandbox = crate::plan::sandbox();
+    let sandbox = sandbox_with_tree();
     let cid = sandbox.ok(&["export", "tree"]);
     sandbox.ok(&["log", "prove", &cid, "-o", "proof"]);
     let proof = std::fs::read_to_string(sandbox.path("proof")).expect("reads");
@@ -783,8 +782,8 @@ fn verifies_a_proof_whose_line_ends_a_mail_program_changed() {
 
 #[test]
 fn verified_proof_says_that_its_operation_failed() {
-    let sandbox = crate::plan::sandbox();
-    sandbox.run(&["export", "absent"]).failed(1, "absent");
+    let sandbox = sandbox_with_tree();
+    sandbox.run(&["export", "absent"]).exited(1, "absent");
     sandbox.ok(&["log", "prove", "1", "-o", "proof"]);
     assert!(
         sandbox

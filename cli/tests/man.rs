@@ -4,14 +4,14 @@ use crate::souverain::Sandbox;
 
 #[test]
 fn prints_manual_page() {
-    let page = Sandbox::new().ok(&["man"]);
+    let page = Sandbox::empty().ok(&["man"]);
     assert!(page.contains(".TH souverain 1"), "{page}");
     assert!(page.contains("Exit codes"), "{page}");
 }
 
 #[test]
 fn writes_a_manual_page_for_each_command() {
-    let sandbox = Sandbox::new();
+    let sandbox = Sandbox::empty();
     sandbox.ok(&["man", "pages"]);
     for name in ["souverain", "souverain-export", "souverain-car-import"] {
         let page = std::fs::read_to_string(sandbox.path(&format!("pages/{name}.1"))).expect(name);
@@ -21,9 +21,9 @@ fn writes_a_manual_page_for_each_command() {
 
 #[test]
 fn reports_why_it_cannot_write() {
-    let sandbox = Sandbox::new();
+    let sandbox = Sandbox::empty();
     std::fs::write(sandbox.path("file"), "").expect("writes");
     sandbox
         .run(&["man", "file"])
-        .failed(1, "Error: cannot write manual pages to file\nCaused by: ");
+        .exited(1, "Error: cannot write manual pages to file\nCaused by: ");
 }

@@ -13,7 +13,6 @@ const JSON: &str = "[\n{\"a\":1},\n{\"a\":null,\"b\":{\"c\":true}}\n]\n";
 
 fn sandbox() -> Sandbox {
     let sandbox = Sandbox::new();
-    sandbox.ok(&["init"]);
     for (file, text) in [
         ("people.csv", CSV),
         ("events.jsonl", JSONL),
@@ -97,7 +96,7 @@ fn writes_a_sqlite_database_as_files() {
     );
     assert!(read(&sandbox, "out/schema.sql").contains("CREATE TABLE t("));
     let again = sandbox.run(&["import", &cid, "--into", "out", "--format", "jsonl"]);
-    let _ = again.failed(1, "is not empty");
+    let _ = again.exited(1, "is not empty");
     sandbox.ok(&[
         "import", &cid, "--into", "out", "--format", "jsonl", "--merge",
     ]);
@@ -152,7 +151,7 @@ fn names_the_place_of_malformed_input() {
         ),
     ] {
         fs::write(sandbox.path("x"), content).expect("writes");
-        let _ = sandbox.run(&["export", source]).failed(1, error);
+        let _ = sandbox.run(&["export", source]).exited(1, error);
     }
     assert_eq!(sandbox.ok(&["list"]), "");
 }
@@ -167,12 +166,12 @@ fn plain_formats_need_a_directory_and_tables() {
         (&files, "out", "cannot write csv files"),
     ] {
         let import = ["import", cid, "--into", into, "--format", "csv"];
-        let _ = sandbox.run(&import).failed(1, error);
+        let _ = sandbox.run(&import).exited(1, error);
     }
     let _ = sandbox
         .run(&["import", &csv, "--into", "sqlite:x"])
-        .failed(1, "cannot restore a CSV file to sqlite:x");
+        .exited(1, "cannot restore a CSV file to sqlite:x");
     let _ = sandbox
         .run(&["import", &csv, "--into", "csv:x"])
-        .failed(1, "only a directory can take plain files");
+        .exited(1, "only a directory can take plain files");
 }

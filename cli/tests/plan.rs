@@ -4,15 +4,7 @@ use std::{fs, os::unix::fs::PermissionsExt};
 
 use souverain_tests::loopback::Trap;
 
-use crate::souverain::{CommandOutput, Sandbox, write_tree};
-
-/// Creates a home, and a directory to export.
-pub(crate) fn sandbox() -> Sandbox {
-    let sandbox = Sandbox::new();
-    sandbox.ok(&["init"]);
-    write_tree(&sandbox.path("tree"));
-    sandbox
-}
+use crate::souverain::{CommandOutput, Sandbox, sandbox_with_tree};
 
 fn plans(sandbox: &Sandbox) -> String {
     fs::read_to_string(sandbox.home().join("plans.toml")).expect("reads")
@@ -20,7 +12,7 @@ fn plans(sandbox: &Sandbox) -> String {
 
 #[test]
 fn adds_plan_with_options_of_other_commands() {
-    let sandbox = sandbox();
+    let sandbox = sandbox_with_tree();
     let add = [
         "plan",
         "add",
@@ -77,21 +69,21 @@ fn adds_plan_with_options_of_other_commands() {
     assert_eq!(names, [Some("nightly"), Some("hourly")]);
     sandbox
         .run(&["plan", "add", "hourly", "tree"])
-        .failed(1, "there is already a plan hourly");
+        .exited(1, "there is already a plan hourly");
 }
 
 #[test]
 fn refuses_invalid_plans_and_secrets() {
-    let sandbox = sandbox();
+    let sandbox = sandbox_with_tree();
     sandbox
         .run(&["plan", "add", "a b", "tree"])
-        .failed(2, "cannot be the name of a plan");
+        .exited(2, "cannot be the name of a plan");
     let trap = Trap::start();
     let url = format!("postgres://me:hunter2@{}/shop", trap.address);
     let ran = sandbox.run(&["plan", "add", "x", &url]);
     trap.assert_unused();
     assert!(!ran.stderr.contains("hunter2"), "{ran:?}");
-    ran.failed(2, "password of a URL").failed(2, "~/.pgpass");
+    ran.exited(2, "password of a URL").exited(2, "~/.pgpass");
     assert!(!sandbox.home().join("plans.toml").exists());
     fs::write(
         sandbox.home().join("plans.toml"),
@@ -106,16 +98,16 @@ fn refuses_invalid_plans_and_secrets() {
     ] {
         sandbox
             .run(args)
-            .failed(2, "plans.toml, line 3: unknown key `retension`");
+            .exited(2, "plans.toml, line 3: unknown key `retension`");
     }
 }
 
 #[test]
 fn add_refuses_standard_input_and_warns_of_missing_sources() {
-    let sandbox = sandbox();
+    let sandbox = sandbox_with_tree();
     sandbox
         .run(&["plan", "add", "x", "-"])
-        .failed(2, "a plan cannot export standard input");
+        .exited(2, "a plan cannot export standard input");
     assert!(!sandbox.home().join("plans.toml").exists());
     let ran = sandbox.run(&["plan", "add", "x", "tree", "csv:absent.csv"]);
     let ran = ran.succeeded();
@@ -128,15 +120,15 @@ fn add_refuses_standard_input_and_warns_of_missing_sources() {
 
 #[test]
 fn check_opens_sources() {
-    let sandbox = sandbox();
+    let sandbox = sandbox_with_tree();
     sandbox.ok(&["plan", "add", "good", "tree"]);
     assert_eq!(sandbox.ok(&["plan", "check"]), "good  valid");
     sandbox.ok(&["plan", "add", "bad", "absent"]);
-    sandbox.run(&["plan", "check"]).failed(1, "cannot read");
+    sandbox.run(&["plan", "check"]).exited(1, "cannot read");
     sandbox.ok(&["plan", "check", "good"]);
     sandbox
         .run(&["plan", "check", "god"])
-        .failed(1, "did you mean `good`?");
+        .exited(1, "did you mean `good`?");
 }
 
 /// Runs the program with a `systemctl` that records its arguments, and fails if `works` is false.
@@ -155,12 +147,12 @@ fn with_systemctl(sandbox: &Sandbox, works: bool, args: &[&str]) -> CommandOutpu
     let path = std::env::var("PATH").expect("is set");
     let mut command = sandbox.command(args);
     command.env("PATH", format!("{}:{path}", bin.display()));
-    CommandOutput::of(args, command.output().expect("runs"))
+    CommandOutput::of(command.output().expect("runs"))
 }
 
 #[test]
 fn timer_installs_and_removes_only_its_own_units() {
-    let sandbox = sandbox();
+    let sandbox = sandbox_with_tree();
     sandbox.ok(&["plan", "add", "nightly", "tree"]);
     let install = ["plan", "timer", "nightly", "--at", "03:15"];
     let units = sandbox.path(".config/systemd/user");
@@ -195,7 +187,7 @@ fn timer_installs_and_removes_only_its_own_units() {
     assert!(read("souverain-nightly.timer").contains(" 04:00:00\n"));
     let edited = format!("{service}Nice=10\n");
     fs::write(units.join("souverain-nightly.service"), &edited).expect("writes");
-    with_systemctl(&sandbox, true, &install).failed(1, "was edited");
+    with_systemctl(&sandbox, true, &install).exited(1, "was edited");
     assert_eq!(read("souverain-nightly.service"), edited);
 
     with_systemctl(&sandbox, true, &["plan", "timer", "nightly", "--remove"]).succeeded();
@@ -203,23 +195,23 @@ fn timer_installs_and_removes_only_its_own_units() {
     let foreign = units.join("souverain-nightly.timer");
     fs::write(&foreign, "[Timer]\n").expect("writes");
     for args in [&install[..], &["plan", "timer", "nightly", "--remove"]] {
-        with_systemctl(&sandbox, true, args).failed(1, "was not written by this program");
+        with_systemctl(&sandbox, true, args).exited(1, "was not written by this program");
     }
     assert_eq!(fs::read_to_string(&foreign).expect("reads"), "[Timer]\n");
 }
 
 #[test]
 fn timer_refuses_a_name_that_systemd_refuses() {
-    let sandbox = sandbox();
+    let sandbox = sandbox_with_tree();
     sandbox.ok(&["plan", "add", "a%b", "tree"]);
     let install = ["plan", "timer", "a%b", "--at", "03:15"];
-    with_systemctl(&sandbox, true, &install).failed(1, "or pass `--cron`");
+    with_systemctl(&sandbox, true, &install).exited(1, "or pass `--cron`");
     sandbox.ok(&[&install[..], &["--cron"]].concat());
 }
 
 #[test]
 fn timer_prints_line_for_cron_without_systemd() {
-    let sandbox = sandbox();
+    let sandbox = sandbox_with_tree();
     sandbox.ok(&["plan", "add", "nightly", "tree"]);
     let install = ["plan", "timer", "nightly", "--at", "03:15"];
     let without = with_systemctl(&sandbox, false, &install).succeeded();
@@ -233,12 +225,12 @@ fn timer_prints_line_for_cron_without_systemd() {
     assert!(!sandbox.path(".config").exists());
     sandbox
         .run(&["plan", "timer", "nightly", "--at", "25:00"])
-        .failed(2, "not a time of day");
+        .exited(2, "not a time of day");
 }
 
 #[test]
 fn plans_can_be_added_at_the_same_time() {
-    let sandbox = sandbox();
+    let sandbox = sandbox_with_tree();
     let names: Vec<String> = (0..6).map(|n| format!("p{n}")).collect();
     std::thread::scope(|scope| {
         for name in &names {
@@ -251,7 +243,7 @@ fn plans_can_be_added_at_the_same_time() {
 
 #[test]
 fn adds_plans_to_a_linked_file() {
-    let sandbox = sandbox();
+    let sandbox = sandbox_with_tree();
     fs::write(sandbox.path("mine.toml"), "").expect("writes");
     std::os::unix::fs::symlink("../mine.toml", sandbox.home().join("plans.toml")).expect("links");
     sandbox.ok(&["plan", "add", "nightly", "tree"]);
@@ -275,7 +267,7 @@ fn write_plans(sandbox: &Sandbox, text: &str) {
 
 #[test]
 fn set_changes_only_the_named_keys() {
-    let sandbox = sandbox();
+    let sandbox = sandbox_with_tree();
     let sources = format!("[\"{}\", \"/z\"]", sandbox.path("tree").display());
     for (args, old, new) in [
         (&["max-age=2d"][..], "'26h'", "\"2d\""),
@@ -309,7 +301,7 @@ fn set_changes_only_the_named_keys() {
 
 #[test]
 fn set_and_remove_keep_the_byte_order_mark_and_the_line_ends() {
-    let sandbox = sandbox();
+    let sandbox = sandbox_with_tree();
     let from_windows = |text: &str| format!("\u{feff}{}", text.replace('\n', "\r\n"));
     write_plans(&sandbox, &from_windows(WRITTEN));
     sandbox.ok(&["plan", "set", "a", "export.level=5"]);
@@ -324,7 +316,7 @@ fn set_and_remove_keep_the_byte_order_mark_and_the_line_ends() {
 
 #[test]
 fn set_writes_nothing_unless_all_settings_are_valid() {
-    let sandbox = sandbox();
+    let sandbox = sandbox_with_tree();
     write_plans(&sandbox, WRITTEN);
     for (setting, code, message) in [
         ("export.level=20", 2, "invalid value '20'"),
@@ -347,17 +339,17 @@ fn set_writes_nothing_unless_all_settings_are_valid() {
     ] {
         let ran = sandbox.run(&["plan", "set", "a", "max-age=2d", setting]);
         assert!(!ran.stderr.contains("hunter2"), "{ran:?}");
-        ran.failed(code, message);
+        ran.exited(code, message);
         assert_eq!(plans(&sandbox), WRITTEN, "{setting}");
     }
     sandbox
         .run(&["plan", "set", "c", "max-age=2d"])
-        .failed(1, "there is no plan c");
+        .exited(1, "there is no plan c");
 }
 
 #[test]
 fn set_and_remove_repair_a_file_with_invalid_plans() {
-    let sandbox = sandbox();
+    let sandbox = sandbox_with_tree();
     write_plans(
         &sandbox,
         "[a]\nsources = '/x'\nretension = 7\n\n['../node']\n",
@@ -373,12 +365,12 @@ fn set_and_remove_repair_a_file_with_invalid_plans() {
 
 #[test]
 fn remove_keeps_other_plans_and_their_comments() {
-    let sandbox = sandbox();
+    let sandbox = sandbox_with_tree();
     write_plans(&sandbox, WRITTEN);
     let announced = sandbox.ok(&["plan", "remove", "a", "--dry-run"]);
     sandbox
         .run(&["plan", "remove", "a"])
-        .failed(1, "add `--yes`");
+        .exited(1, "add `--yes`");
     assert_eq!(plans(&sandbox), WRITTEN);
     assert_eq!(sandbox.ok(&["plan", "remove", "a", "--yes"]), announced);
     assert_eq!(
@@ -391,14 +383,14 @@ fn remove_keeps_other_plans_and_their_comments() {
     );
     sandbox
         .run(&["plan", "remove", "a", "--yes"])
-        .failed(1, "there is no plan a");
+        .exited(1, "there is no plan a");
 }
 
 #[test]
 fn remove_deletes_the_timer_and_the_last_result_but_no_snapshot() {
-    let sandbox = sandbox();
+    let sandbox = sandbox_with_tree();
     sandbox.ok(&["plan", "add", "nightly", "tree", "--after", "false"]);
-    sandbox.run(&["run", "nightly"]).failed(1, "`after`");
+    sandbox.run(&["run", "nightly"]).exited(1, "`after`");
     let install = ["plan", "timer", "nightly", "--at", "03:15"];
     with_systemctl(&sandbox, true, &install).succeeded();
     let snapshots = sandbox.ok(&["list"]);
@@ -434,7 +426,7 @@ fn remove_deletes_the_timer_and_the_last_result_but_no_snapshot() {
     sandbox.ok(&["status"]);
     with_systemctl(&sandbox, true, &install).succeeded();
     let remove = ["plan", "remove", "nightly", "--yes"];
-    with_systemctl(&sandbox, false, &remove).failed(1, "the plan is removed, but not its timer");
+    with_systemctl(&sandbox, false, &remove).exited(1, "the plan is removed, but not its timer");
     sandbox.ok(&["plan", "add", "nightly", "tree"]);
     fs::write(&timer, "[Timer]\n").expect("writes");
     with_systemctl(&sandbox, true, &remove).succeeded();
@@ -443,13 +435,13 @@ fn remove_deletes_the_timer_and_the_last_result_but_no_snapshot() {
 
 #[test]
 fn accepts_the_url_of_kubo_unless_it_has_a_password() {
-    let (sandbox, trap) = (sandbox(), Trap::start());
+    let (sandbox, trap) = (sandbox_with_tree(), Trap::start());
     let backend = format!("kubo=http://{}", trap.address);
     let added = sandbox.ok(&["plan", "add", "a", "tree", "--backend", &backend]);
     assert!(added.ends_with(&format!("[a.pin]\nbackend = \"{backend}\"")));
     let secret = format!("pin.backend=kubo=http://me:hunter2@{}", trap.address);
     let ran = sandbox.run(&["plan", "set", "a", &secret]);
     assert!(!ran.stderr.contains("hunter2"), "{ran:?}");
-    ran.failed(2, "password of a URL");
+    ran.exited(2, "password of a URL");
     trap.assert_unused();
 }

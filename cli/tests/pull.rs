@@ -2,7 +2,7 @@
 
 use std::{net::TcpListener, process::Stdio, time::Duration};
 
-use crate::souverain::{CommandOutput, Sandbox, running::RunningAgent, write_tree};
+use crate::souverain::{CommandOutput, RunningAgent, Sandbox, sandbox_with_tree};
 use protocol::block::{raw_cid, sha256};
 use serde_json::Value;
 use souverain_tests::loopback;
@@ -15,15 +15,14 @@ struct Source {
 
 impl Source {
     fn new() -> Self {
-        let home = initialised();
-        write_tree(&home.path("tree"));
+        let home = sandbox_with_tree();
         let root = home.ok(&["export", "tree"]);
         Self { home, root }
     }
 
     /// Creates a node whose snapshot has `mib` MiB of data that cannot be compressed.
     fn large(mib: u32) -> Self {
-        let home = initialised();
+        let home = Sandbox::new();
         let bytes: Vec<u8> = (0..mib << 18)
             .flat_map(|n| (n.wrapping_mul(0x9E37_79B9) ^ n >> 7).to_le_bytes())
             .collect();
@@ -35,7 +34,7 @@ impl Source {
 
     /// Creates another node with the same snapshot.
     fn copy(&self) -> Self {
-        let home = initialised();
+        let home = Sandbox::new();
         let car = self.home.path("copy.car");
         if !car.exists() {
             self.home.ok(&["car", "export", &self.root, "copy.car"]);
@@ -48,12 +47,6 @@ impl Source {
     fn share(&self, with: &str) {
         self.home.ok(&["share", &self.root, "--with", with]);
     }
-}
-
-fn initialised() -> Sandbox {
-    let home = Sandbox::new();
-    home.ok(&["init"]);
-    home
 }
 
 /// Returns the peer id of a home.
@@ -83,7 +76,7 @@ fn pulls_over_tcp_and_quic_with_and_without_an_agent() {
     source.share("public");
     for address in [server.tcp(), server.quic()] {
         for with_agent in [false, true] {
-            let home = initialised();
+            let home = Sandbox::new();
             let agent = with_agent.then(|| RunningAgent::start(&home, &[]));
             let report = pulled(&home, &source.root, &[address]);
             assert_eq!(report["cid"], source.root.as_str());
@@ -100,12 +93,12 @@ fn pulls_over_tcp_and_quic_with_and_without_an_agent() {
         }
     }
     // To restore a pulled snapshot, the home needs its key.
-    let home = initialised();
+    let home = Sandbox::new();
     home.ok(&["pull", &source.root, "--peer", server.tcp()]);
     let identity = source.home.home().join("identity.txt");
     let identity = identity.to_str().expect("UTF-8");
     home.run(&["import", &source.root, "--into", "back"])
-        .failed(1, "no identity");
+        .exited(1, "no identity");
     home.ok(&[
         "import",
         &source.root,
@@ -125,7 +118,7 @@ fn pulls_over_tcp_and_quic_with_and_without_an_agent() {
 #[test]
 fn serves_snapshots_only_to_peers_with_access() {
     let source = Source::new();
-    let (friend, stranger) = (initialised(), initialised());
+    let (friend, stranger) = (Sandbox::new(), Sandbox::new());
     let friend_id = peer_of(&friend);
     let server = RunningAgent::start(&source.home, &[]);
     let peer = [server.tcp()];
@@ -148,7 +141,7 @@ fn serves_snapshots_only_to_peers_with_access() {
         .home
         .ok(&["share", &source.root, "--without", &friend_id]);
     assert_eq!(source.home.ok(&["share", &source.root]), "");
-    let again = initialised();
+    let again = Sandbox::new();
     denied(&again);
     source.share("public");
     assert_eq!(source.home.ok(&["share", &source.root]), "public");
@@ -160,12 +153,12 @@ fn serves_snapshots_only_to_peers_with_access() {
 fn group_access_follows_its_members() {
     let source = Source::new();
     let home = &source.home;
-    let (friend, stranger) = (initialised(), initialised());
+    let (friend, stranger) = (Sandbox::new(), Sandbox::new());
     let (friend_id, stranger_id) = (peer_of(&friend), peer_of(&stranger));
     home.run(&["share", &source.root, "--with", "team"])
-        .failed(2, "there is no group team");
+        .exited(2, "there is no group team");
     home.run(&["group", "Team", "--add", &friend_id])
-        .failed(2, "a name consists of");
+        .exited(2, "a name consists of");
     assert_eq!(home.ok(&["group", "team", "--add", &friend_id]), friend_id);
     assert_eq!(home.ok(&["group"]), "team  1 peers");
     source.share("team");
@@ -183,7 +176,7 @@ fn group_access_follows_its_members() {
     pulled(&stranger, &source.root, &peer);
     home.ok(&["group", "team", "--remove", "all"]);
     assert_eq!(home.ok(&["group"]), "");
-    let late = initialised();
+    let late = Sandbox::new();
     home.ok(&["group", "team", "--add", &friend_id]);
     let ran = pull(&late, &source.root, &peer);
     assert!(
@@ -213,7 +206,7 @@ fn killed_pull_does_not_fetch_complete_blocks_again() {
     let source = Source::large(192);
     source.share("public");
     let server = RunningAgent::start(&source.home, &[]);
-    let home = initialised();
+    let home = Sandbox::new();
     let size = || {
         let pack = home.home().join("packs/00000000.car");
         std::fs::metadata(pack).map_or(0, |metadata| metadata.len())
@@ -258,7 +251,7 @@ fn pulls_from_several_providers_although_one_vanishes() {
     }
     let servers = [&first, &second, &third].map(|source| RunningAgent::start(&source.home, &[]));
     let addresses: Vec<&str> = servers.iter().map(RunningAgent::tcp).collect();
-    let home = initialised();
+    let home = Sandbox::new();
     let report = pulled(&home, &first.root, &addresses);
     let shares = report["peers"].as_array().expect("a list");
     assert_eq!(shares.len(), 3);
@@ -267,7 +260,7 @@ fn pulls_from_several_providers_although_one_vanishes() {
     }
     home.ok(&["verify", &first.root, "--keyless"]);
 
-    let home = initialised();
+    let home = Sandbox::new();
     let mut args = vec!["pull", &first.root, "--json"];
     for address in &addresses {
         args.extend(["--peer", address]);
@@ -294,7 +287,7 @@ fn stopping_the_agent_ends_the_pull_and_keeps_received_blocks() {
     let source = Source::large(192);
     source.share("public");
     let server = RunningAgent::start(&source.home, &[]);
-    let home = initialised();
+    let home = Sandbox::new();
     let agent = RunningAgent::start(&home, &[]);
     let verb = home
         .command(&["pull", &source.root, "--peer", server.tcp()])
@@ -326,7 +319,7 @@ fn stopping_the_agent_ends_the_pull_and_keeps_received_blocks() {
 
 #[test]
 fn error_names_unreachable_peer() {
-    let home = initialised();
+    let home = Sandbox::new();
     let source = Source::new();
     let server = RunningAgent::start(&source.home, &[]);
     let address = server.tcp().to_owned();
@@ -346,14 +339,14 @@ fn error_names_unreachable_peer() {
         "--peer",
         &loopback::closed_multiaddr(),
     ])
-    .failed(1, "does not end with a peer id");
+    .exited(1, "does not end with a peer id");
     home.run(&["pull", "bafybeig", "--peer", &address])
-        .failed(2, "an abbreviated CID works only");
+        .exited(2, "an abbreviated CID works only");
 }
 
 #[test]
 fn error_says_that_another_pull_may_run() {
-    let home = initialised();
+    let home = Sandbox::new();
     let source = Source::new();
     let peer = peer_of(&source.home);
     // This peer accepts connections, and never answers.
@@ -372,8 +365,8 @@ fn error_says_that_another_pull_may_run() {
     first.kill().expect("kills");
     first.wait().expect("ends");
     second
-        .failed(1, "another command already runs the node of this home")
-        .failed(
+        .exited(1, "another command already runs the node of this home")
+        .exited(
             1,
             "Hint: if it is a `pull` or `migrate`, wait until it ends",
         );
@@ -386,5 +379,5 @@ fn error_names_no_path_for_a_block_that_is_no_snapshot() {
     let bytes = std::fs::read(home.path("folder/manifest.age")).expect("reads");
     let block = raw_cid(&sha256(&bytes)).to_string();
     home.run(&["pull", &block])
-        .failed(3, &format!("{block} is not a snapshot: the CID"));
+        .exited(3, &format!("{block} is not a snapshot: the CID"));
 }

@@ -1,6 +1,6 @@
 //! `souverain recipients`: lists and changes who can decrypt a snapshot.
 
-use crate::souverain::{Sandbox, write_tree};
+use crate::souverain::{Sandbox, damage_block_of, sandbox_with_tree, write_tree};
 
 pub(crate) fn recipient_of(sandbox: &Sandbox) -> String {
     let printed = sandbox.ok(&["init"]);
@@ -12,7 +12,7 @@ pub(crate) fn recipient_of(sandbox: &Sandbox) -> String {
 
 #[test]
 fn changes_recipients_without_encrypting_data_again() {
-    let (mine, other) = (Sandbox::new(), Sandbox::new());
+    let (mine, other) = (Sandbox::empty(), Sandbox::empty());
     let (me, them) = (recipient_of(&mine), recipient_of(&other));
     write_tree(&mine.path("tree"));
     let cid = mine.ok(&["export", "tree"]);
@@ -29,16 +29,16 @@ fn changes_recipients_without_encrypting_data_again() {
     mine.ok(&["car", "export", &without, "y.car"]);
     other
         .run(&["show", &mine.path("y.car").display().to_string()])
-        .failed(1, "no identity matches");
+        .exited(1, "no identity matches");
     mine.run(&["recipients", "remove", &without, &me])
-        .failed(1, "Hint: add another recipient first");
+        .exited(1, "Hint: add another recipient first");
     mine.run(&["recipients", "remove", &without, &them])
-        .failed(1, "Hint: ");
+        .exited(1, "Hint: ");
 }
 
 #[test]
 fn lists_only_recipient_types_for_snapshots_of_other_homes() {
-    let (mine, other) = (Sandbox::new(), Sandbox::new());
+    let (mine, other) = (Sandbox::empty(), Sandbox::empty());
     recipient_of(&mine);
     recipient_of(&other);
     write_tree(&mine.path("tree"));
@@ -53,7 +53,7 @@ fn lists_only_recipient_types_for_snapshots_of_other_homes() {
 
 #[test]
 fn removing_the_own_recipient_of_all_snapshots_is_refused() {
-    let (sandbox, other) = (Sandbox::new(), Sandbox::new());
+    let (sandbox, other) = (Sandbox::empty(), Sandbox::empty());
     let them = recipient_of(&other);
     let me = recipient_of(&sandbox);
     write_tree(&sandbox.path("tree"));
@@ -63,7 +63,7 @@ fn removing_the_own_recipient_of_all_snapshots_is_refused() {
     let remove = ["recipients", "remove", "--all", &me];
     sandbox
         .run(&remove)
-        .failed(1, "this home could no longer decrypt its snapshots");
+        .exited(1, "this home could no longer decrypt its snapshots");
     assert_eq!(sandbox.ok(&["list"]), before);
     sandbox.ok(&["import", "latest", "--into", "out"]);
     // The identity of the other recipient is available.
@@ -73,14 +73,14 @@ fn removing_the_own_recipient_of_all_snapshots_is_refused() {
 
 #[test]
 fn new_versions_keep_access_rights_and_known_damage() {
-    let (sandbox, other) = (Sandbox::new(), Sandbox::new());
+    let (sandbox, other) = (Sandbox::empty(), Sandbox::empty());
     let them = recipient_of(&other);
     recipient_of(&sandbox);
     write_tree(&sandbox.path("tree"));
     let cid = sandbox.ok(&["export", "-q", "tree"]);
     sandbox.ok(&["share", &cid, "--with", "public"]);
-    sandbox.damage_block_of(&cid, &[]);
-    sandbox.run(&["verify", &cid]).failed(3, "is damaged");
+    damage_block_of(&sandbox, &cid, &[]);
+    sandbox.run(&["verify", &cid]).exited(3, "is damaged");
     sandbox.ok(&["recipients", "add", "--all", &them]);
     let listed = sandbox.run(&["status", "--json"]);
     assert!(listed.stdout.contains("\"damaged\":true"), "{listed:?}");
@@ -92,7 +92,7 @@ fn new_versions_keep_access_rights_and_known_damage() {
 
 #[test]
 fn says_which_character_of_a_key_is_mistyped() {
-    let sandbox = crate::plan::sandbox();
+    let sandbox = sandbox_with_tree();
     sandbox.ok(&["export", "tree"]);
     let mistyped = |file: &str| {
         let text = std::fs::read_to_string(sandbox.home().join(file)).expect("reads");
@@ -103,11 +103,11 @@ fn says_which_character_of_a_key_is_mistyped() {
     let wrong = "character 30 of the key is wrong";
     sandbox
         .run(&["export", "tree", "--to", &recipient])
-        .failed(2, wrong);
-    sandbox.run(&["peer", "add", &recipient]).failed(2, wrong);
+        .exited(2, wrong);
+    sandbox.run(&["peer", "add", &recipient]).exited(2, wrong);
     std::fs::write(sandbox.path("typed"), &identity).expect("writes");
     let refused = sandbox
         .run(&["ls", "latest", "-i", "typed"])
-        .failed(1, wrong);
+        .exited(1, wrong);
     assert!(!refused.stderr.contains(&identity[16..26]));
 }

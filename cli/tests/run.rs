@@ -4,10 +4,7 @@ use std::{fs, os::unix::fs::PermissionsExt};
 
 use souverain_tests::child;
 
-use crate::{
-    plan::sandbox,
-    souverain::{CommandOutput, Sandbox, noise, write_tree},
-};
+use crate::souverain::{CommandOutput, Sandbox, noise, sandbox_with_tree, write_tree};
 
 fn write_plan(sandbox: &Sandbox, text: &str) {
     let tree = sandbox.path("tree").display().to_string();
@@ -31,7 +28,7 @@ fn snapshots(sandbox: &Sandbox) -> usize {
 
 #[test]
 fn runs_all_stages_in_order_with_one_session() {
-    let sandbox = sandbox();
+    let sandbox = sandbox_with_tree();
     let (car, said) = (sandbox.path("copy.car"), sandbox.path("said"));
     write_plan(
         &sandbox,
@@ -101,7 +98,7 @@ fn runs_all_stages_in_order_with_one_session() {
 
 #[test]
 fn runs_added_plan_in_a_home_without_identity() {
-    let (sandbox, owner) = (Sandbox::new(), Sandbox::new());
+    let (sandbox, owner) = (Sandbox::empty(), Sandbox::empty());
     let recipient = crate::recipients::recipient_of(&owner);
     sandbox.ok(&["init", "--recipient-only", "--to", &recipient]);
     write_tree(&sandbox.path("tree"));
@@ -111,7 +108,7 @@ fn runs_added_plan_in_a_home_without_identity() {
 
 #[test]
 fn dry_run_changes_nothing() {
-    let sandbox = sandbox();
+    let sandbox = sandbox_with_tree();
     write_plan(
         &sandbox,
         "before = 'false'\n[nightly.forget]\nkeep-last = 1\n",
@@ -123,12 +120,12 @@ fn dry_run_changes_nothing() {
 
 #[test]
 fn failing_or_hanging_hooks_stop_the_run_and_the_last_one_gets_the_outcome() {
-    let sandbox = sandbox();
+    let sandbox = sandbox_with_tree();
     let said = sandbox.path("said").display().to_string();
     let after = format!("after = 'echo \"$SOUVERAIN_OUTCOME: $SOUVERAIN_ERROR\" > {said}'\n");
     write_plan(&sandbox, &format!("{after}before = 'exit 7'"));
     let ran = sandbox.run(&["run", "nightly"]);
-    ran.failed(1, "the command `before` of the plan failed: exit status: 7");
+    ran.exited(1, "the command `before` of the plan failed: exit status: 7");
     let said = || fs::read_to_string(&said).expect("reads");
     assert!(
         said().starts_with("failed: the command `before`"),
@@ -148,25 +145,25 @@ fn failing_or_hanging_hooks_stop_the_run_and_the_last_one_gets_the_outcome() {
     );
     sandbox
         .run(&["run", "nightly"])
-        .failed(1, "took longer than 3s, and was stopped");
+        .exited(1, "took longer than 3s, and was stopped");
     assert!(said().contains("took longer"), "{}", said());
 
     write_plan(&sandbox, "after = 'exit 1'");
     let ran = sandbox.run(&["run", "nightly"]);
     assert!(ran.stdout.contains("export ok, after failed"), "{ran:?}");
-    ran.failed(1, "the command `after` of the plan failed");
+    ran.exited(1, "the command `after` of the plan failed");
     assert_eq!(snapshots(&sandbox), 1);
 }
 
 #[test]
 fn warnings_that_the_plan_does_not_accept_keep_old_snapshots() {
-    let sandbox = sandbox();
+    let sandbox = sandbox_with_tree();
     fs::hard_link(sandbox.path("tree/link"), sandbox.path("tree/same")).expect("links");
     let forget = "[nightly.forget]\nkeep-last = 1\n";
     write_plan(&sandbox, forget);
     for _ in 0..2 {
         let ran = sandbox.run(&["run", "nightly"]);
-        ran.failed(1, "the plan nightly does not accept 2 warnings");
+        ran.exited(1, "the plan nightly does not accept 2 warnings");
     }
     assert_eq!(snapshots(&sandbox), 2);
     write_plan(
@@ -180,7 +177,7 @@ fn warnings_that_the_plan_does_not_accept_keep_old_snapshots() {
 
 #[test]
 fn lost_data_keeps_old_copies_until_the_user_accepts_the_new_size() {
-    let sandbox = sandbox();
+    let sandbox = sandbox_with_tree();
     let car = sandbox.path("copy.car");
     write_plan(
         &sandbox,
@@ -195,7 +192,7 @@ fn lost_data_keeps_old_copies_until_the_user_accepts_the_new_size() {
     for night in 2..5 {
         let ran = sandbox.run(&["run", "nightly"]);
         assert!(ran.stderr.contains("tree is much smaller than"), "{ran:?}");
-        ran.failed(1, "`souverain run nightly --accept-smaller`");
+        ran.exited(1, "`souverain run nightly --accept-smaller`");
         assert_eq!(snapshots(&sandbox), night);
         // Another export of the source does not accept the size for the plan.
         let ran = sandbox.run(&["export", "tree", "--dry-run"]).succeeded();
@@ -210,7 +207,7 @@ fn lost_data_keeps_old_copies_until_the_user_accepts_the_new_size() {
 
 #[test]
 fn an_empty_source_is_accepted_once() {
-    let sandbox = sandbox();
+    let sandbox = sandbox_with_tree();
     fs::create_dir(sandbox.path("empty")).expect("creates");
     for _ in 0..2 {
         let ran = sandbox.run(&["export", "empty"]).succeeded();
@@ -227,7 +224,7 @@ fn an_empty_source_is_accepted_once() {
 
 #[test]
 fn run_purges_deleted_data() {
-    let sandbox = sandbox();
+    let sandbox = sandbox_with_tree();
     write_plan(&sandbox, "export.purge-deleted = '30d'\n");
     let small = sandbox.path("tree/person");
     fs::write(&small, "personal").expect("writes");
@@ -245,7 +242,7 @@ fn run_purges_deleted_data() {
 
 #[test]
 fn accepts_warnings_that_follow_from_options() {
-    let sandbox = sandbox();
+    let sandbox = sandbox_with_tree();
     let shop = rusqlite::Connection::open(sandbox.path("shop.sqlite")).expect("opens");
     let sql = "CREATE TABLE users(id INTEGER PRIMARY KEY);
                CREATE TABLE orders(id INTEGER PRIMARY KEY, user INTEGER REFERENCES users(id));
@@ -269,7 +266,7 @@ fn accepts_warnings_that_follow_from_options() {
 
 #[test]
 fn replaces_only_its_own_copies() {
-    let sandbox = sandbox();
+    let sandbox = sandbox_with_tree();
     let path = sandbox.path("copy.car");
     write_plan(&sandbox, &format!("car = '{}'", path.display()));
     fs::create_dir(sandbox.path("photos")).expect("creates");
@@ -278,7 +275,7 @@ fn replaces_only_its_own_copies() {
     for mine in [&b"mine"[..], &only_copy] {
         fs::write(&path, mine).expect("writes");
         let ran = sandbox.run(&["run", "nightly"]);
-        ran.failed(
+        ran.exited(
             1,
             "is not a copy that an earlier run wrote, and is not replaced",
         );
@@ -292,7 +289,7 @@ fn replaces_only_its_own_copies() {
 
 #[test]
 fn erasable_snapshots_share_keys_without_a_warning() {
-    let sandbox = sandbox();
+    let sandbox = sandbox_with_tree();
     write_plan(
         &sandbox,
         "[nightly.export]\nmode = 'erasable'\n[nightly.forget]\nkeep-last = 1\n",
@@ -305,7 +302,7 @@ fn erasable_snapshots_share_keys_without_a_warning() {
 
 #[test]
 fn status_shows_the_last_good_export_and_fails_if_it_is_too_old() {
-    let sandbox = sandbox();
+    let sandbox = sandbox_with_tree();
     write_plan(&sandbox, "max_age = '26h'\n[nightly.verify]\n");
     let ran = sandbox.run(&["status"]);
     assert!(
@@ -313,7 +310,7 @@ fn status_shows_the_last_good_export_and_fails_if_it_is_too_old() {
             .starts_with("nightly  never exported  never verified  never copied  TOO OLD\n"),
         "{ran:?}"
     );
-    ran.failed(1, "the last good export of nightly is too old");
+    ran.exited(1, "the last good export of nightly is too old");
     sandbox.ok(&["run", "nightly"]);
     fs::create_dir(sandbox.path("other")).expect("creates");
     let other = sandbox.ok(&["export", "other"]);
@@ -343,26 +340,26 @@ fn status_shows_the_last_good_export_and_fails_if_it_is_too_old() {
     );
     assert_eq!(ran.code, Some(1));
     let ran = sandbox.run(&["verify", "--all"]);
-    ran.failed(3, "2 of 2 snapshots are damaged");
+    ran.exited(3, "2 of 2 snapshots are damaged");
 }
 
 #[test]
 fn status_fails_two_hours_after_a_scheduled_run_was_due() {
-    let sandbox = sandbox();
+    let sandbox = sandbox_with_tree();
     let status_after = |time: &str| {
         let output = child::command("faketime")
             .args(["-f", time, env!("CARGO_BIN_EXE_souverain"), "status"])
             .env("SOUVERAIN_HOME", sandbox.home())
             .output();
-        CommandOutput::of(&["status"], output.expect("faketime is installed"))
+        CommandOutput::of(output.expect("faketime is installed"))
     };
     write_plan(&sandbox, "schedule = '15 3 * * *'\n");
     sandbox.ok(&["run", "nightly"]);
     status_after("+25h").succeeded();
-    status_after("+27h").failed(1, "is too old");
+    status_after("+27h").exited(1, "is too old");
     write_plan(&sandbox, "schedule = '@weekly'\n");
     status_after("+7d").succeeded();
-    status_after("+8d").failed(1, "is too old");
+    status_after("+8d").exited(1, "is too old");
     write_plan(&sandbox, "schedule = '@weekly'\nmax-age = '30d'\n");
     status_after("+8d").succeeded();
 }
@@ -379,12 +376,12 @@ fn damage_packs(sandbox: &Sandbox) {
 
 #[test]
 fn status_fails_after_a_failed_or_killed_run() {
-    let sandbox = sandbox();
+    let sandbox = sandbox_with_tree();
     write_plan(&sandbox, "");
     sandbox.ok(&["run", "nightly"]);
     sandbox.ok(&["status"]);
     write_plan(&sandbox, "before = 'exit 7'");
-    sandbox.run(&["run", "nightly"]).failed(1, "exit status: 7");
+    sandbox.run(&["run", "nightly"]).exited(1, "exit status: 7");
     let ran = sandbox.run(&["status", "--json"]);
     let status = &ran.objects()[0];
     assert_eq!(status["ok"], false, "{ran:?}");
@@ -396,7 +393,7 @@ fn status_fails_after_a_failed_or_killed_run() {
         ran.stdout.contains("  FAILED just now: the command"),
         "{ran:?}"
     );
-    ran.failed(1, "the last run of nightly failed: the command `before`");
+    ran.exited(1, "the last run of nightly failed: the command `before`");
 
     write_plan(&sandbox, "");
     sandbox.ok(&["run", "nightly"]);
@@ -406,14 +403,14 @@ fn status_fails_after_a_failed_or_killed_run() {
     fs::write(lock, "2026-01-01T00:00:00Z").expect("writes");
     sandbox
         .run(&["status"])
-        .failed(1, "the last run of nightly failed: the run was killed");
+        .exited(1, "the last run of nightly failed: the run was killed");
     sandbox.ok(&["run", "nightly"]);
     sandbox.ok(&["status"]);
 }
 
 #[test]
 fn status_fails_if_the_newest_snapshot_is_damaged() {
-    let sandbox = sandbox();
+    let sandbox = sandbox_with_tree();
     write_plan(&sandbox, "");
     sandbox.ok(&["run", "nightly"]);
     fs::write(sandbox.path("tree/new"), noise(3 << 20)).expect("writes");
@@ -431,12 +428,12 @@ fn status_fails_if_the_newest_snapshot_is_damaged() {
     assert!(status["cid"].is_string(), "{ran:?}");
     sandbox
         .run(&["status"])
-        .failed(1, "a snapshot of nightly is damaged");
+        .exited(1, "a snapshot of nightly is damaged");
 }
 
 #[test]
 fn second_run_of_a_plan_waits_or_fails() {
-    let sandbox = sandbox();
+    let sandbox = sandbox_with_tree();
     write_plan(&sandbox, "");
     sandbox.ok(&["run", "nightly"]);
     let lock = sandbox.home().join("plans/nightly.lock");
@@ -444,7 +441,7 @@ fn second_run_of_a_plan_waits_or_fails() {
     assert!(is_locked);
     sandbox
         .run(&["run", "nightly", "--no-wait"])
-        .failed(1, "another run of the plan nightly has not ended");
+        .exited(1, "another run of the plan nightly has not ended");
     let mut child = sandbox.command(&["run", "nightly"]);
     let child = child
         .stdout(std::process::Stdio::piped())
@@ -459,13 +456,13 @@ fn second_run_of_a_plan_waits_or_fails() {
     drop(lock);
     std::io::Read::read_to_string(&mut stderr, &mut line).expect("reads");
     let output = child.wait_with_output().expect("ends");
-    CommandOutput::of(&["run"], output).succeeded();
+    CommandOutput::of(output).succeeded();
     assert_eq!(snapshots(&sandbox), 2);
 }
 
 #[test]
 fn verify_all_reads_each_segment_once() {
-    let sandbox = sandbox();
+    let sandbox = sandbox_with_tree();
     let first = sandbox.ok(&["export", "tree"]);
     fs::write(sandbox.path("tree/new"), "new").expect("writes");
     let second = sandbox.ok(&["export", "tree"]);
@@ -487,7 +484,7 @@ fn verify_all_reads_each_segment_once() {
 
 #[test]
 fn verify_all_continues_after_snapshots_of_others() {
-    let (sandbox, other) = (sandbox(), sandbox());
+    let (sandbox, other) = (sandbox_with_tree(), sandbox_with_tree());
     other.ok(&["export", "tree", "--car", "x.car"]);
     let car = other.path("x.car").display().to_string();
     sandbox.ok(&["car", "import", &car]);
@@ -503,7 +500,7 @@ fn verify_all_continues_after_snapshots_of_others() {
 
 #[test]
 fn next_run_records_a_killed_export() {
-    let sandbox = sandbox();
+    let sandbox = sandbox_with_tree();
     // A file as a killed export leaves it.
     let running = sandbox.home().join("running");
     fs::create_dir(&running).expect("creates");
@@ -518,14 +515,14 @@ fn next_run_records_a_killed_export() {
 
 #[test]
 fn second_writer_waits_or_fails() {
-    let sandbox = sandbox();
+    let sandbox = sandbox_with_tree();
     let home = sandbox.home();
     let store = store::Store::open(&home, "test").expect("opens");
     let turn = store.keep_turn().expect("is free");
     let pid = std::process::id();
     for option in [&["--no-wait"][..], &["--wait", "1s"]] {
         let ran = sandbox.run(&[&["export", "tree"], option].concat());
-        ran.failed(1, &format!("the store is in use by process {pid} (test)"));
+        ran.exited(1, &format!("the store is in use by process {pid} (test)"));
     }
     let mut child = sandbox.command(&["export", "tree", "--wait", "10m"]);
     let child = child
@@ -543,12 +540,12 @@ fn second_writer_waits_or_fails() {
     drop(turn);
     drop(store);
     let output = child.wait_with_output().expect("ends");
-    CommandOutput::of(&["export"], output).succeeded();
+    CommandOutput::of(output).succeeded();
 }
 
 #[test]
 fn changes_recipients_of_all_snapshots() {
-    let (sandbox, other) = (sandbox(), Sandbox::new());
+    let (sandbox, other) = (sandbox_with_tree(), Sandbox::empty());
     let them = crate::recipients::recipient_of(&other);
     let me = fs::read_to_string(sandbox.home().join("recipients.txt")).expect("reads");
     sandbox.ok(&["export", "tree"]);
@@ -580,5 +577,5 @@ fn changes_recipients_of_all_snapshots() {
     assert!(again.stderr.contains("changed 0 snapshots"), "{again:?}");
     sandbox
         .run(&["recipients", "remove", "--all", me.trim()])
-        .failed(1, "add another recipient first");
+        .exited(1, "add another recipient first");
 }

@@ -9,14 +9,7 @@ use std::{
 use rusqlite::Connection;
 use souverain_tests::child;
 
-use crate::souverain::{CommandOutput, Sandbox, noise, write_tree};
-
-fn sandbox() -> Sandbox {
-    let sandbox = Sandbox::new();
-    sandbox.ok(&["init"]);
-    write_tree(&sandbox.path("tree"));
-    sandbox
-}
+use crate::souverain::{CommandOutput, Sandbox, noise, sandbox_with_tree};
 
 fn shop(sandbox: &Sandbox) -> Connection {
     let shop = Connection::open(sandbox.path("shop.sqlite")).expect("opens");
@@ -31,7 +24,7 @@ fn shop(sandbox: &Sandbox) -> Connection {
 
 #[test]
 fn show_and_import_say_that_a_snapshot_is_a_part() {
-    let sandbox = sandbox();
+    let sandbox = sandbox_with_tree();
     shop(&sandbox);
     let export = [
         "export",
@@ -69,11 +62,11 @@ fn show_and_import_say_that_a_snapshot_is_a_part() {
 
 #[test]
 fn options_without_effect_are_refused() {
-    let sandbox = sandbox();
+    let sandbox = sandbox_with_tree();
     shop(&sandbox);
     fs::write(sandbox.path("list"), "one.txt\n").expect("writes");
     let misspelt = ["export", "sqlite:shop.sqlite", "--table", "ordres"];
-    sandbox.run(&misspelt).failed(
+    sandbox.run(&misspelt).exited(
         1,
         "no table matches \"ordres\"\nHint: the nearest name is \"orders\"",
     );
@@ -84,7 +77,7 @@ fn options_without_effect_are_refused() {
         &["export", "tree", "--exclude", "a["],
         &["export", "tree", "--exclude-larger-than", "big"],
     ] {
-        sandbox.run(args).failed(2, "Error: ");
+        sandbox.run(args).exited(2, "Error: ");
     }
     let cid = sandbox.ok(&["export", "tree", "--files-from", "list"]);
     sandbox.ok(&["import", &cid, "--into", "restored"]);
@@ -94,7 +87,7 @@ fn options_without_effect_are_refused() {
 
 #[test]
 fn excludes_paths_that_begin_with_the_source() {
-    let sandbox = sandbox();
+    let sandbox = sandbox_with_tree();
     fs::create_dir_all(sandbox.path("x/src")).expect("creates");
     fs::write(sandbox.path("x/src/private"), "secret").expect("writes");
     fs::write(sandbox.path("x/public"), "").expect("writes");
@@ -117,7 +110,7 @@ fn excludes_paths_that_begin_with_the_source() {
 
 #[test]
 fn show_separates_patterns_by_commas() {
-    let sandbox = sandbox();
+    let sandbox = sandbox_with_tree();
     let args = [
         "export",
         "tree",
@@ -133,11 +126,11 @@ fn show_separates_patterns_by_commas() {
 
 #[test]
 fn a_list_of_files_must_name_one_that_exists() {
-    let sandbox = sandbox();
+    let sandbox = sandbox_with_tree();
     let args = ["export", "tree", "--files-from", "-"];
     let export = |list: &[u8]| run_with_stdin(&sandbox, &args, list);
-    export(b"").failed(1, "the list of files is empty");
-    export(b"tree/one.txt\nabsent\n").failed(1, "exists: \"absent\" is not in ");
+    export(b"").exited(1, "the list of files is empty");
+    export(b"tree/one.txt\nabsent\n").exited(1, "exists: \"absent\" is not in ");
     export(b"one.txt\nabsent\n").succeeded();
     assert!(sandbox.ok(&["ls", "latest"]).ends_with("one.txt"));
 }
@@ -159,12 +152,12 @@ fn run_with_stdin(sandbox: &Sandbox, args: &[&str], input: &[u8]) -> CommandOutp
     // The program may end before it has read everything.
     let _ = stdin.write_all(input);
     drop(stdin);
-    CommandOutput::of(args, child.wait_with_output().expect("runs"))
+    CommandOutput::of(child.wait_with_output().expect("runs"))
 }
 
 #[test]
 fn standard_input_becomes_a_file() {
-    let sandbox = sandbox();
+    let sandbox = sandbox_with_tree();
     let dump = noise(3_000_001);
     let exported = export_stdin(&sandbox, &dump).succeeded().objects();
     let cid = exported[0]["cid"].as_str().expect("a CID");
@@ -190,7 +183,7 @@ fn standard_input_becomes_a_file() {
 
 #[test]
 fn warns_of_an_empty_source() {
-    let sandbox = sandbox();
+    let sandbox = sandbox_with_tree();
     fs::create_dir(sandbox.path("not mounted")).expect("creates");
     let ran = sandbox.run(&["export", "not mounted"]).succeeded();
     assert!(
@@ -202,7 +195,6 @@ fn warns_of_an_empty_source() {
 #[test]
 fn warns_of_listed_paths_that_the_export_cannot_reach() {
     let sandbox = Sandbox::new();
-    sandbox.ok(&["init"]);
     std::fs::create_dir_all(sandbox.path("data/real")).expect("creates");
     std::fs::write(sandbox.path("data/real/a"), "a").expect("writes");
     std::os::unix::fs::symlink("real", sandbox.path("data/link")).expect("links");
@@ -221,7 +213,7 @@ fn warns_of_listed_paths_that_the_export_cannot_reach() {
 
 #[test]
 fn chosen_files_have_keys_of_their_own() {
-    let sandbox = crate::plan::sandbox();
+    let sandbox = sandbox_with_tree();
     std::fs::write(sandbox.path("list"), "two.bin\n").expect("writes");
     let class_keys = |options: &[&str]| {
         let cid = sandbox.ok(&[&["export", "tree"], options].concat());

@@ -4,14 +4,12 @@ use std::{io::Read, process::Stdio};
 
 use souverain_tests::child;
 
-use crate::souverain::{CommandOutput, Sandbox, write_tree};
+use crate::souverain::{CommandOutput, sandbox_with_tree};
 
 #[test]
 fn interrupted_export_leaves_no_snapshot() {
     for signal in ["-INT", "-TERM"] {
-        let sandbox = Sandbox::new();
-        sandbox.ok(&["init"]);
-        write_tree(&sandbox.path("tree"));
+        let sandbox = sandbox_with_tree();
         let mut child = sandbox
             .command(&["export", "tree", "--car", "-"])
             .stdout(Stdio::piped())
@@ -26,7 +24,7 @@ fn interrupted_export_leaves_no_snapshot() {
             .status();
         assert!(killed.expect("runs").success());
         std::io::copy(&mut stdout, &mut std::io::sink()).expect("reads the rest");
-        let ran = CommandOutput::of(&["export", signal], child.wait_with_output().expect("ends"));
-        ran.failed(1, "Error: interrupted\nHint: run the same command again\n");
+        let ran = CommandOutput::of(child.wait_with_output().expect("ends"));
+        ran.exited(1, "Error: interrupted\nHint: run the same command again\n");
     }
 }

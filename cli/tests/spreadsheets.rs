@@ -9,7 +9,7 @@ use souverain_tests::{child, libreoffice, python};
 
 use crate::{
     import::on_a_terminal,
-    souverain::{CommandOutput, Sandbox},
+    souverain::{CommandOutput, Sandbox, damage_block_of},
 };
 
 const FORMULAS: &str = "nom,tel\n=1+1,+33 6 39 98 00 01\n";
@@ -27,7 +27,6 @@ const SHOP: &str = "
 /// Creates a home with a snapshot of some files, and of a SQLite database `shop` unless `sql` is empty.
 fn exported(files: &[(&str, &str)], sql: &str) -> Sandbox {
     let sandbox = Sandbox::new();
-    sandbox.ok(&["init"]);
     let mut export = vec!["export".to_owned()];
     for (name, content) in files {
         fs::write(sandbox.path(name), content).expect("writes");
@@ -58,7 +57,7 @@ fn redirect(sandbox: &Sandbox, line: &str, file: &str) -> PathBuf {
     let output = command
         .stdout(File::create(&path).expect("creates"))
         .output();
-    let _ = CommandOutput::of(&args, output.expect("runs")).succeeded();
+    let _ = CommandOutput::of(output.expect("runs")).succeeded();
     path
 }
 
@@ -177,7 +176,7 @@ fn refuses_a_terminal_several_sources_and_too_many_columns() {
             "at most 16384 columns",
         ),
     ] {
-        assert_eq!(run(&sandbox, line).failed(code, error).stdout, "");
+        assert_eq!(run(&sandbox, line).exited(code, error).stdout, "");
     }
     assert!(!sandbox.path("out").exists());
 }
@@ -206,7 +205,7 @@ for number in 1, 2:
 fn damaged_snapshot_gives_no_workbook_that_opens() {
     let sql = "CREATE TABLE t(id INTEGER PRIMARY KEY, v); INSERT INTO t SELECT value, randomblob(1000) FROM generate_series(1, 3000)";
     let sandbox = exported(&[], sql);
-    sandbox.damage_block_of("latest", &[]);
+    damage_block_of(&sandbox, "latest", &[]);
     let mut dump = sandbox.command(&["dump", "latest", "--format", "xlsx"]);
     let output = dump.output().expect("runs");
     assert_eq!(output.status.code(), Some(3));
@@ -215,7 +214,7 @@ fn damaged_snapshot_gives_no_workbook_that_opens() {
         &sandbox,
         "import latest --into out --format xlsx --skip-damaged",
     )
-    .failed(3, "left out");
+    .exited(3, "left out");
     let check = "import zipfile; print(zipfile.is_zipfile('cut.xlsx'), zipfile.ZipFile('out/shop.xlsx').testzip())";
     assert_eq!(script(&sandbox, check, &[]), "False None\n");
 }

@@ -31,7 +31,6 @@ const RULES: &str = "tables.tenants = { id = 'keep' }
 
 fn shop(journal_mode: &str) -> Sandbox {
     let sandbox = Sandbox::new();
-    sandbox.ok(&["init"]);
     fs::create_dir(sandbox.path("app")).expect("creates");
     execute(
         &sandbox,
@@ -84,7 +83,7 @@ fn sees_a_transaction_between_the_folder_and_its_database() {
     // Without a lock of the export, the first connection deletes the log, and the second begins another one.
     execute(&sandbox, TRANSFER);
     execute(&sandbox, "CREATE TABLE later AS SELECT * FROM debits");
-    let ended = CommandOutput::of(&args, export.wait_with_output().expect("ends"));
+    let ended = CommandOutput::of(export.wait_with_output().expect("ends"));
     let copy = restored(&sandbox, &ended.succeeded().stdout);
     assert_eq!(text(&copy, "SELECT count(*) || '' FROM later"), "2000");
 }

@@ -7,7 +7,6 @@ use crate::souverain::Sandbox;
 /// Exports the directories `a`, `b` and `c`.
 fn exported() -> Sandbox {
     let sandbox = Sandbox::new();
-    sandbox.ok(&["init"]);
     for name in ["a", "b", "c"] {
         fs::create_dir(sandbox.path(name)).expect("creates");
         fs::write(sandbox.path(name).join("file"), name).expect("writes");
@@ -62,7 +61,7 @@ fn writes_nothing_if_one_target_is_wrong() {
     ] {
         sandbox
             .run(&["import", "latest", "--into=a=out", second])
-            .failed(code, error);
+            .exited(code, error);
         assert!(!sandbox.path("out").exists(), "{second}");
     }
 }

@@ -8,7 +8,7 @@ use crate::souverain::{CommandOutput, Sandbox, souverain};
 
 #[test]
 fn commands_of_other_backup_programs_are_explained() {
-    let sandbox = Sandbox::new();
+    let sandbox = Sandbox::empty();
     for (given, command) in [
         ("backup", "export"),
         ("restore", "import"),
@@ -16,7 +16,7 @@ fn commands_of_other_backup_programs_are_explained() {
         ("check", "verify"),
     ] {
         let hint = format!("Hint: use `souverain {command}`");
-        sandbox.run(&[given, "latest"]).failed(2, &hint);
+        sandbox.run(&[given, "latest"]).exited(2, &hint);
     }
 }
 
@@ -54,7 +54,6 @@ fn invalid_command_line_exits_with_2() {
         &["recipients", "add", "bafybeig", "age1x"],
     ];
     let sandbox = Sandbox::new();
-    sandbox.ok(&["init"]);
     std::fs::create_dir(sandbox.path("tree")).expect("creates");
     sandbox.ok(&["export", "tree", "--car", "made.car"]);
     let cid = sandbox.ok(&["export", "tree"]);
@@ -67,7 +66,7 @@ fn invalid_command_line_exits_with_2() {
             .collect();
         let mut command = sandbox.command(&args);
         let ran = command.env("SOUVERAIN_HOME", sandbox.path(home)).output();
-        let ran = CommandOutput::of(&args, ran.expect("runs"));
+        let ran = CommandOutput::of(ran.expect("runs"));
         assert_eq!(ran.code, Some(2), "{ran:?}");
         assert!(ran.stdout.is_empty(), "{ran:?}");
         assert!(
@@ -80,10 +79,10 @@ fn invalid_command_line_exits_with_2() {
 
 #[test]
 fn usage_error_does_not_list_the_home_as_required() {
-    let sandbox = Sandbox::new();
+    let sandbox = Sandbox::empty();
     let mut command = sandbox.command(&["export"]);
     let output = command.env("SOUVERAIN_HOME", sandbox.path("home")).output();
-    let ran = CommandOutput::of(&["export"], output.expect("runs"));
+    let ran = CommandOutput::of(output.expect("runs"));
     assert!(ran.stderr.contains("Usage: souverain export"), "{ran:?}");
     assert!(!ran.stderr.contains("--home"), "{ran:?}");
 }
@@ -91,14 +90,14 @@ fn usage_error_does_not_list_the_home_as_required() {
 #[test]
 fn error_for_a_car_file_instead_of_a_cid_suggests_import() {
     let migrate = ["migrate", "move.car", "--into", "out"];
-    Sandbox::new()
+    Sandbox::empty()
         .run(&migrate)
-        .failed(2, "souverain car import FILE");
+        .exited(2, "souverain car import FILE");
 }
 
 #[test]
 fn usage_error_is_one_json_object_on_stdout() {
-    let ran = Sandbox::new().run(&["export", "--json"]);
+    let ran = Sandbox::empty().run(&["export", "--json"]);
     assert_eq!(ran.code, Some(2));
     assert!(ran.stderr.is_empty(), "{ran:?}");
     let [error] = &ran.objects()[..] else {
@@ -149,7 +148,6 @@ fn error_without_home_variable_suggests_the_option() {
 #[test]
 fn every_command_rejects_files_that_are_not_cars() {
     let sandbox = Sandbox::new();
-    sandbox.ok(&["init"]);
     std::fs::write(sandbox.path("empty.car"), "").expect("writes");
     std::fs::write(sandbox.path("junk.car"), [0x5b; 3000]).expect("writes");
     for file in ["empty.car", "junk.car"] {
@@ -160,7 +158,7 @@ fn every_command_rejects_files_that_are_not_cars() {
             &["import", file, "--into", "out"],
             &["car", "import", file],
         ] {
-            sandbox.run(args).failed(3, "Hint: ");
+            sandbox.run(args).exited(3, "Hint: ");
         }
     }
 }

@@ -13,7 +13,7 @@ use crate::souverain::Sandbox;
 
 /// Returns a home that the library has created, with three snapshots.
 fn three_snapshots() -> (Sandbox, Session, [String; 3]) {
-    let sandbox = Sandbox::new();
+    let sandbox = Sandbox::empty();
     let options = SessionOptions {
         home: Some(sandbox.home()),
         wait_time: Some(Duration::ZERO),

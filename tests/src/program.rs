@@ -149,21 +149,30 @@ impl CommandOutput {
     }
 
     /// Asserts that the exit code is 0.
-    #[must_use]
     pub fn succeeded(self) -> Self {
         assert_eq!(self.code, Some(0), "{self:#?}");
         self
     }
 
+    /// Asserts the exit code, and that standard error contains `text`.
+    pub fn exited(self, code: i32, text: &str) -> Self {
+        assert_eq!(self.code, Some(code), "{self:#?}");
+        self.assert_stderr_has(text);
+        self
+    }
+
+    #[track_caller]
+    pub fn assert_stderr_has(&self, text: &str) {
+        assert!(self.stderr.contains(text), "no {text:?} in {self:#?}");
+    }
+
     /// Asserts that the program failed with this exit code, a hint, and an error that contains `text`.
     pub fn failed(self, code: i32, text: &str) -> Self {
-        assert_eq!(self.code, Some(code), "{self:#?}");
         let lines: Vec<&str> = self.stderr.lines().collect();
         let has = |label: &str| lines.iter().any(|line| line.starts_with(label));
         assert!(has("Error: "), "no error in {self:#?}");
         assert!(has("Hint: "), "no hint in {self:#?}");
-        assert!(self.stderr.contains(text), "no {text:?} in {self:#?}");
-        self
+        self.exited(code, text)
     }
 
     /// Parses the output of `--json`: one object per line.

@@ -2,12 +2,16 @@
 
 use std::{
     io::{BufRead, BufReader, Read},
+    os::unix::process::ExitStatusExt,
     process::{Child, ChildStdout, Command, Stdio},
     sync::{Arc, Mutex},
     thread::JoinHandle,
 };
 
-use crate::{child, program::Sandbox};
+use crate::{
+    child,
+    program::{CommandOutput, Sandbox},
+};
 
 /// A running agent. Dropping it kills the process.
 #[derive(Debug)]
@@ -53,6 +57,10 @@ impl RunningAgent {
                 Some(("listening", address)) => addresses.push(address.to_owned()),
                 Some(("http", url)) => http = Some(url.to_owned()),
                 None if line == "ready\n" => break,
+                None if line.is_empty() => {
+                    saying.join().expect("no panic");
+                    panic!("the agent has ended: {printed:?}");
+                }
                 _ => panic!("{line:?}"),
             }
         }
@@ -71,6 +79,13 @@ impl RunningAgent {
     pub fn tcp(&self) -> &str {
         let found = self.addresses.iter().find(|a| a.contains("/tcp/"));
         found.expect("listens on TCP")
+    }
+
+    /// Returns the first QUIC address.
+    #[must_use]
+    pub fn quic(&self) -> &str {
+        let found = self.addresses.iter().find(|a| a.contains("/quic-v1"));
+        found.expect("listens on QUIC")
     }
 
     /// Returns the URL of a path and query on the agent's HTTP server.
@@ -98,15 +113,24 @@ impl RunningAgent {
     }
 
     /// Stops the agent, which must exit cleanly, and returns its standard error.
-    pub fn stop(mut self) -> String {
+    pub fn stop(self) -> String {
         self.signal("-TERM");
+        self.wait().succeeded().stderr
+    }
+
+    /// Waits until the process ends, and returns the output that followed `ready`.
+    pub fn wait(mut self) -> CommandOutput {
         let mut rest = String::new();
         self.stdout.read_to_string(&mut rest).expect("reads");
         let ended = self.child.wait().expect("ends");
         let saying = self.saying.take().map(JoinHandle::join);
         saying.expect("once").expect("no panic");
-        assert!(ended.success(), "{}", self.stderr());
-        self.stderr()
+        CommandOutput {
+            code: ended.code(),
+            signal: ended.signal(),
+            stdout: rest,
+            stderr: self.stderr(),
+        }
     }
 
     /// Returns the standard error so far.

@@ -351,7 +351,7 @@ fn finds_damage_in_every_file_of_the_home() {
         let ran = sandbox.run(&["verify", "--keyless", &cid]);
         if !in_snapshot.contains(&place.cid) {
             // These are the fingerprints of segments. An export that cannot read them only encrypts more.
-            let _ = ran.succeeded();
+            ran.succeeded();
             let mut changed = noise(0, 600 << 10);
             changed[usize::try_from(place.offset).expect("small") % (600 << 10)] ^= 1;
             fs::write(sandbox.path("data/0"), changed).expect("writes");
@@ -371,7 +371,7 @@ fn finds_damage_in_every_file_of_the_home() {
         }
         flip(place, place.len / 2);
     }
-    let _ = sandbox.run(&["verify", &cid]).succeeded();
+    sandbox.run(&["verify", &cid]).succeeded();
 }
 
 #[test]
@@ -436,7 +436,7 @@ fn broken_pipe_prints_no_error_and_loses_no_data() {
         assert!(!ran.stderr.contains("Error"), "{args:?} {ran:#?}");
     }
     for cid in sandbox.snapshot_cids() {
-        let _ = sandbox.run(&["verify", &cid]).succeeded();
+        sandbox.run(&["verify", &cid]).succeeded();
     }
 }
 

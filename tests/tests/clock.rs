@@ -150,7 +150,7 @@ fn https_servers_are_refused_in_1970() {
         CommandOutput::of(command.output().expect("runs"))
     };
     let _ = run(at("1970-01-02", &other, &pull)).failed(1, "certificate not valid yet");
-    let _ = run(other.command(&pull)).succeeded();
+    run(other.command(&pull)).succeeded();
 }
 
 #[test]

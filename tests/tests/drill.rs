@@ -119,7 +119,7 @@ fn restores_postgres_sqlite_and_files_in_a_server_of_its_own() {
         "--check",
         "psql -Xc 'DROP TABLE public.drilled_orders'",
     ];
-    let _ = drill(&sandbox, &args).0.succeeded();
+    drill(&sandbox, &args).0.succeeded();
 }
 
 #[test]
@@ -216,7 +216,7 @@ fn runs_the_changed_script_of_a_snapshot_only_if_it_is_trusted() {
         "{output:#?}"
     );
     assert!(!sandbox.path("mark").exists());
-    let _ = drill(
+    drill(
         &sandbox,
         &[&forged, "--from", "forged.car", "--trust-snapshot"],
     )

@@ -33,19 +33,19 @@ fn export_to_a_full_disk_continues_once_there_is_room() {
     };
     let run =
         |args: &[&str]| CommandOutput::of(disk.on(&sandbox.command(args)).output().expect("runs"));
-    let _ = run(&["init"]).succeeded();
+    run(&["init"]).succeeded();
     let small = run(&["export", "data/0"]).succeeded().stdout;
     let export = ["export", "data", "--commit-every", "1", "--json"];
     for _ in 0..2 {
         let ran = run(&["export", "data", "--commit-every", "1"]).failed(1, "no space left");
         assert!(ran.stderr.contains(ROOM), "{ran:#?}");
         assert_eq!(run(&["list"]).succeeded().stdout.lines().count(), 1);
-        let _ = run(&["verify", small.trim()]).succeeded();
+        run(&["verify", small.trim()]).succeeded();
     }
     disk.grow(200);
     let ran = run(&export).succeeded().objects();
     assert!(ran[0]["segments_reused"].as_u64() > Some(5), "{ran:?}");
-    let _ = run(&["verify", ran[0]["cid"].as_str().expect("a CID")]).succeeded();
+    run(&["verify", ran[0]["cid"].as_str().expect("a CID")]).succeeded();
 }
 
 #[test]
@@ -119,7 +119,7 @@ fn failed_writes_to_a_full_disk_leave_no_files() {
         .output();
     let _ = CommandOutput::of(to_full.expect("runs")).failed(1, "No space left");
     disk.grow(200);
-    let _ = run(&["import", &cid, "--into", "small/t"]).succeeded();
+    run(&["import", &cid, "--into", "small/t"]).succeeded();
     assert_eq!(tree(&small.join("t")), tree(&sandbox.path("data")));
 }
 
@@ -169,13 +169,13 @@ fn follower_reports_a_full_disk_and_continues_once_there_is_room() {
     };
     let run =
         |args: &[&str]| CommandOutput::of(disk.on(&follower.command(args)).output().expect("runs"));
-    let _ = run(&["init"]).succeeded();
+    run(&["init"]).succeeded();
     let running = RunningAgent::run(&mut disk.on(&follower.command(&["agent", "run"])));
     let _followed = RunningAgent::start(&followed, &[]);
     let invite = run(&["peer", "invite"]).succeeded().stdout;
     followed.ok(&["peer", "add", &invite]);
     let invite = followed.ok(&["peer", "invite"]);
-    let _ = run(&["peer", "add", &invite]).succeeded();
+    run(&["peer", "add", &invite]).succeeded();
     let origin = origin(&followed);
     let kept = || {
         let ran = run(&["log", "checkpoint", "--origin", &origin, "--json"]);
@@ -198,13 +198,13 @@ fn follower_reports_a_full_disk_and_continues_once_there_is_room() {
             printed.contains("cannot store entries of a log") && printed.contains("o space left");
         full.then_some(())
     });
-    let _ = run(&["agent", "status"]).succeeded();
+    run(&["agent", "status"]).succeeded();
     assert_eq!(kept(), before);
     fs::remove_file(filler).expect("removes");
     export(&followed, "y");
     wait_for_all();
     let vkey = followed.ok(&["log", "vkey"]);
-    let _ = run(&["log", "verify", &origin, "--vkey", &vkey]).succeeded();
+    run(&["log", "verify", &origin, "--vkey", &vkey]).succeeded();
     running.stop();
 }
 
@@ -329,7 +329,7 @@ fn reads_a_home_on_a_read_only_disk() {
                 .expect("runs"),
         )
     };
-    let _ = without_tmp(&["list"]).succeeded();
+    without_tmp(&["list"]).succeeded();
 }
 
 #[test]
@@ -343,8 +343,8 @@ fn reads_a_home_on_a_full_disk() {
         |args: &[&str]| CommandOutput::of(disk.on(&sandbox.command(args)).output().expect("runs"));
     everything_that_reads_works(&sandbox, run, &cids);
     fs::remove_file(filler).expect("removes");
-    let _ = run(&["export", "data"]).succeeded();
-    let _ = run(&["verify", &cids[0]]).succeeded();
+    run(&["export", "data"]).succeeded();
+    run(&["verify", &cids[0]]).succeeded();
 }
 
 #[test]
@@ -380,7 +380,7 @@ fn reads_a_home_without_permission_to_write() {
     everything_that_reads_works(&sandbox, run, &cids);
     assert_eq!(tree(&sandbox.home()), before);
     change("u+w");
-    let _ = run(&["export", "data"]).succeeded();
+    run(&["export", "data"]).succeeded();
 }
 
 #[test]

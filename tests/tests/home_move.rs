@@ -34,11 +34,11 @@ fn moved_home_signs_without_its_members_and_needs_enough_space() {
         &["export", "file"],
         &["log", "verify"],
     ] {
-        let _ = run(args).succeeded();
+        run(args).succeeded();
     }
     // Other programs do not see the disk.
     home.run(&["list"]).failed(1, "mount its disk");
-    let _ = run(&["home", "move", "home"]).succeeded();
+    run(&["home", "move", "home"]).succeeded();
     home.ok(&["verify", &cid]);
 }
 

@@ -147,7 +147,7 @@ fn service_has_access_only_while_it_pins() {
     assert!(shared.contains("\"public\":false"), "{shared}");
     assert_eq!(state(&sandbox, &root), "Pending");
     service.set_next_statuses(&["pinned"]);
-    let _ = CommandOutput::of(copying.wait_with_output().expect("ends")).succeeded();
+    CommandOutput::of(copying.wait_with_output().expect("ends")).succeeded();
     assert_eq!(
         (state(&sandbox, &root), share()),
         ("Copied".into(), private.clone())

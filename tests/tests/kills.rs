@@ -163,7 +163,7 @@ fn killed_exports_lose_no_data_and_encrypt_nothing_twice() {
         promised.insert(newest.clone());
     }
     for cid in &promised {
-        let _ = sandbox.run(&["verify", cid]).succeeded();
+        sandbox.run(&["verify", cid]).succeeded();
     }
     assert!(went_on > 0, "no killed export left anything durable");
     // If an export is killed between writing the manifest and listing the snapshot, the next one encrypts the

@@ -104,9 +104,9 @@ fn full_disk_acknowledges_nothing_and_keeps_the_log_valid() {
     };
     let run =
         |args: &[&str]| CommandOutput::of(disk.on(&sandbox.command(args)).output().expect("runs"));
-    let _ = run(&["init"]).succeeded();
+    run(&["init"]).succeeded();
     let entries = || {
-        let _ = run(&["log", "verify"]).succeeded();
+        run(&["log", "verify"]).succeeded();
         let shown = run(&["--json", "log", "show"]).succeeded().objects();
         shown.len()
     };
@@ -120,7 +120,7 @@ fn full_disk_acknowledges_nothing_and_keeps_the_log_valid() {
     assert!((begun..=begun + 1).contains(&full), "{full}");
     assert_eq!(run(&["log", "auditor", "list"]).succeeded().stdout, "");
     fs::remove_file(filler).expect("removes");
-    let _ = run(&["log", "auditor", "add", auditor]).succeeded();
+    run(&["log", "auditor", "add", auditor]).succeeded();
     // The previous entry may appear only now, if there was no space for its checkpoint.
     assert!((full + 1..=full + 2).contains(&entries()), "{full}");
 }

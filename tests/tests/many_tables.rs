@@ -174,7 +174,7 @@ fn sqlite_gets_all_objects_of_a_large_schema_back() {
         let search = "CREATE VIRTUAL TABLE f USING fts5(x); INSERT INTO f VALUES ('a'); ANALYZE;";
         sqlite(&sandbox, "a.db", &[settings, &chain(), search].concat());
         let cid = run(&sandbox, "export sqlite:a.db").succeeded().stdout;
-        let _ = run(&sandbox, &format!("import {cid} --into sqlite:b.db")).succeeded();
+        run(&sandbox, &format!("import {cid} --into sqlite:b.db")).succeeded();
         let query = format!("{SCHEMA} SELECT * FROM t299, f('a'), sqlite_sequence;");
         let [original, copy] = ["a.db", "b.db"].map(|file| sqlite(&sandbox, file, &query));
         assert!(original.starts_with("ok\n") && copy == original, "{copy}");
@@ -209,7 +209,7 @@ fn masks_one_tenant_of_a_long_chain_of_tables_with_large_rules() {
     fs::write(sandbox.path("rules.toml"), comments + &draft.stdout).expect("writes");
     let anonymize = format!("anonymize {cid} --rules rules.toml --tenant tenant_id=2");
     let masked = run(&sandbox, &anonymize).succeeded().stdout;
-    let _ = run(&sandbox, &format!("import {masked} --into sqlite:b.db")).succeeded();
+    run(&sandbox, &format!("import {masked} --into sqlite:b.db")).succeeded();
     let query = "PRAGMA foreign_key_check; SELECT id, parent, email LIKE '%@example.%' FROM t299;";
     assert_eq!(sqlite(&sandbox, "b.db", query), "2|2|1\n");
 }

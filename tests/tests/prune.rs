@@ -133,7 +133,7 @@ fn prune_shortens_packs_without_space_for_copies() {
     };
     let run =
         |args: &[&str]| CommandOutput::of(disk.on(&sandbox.command(args)).output().expect("runs"));
-    let _ = run(&["init"]).succeeded();
+    run(&["init"]).succeeded();
     let [kept, last] = [("kept", 1), ("last", 2)].map(|(dir, seed)| {
         fs::write(sandbox.path(dir).join("file"), noise(seed, 20 << 20)).expect("writes");
         let exported = run(&["export", dir, "-q"]).succeeded();
@@ -141,7 +141,7 @@ fn prune_shortens_packs_without_space_for_copies() {
     });
     let filler = disk.fill();
     shorten(&filler, 4);
-    let _ = run(&["forget", "--all", "--yes", &last]).succeeded();
+    run(&["forget", "--all", "--yes", &last]).succeeded();
     let before = packs::size(&disk.outside());
     let planned = run(&["prune", "--dry-run"]).succeeded();
     let pruned = run(&["prune"]);
@@ -151,7 +151,7 @@ fn prune_shortens_packs_without_space_for_copies() {
     );
     let size = |text: &str| text.split(" MiB ").next().map(str::to_owned);
     assert_eq!(size(&planned.stdout), size(&pruned.stdout));
-    let _ = run(&["verify", &kept]).succeeded();
+    run(&["verify", &kept]).succeeded();
 }
 
 #[test]
@@ -206,16 +206,16 @@ fn prune_makes_room_on_an_almost_full_disk() {
     };
     let run =
         |args: &[&str]| CommandOutput::of(disk.on(&sandbox.command(args)).output().expect("runs"));
-    let _ = run(&["init"]).succeeded();
+    run(&["init"]).succeeded();
     fs::write(sandbox.path("data/kept"), noise(9, 24 << 20)).expect("writes");
     for round in 0..2 {
         fs::write(sandbox.path("data/changed"), noise(round, 24 << 20)).expect("writes");
-        let _ = run(&EXPORT).succeeded();
+        run(&EXPORT).succeeded();
     }
     let filler = disk.fill();
     let leave_free = |mib: u64| shorten(&filler, mib);
     leave_free(6);
-    let _ = run(&FORGET_ALL_BUT_ONE).succeeded();
+    run(&FORGET_ALL_BUT_ONE).succeeded();
     // The data to move is larger than the free space. First, even a small part of it does not fit.
     let planned = run(&["prune", "--max-unused", "1%", "--dry-run"]).succeeded();
     assert!(planned.stdout.starts_with("0 B "), "{planned:?}");
@@ -226,17 +226,17 @@ fn prune_makes_room_on_an_almost_full_disk() {
     let _ = run(&PRUNE).failed(1, "18.00 MiB are free");
     leave_free(14);
     let before = packs::size(&disk.outside());
-    let _ = run(&PRUNE).succeeded();
+    run(&PRUNE).succeeded();
     assert!(packs::size(&disk.outside()) < before - (23 << 20));
     let newest = run(&["list", "-q"]).succeeded().stdout;
     let newest = newest.split(' ').next().expect("a CID");
-    let _ = run(&["verify", newest]).succeeded();
+    run(&["verify", newest]).succeeded();
 
     // Files without needed data can be deleted on a full disk.
-    let _ = run(&["forget", newest, "--all", "--yes"]).succeeded();
+    run(&["forget", newest, "--all", "--yes"]).succeeded();
     fs::remove_file(&filler).expect("removes");
     let _ = disk.fill();
     leave_free(1);
-    let _ = run(&PRUNE).succeeded();
+    run(&PRUNE).succeeded();
     assert!(packs::size(&disk.outside()) < 1 << 20);
 }

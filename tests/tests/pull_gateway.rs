@@ -331,7 +331,7 @@ fn follows_kubo_to_its_subdomains() {
     let first = curl(&format!("{url}/ipfs/{}?format=raw", snapshot.root), &[]);
     assert!(first.header("location").contains(".ipfs.localhost"));
     let target = Sandbox::new();
-    let _ = pull(&target, &snapshot.root, &["--gateway", &url]).succeeded();
+    pull(&target, &snapshot.root, &["--gateway", &url]).succeeded();
     snapshot.assert_in(&target);
 }
 

@@ -156,7 +156,7 @@ fn long_pull_does_not_block_an_export() {
         let near = sandbox.ok(&["export", "near"]);
         assert!(is_running(&mut pull), "the pull continues after the export");
         assert_eq!(sandbox.snapshot_cids(), [near.as_str()]);
-        let _ = CommandOutput::of(pull.wait_with_output().expect("ends")).succeeded();
+        CommandOutput::of(pull.wait_with_output().expect("ends")).succeeded();
         for cid in [&near, &far] {
             sandbox.ok(&["verify", cid, "--keyless"]);
         }

@@ -142,14 +142,14 @@ fn secrets_are_never_printed_published_or_readable() {
     let with_passphrase = [("SOUVERAIN_PASSPHRASE", PASSPHRASE)];
     for cid in &cids {
         for args in [&["show", cid][..], &["verify", cid], &["diff", cid, cid]] {
-            let _ = watched.run_with(args, &with_passphrase).succeeded();
+            watched.run_with(args, &with_passphrase).succeeded();
             let _ = watched.run_with(args, &[("SOUVERAIN_PASSPHRASE", "wrong")]);
         }
-        let _ = watched
+        watched
             .run_with(&["import", cid, "--into", cid], &with_passphrase)
             .succeeded();
         let car = format!("{cid}.car");
-        let _ = watched.run(&["car", "export", cid, &car]).succeeded();
+        watched.run(&["car", "export", cid, &car]).succeeded();
         let published = fs::read(sandbox.path(&car)).expect("reads");
         for marker in [NAME, "people", "letters-to", "CREATE TABLE"] {
             assert!(!contains(&published, marker), "{marker} is published");

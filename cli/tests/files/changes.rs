@@ -100,6 +100,6 @@ fn leaves_out_the_copies_in_a_holder_inside_the_source() {
     };
     assert_eq!(names(), ". f usb usb/own.txt");
     let ran = sandbox.run(&["export", "src"]);
-    ran.failed(0, "holds the copies of this node, and is left out");
+    ran.exited(0, "holds the copies of this node, and is left out");
     assert_eq!(names(), ". f usb usb/own.txt");
 }

@@ -33,7 +33,7 @@ impl Lab {
     fn run(&self, line: &str) -> CommandOutput {
         let args: Vec<_> = line.split(' ').collect();
         let output = self.disk.on(&self.sandbox.command(&args)).output();
-        CommandOutput::of(&args, output.expect("runs"))
+        CommandOutput::of(output.expect("runs"))
     }
 
     /// Returns the contents of the files below a directory of the disk, by their paths without the hashes of substitutes.
@@ -122,11 +122,11 @@ fn restores_the_content_of_every_file() {
     let expected = BTreeMap::from(expected.map(|(path, text)| (path.into(), text.into())));
     for how in ["", " --merge", " --replace --yes"] {
         let ran = lab.run(&format!("import latest --into m/to{how}"));
-        ran.failed(3, "entries that are renamed or left out: 7")
-            .failed(3, "./readme.md is restored as readme~")
-            .failed(3, "cannot store a symbolic link to ../twin")
-            .failed(3, "cannot store owners and permissions")
-            .failed(3, "the snapshot is undamaged");
+        ran.exited(3, "entries that are renamed or left out: 7")
+            .exited(3, "./readme.md is restored as readme~")
+            .exited(3, "cannot store a symbolic link to ../twin")
+            .exited(3, "cannot store owners and permissions")
+            .exited(3, "the snapshot is undamaged");
         assert_eq!(lab.files("to"), expected, "{how}");
         assert_eq!(lab.names(), "to");
     }
@@ -134,7 +134,7 @@ fn restores_the_content_of_every_file() {
         .succeeded();
     for path in ["readme.md", "docs/a"] {
         lab.run(&format!("import latest --into m/to --merge --path {path}"))
-            .failed(1, "exists with other upper and lower case");
+            .exited(1, "exists with other upper and lower case");
         assert_eq!(lab.files("to"), expected, "{path}");
     }
 }
@@ -168,7 +168,7 @@ fn every_command_writes_its_output() {
         assert!(!ran.stderr.contains("cannot delete"), "{ran:#?}");
     }
     lab.run("car export latest m/A.CAR")
-        .failed(1, "already exists");
+        .exited(1, "already exists");
     assert_eq!(lab.files("recovered/src")["f"], "text");
     // The findings of the audit do not matter here.
     lab.run("audit --html m/audit.html");
@@ -180,7 +180,7 @@ fn every_command_writes_its_output() {
 fn refuses_to_write_keys() {
     let Some(lab) = Lab::new(&[]) else { return };
     for line in ["--home m/home init", "home move m/moved"] {
-        lab.run(line).failed(1, "does not store permissions");
+        lab.run(line).exited(1, "does not store permissions");
     }
     assert_eq!(lab.files(""), BTreeMap::new());
     lab.run("list").succeeded();

@@ -30,7 +30,7 @@ fn every_restore_names_the_skipped_files() {
         ("dump latest ledger", 1),
     ] {
         let args: Vec<_> = line.split(' ').collect();
-        sandbox.run(&args).failed(code, WARNING);
+        sandbox.run(&args).exited(code, WARNING);
     }
     let ran = sandbox.run(&["import", "latest", "--into", "json", "--json"]);
     let warning = &ran.succeeded().objects()[0]["warning"];
@@ -47,7 +47,7 @@ fn replace_keeps_the_only_copy_of_a_skipped_file() {
         let replace = ["import", "latest", "--into", "src", "--replace"];
         for how in ["--dry-run", "--yes"] {
             let ran = sandbox.run(&[&replace[..], &[how]].concat());
-            ran.failed(
+            ran.exited(
                 1,
                 &format!("would delete {locked}, which the snapshot lacks"),
             );
@@ -67,8 +67,8 @@ fn replace_keeps_a_skipped_file_whose_name_is_not_utf8() {
     std::os::unix::fs::symlink(&file, sandbox.path("link")).expect("links");
     export_without(&sandbox, "link");
     let ran = sandbox.run(&["import", "latest", "--into", "src", "--replace", "--yes"]);
-    ran.failed(1, r"./caf\xe9 cannot be read")
-        .failed(1, "which the snapshot lacks");
+    ran.exited(1, r"./caf\xe9 cannot be read")
+        .exited(1, "which the snapshot lacks");
     assert!(file.exists());
 }
 
@@ -82,7 +82,7 @@ fn replace_deletes_nothing_if_the_snapshot_names_only_some_skipped_files() {
     }
     export_without(&sandbox, "src/f2000");
     let replace = |to| sandbox.run(&["import", "latest", "--into", to, "--replace", "--yes"]);
-    replace("to").failed(1, "could not read more files than it names");
+    replace("to").exited(1, "could not read more files than it names");
     assert_eq!(read(&sandbox, "to/f2000"), "only copy");
     replace("new").succeeded();
 }

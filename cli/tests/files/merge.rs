@@ -43,7 +43,7 @@ fn crash(mut process: Child) {
 fn assert_refused(sandbox: &Sandbox, more: &[&str], text: &str) {
     let before = fs::read(sandbox.path("src/app.db")).ok();
     for how in [&["--dry-run"][..], &[]] {
-        sandbox.run(&[&MERGE, more, how].concat()).failed(1, text);
+        sandbox.run(&[&MERGE, more, how].concat()).exited(1, text);
     }
     assert_eq!(fs::read(sandbox.path("src/app.db")).ok(), before);
 }

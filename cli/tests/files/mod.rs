@@ -21,7 +21,6 @@ use crate::souverain::{CommandOutput, Sandbox};
 /// Returns a sandbox with a home, and with files that have these paths and contents.
 fn sandbox_with(files: &[(&str, &str)]) -> Sandbox {
     let sandbox = Sandbox::new();
-    sandbox.ok(&["init"]);
     for (path, content) in files {
         write(&sandbox, path, content);
     }
@@ -64,7 +63,7 @@ fn wrapped(sandbox: &Sandbox, wrapper: &[&str], args: &[&str]) -> Command {
 
 fn run_with(sandbox: &Sandbox, wrapper: &[&str], args: &[&str]) -> CommandOutput {
     let output = wrapped(sandbox, wrapper, args).output();
-    CommandOutput::of(args, output.expect("runs"))
+    CommandOutput::of(output.expect("runs"))
 }
 
 /// Runs the program so that permissions apply to it, even if the tests run as root.

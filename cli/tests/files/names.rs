@@ -8,7 +8,7 @@ use crate::souverain::{CommandOutput, Sandbox};
 /// Runs a command that must succeed, with `name` as its last argument. Returns its output.
 fn with_name(sandbox: &Sandbox, args: &[&str], name: &[u8]) -> String {
     let output = sandbox.command(args).arg(OsStr::from_bytes(name)).output();
-    let ran = CommandOutput::of(args, output.expect("runs"));
+    let ran = CommandOutput::of(output.expect("runs"));
     ran.succeeded().stdout
 }
 

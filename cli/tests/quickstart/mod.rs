@@ -48,7 +48,7 @@ fn without_varying(line: &str) -> String {
 
 /// Runs a demo, and compares its output with a file in this directory.
 fn prints_committed_text(args: &[&str], file: &str) {
-    let sandbox = Sandbox::new();
+    let sandbox = Sandbox::empty();
     let temporary = sandbox.path("tmp");
     fs::create_dir(&temporary).expect("creates");
     let mut command = sandbox.command(args);
@@ -87,7 +87,7 @@ fn long_demo_prints_committed_text() {
 
 #[test]
 fn keeps_its_directory_on_request_and_prints_steps_as_json() {
-    let sandbox = Sandbox::new();
+    let sandbox = Sandbox::empty();
     for (directory, more, steps) in [("short", None, 9), ("long", Some("--all"), 31)] {
         let args = ["quickstart", "--json", "--keep", directory];
         let args: Vec<_> = args.into_iter().chain(more).collect();
@@ -109,5 +109,5 @@ fn keeps_its_directory_on_request_and_prints_steps_as_json() {
     }
     sandbox
         .run(&["quickstart", "--keep", "short"])
-        .failed(1, "Hint: pass the path of a new directory");
+        .exited(1, "Hint: pass the path of a new directory");
 }

@@ -49,14 +49,14 @@ fn lists_and_restores_without_creating_a_home() {
     assert!(!sandbox.home().exists());
     assert_eq!(files(&sandbox.path(".cache")).len(), 0);
 
-    recover(&sandbox, "./disk", &["--into", "data"]).failed(1, "not empty");
-    recover(&sandbox, "./disk", &["--dry-run", "--new-home"]).failed(2, "needs a target");
-    recover(&sandbox, "./data", &[]).failed(1, "Hint: ");
+    recover(&sandbox, "./disk", &["--into", "data"]).exited(1, "not empty");
+    recover(&sandbox, "./disk", &["--dry-run", "--new-home"]).exited(2, "needs a target");
+    recover(&sandbox, "./data", &[]).exited(1, "Hint: ");
     let keyless = sandbox.run(&["recover", "--from", "./disk"]);
-    keyless.failed(2, "-i identity.txt");
+    keyless.exited(2, "-i identity.txt");
     sandbox.ok(&["init"]);
     let other = sandbox.run(&["recover", "--from", "./disk", "-i", "home/identity.txt"]);
-    other.failed(1, "decrypts no snapshot");
+    other.exited(1, "decrypts no snapshot");
 }
 
 #[test]
@@ -74,11 +74,11 @@ fn new_home_continues_the_plan_of_the_old_one() {
         "home/identity.txt",
         "--new-home",
     ];
-    sandbox.run(&identity).failed(1, "it is not empty");
+    sandbox.run(&identity).exited(1, "it is not empty");
     burn(&sandbox);
 
     let with_key = ["--new-home", "--recovery-key", "log-recovery-1.key"];
-    recover(&sandbox, "./disk", &with_key).failed(2, "only peers");
+    recover(&sandbox, "./disk", &with_key).exited(2, "only peers");
     let made = recover(&sandbox, "./disk", &["--new-home", "--name", "disk"]).succeeded();
     assert!(made.stderr.contains("a new log"), "{made:#?}");
     let after = objects(&sandbox, &["list"], "snapshot");
@@ -95,7 +95,7 @@ fn new_home_continues_the_plan_of_the_old_one() {
     assert_eq!(outcomes(&sandbox, "recover"), ["ok"]);
     sandbox.ok(&["verify", "--all"]);
     sandbox.ok(&["copy", "test", "disk"]);
-    recover(&sandbox, "./disk", &["--new-home"]).failed(1, "it is not empty");
+    recover(&sandbox, "./disk", &["--new-home"]).exited(1, "it is not empty");
 
     sandbox.ok(&["plan", "add", "night", "data", "--keep-last", "2"]);
     sandbox.ok(&["run", "night"]);
@@ -118,14 +118,14 @@ fn another_holder_completes_what_a_damaged_one_lacks() {
     damage(&sandbox.path("b"), &blocks(&sandbox, &new)[0]);
     burn(&sandbox);
 
-    recover(&sandbox, "./a", &[&old, "--into", "old"]).failed(3, "another holder");
+    recover(&sandbox, "./a", &[&old, "--into", "old"]).exited(3, "another holder");
     assert!(!sandbox.path("old").exists());
-    recover(&sandbox, "./a", &[&old, "--into", "part", "--skip-damaged"]).failed(3, "left out");
+    recover(&sandbox, "./a", &[&old, "--into", "part", "--skip-damaged"]).exited(3, "left out");
     recover(&sandbox, "./b", &[&old, "--into", "old"]).succeeded();
     assert_restored(&sandbox, "old", "1");
-    recover(&sandbox, "./b", &["--into", "latest"]).failed(1, "cannot tell which");
+    recover(&sandbox, "./b", &["--into", "latest"]).exited(1, "cannot tell which");
 
-    recover(&sandbox, "./a", &["--new-home", "--name", "a"]).failed(3, "another holder");
+    recover(&sandbox, "./a", &["--new-home", "--name", "a"]).exited(3, "another holder");
     assert_eq!(listed(&sandbox), [new.as_str()]);
     recover(&sandbox, "./b", &["--new-home", "--name", "b"]).succeeded();
     assert_eq!(listed(&sandbox), [old, new]);
@@ -141,11 +141,11 @@ fn forged_snapshots_do_not_silently_become_the_latest() {
     command
         .env("FAKETIME", "+400d")
         .env("FAKETIME_DONT_FAKE_MONOTONIC", "1");
-    let future = CommandOutput::of(&[], command.output().expect("runs")).succeeded();
+    let future = CommandOutput::of(command.output().expect("runs")).succeeded();
     sandbox.ok(&["copy", future.stdout.trim(), "--to", "disk"]);
     let recipient = fs::read_to_string(sandbox.home().join("recipients.txt")).expect("reads");
     burn(&sandbox);
-    recover(&sandbox, "./disk", &["--into", "new"]).failed(1, "dated in the future");
+    recover(&sandbox, "./disk", &["--into", "new"]).exited(1, "dated in the future");
     let node = recover(&sandbox, "./disk", &["--json"])
         .objects()
         .pop()
@@ -160,7 +160,7 @@ fn forged_snapshots_do_not_silently_become_the_latest() {
         &sandbox.path("disk").to_string_lossy(),
     ]);
     export(&forger, "forged", &["--to", recipient.trim()], &["disk"]);
-    recover(&sandbox, "./disk", &["--new-home"]).failed(1, "--node");
+    recover(&sandbox, "./disk", &["--new-home"]).exited(1, "--node");
     assert!(!sandbox.home().exists());
     let node = node.as_str().expect("a node");
     recover(&sandbox, "./disk", &["--new-home", "--node", node]).succeeded();

@@ -6,7 +6,7 @@ use snapshot::home::Home;
 use tlog::{Event, OwnLog, now_ms};
 
 use super::{add_peer, export, listed, objects, outcomes, owner, wait_until};
-use crate::souverain::{Sandbox, running::RunningAgent};
+use crate::souverain::{RunningAgent, Sandbox};
 
 const ERASABLE: [&str; 2] = ["--mode", "erasable"];
 

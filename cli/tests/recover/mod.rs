@@ -23,7 +23,6 @@ use crate::souverain::{CommandOutput, Sandbox, noise};
 /// Returns a home with some data, and with these directories as holders.
 fn owner(holders: &[&str]) -> Sandbox {
     let sandbox = Sandbox::new();
-    sandbox.ok(&["init"]);
     fs::create_dir(sandbox.path("data")).expect("creates");
     fs::write(sandbox.path("data/noise"), noise(2 << 20)).expect("writes");
     for holder in holders {

@@ -10,7 +10,7 @@ use super::{
     repair::{make_old, scrub},
     wait_until,
 };
-use crate::souverain::{Sandbox, running::RunningAgent};
+use crate::souverain::{RunningAgent, Sandbox, damage_block};
 
 /// Returns a running node that holds the copies of `sandbox`, whose agent runs.
 fn friend(sandbox: &Sandbox, name: &str) -> (Sandbox, RunningAgent) {
@@ -57,7 +57,7 @@ fn log_continues_only_when_all_members_have_confirmed_it() {
         "--recovery-key",
         "log-recovery-1.key",
     ];
-    recover(&sandbox, at_bob.tcp(), &key).failed(1, "--confirm-with");
+    recover(&sandbox, at_bob.tcp(), &key).exited(1, "--confirm-with");
     assert_eq!(files(&sandbox.home()).len(), 0);
     let wrong = bob.home().join("log-recovery-1.key");
     let wrong = [
@@ -65,7 +65,7 @@ fn log_continues_only_when_all_members_have_confirmed_it() {
         "--recovery-key",
         wrong.to_str().expect("UTF-8"),
     ];
-    recover(&sandbox, at_bob.tcp(), &wrong).failed(1, "belongs to this recovery key");
+    recover(&sandbox, at_bob.tcp(), &wrong).exited(1, "belongs to this recovery key");
     let confirmed = [&key[..], &["--confirm-with", at_carol.tcp()]].concat();
     recover(&sandbox, at_bob.tcp(), &confirmed).succeeded();
     assert_eq!(listed(&sandbox), [root]);
@@ -99,7 +99,7 @@ fn owner_and_holder_repair_each_other() {
     let (bob, at_bob) = friend(&sandbox, "bob");
     let root = export(&sandbox, "1", &[], &["bob"]);
     let [_, first, second] = blocks(&sandbox, &root);
-    sandbox.damage_block(&first);
+    damage_block(&sandbox, &first);
     assert_eq!(
         objects(&sandbox, &["verify", &root, "--repair"], "repair")[0]["ok"],
         true
@@ -136,7 +136,7 @@ fn log_with_a_witness_policy_does_not_continue() {
     agent.stop();
     burn(&sandbox);
     let with_key = ["--new-home", "--recovery-key", "log-recovery-1.key"];
-    recover(&sandbox, at_bob.tcp(), &with_key).failed(1, "its witnesses");
+    recover(&sandbox, at_bob.tcp(), &with_key).exited(1, "its witnesses");
     let made = recover(&sandbox, at_bob.tcp(), &["--new-home"]).succeeded();
     assert!(made.stderr.contains("a new log"), "{made:#?}");
     assert_eq!(listed(&sandbox), [root]);

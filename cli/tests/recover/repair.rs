@@ -5,7 +5,7 @@ use std::{fs, time::SystemTime};
 use serde_json::{Value, json};
 
 use super::{blocks, damage, export, objects, outcomes, owner, wait_until};
-use crate::souverain::{Sandbox, running::RunningAgent};
+use crate::souverain::{RunningAgent, Sandbox, damage_block};
 
 fn is_damaged(sandbox: &Sandbox) -> bool {
     objects(sandbox, &["status"], "status")[0]["damaged"] == true
@@ -38,12 +38,12 @@ fn repairs_hidden_damage_from_several_damaged_holders() {
     let root = export(&sandbox, "1", &[], &holders);
     let [top, first, second] = blocks(&sandbox, &root);
     for block in [&top, &first, &second] {
-        sandbox.damage_block(block);
+        damage_block(&sandbox, block);
     }
     fs::remove_dir_all(sandbox.path("absent")).expect("removes");
     damage(&sandbox.path("b"), &first);
     damage(&sandbox.path("c"), &second);
-    sandbox.run(&["verify", &root]).failed(3, "--repair");
+    sandbox.run(&["verify", &root]).exited(3, "--repair");
     assert!(is_damaged(&sandbox));
 
     let repaired = sandbox.run(&["verify", &root, "--repair"]).succeeded();
@@ -82,19 +82,19 @@ fn damage_that_no_holder_can_repair_stays_recorded() {
     let sandbox = owner(&["disk"]);
     let root = export(&sandbox, "1", &[], &["disk"]);
     let [_, segment, _] = blocks(&sandbox, &root);
-    sandbox.damage_block(&segment);
+    damage_block(&sandbox, &segment);
     damage(&sandbox.path("disk"), &segment);
     let failed = sandbox.run(&["verify", "latest", "--repair"]);
     assert!(
         failed
-            .failed(3, "--skip-damaged")
+            .exited(3, "--skip-damaged")
             .stdout
             .contains("still damaged: ")
     );
     assert!(is_damaged(&sandbox));
     assert_eq!(outcomes(&sandbox, "repair"), ["failed"]);
     let file = sandbox.run(&["verify", "data/note", "--repair"]);
-    file.failed(2, "only snapshots in this home");
+    file.exited(2, "only snapshots in this home");
 }
 
 #[test]
@@ -104,11 +104,11 @@ fn prune_repairs_the_damage_in_its_way() {
     let root = export(&sandbox, "2", &[], &["disk"]);
     let [top, ..] = blocks(&sandbox, &root);
     sandbox.ok(&["forget", &old, "--yes"]);
-    sandbox.damage_block(&top);
+    damage_block(&sandbox, &top);
     assert!(sandbox.ok(&["prune"]).starts_with("repaired: "));
     // Moving the blocks of the first pack finds this damage.
     let [_, segment, _] = blocks(&sandbox, &root);
-    sandbox.damage_block(&segment);
+    damage_block(&sandbox, &segment);
     let pruned = sandbox.run(&["prune", "--max-unused", "0%"]).succeeded();
     assert!(pruned.stdout.starts_with("repaired: "), "{pruned:#?}");
     assert!(!pruned.stderr.contains("stay unused"), "{pruned:#?}");
@@ -120,7 +120,7 @@ fn scrubber_records_damage_and_repairs_it_when_the_holder_is_back() {
     let sandbox = owner(&["disk"]);
     let root = export(&sandbox, "1", &[], &["disk"]);
     let [_, segment, _] = blocks(&sandbox, &root);
-    sandbox.damage_block(&segment);
+    damage_block(&sandbox, &segment);
     fs::rename(sandbox.path("disk"), sandbox.path("away")).expect("moves");
     make_old(&sandbox);
     RunningAgent::start(&sandbox, &["--scrub", "off"]).stop();
@@ -150,12 +150,12 @@ fn scrubber_continues_its_round_after_a_restart() {
     let done = export(&sandbox, "1", &[], &["disk"]);
     let next = export(&sandbox, "2", &["--new-keys"], &["disk"]);
     for root in [&done, &next] {
-        sandbox.damage_block(&blocks(&sandbox, root)[1]);
+        damage_block(&sandbox, &blocks(&sandbox, root)[1]);
     }
     let round = [&done, &next].map(|root| json!({"store": "", "root": root}));
     let state = json!({"began": "2000-01-01T00:00:00Z", "round": round, "done": 1});
     fs::write(sandbox.home().join("scrub.json"), state.to_string()).expect("writes");
     scrub(&sandbox);
     sandbox.ok(&["verify", &next]);
-    sandbox.run(&["verify", &done]).failed(3, "is damaged");
+    sandbox.run(&["verify", &done]).exited(3, "is damaged");
 }

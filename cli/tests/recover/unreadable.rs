@@ -87,7 +87,7 @@ fn latest_is_an_error_if_neither_record_nor_packs_show_the_time() {
 
     truncate(&pack, 0);
     let failed = recover(&sandbox, "./disk", &["--into", "out"]);
-    let failed = failed.failed(
+    let failed = failed.exited(
         1,
         &format!("the record snapshots/{new}.json cannot be read"),
     );
@@ -95,7 +95,7 @@ fn latest_is_an_error_if_neither_record_nor_packs_show_the_time() {
     restores(&sandbox, &[&old], "old");
     let list = recover(&sandbox, "./disk", &[]).succeeded();
     assert!(list.stdout.starts_with(&old) && list.stderr.contains(&new));
-    recover(&sandbox, "./disk", &["--new-home"]).failed(3, &new);
+    recover(&sandbox, "./disk", &["--new-home"]).exited(3, &new);
     assert_eq!(listed(&sandbox), [old]);
 }
 
@@ -133,7 +133,7 @@ fn follows_links_to_moved_folders_and_reports_those_that_are_gone() {
     burn(&sandbox);
     assert!(!restores(&sandbox, &[], "1").contains("Warning"));
     fs::remove_dir_all(sandbox.path("snapshots")).expect("removes");
-    recover(&sandbox, "./disk", &[]).failed(1, "cannot tell whether the holder has snapshots");
+    recover(&sandbox, "./disk", &[]).exited(1, "cannot tell whether the holder has snapshots");
 }
 
 #[test]
@@ -145,7 +145,7 @@ fn folder_that_cannot_be_listed_prevents_latest_unless_another_node_is_named() {
     let node = file.iter().nth_back(2).and_then(|node| node.to_str());
     let other = "12D3KooWLANMV3ieUwFH4uUNVVF1f1DoCCYSHoDNGd4JGKRK9RjP";
     symlink("unmounted", sandbox.path("disk").join(other)).expect("links");
-    recover(&sandbox, "./disk", &["--into", "out"]).failed(1, "cannot be listed");
+    recover(&sandbox, "./disk", &["--into", "out"]).exited(1, "cannot be listed");
     assert!(restores(&sandbox, &["--node", node.expect("a folder")], "1").contains(other));
 }
 
@@ -159,7 +159,7 @@ fn check_repairs_a_folder_that_has_become_an_empty_file() {
         .collect::<PathBuf>();
     fs::remove_dir_all(&folder).expect("removes");
     fs::write(&folder, "").expect("writes");
-    sandbox.run(&["copy", "test"]).failed(3, "complete again");
+    sandbox.run(&["copy", "test"]).exited(3, "complete again");
     burn(&sandbox);
     restores(&sandbox, &[], "1");
 }
@@ -173,7 +173,7 @@ fn latest_follows_the_export_but_never_passes_the_arrival() {
             .env("LD_PRELOAD", "/usr/$LIB/faketime/libfaketimeMT.so.1")
             .env("FAKETIME", time)
             .env("FAKETIME_DONT_FAKE_MONOTONIC", "1");
-        let output = CommandOutput::of(args, command.output().expect("runs"));
+        let output = CommandOutput::of(command.output().expect("runs"));
         output.succeeded().stdout.trim().to_owned()
     };
     let roots = [

@@ -1,17 +1,17 @@
 //! Runs the compiled program in a clean environment.
-#![allow(dead_code, reason = "each test file uses its own share of this")]
-
-pub(crate) mod running;
 
 use std::{
     collections::BTreeMap,
-    path::{Path, PathBuf},
-    process::{Command, Output, Stdio},
+    path::Path,
+    process::{Command, Stdio},
 };
 
 use protocol::{block::CODEC_RAW, car::Reader};
 use souverain_tests::child;
-use tempfile::TempDir;
+pub(crate) use souverain_tests::{
+    program::{CommandOutput, Sandbox},
+    running::RunningAgent,
+};
 
 /// Returns a command for the program without environment variables or a terminal.
 pub(crate) fn souverain() -> Command {
@@ -23,124 +23,50 @@ pub(crate) fn souverain() -> Command {
     command
 }
 
-/// A temporary directory with a home in it.
-pub(crate) struct Sandbox {
-    directory: TempDir,
-}
-
-impl Sandbox {
-    pub(crate) fn new() -> Self {
-        Self {
-            directory: tempfile::tempdir().expect("a temporary directory"),
-        }
-    }
-
-    pub(crate) fn path(&self, name: &str) -> PathBuf {
-        self.directory.path().join(name)
-    }
-
-    pub(crate) fn home(&self) -> PathBuf {
-        self.path("home")
-    }
-
-    /// Returns a command that runs the program in the sandbox directory, with this home.
-    pub(crate) fn command(&self, args: &[&str]) -> Command {
-        let mut command = souverain();
-        command
-            .current_dir(self.directory.path())
-            .env("SOUVERAIN_HOME", self.home())
-            .env("HOME", self.directory.path())
-            .args(args);
-        command
-    }
-
-    pub(crate) fn run(&self, args: &[&str]) -> CommandOutput {
-        CommandOutput::of(args, self.command(args).output().expect("runs"))
-    }
-
-    /// Runs the program, which must succeed, and returns its standard output without the last newline.
-    pub(crate) fn ok(&self, args: &[&str]) -> String {
-        self.run(args).succeeded().stdout.trim_end().to_owned()
-    }
-
-    /// Flips a bit in the store, in the largest block of a snapshot that is not part of the `others`.
-    pub(crate) fn damage_block_of(&self, snapshot: &str, others: &[String]) {
-        let blocks_of = |cid: &str| {
-            self.ok(&["car", "export", cid, "blocks.car"]);
-            let car = std::fs::File::open(self.path("blocks.car")).expect("opens");
-            let mut reader = Reader::new(std::io::BufReader::new(car)).expect("a CAR");
-            let mut found = BTreeMap::new();
-            while let Some(block) = reader.next_unverified().expect("reads") {
-                if block.cid.codec() == CODEC_RAW {
-                    found.insert(block.cid, block.bytes);
-                }
-            }
-            std::fs::remove_file(self.path("blocks.car")).expect("removes");
-            found
-        };
-        let mut blocks = blocks_of(snapshot);
-        for other in others {
-            let shared = blocks_of(other);
-            blocks.retain(|cid, _| !shared.contains_key(cid));
-        }
-        let largest = blocks.into_values().max_by_key(Vec::len).expect("a block");
-        self.damage_block(&largest);
-    }
-
-    /// Flips a bit of a block in the store.
-    pub(crate) fn damage_block(&self, block: &[u8]) {
-        for pack in std::fs::read_dir(self.home().join("packs")).expect("reads") {
-            let pack = pack.expect("reads").path();
-            let mut bytes = std::fs::read(&pack).expect("reads");
-            let place = bytes.windows(block.len()).position(|found| found == block);
-            if let Some(place) = place {
-                bytes[place + block.len() / 2] ^= 1;
-                std::fs::write(&pack, bytes).expect("writes");
-                return;
+/// Flips a bit in the store, in the largest block of a snapshot that is not part of the `others`.
+pub(crate) fn damage_block_of(sandbox: &Sandbox, snapshot: &str, others: &[String]) {
+    let blocks_of = |cid: &str| {
+        sandbox.ok(&["car", "export", cid, "blocks.car"]);
+        let car = std::fs::File::open(sandbox.path("blocks.car")).expect("opens");
+        let mut reader = Reader::new(std::io::BufReader::new(car)).expect("a CAR");
+        let mut found = BTreeMap::new();
+        while let Some(block) = reader.next_unverified().expect("reads") {
+            if block.cid.codec() == CODEC_RAW {
+                found.insert(block.cid, block.bytes);
             }
         }
-        panic!("the store has no such block");
+        std::fs::remove_file(sandbox.path("blocks.car")).expect("removes");
+        found
+    };
+    let mut blocks = blocks_of(snapshot);
+    for other in others {
+        let shared = blocks_of(other);
+        blocks.retain(|cid, _| !shared.contains_key(cid));
     }
+    let largest = blocks.into_values().max_by_key(Vec::len).expect("a block");
+    damage_block(sandbox, &largest);
 }
 
-/// Exit code and output of a program.
-#[derive(Debug)]
-pub(crate) struct CommandOutput {
-    pub(crate) args: String,
-    pub(crate) code: Option<i32>,
-    pub(crate) stdout: String,
-    pub(crate) stderr: String,
-}
-
-impl CommandOutput {
-    pub(crate) fn of(args: &[&str], output: Output) -> Self {
-        Self {
-            args: args.join(" "),
-            code: output.status.code(),
-            stdout: String::from_utf8_lossy(&output.stdout).into_owned(),
-            stderr: String::from_utf8_lossy(&output.stderr).into_owned(),
+/// Flips a bit of a block in the store.
+pub(crate) fn damage_block(sandbox: &Sandbox, block: &[u8]) {
+    for pack in std::fs::read_dir(sandbox.home().join("packs")).expect("reads") {
+        let pack = pack.expect("reads").path();
+        let mut bytes = std::fs::read(&pack).expect("reads");
+        let place = bytes.windows(block.len()).position(|found| found == block);
+        if let Some(place) = place {
+            bytes[place + block.len() / 2] ^= 1;
+            std::fs::write(&pack, bytes).expect("writes");
+            return;
         }
     }
+    panic!("the store has no such block");
+}
 
-    pub(crate) fn succeeded(self) -> Self {
-        assert_eq!(self.code, Some(0), "{self:#?}");
-        self
-    }
-
-    /// Asserts the exit code, and that standard error contains `text`.
-    pub(crate) fn failed(self, code: i32, text: &str) -> Self {
-        assert_eq!(self.code, Some(code), "{self:#?}");
-        assert!(self.stderr.contains(text), "no {text:?} in {self:#?}");
-        self
-    }
-
-    /// Parses the output of `--json`: one object per line.
-    pub(crate) fn objects(&self) -> Vec<serde_json::Value> {
-        self.stdout
-            .lines()
-            .map(|line| serde_json::from_str(line).expect("a JSON object a line"))
-            .collect()
-    }
+/// Creates a home, and the directory `tree` to export.
+pub(crate) fn sandbox_with_tree() -> Sandbox {
+    let sandbox = Sandbox::new();
+    write_tree(&sandbox.path("tree"));
+    sandbox
 }
 
 /// Writes a small directory to export: files, a link and an empty directory.

@@ -8,7 +8,7 @@ const PASSPHRASE: &str = "un mot de passe d’été";
 fn list_with_variable(sandbox: &Sandbox, car: &str, passphrase: &str) -> String {
     let mut ls = sandbox.command(&["ls", car]);
     let output = ls.env("SOUVERAIN_PASSPHRASE", passphrase).output();
-    let output = CommandOutput::of(&["ls", car], output.expect("runs"));
+    let output = CommandOutput::of(output.expect("runs"));
     output.succeeded().stdout
 }
 
@@ -48,11 +48,11 @@ fn recipients_and_identities_are_read_in_every_form() {
         write(&owner, "identity", identity);
         write(&owner, "recipients", recipients);
         let cid = owner.ok(&["export", "tree", "--to", "recipients"]);
-        owner.run(&["ls", &cid]).failed(1, "identity");
+        owner.run(&["ls", &cid]).exited(1, "identity");
         assert!(owner.ok(&["ls", &cid, "-i", "identity"]).contains("paie"));
         owner
             .run(&["verify", "identity"])
-            .failed(1, "a file of secret keys");
+            .exited(1, "a file of secret keys");
     }
 }
 

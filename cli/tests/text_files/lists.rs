@@ -64,7 +64,7 @@ fn windows_path_that_matches_nothing_gets_a_warning() {
 
     let listed = ["export", "tree", "--files-from", "list"];
     write(&sandbox, "list", "\"C:\\docs\\a.txt\"\r\n");
-    sandbox.run(&listed).failed(1, "looks like a Windows path");
+    sandbox.run(&listed).exited(1, "looks like a Windows path");
     write(&sandbox, "list", "docs\\a.txt\r\ndocs/b.txt\r\n");
     assert!(
         sandbox

@@ -13,7 +13,6 @@ use crate::souverain::Sandbox;
 /// Returns a sandbox with a home, and with `docs/a.txt`, `docs/b.txt` and `paie d'été.xlsx` in `tree`.
 fn sandbox() -> Sandbox {
     let sandbox = Sandbox::new();
-    sandbox.ok(&["init"]);
     fs::create_dir_all(sandbox.path("tree/docs")).expect("creates");
     for name in ["docs/a.txt", "docs/b.txt", "paie d'été.xlsx"] {
         write(&sandbox, &format!("tree/{name}"), "text\n");

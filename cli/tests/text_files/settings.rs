@@ -20,7 +20,7 @@ fn plans_are_read_and_edited_in_every_form() {
     }
     for content in saved(&format!("{plans}\nsource = 1\n")) {
         write(&sandbox, "home/plans.toml", content);
-        sandbox.run(&["plan", "check"]).failed(2, "line 5");
+        sandbox.run(&["plan", "check"]).exited(2, "line 5");
     }
 }
 
@@ -44,7 +44,7 @@ fn places_and_settings_of_the_audit_are_read_in_utf16() {
         "home/audit.toml",
         utf16("\nleft-out-percent = 101\n"),
     );
-    sandbox.run(&["audit"]).failed(1, "must be from 0 to 100");
+    sandbox.run(&["audit"]).exited(1, "must be from 0 to 100");
 }
 
 #[test]

@@ -50,7 +50,7 @@ fn results_of_an_audit_pass_in_utf16_unless_they_are_changed() {
     );
     sandbox
         .run(&["verify", "audit.json"])
-        .failed(3, "cannot verify the audit");
+        .exited(3, "cannot verify the audit");
 }
 
 #[test]

@@ -21,7 +21,7 @@ fn sizes_have_their_stated_values() {
         );
     }
     let export = sandbox.run(&["export", "tree", "--exclude-larger-than", "1,500k"]);
-    export.failed(2, "write 1500k or 1.5k");
+    export.exited(2, "write 1500k or 1.5k");
 }
 
 #[test]
@@ -40,7 +40,7 @@ fn rate_with_a_decimal_comma_is_refused_also_in_stored_settings() {
             limit,
         ])
     };
-    add("00:00-23:59=1,5MiB").failed(2, "write `1.5MiB` or `1B,5MiB`");
+    add("00:00-23:59=1,5MiB").exited(2, "write `1.5MiB` or `1B,5MiB`");
     assert!(
         add("00:00-00:01=10")
             .succeeded()
@@ -56,7 +56,7 @@ fn rate_with_a_decimal_comma_is_refused_also_in_stored_settings() {
         read(&sandbox, path).replace("1.5MiB", "1,5MiB"),
     );
     let copy = ["copy", "latest", "--to", "u"];
-    sandbox.run(&copy).failed(1, "decimal comma");
+    sandbox.run(&copy).exited(1, "decimal comma");
     add("1.5 Mo/s").succeeded();
     sandbox.ok(&copy);
 }

@@ -55,13 +55,13 @@ fn finds_pins_and_disks_without_an_identity() {
 #[test]
 fn changed_name_of_a_holder_counts_as_unknown() {
     let (sandbox, root) = exported();
-    let _ = shell(
+    shell(
         &sandbox,
         &format!("mkdir abroad local; souverain car export {root} abroad/1.car"),
     )
     .succeeded();
     declare(&sandbox, "./local", "FR", "FR");
-    let _ = shell(&sandbox, "sed -i s/abroad/local/ home/clear-details.jsonl").succeeded();
+    shell(&sandbox, "sed -i s/abroad/local/ home/clear-details.jsonl").succeeded();
     assert_eq!(
         Findings::of(&sandbox).one("places-holders", "fail")["subject"],
         "unrecorded"
@@ -71,7 +71,7 @@ fn changed_name_of_a_holder_counts_as_unknown() {
 #[test]
 fn statement_of_deletion_covers_only_earlier_copies() {
     let (sandbox, root) = exported();
-    let _ = shell(&sandbox, "mkdir usb").succeeded();
+    shell(&sandbox, "mkdir usb").succeeded();
     let _ = sandbox
         .run(&["audit", "deleted", "./usb", "--by", "Keller"])
         .failed(2, "names no copy");
@@ -112,7 +112,7 @@ fn post_quantum_keys_fail_only_if_they_are_required() {
     let (sandbox, root) = exported();
     Findings::of(&sandbox).one("keys-post-quantum", "not-applicable");
     fs::write(sandbox.home().join("audit.toml"), "post-quantum = true").expect("writes");
-    let _ = shell(
+    shell(
         &sandbox,
         "souverain --home pq init --post-quantum; cp pq/recipients.txt home/",
     )
@@ -165,7 +165,7 @@ fn everything_expires() {
 #[test]
 fn stale_export_and_overdue_request_are_fixed() {
     let sandbox = Sandbox::new();
-    let _ = shell(&sandbox, "mkdir data; echo a > data/a").succeeded();
+    shell(&sandbox, "mkdir data; echo a > data/a").succeeded();
     let root = run_at("-2d", &sandbox, &["export", "data", "--mode", "erasable"])
         .succeeded()
         .stdout;
@@ -173,7 +173,7 @@ fn stale_export_and_overdue_request_are_fixed() {
     assert_eq!(sandbox.ok(&["list"]).matches("erasable").count(), 2);
     let script = "sqlite3 app.db \"CREATE TABLE users(id INTEGER PRIMARY KEY, email); INSERT INTO users VALUES (1, 'a@example.org')\"
         souverain export sqlite:app.db; souverain subject requests add access a@example.org --received 2020-01-31";
-    let _ = shell(&sandbox, script).succeeded();
+    shell(&sandbox, script).succeeded();
     assert_found_and_fixed(&sandbox, "subjects-map", &["app.db"]);
     assert_found_and_fixed(&sandbox, "subjects-requests", &["31 January 2020"]);
 }
@@ -181,7 +181,7 @@ fn stale_export_and_overdue_request_are_fixed() {
 #[test]
 fn counts_the_share_that_an_export_left_out() {
     let sandbox = Sandbox::new();
-    let _ = shell(&sandbox, "mkdir data; touch data/a data/b; printf 'a\\nb\\ngone\\n' > list; souverain export data --files-from list").succeeded();
+    shell(&sandbox, "mkdir data; touch data/a data/b; printf 'a\\nb\\ngone\\n' > list; souverain export data --files-from list").succeeded();
     let found = evidence(Findings::of(&sandbox).one("portability-completeness", "fail"));
     assert!(
         found.contains(": 3. Missing or incomplete: 1, or 25 %"),
@@ -205,7 +205,7 @@ fn identity_stays_unless_its_copy_decrypts_everything() {
     // The copy has only the newer key.
     let script = "mkdir offline; age-keygen -o offline/identity.txt; cat offline/identity.txt >> home/identity.txt
         age-keygen -y offline/identity.txt > home/recipients.txt";
-    let _ = shell(&sandbox, script).succeeded();
+    shell(&sandbox, script).succeeded();
     let findings = Findings::of(&sandbox);
     let command = findings.one("keys-identity", "fail")["fix"][0]
         .as_str()
@@ -223,7 +223,7 @@ fn finds_keys_under_other_names_and_inside_other_files() {
     let (sandbox, _) = exported();
     let script = "mkdir home/old; mv home/log-recovery-1.key home/old/spare; mv home/identity.txt home/old/key
         (printf 'caf\\351: '; grep AGE- home/old/key) > notes.txt; age-keygen -o unrelated.txt";
-    let _ = shell(&sandbox, script).succeeded();
+    shell(&sandbox, script).succeeded();
     assert_found_and_fixed(&sandbox, "keys-recovery", &["old/spare"]);
     assert_found_and_fixed(&sandbox, "keys-identity", &["old/key", "notes.txt"]);
     assert!(sandbox.path("unrelated.txt").exists());
@@ -240,7 +240,7 @@ fn finds_the_readers_and_the_real_place_of_a_car_file() {
     let script = format!(
         "mkdir -p disks/us; ln -s disks/us link; souverain export data --to {other} --car disks/us/1.car"
     );
-    let _ = shell(&sandbox, &script).succeeded();
+    shell(&sandbox, &script).succeeded();
     declare(&sandbox, "./disks", "FR", "FR");
     let place = format!(
         "[[place]]\nname = 'us'\nholders = ['{}']\noperator = 'Big'\ncountry = 'US'\ncontrolled-from = 'US'\n",
@@ -279,21 +279,21 @@ fn drill_disproves_a_statement_of_deletion() {
     let (sandbox, root) = exported();
     let script = format!("mkdir usb; souverain car export {root} usb/1.car; souverain audit deleted ./usb --by Keller
         cp home/identity.txt key; souverain drill {root} -i key --block home --from usb/1.car");
-    let _ = shell(&sandbox, &script).succeeded();
+    shell(&sandbox, &script).succeeded();
     assert!(evidence(Findings::of(&sandbox).one("places-holders", "fail")).contains("1.car"));
 }
 
 #[test]
 fn plan_works_without_the_identity_and_its_failure_is_found() {
     let sandbox = Sandbox::new();
-    let _ = shell(
+    shell(
         &sandbox,
         "mkdir data usb; echo a > data/a; souverain plan add nightly data --car usb/copy.car",
     )
     .succeeded();
     assert_found_and_fixed(&sandbox, "keys-identity", &["identity.txt"]);
     sandbox.ok(&["run", "nightly"]);
-    let _ = shell(
+    shell(
         &sandbox,
         "mv usb gone; ! souverain run nightly; mv gone usb",
     )

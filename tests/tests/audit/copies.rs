@@ -42,7 +42,7 @@ fn failed_holder_is_a_finding_and_no_way_out() {
     let (sandbox, root) = exported();
     let script =
         "souverain verify latest; souverain copy add disk ./disk; souverain copy latest --to disk";
-    let _ = shell(&sandbox, script).succeeded();
+    shell(&sandbox, script).succeeded();
     let drill = |options: &str| {
         shell(
             &sandbox,

@@ -30,7 +30,7 @@ fn finds_each_planted_fault_once_and_its_command_fixes_it() {
     let foreign = export(&berlin, "ledger");
     berlin.ok(&["share", &foreign, "--with", &peer(&paris).to_string()]);
     paris.ok(&["pull", &foreign, "--peer", "berlin"]);
-    let _ = shell(&paris, "sqlite3 app.db \"CREATE TABLE users(id INTEGER PRIMARY KEY, email TEXT); INSERT INTO users VALUES (1, 'a@example.org')\"").succeeded();
+    shell(&paris, "sqlite3 app.db \"CREATE TABLE users(id INTEGER PRIMARY KEY, email TEXT); INSERT INTO users VALUES (1, 'a@example.org')\"").succeeded();
     let root = paris.ok(&["export", "sqlite:app.db"]);
     paris.ok(&["subject", "map", "sqlite:app.db"]);
     paris.ok(&["group", "branches", "--add", "madrid", "--add", "oslo"]);
@@ -67,7 +67,7 @@ fn finds_each_planted_fault_once_and_its_command_fixes_it() {
     );
 
     declare(&paris, "oslo", "NO", "US");
-    let _ = run_at(
+    run_at(
         "-100d",
         &paris,
         &["drill", &root, "-i", "offline/identity.txt"],
@@ -79,7 +79,7 @@ fn finds_each_planted_fault_once_and_its_command_fixes_it() {
         paris.path(".age/spare.txt"),
     )
     .expect("copies");
-    let _ = shell(&paris, "sqlite3 app.db 'CREATE TABLE notes(user_id REFERENCES users, text); CREATE TABLE settings(k, v)'").succeeded();
+    shell(&paris, "sqlite3 app.db 'CREATE TABLE notes(user_id REFERENCES users, text); CREATE TABLE settings(k, v)'").succeeded();
 
     let mut left = vec![
         "places-holders",

@@ -136,7 +136,7 @@ fn fix(sandbox: &Sandbox, finding: &Value) {
         } else {
             ""
         };
-        let _ = shell(sandbox, &format!("{command}{answer}")).succeeded();
+        shell(sandbox, &format!("{command}{answer}")).succeeded();
     }
 }
 

@@ -102,7 +102,7 @@ fn audit_only_adds_its_entry_and_gives_the_same_findings_again() {
 #[test]
 fn trestle_and_the_schema_of_nist_accept_the_results_and_refuse_changes() {
     let (sandbox, root) = exported();
-    let _ = shell(
+    shell(
         &sandbox,
         &format!("souverain car export {root} \" ünusual\t\"; souverain audit key > key.pem"),
     )
@@ -130,7 +130,7 @@ fn trestle_and_the_schema_of_nist_accept_the_results_and_refuse_changes() {
         fs::read_to_string(sandbox.path("audit.json")).expect("reads"),
         fs::read(sandbox.path("audit.json.dsse")).expect("reads"),
     );
-    let _ = shell(&sandbox, "mkdir changed; sed 's/not-satisfied/satisfied/' audit.json > changed/audit.json; cp audit.json.dsse changed").succeeded();
+    shell(&sandbox, "mkdir changed; sed 's/not-satisfied/satisfied/' audit.json > changed/audit.json; cp audit.json.dsse changed").succeeded();
     let _ = sandbox
         .run(&["verify", "changed/audit.json"])
         .failed(3, "differ from the signed ones");
@@ -209,7 +209,7 @@ fn changed_evidence_is_refused() {
         "French law",
     ]);
     Findings::of(&sandbox).one("statement-law", "stated");
-    let _ = shell(
+    shell(
         &sandbox,
         "for file in home/audits/*; do echo >> $file; done",
     )

@@ -118,8 +118,8 @@ fn disk_that_is_away_for_a_month_gets_everything_afterwards() {
     assert!(tree(&home.path("disk")).is_empty());
     fs::rename(home.path("away"), home.path("disk")).expect("renames");
     add_file(&home, 31, 1000);
-    let _ = later(31, &home, &["run", "nightly"]).succeeded();
+    later(31, &home, &["run", "nightly"]).succeeded();
     assert_eq!(states(&home), ["copied"]);
     assert!(is_restorable(&home, &[&home.snapshot_cids()[0]]));
-    let _ = later(31, &home, &["status"]).succeeded();
+    later(31, &home, &["status"]).succeeded();
 }

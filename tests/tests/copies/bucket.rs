@@ -65,7 +65,7 @@ fn attacker_with_the_home_and_its_credentials_destroys_no_locked_copy() {
         copy(&home, cid, "vault");
     }
     home.ok(&["forget", &cids[0], &cids[1], "--all", "--yes", "--prune"]);
-    let _ = later(60, &home, &["prune"]).succeeded();
+    later(60, &home, &["prune"]).succeeded();
     for (index, (key, id)) in versions("attacked").iter().enumerate() {
         let path = format!("/attacked/{key}");
         let bypass = [("x-amz-bypass-governance-retention", "true")];

@@ -72,7 +72,7 @@ fn sends_only_missing_blocks_also_after_the_holder_was_added_again() {
     assert!(is_restorable(&home, &[&first, &second]));
     let other = Sandbox::new();
     let mut import = other.command(&["car", "import"]);
-    let _ = CommandOutput::of(import.args(packs(&home)).output().expect("runs")).succeeded();
+    CommandOutput::of(import.args(packs(&home)).output().expect("runs")).succeeded();
     assert_eq!(other.snapshot_cids().len(), 2);
 }
 
@@ -125,12 +125,12 @@ fn full_disk_fails_the_copy_until_it_has_room() {
     };
     let run =
         |args: &[&str]| CommandOutput::of(disk.on(&home.command(args)).output().expect("runs"));
-    let _ = run(&["copy", "add", "disk", &home.path("disk").to_string_lossy()]).succeeded();
+    run(&["copy", "add", "disk", &home.path("disk").to_string_lossy()]).succeeded();
     let cid = export(&home, 1, 2 << 20);
     run(&["copy", &cid, "--to", "disk"]).failed(1, "free some disk space");
     home.run(&["status"]).failed(1, "no confirmed copy");
     disk.grow(8);
-    let _ = run(&["copy", "test"]).succeeded();
+    run(&["copy", "test"]).succeeded();
     restore(
         &disk.outside().to_string_lossy(),
         &Options::default(),
@@ -150,15 +150,15 @@ fn forget_releases_a_copy_only_after_its_minimum_time() {
     let foreign = packs(&home)[0].with_file_name(format!("{}.car", "0".repeat(32)));
     fs::write(&foreign, "not ours").expect("a file");
     home.ok(&["forget", &old, "--yes", "--prune"]);
-    let _ = later(29, &home, &["prune"]).succeeded();
-    let _ = later(31, &home, &["prune", "--dry-run"]).succeeded();
+    later(29, &home, &["prune"]).succeeded();
+    later(31, &home, &["prune", "--dry-run"]).succeeded();
     assert!(is_restorable(&home, &[&old]) && !home.ok(&["log", "show"]).contains("copy.release"));
-    let _ = later(31, &home, &["prune"]).succeeded();
+    later(31, &home, &["prune"]).succeeded();
     assert!(!is_restorable(&home, &[&old]) && home.ok(&["log", "show"]).contains("copy.release"));
     // The first pack has the texts that all snapshots share. The next copy leaves it out, because little of it is used.
     let newest = export(&home, 3, 1000);
     copy(&home, &newest, "disk");
-    let _ = later(31, &home, &["forget", &new, "--yes"]).succeeded();
+    later(31, &home, &["forget", &new, "--yes"]).succeeded();
     assert!(
         packs(&home)
             .iter()
@@ -269,7 +269,7 @@ fn status_fails_until_an_old_snapshot_is_repaired() {
     flip_a_byte(&home.home().join("packs/00000000.car"), false);
     assert_eq!(home.run(&["verify", &old]).code, Some(3));
     let new = export(&home, 2, 1000);
-    let _ = later(1, &home, &["verify", &new]).succeeded();
+    later(1, &home, &["verify", &new]).succeeded();
     home.run(&["status"]).failed(1, "verify --all --repair");
     home.ok(&["verify", "--all", "--repair"]);
     home.ok(&["status"]);

@@ -171,7 +171,7 @@ fn archived_files_are_reported_and_sent_again() {
 #[test]
 fn unreadable_snapshot_prevents_latest_unless_the_bucket_dates_it_earlier() {
     let home = Proxied::new("undated", &Kind::Plain);
-    let _ = home.add(&[]).succeeded();
+    home.add(&[]).succeeded();
     let old = export(&home, 1, 1000);
     copy(&home, &old, "vault");
     // This makes the next copy independent of the first.
@@ -320,7 +320,7 @@ fn uploads_and_locks_have_a_signed_md5() {
     copy(&home, &old, "vault");
     home.forget_all(&[old]);
     assert!(copies(&home)[0]["kept_until"].is_string());
-    let _ = home.add(&["--keep-at-least", "30d"]).succeeded();
+    home.add(&["--keep-at-least", "30d"]).succeeded();
     copy(&home, &new, "vault");
     home.recovers_latest();
 }
@@ -414,7 +414,7 @@ fn holder_keeps_the_profile_with_which_it_was_added() {
         "--endpoint",
         &SERVER.endpoint(),
     ]);
-    let _ = CommandOutput::of(add.env("AWS_PROFILE", "backup").output().expect("runs")).succeeded();
+    CommandOutput::of(add.env("AWS_PROFILE", "backup").output().expect("runs")).succeeded();
     copy(&home, &export(&home, 1, 1000), "vault");
     assert_eq!(states(&home), ["copied"]);
 }

@@ -318,16 +318,16 @@ fn forgotten_copy_leaves_after_its_minimum_time_and_the_grace_period() {
     let new = export(&owner, 2, 1000);
     owner.ok(&["copy", &old, &new, "--to", "lyon"]);
     // The clock of the owner is far ahead. That is no attack.
-    let _ = run_later(40, &owner, &["forget", &old, "--yes", "--prune"]).succeeded();
+    run_later(40, &owner, &["forget", &old, "--yes", "--prune"]).succeeded();
     assert_eq!(entries(&owner, "copy.release").len(), 1);
     lyon.home.ok(&["status"]);
 
     // The holder was away for a month.
     let lyon = lyon.restart(31);
-    let _ = run_later(80, &owner, &["prune"]).succeeded();
+    run_later(80, &owner, &["prune"]).succeeded();
     assert!(lyon.home.ok(&["peer", "copies"]).contains("released from"));
     let lyon = lyon.restart(37);
-    let _ = run_later(80, &owner, &["copy", "test"]).succeeded();
+    run_later(80, &owner, &["copy", "test"]).succeeded();
     lyon.assert_recovers(&owner, &[&old, &new]);
 
     let lyon = lyon.restart(39);

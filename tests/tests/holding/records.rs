@@ -136,8 +136,8 @@ fn early_forgetting_releases_nothing_and_warns_the_holder() {
     copy(&owner, &root, "lyon");
     let has_warning = || lyon.home.ok(&["status"]).contains("has forgotten all");
     assert!(!has_warning());
-    let _ = run_later(60, &owner, &["forget", &root, "--all", "--yes", "--prune"]).succeeded();
-    let _ = run_later(120, &owner, &["prune"]).succeeded();
+    run_later(60, &owner, &["forget", &root, "--all", "--yes", "--prune"]).succeeded();
+    run_later(120, &owner, &["prune"]).succeeded();
     assert_eq!(entries(&owner, "copy.release").len(), 1);
     let status = run_later(120, &owner, &["status"]);
     assert!(!status.stdout.contains("released"), "{status:#?}");

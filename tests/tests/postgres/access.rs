@@ -120,7 +120,7 @@ fn restores_owners_and_privileges_of_roles_that_exist() {
     let target = SERVER.create_database("grants target");
     let import =
         |more: &[&str]| sandbox.run(&[&["import", "latest", "--into", &target], more].concat());
-    let _ = import(&[]).succeeded();
+    import(&[]).succeeded();
     assert!(!SERVER.psql(&target, PRIVILEGES).contains("grants_"));
     import(&["--grants", "--merge"]).failed(1, "existing tables");
     let imported = import(&["--grants", "--replace", "--yes"]).succeeded();

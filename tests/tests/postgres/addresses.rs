@@ -34,7 +34,7 @@ fn every_form_names_the_same_source_and_target() {
     // The service outranks these variables.
     let elsewhere = sandbox.path("").display().to_string();
     let variables = [("PGSERVICE", "shop"), ("PGHOST", &elsewhere)];
-    let _ = run_with(&sandbox, &variables, &["export", "postgres:///forms_from"]).succeeded();
+    run_with(&sandbox, &variables, &["export", "postgres:///forms_from"]).succeeded();
     let listed = sandbox.ok(&["list", "--source", "service=shop"]);
     assert_eq!(listed.lines().count(), 5, "{listed}");
     (sandbox.run(&["export", "service=absent"]))
@@ -61,15 +61,15 @@ fn a_variable_keeps_the_password_out_of_arguments_and_files() {
         ran
     };
     let env = "env:DATABASE_URL";
-    let _ = run(&from, &["plan", "add", "nightly", env]).succeeded();
-    let _ = run(&from, &["run", "nightly"]).succeeded();
+    run(&from, &["plan", "add", "nightly", env]).succeeded();
+    run(&from, &["run", "nightly"]).succeeded();
     let listed = sandbox.ok(&["list", "--source", &SERVER.tcp_url("variable_from")]);
     assert_eq!(listed.lines().count(), 1, "{listed}");
-    let _ = run(&from, &["subject", "map", env]).succeeded();
+    run(&from, &["subject", "map", env]).succeeded();
     let erase = ["subject", "erase", "a@example.org", "--yes"];
-    let _ = run(&from, &erase).succeeded();
+    run(&from, &erase).succeeded();
     assert_eq!(SERVER.psql(&source, "SELECT id FROM users"), "2\n");
-    let _ = run(&to, &["import", "nightly", "--into", env]).succeeded();
+    run(&to, &["import", "nightly", "--into", env]).succeeded();
     assert_eq!(SERVER.psql(&target, "SELECT id FROM users"), "2\n");
     // The map stays with its database when the variable names another one.
     let other = run(&to, &["subject", "erase", "b@example.org", "--yes"]);

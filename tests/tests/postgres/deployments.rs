@@ -46,7 +46,7 @@ fn nothing_stays_in_pooled_connections() {
         let before = urls.each_ref().map(states);
         sandbox.ok(&["export", &urls[0]]);
         sandbox.ok(&["anonymize", &urls[0], "--draft"]);
-        let _ = import_latest(&sandbox, &urls[1], &["--replace", "--yes"]).succeeded();
+        import_latest(&sandbox, &urls[1], &["--replace", "--yes"]).succeeded();
         assert_eq!(urls.each_ref().map(states), before);
     }
     assert_same(&source, &target);
@@ -63,7 +63,7 @@ fn one_connection_is_enough() {
     let deep = sandbox.path(&"d".repeat(120));
     std::fs::create_dir(&deep).expect("creates");
     let variables = [("TMPDIR", deep.to_str().expect("plain"))];
-    let _ = run_with(
+    run_with(
         &sandbox,
         &variables,
         &["export", &url_of("single", &source)],
@@ -108,7 +108,7 @@ fn exports_from_a_standby_and_chooses_among_hosts() {
     ];
     assert!(!sandbox.run(&without).succeeded().stderr.contains(warning));
     let copy = primary.create_database("copy");
-    let _ = import_latest(&sandbox, &hosts("copy", "read-write"), &[]).succeeded();
+    import_latest(&sandbox, &hosts("copy", "read-write"), &[]).succeeded();
     let counts = "SELECT (SELECT count(*) FROM b), (SELECT count(*) FROM scratch)";
     assert_eq!(primary.psql(&copy, counts), "40000|0\n");
     let only_primary = format!("{}?target_session_attrs=standby", primary.tcp_url("shop"));

@@ -47,7 +47,7 @@ fn rows_keep_their_bytes() {
             "{encoding}"
         );
         SERVER.psql(&target, "TRUNCATE t");
-        let _ = import_latest(&sandbox, &target, &["--merge"]).succeeded();
+        import_latest(&sandbox, &target, &["--merge"]).succeeded();
         assert_eq!(
             SERVER.psql(&target, BYTES),
             format!("{hex}\n"),
@@ -69,7 +69,7 @@ fn names_and_comments_keep_their_bytes() {
         let sandbox = Sandbox::new();
         sandbox.ok(&["export", &source]);
         sandbox.ok(&["verify", "latest"]);
-        let _ = import_latest(&sandbox, &target, &[]).succeeded();
+        import_latest(&sandbox, &target, &[]).succeeded();
         assert_eq!(SERVER.psql(&target, BYTES), "e981e981\n", "{encoding}");
     }
 }
@@ -88,7 +88,7 @@ fn text_is_converted_if_that_loses_nothing() {
         "a,é\n€ é,x"
     );
     let unicode = SERVER.create_database("converted_unicode");
-    let _ = import_latest(&sandbox, &unicode, &[]).succeeded();
+    import_latest(&sandbox, &unicode, &[]).succeeded();
     assert_eq!(SERVER.psql(&unicode, "TABLE t"), "€ é|x\n");
     let latin = create("converted_latin", "LATIN1");
     import_latest(&sandbox, &latin, &[]).failed(1, "--encoding=WIN1252");
@@ -123,7 +123,7 @@ fn settings_of_both_databases_change_no_value() {
         settings("settings_to", "German")
     );
     let (sandbox, _, target) = exported("settings", &sql);
-    let _ = import_latest(&sandbox, &target, &[]).succeeded();
+    import_latest(&sandbox, &target, &[]).succeeded();
     let same =
         "SELECT day = '2020-01-02' AND local = day AND span = '-22 hours' AND f = 0.1::float8 + 0.2
         AND a[1] IS NULL AND a[2] = chr(92) || chr(8364) AND m = 12.34::money FROM t, days";

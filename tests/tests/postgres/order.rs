@@ -20,7 +20,7 @@ fn merge_follows_foreign_keys_and_advances_sequences() {
         INSERT INTO parent VALUES (1); INSERT INTO child VALUES (2); SELECT lo_from_bytea(7, 'seven')";
     let (sandbox, source, target) = exported("merged", &format!("{schema} {rows}"));
     SERVER.psql(&target, schema);
-    let _ = import_latest(&sandbox, &target, &["--merge"]).succeeded();
+    import_latest(&sandbox, &target, &["--merge"]).succeeded();
     assert_same(&source, &target);
     SERVER.psql(
         &target,
@@ -49,7 +49,7 @@ fn views_are_refreshed_by_their_owners_and_event_triggers_come_last() {
          CREATE FUNCTION note() RETURNS event_trigger LANGUAGE plpgsql AS 'BEGIN INSERT INTO public.fired VALUES (tg_tag); END';
          CREATE EVENT TRIGGER note ON ddl_command_end EXECUTE FUNCTION note(); COMMENT ON EVENT TRIGGER note IS 'x'",
     );
-    let _ = import_latest(&sandbox, &target, &["--grants"]).succeeded();
+    import_latest(&sandbox, &target, &["--grants"]).succeeded();
     assert_eq!(
         SERVER.psql(&target, "TABLE mine; TABLE fired"),
         "reporter\n"
@@ -120,7 +120,7 @@ fn the_owner_restores_beside_the_extensions_of_an_administrator() {
         "GRANT ALL ON spatial_ref_sys, topology.topology, topology.layer TO managed",
     );
     for _ in 0..2 {
-        let _ = import_latest(&sandbox, &as_owner, &["--replace", "--yes"]).succeeded();
+        import_latest(&sandbox, &as_owner, &["--replace", "--yes"]).succeeded();
     }
     let counts = "SELECT count(*) FROM spatial_ref_sys, topology.layer WHERE srid = 990001";
     assert_eq!(SERVER.psql(&target, counts), "1\n");
@@ -143,7 +143,7 @@ fn warns_if_default_privileges_open_the_tables() {
 #[test]
 fn grants_need_not_exist() {
     let (sandbox, _, target) = exported("no_grants", "CREATE EXTENSION citext");
-    let _ = import_latest(&sandbox, &target, &["--grants"]).succeeded();
+    import_latest(&sandbox, &target, &["--grants"]).succeeded();
     assert_eq!(SERVER.psql(&target, "SELECT 'a'::citext = 'A'"), "t\n");
 }
 
@@ -155,7 +155,7 @@ fn key_words_can_be_names_in_functions() {
          CREATE FUNCTION begin(begin int) RETURNS int LANGUAGE sql RETURN begin;
          CREATE FUNCTION first_start() RETURNS int LANGUAGE sql BEGIN ATOMIC SELECT begin(begin) * \"end\" AS atomic FROM shifts; END",
     );
-    let _ = import_latest(&sandbox, &target, &[]).succeeded();
+    import_latest(&sandbox, &target, &[]).succeeded();
     assert_eq!(SERVER.psql(&target, "SELECT first_start()"), "7\n");
 }
 

@@ -319,7 +319,7 @@ fn skip_damaged_restores_large_objects() {
         "--skip-damaged",
         "--trust-snapshot",
     ];
-    let _ = sandbox.run(&import).succeeded();
+    sandbox.run(&import).succeeded();
     let size = "SELECT sum(length(data)) FROM pg_largeobject";
     assert_eq!(SERVER.psql(&target, size), format!("{}\n", CHUNK * CHUNKS));
 }

@@ -91,7 +91,7 @@ fn a_failure_leaves_the_target_as_it_was() {
         let old = state(&target);
         import_latest(&sandbox, &closed, &["--replace", "--yes"]).failed(1, "other.z");
         assert_eq!(state(&target), old);
-        let _ = import_latest(&sandbox, &target, &["--replace", "--yes", "--grants"]).succeeded();
+        import_latest(&sandbox, &target, &["--replace", "--yes", "--grants"]).succeeded();
         assert_same(&source, &target);
         assert_eq!(
             SERVER.psql(
@@ -121,7 +121,7 @@ fn range_types_move_without_their_constructors() {
     let closed = format!("{target}?options=-c%20gate.closed%3Don");
     import_latest(&sandbox, &closed, &["--replace", "--yes"]).failed(1, "other.z");
     assert_eq!(state(&target), old);
-    let _ = import_latest(&sandbox, &target, &["--replace", "--yes"]).succeeded();
+    import_latest(&sandbox, &target, &["--replace", "--yes"]).succeeded();
     assert_same(&source, &target);
     assert_eq!(
         SERVER.psql(&target, "SELECT new_span(1, 2) = new_span FROM spans"),
@@ -173,7 +173,7 @@ fn after_a_kill_the_old_data_is_in_place_and_only_the_staging_goes() {
     SERVER.psql(&target, "UPDATE t1 SET c = 'written'");
     kill_at_gate(&["--replace", "--yes"]);
     assert_eq!(SERVER.psql(&target, "SELECT c FROM t1"), "written\n");
-    let _ = import_latest(&sandbox, &target, &["--replace", "--yes"]).succeeded();
+    import_latest(&sandbox, &target, &["--replace", "--yes"]).succeeded();
     assert_same(&source, &target);
 }
 
@@ -189,7 +189,7 @@ fn restores_5000_tables_with_the_default_number_of_locks() {
     );
     let sandbox = Sandbox::new();
     sandbox.ok(&["export", &source]);
-    let _ = import_latest(&sandbox, &target, &[]).succeeded();
+    import_latest(&sandbox, &target, &[]).succeeded();
     let counts =
         "SELECT count(*), (SELECT id FROM t5000) FROM pg_indexes WHERE schemaname = 'public'";
     assert_eq!(server.psql(&target, counts), "5000|1\n");

@@ -77,7 +77,7 @@ impl Lab {
             .args(line.split(' '))
             .current_dir(self.sandbox.path(""))
             .output();
-        let _ = CommandOutput::of(ran.expect("runs")).succeeded();
+        CommandOutput::of(ran.expect("runs")).succeeded();
     }
 
     fn serve_files(&self, certificates: &[&str], key: &str) {
@@ -104,7 +104,7 @@ fn each_mode_connects_as_in_libpq() {
         assert_eq!(lab.export(parameters).code, Some(0), "{parameters}");
     }
     let system = [("SSL_CERT_FILE", "ca.crt"), ("PGSSLROOTCERT", "system")];
-    let _ = lab.run(&system, &["export", &lab.address("")]).succeeded();
+    lab.run(&system, &["export", &lab.address("")]).succeeded();
 
     fs::write(lab.sandbox.path("other.crt"), Authority::new("ca").pem()).expect("writes");
     for (parameters, cause) in [
@@ -173,16 +173,14 @@ fn takes_client_certificates_and_those_of_the_manual_of_postgres() {
     lab.export("user=certified sslmode=require")
         .failed(1, "requires a valid client certificate");
     let certified = "user=certified sslmode=require sslcert=client.crt";
-    let _ = lab
-        .export(&format!(
-            "{certified} sslkey=client.key sslcertmode=require"
-        ))
-        .succeeded();
+    lab.export(&format!(
+        "{certified} sslkey=client.key sslcertmode=require"
+    ))
+    .succeeded();
     lab.openssl("pkcs8 -topk8 -in client.key -out locked.key -passout pass:sesame");
     lab.export(&format!("{certified} sslkey=locked.key"))
         .failed(1, "sslpassword");
-    let _ = lab
-        .export(&format!("{certified} sslkey=locked.key sslpassword=sesame"))
+    lab.export(&format!("{certified} sslkey=locked.key sslpassword=sesame"))
         .succeeded();
 
     // The certificate is its own authority, and has its name only in the subject.
@@ -192,8 +190,7 @@ fn takes_client_certificates_and_those_of_the_manual_of_postgres() {
     ));
     lab.serve_files(&["own.crt"], "own.key");
     let full = "user=scram sslmode=verify-full channel_binding=require";
-    let _ = lab
-        .export(&format!("{full} host=own.test sslrootcert=own.crt"))
+    lab.export(&format!("{full} host=own.test sslrootcert=own.crt"))
         .succeeded();
     lab.export(&format!("{full} host=own.test sslrootcert=ca.crt"))
         .failed(1, "not signed by a trusted");
@@ -208,8 +205,7 @@ fn takes_client_certificates_and_those_of_the_manual_of_postgres() {
         ));
     }
     lab.serve_files(&["old.crt"], "old.key");
-    let _ = lab
-        .export(&format!("{full} host=old.test sslrootcert=own.crt"))
+    lab.export(&format!("{full} host=old.test sslrootcert=own.crt"))
         .succeeded();
     lab.export(&format!("{full} host=own.test sslrootcert=own.crt"))
         .failed(1, "it is for: old.test");
@@ -257,7 +253,7 @@ fn follows_lists_of_revoked_certificates() {
     authority("middle", "-gencrl -out middle.crl");
     authority("root", "-gencrl -out root.crl");
     join(["middle.crl", "root.crl"], "all.crl");
-    let _ = export("all.crl").succeeded();
+    export("all.crl").succeeded();
     export("middle.crl").failed(1, "cannot be checked for revocation");
     authority("root", "-revoke middle.crt");
     authority("root", "-gencrl -out root.crl");
@@ -274,7 +270,7 @@ fn follows_lists_of_revoked_certificates() {
         .command(&["run", "p"])
         .current_dir(lab.sandbox.home())
         .output();
-    let _ = CommandOutput::of(elsewhere.expect("runs")).succeeded();
+    CommandOutput::of(elsewhere.expect("runs")).succeeded();
 }
 
 #[test]
@@ -287,11 +283,10 @@ fn exports_and_restores_version_18_over_direct_tls() {
          GRANT SELECT ON virtual TO scram; ALTER ROLE scram SET transaction_timeout = '1min'",
     );
     let secure = "user=scram sslmode=verify-full sslrootcert=ca.crt sslnegotiation=direct";
-    let _ = lab.export(secure).succeeded();
+    lab.export(secure).succeeded();
     let copy = lab.server.create_database_with("copy", "OWNER scram");
     let into = lab.address(&format!("{secure} dbname=copy"));
-    let _ = lab
-        .run(&[], &["import", "latest", "--into", &into])
+    lab.run(&[], &["import", "latest", "--into", &into])
         .succeeded();
     let rows = "SELECT (SELECT sum(a) FROM t), (SELECT b FROM virtual)";
     assert_eq!(lab.server.psql(&copy, rows), "1250025000|8\n");

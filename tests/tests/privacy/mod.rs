@@ -69,7 +69,7 @@ impl Service {
             "import {} --source {name} --into {target}",
             made.succeeded().stdout
         );
-        let _ = run(&self.sandbox, &import).succeeded();
+        run(&self.sandbox, &import).succeeded();
         target
     }
 }

@@ -257,9 +257,9 @@ fn refuses_a_person_as_the_header() {
     write(&sandbox, "rules.toml", rules);
     let command = "anonymize csv:t.csv --rules rules.toml";
     run(&sandbox, command).failed(1, "name of a person");
-    let _ = run(&sandbox, &format!("{command} --header")).succeeded();
+    run(&sandbox, &format!("{command} --header")).succeeded();
     write(&sandbox, "t.csv", "Produit,France,Paris\nVis,2,3\n");
-    let _ = run(&sandbox, "anonymize csv:t.csv --draft").succeeded();
+    run(&sandbox, "anonymize csv:t.csv --draft").succeeded();
 }
 
 #[test]

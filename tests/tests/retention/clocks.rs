@@ -31,7 +31,7 @@ fn a_clock_that_is_ahead_deletes_nothing() {
 
         // With the right time, nobody has to accept anything.
         machine.night(3);
-        let _ = machine.at(3, &["status"]).succeeded();
+        machine.at(3, &["status"]).succeeded();
         assert!(machine.listed().contains(&made[1]), "{rules:?}");
         machine.at(40, &["status"]).failed(1, "too old");
         let later = [5, 6, 7].map(|day| machine.night(day));
@@ -55,7 +55,7 @@ fn a_clock_that_is_behind_deletes_nothing() {
     }
     let right = machine.night(5);
     assert_eq!(machine.listed(), [&made[1..], &[right]].concat());
-    let _ = machine.at(5, &["status"]).succeeded();
+    machine.at(5, &["status"]).succeeded();
 }
 
 #[test]
@@ -68,8 +68,8 @@ fn a_first_run_in_the_future_fails_the_status_until_the_time_is_confirmed() {
     assert!(ran.stdout.contains("exported in the future"), "{ran:?}");
     machine.night(40);
     machine.at(40, &["status"]).failed(1, "wrong clock");
-    let _ = machine.at(41, &["run", "n", "--accept-gap"]).succeeded();
-    let _ = machine.at(41, &["status"]).succeeded();
+    machine.at(41, &["run", "n", "--accept-gap"]).succeeded();
+    machine.at(41, &["status"]).succeeded();
     let last = machine.night(42);
     assert_eq!(machine.listed(), [last]);
 }
@@ -93,7 +93,7 @@ fn an_outage_keeps_everything_until_it_is_accepted() {
         "{ran:?}"
     );
     assert_eq!(machine.listed().len(), 5);
-    let _ = machine
+    machine
         .at(31, &[&forget[..], &["--yes"]].concat())
         .succeeded();
     assert_eq!(machine.listed().len(), 2);
@@ -109,7 +109,7 @@ fn latest_follows_the_exports_in_whatever_order_they_arrive() {
         origin.write("name", name);
         let car = other.sandbox.path(name);
         let (to, car) = (recipients.to_string_lossy(), car.to_string_lossy());
-        let _ = origin
+        origin
             .at(day, &["export", "src", "--to", &to, "--car", &car])
             .succeeded();
     };
@@ -122,7 +122,7 @@ fn latest_follows_the_exports_in_whatever_order_they_arrive() {
         (3, "future", "future"),
         (6, "newest", "newest"),
     ] {
-        let _ = other.at(day, &["car", "import", name]).succeeded();
+        other.at(day, &["car", "import", name]).succeeded();
         assert_eq!(other.sandbox.ok(&["dump", "latest", "name"]), latest);
     }
     assert_eq!(other.sandbox.ok(&["dump", "latest~3", "name"]), "old");

@@ -69,7 +69,7 @@ impl Machine {
         fs::remove_dir_all(self.sandbox.home()).expect("deletes");
         let recover = ["recover", "--from", "./usb", "-i", "key"];
         let args = [&recover[..], &["--new-home", "--name", "usb"]].concat();
-        let _ = self.at(day, &args).succeeded();
+        self.at(day, &args).succeeded();
         self.add_plan(rules);
     }
 

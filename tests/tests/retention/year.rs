@@ -85,8 +85,8 @@ fn the_last_good_state_before_each_incident_is_restorable_after_it() {
 
     // Caution must not keep everything for ever.
     let accept = ["run", "n", "--accept-gap"];
-    let _ = year.machine.at(year.day, &accept).succeeded();
-    let _ = year.machine.at(year.day, &["status"]).succeeded();
+    year.machine.at(year.day, &accept).succeeded();
+    year.machine.at(year.day, &["status"]).succeeded();
     let listed = year.machine.listed();
     let kept = made.iter().filter(|(cid, _)| listed.contains(cid)).count();
     assert!(kept <= 13, "{kept} of {}", made.len());
@@ -165,7 +165,7 @@ impl Year {
         assert_eq!(dumped.stdout, *state);
         let recover = ["recover", cid, "--from", "./usb", "-i", "key"];
         let args = [&recover[..], &["--into", "out", "--home", "nowhere"]].concat();
-        let _ = machine.at(day, &args).succeeded();
+        machine.at(day, &args).succeeded();
         let out = machine.sandbox.path("out");
         assert_eq!(
             fs::read_to_string(out.join("state")).expect("reads"),

@@ -82,7 +82,7 @@ fn draft_has_the_references_and_secrets_of_the_map_in_the_home() {
     let sql = "CREATE TABLE users (id int PRIMARY KEY, email text); CREATE TABLE things (id int PRIMARY KEY, whose int, door int);
         INSERT INTO users VALUES (1, 'z@corp.test'); INSERT INTO things VALUES (1, 1, 482913)";
     sqlite(&sandbox, "a.db", sql);
-    let _ = run(
+    run(
         &sandbox,
         "subject map sqlite:a.db --reference things.whose=users.id",
     )

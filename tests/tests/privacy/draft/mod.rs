@@ -46,7 +46,7 @@ impl Drafted {
             draft.stderr,
             made.stderr
         );
-        let _ = run(&sandbox, &format!("import {} --into {copy}", made.stdout)).succeeded();
+        run(&sandbox, &format!("import {} --into {copy}", made.stdout)).succeeded();
         Self {
             original,
             rules: draft.stdout,

@@ -38,7 +38,7 @@ fn conditions_select_the_same_rows_in_both_engines() {
         "{}",
         made.stderr
     );
-    let _ = run(&sandbox, "import a --into sqlite:b.db").succeeded();
+    run(&sandbox, "import a --into sqlite:b.db").succeeded();
     assert_eq!(sqlite(&sandbox, "b.db", QUERY), EXPECTED);
 }
 

@@ -37,12 +37,12 @@ fn real_libraries_accept_the_new_password_in_each_format() {
         "rules/rules.toml",
         &format!("tables.users.password = {{ {RULE} }}"),
     );
-    let _ = run(
+    run(
         &sandbox,
         "anonymize sqlite:a.db --rules rules/rules.toml --tag a",
     )
     .succeeded();
-    let _ = run(&sandbox, "import a --into sqlite:b.db").succeeded();
+    run(&sandbox, "import a --into sqlite:b.db").succeeded();
     assert_eq!(python("verify"), "24\n");
 }
 
@@ -70,7 +70,7 @@ fn locked_accounts_stay_locked_and_nothing_shows_the_password() {
     }
     let report = |name: &str| fs::read_to_string(service.sandbox.path(name)).expect("exists");
     write(&service.sandbox, "password.txt", "another");
-    let _ = service
+    service
         .anonymize(&rules, "DB --report other.json")
         .succeeded();
     write(&service.sandbox, "password.txt", PASSWORD);

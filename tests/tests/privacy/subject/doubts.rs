@@ -56,7 +56,7 @@ fn workbook_leaves_out_erased_persons() {
         let line = format!("dump {old} --format xlsx {arguments}");
         let file = fs::File::create(sandbox.path("app.xlsx")).expect("creates");
         let mut dump = sandbox.command(&line.split_whitespace().collect::<Vec<_>>());
-        let _ = CommandOutput::of(dump.stdout(file).output().expect("runs")).succeeded();
+        CommandOutput::of(dump.stdout(file).output().expect("runs")).succeeded();
         let xml = python::run(&sandbox.path(""), &sandbox.path(""), read, &[]);
         assert!(xml.contains("alice@x.org"), "{line}");
         assert_eq!(xml.contains("bob@x.org"), has_bob, "{line}");

@@ -167,7 +167,7 @@ fn foreign_key_of_one_partition_counts_for_its_table() {
         );
         let (said, _) = propose(&sandbox, &url);
         assert_eq!(rule_of(&said, "fees"), "rows of persons, via user_id");
-        let _ = run(&sandbox, "subject erase nia@home.test --yes").succeeded();
+        run(&sandbox, "subject erase nia@home.test --yes").succeeded();
         assert_eq!(SERVER.psql(&url, "SELECT user_id FROM fees").trim(), "2");
     }
 }
@@ -251,7 +251,7 @@ fn proven_address_in_a_table_of_its_own_names_its_person() {
         map.contains("names-owner = true\nverified = \"verified\""),
         "{map}"
     );
-    let _ = run(&sandbox, "subject erase nia@work.test --yes").succeeded();
+    run(&sandbox, "subject erase nia@work.test --yes").succeeded();
     let left = "SELECT email FROM users; SELECT user_id FROM email_addresses; SELECT email FROM newsletter";
     assert_eq!(
         sqlite(&sandbox, "app.sqlite", left),

@@ -81,7 +81,7 @@ fn secrets_of_parents_get_a_warning_that_does_not_fail_a_plan() {
         "CREATE TABLE users (id INT PRIMARY KEY, password TEXT); INSERT INTO users VALUES (1, 'hash');
         CREATE TABLE memberships (org_id INT, user_id INT REFERENCES users); INSERT INTO memberships VALUES (1, 1), (2, 1)",
     );
-    let _ = run(&sandbox, "plan add one sqlite:a.db --tenant org_id=1").succeeded();
+    run(&sandbox, "plan add one sqlite:a.db --tenant org_id=1").succeeded();
     let made = run(&sandbox, "run one").succeeded();
     assert!(
         made.stderr.contains("secrets in users.password"),

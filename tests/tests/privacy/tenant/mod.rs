@@ -104,7 +104,7 @@ fn snapshot_of_a_tenant_restores_with_recover_sh_and_as_plain_files() {
         .args(["-c", &script])
         .current_dir(service.sandbox.path("folder"))
         .output();
-    let _ = CommandOutput::of(recovered.expect("runs")).succeeded();
+    CommandOutput::of(recovered.expect("runs")).succeeded();
     assert_has_only_tenant_2(&service, &target);
 }
 

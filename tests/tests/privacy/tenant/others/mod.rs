@@ -28,7 +28,7 @@ fn assert_tells_nothing(service: &Service, made: &CommandOutput) {
         .args(["recover.sh", "../home/identity.txt", "out"])
         .current_dir(service.sandbox.path(cid))
         .output();
-    let _ = CommandOutput::of(recovered.expect("runs")).succeeded();
+    CommandOutput::of(recovered.expect("runs")).succeeded();
     let out = service.sandbox.path(&format!("{cid}/out"));
     let files = tree(&out)
         .into_keys()
