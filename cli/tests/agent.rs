@@ -178,7 +178,7 @@ fn private_network_rejects_nodes_without_its_key() {
     let homes = homes(3);
     let key = |digit: &str| format!("/key/swarm/psk/1.0.0/\n/base16/\n{}\n", digit.repeat(64));
     for (home, digit) in homes.iter().zip(["5", "5", "6"]) {
-        std::fs::write(home.path("swarm.key"), key(digit)).expect("writes");
+        home.write("swarm.key", key(digit));
     }
     let with_key = &["--swarm-key", "swarm.key"][..];
     let server = RunningAgent::start(&homes[0], with_key);
@@ -281,7 +281,7 @@ fn ten_concurrent_commands_do_not_block_each_other() {
     let agent = RunningAgent::start(home, &[]);
     write_tree(&home.path("tree"));
     let root = home.ok(&["export", "tree"]);
-    std::fs::write(home.path("tree/three.txt"), "three\n").expect("writes");
+    home.write("tree/three.txt", "three\n");
     let car = |n: usize| format!("{n}.car");
     let cars: Vec<String> = (0..4).map(car).collect();
     let mut all: Vec<Vec<&str>> = vec![vec!["export", "tree"]];
@@ -324,8 +324,7 @@ fn killed_agent_or_command_damages_neither_the_other_nor_the_store() {
     let large: Vec<u8> = (0..16_u32 << 20)
         .flat_map(|n| n.wrapping_mul(0x9E37_79B9).to_le_bytes())
         .collect();
-    std::fs::create_dir(home.path("large")).expect("creates");
-    std::fs::write(home.path("large/file"), large).expect("writes");
+    home.write("large/file", large);
     let export = || {
         home.command(&["export", "large"])
             .stdout(std::process::Stdio::piped())
@@ -351,7 +350,7 @@ fn killed_agent_or_command_damages_neither_the_other_nor_the_store() {
     let root = String::from_utf8(output.stdout).expect("a CID");
     home.ok(&["verify", root.trim_end()]);
     let agent = RunningAgent::start(home, &[]);
-    std::fs::write(home.path("tree/three.txt"), "three\n").expect("writes");
+    home.write("tree/three.txt", "three\n");
     let second = home.ok(&["export", "tree"]);
     home.ok(&["verify", &second]);
     agent.stop();
@@ -362,7 +361,7 @@ fn shared_noise(home: &Sandbox) -> String {
     let noise: Vec<u8> = (0..1u32 << 20)
         .flat_map(|n| (n.wrapping_mul(0x9E37_79B9) ^ n >> 7).to_le_bytes())
         .collect();
-    std::fs::write(home.path("noise"), noise).expect("writes");
+    home.write("noise", noise);
     let root = home.ok(&["export", "noise"]);
     home.ok(&["share", &root, "--with", "public"]);
     root

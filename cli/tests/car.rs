@@ -40,7 +40,7 @@ fn write_pack<'a>(sandbox: &Sandbox, name: &str, blocks: impl IntoIterator<Item 
 fn salvages_snapshots_from_the_packs_of_a_home() {
     let sandbox = Sandbox::empty();
     let (first, _) = exported_blocks(&sandbox);
-    fs::write(sandbox.path("data/new"), "new").expect("writes");
+    sandbox.write("data/new", "new");
     let second = sandbox.ok(&["export", "data"]);
     let pack = sandbox.home().join("packs/00000000.car");
     sandbox.ok(&["--home", "new", "init"]);
@@ -75,7 +75,7 @@ fn lists_a_snapshot_once_all_of_its_files_are_imported() {
         let ran = sandbox
             .run(&["--home", home, "car", "import", before])
             .exited(3, problem);
-        assert!(ran.stderr.contains("after 7 days"), "{ran:?}");
+        ran.assert_stderr_has("after 7 days");
         assert_eq!(sandbox.ok(&["--home", home, "list"]), "");
         assert_eq!(sandbox.ok(&["--home", home, "car", "import", after]), cid);
         assert!(sandbox.ok(&["--home", home, "list"]).starts_with(&cid));
@@ -121,11 +121,7 @@ fn import_rejects_a_malformed_snapshot() {
 #[test]
 fn rejects_files_that_are_not_cars() {
     let sandbox = Sandbox::new();
-    std::fs::write(
-        sandbox.path("text.car"),
-        "this is no CAR at all, only text\n",
-    )
-    .expect("writes");
+    sandbox.write("text.car", "this is no CAR at all, only text\n");
     for args in [
         &["car", "import", "text.car"][..],
         &["verify", "text.car"],
@@ -198,17 +194,17 @@ fn verify_checks_the_folder_of_a_snapshot() {
 #[test]
 fn verify_names_the_type_of_unverifiable_files() {
     let sandbox = Sandbox::new();
-    fs::write(sandbox.path("one"), "text").expect("writes");
+    sandbox.write("one", "text");
     let erasable = sandbox.ok(&["export", "one", "--mode", "erasable"]);
     sandbox.ok(&["get", &erasable, "folder", "--capsule", "capsule.age"]);
     let print = |args: &[&str], file: &str| {
-        fs::write(sandbox.path(file), sandbox.ok(args)).expect("writes");
+        sandbox.write(file, sandbox.ok(args));
     };
     let address = ["--address", &loopback::closed_multiaddr()];
     print(&[&["peer", "invite"][..], &address].concat(), "invite.txt");
     print(&["log", "vkey"], "vkey.txt");
-    fs::write(sandbox.path("policy.txt"), "quorum none\n").expect("writes");
-    fs::write(sandbox.path("shop.sqlite"), "SQLite format 3\0").expect("writes");
+    sandbox.write("policy.txt", "quorum none\n");
+    sandbox.write("shop.sqlite", "SQLite format 3\0");
     fs::create_dir(sandbox.path("empty")).expect("creates");
     let home = sandbox.home();
     let home = home.to_str().expect("UTF-8");
@@ -229,7 +225,7 @@ fn verify_names_the_type_of_unverifiable_files() {
         );
     }
     let recipients = format!("{home}/recipients.txt");
-    fs::write(sandbox.path("wrong-policy.txt"), "witness mine x\n").expect("writes");
+    sandbox.write("wrong-policy.txt", "witness mine x\n");
     for (file, what, command) in [
         ("invite.txt", "an invite", "souverain peer add"),
         (
@@ -293,7 +289,7 @@ fn import_ignores_blocks_with_other_hash_functions() {
     let (head, hash, bytes) = ([0x01, 0x55, 0x1e, 0x20], [7; 32], b"else");
     car.push((head.len() + hash.len() + bytes.len()) as u8);
     car.extend([&head[..], &hash, bytes].concat());
-    fs::write(sandbox.path("one.car"), car).expect("writes");
+    sandbox.write("one.car", car);
     sandbox.ok(&["--home", "other", "init"]);
     let imported = sandbox.ok(&["--home", "other", "car", "import", "one.car"]);
     assert!(imported.contains(&cid), "{imported}");

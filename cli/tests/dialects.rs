@@ -15,12 +15,8 @@ const PEOPLE: &str = "Durand,c.durand@example.test\nMoreau,l.moreau@example.test
 
 fn sandbox(csv: &[u8]) -> Sandbox {
     let sandbox = Sandbox::new();
-    write(&sandbox, "t.csv", csv);
+    sandbox.write("t.csv", csv);
     sandbox
-}
-
-fn write(sandbox: &Sandbox, name: &str, bytes: &[u8]) {
-    fs::write(sandbox.path(name), bytes).expect("writes");
 }
 
 fn rows(sandbox: &Sandbox) -> String {
@@ -88,19 +84,14 @@ fn a_workbook_gets_advice() {
 fn no_row_passes_masking_as_names_of_columns() {
     let sandbox = sandbox(PEOPLE.as_bytes());
     let exported = sandbox.run(&["export", "csv:t.csv"]).succeeded();
-    assert!(
-        exported
-            .stderr
-            .contains("looks like data; pass `--no-header`"),
-        "{exported:?}"
-    );
+    exported.assert_stderr_has("looks like data; pass `--no-header`");
     let refused = sandbox
         .run(&["anonymize", "csv:t.csv", "--draft"])
         .exited(1, "`--no-header`");
     assert!(!format!("{refused:?}").contains("durand"), "{refused:?}");
 
     let rules = b"[tables.t]\ncolumn_1 = 'hash'\ncolumn_2 = 'hash'\n";
-    write(&sandbox, "rules.toml", rules);
+    sandbox.write("rules.toml", rules);
     let mask = ["anonymize", "csv:t.csv", "--rules", "rules.toml"];
     sandbox.ok(&[&mask[..], &["--no-header"]].concat());
     let headless = rows(&sandbox);
@@ -109,7 +100,7 @@ fn no_row_passes_masking_as_names_of_columns() {
 
     // Neither line ends of CR nor a title hide a person from the rules.
     let saved = format!("Clients de Durand,\n,\ncolumn_1,column_2\n{PEOPLE}").replace('\n', "\r");
-    write(&sandbox, "t.csv", saved.as_bytes());
+    sandbox.write("t.csv", saved.as_bytes());
     sandbox.ok(&mask);
     assert_eq!(rows(&sandbox), headless);
     assert!(!sandbox.ok(&["show", "latest", "--json"]).contains("Durand"));
@@ -127,11 +118,7 @@ fn masking_refuses_a_doubtful_header_also_in_a_snapshot() {
             .contains("C001")
     );
 
-    write(
-        &sandbox,
-        "t.csv",
-        b"Dossier de Xavo;Secret\nnom;ville\nRoux;Paris\n",
-    );
+    sandbox.write("t.csv", b"Dossier de Xavo;Secret\nnom;ville\nRoux;Paris\n");
     let _ = (sandbox.run(&["anonymize", "csv:t.csv", "--draft"]))
         .exited(1, "`--skip-lines 1 --separator ';'`");
 }
@@ -149,7 +136,7 @@ fn a_plan_warns_once_of_another_dialect() {
         (b"nom;prix\nRoux;2\n", false),
         (EXCEL, true),
     ] {
-        write(&sandbox, "t.csv", csv);
+        sandbox.write("t.csv", csv);
         let ran = sandbox.run(&["run", "p"]).succeeded();
         assert_eq!(
             ran.stderr.contains("another dialect than in the last run"),

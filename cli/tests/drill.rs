@@ -61,10 +61,7 @@ pub(crate) fn failure(output: &CommandOutput, code: i32, text: &str) -> Vec<Valu
 }
 
 pub(crate) fn last_entry(sandbox: &Sandbox) -> Value {
-    let entries = sandbox
-        .run(&["log", "show", "--json"])
-        .succeeded()
-        .objects();
+    let entries = sandbox.objects(&["log", "show", "--json"]);
     entries
         .into_iter()
         .rfind(|entry| entry["action"] == "drill")
@@ -79,7 +76,7 @@ fn restores_twice_names_differences_and_logs_a_signed_statement() {
         "UPDATE orders SET item = 'x' WHERE id = 1; DELETE FROM orders WHERE id = 2;
         INSERT INTO orders VALUES (4, 'salt'); INSERT INTO notes VALUES ('canary-4711')",
     );
-    fs::write(sandbox.path("files/one.txt"), "uno\n").expect("writes");
+    sandbox.write("files/one.txt", "uno\n");
     let checks = [
         "--check-sql",
         "SELECT count(*) = 3 FROM orders",
@@ -148,13 +145,9 @@ fn restores_twice_names_differences_and_logs_a_signed_statement() {
             .ok(&["verify", &file])
             .contains("no copy outside the home was tested")
     );
-    let text = fs::read_to_string(sandbox.path(&file)).expect("reads");
+    let text = sandbox.read(&file);
     assert!(!text.contains("canary") && !text.contains("one.txt"));
-    fs::write(
-        sandbox.path(&file),
-        text.replace("\"objects\": 7", "\"objects\": 8"),
-    )
-    .expect("writes");
+    sandbox.write(&file, text.replace("\"objects\": 7", "\"objects\": 8"));
     sandbox
         .run(&["verify", &file])
         .exited(3, "cannot verify the statement");
@@ -236,7 +229,7 @@ fn blocks_providers_and_counts_the_price_of_the_others() {
             sandbox.path(name)
         );
     }
-    fs::write(sandbox.path("home/places.toml"), places).expect("writes");
+    sandbox.write("home/places.toml", places);
     let args = [
         "latest",
         "-i",
@@ -274,13 +267,9 @@ fn blocks_providers_and_counts_the_price_of_the_others() {
 #[test]
 fn needs_no_home_and_compares_plain_tables() {
     let (sandbox, _) = exported(&[]);
-    fs::write(sandbox.path("a.csv"), "id,name\n1,\"A, B\"\n2,\n3,\"\"\n").expect("writes");
-    fs::write(
-        sandbox.path("b.jsonl"),
-        "{\"a\": 1}\n{\"b\":[2.50],\"a\":null}\n",
-    )
-    .expect("writes");
-    fs::write(sandbox.path("c.json"), "[{\"a\":\"\\u00e9\"},{}]").expect("writes");
+    sandbox.write("a.csv", "id,name\n1,\"A, B\"\n2,\n3,\"\"\n");
+    sandbox.write("b.jsonl", "{\"a\": 1}\n{\"b\":[2.50],\"a\":null}\n");
+    sandbox.write("c.json", "[{\"a\":\"\\u00e9\"},{}]");
     let sources = ["csv:a.csv", "jsonl:b.jsonl", "json:c.json", "files/one.txt"];
     let root = sandbox.ok(&[&["export", "--mode", "erasable"], &sources[..]].concat());
     let own = result(&drill(&sandbox, &["latest", "-i", "key.txt"]).succeeded());
@@ -313,7 +302,7 @@ fn needs_no_home_and_compares_plain_tables() {
 #[test]
 fn hands_recover_sh_the_keys_that_a_passphrase_protects() {
     let (sandbox, _) = exported(&[]);
-    fs::write(sandbox.path("words"), "correct horse battery staple").expect("writes");
+    sandbox.write("words", "correct horse battery staple");
     sandbox.ok(&[
         "export",
         "files/one.txt",

@@ -7,8 +7,8 @@ use std::{
     time::Instant,
 };
 
-use serde_json::{Value, json};
-use souverain_tests::child;
+use serde_json::json;
+use souverain_tests::{child, program::of_type};
 
 use crate::souverain::{Sandbox, damage_block_of, noise};
 
@@ -19,9 +19,8 @@ const ERASABLE: [&str; 3] = ["export", "--mode", "erasable"];
 fn three_snapshots(options: &[&str]) -> (Sandbox, Vec<String>) {
     let sandbox = Sandbox::new();
     sandbox.ok(&["init", "--home", "friend"]);
-    fs::write(sandbox.path("words"), "correct horse battery staple").expect("writes");
-    fs::create_dir(sandbox.path("files")).expect("creates");
-    fs::write(sandbox.path("files/noise"), noise(2 << 20)).expect("writes");
+    sandbox.write("words", "correct horse battery staple");
+    sandbox.write("files/noise", noise(2 << 20));
     let database = rusqlite::Connection::open(sandbox.path("shop.db")).expect("opens");
     let fill = format!(
         "CREATE TABLE t (id INTEGER PRIMARY KEY, name);
@@ -41,18 +40,10 @@ fn three_snapshots(options: &[&str]) -> (Sandbox, Vec<String>) {
 }
 
 fn listed(sandbox: &Sandbox) -> Vec<String> {
-    let objects = sandbox.run(&["list", "--json"]).succeeded().objects();
+    let objects = sandbox.objects(&["list", "--json"]);
     objects
         .iter()
         .filter_map(|one| Some(one["cid"].as_str()?.to_owned()))
-        .collect()
-}
-
-fn of_type(objects: &[Value], kind: &str) -> Vec<Value> {
-    objects
-        .iter()
-        .filter(|one| one["type"] == kind)
-        .cloned()
         .collect()
 }
 
@@ -175,8 +166,8 @@ fn no_remaining_key_opens_any_copy_under_an_old_cid() {
         "the copies share their segments"
     );
     let keys = ["keys", "home/identity.txt", "friend/identity.txt"];
-    let keys = keys.map(|file| fs::read_to_string(sandbox.path(file)).expect("reads"));
-    fs::write(sandbox.path("keys"), keys.concat()).expect("writes");
+    let keys = keys.map(|file| sandbox.read(file));
+    sandbox.write("keys", keys.concat());
     assert!(
         old_files
             .iter()
@@ -214,7 +205,7 @@ fn erases_a_snapshot_that_was_forgotten_earlier_and_keeps_the_passphrase() {
     let forgotten = sandbox
         .run(&["forget", &old[0], &old[1], "--yes", "--prune"])
         .succeeded();
-    assert!(forgotten.stderr.contains("--erase"));
+    forgotten.assert_stderr_has("--erase");
     let erase = ["forget", &old[0], "--erase", "--yes", "--prune"];
     let erased = sandbox.run(&[&erase[..], &key].concat()).succeeded();
     assert!(old.iter().all(|root| {

@@ -52,7 +52,7 @@ fn exports_to_car_without_a_home() {
     };
     let output = ran("-").stdout(Stdio::piped()).output().expect("runs");
     assert!(output.status.success(), "{output:?}");
-    fs::write(sandbox.path("piped.car"), &output.stdout).expect("writes");
+    sandbox.write("piped.car", &output.stdout);
     let to_file = CommandOutput::of(ran("file.car").output().expect("runs")).succeeded();
     assert!(to_file.stdout.starts_with("bafybei"), "{to_file:?}");
     assert!(!sandbox.path("nobody").exists());
@@ -68,7 +68,7 @@ fn exports_to_car_without_a_home() {
 #[test]
 fn passphrase_decrypts_its_snapshot() {
     let sandbox = sandbox_with_tree();
-    fs::write(sandbox.path("secret"), "correct horse\n").expect("writes");
+    sandbox.write("secret", "correct horse\n");
     let cid = sandbox.ok(&["export", "tree", "--passphrase-file", "secret"]);
     let hint = "Hint: set SOUVERAIN_PASSPHRASE or pass `--passphrase-file FILE`";
     for verb in ["show", "verify"] {
@@ -82,7 +82,7 @@ fn passphrase_decrypts_its_snapshot() {
         .env("SOUVERAIN_PASSPHRASE", "correct horse")
         .output();
     assert!(shown.expect("runs").status.success());
-    fs::write(sandbox.path("wrong"), "battery\n").expect("writes");
+    sandbox.write("wrong", "battery\n");
     sandbox
         .run(&["show", &cid, "--passphrase-file", "wrong"])
         .exited(1, "wrong passphrase for")
@@ -123,7 +123,7 @@ fn unreadable_files_fail_the_export_or_are_skipped() {
     fs::set_permissions(&secret, fs::Permissions::from_mode(0o000)).expect("hides");
     run_unprivileged(&sandbox, &["export", "tree"]).exited(1, "--skip-unreadable");
     let ran = run_unprivileged(&sandbox, &["export", "tree", "--skip-unreadable"]).succeeded();
-    assert!(ran.stderr.contains("Warning: "), "{ran:?}");
+    ran.assert_stderr_has("Warning: ");
 }
 
 #[test]
@@ -132,7 +132,7 @@ fn warns_of_password_in_arguments_without_repeating_it() {
     let url = format!("postgres://me:hunter2@{}/db", loopback::closed());
     let ran = sandbox.run(&["export", &url]);
     assert_eq!(ran.code, Some(1), "{ran:?}");
-    assert!(ran.stderr.contains("Warning: "), "{ran:?}");
+    ran.assert_stderr_has("Warning: ");
     assert_eq!(ran.stderr.matches("password").count(), 1, "{ran:?}");
     assert!(!ran.stderr.contains("hunter2"), "{ran:?}");
 }

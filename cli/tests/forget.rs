@@ -14,16 +14,10 @@ fn home_with(sandbox: &Sandbox, texts: &[&str], options: &[&str]) -> Vec<String>
     sandbox.ok(&["init"]);
     fs::create_dir_all(sandbox.path("tree")).expect("creates");
     let export = |text: &&str| {
-        fs::write(sandbox.path("tree/in"), text).expect("writes");
+        sandbox.write("tree/in", text);
         sandbox.ok(&[&["export", "-q", "tree"], options].concat())
     };
     texts.iter().map(export).collect()
-}
-
-fn listed(sandbox: &Sandbox) -> Vec<String> {
-    let listed = sandbox.ok(&["list"]);
-    let first = |line: &str| line.split(' ').next().unwrap_or_default().to_owned();
-    listed.lines().map(first).collect()
 }
 
 #[test]
@@ -49,18 +43,15 @@ fn rules_say_what_they_keep_and_why() {
         plan.stderr.starts_with("keeps 2 snapshots, forgets 1\n"),
         "{plan:?}"
     );
-    assert_eq!(listed(&sandbox), made);
+    assert_eq!(sandbox.snapshot_cids(), made);
     let refused = sandbox.run(&rule);
     assert_eq!(refused.stdout, "");
     refused.exited(1, "add `--yes`");
-    assert_eq!(listed(&sandbox), made);
-    let objects = sandbox
-        .run(&[&rule[..], &["--yes", "--json"]].concat())
-        .succeeded()
-        .objects();
+    assert_eq!(sandbox.snapshot_cids(), made);
+    let objects = sandbox.objects(&[&rule[..], &["--yes", "--json"]].concat());
     let kept: Vec<_> = objects.iter().map(|o| o["keep"].as_bool()).collect();
     assert_eq!(kept, [Some(false), Some(true), Some(true)]);
-    assert_eq!(listed(&sandbox), made[1..]);
+    assert_eq!(sandbox.snapshot_cids(), made[1..]);
     let log = sandbox.ok(&["log", "show", "--action", "forget"]);
     assert!(log.contains(&made[0]) && !log.contains(&made[1]), "{log}");
 }
@@ -83,9 +74,9 @@ fn ambiguous_ages_and_short_cids_are_refused() {
     ] {
         sandbox.run(&["forget", "--yes", argument]).exited(2, error);
     }
-    assert_eq!(listed(&sandbox), made);
+    assert_eq!(sandbox.snapshot_cids(), made);
     sandbox.ok(&["forget", "--yes", &made[0][..15]]);
-    assert_eq!(listed(&sandbox), made[1..]);
+    assert_eq!(sandbox.snapshot_cids(), made[1..]);
 }
 
 #[test]
@@ -101,9 +92,9 @@ fn an_unknown_tag_forgets_nothing() {
     assert!(kept.ends_with(line), "{kept}");
     let list = sandbox.ok(&["list"]);
     assert!(list.ends_with("  tree  tags: release, v1"), "{list}");
-    let list = sandbox.run(&["list", "--json"]).succeeded().objects();
+    let list = sandbox.objects(&["list", "--json"]);
     assert_eq!(list[0]["tags"], serde_json::json!(["release", "v1"]));
-    assert_eq!(listed(&sandbox), made);
+    assert_eq!(sandbox.snapshot_cids(), made);
 }
 
 #[test]
@@ -119,7 +110,7 @@ fn a_failed_forget_prints_no_result() {
         .expect("runs");
     let ran = CommandOutput::of(ran);
     assert_eq!((ran.code, ran.stdout.as_str()), (Some(1), ""), "{ran:?}");
-    assert_eq!(listed(&sandbox), made);
+    assert_eq!(sandbox.snapshot_cids(), made);
 }
 
 #[test]
@@ -132,9 +123,9 @@ fn the_newest_snapshot_of_a_source_stays() {
         .exited(1, "is the newest snapshot of tree");
     let kept = sandbox.ok(&["forget", "--yes", "--keep-last", "1"]);
     assert!(kept.ends_with("last 1"), "{kept}");
-    assert_eq!(listed(&sandbox), made[1..]);
+    assert_eq!(sandbox.snapshot_cids(), made[1..]);
     sandbox.ok(&[&newest[..], &["--all"]].concat());
-    assert_eq!(listed(&sandbox), [""; 0]);
+    assert_eq!(sandbox.snapshot_cids(), [""; 0]);
     for wrong in [
         &["forget"][..],
         &["forget", &made[0], "--keep-last", "1"],
@@ -162,12 +153,12 @@ fn a_damaged_snapshot_does_not_replace_an_undamaged_one() {
         lines[2].ends_with("keep    tree  last 1, damaged"),
         "{kept}"
     );
-    assert_eq!(listed(&sandbox), made[1..]);
+    assert_eq!(sandbox.snapshot_cids(), made[1..]);
     sandbox.ok(&["verify", &made[1]]);
-    fs::write(sandbox.path("tree/in"), "4").expect("writes");
+    sandbox.write("tree/in", "4");
     let new = sandbox.ok(&["export", "-q", "tree"]);
     sandbox.ok(&rule);
-    assert_eq!(listed(&sandbox), [new]);
+    assert_eq!(sandbox.snapshot_cids(), [new]);
 }
 
 #[test]
@@ -177,13 +168,16 @@ fn a_copy_with_other_recipients_does_not_replace_the_newest_data() {
     let recipient = recipient_of(&Sandbox::empty());
     let copy = sandbox.ok(&["recipients", "add", &made[0], &recipient, "-q"]);
     assert_eq!(
-        listed(&sandbox),
+        sandbox.snapshot_cids(),
         [made[0].clone(), copy.clone(), made[1].clone()]
     );
     // The newest data has two copies, so one of them can go.
     let newest_copy = sandbox.ok(&["recipients", "add", &made[1], &recipient, "-q"]);
     sandbox.ok(&["forget", "--yes", "--keep-last", "1"]);
-    assert_eq!(listed(&sandbox), [made[1].clone(), newest_copy.clone()]);
+    assert_eq!(
+        sandbox.snapshot_cids(),
+        [made[1].clone(), newest_copy.clone()]
+    );
     sandbox
         .run(&["forget", "--yes", &made[1], &newest_copy])
         .exited(1, "is the newest snapshot of tree");
@@ -208,7 +202,7 @@ fn directories_with_the_same_name_are_different_sources() {
         assert!(printed.contains("/a/data)"), "{command:?} {printed}");
     }
     sandbox.ok(&["forget", "--yes", "--keep-last", "1"]);
-    assert_eq!(listed(&sandbox), [made[0].clone(), made[2].clone()]);
+    assert_eq!(sandbox.snapshot_cids(), [made[0].clone(), made[2].clone()]);
     sandbox.ok(&["verify", &made[0]]);
 }
 
@@ -334,12 +328,12 @@ fn prune_frees_as_much_as_the_dry_run_says() {
     let forget = ["forget", "--keep-last", "1", "--prune", "--json"];
     let planned = bytes(&[&forget[..], &["--dry-run"]].concat(), "dry_run");
     assert!(planned > Some(0));
-    assert_eq!(listed(&sandbox), made);
+    assert_eq!(sandbox.snapshot_cids(), made);
     assert_eq!(
         bytes(&[&forget[..], &["--yes"]].concat(), "pruned"),
         planned
     );
-    assert_eq!(listed(&sandbox), made[2..]);
+    assert_eq!(sandbox.snapshot_cids(), made[2..]);
     let all = ["prune", "--max-unused", "0%", "--json"];
     bytes(&all, "pruned");
     assert_eq!(bytes(&all, "pruned"), Some(0));
@@ -357,10 +351,10 @@ fn nothing_is_unpinned_or_forgotten_while_another_forget_runs() {
         1,
         "another `souverain forget` has not ended\nHint: nothing was changed",
     );
-    assert_eq!(listed(&sandbox), made);
+    assert_eq!(sandbox.snapshot_cids(), made);
     drop(lock);
     sandbox.ok(&forget);
-    assert_eq!(listed(&sandbox), made[1..]);
+    assert_eq!(sandbox.snapshot_cids(), made[1..]);
 }
 
 #[test]
@@ -401,8 +395,7 @@ fn stats_warn_of_a_damaged_snapshot() {
 fn prune_says_how_to_free_the_rest() {
     let sandbox = Sandbox::empty();
     let kept = noise(200_000);
-    fs::create_dir_all(sandbox.path("kept")).expect("creates");
-    fs::write(sandbox.path("kept/file"), kept).expect("writes");
+    sandbox.write("kept/file", kept);
     sandbox.ok(&["init"]);
     sandbox.ok(&["export", "kept"]);
     fs::create_dir_all(sandbox.path("tree")).expect("creates");

@@ -107,8 +107,7 @@ fn import_never_changes_a_home() {
     let sandbox = Sandbox::new();
     sandbox.ok(&["--home", "user/other", "init"]);
     write_tree(&sandbox.path("tree"));
-    fs::create_dir_all(sandbox.path("backup/other")).expect("creates");
-    fs::write(sandbox.path("backup/other/node.key"), "forged").expect("writes");
+    sandbox.write("backup/other/node.key", "forged");
     let cid = sandbox.ok(&["export", "tree"]);
     let forged = sandbox.ok(&["export", "backup"]);
     std::os::unix::fs::symlink("../home", sandbox.path("tree/link-to-home")).expect("links");
@@ -131,7 +130,7 @@ fn import_never_changes_a_home() {
     ] {
         let args = [&["import", cid, "--into", into], how].concat();
         let ran = sandbox.run(&args).exited(1, "Hint: ");
-        assert!(ran.stderr.contains("the home of a node"), "{ran:#?}");
+        ran.assert_stderr_has("the home of a node");
         if how != ["--merge"] {
             let dry = sandbox.run(&[&args[..], &["--dry-run"]].concat());
             assert_eq!((dry.code, &dry.stderr), (ran.code, &ran.stderr), "{args:?}");

@@ -15,24 +15,10 @@ use snapshot::{listing::list_partial, progress::Progress};
 use souverain_tests::child;
 use store::Store;
 
-fn sqlite(sandbox: &Sandbox, file: &str, sql: &str) -> String {
-    let output = child::command("sqlite3")
-        .arg(sandbox.path(file))
-        .arg(sql)
-        .output()
-        .expect("runs");
-    assert!(output.status.success(), "{output:?}");
-    String::from_utf8(output.stdout).expect("UTF-8")
-}
-
 /// Creates a home with a snapshot of a directory and a database, and returns it with the CID.
 fn exported() -> (Sandbox, String) {
     let sandbox = sandbox_with_tree();
-    sqlite(
-        &sandbox,
-        "shop.sqlite",
-        "CREATE TABLE a(x, y); INSERT INTO a VALUES(1, 'one'), (2, NULL); CREATE TABLE b(z); INSERT INTO b VALUES(7);",
-    );
+    sandbox.sqlite("shop.sqlite", "CREATE TABLE a(x, y); INSERT INTO a VALUES(1, 'one'), (2, NULL); CREATE TABLE b(z); INSERT INTO b VALUES(7);");
     let cid = sandbox.ok(&["export", "tree", "sqlite:shop.sqlite"]);
     (sandbox, cid)
 }
@@ -70,7 +56,7 @@ fn restores_each_source_to_a_subdirectory() {
         fs::read(sandbox.path("out/tree/one.txt")).expect("restored"),
         b"one\n"
     );
-    let rows = sqlite(&sandbox, "out/shop.sqlite", "SELECT * FROM a ORDER BY x");
+    let rows = sandbox.sqlite("out/shop.sqlite", "SELECT * FROM a ORDER BY x");
     assert_eq!(rows, "1|one\n2|\n");
     sandbox.run(&["import", &cid, "--into", "out"]).exited(
         1,
@@ -108,7 +94,7 @@ fn restores_one_stream_of_one_source() {
         "--into",
         "sqlite:b.sqlite",
     ]);
-    assert_eq!(sqlite(&sandbox, "b.sqlite", "SELECT * FROM b"), "7\n");
+    assert_eq!(sandbox.sqlite("b.sqlite", "SELECT * FROM b"), "7\n");
     sandbox
         .run(&["import", &cid, "--stream", "c", "--into", "sqlite:c.sqlite"])
         .exited(1, "Hint: `souverain show`");
@@ -172,7 +158,7 @@ fn reports_damage_and_restores_the_rest() {
         .run(&["import", "x.car", "--into", "out", "--skip-damaged"])
         .exited(3, "Warning: ./two.bin is damaged, and is left out");
     assert_eq!(
-        sqlite(&sandbox, "out/shop.sqlite", "SELECT count(*) FROM a"),
+        sandbox.sqlite("out/shop.sqlite", "SELECT count(*) FROM a"),
         "2\n"
     );
     sandbox
@@ -191,7 +177,7 @@ fn show_and_diff_print_streams() {
     ] {
         assert!(shown.contains(line), "{line}: {shown}");
     }
-    sqlite(&sandbox, "shop.sqlite", "INSERT INTO b VALUES(8)");
+    sandbox.sqlite("shop.sqlite", "INSERT INTO b VALUES(8)");
     let later = sandbox.ok(&["export", "tree", "sqlite:shop.sqlite"]);
     let diff = sandbox.ok(&["diff", &cid, &later]);
     let [stream, rows] = &diff.lines().collect::<Vec<_>>()[..] else {
@@ -255,11 +241,7 @@ fn restores_sources_with_equal_names_to_different_directories() {
         fs::create_dir_all(sandbox.path(directory)).expect("creates");
         fs::write(sandbox.path(directory).join("in"), text).expect("writes");
     }
-    sqlite(
-        &sandbox,
-        "shop.sqlite",
-        "CREATE TABLE t(a); INSERT INTO t VALUES(7)",
-    );
+    sandbox.sqlite("shop.sqlite", "CREATE TABLE t(a); INSERT INTO t VALUES(7)");
     let cid = sandbox.ok(&["export", "shop", "sqlite:shop.sqlite", "b/shop"]);
     assert!(sandbox.ok(&["list"]).ends_with("shop, shop-2, shop-3"));
     let shown = sandbox.ok(&["show", &cid]);
@@ -270,14 +252,14 @@ fn restores_sources_with_equal_names_to_different_directories() {
     ] {
         assert!(shown.contains(line), "{line}: {shown}");
     }
-    let read = |path: &str| fs::read_to_string(sandbox.path(path)).expect("restored");
+    let read = |path: &str| sandbox.read(path);
     sandbox.ok(&["import", &cid, "--into", "all"]);
     assert_eq!(
         (read("all/shop/in"), read("all/shop-3/in")),
         ("a".into(), "b".into())
     );
     assert_eq!(
-        sqlite(&sandbox, "all/shop-2.sqlite", "SELECT * FROM t"),
+        sandbox.sqlite("all/shop-2.sqlite", "SELECT * FROM t"),
         "7\n"
     );
     sandbox.ok(&["import", &cid, "--source", "shop-3", "--into", "one"]);
@@ -296,18 +278,13 @@ fn restores_sources_with_equal_names_to_different_directories() {
 #[test]
 fn finds_colliding_paths_before_writing() {
     let sandbox = Sandbox::new();
-    fs::create_dir(sandbox.path("shop.sqlite")).expect("creates");
-    fs::write(sandbox.path("shop.sqlite/in"), "1").expect("writes");
-    sqlite(
-        &sandbox,
-        "shop.db",
-        "CREATE TABLE t(a); INSERT INTO t VALUES(7)",
-    );
+    sandbox.write("shop.sqlite/in", "1");
+    sandbox.sqlite("shop.db", "CREATE TABLE t(a); INSERT INTO t VALUES(7)");
     let cid = sandbox.ok(&["export", "shop.sqlite", "sqlite:shop.db"]);
     sandbox.ok(&["import", &cid, "--into", "out"]);
     assert!(sandbox.path("out/shop.sqlite/in").exists());
     assert_eq!(
-        sqlite(&sandbox, "out/shop-2.sqlite", "SELECT * FROM t"),
+        sandbox.sqlite("out/shop-2.sqlite", "SELECT * FROM t"),
         "7\n"
     );
 }
@@ -315,18 +292,15 @@ fn finds_colliding_paths_before_writing() {
 #[test]
 fn dry_run_rejects_what_the_import_rejects() {
     let (sandbox, cid) = exported();
-    fs::create_dir_all(sandbox.path("full/tree")).expect("creates");
-    fs::write(sandbox.path("full/tree/in"), "1").expect("writes");
+    sandbox.write("full/tree/in", "1");
     fs::create_dir(sandbox.path("half")).expect("creates");
-    sqlite(&sandbox, "half/shop.sqlite", "CREATE TABLE t(a)");
-    fs::write(sandbox.path("file"), "no directory").expect("writes");
+    sandbox.sqlite("half/shop.sqlite", "CREATE TABLE t(a)");
+    sandbox.write("file", "no directory");
     fs::create_dir_all(sandbox.path("directories/one.txt")).expect("creates");
     fs::create_dir_all(sandbox.path("directories/two.bin")).expect("creates");
-    fs::create_dir(sandbox.path("files")).expect("creates");
-    fs::write(sandbox.path("files/empty"), "no directory").expect("writes");
-    sqlite(&sandbox, "full.sqlite", "CREATE TABLE t(a)");
-    sqlite(
-        &sandbox,
+    sandbox.write("files/empty", "no directory");
+    sandbox.sqlite("full.sqlite", "CREATE TABLE t(a)");
+    sandbox.sqlite(
         "filled.sqlite",
         "CREATE TABLE a(x, y); INSERT INTO a VALUES(1, 2)",
     );
@@ -391,14 +365,12 @@ fn dry_run_of_a_merge_does_not_read_large_files() {
     write_tree(&sandbox.path("noise"));
     // Only these segments cannot be compressed, so they are the largest, and `damage` changes one of them.
     content.extend(fs::read(sandbox.path("noise/two.bin")).expect("reads"));
-    fs::create_dir(sandbox.path("tree")).expect("creates");
-    fs::write(sandbox.path("tree/large"), content).expect("writes");
-    fs::write(sandbox.path("tree/last"), "1").expect("writes");
+    sandbox.write("tree/large", content);
+    sandbox.write("tree/last", "1");
     let cid = sandbox.ok(&["export", "tree"]);
     sandbox.ok(&["car", "export", &cid, "x.car"]);
     damage(&sandbox, "x.car");
-    fs::create_dir(sandbox.path("to")).expect("creates");
-    fs::write(sandbox.path("to/old"), "1").expect("writes");
+    sandbox.write("to/old", "1");
     let args = ["import", "x.car", "--into", "to", "--merge", "--dry-run"];
     sandbox.ok(&args);
     sandbox.run(&args[..5]).exited(3, "--skip-damaged");
@@ -450,10 +422,7 @@ fn distinguishes_streams_with_equal_names() {
 #[test]
 fn small_sample_reads_one_segment_and_counts_its_bytes() {
     let (sandbox, cid) = exported();
-    let whole = sandbox
-        .run(&["verify", &cid, "--json"])
-        .succeeded()
-        .objects();
+    let whole = sandbox.objects(&["verify", &cid, "--json"]);
     let all_bytes = whole[0]["opened"]["bytes"].as_u64().expect("a number");
     for _ in 0..4 {
         let ran = sandbox.run(&["verify", &cid, "--sample", "0.0001%", "--json"]);
@@ -494,7 +463,7 @@ fn known_damage_stays_recorded_until_everything_is_verified() {
     assert!(is_damaged());
     // Most of these samples do not contain the damaged segment.
     for _ in 0..4 {
-        sandbox.run(&["verify", "--all", "--sample", "0.0001%"]);
+        let _ = sandbox.run(&["verify", "--all", "--sample", "0.0001%"]);
         assert!(is_damaged());
     }
     sandbox.ok(&["car", "import", "copy.car"]);
@@ -526,10 +495,7 @@ fn verifies_the_pulled_part_of_a_snapshot() {
     assert_eq!(problem.expect("lists"), None);
     drop(store);
     let verified = partial.run(&["verify", "--all"]).succeeded();
-    assert!(
-        verified.stderr.contains("only some streams"),
-        "{verified:?}"
-    );
+    verified.assert_stderr_has("only some streams");
     damage_block(&partial, &pulled);
     partial
         .run(&["verify", "--all"])
@@ -631,8 +597,7 @@ fn rejects_replacing_a_shared_directory_with_one_source() {
 #[test]
 fn replace_lists_the_tables_that_it_drops() {
     let (sandbox, cid) = exported();
-    sqlite(
-        &sandbox,
+    sandbox.sqlite(
         "full.sqlite",
         "CREATE TABLE mine(a); CREATE VIEW v AS SELECT 1",
     );
@@ -647,7 +612,7 @@ fn replace_lists_the_tables_that_it_drops() {
     ];
     sandbox.run(&args).exited(1, "with table mine, view v in ");
     assert_eq!(
-        sqlite(&sandbox, "full.sqlite", "SELECT count(*) FROM mine"),
+        sandbox.sqlite("full.sqlite", "SELECT count(*) FROM mine"),
         "0\n"
     );
     sandbox.ok(&[&args[..], &["--yes"]].concat());
@@ -656,8 +621,7 @@ fn replace_lists_the_tables_that_it_drops() {
 #[test]
 fn replacing_selected_tables_deletes_no_others() {
     let (sandbox, cid) = exported();
-    sqlite(
-        &sandbox,
+    sandbox.sqlite(
         "full.sqlite",
         "CREATE TABLE A(old); CREATE TABLE mine(x); INSERT INTO mine VALUES(5)",
     );
@@ -671,10 +635,10 @@ fn replacing_selected_tables_deletes_no_others() {
                 .exited(1, "into a new file");
         }
     }
-    assert_eq!(sqlite(&sandbox, "full.sqlite", "SELECT * FROM mine"), "5\n");
-    sqlite(&sandbox, "full.sqlite", "DROP TABLE mine");
+    assert_eq!(sandbox.sqlite("full.sqlite", "SELECT * FROM mine"), "5\n");
+    sandbox.sqlite("full.sqlite", "DROP TABLE mine");
     sandbox.ok(&[&["import", &cid, "--stream", "a"][..], &into].concat());
-    let rows = sqlite(&sandbox, "full.sqlite", "SELECT count(*) FROM a");
+    let rows = sandbox.sqlite("full.sqlite", "SELECT count(*) FROM a");
     assert_eq!(rows, "2\n");
 }
 

@@ -12,9 +12,8 @@ use crate::souverain::{CommandOutput, Sandbox};
 /// Creates a home with a snapshot of the directory `data`, and returns it with the CID.
 fn exported() -> (Sandbox, String) {
     let sandbox = Sandbox::new();
-    fs::create_dir_all(sandbox.path("data/sub")).expect("creates");
-    fs::write(sandbox.path("data/a.txt"), "a").expect("writes");
-    fs::write(sandbox.path("data/sub/b.txt"), "b").expect("writes");
+    sandbox.write("data/a.txt", "a");
+    sandbox.write("data/sub/b.txt", "b");
     let cid = sandbox.ok(&["export", "data"]);
     (sandbox, cid)
 }
@@ -113,7 +112,7 @@ fn merge_with_mount(
 fn merge_refuses_mount_points_before_it_changes_anything() {
     let (sandbox, cid) = exported();
     fs::create_dir_all(sandbox.path("to/sub")).expect("creates");
-    fs::write(sandbox.path("to/a.txt"), "old").expect("writes");
+    sandbox.write("to/a.txt", "old");
     for place in ["to/a.txt", "to/sub"] {
         for how in [&["--dry-run"][..], &[]] {
             let Some(ran) = merge_with_mount(&sandbox, &cid, place, how) else {
@@ -130,9 +129,8 @@ fn merge_refuses_mount_points_before_it_changes_anything() {
 #[test]
 fn merge_refuses_immutable_files_and_directories() {
     let (sandbox, cid) = exported();
-    fs::create_dir_all(sandbox.path("to/sub")).expect("creates");
-    fs::write(sandbox.path("to/a.txt"), "old").expect("writes");
-    fs::write(sandbox.path("to/sub/b.txt"), "old").expect("writes");
+    sandbox.write("to/a.txt", "old");
+    sandbox.write("to/sub/b.txt", "old");
     let args = ["import", &cid, "--into", "to", "--merge", "--dry-run"];
     for (flag, place, reason) in [
         ("i", "to/a.txt", "it is immutable or append-only"),
@@ -158,9 +156,8 @@ fn merge_refuses_immutable_files_and_directories() {
 #[test]
 fn replace_refuses_an_immutable_target() {
     let (sandbox, cid) = exported();
-    fs::create_dir(sandbox.path("full")).expect("creates");
-    fs::write(sandbox.path("full/old"), "old").expect("writes");
-    fs::write(sandbox.path("file"), "old").expect("writes");
+    sandbox.write("full/old", "old");
+    sandbox.write("file", "old");
     for place in ["full", "file"] {
         if !is_done(&sandbox, "chattr", &["+i", place]) {
             not_permitted("make files immutable");

@@ -12,7 +12,7 @@ fn prints_peer_and_recipient_but_not_the_identity() {
     assert!(lines[0].starts_with("peer: 12D3KooW"), "{ran:?}");
     assert!(lines[1].starts_with("recipient: age1"), "{ran:?}");
     assert!(lines[2].starts_with("log: souverain/bafyrei"), "{ran:?}");
-    assert!(ran.stderr.contains("offline"), "{ran:?}");
+    ran.assert_stderr_has("offline");
     let identity = sandbox.home().join("identity.txt");
     let mode = fs::metadata(&identity).expect("made").permissions().mode();
     assert_eq!(mode & 0o777, 0o600);

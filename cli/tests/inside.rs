@@ -10,8 +10,8 @@ fn home_with_history() -> (Sandbox, Vec<String>) {
     fs::create_dir_all(sandbox.path("files/uploads/42")).expect("creates");
     let mut made = Vec::new();
     for text in ["first", "second", "second"] {
-        fs::write(sandbox.path("files/uploads/42/contract.txt"), text).expect("writes");
-        fs::write(sandbox.path(&format!("files/{}.md", made.len())), "x").expect("writes");
+        sandbox.write("files/uploads/42/contract.txt", text);
+        sandbox.write(&format!("files/{}.md", made.len()), "x");
         let rows = made.len() + 1;
         let database = sandbox.path("shop.sqlite");
         let database = rusqlite::Connection::open(database).expect("opens");
@@ -162,7 +162,7 @@ fn finds_every_file_in_a_tree_with_a_large_index() {
         fs::create_dir_all(sandbox.path("tree").join(directory)).expect("creates");
         for number in 0..1000 {
             let path = format!("tree/{directory}/{number}.txt");
-            fs::write(sandbox.path(&path), &path).expect("writes");
+            sandbox.write(&path, &path);
         }
     }
     sandbox.ok(&["export", "-q", "tree"]);
@@ -189,7 +189,7 @@ fn finds_every_file_in_a_tree_with_a_large_index() {
 fn a_hard_link_is_restored_with_its_file() {
     let sandbox = Sandbox::new();
     fs::create_dir_all(sandbox.path("tree/sub")).expect("creates");
-    fs::write(sandbox.path("tree/a"), "data").expect("writes");
+    sandbox.write("tree/a", "data");
     fs::hard_link(sandbox.path("tree/a"), sandbox.path("tree/sub/b")).expect("links");
     sandbox.ok(&["export", "-q", "tree"]);
     assert_eq!(sandbox.ok(&["dump", "latest", "sub/b"]), "data");
@@ -200,7 +200,7 @@ fn a_hard_link_is_restored_with_its_file() {
     );
     assert_eq!(fs::read(sandbox.path("out/a")).expect("restored"), b"data");
     // A merge does not replace the newer version of a file that was not selected.
-    fs::write(sandbox.path("out/a"), "newer").expect("writes");
+    sandbox.write("out/a", "newer");
     let merge = [
         "import", "latest", "--into", "out", "--merge", "--path", "sub/b",
     ];
@@ -233,10 +233,7 @@ fn dump_fills_holes_with_zeros() {
 #[test]
 fn find_lists_each_version_with_its_snapshots() {
     let (sandbox, made) = home_with_history();
-    let found = sandbox
-        .run(&["find", "contract.txt", "--json"])
-        .succeeded()
-        .objects();
+    let found = sandbox.objects(&["find", "contract.txt", "--json"]);
     let within: Vec<_> = found
         .iter()
         .map(|one| [&one["first"]["cid"], &one["last"]["cid"]])
@@ -295,7 +292,7 @@ fn dump_accepts_each_name_of_a_table() {
     let (sandbox, made) = home_with_history();
     let rows = sandbox.ok(&["dump", &made[0], "orders"]);
     assert_eq!(sandbox.ok(&["dump", &made[0], "shop/orders"]), rows);
-    fs::write(sandbox.path("people.csv"), "name\nAda\n").expect("writes");
+    sandbox.write("people.csv", "name\nAda\n");
     sandbox.ok(&["export", "-q", "csv:people.csv", "sqlite:shop.sqlite"]);
     let people = sandbox.ok(&["dump", "latest", "people"]);
     assert!(people.contains("Ada"), "{people}");
@@ -325,10 +322,7 @@ fn diff_names_files_and_counts_rows() {
         "  3 rows added, 1 removed",
     ];
     assert_eq!(lines, expected);
-    let objects = sandbox
-        .run(&["diff", &made[2], &made[1], "--json"])
-        .succeeded()
-        .objects();
+    let objects = sandbox.objects(&["diff", &made[2], &made[1], "--json"]);
     let removed = objects
         .iter()
         .find(|one| one["type"] == "file")

@@ -1,7 +1,5 @@
 //! Long rows and large files in a limited address space: the work succeeds, or the error names the limit.
 
-use std::fs;
-
 use souverain_tests::child;
 
 use crate::souverain::{CommandOutput, Sandbox};
@@ -22,7 +20,7 @@ fn limited(sandbox: &Sandbox, args: &[&str]) -> CommandOutput {
 
 fn sandbox_with(name: &str, content: &str) -> Sandbox {
     let sandbox = Sandbox::new();
-    fs::write(sandbox.path(name), content).expect("writes");
+    sandbox.write(name, content);
     sandbox
 }
 

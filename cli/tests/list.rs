@@ -44,7 +44,7 @@ fn lists_snapshots_by_the_age_of_their_data() {
     std::fs::create_dir(sandbox.path("tree")).expect("creates");
     let mut made = Vec::new();
     for text in ["1", "2", "3", "4", "5"] {
-        std::fs::write(sandbox.path("tree/in"), text).expect("writes");
+        sandbox.write("tree/in", text);
         made.push(sandbox.ok(&["export", "-q", "tree"]));
     }
     let friend = Sandbox::empty().ok(&["init"]);
@@ -68,11 +68,11 @@ fn commands_accept_other_names_of_snapshots() {
         made.push(sandbox.ok(&["export", "-q", source, "--tag", tag]));
     }
     let shown = |name: &str| {
-        let shown = sandbox.run(&["show", name, "--json"]).succeeded().objects();
+        let shown = sandbox.objects(&["show", name, "--json"]);
         shown[0]["cid"].as_str().expect("a CID").to_owned()
     };
     // A file of the same name does not hide a snapshot.
-    std::fs::write(sandbox.path("weekly"), "").expect("writes");
+    sandbox.write("weekly", "");
     let location = sandbox.path("a").display().to_string();
     for (name, expected) in [
         ("latest", 2),
@@ -123,7 +123,7 @@ fn filters_select_snapshots() {
     assert_eq!(list(&["--tag", "x", "--last", "1"]), made[1..2]);
     assert_eq!(list(&["--since", "1h"]), made);
     assert!(list(&["--since", "9000-01-01"]).is_empty());
-    let listed = sandbox.run(&["list", "--json"]).succeeded().objects();
+    let listed = sandbox.objects(&["list", "--json"]);
     assert!(listed[0]["written"].as_u64().is_some_and(|bytes| bytes > 0));
 }
 

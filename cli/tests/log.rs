@@ -193,14 +193,14 @@ fn verifies_proof_with_only_the_public_key() {
     sandbox
         .run(&[&nowhere[..], &["--vkey", &other]].concat())
         .exited(3, "is from log");
-    let good = fs::read_to_string(sandbox.path("proof.txt")).expect("reads");
+    let good = sandbox.read("proof.txt");
     for bad in [
         good.replace("index 3", "index 2"),
         good.replacen("\n5\n", "\n6\n", 1),
         good[..good.len() / 2].to_owned(),
         good.replace("extra ", "extra AA"),
     ] {
-        fs::write(sandbox.path("forged.txt"), bad).expect("writes");
+        sandbox.write("forged.txt", bad);
         let forged = ["--home", "nowhere", "log", "verify", "forged.txt"];
         sandbox
             .run(&[&forged[..], &["--vkey", &vkey]].concat())
@@ -210,7 +210,7 @@ fn verifies_proof_with_only_the_public_key() {
         .run(&["log", "prove", "5"])
         .exited(1, "has no entry 5");
     let proof = sandbox.run(&["log", "prove", "0"]).succeeded().stdout;
-    fs::write(sandbox.path("genesis.txt"), proof).expect("writes");
+    sandbox.write("genesis.txt", proof);
     assert!(
         sandbox
             .ok(&["log", "verify", "genesis.txt"])
@@ -245,7 +245,7 @@ fn shows_files_without_a_key() {
     assert!(disclosed.stdout.contains("    source: "), "{disclosed:?}");
     let mut bytes = fs::read(sandbox.path("bundle.car")).expect("reads");
     *bytes.last_mut().expect("not empty") ^= 1;
-    fs::write(sandbox.path("changed.car"), bytes).expect("writes");
+    sandbox.write("changed.car", bytes);
     assert_eq!(show("changed.car").exited(3, "Error: ").stdout, "");
 }
 
@@ -285,7 +285,7 @@ fn error_asks_for_the_key_of_the_time_of_the_file() {
     let make = |name: &str| {
         sandbox.ok(&["log", "bundle", &format!("{name}.car")]);
         let checkpoint = sandbox.run(&["log", "checkpoint"]).succeeded().stdout;
-        fs::write(sandbox.path(&format!("{name}.txt")), checkpoint).expect("writes");
+        sandbox.write(&format!("{name}.txt"), checkpoint);
         copy(&sandbox.home().join("log/own"), &sandbox.path(name));
     };
     make("old");
@@ -366,7 +366,7 @@ fn verify_accepts_all_files_of_log_verify() {
     let vectors = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/vectors/log");
     let print = |args: &[&str], file: &str| {
         let printed = sandbox.run(args).succeeded().stdout;
-        fs::write(sandbox.path(file), printed).expect("writes");
+        sandbox.write(file, printed);
     };
     print(&["log", "checkpoint"], "checkpoint.txt");
     print(&["log", "prove", &cid], "proof.txt");
@@ -376,12 +376,8 @@ fn verify_accepts_all_files_of_log_verify() {
         fs::copy(vectors.join(file), sandbox.path(file)).expect("copies");
     }
     let damage = |file: &str, find: &str, put: &str| {
-        let text = fs::read_to_string(sandbox.path(file)).expect("reads");
-        fs::write(
-            sandbox.path(&format!("bad-{file}")),
-            text.replacen(find, put, 1),
-        )
-        .expect("writes");
+        let text = sandbox.read(file);
+        sandbox.write(&format!("bad-{file}"), text.replacen(find, put, 1));
     };
     damage("checkpoint.txt", "\n5\n", "\n4\n");
     damage("proof.txt", "index 3", "index 2");
@@ -429,10 +425,7 @@ fn changed_log_exits_with_3_and_names_the_entry() {
         ran.stdout
             .contains("5 entries are consistent; key not checked")
     );
-    assert!(
-        ran.stderr.contains(&format!("signed with {vkey}")),
-        "{ran:?}"
-    );
+    ran.assert_stderr_has(&format!("signed with {vkey}"));
     let change = |file: &str, change: &dyn Fn(&mut Vec<u8>)| {
         copy(&own, &sandbox.path("copy"));
         let path = sandbox.path("copy").join(file);
@@ -485,10 +478,7 @@ fn rejects_invalid_origins() {
         checkpoint.starts_with(&format!("{origin}\n5\n")),
         "{checkpoint}"
     );
-    let object = &sandbox
-        .run(&["--json", "log", "checkpoint"])
-        .succeeded()
-        .objects()[0];
+    let object = &sandbox.objects(&["--json", "log", "checkpoint"])[0];
     assert_eq!(object["checkpoint"], checkpoint.as_str());
     sandbox
         .run(&["log", "verify", "neither"])
@@ -526,10 +516,7 @@ fn verifies_bundle_without_a_home() {
     );
     let ran = verify("some.car", &[]).succeeded();
     assert!(ran.stdout.contains(": consistent; key not checked\n"));
-    assert!(
-        ran.stderr.contains(&format!("signed with {vkey}")),
-        "{ran:?}"
-    );
+    ran.assert_stderr_has(&format!("signed with {vkey}"));
     // The bundle is a CAR file in which tools can find the CID of the snapshot.
     let bytes = fs::read(sandbox.path("all.car")).expect("reads");
     let subject: cid::Cid = cid.parse().expect("a CID");
@@ -541,10 +528,10 @@ fn verifies_bundle_without_a_home() {
     sandbox.ok(&["init", "--home", "other"]);
     let other = sandbox.ok(&["--home", "other", "log", "vkey"]);
     verify("all.car", &["--vkey", &other]).exited(3, "is from log");
-    fs::write(sandbox.path("policy"), "quorum none\n").expect("writes");
+    sandbox.write("policy", "quorum none\n");
     verify("all.car", &["--vkey", &vkey, "--policy", "policy"]).succeeded();
     let witness = "witness w witness.example+6f8b42a7+BGQ3f+rvYTqXSXS1ltmbVOMhSNMUwDpZ2KgLxXNmzFsV\nquorum w\n";
-    fs::write(sandbox.path("policy"), witness).expect("writes");
+    sandbox.write("policy", witness);
     verify("all.car", &["--vkey", &vkey, "--policy", "policy"]).exited(2, "policy");
     for (from, to, code) in [("3", "2", 2), ("0", "5", 2)] {
         let none = ["log", "bundle", "none.car", "--from", from, "--to", to];
@@ -560,7 +547,7 @@ fn rejects_changed_bundle() {
     sandbox.ok(&["log", "bundle", "all.car"]);
     let good = fs::read(sandbox.path("all.car")).expect("reads");
     let refused = |bytes: &[u8]| {
-        fs::write(sandbox.path("bad.car"), bytes).expect("writes");
+        sandbox.write("bad.car", bytes);
         let verify = [
             "--home", "nowhere", "log", "verify", "bad.car", "--vkey", &vkey,
         ];
@@ -626,7 +613,7 @@ fn rotates_and_recovers_the_log_key() {
     }
     sandbox.run(&recover("0")).exited(3, "");
     let ran = sandbox.run(&recover("6")).succeeded();
-    assert!(ran.stderr.contains("log-recovery-3.key"), "{ran:?}");
+    ran.assert_stderr_has("log-recovery-3.key");
     let third = ran.stdout.trim_end().to_owned();
     assert!(!secret(2).exists() && secret(3).exists());
     let revoked = verified(8, &third);
@@ -658,7 +645,7 @@ fn rotates_and_recovers_the_log_key() {
     let used = fs::read(recovery(3)).expect("reads");
     let ran = sandbox.run(&["log", "key", "recover", "--from", "8"]);
     let ran = ran.succeeded();
-    assert!(ran.stderr.contains("log-recovery-4.key"), "{ran:?}");
+    ran.assert_stderr_has("log-recovery-4.key");
     assert_eq!(fs::read(recovery(3)).expect("reads"), used);
     fs::remove_file(recovery(4)).expect("removes");
     sandbox
@@ -671,7 +658,7 @@ fn auditor_decrypts_only_details_of_later_entries() {
     let (sandbox, _) = logged();
     sandbox.ok(&["--home", "auditor", "init"]);
     let identity = ["-i", "auditor/identity.txt"];
-    let text = fs::read_to_string(sandbox.path("auditor/recipients.txt")).expect("reads");
+    let text = sandbox.read("auditor/recipients.txt");
     let recipient = text.trim_end();
     assert_eq!(sandbox.ok(&["log", "auditor", "list"]), "");
     sandbox
@@ -696,7 +683,7 @@ fn auditor_decrypts_only_details_of_later_entries() {
     let has_none = |seq: &str| {
         let shown = details(seq).succeeded();
         assert_eq!(shown.stdout.lines().count(), 1, "{shown:#?}");
-        assert!(shown.stderr.contains("cannot be decrypted"), "{shown:#?}");
+        shown.assert_stderr_has("cannot be decrypted");
     };
     has_none("1");
     assert_eq!(sandbox.ok(&["log", "auditor", "remove", recipient]), "");
@@ -759,7 +746,7 @@ fn commands_print_their_result_although_the_log_is_damaged() {
     let objects = run(&["--json", "export", "data"]).objects();
     assert_eq!(objects[0]["type"], "exported");
     let car = run(&["export", "data", "--car", "-"]);
-    assert!(car.stderr.contains("cid: bafy"), "{}", car.stderr);
+    car.assert_stderr_has("cid: bafy");
     for args in [&["car", "import", "one.car"][..], &["pull", &cid]] {
         assert_eq!(run(args).stdout.trim_end(), cid);
     }
@@ -774,8 +761,8 @@ fn verifies_a_proof_whose_line_ends_a_mail_program_changed() {
     let sandbox = sandbox_with_tree();
     let cid = sandbox.ok(&["export", "tree"]);
     sandbox.ok(&["log", "prove", &cid, "-o", "proof"]);
-    let proof = std::fs::read_to_string(sandbox.path("proof")).expect("reads");
-    std::fs::write(sandbox.path("mailed"), proof.replace('\n', "\r\n")).expect("writes");
+    let proof = sandbox.read("proof");
+    sandbox.write("mailed", proof.replace('\n', "\r\n"));
     assert!(sandbox.ok(&["verify", "mailed"]).contains(&cid));
     assert!(sandbox.ok(&["log", "show", "mailed"]).contains(&cid));
 }

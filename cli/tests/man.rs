@@ -14,7 +14,7 @@ fn writes_a_manual_page_for_each_command() {
     let sandbox = Sandbox::empty();
     sandbox.ok(&["man", "pages"]);
     for name in ["souverain", "souverain-export", "souverain-car-import"] {
-        let page = std::fs::read_to_string(sandbox.path(&format!("pages/{name}.1"))).expect(name);
+        let page = sandbox.read(&format!("pages/{name}.1"));
         assert!(page.contains(".SH NAME"), "{name}");
     }
 }
@@ -22,7 +22,7 @@ fn writes_a_manual_page_for_each_command() {
 #[test]
 fn reports_why_it_cannot_write() {
     let sandbox = Sandbox::empty();
-    std::fs::write(sandbox.path("file"), "").expect("writes");
+    sandbox.write("file", "");
     sandbox
         .run(&["man", "file"])
         .exited(1, "Error: cannot write manual pages to file\nCaused by: ");

@@ -1,7 +1,5 @@
 //! CSV, JSON Lines and JSON as sources, and as formats of restored tables.
 
-use std::fs;
-
 use souverain_tests::child;
 
 use crate::souverain::Sandbox;
@@ -18,13 +16,9 @@ fn sandbox() -> Sandbox {
         ("events.jsonl", JSONL),
         ("items.json", JSON),
     ] {
-        fs::write(sandbox.path(file), text).expect("writes");
+        sandbox.write(file, text);
     }
     sandbox
-}
-
-fn read(sandbox: &Sandbox, file: &str) -> String {
-    fs::read_to_string(sandbox.path(file)).expect(file)
 }
 
 #[test]
@@ -42,13 +36,10 @@ fn restores_equal_files() {
         assert!(shown.contains(line), "{shown}");
     }
     let ran = sandbox.run(&["import", &cid, "--into", "out"]).succeeded();
-    assert!(
-        ran.stderr.contains("the tables in out are not encrypted"),
-        "{ran:#?}"
-    );
-    assert_eq!(read(&sandbox, "out/people/people.csv"), CSV);
-    assert_eq!(read(&sandbox, "out/events/events.jsonl"), JSONL);
-    assert_eq!(read(&sandbox, "out/items/items.json"), JSON);
+    ran.assert_stderr_has("the tables in out are not encrypted");
+    assert_eq!(sandbox.read("out/people/people.csv"), CSV);
+    assert_eq!(sandbox.read("out/events/events.jsonl"), JSONL);
+    assert_eq!(sandbox.read("out/items/items.json"), JSON);
     let details = sandbox.ok(&["log", "show", "--details"]);
     assert!(details.contains("format: "), "{details}");
 }
@@ -62,7 +53,7 @@ fn converts_between_formats() {
         sandbox.ok(&[
             "import", &cid, "--source", source, "--into", &into, "--format", format,
         ]);
-        read(&sandbox, &format!("{into}/{source}.{format}"))
+        sandbox.read(&format!("{into}/{source}.{format}"))
     };
     assert_eq!(
         convert("people", "jsonl"),
@@ -91,16 +82,20 @@ fn writes_a_sqlite_database_as_files() {
     let cid = sandbox.ok(&["export", "sqlite:t.sqlite"]);
     sandbox.ok(&["import", &cid, "--into", "out", "--format", "csv"]);
     assert_eq!(
-        read(&sandbox, "out/t.csv"),
+        sandbox.read("out/t.csv"),
         "id,v\n1,\n2,\"\"\n3,1.5\n4,Infinity\n5,\\x00ff\n6,\"a\né\"\n7,-9223372036854775808\n"
     );
-    assert!(read(&sandbox, "out/schema.sql").contains("CREATE TABLE t("));
+    assert!(sandbox.read("out/schema.sql").contains("CREATE TABLE t("));
     let again = sandbox.run(&["import", &cid, "--into", "out", "--format", "jsonl"]);
     let _ = again.exited(1, "is not empty");
     sandbox.ok(&[
         "import", &cid, "--into", "out", "--format", "jsonl", "--merge",
     ]);
-    assert!(read(&sandbox, "out/t.jsonl").ends_with("{\"id\":7,\"v\":-9223372036854775808}\n"));
+    assert!(
+        sandbox
+            .read("out/t.jsonl")
+            .ends_with("{\"id\":7,\"v\":-9223372036854775808}\n")
+    );
     sandbox.ok(&[
         "import",
         &cid,
@@ -150,7 +145,7 @@ fn names_the_place_of_malformed_input() {
             "line 1, column 106: it has more than 100 levels",
         ),
     ] {
-        fs::write(sandbox.path("x"), content).expect("writes");
+        sandbox.write("x", content);
         let _ = sandbox.run(&["export", source]).exited(1, error);
     }
     assert_eq!(sandbox.ok(&["list"]), "");

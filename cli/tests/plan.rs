@@ -172,7 +172,7 @@ fn timer_installs_and_removes_only_its_own_units() {
     assert!(
         read("souverain-nightly.timer").contains("OnCalendar=*-*-* 03:15:00\nPersistent=true\n")
     );
-    let calls = fs::read_to_string(sandbox.path("calls")).expect("reads");
+    let calls = sandbox.read("calls");
     assert!(
         calls.ends_with("--user daemon-reload\n--user enable --now souverain-nightly.timer\n"),
         "{calls}"
@@ -244,14 +244,10 @@ fn plans_can_be_added_at_the_same_time() {
 #[test]
 fn adds_plans_to_a_linked_file() {
     let sandbox = sandbox_with_tree();
-    fs::write(sandbox.path("mine.toml"), "").expect("writes");
+    sandbox.write("mine.toml", "");
     std::os::unix::fs::symlink("../mine.toml", sandbox.home().join("plans.toml")).expect("links");
     sandbox.ok(&["plan", "add", "nightly", "tree"]);
-    assert!(
-        fs::read_to_string(sandbox.path("mine.toml"))
-            .expect("reads")
-            .starts_with("[nightly]")
-    );
+    assert!(sandbox.read("mine.toml").starts_with("[nightly]"));
 }
 
 /// Two plans, as a person writes them.
@@ -413,7 +409,7 @@ fn remove_deletes_the_timer_and_the_last_result_but_no_snapshot() {
             );
             assert_eq!(file.exists(), stay);
         }
-        let calls = fs::read_to_string(sandbox.path("calls")).expect("reads");
+        let calls = sandbox.read("calls");
         assert_eq!(
             calls.contains("disable --now souverain-nightly.timer"),
             !stay

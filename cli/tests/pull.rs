@@ -26,8 +26,7 @@ impl Source {
         let bytes: Vec<u8> = (0..mib << 18)
             .flat_map(|n| (n.wrapping_mul(0x9E37_79B9) ^ n >> 7).to_le_bytes())
             .collect();
-        std::fs::create_dir(home.path("tree")).expect("creates");
-        std::fs::write(home.path("tree/large"), bytes).expect("writes");
+        home.write("tree/large", bytes);
         let root = home.ok(&["export", "tree"]);
         Self { home, root }
     }

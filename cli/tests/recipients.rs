@@ -105,7 +105,7 @@ fn says_which_character_of_a_key_is_mistyped() {
         .run(&["export", "tree", "--to", &recipient])
         .exited(2, wrong);
     sandbox.run(&["peer", "add", &recipient]).exited(2, wrong);
-    std::fs::write(sandbox.path("typed"), &identity).expect("writes");
+    sandbox.write("typed", &identity);
     let refused = sandbox
         .run(&["ls", "latest", "-i", "typed"])
         .exited(1, wrong);

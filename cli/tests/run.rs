@@ -43,7 +43,7 @@ fn runs_all_stages_in_order_with_one_session() {
     // Other snapshots of the same source do not follow the rules of the plan.
     sandbox.ok(&["export", "tree"]);
     sandbox.ok(&["run", "nightly"]);
-    fs::write(sandbox.path("tree/new"), "new").expect("writes");
+    sandbox.write("tree/new", "new");
     let ran = sandbox.run(&["run", "nightly", "--json"]).succeeded();
     let objects = ran.objects();
     let run = objects.last().expect("a summary");
@@ -191,12 +191,12 @@ fn lost_data_keeps_old_copies_until_the_user_accepts_the_new_size() {
     fs::remove_file(sandbox.path("tree/two.bin")).expect("deletes");
     for night in 2..5 {
         let ran = sandbox.run(&["run", "nightly"]);
-        assert!(ran.stderr.contains("tree is much smaller than"), "{ran:?}");
+        ran.assert_stderr_has("tree is much smaller than");
         ran.exited(1, "`souverain run nightly --accept-smaller`");
         assert_eq!(snapshots(&sandbox), night);
         // Another export of the source does not accept the size for the plan.
         let ran = sandbox.run(&["export", "tree", "--dry-run"]).succeeded();
-        assert!(ran.stderr.contains("tree is much smaller than"), "{ran:?}");
+        ran.assert_stderr_has("tree is much smaller than");
     }
     assert!(fs::read(&car).expect("reads") == good);
     sandbox.ok(&["run", "nightly", "--accept-smaller"]);
@@ -211,7 +211,7 @@ fn an_empty_source_is_accepted_once() {
     fs::create_dir(sandbox.path("empty")).expect("creates");
     for _ in 0..2 {
         let ran = sandbox.run(&["export", "empty"]).succeeded();
-        assert!(ran.stderr.contains("Warning: empty is empty"), "{ran:?}");
+        ran.assert_stderr_has("Warning: empty is empty");
     }
     for args in [
         &["export", "empty", "--accept-smaller"][..],
@@ -254,7 +254,7 @@ fn accepts_warnings_that_follow_from_options() {
     ] {
         sandbox.ok(&["plan", "add", name, "sqlite:shop.sqlite", option, table]);
         let ran = sandbox.run(&["run", name]).succeeded();
-        assert!(ran.stderr.contains("accepted warning: "), "{ran:?}");
+        ran.assert_stderr_has("accepted warning: ");
     }
     let secret = sandbox.path("tree/secret");
     fs::write(&secret, "x").expect("writes");
@@ -413,7 +413,7 @@ fn status_fails_if_the_newest_snapshot_is_damaged() {
     let sandbox = sandbox_with_tree();
     write_plan(&sandbox, "");
     sandbox.ok(&["run", "nightly"]);
-    fs::write(sandbox.path("tree/new"), noise(3 << 20)).expect("writes");
+    sandbox.write("tree/new", noise(3 << 20));
     sandbox.ok(&["run", "nightly"]);
     damage_packs(&sandbox);
     let ran = sandbox.run(&["verify", "latest"]);
@@ -464,12 +464,9 @@ fn second_run_of_a_plan_waits_or_fails() {
 fn verify_all_reads_each_segment_once() {
     let sandbox = sandbox_with_tree();
     let first = sandbox.ok(&["export", "tree"]);
-    fs::write(sandbox.path("tree/new"), "new").expect("writes");
+    sandbox.write("tree/new", "new");
     let second = sandbox.ok(&["export", "tree"]);
-    let objects = sandbox
-        .run(&["verify", "--all", "--json"])
-        .succeeded()
-        .objects();
+    let objects = sandbox.objects(&["verify", "--all", "--json"]);
     let cids: Vec<_> = objects
         .iter()
         .map(|object| object["cid"].as_str())
@@ -491,11 +488,7 @@ fn verify_all_continues_after_snapshots_of_others() {
     sandbox.ok(&["export", "tree"]);
     let ran = sandbox.run(&["verify", "--all"]).succeeded();
     assert_eq!(ran.stdout.matches("verified: ").count(), 2, "{ran:?}");
-    assert!(
-        ran.stderr
-            .contains("only the encrypted blocks were verified"),
-        "{ran:?}"
-    );
+    ran.assert_stderr_has("only the encrypted blocks were verified");
 }
 
 #[test]
@@ -549,7 +542,7 @@ fn changes_recipients_of_all_snapshots() {
     let them = crate::recipients::recipient_of(&other);
     let me = fs::read_to_string(sandbox.home().join("recipients.txt")).expect("reads");
     sandbox.ok(&["export", "tree"]);
-    fs::write(sandbox.path("tree/new"), "new").expect("writes");
+    sandbox.write("tree/new", "new");
     sandbox.ok(&["export", "tree"]);
     let recipients = || -> Vec<String> {
         let listed = sandbox.ok(&["list"]);
@@ -569,12 +562,12 @@ fn changes_recipients_of_all_snapshots() {
     let ran = sandbox
         .run(&["recipients", "remove", "--all", &them])
         .succeeded();
-    assert!(ran.stderr.contains("changed 2 snapshots"), "{ran:?}");
+    ran.assert_stderr_has("changed 2 snapshots");
     assert_eq!(recipients(), [me.trim(), me.trim()]);
     let again = sandbox
         .run(&["recipients", "remove", "--all", &them])
         .succeeded();
-    assert!(again.stderr.contains("changed 0 snapshots"), "{again:?}");
+    again.assert_stderr_has("changed 0 snapshots");
     sandbox
         .run(&["recipients", "remove", "--all", me.trim()])
         .exited(1, "add another recipient first");

@@ -1,13 +1,9 @@
 //! Exports of a part of a source, and of standard input.
 
-use std::{
-    fs,
-    io::Write,
-    process::{Child, Stdio},
-};
+use std::fs;
 
 use rusqlite::Connection;
-use souverain_tests::child;
+use souverain_tests::{child, program::feed};
 
 use crate::souverain::{CommandOutput, Sandbox, noise, sandbox_with_tree};
 
@@ -64,7 +60,7 @@ fn show_and_import_say_that_a_snapshot_is_a_part() {
 fn options_without_effect_are_refused() {
     let sandbox = sandbox_with_tree();
     shop(&sandbox);
-    fs::write(sandbox.path("list"), "one.txt\n").expect("writes");
+    sandbox.write("list", "one.txt\n");
     let misspelt = ["export", "sqlite:shop.sqlite", "--table", "ordres"];
     sandbox.run(&misspelt).exited(
         1,
@@ -88,9 +84,8 @@ fn options_without_effect_are_refused() {
 #[test]
 fn excludes_paths_that_begin_with_the_source() {
     let sandbox = sandbox_with_tree();
-    fs::create_dir_all(sandbox.path("x/src")).expect("creates");
-    fs::write(sandbox.path("x/src/private"), "secret").expect("writes");
-    fs::write(sandbox.path("x/public"), "").expect("writes");
+    sandbox.write("x/src/private", "secret");
+    sandbox.write("x/public", "");
     let absolute = sandbox.path("x/src").display().to_string();
     for pattern in ["x/src", "./x/src", &absolute] {
         let exported = sandbox
@@ -142,17 +137,7 @@ fn export_stdin(sandbox: &Sandbox, input: &[u8]) -> CommandOutput {
 }
 
 fn run_with_stdin(sandbox: &Sandbox, args: &[&str], input: &[u8]) -> CommandOutput {
-    let mut command = sandbox.command(args);
-    let command = command
-        .stdin(Stdio::piped())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped());
-    let mut child: Child = command.spawn().expect("starts");
-    let mut stdin = child.stdin.take().expect("piped");
-    // The program may end before it has read everything.
-    let _ = stdin.write_all(input);
-    drop(stdin);
-    CommandOutput::of(child.wait_with_output().expect("runs"))
+    CommandOutput::of(feed(&mut sandbox.command(args), input))
 }
 
 #[test]
@@ -186,23 +171,15 @@ fn warns_of_an_empty_source() {
     let sandbox = sandbox_with_tree();
     fs::create_dir(sandbox.path("not mounted")).expect("creates");
     let ran = sandbox.run(&["export", "not mounted"]).succeeded();
-    assert!(
-        ran.stderr.contains("Warning: not mounted is empty"),
-        "{ran:?}"
-    );
+    ran.assert_stderr_has("Warning: not mounted is empty");
 }
 
 #[test]
 fn warns_of_listed_paths_that_the_export_cannot_reach() {
     let sandbox = Sandbox::new();
-    std::fs::create_dir_all(sandbox.path("data/real")).expect("creates");
-    std::fs::write(sandbox.path("data/real/a"), "a").expect("writes");
+    sandbox.write("data/real/a", "a");
     std::os::unix::fs::symlink("real", sandbox.path("data/link")).expect("links");
-    std::fs::write(
-        sandbox.path("list"),
-        "link\nlink/a\nreal/../real/a\nreal/a/b\n",
-    )
-    .expect("writes");
+    sandbox.write("list", "link\nlink/a\nreal/../real/a\nreal/a/b\n");
     let exported = sandbox
         .run(&["export", "data", "--files-from", "list"])
         .succeeded();
@@ -214,7 +191,7 @@ fn warns_of_listed_paths_that_the_export_cannot_reach() {
 #[test]
 fn chosen_files_have_keys_of_their_own() {
     let sandbox = sandbox_with_tree();
-    std::fs::write(sandbox.path("list"), "two.bin\n").expect("writes");
+    sandbox.write("list", "two.bin\n");
     let class_keys = |options: &[&str]| {
         let cid = sandbox.ok(&[&["export", "tree"], options].concat());
         let folder = sandbox.path(&format!("{cid}.folder"));

@@ -29,7 +29,7 @@ fn exported(files: &[(&str, &str)], sql: &str) -> Sandbox {
     let sandbox = Sandbox::new();
     let mut export = vec!["export".to_owned()];
     for (name, content) in files {
-        fs::write(sandbox.path(name), content).expect("writes");
+        sandbox.write(name, content);
         export.push(format!(
             "{}:{name}",
             name.rsplit('.').next().expect("an extension")
@@ -78,11 +78,7 @@ fn libreoffice_shows_the_values_of_all_kinds_of_sources() {
     ];
     let sandbox = exported(&files, SHOP);
     let ran = run(&sandbox, "import latest --into out --format xlsx").succeeded();
-    assert!(
-        ran.stderr
-            .contains("after the last column: 1 cell in column \"body\" of long"),
-        "{ran:#?}"
-    );
+    ran.assert_stderr_has("after the last column: 1 cell in column \"body\" of long");
     assert!(
         ran.stderr.contains("the sheet \"Tables\" lists") && !ran.stderr.contains("formulas"),
         "{ran:#?}"
@@ -209,7 +205,7 @@ fn damaged_snapshot_gives_no_workbook_that_opens() {
     let mut dump = sandbox.command(&["dump", "latest", "--format", "xlsx"]);
     let output = dump.output().expect("runs");
     assert_eq!(output.status.code(), Some(3));
-    fs::write(sandbox.path("cut.xlsx"), output.stdout).expect("writes");
+    sandbox.write("cut.xlsx", output.stdout);
     let _ = run(
         &sandbox,
         "import latest --into out --format xlsx --skip-damaged",
@@ -232,10 +228,7 @@ fn csv_stays_exact_and_one_warning_names_its_formulas() {
     )
     .succeeded();
     assert_eq!(dumped.stdout, FORMULAS);
-    assert_eq!(
-        fs::read_to_string(sandbox.path("out/formula.csv")).expect("reads"),
-        FORMULAS
-    );
+    assert_eq!(sandbox.read("out/formula.csv"), FORMULAS);
     for ran in [dumped, imported] {
         assert_eq!(ran.stderr.matches(cells).count(), 1, "{ran:#?}");
     }

@@ -103,8 +103,8 @@ fn exports_are_consistent_with_a_live_writer() {
     for journal_mode in ["WAL", "DELETE"] {
         let (sandbox, is_done) = (shop(journal_mode), AtomicBool::new(false));
         fs::hard_link(sandbox.path("app/shop.db"), sandbox.path("link")).expect("links");
-        fs::write(sandbox.path("app/1.txt"), "").expect("writes");
-        fs::write(sandbox.path("rules.toml"), RULES).expect("writes");
+        sandbox.write("app/1.txt", "");
+        sandbox.write("rules.toml", RULES);
         run(
             &sandbox,
             "plan add nightly app sqlite:app/shop.db --exclude shop.db*",
@@ -154,7 +154,7 @@ fn all_commands_take_a_collation_of_the_application() {
         PRAGMA writable_schema=ON; UPDATE sqlite_master SET sql = replace(sql, 'NOCASE', 'appcase')",
     );
     let rules = "tables.tenants = { id = 'keep' }\ntables.labels = { name = 'keep' }";
-    fs::write(sandbox.path("rules.toml"), rules).expect("writes");
+    sandbox.write("rules.toml", rules);
     run(&sandbox, "plan add nightly sqlite:app/shop.db");
     run(&sandbox, "run nightly");
     for (number, command) in [

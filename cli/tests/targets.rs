@@ -18,7 +18,7 @@ fn exported() -> Sandbox {
 #[test]
 fn restores_each_source_to_its_target_with_one_statement() {
     let sandbox = exported();
-    let read = |name| fs::read_to_string(sandbox.path(name)).expect("restored");
+    let read = |name| sandbox.read(name);
     sandbox.ok(&[
         "import",
         "latest",

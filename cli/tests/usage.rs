@@ -83,7 +83,7 @@ fn usage_error_does_not_list_the_home_as_required() {
     let mut command = sandbox.command(&["export"]);
     let output = command.env("SOUVERAIN_HOME", sandbox.path("home")).output();
     let ran = CommandOutput::of(output.expect("runs"));
-    assert!(ran.stderr.contains("Usage: souverain export"), "{ran:?}");
+    ran.assert_stderr_has("Usage: souverain export");
     assert!(!ran.stderr.contains("--home"), "{ran:?}");
 }
 
@@ -148,8 +148,8 @@ fn error_without_home_variable_suggests_the_option() {
 #[test]
 fn every_command_rejects_files_that_are_not_cars() {
     let sandbox = Sandbox::new();
-    std::fs::write(sandbox.path("empty.car"), "").expect("writes");
-    std::fs::write(sandbox.path("junk.car"), [0x5b; 3000]).expect("writes");
+    sandbox.write("empty.car", "");
+    sandbox.write("junk.car", [0x5b; 3000]);
     for file in ["empty.car", "junk.car"] {
         for args in [
             &["verify", file][..],

@@ -40,7 +40,7 @@ fn keep_last(count: u32) -> forget::Options {
 }
 
 fn listed(sandbox: &Sandbox) -> Vec<String> {
-    let objects = sandbox.run(&["list", "--json"]).succeeded().objects();
+    let objects = sandbox.objects(&["list", "--json"]);
     let cids = objects.iter().filter_map(|object| object["cid"].as_str());
     cids.map(str::to_owned).collect()
 }
@@ -54,7 +54,7 @@ fn forget_applies_its_plan_even_after_another_export() {
     assert_eq!(planned.loss(), Some(Loss::Snapshots { count, keys }));
     assert_eq!(listed(&sandbox), roots);
 
-    fs::write(sandbox.path("files/d"), "d").expect("writes");
+    sandbox.write("files/d", "d");
     let later = sandbox.ok(&["export", "files"]);
     planned.apply(&mut |_| Ok(())).expect("forgets");
     assert_eq!(listed(&sandbox), [&*roots[2], &later]);

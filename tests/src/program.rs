@@ -4,6 +4,7 @@ use std::{
     collections::BTreeMap,
     ffi::OsStr,
     fs,
+    io::Write,
     os::unix::process::ExitStatusExt,
     path::{Path, PathBuf},
     process::{Child, Command, Output, Stdio},
@@ -103,12 +104,59 @@ impl Sandbox {
     /// Runs the program until it ends.
     #[must_use]
     pub fn run<S: AsRef<OsStr>>(&self, args: &[S]) -> CommandOutput {
-        CommandOutput::of(self.command(args).output().expect("runs"))
+        CommandOutput::run(&mut self.command(args))
     }
 
     /// Runs the program, which must succeed, and returns its standard output without the last newline.
     pub fn ok<S: AsRef<OsStr>>(&self, args: &[S]) -> String {
         self.run(args).succeeded().stdout.trim_end().to_owned()
+    }
+
+    /// Runs the program, which must succeed, and returns the objects that it prints. `args` must contain `--json`.
+    #[must_use]
+    pub fn objects<S: AsRef<OsStr>>(&self, args: &[S]) -> Vec<serde_json::Value> {
+        self.run(args).succeeded().objects()
+    }
+
+    /// Runs the program with additional environment variables.
+    #[must_use]
+    pub fn run_with(&self, variables: &[(&str, &str)], args: &[&str]) -> CommandOutput {
+        CommandOutput::run(self.command(args).envs(variables.iter().copied()))
+    }
+
+    /// Returns a command with a false clock. `time` is an offset such as `-100d`, or a start such as `@2020-06-01 00:00:00`.
+    #[must_use]
+    pub fn command_at(&self, time: &str, args: &[&str]) -> Command {
+        let mut command = self.command(args);
+        command
+            .env("LD_PRELOAD", "/usr/$LIB/faketime/libfaketimeMT.so.1")
+            .env("FAKETIME", time)
+            .env("FAKETIME_DONT_FAKE_MONOTONIC", "1");
+        command
+    }
+
+    /// Runs the program as [`Self::command_at`] does, but with the true times of files.
+    #[must_use]
+    pub fn run_at(&self, time: &str, args: &[&str]) -> CommandOutput {
+        CommandOutput::run(self.command_at(time, args).env("NO_FAKE_STAT", "1"))
+    }
+
+    /// Writes a file, and creates the directories above it.
+    pub fn write(&self, name: &str, content: impl AsRef<[u8]>) {
+        let path = self.path(name);
+        fs::create_dir_all(path.parent().expect("in the sandbox")).expect(name);
+        fs::write(path, content).expect(name);
+    }
+
+    #[must_use]
+    pub fn read(&self, name: &str) -> String {
+        fs::read_to_string(self.path(name)).expect(name)
+    }
+
+    /// Runs statements with `sqlite3`, and returns its output.
+    pub fn sqlite(&self, file: &str, sql: &str) -> String {
+        let ran = CommandOutput::run(child::command("sqlite3").arg(self.path(file)).arg(sql));
+        ran.succeeded().stdout
     }
 
     /// Starts the program with captured output.
@@ -138,6 +186,12 @@ pub struct CommandOutput {
 }
 
 impl CommandOutput {
+    /// Runs a command until it ends.
+    #[must_use]
+    pub fn run(command: &mut Command) -> Self {
+        Self::of(command.output().expect("runs"))
+    }
+
     #[must_use]
     pub fn of(output: Output) -> Self {
         Self {
@@ -181,6 +235,34 @@ impl CommandOutput {
         let object = |line| serde_json::from_str(line).expect("a JSON object a line");
         self.stdout.lines().map(object).collect()
     }
+}
+
+/// Runs a command with this standard input until it ends.
+#[must_use]
+pub fn feed(command: &mut Command, input: &[u8]) -> Output {
+    let command = command.stdin(Stdio::piped()).stdout(Stdio::piped());
+    let mut child = command.stderr(Stdio::piped()).spawn().expect("starts");
+    let mut stdin = child.stdin.take().expect("piped");
+    std::thread::scope(|scope| {
+        // The program may end before it has read everything.
+        scope.spawn(move || stdin.write_all(input));
+        child.wait_with_output().expect("ends")
+    })
+}
+
+/// Runs a command, which must succeed, with this standard input, and returns its standard output.
+pub fn pipe(command: &mut Command, input: &[u8]) -> Vec<u8> {
+    let output = feed(command, input);
+    let printed = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "{command:?} failed: {printed}");
+    output.stdout
+}
+
+/// Returns the objects of `--json` that have this type.
+#[must_use]
+pub fn of_type(objects: &[serde_json::Value], kind: &str) -> Vec<serde_json::Value> {
+    let found = objects.iter().filter(|object| object["type"] == kind);
+    found.cloned().collect()
 }
 
 /// Lists everything below a directory: each path, with the hash of the file, the link target, or `directory`.

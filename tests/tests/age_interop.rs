@@ -3,9 +3,7 @@
 
 use std::{
     ffi::OsStr,
-    io::Write,
     path::{Path, PathBuf},
-    process::{Command, Stdio},
     sync::Arc,
 };
 
@@ -15,7 +13,7 @@ use protocol::{
     seal::{LEVEL_DEFAULT, Opener, Sealer},
 };
 use snapshot::keys::{Identities, NoPrompt, RecipientSealError, RecipientSet};
-use souverain_tests::{child, tools};
+use souverain_tests::{child, program::pipe, tools};
 
 const PIECE: &[u8] = b"1\tone\n2\ttwo\n";
 const PASSPHRASE: &str = "correct horse battery staple";
@@ -25,22 +23,6 @@ fn epoch() -> Epoch {
         class: Mode::Portable.into(),
         number: 1,
     }
-}
-
-/// Runs a program until it ends, and returns its standard output.
-fn run(command: &mut Command, input: &[u8]) -> Vec<u8> {
-    command
-        .stdin(Stdio::piped())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped());
-    let mut child = command.spawn().expect("starts");
-    let mut stdin = child.stdin.take().expect("piped");
-    stdin.write_all(input).expect("takes its input");
-    drop(stdin);
-    let output = child.wait_with_output().expect("ends");
-    let printed = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "{command:?} failed: {printed}");
-    output.stdout
 }
 
 /// An `age` program, and a directory for its files.
@@ -77,24 +59,24 @@ impl Age {
     fn keygen(&self, arguments: &[&str]) -> (PathBuf, String) {
         let path = self.path(&format!("identity{}.txt", arguments.concat()));
         let program = self.program.with_file_name("age-keygen");
-        run(
+        pipe(
             child::command(&program)
                 .args(arguments)
                 .arg("-o")
                 .arg(&path),
             b"",
         );
-        let recipient = run(child::command(&program).arg("-y").arg(&path), b"");
+        let recipient = pipe(child::command(&program).arg("-y").arg(&path), b"");
         let recipient = String::from_utf8(recipient).expect("ASCII");
         (path, recipient.trim_end().to_owned())
     }
 
     fn encrypt(&self, recipient: &str, plain: &[u8]) -> Vec<u8> {
-        run(child::command(&self.program).args(["-r", recipient]), plain)
+        pipe(child::command(&self.program).args(["-r", recipient]), plain)
     }
 
     fn decrypt(&self, identity: &Path, sealed: &[u8]) -> Vec<u8> {
-        run(
+        pipe(
             child::command(&self.program)
                 .arg("-d")
                 .arg("-i")
@@ -106,7 +88,7 @@ impl Age {
     /// Runs `age` on a pseudo-terminal, where it asks for passphrases.
     fn on_a_terminal(&self, arguments: &str, typed: &str) {
         let command = format!("{} {arguments}", self.program.display());
-        run(
+        pipe(
             child::command("script")
                 .current_dir(self.directory.path())
                 .args(["-qec", &command, "/dev/null"]),
@@ -135,11 +117,11 @@ impl Age {
         let mut sealer = Sealer::new(Box::new(public.clone()), LEVEL_DEFAULT, true).expect("zstd");
         let segment = sealer.seal(PIECE).expect("seals");
         let framed = self.decrypt(&ids, segment.bytes());
-        assert_eq!(run(child::command("zstd").arg("-dcq"), &framed), PIECE);
+        assert_eq!(pipe(child::command("zstd").arg("-dcq"), &framed), PIECE);
         // `zstd` reads the chunk from a file, so that it writes the content size into the frame, as the format
         // requires.
         let piece = self.write("piece", PIECE);
-        let framed = run(child::command("zstd").arg("-cq").arg(piece), b"");
+        let framed = pipe(child::command("zstd").arg("-cq").arg(piece), b"");
         let theirs = self.encrypt(&public.to_string(), &framed);
         let classes = [class];
         let mut opener = Opener::new(&classes).expect("zstd");
@@ -212,7 +194,7 @@ fn passphrases_are_compatible_with_go_age() {
         let path = with_path(age.program.parent().expect("a directory"));
         let mut command = child::command(&age.program);
         let command = command.args(arguments).env("PATH", path);
-        run(command.env("AGE_PASSPHRASE", PASSPHRASE), input)
+        pipe(command.env("AGE_PASSPHRASE", PASSPHRASE), input)
     };
     let set = RecipientSet::passphrase(PASSPHRASE.into());
     let sealed = set.seal(&x25519_capsule(), KeyKind::X25519).expect("seals");
@@ -261,7 +243,7 @@ fn plugins_encrypt_and_decrypt() {
     if std::env::var_os(AGAIN).is_some() {
         return with_plugin();
     }
-    let output = run(
+    let output = pipe(
         child::command(std::env::current_exe().expect("this test"))
             .args(["--exact", "age_interop::plugins_encrypt_and_decrypt"])
             .env("PATH", with_path(&tools::go("age")))
@@ -306,7 +288,7 @@ fn with_plugin() {
 
 /// Creates a plugin key, and returns the identity file and the recipient.
 fn plugin_key(age: &Age, arguments: &[&str]) -> (PathBuf, String) {
-    let lines = run(
+    let lines = pipe(
         child::command("age-plugin-probe").args(arguments.iter().map(OsStr::new)),
         b"",
     );

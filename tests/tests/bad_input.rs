@@ -26,7 +26,7 @@ fn exported() -> (Sandbox, String) {
     let sandbox = Sandbox::new();
     fs::create_dir(sandbox.path("data")).expect("creates");
     for n in 0..4 {
-        fs::write(sandbox.path(&format!("data/{n}")), noise(n, 600 << 10)).expect("writes");
+        sandbox.write(&format!("data/{n}"), noise(n, 600 << 10));
     }
     let cid = sandbox.ok(&["export", "data"]);
     (sandbox, cid)
@@ -39,8 +39,8 @@ fn set_mode(path: &Path, mode: u32) {
 #[test]
 fn reports_invalid_requests() {
     let (sandbox, cid) = exported();
-    fs::write(sandbox.path("junk"), noise(9, 5000)).expect("writes");
-    fs::write(sandbox.path("empty"), "").expect("writes");
+    sandbox.write("junk", noise(9, 5000));
+    sandbox.write("empty", "");
     let before = tree(&sandbox.path("data"));
     let trap = Trap::start();
     let [postgres, ftp] =
@@ -181,7 +181,7 @@ fn reports_unusable_homes() {
         "others read meanwhile"
     );
     let ran = sandbox.run(&["export", "data"]).succeeded();
-    assert!(ran.stderr.contains("(a test)"), "{ran:#?}");
+    ran.assert_stderr_has("(a test)");
     drop(store);
     sandbox.ok(&["export", "data"]);
     let pack = packs::blocks(&sandbox.home())[0].pack.clone();
@@ -225,7 +225,7 @@ fn recovers_undamaged_blocks_from_packs() {
     ];
     for (what, loses, damage) in damages {
         let (sandbox, first) = exported();
-        fs::write(sandbox.path("data/more"), noise(7, 100_000)).expect("writes");
+        sandbox.write("data/more", noise(7, 100_000));
         let second = sandbox.ok(&["export", "data"]);
         damage(&sandbox.home());
         for args in [&["list"][..], &["export", "data"], &["verify", &first]] {
@@ -354,7 +354,7 @@ fn finds_damage_in_every_file_of_the_home() {
             ran.succeeded();
             let mut changed = noise(0, 600 << 10);
             changed[usize::try_from(place.offset).expect("small") % (600 << 10)] ^= 1;
-            fs::write(sandbox.path("data/0"), changed).expect("writes");
+            sandbox.write("data/0", changed);
             let other = sandbox.ok(&["export", "data"]);
             sandbox.ok(&["verify", &other]);
             flip(place, place.len / 2);
@@ -380,7 +380,7 @@ fn interrupted_commands_leave_nothing_incomplete() {
     fs::create_dir(sandbox.path("large")).expect("creates");
     for n in 0..60 {
         let bytes = noise(100 + n, 1 << 20);
-        fs::write(sandbox.path(&format!("large/{n}")), bytes).expect("writes");
+        sandbox.write(&format!("large/{n}"), bytes);
     }
     let interrupt = |child: &std::process::Child| {
         let pid = Pid::from_child(child);

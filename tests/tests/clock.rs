@@ -10,12 +10,7 @@ use souverain_tests::{
 
 /// Returns a command whose clock starts at the beginning of `day`.
 fn at(day: &str, sandbox: &Sandbox, args: &[&str]) -> Command {
-    let mut command = sandbox.command(args);
-    command
-        .env("LD_PRELOAD", "/usr/$LIB/faketime/libfaketimeMT.so.1")
-        .env("FAKETIME", format!("@{day} 00:00:00"))
-        .env("FAKETIME_DONT_FAKE_MONOTONIC", "1");
-    command
+    sandbox.command_at(&format!("@{day} 00:00:00"), args)
 }
 
 fn run_at(day: &str, sandbox: &Sandbox, args: &[&str]) -> String {
@@ -28,7 +23,7 @@ fn run_at(day: &str, sandbox: &Sandbox, args: &[&str]) -> String {
 fn works_with_any_system_time_since_1970() {
     for (day, shown) in [("1970-01-02", "1970-01-02"), ("9999-12-31", "9999-12-30")] {
         let [sandbox, other] = [(); 2].map(|()| Sandbox::empty());
-        fs::write(sandbox.path("data"), b"data").expect("a file");
+        sandbox.write("data", b"data");
         let run = |args: &[&str]| run_at(day, &sandbox, args);
         run(&["init"]);
         let cid = &run(&["export", "data"]);
@@ -58,7 +53,7 @@ fn works_with_any_system_time_since_1970() {
 #[test]
 fn commands_refuse_a_clock_before_1970() {
     let (sandbox, empty) = (Sandbox::new(), Sandbox::empty());
-    fs::write(sandbox.path("data"), b"data").expect("a file");
+    sandbox.write("data", b"data");
     for day in ["1901-12-14", "1969-12-31"] {
         for (sandbox, args) in [
             (&empty, &["init"][..]),
@@ -91,7 +86,7 @@ fn http_servers_refuse_a_clock_after_9999() {
 #[test]
 fn only_tcp_works_while_no_certificate_is_valid() {
     let source = Sandbox::new();
-    fs::write(source.path("data"), b"data").expect("a file");
+    source.write("data", b"data");
     let cid = &source.ok(&["export", "data"]);
     source.ok(&["share", cid, "--with", "public"]);
     let agent = RunningAgent::start(&source, &[]);
@@ -119,7 +114,7 @@ fn relays_make_no_reservations_before_1970() {
             .env("FAKETIME_TIMESTAMP_FILE", &clock)
             .env("FAKETIME_NO_CACHE", "1"),
     );
-    fs::write(relay.path("earlier"), "@1969-12-31 00:00:00").expect("writes");
+    relay.write("earlier", "@1969-12-31 00:00:00");
     fs::rename(relay.path("earlier"), &clock).expect("renames");
     let circuit = format!("{}/p2p-circuit", agent.tcp());
     let args = ["agent", "run", "--listen", &circuit];
@@ -133,7 +128,7 @@ fn relays_make_no_reservations_before_1970() {
 #[test]
 fn https_servers_are_refused_in_1970() {
     let [sandbox, other] = [(); 2].map(|()| Sandbox::new());
-    fs::write(sandbox.path("data"), b"data").expect("a file");
+    sandbox.write("data", b"data");
     let cid = &sandbox.ok(&["export", "data"]);
     sandbox.ok(&["share", cid, "--with", "public"]);
     let agent = RunningAgent::start(&sandbox, &["--gateway", "--http", "127.0.0.1:0"]);
@@ -164,7 +159,7 @@ fn lists_snapshots_in_export_order_despite_clock_changes() {
         "2029-01-01",
     ];
     let exported = days.map(|day| {
-        fs::write(sandbox.path("data"), day).expect("a file");
+        sandbox.write("data", day);
         run_at(day, &sandbox, &["export", "data"])
     });
     assert_eq!(sandbox.snapshot_cids(), exported);
@@ -175,7 +170,7 @@ fn portable_snapshot_reuses_nothing_from_an_erasable_one() {
     // An export only trusts the times of files that are older than a few seconds.
     let day = "2100-01-01";
     let sandbox = Sandbox::new();
-    fs::write(sandbox.path("data"), b"data").expect("a file");
+    sandbox.write("data", b"data");
     run_at(day, &sandbox, &["export", "data", "--mode", "erasable"]);
     let portable = run_at(day, &sandbox, &["export", "data"]);
     run_at(day, &sandbox, &["import", &portable, "--into", "restored"]);

@@ -218,7 +218,7 @@ fn sample_reads_its_percentage() {
     fs::create_dir(sandbox.path("data")).expect("creates");
     for n in 0..60 {
         let bytes = noise(n, 1 << 20);
-        fs::write(sandbox.path(&format!("data/{n}")), bytes).expect("writes");
+        sandbox.write(&format!("data/{n}"), bytes);
     }
     let cid = sandbox.ok(&["export", "data"]);
     let summary = |args: &[&str]| {
@@ -260,7 +260,7 @@ fn exports_do_not_reuse_damaged_blocks_and_imports_repair_them() {
         .find(|place| place.cid == *protocol::recover::blocks()[1].1.cid());
     flip(&mut random, &[text.expect("is stored")], 1);
     sandbox.run(&["verify", &cid]).failed(3, "is damaged: ");
-    fs::write(sandbox.path("data/0/more"), "more").expect("writes");
+    sandbox.write("data/0/more", "more");
     let later = sandbox.ok(&["export", "data"]);
     sandbox.ok(&["verify", &later]);
     sandbox.run(&["verify", &cid]).failed(3, "car import");

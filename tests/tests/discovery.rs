@@ -1,9 +1,6 @@
 //! Peer discovery and reachability in a simulated network: mDNS, AutoNAT, DCUtR.
 
-use std::{
-    fs,
-    time::{Duration, Instant},
-};
+use std::time::{Duration, Instant};
 
 use serde_json::Value;
 use souverain_tests::{
@@ -23,8 +20,7 @@ fn wire(ports: usize) -> Option<Wire> {
 /// Creates a home at a port, with a public snapshot.
 fn source(port: Port) -> (Sandbox, String) {
     let home = Sandbox::new().at(port);
-    fs::create_dir(home.path("tree")).expect("creates");
-    fs::write(home.path("tree/noise"), noise(29, 3 << 20)).expect("writes");
+    home.write("tree/noise", noise(29, 3 << 20));
     let root = home.ok(&["export", "tree"]);
     home.ok(&["share", &root, "--with", "public"]);
     (home, root)

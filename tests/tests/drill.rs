@@ -56,8 +56,7 @@ fn restores_postgres_sqlite_and_files_in_a_server_of_its_own() {
         INSERT INTO public.drilled_orders VALUES (1, 'tea'), (2, 'milk')";
     SERVER.psql(&live, orders);
     let sandbox = Sandbox::new();
-    fs::create_dir(sandbox.path("files")).expect("creates");
-    fs::write(sandbox.path("files/text"), "text").expect("writes");
+    sandbox.write("files/text", "text");
     let database = rusqlite::Connection::open(sandbox.path("app.db")).expect("opens");
     database
         .execute_batch("CREATE TABLE t (a); INSERT INTO t VALUES (1)")
@@ -125,7 +124,7 @@ fn restores_postgres_sqlite_and_files_in_a_server_of_its_own() {
 #[test]
 fn connects_only_to_holders_that_are_not_blocked() {
     let (holder, own) = (Sandbox::new(), Sandbox::new());
-    fs::write(holder.path("text"), "text").expect("writes");
+    holder.write("text", "text");
     let root = holder.ok(&["export", "text"]);
     let node = snapshot::home::Home::open(&own.home())
         .expect("opens")
@@ -186,7 +185,7 @@ fn connects_only_to_holders_that_are_not_blocked() {
 #[test]
 fn runs_the_changed_script_of_a_snapshot_only_if_it_is_trusted() {
     let sandbox = Sandbox::new();
-    fs::write(sandbox.path("text"), "text").expect("writes");
+    sandbox.write("text", "text");
     let root: Cid = sandbox.ok(&["export", "text"]).parse().expect("a CID");
     sandbox.ok(&["car", "export", "latest", "copy.car"]);
     let mut car = fs::read(sandbox.path("copy.car")).expect("reads");
@@ -207,7 +206,7 @@ fn runs_the_changed_script_of_a_snapshot_only_if_it_is_trusted() {
     replace(&mut car, RECOVER_SH.as_bytes(), script.as_bytes());
     replace(&mut car, &digests[0], &digests[1]);
     replace(&mut car, root.hash().digest(), &sha256(&directory));
-    fs::write(sandbox.path("forged.car"), car).expect("writes");
+    sandbox.write("forged.car", car);
     let forged = Cid::new_v1(root.codec(), *raw_cid(&sha256(&directory)).hash()).to_string();
 
     let (output, _) = drill(&sandbox, &[&forged, "--from", "forged.car"]);

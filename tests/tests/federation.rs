@@ -173,10 +173,7 @@ fn all_members_learn_of_a_fork_and_freeze_the_log() {
     let (origin, vkey) = (origin(&a), a.ok(&["log", "vkey"]));
     for home in [&b, &c] {
         let listed = wait_until("the proof arrives", || {
-            home.run(&["log", "fork", "--json"])
-                .succeeded()
-                .objects()
-                .pop()
+            home.objects(&["log", "fork", "--json"]).pop()
         });
         assert_eq!(listed["accuses_log"], true);
         assert_eq!(listed["origin"], origin.as_str());
@@ -190,7 +187,7 @@ fn all_members_learn_of_a_fork_and_freeze_the_log() {
             .failed(3, "");
         let mut text = std::fs::read_to_string(file).expect("reads");
         text.truncate(text.len() - 9);
-        std::fs::write(home.path("cut.txt"), text).expect("writes");
+        home.write("cut.txt", text);
         home.run(&["log", "fork", "cut.txt"]).failed(3, "");
     }
     a.run(&["export", "data"]).failed(3, "the log was forked");
@@ -311,7 +308,7 @@ fn members_cosign_as_witnesses_until_a_quorum() {
         home.ok(&["peer", "add", &invite, "--role", "witness"]);
     }
     policy.push_str("group all all b c\nquorum all\n");
-    std::fs::write(a.path("policy.txt"), policy).expect("writes");
+    a.write("policy.txt", policy);
     let root = export(&a, "x");
     let cosigned = |of: &Sandbox, origin: &str| {
         wait_until("it is cosigned", || {

@@ -19,7 +19,7 @@ fn data(sandbox: &Sandbox) {
     fs::create_dir(sandbox.path("data")).expect("creates");
     for n in 0..48 {
         let bytes = noise(n, 1 << 20);
-        fs::write(sandbox.path(&format!("data/{n}")), bytes).expect("writes");
+        sandbox.write(&format!("data/{n}"), bytes);
     }
 }
 
@@ -53,11 +53,7 @@ fn workbook_on_a_full_disk_leaves_no_file() {
     let sandbox = Sandbox::new();
     let bytes = noise(1, 2 << 20);
     let rows = bytes.chunks(1000).map(|row| format!("\"{row:?}\"\n"));
-    fs::write(
-        sandbox.path("t.csv"),
-        "a\n".to_owned() + &rows.collect::<String>(),
-    )
-    .expect("writes");
+    sandbox.write("t.csv", "a\n".to_owned() + &rows.collect::<String>());
     let cid = sandbox.ok(&["export", "csv:t.csv"]);
     fs::create_dir(sandbox.path("small")).expect("creates");
     let Some(disk) = SmallDisk::mount(&sandbox.path("small"), 1) else {
@@ -94,7 +90,7 @@ fn failed_writes_to_a_full_disk_leave_no_files() {
     ];
     for args in imports {
         let ran = run(args).failed(1, "the data needs at least 4");
-        assert!(ran.stderr.contains("MiB, but only 19."), "{ran:#?}");
+        ran.assert_stderr_has("MiB, but only 19.");
         assert!(ran.stderr.contains(ROOM), "{args:?} {ran:#?}");
         assert_eq!(tree(&small), before, "{args:?}");
     }
@@ -131,7 +127,7 @@ fn replace_deletes_nothing_on_a_mounted_file_system() {
     for directory in ["above/disk", "around/bound", "kept"] {
         fs::create_dir_all(sandbox.path(directory)).expect("creates");
     }
-    fs::write(sandbox.path("kept/file"), "kept").expect("writes");
+    sandbox.write("kept/file", "kept");
     let Some(disk) = SmallDisk::mount(&sandbox.path("above/disk"), 20) else {
         return;
     };
@@ -224,7 +220,7 @@ fn home_with_snapshots(sandbox: &Sandbox, run: impl Fn(&[&str]) -> CommandOutput
     ok(&["init"]);
     fs::create_dir(sandbox.path("data")).expect("creates");
     let cids = [1, 2].map(|n| {
-        fs::write(sandbox.path("data/file"), noise(n, 1 << 20)).expect("writes");
+        sandbox.write("data/file", noise(n, 1 << 20));
         ok(&["export", "data"])
     });
     ok(&["share", &cids[0], "--with", "public"]);
@@ -250,7 +246,7 @@ fn everything_that_reads_works(
     };
     assert_eq!(ok(&["list"]).lines().count(), 2);
     let vkey = ok(&["log", "vkey"]);
-    fs::write(sandbox.path("secret"), "correct horse\n").expect("writes");
+    sandbox.write("secret", "correct horse\n");
     for args in [
         &["get", new, "folder"][..],
         &["car", "export", new, "x.car"],
@@ -391,7 +387,7 @@ fn checks_the_space_before_writing_plain_files() {
         return;
     };
     let rows = format!("{}\n", "x".repeat(1000)).repeat(8000);
-    fs::write(sandbox.path("t.csv"), format!("a\n{rows}")).expect("writes");
+    sandbox.write("t.csv", format!("a\n{rows}"));
     sandbox.ok(&["export", "csv:t.csv"]);
     let import = sandbox.command(&["import", "latest", "--into", "disk/out"]);
     CommandOutput::of(disk.on(&import).output().expect("runs")).failed(1, "needs at least");

@@ -28,8 +28,7 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 /// Creates a home with an exported directory of `mib` MiB.
 fn source(mib: usize) -> (Sandbox, String) {
     let sandbox = Sandbox::new();
-    fs::create_dir(sandbox.path("tree")).expect("creates");
-    fs::write(sandbox.path("tree/noise"), noise(11, mib << 20)).expect("writes");
+    sandbox.write("tree/noise", noise(11, mib << 20));
     let root = sandbox.ok(&["export", "tree"]);
     (sandbox, root)
 }
@@ -75,7 +74,7 @@ fn serves_blocks_and_cars_of_the_store() {
 
     // Another home can import the CAR, and the snapshot is complete.
     let target = Sandbox::new();
-    fs::write(target.path("got.car"), &car.body).expect("writes");
+    target.write("got.car", &car.body);
     assert_eq!(target.ok(&["car", "import", "got.car"]), root);
     target.ok(&["verify", &root, "--keyless"]);
     server.stop();

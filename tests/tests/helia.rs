@@ -1,7 +1,5 @@
 //! Exchanges snapshots with Helia 7 over Bitswap, in both directions, over TCP and QUIC.
 
-use std::fs;
-
 use souverain_tests::{
     helia::Helia,
     program::{Sandbox, noise, note, tree},
@@ -13,8 +11,7 @@ const SIZE: usize = 104 << 20;
 #[test]
 fn transfers_snapshot_to_helia_and_back_over_tcp_and_quic() {
     let source = Sandbox::new();
-    fs::create_dir(source.path("tree")).expect("creates");
-    fs::write(source.path("tree/noise"), noise(6, SIZE)).expect("writes");
+    source.write("tree/noise", noise(6, SIZE));
     let root = source.ok(&["export", "tree"]);
     source.ok(&["share", &root, "--with", "public"]);
     let server = RunningAgent::start(&source, &[]);

@@ -18,7 +18,7 @@ fn moved_home_signs_without_its_members_and_needs_enough_space() {
     };
     let run =
         |args: &[&str]| CommandOutput::of(disk.on(&home.command(args)).output().expect("runs"));
-    fs::write(home.path("file"), noise(1, 3 << 20)).expect("writes");
+    home.write("file", noise(1, 3 << 20));
     let cid = home.ok(&["export", "file", "--mode", "erasable"]);
     let agents = [&home, &member].map(|home| RunningAgent::start(home, &[]));
     federate(&home, &member);

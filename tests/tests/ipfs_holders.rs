@@ -26,7 +26,7 @@ fn ok(sandbox: &Sandbox, command: &str) -> String {
 /// Adds a file with random bytes to the tree, and exports it.
 fn export(sandbox: &Sandbox, seed: u64, len: usize) -> String {
     fs::create_dir_all(sandbox.path("tree")).expect("creates");
-    fs::write(sandbox.path(&format!("tree/{seed}")), noise(seed, len)).expect("writes");
+    sandbox.write(&format!("tree/{seed}"), noise(seed, len));
     sandbox.ok(&["export", "tree"])
 }
 
@@ -136,7 +136,7 @@ fn service_has_access_only_while_it_pins() {
         ),
     );
     let added = run(&sandbox, "copy add h pin:shelf --exports named").succeeded();
-    assert!(added.stderr.contains("returns no blocks"), "{added:?}");
+    added.assert_stderr_has("returns no blocks");
     let root = export(&sandbox, 1, 1000);
     let share = || ok(&sandbox, &format!("share {root} --json"));
     let private = share();

@@ -13,8 +13,7 @@ const SIZE: usize = 104 << 20;
 #[test]
 fn transfers_snapshot_to_kubo_and_back_over_tcp_and_quic() {
     let source = Sandbox::new();
-    fs::create_dir(source.path("tree")).expect("creates");
-    fs::write(source.path("tree/noise"), noise(3, SIZE)).expect("writes");
+    source.write("tree/noise", noise(3, SIZE));
     let root = source.ok(&["export", "tree"]);
     source.ok(&["share", &root, "--with", "public"]);
     let server = RunningAgent::start(&source, &[]);
@@ -53,8 +52,7 @@ fn transfers_snapshot_to_kubo_and_back_over_tcp_and_quic() {
 #[test]
 fn kubo_cannot_fetch_private_snapshots() {
     let source = Sandbox::new();
-    fs::create_dir(source.path("tree")).expect("creates");
-    fs::write(source.path("tree/noise"), noise(4, 1 << 20)).expect("writes");
+    source.write("tree/noise", noise(4, 1 << 20));
     let root = source.ok(&["export", "tree"]);
     let server = RunningAgent::start(&source, &[]);
     let kubo = Kubo::start();

@@ -31,9 +31,8 @@ const CALLS: &[&str] = &[
 /// Creates a home, and a directory with data that cannot be compressed.
 fn source(seed: u64, mib: usize) -> Sandbox {
     let sandbox = Sandbox::new();
-    fs::create_dir(sandbox.path("tree")).expect("creates");
-    fs::write(sandbox.path("tree/noise"), noise(seed, mib << 20)).expect("writes");
-    fs::write(sandbox.path("tree/note"), "a note").expect("writes");
+    sandbox.write("tree/noise", noise(seed, mib << 20));
+    sandbox.write("tree/note", "a note");
     sandbox
 }
 
@@ -48,17 +47,6 @@ fn peer(sandbox: &Sandbox) -> String {
 
 fn text(path: &Path) -> &str {
     path.to_str().expect("UTF-8")
-}
-
-/// Runs the program with additional environment variables.
-fn with(sandbox: &Sandbox, variables: &[(&str, &str)], args: &[&str]) -> CommandOutput {
-    let mut command = sandbox.command(args);
-    CommandOutput::of(
-        command
-            .envs(variables.iter().copied())
-            .output()
-            .expect("runs"),
-    )
 }
 
 fn answer(ran: CommandOutput) -> Value {
@@ -157,7 +145,7 @@ fn sends_only_changed_blocks_of_later_snapshots() {
     let export = ["export", "tree", "--backend", &backend, "--json"];
     let first = answer(source.run(&export));
     assert!(first["bytes"].as_u64() > Some(24 << 20), "{first}");
-    fs::write(source.path("tree/note"), "another note").expect("writes");
+    source.write("tree/note", "another note");
     let second = answer(source.run(&export));
     assert_ne!(first["cid"], second["cid"]);
     assert!(second["bytes"].as_u64() < Some(1 << 20), "{second}");
@@ -346,10 +334,10 @@ fn reads_kubo_credentials_from_file_or_environment() {
         source
             .run(&add)
             .failed(1, "denies access to version (HTTP status 403)");
-        let wrong = with(&source, &[("SOUVERAIN_KUBO_AUTH", "bearer:wr0ng")], &add);
+        let wrong = source.run_with(&[("SOUVERAIN_KUBO_AUTH", "bearer:wr0ng")], &add);
         let wrong = wrong.failed(1, "API.Authorizations");
         assert!(!wrong.stderr.contains("wr0ng"), "{wrong:?}");
-        let odd = with(&source, &[("SOUVERAIN_KUBO_AUTH", "digest:0dd")], &add);
+        let odd = source.run_with(&[("SOUVERAIN_KUBO_AUTH", "digest:0dd")], &add);
         let odd = odd.failed(1, "cannot use the Kubo credentials in SOUVERAIN_KUBO_AUTH");
         assert!(!odd.stderr.contains("0dd"), "{odd:?}");
 
@@ -359,22 +347,22 @@ fn reads_kubo_credentials_from_file_or_environment() {
         let mode = |mode| fs::set_permissions(&file, PermissionsExt::from_mode(mode));
         mode(0o644).expect("opens up");
         let open = source.run(&by_file).failed(1, "other users can access");
-        assert!(open.stderr.contains("chmod 600"), "{open:?}");
+        open.assert_stderr_has("chmod 600");
         mode(0o600).expect("restricts");
         assert_eq!(source.ok(&by_file), root);
         let environment = [("SOUVERAIN_KUBO_AUTH", secret)];
         let list = ["pin", "list", "--backend", &backend, "-vv"];
-        let listed = with(&source, &environment, &list).succeeded();
+        let listed = source.run_with(&environment, &list).succeeded();
         assert!(listed.stdout.starts_with(&root), "{listed:?}");
         for part in ["t0ken-of-mine", "word-of-mine"] {
             assert!(!listed.stderr.contains(part), "{listed:?}");
         }
         let target = Sandbox::new();
         let pull = ["pull", &root, "--backend", &backend];
-        let pulled = with(&target, &environment, &pull).succeeded();
+        let pulled = target.run_with(&environment, &pull).succeeded();
         assert_eq!(pulled.stdout.trim(), root);
         let remove = ["pin", "remove", &root, "--backend", &backend];
-        let removed = with(&source, &environment, &remove).succeeded();
+        let removed = source.run_with(&environment, &remove).succeeded();
         assert_eq!(removed.stdout.trim(), root);
     }
 }
@@ -394,7 +382,7 @@ fn reports_missing_kubo_rights_before_the_export() {
     for call in ["pin/ls", "dag/import", "pin/add"] {
         let kubo = without(call);
         let add = ["pin", "add", &root, "--backend", &at(&kubo)];
-        let refused = with(&source, &[("SOUVERAIN_KUBO_AUTH", "guest")], &add);
+        let refused = source.run_with(&[("SOUVERAIN_KUBO_AUTH", "guest")], &add);
         refused.failed(1, &format!("denies access to {call} (HTTP status 403)"));
     }
 }
@@ -433,7 +421,7 @@ fn rejects_kubo_addresses_that_are_invalid_or_contain_secrets() {
         .run(&["pin", "list", "--backend", &closed])
         .failed(1, "cannot reach Kubo at");
     // The program connects to Kubo first, so the export does not start.
-    fs::write(source.path("tree/note"), "a new note").expect("writes");
+    source.write("tree/note", "a new note");
     source
         .run(&["export", "tree", "--backend", &closed])
         .failed(1, "cannot reach Kubo at");
@@ -463,14 +451,16 @@ fn verifies_the_certificate_of_kubo() {
         "{unknown:?}"
     );
     let trusted = [("SSL_CERT_FILE", text(&certificate))];
-    let root = with(&source, &trusted, &export).succeeded().stdout;
+    let root = source.run_with(&trusted, &export).succeeded().stdout;
     assert!(
         kubo.ok(&["pin", "ls", "--type=recursive"])
             .contains(root.trim())
     );
     let other = format!("kubo=https://127.0.0.1:{}", relay.address.port());
     let list = ["pin", "list", "--backend", &other];
-    let wrong = with(&source, &trusted, &list).failed(1, "cannot reach Kubo at");
+    let wrong = source
+        .run_with(&trusted, &list)
+        .failed(1, "cannot reach Kubo at");
     assert!(
         wrong.stderr.to_lowercase().contains("certificate"),
         "{wrong:?}"

@@ -23,8 +23,7 @@ fn said(message: &str) -> Response<Body> {
 
 fn source() -> (Sandbox, String) {
     let sandbox = Sandbox::new();
-    fs::create_dir(sandbox.path("tree")).expect("creates");
-    fs::write(sandbox.path("tree/noise"), noise(11, 3 << 20)).expect("writes");
+    sandbox.write("tree/noise", noise(11, 3 << 20));
     let root = sandbox.ok(&["export", "tree"]);
     (sandbox, root)
 }

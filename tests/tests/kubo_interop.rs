@@ -19,9 +19,8 @@ const MIB: u64 = 1 << 20;
 /// Creates a home with a snapshot of a directory.
 fn exported(mib: usize) -> (Sandbox, String) {
     let source = Sandbox::new();
-    fs::create_dir(source.path("tree")).expect("creates");
-    fs::write(source.path("tree/noise"), noise(8, mib << 20)).expect("writes");
-    fs::write(source.path("tree/text"), "a line\n").expect("writes");
+    source.write("tree/noise", noise(8, mib << 20));
+    source.write("tree/text", "a line\n");
     let root = source.ok(&["export", "tree"]);
     (source, root)
 }

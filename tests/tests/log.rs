@@ -23,10 +23,7 @@ fn kills() -> u64 {
 /// Verifies the log, and returns the CIDs of all entries, by sequence number.
 fn entries(sandbox: &Sandbox) -> BTreeMap<u64, String> {
     sandbox.ok(&["log", "verify"]);
-    let shown = sandbox
-        .run(&["--json", "log", "show"])
-        .succeeded()
-        .objects();
+    let shown = sandbox.objects(&["--json", "log", "show"]);
     let each = shown.iter().map(|entry| {
         let seq = entry["seq"].as_u64().expect("a number");
         (seq, entry["cid"].as_str().expect("a CID").to_owned())

@@ -137,7 +137,7 @@ fn verifies_archives_and_published_logs() {
     sandbox.ok(&["log", "archive", "--older-than", "0s"]);
     let archive = sandbox.home().join("log/own/archive/0-1023.car");
     let good = fs::read(archive).expect("reads");
-    fs::write(sandbox.path("archive.car"), &good).expect("writes");
+    sandbox.write("archive.car", &good);
     let vouched = sandbox.ok(&["verify", "archive.car"]);
     assert!(vouched.starts_with("archived entries 0 to 1023 of souverain/"));
     assert!(vouched.ends_with(" match the log"), "{vouched}");
@@ -151,7 +151,7 @@ fn verifies_archives_and_published_logs() {
     for at in [good.len() / 9, good.len() / 2, good.len() - 300] {
         let mut bad = good.clone();
         bad[at] ^= 1;
-        fs::write(sandbox.path("archive.car"), bad).expect("writes");
+        sandbox.write("archive.car", bad);
         sandbox.run(&["verify", "archive.car"]).failed(3, "");
         sandbox.run(&nowhere).failed(3, "");
     }
@@ -173,7 +173,7 @@ fn error_names_the_missing_archive() {
         &["log", "bundle", "audit.car"],
     ] {
         let failed = sandbox.run(args).failed(1, "0-1023.car, which is missing");
-        assert!(failed.stderr.contains("put the archive back"), "{failed:?}");
+        failed.assert_stderr_has("put the archive back");
         let hint = "`souverain log show --from 1024`";
         assert!(failed.stderr.contains(hint), "{failed:?}");
     }

@@ -227,7 +227,7 @@ fn writes_fork_proof_against_a_witness_that_cosigns_two_histories() {
     }
     let proven = |home: &Sandbox| {
         let listed = wait_until("the proofs arrive", || {
-            let listed = home.run(&["log", "fork", "--json"]).succeeded().objects();
+            let listed = home.objects(&["log", "fork", "--json"]);
             (listed.len() == 2).then_some(listed)
         });
         for (signer, accuses_log) in accused.iter().zip([true, false]) {

@@ -190,10 +190,10 @@ fn an_index_that_sqlite_cannot_create_costs_no_other_object() {
         UPDATE sqlite_master SET sql = 'CREATE INDEX i150 ON T150 (klingon(parent))' WHERE name = 'i150';";
     sqlite(&sandbox, "a.db", unknown);
     let export = run(&sandbox, "export sqlite:a.db");
-    assert!(export.stderr.contains("index i150 needs a function"));
+    export.assert_stderr_has("index i150 needs a function");
     let cid = export.stdout;
     let import = run(&sandbox, &format!("import {cid} --into sqlite:b.db"));
-    assert!(import.stderr.contains("index i150: no such function"));
+    import.assert_stderr_has("index i150: no such function");
     let again = format!("CREATE INDEX i150 ON T150 (parent); {SCHEMA}");
     assert!(sqlite(&sandbox, "b.db", &again) == expected);
 }
@@ -206,7 +206,7 @@ fn masks_one_tenant_of_a_long_chain_of_tables_with_large_rules() {
     let draft = run(&sandbox, &format!("anonymize {cid} --draft")).succeeded();
     // A draft for 5,000 tables of 20 columns has about this size.
     let comments = "# A rule and its reason.\n".repeat(280_000);
-    fs::write(sandbox.path("rules.toml"), comments + &draft.stdout).expect("writes");
+    sandbox.write("rules.toml", comments + &draft.stdout);
     let anonymize = format!("anonymize {cid} --rules rules.toml --tenant tenant_id=2");
     let masked = run(&sandbox, &anonymize).succeeded().stdout;
     run(&sandbox, &format!("import {masked} --into sqlite:b.db")).succeeded();

@@ -10,7 +10,7 @@ use serde_json::Value;
 use souverain_tests::{
     child,
     loopback::SocketTrap,
-    program::{Sandbox, noise, tree},
+    program::{Sandbox, noise, of_type, tree},
     running::RunningAgent,
 };
 
@@ -24,11 +24,10 @@ struct Source {
 impl Source {
     fn new() -> Self {
         let home = Sandbox::new();
-        fs::create_dir_all(home.path("files/deep")).expect("creates");
-        fs::write(home.path("files/deep/noise"), noise(5, 3 << 20)).expect("writes");
-        fs::write(home.path("files/text"), "text").expect("writes");
+        home.write("files/deep/noise", noise(5, 3 << 20));
+        home.write("files/text", "text");
         std::os::unix::fs::symlink("text", home.path("files/link")).expect("links");
-        fs::write(home.path("alone.bin"), noise(6, 700_000)).expect("writes");
+        home.write("alone.bin", noise(6, 700_000));
         database(&home.path("shop.sqlite"));
         let sources = ["files", "alone.bin", "sqlite:shop.sqlite"];
         let root = home.ok(&[&["export"], &sources[..]].concat());
@@ -65,15 +64,6 @@ fn rows(path: &std::path::Path) -> Vec<(i64, String)> {
         .expect("SQL");
     let rows = statement.query_map([], |row| Ok((row.get(0)?, row.get(1)?)));
     rows.expect("runs").collect::<Result<_, _>>().expect("rows")
-}
-
-/// Returns the objects of the given type.
-fn of_type(objects: &[Value], kind: &str) -> Vec<Value> {
-    objects
-        .iter()
-        .filter(|o| o["type"] == kind)
-        .cloned()
-        .collect()
 }
 
 #[test]
@@ -120,7 +110,7 @@ fn migrates_everything_and_states_that_both_sides_are_equal() {
     );
     target.ok(&["verify", &source.root, "--keyless"]);
 
-    let statement = fs::read_to_string(target.path("statement")).expect("reads");
+    let statement = target.read("statement");
     assert_eq!(migrated["statement"], statement);
     let stated = Sandbox::empty().run(&[
         "verify",
@@ -132,11 +122,10 @@ fn migrates_everything_and_states_that_both_sides_are_equal() {
         (&stated["cid"], &stated["streams"]),
         (&source.root.clone().into(), &6.into())
     );
-    fs::write(
-        target.path("forged"),
+    target.write(
+        "forged",
         statement.replace("\"rows\":20000", "\"rows\":20001"),
-    )
-    .expect("writes");
+    );
     target.run(&["verify", "forged"]).failed(3, "is invalid");
     source.agent.stop();
 }
@@ -149,7 +138,7 @@ fn go_verifies_the_signed_statement() {
     let mut args = source.args("migrate", &identity);
     args.extend(["--source", "alone.bin", "--into", "back"]);
     let note = target.run(&args).succeeded().stdout;
-    fs::write(target.path("note"), &note).expect("writes");
+    target.write("note", &note);
     let output = child::command(souverain_tests::tools::go("note").join("note"))
         .arg(target.path("note"))
         .output()
@@ -191,7 +180,7 @@ fn migrates_blocks_of_the_home_offline() {
         tree(&target.path("back/files")),
         tree(&source.home.path("files"))
     );
-    fs::write(target.path("statement"), statement).expect("writes");
+    target.write("statement", statement);
     let stated = target.ok(&["verify", "statement"]);
     assert!(stated.ends_with("all equal the snapshot"), "{stated}");
 
@@ -321,19 +310,15 @@ fn dht_finds_only_public_snapshots() {
     let (meeting, seeker) = (Sandbox::new(), Sandbox::new());
     let meeting = RunningAgent::start(&meeting, &[]);
     let source = Sandbox::new();
-    fs::write(source.path("one"), "public").expect("writes");
-    fs::write(source.path("two"), "secret").expect("writes");
+    source.write("one", "public");
+    source.write("two", "secret");
     let public = source.ok(&["export", "one"]);
     let secret = source.ok(&["export", "two"]);
     source.ok(&["share", &public, "--with", "public"]);
     let server = RunningAgent::start(&source, &["--peer", meeting.tcp()]);
     let client = RunningAgent::start(&seeker, &["--peer", meeting.tcp()]);
     let provided = |home: &Sandbox| {
-        let status = home
-            .run(&["agent", "status", "--json"])
-            .succeeded()
-            .objects()
-            .remove(0);
+        let status = home.objects(&["agent", "status", "--json"]).remove(0);
         status["provided"].as_u64().expect("a number")
     };
     assert_eq!((provided(&source), provided(&seeker)), (1, 0));
@@ -367,8 +352,7 @@ fn dht_finds_only_public_snapshots() {
 fn rejects_unsuitable_target_before_fetching_data() {
     let source = Source::new();
     let target = Sandbox::new();
-    fs::create_dir_all(target.path("back/files")).expect("creates");
-    fs::write(target.path("back/files/mine"), "mine").expect("writes");
+    target.write("back/files/mine", "mine");
     let identity = source.identity();
     let mut args = source.args("migrate", &identity);
     args.extend(["--into", "back"]);

@@ -1,7 +1,5 @@
 //! Names of peers, in place of their ids, addresses, logs and keys.
 
-use std::fs;
-
 use souverain_tests::{federation::wait_for_all, program::Sandbox, running::RunningAgent};
 
 #[test]
@@ -22,7 +20,7 @@ fn name_stands_for_peer_address_log_and_keys() {
         "--name",
         "paris",
     ]);
-    fs::write(paris.path("file"), "text").expect("writes");
+    paris.write("file", "text");
     let cid = paris.ok(&["export", "file", "--to", "lyon"]);
     for args in [
         &["peer", "list"][..],
@@ -85,7 +83,7 @@ fn name_has_one_meaning() {
     let (_, recipient) = other_invite.rsplit_once(' ').expect("several words");
     home.run(&["peer", "add", &invite, recipient])
         .failed(1, "has other keys");
-    fs::write(home.path("lyon"), recipient).expect("writes");
+    home.write("lyon", recipient);
     home.run(&["export", "lyon", "--to", "lyon"])
         .failed(2, "both a peer and a file");
 }

@@ -26,8 +26,7 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 
 fn source(mib: usize) -> (Sandbox, String) {
     let sandbox = Sandbox::new();
-    std::fs::create_dir(sandbox.path("tree")).expect("creates");
-    std::fs::write(sandbox.path("tree/noise"), noise(7, mib << 20)).expect("writes");
+    sandbox.write("tree/noise", noise(7, mib << 20));
     let root = sandbox.ok(&["export", "tree"]);
     sandbox.ok(&["share", &root, "--with", "public"]);
     (sandbox, root)
@@ -78,10 +77,7 @@ fn drops_and_names_peers_that_send_wrong_blocks() {
     let alone = Sandbox::new();
     let ran = alone.run(&["pull", &root, "--peer", &liar.address]);
     assert_eq!(ran.code, Some(1), "{ran:?}");
-    assert!(
-        ran.stderr.contains("another block than requested"),
-        "{ran:?}"
-    );
+    ran.assert_stderr_has("another block than requested");
     assert_eq!(alone.snapshot_cids(), Vec::<String>::new());
 
     let both = Sandbox::new();

@@ -20,8 +20,7 @@ const OTHER: &str = "bafybeigdyrzt5sfp7udm7hu76uh7y26nf3efuylqabf3oclgtqy55fbzdi
 /// Creates a home with a small snapshot, in which the service is registered as `shelf`.
 fn home(url: &str) -> (Sandbox, String) {
     let sandbox = Sandbox::new();
-    fs::create_dir(sandbox.path("tree")).expect("creates");
-    fs::write(sandbox.path("tree/noise"), noise(21, 1 << 20)).expect("writes");
+    sandbox.write("tree/noise", noise(21, 1 << 20));
     let root = sandbox.ok(&["export", "tree"]);
     let token = sandbox.path("token");
     fs::write(&token, format!("{TOKEN}\n")).expect("writes");
@@ -40,10 +39,7 @@ fn home(url: &str) -> (Sandbox, String) {
 }
 
 fn answer(sandbox: &Sandbox, args: &[&str]) -> Value {
-    let objects = sandbox
-        .run(&[args, &["--json"]].concat())
-        .succeeded()
-        .objects();
+    let objects = sandbox.objects(&[args, &["--json"]].concat());
     objects.last().expect("an object").clone()
 }
 
@@ -103,7 +99,7 @@ fn polls_the_service_until_the_snapshot_is_pinned() {
 
 /// Returns the time and the place of the last copy that `status` knows.
 fn last_copy(sandbox: &Sandbox) -> (Value, Value) {
-    let objects = sandbox.run(&["status", "--json"]).succeeded().objects();
+    let objects = sandbox.objects(&["status", "--json"]);
     let status = objects.iter().find(|object| object["type"] == "status");
     let status = status.expect("a status");
     (status["copied"].clone(), status["copied_to"].clone())
@@ -158,10 +154,7 @@ fn keeps_the_request_after_the_wait_ends() {
     assert_eq!(at_once["status"], "queued", "{at_once}");
     let waiting = sandbox.run(&[&add[..], &["--wait", "1"]].concat());
     let waiting = waiting.failed(1, "has not pinned");
-    assert!(
-        waiting.stderr.contains("the service keeps the request"),
-        "{waiting:?}"
-    );
+    waiting.assert_stderr_has("the service keeps the request");
     // The command continues to wait for the same request, even if the service fails temporarily.
     service.set_next_statuses(&["pinning", "pinned"]);
     service.fail_with(&[503]);
@@ -183,7 +176,7 @@ fn reports_and_replaces_failed_requests() {
     let (sandbox, root) = home(&service.url());
     let add = ["pin", "add", &root, "--pin-service", "shelf"];
     let failed = sandbox.run(&add).failed(1, "failed to pin");
-    assert!(failed.stderr.contains("it is failed"), "{failed:?}");
+    failed.assert_stderr_has("it is failed");
     assert!(
         sandbox
             .ok(&["pin", "list", "--pin-service", "shelf"])
@@ -234,7 +227,7 @@ fn export_pins_in_kubo_and_at_a_service() {
     let (sandbox, _) = home(&service.url());
     let kubo = Kubo::start();
     let backend = format!("kubo={}", kubo.api());
-    fs::write(sandbox.path("tree/more"), "more").expect("writes");
+    sandbox.write("tree/more", "more");
     let export = [
         "export",
         "tree",
@@ -264,12 +257,7 @@ fn export_pins_in_kubo_and_at_a_service() {
     let again = sandbox
         .run(&["pin", "add", root, "--pin-service", "shelf"])
         .succeeded();
-    assert!(
-        again
-            .stderr
-            .contains("no running agent that the internet can reach"),
-        "{again:?}"
-    );
+    again.assert_stderr_has("no running agent that the internet can reach");
     assert_eq!(service.requests()[0].pin["origins"], json!([]));
     agent.stop();
 }
@@ -278,7 +266,7 @@ fn export_pins_in_kubo_and_at_a_service() {
 fn reports_a_rejected_token_before_the_export_without_printing_it() {
     let service = FakeService::start("another-token", &[]);
     let (sandbox, root) = home(&service.url());
-    fs::write(sandbox.path("tree/more"), "more").expect("writes");
+    sandbox.write("tree/more", "more");
     for args in [
         &["export", "tree", "--pin-service", "shelf"][..],
         &["pin", "add", &root, "--pin-service", "shelf", "-vv"],

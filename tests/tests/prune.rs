@@ -207,9 +207,9 @@ fn prune_makes_room_on_an_almost_full_disk() {
     let run =
         |args: &[&str]| CommandOutput::of(disk.on(&sandbox.command(args)).output().expect("runs"));
     run(&["init"]).succeeded();
-    fs::write(sandbox.path("data/kept"), noise(9, 24 << 20)).expect("writes");
+    sandbox.write("data/kept", noise(9, 24 << 20));
     for round in 0..2 {
-        fs::write(sandbox.path("data/changed"), noise(round, 24 << 20)).expect("writes");
+        sandbox.write("data/changed", noise(round, 24 << 20));
         run(&EXPORT).succeeded();
     }
     let filler = disk.fill();
@@ -219,10 +219,7 @@ fn prune_makes_room_on_an_almost_full_disk() {
     // The data to move is larger than the free space. First, even a small part of it does not fit.
     let planned = run(&["prune", "--max-unused", "1%", "--dry-run"]).succeeded();
     assert!(planned.stdout.starts_with("0 B "), "{planned:?}");
-    assert!(
-        planned.stderr.contains("the disk is too full"),
-        "{planned:?}"
-    );
+    planned.assert_stderr_has("the disk is too full");
     let _ = run(&PRUNE).failed(1, "18.00 MiB are free");
     leave_free(14);
     let before = packs::size(&disk.outside());

@@ -31,8 +31,7 @@ struct Snapshot {
 impl Snapshot {
     fn new(mib: usize) -> Self {
         let home = Sandbox::new();
-        fs::create_dir(home.path("tree")).expect("creates");
-        fs::write(home.path("tree/noise"), noise(17, mib << 20)).expect("writes");
+        home.write("tree/noise", noise(17, mib << 20));
         let root = home.ok(&["export", "tree"]);
         home.ok(&["share", &root, "--with", "public"]);
         let path = home.path("all.car");

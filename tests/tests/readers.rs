@@ -15,7 +15,7 @@ fn write(sandbox: &Sandbox, name: &str, seed: u64, mib: u64) {
     fs::create_dir(sandbox.path(name)).expect("creates");
     for n in 0..mib {
         let bytes = noise(seed + n, 1 << 20);
-        fs::write(sandbox.path(&format!("{name}/{n}")), bytes).expect("writes");
+        sandbox.write(&format!("{name}/{n}"), bytes);
     }
 }
 

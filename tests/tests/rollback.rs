@@ -44,7 +44,7 @@ fn start_witness(witness: &Sandbox, home: &Sandbox) -> RunningAgent {
         .find(|word| word.starts_with("souverain-witness/"));
     let (key, url) = (key.expect("a key"), witnessing.url("/witness"));
     let policy = format!("witness w {key} {url}\nquorum w\n");
-    std::fs::write(home.path("policy.txt"), policy).expect("writes");
+    home.write("policy.txt", policy);
     home.ok(&["log", "policy", "policy.txt"]);
     witnessing
 }
@@ -199,12 +199,7 @@ fn command_without_an_agent_fetches_missing_log_entries() {
     // The log was confirmed after the home was restored, so the home now also works offline, with a warning.
     other.stop();
     let again = a.run(&["export", "data"]).succeeded();
-    assert!(
-        again
-            .stderr
-            .contains("Warning: no member or witness could confirm the new log entries"),
-        "{again:#?}"
-    );
+    again.assert_stderr_has("Warning: no member or witness could confirm the new log entries");
     let _agents = [&b, &a].map(|home| RunningAgent::start(home, &[]));
     // The ports of both nodes have changed.
     federate(&a, &b);

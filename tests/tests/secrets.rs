@@ -109,12 +109,8 @@ fn secrets_are_never_printed_published_or_readable() {
     let sandbox = &watched.sandbox;
     make_database(&sandbox.path("people.sqlite"));
     fs::create_dir(sandbox.path("letters-to")).expect("creates");
-    fs::write(
-        sandbox.path(&format!("letters-to/{NAME}.txt")),
-        NAME.repeat(9),
-    )
-    .expect("writes");
-    fs::write(sandbox.path("passphrase"), format!("{PASSPHRASE}\n")).expect("writes");
+    sandbox.write(&format!("letters-to/{NAME}.txt"), NAME.repeat(9));
+    sandbox.write("passphrase", format!("{PASSPHRASE}\n"));
     let sources = ["sqlite:people.sqlite", "letters-to"];
     let mut cids = Vec::new();
     for extra in [
@@ -162,7 +158,7 @@ fn secrets_are_never_printed_published_or_readable() {
 #[test]
 fn no_variable_logs_tls_secrets() {
     let source = Sandbox::new();
-    fs::write(source.path("text"), "sealed").expect("writes");
+    source.write("text", "sealed");
     let root = source.ok(&["export", "text"]);
     source.ok(&["share", &root, "--with", "public"]);
     let server = RunningAgent::start(&source, &[]);
@@ -301,7 +297,7 @@ fn does_not_repeat_secrets_in_arguments() {
 fn does_not_repeat_passwords_in_malformed_database_urls() {
     let watched = SecretDetector::new();
     let sandbox = &watched.sandbox;
-    fs::write(sandbox.path("text"), "sealed").expect("writes");
+    sandbox.write("text", "sealed");
     let cid = sandbox.ok(&["export", "text"]);
     // A parser can take the user for the host, and can fall back to the default host or port.
     let (me, db) = (Ipv4Addr::LOCALHOST, loopback::closed());
@@ -350,7 +346,7 @@ fn does_not_repeat_passwords_in_malformed_database_urls() {
 fn does_not_repeat_secrets_passed_as_file_names() {
     let watched = SecretDetector::new();
     let sandbox = &watched.sandbox;
-    fs::write(sandbox.path("text"), "sealed").expect("writes");
+    sandbox.write("text", "sealed");
     let cid = sandbox.ok(&["export", "text"]);
     let trap = Trap::start();
     let url = format!("https://{}", trap.address);
@@ -387,7 +383,7 @@ fn does_not_repeat_secrets_passed_as_file_names() {
 fn does_not_repeat_misplaced_passphrases() {
     let watched = SecretDetector::new();
     let sandbox = &watched.sandbox;
-    fs::write(sandbox.path("text"), "sealed").expect("writes");
+    sandbox.write("text", "sealed");
     let cid = sandbox.ok(&["export", "text"]);
     let joined = format!("--passphrase={PASSPHRASE}");
     for (args, code, named) in [
@@ -443,8 +439,10 @@ fn failures(watched: &SecretDetector, cid: &str) {
     let identity = fs::read(watched.sandbox.home().join("identity.txt")).expect("reads");
     let mut broken = identity.clone();
     broken.extend_from_slice(b"AGE-SECRET-KEY-1BROKEN\n");
-    fs::write(watched.sandbox.path("broken"), broken).expect("writes");
-    fs::write(watched.sandbox.path("cut"), &identity[..identity.len() - 5]).expect("writes");
+    watched.sandbox.write("broken", broken);
+    watched
+        .sandbox
+        .write("cut", &identity[..identity.len() - 5]);
     let closed = loopback::closed();
     let url = format!("postgres://me:{PASSWORD}@{closed}/shop");
     let other = format!("postgres://{closed}/shop?user=me&password={PASSWORD}");

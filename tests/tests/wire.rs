@@ -2,7 +2,6 @@
 
 use std::{
     collections::HashSet,
-    fs,
     process::{Child, Output, Stdio},
     time::{Duration, Instant},
 };
@@ -28,8 +27,7 @@ struct Provider {
 impl Provider {
     fn new(port: Port, mib: usize) -> Self {
         let home = Sandbox::new().at(port);
-        fs::create_dir(home.path("tree")).expect("creates");
-        fs::write(home.path("tree/noise"), noise(5, mib << 20)).expect("writes");
+        home.write("tree/noise", noise(5, mib << 20));
         let root = home.ok(&["export", "tree"]);
         Self::serve(home, root, port)
     }

@@ -15,6 +15,7 @@ use serde_json::Value;
 use snapshot::keys::log::WitnessKey;
 use souverain_tests::{
     child,
+    federation::own_log_size,
     http::{HttpServer, body, endless, reply},
     litewitness::Litewitness,
     loopback::Trap,
@@ -36,11 +37,6 @@ fn grow(sandbox: &Sandbox, count: u64) {
     for _ in 0..count {
         let _ran = sandbox.run(&["export", "nothing-there"]).failed(1, "");
     }
-}
-
-fn size_of(sandbox: &Sandbox) -> u64 {
-    let checkpoint = sandbox.run(&["--json", "log", "checkpoint"]).succeeded();
-    checkpoint.objects()[0]["size"].as_u64().expect("a size")
 }
 
 /// Copies a home, as a backup would.
@@ -131,7 +127,7 @@ fn litewitness_cosigns_and_detects_a_restored_home() {
     witness.add_log(&vkey);
     let verify = ["log", "verify", "--policy", text(&policy)];
     let _uncosigned = sandbox.run(&verify).failed(3, "no quorum");
-    let first = size_of(&sandbox);
+    let first = own_log_size(&sandbox);
     let expected =
         format!("lite cosigned\n{first} entries are cosigned by 1 witnesses, which is a quorum\n");
     assert_eq!(sandbox.run(&["log", "cosign"]).succeeded().stdout, expected);
@@ -142,10 +138,7 @@ fn litewitness_cosigns_and_detects_a_restored_home() {
     grow(&sandbox, 2);
     let _uncosigned = sandbox.run(&verify).failed(3, "no quorum");
     for _ in 0..2 {
-        let answers = sandbox
-            .run(&["--json", "log", "cosign"])
-            .succeeded()
-            .objects();
+        let answers = sandbox.objects(&["--json", "log", "cosign"]);
         assert_eq!(answers[0]["cosigned"], true, "{answers:?}");
         assert_eq!(answers[1]["cosigned"], 1, "{answers:?}");
         let checkpoint = sandbox.run(&["log", "checkpoint"]).succeeded().stdout;
@@ -161,7 +154,7 @@ fn litewitness_cosigns_and_detects_a_restored_home() {
     );
     proofs_are_witnessed(&sandbox, &policy, &vkey);
     // The witness refuses a backup that has fewer entries, or another history.
-    let last = size_of(&sandbox);
+    let last = own_log_size(&sandbox);
     let behind = backup.run(&["log", "cosign"]);
     let behind = behind.failed(
         3,
@@ -180,7 +173,7 @@ fn litewitness_cosigns_and_detects_a_restored_home() {
     let _refused = backup.run(&["export", "nothing-there"]).failed(3, &printed);
     // Other commands ask the witness by themselves.
     let _refused = other.run(&["export", "nothing-there"]).failed(3, &printed);
-    assert_eq!(size_of(&other), first, "nothing was signed");
+    assert_eq!(own_log_size(&other), first, "nothing was signed");
     // Remove the witness from the policy for a while, so that the copy can fork the log.
     let policy = other.home().join("log/policy.txt");
     fs::rename(&policy, other.path("aside")).expect("renames");
@@ -232,7 +225,7 @@ quorum ours
         ours.key,
         ours.url()
     );
-    fs::write(sandbox.path("policy.txt"), policy).expect("writes");
+    sandbox.write("policy.txt", policy);
     sandbox.ok(&["log", "policy", "policy.txt"]);
     sandbox.ok(&["log", "cosign"]);
     let [backup, other] = [(); 2].map(|()| copy_of(&sandbox));
@@ -242,7 +235,7 @@ quorum ours
     }
     grow(&sandbox, 1);
     sandbox.ok(&["log", "cosign"]);
-    let last = size_of(&sandbox);
+    let last = own_log_size(&sandbox);
     let others = format!(
         "the log is out of date: {} entries here, {last} elsewhere",
         last - 1
@@ -270,7 +263,7 @@ quorum ours
     for (home, error) in [(&backup, &*others), (&other, "the log was forked")] {
         let _refused = home.run(&["export", "nothing-there"]).failed(3, error);
     }
-    assert_eq!(size_of(&backup), last - 1);
+    assert_eq!(own_log_size(&backup), last - 1);
 }
 
 /// Checks that proofs and bundles contain the cosignature, and satisfy the policy.
@@ -333,7 +326,7 @@ fn own_witness_answers_an_independent_client() {
     let other = RunningAgent::start(&stranger, &["--http", "127.0.0.1:0"]);
     let refused = ask(&[&other.url("/log"), &vkey, &url, &witness.key]);
     assert_eq!(refused.code, Some(1), "{refused:#?}");
-    assert!(refused.stderr.contains("unknown log"), "{refused:#?}");
+    refused.assert_stderr_has("unknown log");
     other.stop();
     agent.stop();
     witness.stop();
@@ -359,11 +352,11 @@ fn quorum_of_litewitness_and_own_witness_cosigns() {
             .expect("a key")
             .key(),
     );
-    fs::write(sandbox.path("policy.txt"), policy).expect("writes");
+    sandbox.write("policy.txt", policy);
     sandbox.ok(&["log", "policy", "policy.txt"]);
     for _ in 0..2 {
         let cosigned = sandbox.ok(&["log", "cosign"]);
-        let size = size_of(&sandbox);
+        let size = own_log_size(&sandbox);
         let all = format!(
             "theirs cosigned\nours cosigned\n{size} entries are cosigned by 2 witnesses, which is a quorum"
         );
@@ -397,7 +390,7 @@ fn slow_requests_do_not_block_cosignatures() {
         })
         .collect();
     let policy = format!("witness ours {} {url}\nquorum ours\n", witness.key);
-    fs::write(sandbox.path("policy.txt"), policy).expect("writes");
+    sandbox.write("policy.txt", policy);
     sandbox.ok(&["log", "policy", "policy.txt"]);
     let cosigned = sandbox.ok(&["log", "cosign"]);
     assert!(cosigned.starts_with("ours cosigned"), "{cosigned}");
@@ -479,7 +472,7 @@ fn reports_invalid_answers_of_witnesses() {
         ));
     }
     policy.push_str("quorum wrong\n");
-    fs::write(sandbox.path("policy.txt"), policy).expect("writes");
+    sandbox.write("policy.txt", policy);
     sandbox.ok(&["log", "policy", "policy.txt"]);
     let before = sandbox.run(&["log", "checkpoint"]).succeeded().stdout;
     let ran = sandbox.run(&["--json", "log", "cosign"]);

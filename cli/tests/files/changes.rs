@@ -1,8 +1,8 @@
 //! An export reads the files that may have changed, and leaves out its own copies.
 
-use std::{fs, os::unix::fs::symlink};
+use std::os::unix::fs::symlink;
 
-use super::{read, run_with, sandbox_with};
+use super::{run_with, sandbox_with};
 use crate::souverain::{Sandbox, noise};
 
 const SIZE: usize = 200_000;
@@ -35,7 +35,7 @@ fn exports_a_write_through_a_mapping_that_was_open_during_the_last_export() {
         sandbox.ok(&["export", "src"]);
         let dumped = sandbox.ok(&["dump", "latest", "db"]);
         assert_eq!(&dumped[..3], "new");
-        assert!(dumped == read(&sandbox, "src/db"));
+        assert!(dumped == sandbox.read("src/db"));
     }
 }
 
@@ -87,7 +87,7 @@ fn a_plan_reads_all_files_at_its_interval() {
 #[test]
 fn leaves_out_the_copies_in_a_holder_inside_the_source() {
     let sandbox = sandbox_with(&[("src/usb/own.txt", "of the user")]);
-    fs::write(sandbox.path("src/f"), noise(SIZE)).expect("writes");
+    sandbox.write("src/f", noise(SIZE));
     symlink("src/usb", sandbox.path("link")).expect("links");
     sandbox.ok(&["copy", "add", "usb", "./link"]);
     sandbox.ok(&["plan", "add", "n", "src", "--copy-to", "usb"]);

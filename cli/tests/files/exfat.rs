@@ -144,11 +144,8 @@ fn every_command_writes_its_output() {
     let Some(lab) = Lab::new(&[("src/f", "text")]) else {
         return;
     };
-    super::merge::sql(
-        &lab.sandbox,
-        "db",
-        "CREATE TABLE t(a); INSERT INTO t VALUES (1)",
-    );
+    lab.sandbox
+        .sqlite("db", "CREATE TABLE t(a); INSERT INTO t VALUES (1)");
     for line in [
         "export src sqlite:db",
         "car export latest m/a.car",

@@ -2,7 +2,7 @@
 
 use std::{ffi::OsStr, fs, os::unix::ffi::OsStrExt};
 
-use super::{read, run_unprivileged, sandbox_with, set_mode};
+use super::{run_unprivileged, sandbox_with, set_mode};
 use crate::souverain::Sandbox;
 
 const WARNING: &str = "the snapshot of src is incomplete: ./ledger cannot be read";
@@ -52,7 +52,7 @@ fn replace_keeps_the_only_copy_of_a_skipped_file() {
                 &format!("would delete {locked}, which the snapshot lacks"),
             );
         }
-        assert_eq!(read(&sandbox, "src/d/ledger"), "only copy");
+        assert_eq!(sandbox.read("src/d/ledger"), "only copy");
         fs::rename(sandbox.path("src/d/ledger"), sandbox.path("saved")).expect("moves");
         sandbox.ok(&[&replace[..], &["--yes"]].concat());
         set_mode(&sandbox, "src/d", 0o700);
@@ -77,12 +77,12 @@ fn replace_deletes_nothing_if_the_snapshot_names_only_some_skipped_files() {
     let sandbox = sandbox_with(&[("src/a", "a"), ("to/f2000", "only copy")]);
     for number in 1000..=2000 {
         let name = format!("src/f{number}");
-        fs::write(sandbox.path(&name), "locked").expect("writes");
+        sandbox.write(&name, "locked");
         set_mode(&sandbox, &name, 0);
     }
     export_without(&sandbox, "src/f2000");
     let replace = |to| sandbox.run(&["import", "latest", "--into", to, "--replace", "--yes"]);
     replace("to").exited(1, "could not read more files than it names");
-    assert_eq!(read(&sandbox, "to/f2000"), "only copy");
+    assert_eq!(sandbox.read("to/f2000"), "only copy");
     replace("new").succeeded();
 }

@@ -8,19 +8,11 @@ use std::{
 
 use souverain_tests::child;
 
-use super::{mode, read, run_unprivileged, sandbox_with, set_mode, write};
+use super::{mode, run_unprivileged, sandbox_with, set_mode};
 use crate::souverain::Sandbox;
 
 const MERGE: [&str; 5] = ["import", "latest", "--into", "src", "--merge"];
 const CREATE: &str = "CREATE TABLE t(a); INSERT INTO t VALUES ('saved')";
-
-pub(super) fn sql(sandbox: &Sandbox, database: &str, statements: &str) -> String {
-    let mut command = child::command("sqlite3");
-    let output = command.arg(sandbox.path(database)).arg(statements).output();
-    let output = output.expect("runs");
-    assert!(output.status.success(), "{output:?}");
-    String::from_utf8(output.stdout).expect("UTF-8")
-}
 
 /// Returns a process that has run some statements, and keeps `src/app.db` open.
 fn application(sandbox: &Sandbox, statements: &str) -> Child {
@@ -64,16 +56,16 @@ fn merges_into_read_only_directories_of_the_user() {
     set_modes(&directories, 0o755);
     fs::remove_file(sandbox.path("src/lost")).expect("removes");
     fs::remove_dir_all(sandbox.path("src/frozen/gone")).expect("removes");
-    write(&sandbox, "src/frozen/deep/changed", "spoiled");
+    sandbox.write("src/frozen/deep/changed", "spoiled");
     set_modes(&directories[1..], 0o555);
     run_unprivileged(&sandbox, &MERGE).succeeded();
-    assert_eq!(files.map(|path| read(&sandbox, path)), ["saved"; 4]);
+    assert_eq!(files.map(|path| sandbox.read(path)), ["saved"; 4]);
     assert_eq!(directories.map(|path| mode(&sandbox, path)), [0o555; 4]);
     set_modes(&directories, 0o755);
     // An empty target is filled entry by entry, out of a root that is read-only too.
     fs::create_dir(sandbox.path("empty")).expect("creates");
     run_unprivileged(&sandbox, &["import", "latest", "--into", "empty"]).succeeded();
-    assert_eq!(read(&sandbox, "empty/frozen/kept"), "saved");
+    assert_eq!(sandbox.read("empty/frozen/kept"), "saved");
     for path in directories {
         set_mode(&sandbox, &path.replace("src", "empty"), 0o755);
     }
@@ -83,8 +75,7 @@ fn merges_into_read_only_directories_of_the_user() {
 fn refuses_to_put_a_database_beside_a_stale_journal() {
     for (mode, begin, journal) in [("WAL", "", "-wal"), ("DELETE", "BEGIN;", "-journal")] {
         let sandbox = sandbox_with(&[("src/notes", "text")]);
-        sql(
-            &sandbox,
+        sandbox.sqlite(
             "src/app.db",
             &format!("PRAGMA journal_mode={mode}; {CREATE}"),
         );
@@ -98,21 +89,17 @@ fn refuses_to_put_a_database_beside_a_stale_journal() {
         fs::remove_file(sandbox.path("src/app.db")).expect("removes");
         assert_refused(&sandbox, &["--path", "app.db"], &journal);
         // Neither an empty journal, nor unused shared memory, nor the namesake of another file does harm.
-        write(&sandbox, &journal, "");
-        write(&sandbox, "src/notes-journal", "text");
+        sandbox.write(&journal, "");
+        sandbox.write("src/notes-journal", "text");
         sandbox.ok(&MERGE);
-        assert_eq!(sql(&sandbox, "src/app.db", "SELECT a FROM t"), "saved\n");
+        assert_eq!(sandbox.sqlite("src/app.db", "SELECT a FROM t"), "saved\n");
     }
 }
 
 #[test]
 fn restores_a_database_only_together_with_its_journal() {
     let sandbox = sandbox_with(&[("src/notes", "text")]);
-    sql(
-        &sandbox,
-        "src/app.db",
-        &format!("PRAGMA journal_mode=WAL; {CREATE}"),
-    );
+    sandbox.sqlite("src/app.db", &format!("PRAGMA journal_mode=WAL; {CREATE}"));
     crash(application(&sandbox, "UPDATE t SET a = 'in the journal'"));
     sandbox.ok(&["export", "src"]);
     crash(application(&sandbox, "UPDATE t SET a = 'spoiled'"));
@@ -120,7 +107,7 @@ fn restores_a_database_only_together_with_its_journal() {
         assert_refused(&sandbox, &["--path", path], "app.db-wal to another version");
     }
     sandbox.ok(&MERGE);
-    let rows = sql(&sandbox, "src/app.db", "SELECT a FROM t");
+    let rows = sandbox.sqlite("src/app.db", "SELECT a FROM t");
     assert_eq!(rows, "in the journal\n");
     let reader = application(&sandbox, "");
     assert_refused(

@@ -4,14 +4,14 @@ use std::{fs, os::unix::fs::MetadataExt};
 
 use rustix::fs::{XattrFlags, getxattr, setxattr};
 
-use super::{mode, read, run_unprivileged, sandbox_with, set_mode, write};
+use super::{mode, run_unprivileged, sandbox_with, set_mode};
 
 #[test]
 fn the_directories_above_selected_files_keep_their_permissions() {
     let sandbox = sandbox_with(&[("src/private/deep/key", "k"), ("src/private/other", "o")]);
     // With many directories, the import reads the whole index.
     for number in 0..20 {
-        write(&sandbox, &format!("src/private/{number}/key"), "k");
+        sandbox.write(&format!("src/private/{number}/key"), "k");
     }
     set_mode(&sandbox, "src/private", 0o700);
     set_mode(&sandbox, "src/private/deep", 0o750);
@@ -74,7 +74,7 @@ fn hard_links_can_be_merged_twice() {
         sandbox.ok(&[
             "import", "latest", "--path", "bin/*", "--into", "to", "--merge",
         ]);
-        assert_eq!(read(&sandbox, "to/bin/uncompress"), "program");
+        assert_eq!(sandbox.read("to/bin/uncompress"), "program");
         let restored = fs::metadata(sandbox.path("to/bin/gunzip")).expect("exists");
         assert_eq!(restored.nlink(), 2);
     }

@@ -22,19 +22,9 @@ use crate::souverain::{CommandOutput, Sandbox};
 fn sandbox_with(files: &[(&str, &str)]) -> Sandbox {
     let sandbox = Sandbox::new();
     for (path, content) in files {
-        write(&sandbox, path, content);
+        sandbox.write(path, content);
     }
     sandbox
-}
-
-fn write(sandbox: &Sandbox, path: &str, content: &str) {
-    let path = sandbox.path(path);
-    fs::create_dir_all(path.parent().expect("in the sandbox")).expect("creates");
-    fs::write(path, content).expect("writes");
-}
-
-fn read(sandbox: &Sandbox, path: &str) -> String {
-    fs::read_to_string(sandbox.path(path)).expect(path)
 }
 
 fn set_mode(sandbox: &Sandbox, path: &str, mode: u32) {

@@ -12,7 +12,7 @@ use crate::souverain::{Sandbox, noise};
 /// Returns a home whose only snapshot has a copy in the directory `usb`.
 fn copied() -> Sandbox {
     let sandbox = sandbox_with(&[("src/small", "text")]);
-    fs::write(sandbox.path("src/f"), noise(300_000)).expect("writes");
+    sandbox.write("src/f", noise(300_000));
     sandbox.ok(&["export", "src"]);
     sandbox.ok(&["copy", "add", "usb", "./usb"]);
     sandbox.ok(&["copy", "latest", "--to", "usb"]);

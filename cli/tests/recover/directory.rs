@@ -80,7 +80,7 @@ fn new_home_continues_the_plan_of_the_old_one() {
     let with_key = ["--new-home", "--recovery-key", "log-recovery-1.key"];
     recover(&sandbox, "./disk", &with_key).exited(2, "only peers");
     let made = recover(&sandbox, "./disk", &["--new-home", "--name", "disk"]).succeeded();
-    assert!(made.stderr.contains("a new log"), "{made:#?}");
+    made.assert_stderr_has("a new log");
     let after = objects(&sandbox, &["list"], "snapshot");
     assert_eq!(after.len(), 3);
     for (before, after) in before.iter().zip(&after) {
@@ -136,11 +136,7 @@ fn another_holder_completes_what_a_damaged_one_lacks() {
 fn forged_snapshots_do_not_silently_become_the_latest() {
     let sandbox = owner(&["disk"]);
     let genuine = export(&sandbox, "genuine", &[], &["disk"]);
-    let mut command = sandbox.command(&["export", "data"]);
-    command.env("LD_PRELOAD", "/usr/$LIB/faketime/libfaketimeMT.so.1");
-    command
-        .env("FAKETIME", "+400d")
-        .env("FAKETIME_DONT_FAKE_MONOTONIC", "1");
+    let mut command = sandbox.command_at("+400d", &["export", "data"]);
     let future = CommandOutput::of(command.output().expect("runs")).succeeded();
     sandbox.ok(&["copy", future.stdout.trim(), "--to", "disk"]);
     let recipient = fs::read_to_string(sandbox.home().join("recipients.txt")).expect("reads");

@@ -23,8 +23,7 @@ use crate::souverain::{CommandOutput, Sandbox, noise};
 /// Returns a home with some data, and with these directories as holders.
 fn owner(holders: &[&str]) -> Sandbox {
     let sandbox = Sandbox::new();
-    fs::create_dir(sandbox.path("data")).expect("creates");
-    fs::write(sandbox.path("data/noise"), noise(2 << 20)).expect("writes");
+    sandbox.write("data/noise", noise(2 << 20));
     for holder in holders {
         fs::create_dir(sandbox.path(holder)).expect("creates");
         sandbox.ok(&["copy", "add", holder, &format!("./{holder}")]);
@@ -34,7 +33,7 @@ fn owner(holders: &[&str]) -> Sandbox {
 
 /// Exports the data with a new text in `data/note`, and copies the snapshot to holders.
 fn export(sandbox: &Sandbox, note: &str, options: &[&str], holders: &[&str]) -> String {
-    fs::write(sandbox.path("data/note"), note).expect("writes");
+    sandbox.write("data/note", note);
     let root = sandbox.ok(&[&["export", "data"], options].concat());
     for holder in holders {
         sandbox.ok(&["copy", &root, "--to", holder]);
@@ -120,10 +119,7 @@ fn listed(sandbox: &Sandbox) -> Vec<String> {
 
 /// Returns the outcomes of the log entries with an action.
 fn outcomes(sandbox: &Sandbox, action: &str) -> Vec<Value> {
-    let entries = sandbox
-        .run(&["log", "show", "--json"])
-        .succeeded()
-        .objects();
+    let entries = sandbox.objects(&["log", "show", "--json"]);
     let entries = entries.iter().filter(|entry| entry["action"] == action);
     entries.map(|entry| entry["outcome"].clone()).collect()
 }

@@ -127,7 +127,7 @@ fn owner_and_holder_repair_each_other() {
 #[test]
 fn log_with_a_witness_policy_does_not_continue() {
     let sandbox = owner(&[]);
-    fs::write(sandbox.path("policy.txt"), "quorum none\n").expect("writes");
+    sandbox.write("policy.txt", "quorum none\n");
     sandbox.ok(&["log", "policy", "policy.txt"]);
     let agent = RunningAgent::start(&sandbox, &[]);
     let (bob, at_bob) = friend(&sandbox, "bob");
@@ -138,7 +138,7 @@ fn log_with_a_witness_policy_does_not_continue() {
     let with_key = ["--new-home", "--recovery-key", "log-recovery-1.key"];
     recover(&sandbox, at_bob.tcp(), &with_key).exited(1, "its witnesses");
     let made = recover(&sandbox, at_bob.tcp(), &["--new-home"]).succeeded();
-    assert!(made.stderr.contains("a new log"), "{made:#?}");
+    made.assert_stderr_has("a new log");
     assert_eq!(listed(&sandbox), [root]);
     assert_eq!(outcomes(&sandbox, "export").len(), 0);
 }

@@ -49,7 +49,7 @@ fn repairs_hidden_damage_from_several_damaged_holders() {
     let repaired = sandbox.run(&["verify", &root, "--repair"]).succeeded();
     let line = format!("repaired: {root}, fetched 3 blocks from b, c\nverified: {root}");
     assert!(repaired.stdout.contains(&line), "{repaired:#?}");
-    assert!(repaired.stderr.contains("from absent: "), "{repaired:#?}");
+    repaired.assert_stderr_has("from absent: ");
     assert!(!is_damaged(&sandbox));
     sandbox.ok(&["verify", "--all", "--repair"]);
     assert_eq!(outcomes(&sandbox, "repair"), ["ok"]);

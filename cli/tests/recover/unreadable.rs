@@ -111,7 +111,7 @@ fn release_keeps_the_packs_that_an_unreadable_record_may_name() {
     let forgot = sandbox
         .run(&["forget", &roots[0], "--all", "--yes"])
         .succeeded();
-    assert!(forgot.stderr.contains("no pack is deleted"), "{forgot:#?}");
+    forgot.assert_stderr_has("no pack is deleted");
     burn(&sandbox);
     restores(&sandbox, &[], "2");
 }
@@ -168,12 +168,7 @@ fn check_repairs_a_folder_that_has_become_an_empty_file() {
 fn latest_follows_the_export_but_never_passes_the_arrival() {
     let sandbox = owner(&["disk"]);
     let run_at = |time: &str, args: &[&str]| {
-        let mut command = sandbox.command(args);
-        command
-            .env("LD_PRELOAD", "/usr/$LIB/faketime/libfaketimeMT.so.1")
-            .env("FAKETIME", time)
-            .env("FAKETIME_DONT_FAKE_MONOTONIC", "1");
-        let output = CommandOutput::of(command.output().expect("runs"));
+        let output = CommandOutput::run(&mut sandbox.command_at(time, args));
         output.succeeded().stdout.trim().to_owned()
     };
     let roots = [
@@ -182,7 +177,7 @@ fn latest_follows_the_export_but_never_passes_the_arrival() {
         ("new", "-4d", "-3d"),
     ]
     .map(|(note, made, copied)| {
-        fs::write(sandbox.path("data/note"), note).expect("writes");
+        sandbox.write("data/note", note);
         let root = run_at(made, &["export", "data"]);
         run_at(copied, &["copy", &root, "--to", "disk"]);
         root

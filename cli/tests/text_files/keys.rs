@@ -1,6 +1,6 @@
 //! Identities, recipients and passphrases.
 
-use super::{read, sandbox, saved, utf16, write};
+use super::{sandbox, saved, utf16, write};
 use crate::souverain::{CommandOutput, Sandbox};
 
 const PASSPHRASE: &str = "un mot de passe d’été";
@@ -42,8 +42,8 @@ fn snapshot_with_a_mark_in_its_passphrase_opens_with_the_file_and_as_typed() {
 fn recipients_and_identities_are_read_in_every_form() {
     let (owner, reader) = (sandbox(), sandbox());
     std::fs::remove_file(owner.path("home/identity.txt")).expect("removes");
-    let identity = format!("# clé privée\n{}", read(&reader, "home/identity.txt"));
-    let recipients = format!("# clé publique\n{}", read(&reader, "home/recipients.txt"));
+    let identity = format!("# clé privée\n{}", reader.read("home/identity.txt"));
+    let recipients = format!("# clé publique\n{}", reader.read("home/recipients.txt"));
     for (identity, recipients) in saved(&identity).into_iter().zip(saved(&recipients)) {
         write(&owner, "identity", identity);
         write(&owner, "recipients", recipients);
@@ -62,7 +62,7 @@ fn audit_finds_an_identity_in_utf16() {
     sandbox.ok(&["export", "tree"]);
     let note = [
         b"my key:\n".to_vec(),
-        utf16(&read(&sandbox, "home/identity.txt")),
+        utf16(&sandbox.read("home/identity.txt")),
     ];
     write(&sandbox, "home/note.txt", note.concat());
     let audit = sandbox.run(&["audit"]);
@@ -76,7 +76,7 @@ fn drill_passes_with_an_identity_that_age_cannot_read() {
     write(
         &sandbox,
         "identity",
-        utf16(&read(&sandbox, "home/identity.txt")),
+        utf16(&sandbox.read("home/identity.txt")),
     );
     sandbox.ok(&["drill", &cid, "-i", "identity"]);
 }

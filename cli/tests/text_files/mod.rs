@@ -21,12 +21,8 @@ fn sandbox() -> Sandbox {
 }
 
 fn write(sandbox: &Sandbox, name: &str, content: impl AsRef<[u8]>) {
-    fs::write(sandbox.path(name), content).expect("writes");
+    sandbox.write(name, content);
     fs::set_permissions(sandbox.path(name), PermissionsExt::from_mode(0o600)).expect("restricts");
-}
-
-fn read(sandbox: &Sandbox, name: &str) -> String {
-    fs::read_to_string(sandbox.path(name)).expect("reads")
 }
 
 /// Returns a text as `>` writes it in Windows PowerShell.

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use super::{read, sandbox, saved, utf16, write};
+use super::{sandbox, saved, utf16, write};
 
 #[test]
 fn plans_are_read_and_edited_in_every_form() {
@@ -12,7 +12,7 @@ fn plans_are_read_and_edited_in_every_form() {
     for content in saved(&plans) {
         write(&sandbox, "home/plans.toml", content);
         sandbox.ok(&["plan", "add", "day", "tree"]);
-        let edited = read(&sandbox, "home/plans.toml");
+        let edited = sandbox.read("home/plans.toml");
         assert!(
             edited.starts_with(&plans) && edited.contains("[day]"),
             "{edited}"
@@ -34,7 +34,7 @@ fn places_and_settings_of_the_audit_are_read_in_utf16() {
     );
     let place = "audit place home --operator Us --country FR --controlled-from FR";
     sandbox.ok(&Vec::from_iter(place.split(' ')));
-    let edited = read(&sandbox, "home/places.toml");
+    let edited = sandbox.read("home/places.toml");
     assert!(
         edited.starts_with("# déclaré\nallowed = [\"FR\"]\n"),
         "{edited}"
@@ -77,7 +77,7 @@ fn settings_of_the_server_are_read_in_utf16() {
         "--config",
         "serve.toml",
     ]);
-    assert!(check.stderr.contains("serve.toml, line 3"), "{check:#?}");
+    check.assert_stderr_has("serve.toml, line 3");
 }
 
 #[test]
@@ -92,7 +92,7 @@ fn invites_and_the_federation_survive_an_editor() {
         "other",
     ]);
     let peers = sandbox.ok(&["peer", "list"]);
-    let federation = read(&sandbox, "home/federation.txt");
+    let federation = sandbox.read("home/federation.txt");
     write(&sandbox, "home/federation.txt", utf16(&federation));
     assert_eq!(sandbox.ok(&["peer", "list"]), peers);
 }

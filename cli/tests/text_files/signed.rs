@@ -1,6 +1,6 @@
 //! Signed texts that have passed through an editor or a mail program.
 
-use super::{read, sandbox, saved, utf16, write};
+use super::{sandbox, saved, utf16, write};
 
 #[test]
 fn proofs_and_checkpoints_pass_in_every_form_unless_they_are_changed() {
@@ -30,13 +30,13 @@ fn proofs_and_checkpoints_pass_in_every_form_unless_they_are_changed() {
 #[test]
 fn results_of_an_audit_pass_in_utf16_unless_they_are_changed() {
     let sandbox = sandbox();
-    sandbox.run(&["audit", "--oscal", "audit.json"]);
-    let results = read(&sandbox, "audit.json");
+    let _ = sandbox.run(&["audit", "--oscal", "audit.json"]);
+    let results = sandbox.read("audit.json");
     write(&sandbox, "audit.json", utf16(&results));
     write(
         &sandbox,
         "audit.json.dsse",
-        utf16(&read(&sandbox, "audit.json.dsse")),
+        utf16(&sandbox.read("audit.json.dsse")),
     );
     assert!(
         sandbox
@@ -61,7 +61,7 @@ fn witness_policy_is_read_in_every_form() {
     for content in saved(&policy) {
         write(&sandbox, "policy", content);
         sandbox.ok(&["log", "policy", "policy"]);
-        assert_eq!(read(&sandbox, "home/log/policy.txt"), policy);
+        assert_eq!(sandbox.read("home/log/policy.txt"), policy);
         sandbox.ok(&["log", "verify", "--policy", "policy"]);
     }
 }

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use super::{read, sandbox, write};
+use super::{sandbox, write};
 
 #[test]
 fn sizes_have_their_stated_values() {
@@ -53,7 +53,7 @@ fn rate_with_a_decimal_comma_is_refused_also_in_stored_settings() {
     write(
         &sandbox,
         path,
-        read(&sandbox, path).replace("1.5MiB", "1,5MiB"),
+        sandbox.read(path).replace("1.5MiB", "1,5MiB"),
     );
     let copy = ["copy", "latest", "--to", "u"];
     sandbox.run(&copy).exited(1, "decimal comma");

@@ -6,7 +6,7 @@ use souverain_tests::{
     federation::export, litewitness::Litewitness, pinning::FakeService, program::Sandbox,
 };
 
-use super::{Findings, assert_found_and_fixed, declare, evidence, exported, fix, run_at, shell};
+use super::{Findings, assert_found_and_fixed, declare, evidence, exported, fix, shell};
 
 #[test]
 fn public_snapshot_fails_and_later_cannot_pass() {
@@ -22,7 +22,7 @@ fn public_snapshot_fails_and_later_cannot_pass() {
 fn finds_pins_and_disks_without_an_identity() {
     let (sandbox, root) = exported();
     let service = FakeService::start("t0ken", &["pinned"]);
-    fs::write(sandbox.path("token"), "t0ken\n").expect("writes");
+    sandbox.write("token", "t0ken\n");
     fs::set_permissions(sandbox.path("token"), PermissionsExt::from_mode(0o600))
         .expect("restricts");
     fs::remove_file(sandbox.home().join("identity.txt")).expect("removes");
@@ -152,21 +152,22 @@ fn everything_expires() {
     ];
     let now = Findings::of(&sandbox);
     assert!(evidence(now.one("statement-law", "stated")).starts_with("French law\nKeller"));
-    let later = Findings::parse(&run_at("+400d", &sandbox, &["audit", "--json"]));
+    let later = Findings::parse(&sandbox.run_at("+400d", &["audit", "--json"]));
     assert!(evidence(later.one("statement-law", "not-checked")).contains("expired"));
     for check in checks {
         now.one(check, "pass");
         later.one(check, "fail");
     }
     // Evidence from the future proves nothing.
-    Findings::parse(&run_at("-2d", &sandbox, &["audit", "--json"])).one("fresh-export", "fail");
+    Findings::parse(&sandbox.run_at("-2d", &["audit", "--json"])).one("fresh-export", "fail");
 }
 
 #[test]
 fn stale_export_and_overdue_request_are_fixed() {
     let sandbox = Sandbox::new();
     shell(&sandbox, "mkdir data; echo a > data/a").succeeded();
-    let root = run_at("-2d", &sandbox, &["export", "data", "--mode", "erasable"])
+    let root = sandbox
+        .run_at("-2d", &["export", "data", "--mode", "erasable"])
         .succeeded()
         .stdout;
     assert_found_and_fixed(&sandbox, "fresh-export", &[root.trim(), "26 hours"]);

@@ -8,7 +8,7 @@ use souverain_tests::{
     running::RunningAgent,
 };
 
-use super::{Findings, declare, evidence, fix, run_at, shell};
+use super::{Findings, declare, evidence, fix, shell};
 
 /// This test is slow because it runs three drills and a dozen audits.
 #[test]
@@ -67,12 +67,9 @@ fn finds_each_planted_fault_once_and_its_command_fixes_it() {
     );
 
     declare(&paris, "oslo", "NO", "US");
-    run_at(
-        "-100d",
-        &paris,
-        &["drill", &root, "-i", "offline/identity.txt"],
-    )
-    .succeeded();
+    paris
+        .run_at("-100d", &["drill", &root, "-i", "offline/identity.txt"])
+        .succeeded();
     fs::create_dir(paris.path(".age")).expect("creates");
     fs::copy(
         paris.path("offline/identity.txt"),

@@ -156,17 +156,6 @@ fn assert_found_and_fixed(sandbox: &Sandbox, check: &str, expected: &[&str]) {
     );
 }
 
-/// Runs a command with a clock that is wrong by an offset such as `-100d`.
-fn run_at(offset: &str, sandbox: &Sandbox, args: &[&str]) -> CommandOutput {
-    let mut command = sandbox.command(args);
-    command
-        .env("LD_PRELOAD", "/usr/$LIB/faketime/libfaketimeMT.so.1")
-        .env("FAKETIME", offset)
-        .env("NO_FAKE_STAT", "1")
-        .env("FAKETIME_DONT_FAKE_MONOTONIC", "1");
-    CommandOutput::of(command.output().expect("runs"))
-}
-
 fn declare(sandbox: &Sandbox, name: &str, country: &str, controlled_from: &str) {
     sandbox.ok(&[
         "audit",

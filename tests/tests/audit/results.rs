@@ -127,7 +127,7 @@ fn trestle_and_the_schema_of_nist_accept_the_results_and_refuse_changes() {
             .contains(&digest)
     );
     let (text, envelope) = (
-        fs::read_to_string(sandbox.path("audit.json")).expect("reads"),
+        sandbox.read("audit.json"),
         fs::read(sandbox.path("audit.json.dsse")).expect("reads"),
     );
     shell(&sandbox, "mkdir changed; sed 's/not-satisfied/satisfied/' audit.json > changed/audit.json; cp audit.json.dsse changed").succeeded();
@@ -232,7 +232,7 @@ fn report_of_the_quickstart_has_no_empty_section() {
     let _ = sandbox
         .run(&["--home", "demo/here", "audit", "--html", "audit.html"])
         .failed(1, "checks fail");
-    let report = fs::read_to_string(sandbox.path("audit.html")).expect("reads");
+    let report = sandbox.read("audit.html");
     assert_eq!(report.matches("<section ").count(), 14);
     assert!(!report.contains("class=\"empty\""));
 }

@@ -181,7 +181,7 @@ fn works_without_the_permission_to_list() {
             &[],
         ))
         .succeeded();
-    assert!(added.stderr.contains("cannot list the bucket"), "{added:?}");
+    added.assert_stderr_has("cannot list the bucket");
     let old = export(&home, 1, 200_000);
     copy(&home, &old, "vault");
     let (_, listing) = SERVER.request("GET", "/unlisted?list-type=2", &[], b"");

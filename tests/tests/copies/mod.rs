@@ -25,15 +25,12 @@ fn export(home: &Sandbox, number: u64, len: usize) -> String {
 
 fn add_file(home: &Sandbox, number: u64, len: usize) {
     fs::create_dir_all(home.path("data")).expect("a directory");
-    fs::write(home.path(&format!("data/{number}")), noise(number, len)).expect("a file");
+    home.write(&format!("data/{number}"), noise(number, len));
 }
 
 /// Copies a snapshot, and returns the number of bytes that were sent.
 fn copy(home: &Sandbox, cid: &str, holder: &str) -> u64 {
-    let copied = home
-        .run(&["--json", "copy", cid, "--to", holder])
-        .succeeded()
-        .objects();
+    let copied = home.objects(&["--json", "copy", cid, "--to", holder]);
     copied[0]["bytes"].as_u64().expect("a number")
 }
 
@@ -74,11 +71,5 @@ fn restore(address: &str, options: &Options, cids: &[&str]) -> Result<(), CopyEr
 
 /// Runs the program some days from now.
 fn later(days: u32, home: &Sandbox, args: &[&str]) -> souverain_tests::program::CommandOutput {
-    let mut command = home.command(args);
-    command
-        .env("LD_PRELOAD", "/usr/$LIB/faketime/libfaketimeMT.so.1")
-        .env("FAKETIME", format!("+{days}d"))
-        .env("NO_FAKE_STAT", "1")
-        .env("FAKETIME_DONT_FAKE_MONOTONIC", "1");
-    souverain_tests::program::CommandOutput::of(command.output().expect("runs"))
+    home.run_at(&format!("+{days}d"), args)
 }

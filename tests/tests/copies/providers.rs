@@ -401,11 +401,7 @@ fn holder_keeps_the_profile_with_which_it_was_added() {
     fs::create_dir(home.path(".aws")).expect("a directory");
     let keys = fs::read_to_string(SERVER.credentials()).expect("credentials");
     let wrong = "[default]\naws_access_key_id = a\naws_secret_access_key = b";
-    fs::write(
-        home.path(".aws/credentials"),
-        format!("{wrong}\n[backup]\n{keys}"),
-    )
-    .expect("writes");
+    home.write(".aws/credentials", format!("{wrong}\n[backup]\n{keys}"));
     let mut add = home.command(&[
         "copy",
         "add",

@@ -147,12 +147,7 @@ fn copy(owner: &Sandbox, root: &str, to: &str) -> Value {
 
 /// Returns a command whose clock is some days ahead.
 fn later(days: u32, sandbox: &Sandbox, args: &[&str]) -> Command {
-    let mut command = sandbox.command(args);
-    command
-        .env("LD_PRELOAD", "/usr/$LIB/faketime/libfaketimeMT.so.1")
-        .env("FAKETIME", format!("+{days}d"))
-        .env("FAKETIME_DONT_FAKE_MONOTONIC", "1");
-    command
+    sandbox.command_at(&format!("+{days}d"), args)
 }
 
 fn run_later(days: u32, sandbox: &Sandbox, args: &[&str]) -> CommandOutput {
@@ -161,7 +156,7 @@ fn run_later(days: u32, sandbox: &Sandbox, args: &[&str]) -> CommandOutput {
 
 /// Returns the entries of the log of a home that have an action.
 fn entries(home: &Sandbox, action: &str) -> Vec<Value> {
-    let mut all = home.run(&["log", "show", "--json"]).succeeded().objects();
+    let mut all = home.objects(&["log", "show", "--json"]);
     all.retain(|entry| entry["action"] == action);
     all
 }

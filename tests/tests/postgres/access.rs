@@ -124,11 +124,8 @@ fn restores_owners_and_privileges_of_roles_that_exist() {
     assert!(!SERVER.psql(&target, PRIVILEGES).contains("grants_"));
     import(&["--grants", "--merge"]).failed(1, "existing tables");
     let imported = import(&["--grants", "--replace", "--yes"]).succeeded();
-    assert!(
-        imported.stderr.contains(
-            "role \"grants; gone\" does not exist; not restored: GRANT SELECT ON TABLE public.seen"
-        ),
-        "{imported:?}"
+    imported.assert_stderr_has(
+        "role \"grants; gone\" does not exist; not restored: GRANT SELECT ON TABLE public.seen",
     );
     assert_eq!(
         SERVER.psql(&target, PRIVILEGES),

@@ -4,7 +4,7 @@ use std::fs;
 
 use souverain_tests::program::Sandbox;
 
-use crate::postgres::{SERVER, exported, run_with};
+use crate::postgres::{SERVER, exported};
 
 #[test]
 fn every_form_names_the_same_source_and_target() {
@@ -14,7 +14,7 @@ fn every_form_names_the_same_source_and_target() {
         "[shop]\nhost=127.0.0.1\nport={port}\nuser=postgres\ndbname=forms_from\n\
         [copy]\nhost=127.0.0.1\nport={port}\nuser=postgres\ndbname=forms_to\n"
     );
-    fs::write(sandbox.path(".pg_service.conf"), service).expect("writes");
+    sandbox.write(".pg_service.conf", service);
     let forms = |database: &str, service: &str| {
         [
             format!("postgresql+psycopg2://postgres@127.0.0.1:{port}/{database}"),
@@ -34,7 +34,9 @@ fn every_form_names_the_same_source_and_target() {
     // The service outranks these variables.
     let elsewhere = sandbox.path("").display().to_string();
     let variables = [("PGSERVICE", "shop"), ("PGHOST", &elsewhere)];
-    run_with(&sandbox, &variables, &["export", "postgres:///forms_from"]).succeeded();
+    sandbox
+        .run_with(&variables, &["export", "postgres:///forms_from"])
+        .succeeded();
     let listed = sandbox.ok(&["list", "--source", "service=shop"]);
     assert_eq!(listed.lines().count(), 5, "{listed}");
     (sandbox.run(&["export", "service=absent"]))
@@ -56,7 +58,7 @@ fn a_variable_keeps_the_password_out_of_arguments_and_files() {
     };
     let (from, to, sandbox) = (url("variable_from"), url("variable_to"), Sandbox::new());
     let run = |value: &str, args: &[&str]| {
-        let ran = run_with(&sandbox, &[("DATABASE_URL", value)], args);
+        let ran = sandbox.run_with(&[("DATABASE_URL", value)], args);
         assert!(!format!("{ran:?}").contains("sesame"), "{ran:#?}");
         ran
     };

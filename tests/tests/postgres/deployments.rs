@@ -14,7 +14,7 @@ use souverain_tests::{
 };
 
 use crate::postgres::{
-    SERVER, exported, import_latest, run_with, same::assert_same, streams::export, url_of,
+    SERVER, exported, import_latest, same::assert_same, streams::export, url_of,
 };
 
 /// Large enough for several connections.
@@ -63,12 +63,9 @@ fn one_connection_is_enough() {
     let deep = sandbox.path(&"d".repeat(120));
     std::fs::create_dir(&deep).expect("creates");
     let variables = [("TMPDIR", deep.to_str().expect("plain"))];
-    run_with(
-        &sandbox,
-        &variables,
-        &["export", &url_of("single", &source)],
-    )
-    .succeeded();
+    sandbox
+        .run_with(&variables, &["export", &url_of("single", &source)])
+        .succeeded();
     sandbox.ok(&["migrate", "latest", "--into", &url_of("single", &target)]);
     assert_same(&source, &target);
 }

@@ -141,7 +141,7 @@ fn replace_lists_what_it_drops_and_needs_confirmation() {
         1,
         "would delete function public.f(integer), large objects: 1, table public.customer, table public.orders in ",
     );
-    assert!(ran.stderr.contains("--yes"), "{ran:#?}");
+    ran.assert_stderr_has("--yes");
     let one = [&all[..], &["--stream", "public.orders"]].concat();
     let _ = sandbox
         .run(&one)

@@ -32,17 +32,6 @@ fn url_of(role: &str, url: &str) -> String {
     url.replace("postgres@", &format!("{role}@"))
 }
 
-/// Runs the program with some environment variables.
-fn run_with(sandbox: &Sandbox, variables: &[(&str, &str)], args: &[&str]) -> CommandOutput {
-    let mut command = sandbox.command(args);
-    CommandOutput::of(
-        command
-            .envs(variables.iter().copied())
-            .output()
-            .expect("runs"),
-    )
-}
-
 /// Creates a database with some SQL, exports it into a new home, and creates an empty database. Returns the home and both URLs.
 fn exported(name: &str, sql: &str) -> (Sandbox, String, String) {
     let [source, target] =

@@ -27,10 +27,7 @@ fn merge_follows_foreign_keys_and_advances_sequences() {
         "TRUNCATE writer, parent CASCADE; SELECT setval('writer_id_seq', 50)",
     );
     let again = import_latest(&sandbox, &target, &["--merge"]).succeeded();
-    assert!(
-        again.stderr.contains("already has large objects"),
-        "{again:#?}"
-    );
+    again.assert_stderr_has("already has large objects");
     assert_eq!(
         SERVER.psql(&target, "SELECT nextval('writer_id_seq')"),
         "51\n"
@@ -59,10 +56,7 @@ fn views_are_refreshed_by_their_owners_and_event_triggers_come_last() {
     SERVER.psql(&source, "ALTER ROLE reporter RENAME TO renamed_reporter");
     let orphaned =
         import_latest(&sandbox, &target, &["--grants", "--replace", "--yes"]).succeeded();
-    assert!(
-        orphaned.stderr.contains("public.mine cannot be refreshed"),
-        "{orphaned:#?}"
-    );
+    orphaned.assert_stderr_has("public.mine cannot be refreshed");
     assert_eq!(
         SERVER.psql(&target, "SELECT ispopulated FROM pg_matviews"),
         "f\n"
@@ -77,7 +71,7 @@ fn reports_the_roles_that_it_creates() {
     );
     SERVER.psql(&source, "DROP POLICY p ON t; DROP ROLE portal");
     let first = import_latest(&sandbox, &target, &[]).succeeded();
-    assert!(first.stderr.contains("created role portal"), "{first:#?}");
+    first.assert_stderr_has("created role portal");
     let second = import_latest(&sandbox, &target, &["--replace", "--yes"]).succeeded();
     assert!(!second.stderr.contains("created role"), "{second:#?}");
 }
@@ -134,10 +128,7 @@ fn warns_if_default_privileges_open_the_tables() {
         "ALTER DEFAULT PRIVILEGES IN SCHEMA public GRANT SELECT ON TABLES TO PUBLIC",
     );
     let ran = import_latest(&sandbox, &target, &["--grants"]).succeeded();
-    assert!(
-        ran.stderr.contains("open restored objects to PUBLIC"),
-        "{ran:#?}"
-    );
+    ran.assert_stderr_has("open restored objects to PUBLIC");
 }
 
 #[test]

@@ -32,7 +32,7 @@ fn plain(name: &str, format: &str) -> (String, Sandbox) {
     let cid = sandbox.ok(&["export", &url]);
     let import = ["import", &cid, "--into", "out", "--format", format];
     let ran = sandbox.run(&import).succeeded();
-    assert!(ran.stderr.contains("are not encrypted"), "{ran:#?}");
+    ran.assert_stderr_has("are not encrypted");
     (url, sandbox)
 }
 

@@ -190,7 +190,7 @@ fn hostile_sql_cannot_run_programs() {
         for sandbox in [&victim, &Sandbox::empty()] {
             let ran = sandbox.run(&[&into(&target), more].concat());
             let ran = ran.failed(1, "role postgres has the rights of a superuser");
-            assert!(ran.stderr.contains("--trust-snapshot"), "{ran:#?}");
+            ran.assert_stderr_has("--trust-snapshot");
         }
     }
     SERVER.psql(
@@ -211,7 +211,7 @@ fn hostile_sql_cannot_run_programs() {
 
     let trusted = [&into(&target)[..], &["--trust-snapshot"]].concat();
     let ran = victim.run(&trusted).succeeded();
-    assert!(ran.stderr.contains("Warning: role postgres"), "{ran:#?}");
+    ran.assert_stderr_has("Warning: role postgres");
     assert!(trace.exists());
 }
 
@@ -231,10 +231,7 @@ fn home_trusts_its_own_exports() {
     let log = sandbox.home().join("log/own/checkpoint");
     fs::write(&log, "nothing").expect("writes");
     let ran = import(1).failed(1, "has the rights of a superuser");
-    assert!(
-        ran.stderr.contains("cannot look for the export"),
-        "{ran:#?}"
-    );
+    ran.assert_stderr_has("cannot look for the export");
 }
 
 #[test]

@@ -154,20 +154,14 @@ fn after_a_kill_the_old_data_is_in_place_and_only_the_staging_goes() {
     let exported = sandbox
         .run(&["export", &target, "--car", "during.car"])
         .succeeded();
-    assert!(
-        exported.stderr.contains("is running or was interrupted"),
-        "{exported:#?}"
-    );
+    exported.assert_stderr_has("is running or was interrupted");
     // Neither the table of an application nor a schema with a similar name is staging.
     SERVER.psql(&target, "CREATE SCHEMA souverain_import_0000000000000000; CREATE SCHEMA souverain_import_0000000000000000_new_0;
         CREATE TABLE souverain_import_0000000000000000_new_0.mine AS SELECT 1 AS a");
     import_latest(&sandbox, &target, &[]).failed(1, "is not empty");
     SERVER.psql(&target, "DROP SCHEMA souverain_import_0000000000000000, souverain_import_0000000000000000_new_0 CASCADE");
     let ran = import_latest(&sandbox, &target, &[]).succeeded();
-    assert!(
-        ran.stderr.contains("which an interrupted import had left"),
-        "{ran:#?}"
-    );
+    ran.assert_stderr_has("which an interrupted import had left");
     assert_same(&source, &target);
 
     SERVER.psql(&target, "UPDATE t1 SET c = 'written'");

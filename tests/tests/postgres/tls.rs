@@ -8,7 +8,7 @@ use souverain_tests::{
     program::{CommandOutput, Sandbox},
 };
 
-use crate::postgres::{SERVER, run_with};
+use crate::postgres::SERVER;
 
 const HBA: &str = "local all all trust
     hostssl all scram 127.0.0.1/32 scram-sha-256
@@ -39,7 +39,7 @@ impl Lab {
             &authority,
         );
         let sandbox = Sandbox::new();
-        fs::write(sandbox.path("ca.crt"), authority.pem()).expect("writes");
+        sandbox.write("ca.crt", authority.pem());
         Self {
             server,
             authority,
@@ -56,7 +56,7 @@ impl Lab {
     fn run(&self, variables: &[(&str, &str)], args: &[&str]) -> CommandOutput {
         let path = self.server.search_path().into_string().expect("plain");
         let common = [("PATH", &*path), ("PGPASSWORD", "sesame")];
-        let ran = run_with(&self.sandbox, &[&common, variables].concat(), args);
+        let ran = self.sandbox.run_with(&[&common, variables].concat(), args);
         assert!(!ran.stderr.contains("sesame"), "{ran:#?}");
         ran
     }
@@ -66,7 +66,7 @@ impl Lab {
     }
 
     fn write_key(&self, name: &str, key: &str) {
-        fs::write(self.sandbox.path(name), key).expect("writes");
+        self.sandbox.write(name, key);
         fs::set_permissions(self.sandbox.path(name), PermissionsExt::from_mode(0o600))
             .expect("chmod");
     }
@@ -81,7 +81,7 @@ impl Lab {
     }
 
     fn serve_files(&self, certificates: &[&str], key: &str) {
-        let read = |name: &&str| fs::read_to_string(self.sandbox.path(name)).expect("reads");
+        let read = |name: &&str| self.sandbox.read(name);
         let (certificate, key) = (certificates.iter().map(read).collect(), read(&key));
         self.server
             .serve_tls(&Credentials { certificate, key }, &self.authority);
@@ -106,7 +106,7 @@ fn each_mode_connects_as_in_libpq() {
     let system = [("SSL_CERT_FILE", "ca.crt"), ("PGSSLROOTCERT", "system")];
     lab.run(&system, &["export", &lab.address("")]).succeeded();
 
-    fs::write(lab.sandbox.path("other.crt"), Authority::new("ca").pem()).expect("writes");
+    lab.sandbox.write("other.crt", Authority::new("ca").pem());
     for (parameters, cause) in [
         ("user=scram sslmode=disable", "no pg_hba.conf entry"),
         ("user=unencrypted sslmode=require", "no pg_hba.conf entry"),
@@ -158,17 +158,21 @@ fn security_settings_never_fall_back_to_clear_text() {
         ("PGCHANNELBINDING", "require", "does not offer it"),
         ("PGREQUIREAUTH", "scram-sha-256", "method of login: none"),
     ] {
-        run_with(&sandbox, &[(variable, value)], &["export", &url]).failed(1, cause);
+        sandbox
+            .run_with(&[(variable, value)], &["export", &url])
+            .failed(1, cause);
     }
     let peer = [("PGREQUIREPEER", "somebody")];
-    run_with(&sandbox, &peer, &["export", &SERVER.url("no_tls")]).failed(1, "names somebody");
+    sandbox
+        .run_with(&peer, &["export", &SERVER.url("no_tls")])
+        .failed(1, "names somebody");
 }
 
 #[test]
 fn takes_client_certificates_and_those_of_the_manual_of_postgres() {
     let lab = Lab::start(Version::Debian);
     let client = lab.authority.issue("certified", &[]);
-    fs::write(lab.sandbox.path("client.crt"), &client.certificate).expect("writes");
+    lab.sandbox.write("client.crt", &client.certificate);
     lab.write_key("client.key", &client.key);
     lab.export("user=certified sslmode=require")
         .failed(1, "requires a valid client certificate");
@@ -232,14 +236,14 @@ fn follows_lists_of_revoked_certificates() {
     }
     lab.serve_files(&["db.test.crt"], "db.test.key");
     let join = |names: [&str; 2], to: &str| {
-        let text = names.map(|name| fs::read_to_string(lab.sandbox.path(name)).expect("reads"));
-        fs::write(lab.sandbox.path(to), text.concat()).expect("writes");
+        let text = names.map(|name| lab.sandbox.read(name));
+        lab.sandbox.write(to, text.concat());
     };
     join(["middle.crt", "root.crt"], "bundle.crt");
     // Without a counter, OpenSSL writes lists of version 1.
     let settings = "[ca]\ndefault_ca = own\n[own]\ndatabase = index\ndefault_md = sha256\ndefault_crl_days = 2\n";
-    fs::write(lab.sandbox.path("ca.cnf"), settings).expect("writes");
-    fs::write(lab.sandbox.path("index"), "").expect("writes");
+    lab.sandbox.write("ca.cnf", settings);
+    lab.sandbox.write("index", "");
     let authority = |name: &str, action: &str| {
         lab.openssl(&format!(
             "ca -config ca.cnf -cert {name}.crt -keyfile {name}.key {action}"

@@ -39,7 +39,7 @@ fn keep_going_restores_the_rest_and_opens_no_table() {
     let as_owner = url_of("going", &target);
     let refused = import_latest(&sandbox, &as_owner, &[])
         .failed(1, "CREATE EXTENSION IF NOT EXISTS pg_buffercache");
-    assert!(refused.stderr.contains("--keep-going"), "{refused:#?}");
+    refused.assert_stderr_has("--keep-going");
     let both = import_latest(&sandbox, &as_owner, &["--keep-going", "--replace"]);
     assert_eq!(both.code, Some(2), "{both:#?}");
     assert_eq!(

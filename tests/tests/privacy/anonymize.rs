@@ -5,7 +5,7 @@ use souverain_tests::{
     program::{Sandbox, tree},
 };
 
-use super::{RULES, SERVER, Service, run, sqlite, write};
+use super::{RULES, SERVER, Service, run};
 
 /// Facts that masking must not change: each kind of reference, and the distances between the dates of a person.
 const RELATIONS: &str = "WITH ages AS (SELECT o.id, user_id, (placed AT TIME ZONE 'UTC')::date - born AS days FROM orders o JOIN users u ON u.id = user_id)
@@ -115,7 +115,7 @@ fn selections_stay_referentially_closed() {
 fn refuses_rules_that_do_not_fit() {
     let service = Service::new();
     service.ok("export DB --tag all");
-    write(&service.sandbox, "status.csv", "sent;sent;*\n");
+    service.sandbox.write("status.csv", "sent;sent;*\n");
     for (old, new, code, message) in [
         ("phone =", "fone = 'keep'", 2, "no column \"fone\""),
         (
@@ -235,10 +235,7 @@ fn refuses_rules_that_do_not_fit() {
             "all",
         )
         .succeeded();
-    assert!(
-        kept.stderr.contains("Warning: the rules keep users.phone"),
-        "{kept:?}"
-    );
+    kept.assert_stderr_has("Warning: the rules keep users.phone");
     let unchecked = format!(
         "drop-constraints = ['users_phone_check']\n{}",
         RULES.replace("phone = \"permute\"", "phone = 'drop'")
@@ -250,8 +247,7 @@ fn refuses_rules_that_do_not_fit() {
 fn changes_during_the_run_do_not_reach_the_copy() {
     let service = Service::new();
     let changes = "-c 'SET lock_timeout = 100' -c 'ALTER TABLE users ADD secret text' -c 'CREATE TABLE later AS SELECT email FROM users' -c 'DELETE FROM messages'";
-    write(
-        &service.sandbox,
+    service.sandbox.write(
         "change.sh",
         &format!("psql -X {} {changes} >&2; tr a-z b-za", service.url),
     );
@@ -277,10 +273,9 @@ fn pseudonyms_depend_on_the_domain_but_not_on_the_engine() {
     let (sandbox, url) = (Sandbox::new(), super::new_database());
     let sql = "CREATE TABLE t (id int PRIMARY KEY, email text); INSERT INTO t VALUES (123456, 'ann@corp.test')";
     SERVER.psql(&url, sql);
-    sqlite(&sandbox, "t.db", &sql.replace("int", "INTEGER"));
-    write(&sandbox, "t.csv", "id,email\n123456,ann@corp.test\n");
-    write(
-        &sandbox,
+    sandbox.sqlite("t.db", &sql.replace("int", "INTEGER"));
+    sandbox.write("t.csv", "id,email\n123456,ann@corp.test\n");
+    sandbox.write(
         "rules.toml",
         "tables.t = { id = 'permute', email = { rule = 'fake', kind = 'email' } }",
     );
@@ -323,7 +318,7 @@ fn pseudonyms_depend_on_the_domain_but_not_on_the_engine() {
 #[test]
 fn sqlite_copy_loses_suppressed_rows_dropped_columns_and_its_full_text_index() {
     let sandbox = Sandbox::new();
-    sqlite(&sandbox, "a.db", "CREATE TABLE people (login TEXT COLLATE NOCASE PRIMARY KEY, -- such as Annabel
+    sandbox.sqlite("a.db", "CREATE TABLE people (login TEXT COLLATE NOCASE PRIMARY KEY, -- such as Annabel
             age INT, boss TEXT REFERENCES people, pin TEXT DEFAULT 'x', note TEXT) STRICT;
         CREATE INDEX notes ON people (note);
         CREATE TABLE visits (id INTEGER PRIMARY KEY AUTOINCREMENT, who TEXT NOT NULL REFERENCES people);
@@ -331,12 +326,11 @@ fn sqlite_copy_loses_suppressed_rows_dropped_columns_and_its_full_text_index() {
         CREATE TRIGGER indexing AFTER INSERT ON people BEGIN INSERT INTO search VALUES (new.login); END;
         INSERT INTO people (login, age, boss) VALUES ('Annabel', 31, 'oldest'), ('b', 32, 'ANNABEL'), ('c', 41, NULL), ('d', 42, NULL), ('oldest', 99, NULL);
         INSERT INTO visits (who) SELECT upper(login) FROM people; ANALYZE");
-    write(
-        &sandbox,
+    sandbox.write(
         "age.csv",
         "31;30s;*\n32;30s;*\n41;40s;*\n42;40s;*\n99;90s;*\n",
     );
-    write(&sandbox, "rules.toml", "comments = 'drop'\ndefaults.'people.pin' = 'drop'\ntables.visits.id = 'keep'
+    sandbox.write("rules.toml", "comments = 'drop'\ndefaults.'people.pin' = 'drop'\ntables.visits.id = 'keep'
         tables.people = { login = 'hash', age = { rule = 'generalize', hierarchy = 'age.csv' }, pin = 'drop', note = 'drop' }
         anonymity.people = { quasi-identifiers = ['age'], k = 2, suppression = 0.2 }");
     let command = "anonymize sqlite:a.db --rules rules.toml";
@@ -344,8 +338,8 @@ fn sqlite_copy_loses_suppressed_rows_dropped_columns_and_its_full_text_index() {
     let made = run(&sandbox, &format!("{command} --exclude-table search")).succeeded();
     sandbox.ok(&["import", made.stdout.trim(), "--into", "b.db"]);
     let checks = "PRAGMA foreign_key_check; PRAGMA integrity_check; SELECT age, count(*), count(boss) FROM people JOIN visits ON login = who GROUP BY 1";
-    assert_eq!(sqlite(&sandbox, "b.db", checks), "ok\n30s|2|1\n40s|2|0\n");
-    let dump = sqlite(&sandbox, "b.db", ".dump").to_lowercase();
+    assert_eq!(sandbox.sqlite("b.db", checks), "ok\n30s|2|1\n40s|2|0\n");
+    let dump = sandbox.sqlite("b.db", ".dump").to_lowercase();
     assert!(
         ["annabel", "search", "note"]
             .iter()
@@ -360,7 +354,7 @@ fn refuses_rules_that_would_break_computed_values() {
         sandbox: Sandbox::new(),
         url: super::new_database(),
     };
-    write(&service.sandbox, "map.toml", "");
+    service.sandbox.write("map.toml", "");
     service.sql("CREATE EXTENSION citext;
         CREATE TABLE t (a text, b text, c text, d int, e text, f numeric(3, 1), g citext CHECK (g LIKE '%@%'), h json, i text CHECK (i LIKE '+33%'),
             number int GENERATED ALWAYS AS (a::int) STORED, short varchar(8) GENERATED ALWAYS AS (lower(b)) STORED);
@@ -378,10 +372,7 @@ fn refuses_rules_that_would_break_computed_values() {
     );
     service.anonymize(&rules, "DB").failed(3, "t.h: 1 of t.h");
     let made = service.anonymize(&rules.replace("'null'", "'keep'"), "DB");
-    assert!(
-        made.stderr.contains("e-mail addresses that stay in t.h: 1"),
-        "{made:?}"
-    );
+    made.assert_stderr_has("e-mail addresses that stay in t.h: 1");
     service.restore(made);
 }
 
@@ -396,13 +387,8 @@ fn error_of_a_condition_shows_no_value() {
 #[test]
 fn killed_run_lists_no_snapshot_and_gets_a_log_entry() {
     let sandbox = Sandbox::new();
-    sqlite(
-        &sandbox,
-        "a.db",
-        "CREATE TABLE t (a); INSERT INTO t VALUES ('value')",
-    );
-    write(
-        &sandbox,
+    sandbox.sqlite("a.db", "CREATE TABLE t (a); INSERT INTO t VALUES ('value')");
+    sandbox.write(
         "rules.toml",
         "tables.t.a = { rule = 'command', run = ['sh', '-c', 'kill -9 $PPID'] }",
     );

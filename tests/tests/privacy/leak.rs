@@ -2,7 +2,7 @@ use std::fs;
 
 use souverain_tests::program::{Sandbox, tree};
 
-use super::{SERVER, new_database, run, write};
+use super::{SERVER, new_database, run};
 
 /// Hides 100 of 1,000 addresses in each of nine places. The tenth is a file.
 const PLANTED: &str = r"
@@ -22,8 +22,7 @@ const PLANTED: &str = r"
 fn finds_a_thousand_values_in_ten_places_and_lists_no_snapshot() {
     let (sandbox, url) = (Sandbox::new(), new_database());
     SERVER.psql(&url, PLANTED);
-    write(
-        &sandbox,
+    sandbox.write(
         "uploads/list.txt",
         &SERVER.psql(&url, "SELECT email FROM people WHERE n >= 900"),
     );
@@ -32,7 +31,7 @@ fn finds_a_thousand_values_in_ten_places_and_lists_no_snapshot() {
         tables.people = { n = 'permute', email = 'hash', name = 'null' }
         tables.notes = { body = 'keep', data = 'keep', link = 'keep', raw = 'keep', tags = 'keep' }";
     let anonymize = |rules: &str| {
-        write(&sandbox, "rules.toml", rules);
+        sandbox.write("rules.toml", rules);
         run(
             &sandbox,
             &format!("anonymize {original} --rules rules.toml"),

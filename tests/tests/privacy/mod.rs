@@ -10,15 +10,9 @@ mod spellings;
 mod subject;
 mod tenant;
 
-use std::{
-    fs,
-    sync::atomic::{AtomicU32, Ordering},
-};
+use std::sync::atomic::{AtomicU32, Ordering};
 
-use souverain_tests::{
-    child,
-    program::{CommandOutput, Sandbox},
-};
+use souverain_tests::program::{CommandOutput, Sandbox};
 
 use crate::postgres::SERVER;
 
@@ -37,7 +31,7 @@ impl Service {
             url: new_database(),
         };
         service.sql(include_str!("saas.sql"));
-        write(&service.sandbox, "map.toml", include_str!("map.toml"));
+        service.sandbox.write("map.toml", include_str!("map.toml"));
         service
     }
 
@@ -55,7 +49,7 @@ impl Service {
     }
 
     fn anonymize(&self, rules: &str, arguments: &str) -> CommandOutput {
-        write(&self.sandbox, "rules.toml", rules);
+        self.sandbox.write("rules.toml", rules);
         self.run(&format!(
             "anonymize --rules rules.toml --map map.toml {arguments}"
         ))
@@ -81,20 +75,4 @@ fn new_database() -> String {
 
 fn run(sandbox: &Sandbox, command: &str) -> CommandOutput {
     sandbox.run(&command.split_whitespace().collect::<Vec<_>>())
-}
-
-fn write(sandbox: &Sandbox, name: &str, content: &str) {
-    let path = sandbox.path(name);
-    fs::create_dir_all(path.parent().expect("in the sandbox")).expect("creates");
-    fs::write(path, content).expect("writes");
-}
-
-fn sqlite(sandbox: &Sandbox, file: &str, sql: &str) -> String {
-    let output = child::command("sqlite3")
-        .arg(sandbox.path(file))
-        .arg(sql)
-        .output();
-    CommandOutput::of(output.expect("sqlite3 is installed"))
-        .succeeded()
-        .stdout
 }

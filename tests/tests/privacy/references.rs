@@ -8,7 +8,7 @@ use souverain_tests::{
     python,
 };
 
-use super::{run, write};
+use super::run;
 
 const QUASI_IDENTIFIERS: [&str; 9] = [
     "sex",
@@ -61,7 +61,7 @@ fn generalize_adult(
         .filter(|line| !line.is_empty() && !line.contains('?'))
         .take(rows + 1)
         .collect();
-    write(sandbox, "adult.csv", &lines.join("\n"));
+    sandbox.write("adult.csv", &lines.join("\n"));
     let rule = |name: &str| match quasi_identifiers.contains(&name) {
         true => format!(
             "{name} = {{ rule = 'generalize', hierarchy = '{}/data/adult/{name}.csv' }}\n",
@@ -70,13 +70,9 @@ fn generalize_adult(
         false => format!("{name} = 'keep'\n"),
     };
     let rules: String = lines[0].split(',').map(rule).collect();
-    write(
-        sandbox,
-        "rules.toml",
-        &format!(
+    sandbox.write("rules.toml", &format!(
             "[tables.adult]\n{rules}[anonymity.adult]\nquasi-identifiers = {quasi_identifiers:?}\n{goal}"
-        ),
-    );
+        ));
     let made = run(
         sandbox,
         "anonymize csv:adult.csv --rules rules.toml --json --report report.json --report report.html --report report.txt",
@@ -136,8 +132,7 @@ fn report_has_the_measures_of_pycanon_and_no_values() {
         risk["before"]["inference"][0]["l_diversity"] == 1
             && risk["after"]["inference"][0]["l_diversity"].as_u64() >= Some(4)
     );
-    write(
-        &sandbox,
+    sandbox.write(
         "copy.csv",
         &sandbox.ok(&["dump", "latest", "adult", "--format", "csv"]),
     );
@@ -151,9 +146,7 @@ fn report_has_the_measures_of_pycanon_and_no_values() {
         "18\n18\n"
     );
     for file in ["report.json", "report.html", "report.txt"] {
-        let text = fs::read_to_string(sandbox.path(file))
-            .expect("reads")
-            .to_lowercase();
+        let text = sandbox.read(file).to_lowercase();
         assert!(
             text.contains("inference")
                 && ["anonymous", "gdpr", "female", "married"]
@@ -188,8 +181,7 @@ fn draft_finds_the_structured_identifiers_of_presidios_people_without_column_nam
     let (sandbox, mut right, mut claimed) = (Sandbox::empty(), 0.0, 0.0);
     // Each of 30 tables has 100 people, so that a mistake does not depend on one sample.
     for rows in lines[1..].chunks(100) {
-        write(
-            &sandbox,
+        sandbox.write(
             "people.csv",
             &format!("{}\n{}", hidden.join(","), rows.join("\n")),
         );

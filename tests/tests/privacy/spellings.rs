@@ -4,16 +4,16 @@ use std::fs;
 
 use souverain_tests::program::{CommandOutput, Sandbox};
 
-use super::{run, sqlite, write};
+use super::run;
 
 fn anonymize(sandbox: &Sandbox, source: &str, rules: &str) -> CommandOutput {
-    write(sandbox, "rules.toml", rules);
+    sandbox.write("rules.toml", rules);
     sandbox.run(&["anonymize", source, "--rules", "rules.toml"])
 }
 
 /// Masks a CSV file with rules for its columns.
 fn mask(sandbox: &Sandbox, csv: &str, rules: &str) -> CommandOutput {
-    write(sandbox, "t.csv", csv);
+    sandbox.write("t.csv", csv);
     anonymize(sandbox, "csv:t.csv", &format!("[tables.t]\n{rules}"))
 }
 
@@ -41,7 +41,7 @@ fn draft_masks_a_french_file_without_edits() {
             row % 9
         );
     }
-    write(&sandbox, "t.csv", &csv);
+    sandbox.write("t.csv", &csv);
     let draft = sandbox.ok(&["anonymize", "csv:t.csv", "--draft"]);
     for rule in [
         r#""Prénom" = { rule = "fake", kind = "first_name" }"#,
@@ -73,11 +73,7 @@ fn draft_masks_a_french_file_without_edits() {
 fn draft_knows_columns_without_telling_names_by_their_values() {
     let sandbox = Sandbox::new();
     let rows = "HELENE,Müller,DURAND Zoé,16-05-84,3 allée des Lilas\njérôme,Schäfer,Mme Xyz,03-04-75,12 Hauptstraße\n";
-    write(
-        &sandbox,
-        "t.csv",
-        &format!("a,b,c,d,e\n{}", rows.repeat(20)),
-    );
+    sandbox.write("t.csv", &format!("a,b,c,d,e\n{}", rows.repeat(20)));
     let draft = sandbox.ok(&["anonymize", "csv:t.csv", "--draft"]);
     let reasons = draft
         .lines()
@@ -134,13 +130,13 @@ fn invented_name_may_be_a_real_one_without_its_accents() {
 #[test]
 fn leak_check_reads_files_from_windows() {
     let sandbox = Sandbox::new();
-    write(&sandbox, "t.csv", "nom\nBérénice\n");
+    sandbox.write("t.csv", "nom\nBérénice\n");
     fs::create_dir(sandbox.path("files")).expect("creates");
     let utf16 = "\u{feff}pour Bérénice"
         .encode_utf16()
         .flat_map(u16::to_le_bytes);
-    fs::write(sandbox.path("files/a.txt"), utf16.collect::<Vec<_>>()).expect("writes");
-    fs::write(sandbox.path("files/b.txt"), b"pour B\xc9R\xc9NICE").expect("writes");
+    sandbox.write("files/a.txt", utf16.collect::<Vec<_>>());
+    sandbox.write("files/b.txt", b"pour B\xc9R\xc9NICE");
     let cid = sandbox.ok(&["export", "csv:t.csv", "files"]);
     anonymize(&sandbox, &cid, "files = 'keep'\ntables.t.nom = 'hash'")
         .failed(3, "files: 2 of t.nom");
@@ -234,11 +230,7 @@ fn warns_if_each_point_could_separate_thousands() {
 #[test]
 fn draft_reads_short_names_with_their_values() {
     let sandbox = Sandbox::new();
-    write(
-        &sandbox,
-        "t.csv",
-        "Geb.,Hausnr.\n16.05.2021,1\n03.04.2022,12a\n",
-    );
+    sandbox.write("t.csv", "Geb.,Hausnr.\n16.05.2021,1\n03.04.2022,12a\n");
     let draft = sandbox.ok(&["anonymize", "csv:t.csv", "--draft"]);
     let made = anonymize(&sandbox, "csv:t.csv", &draft);
     assert_eq!(
@@ -253,12 +245,12 @@ fn refuses_a_person_as_the_header() {
     let sandbox = Sandbox::new();
     let csv = "Dupont;Marie\nMartin;Paul\nDurand;Léa\n";
     let rules = "[tables.t]\nDupont = 'hash'\nMarie = 'hash'";
-    write(&sandbox, "t.csv", csv);
-    write(&sandbox, "rules.toml", rules);
+    sandbox.write("t.csv", csv);
+    sandbox.write("rules.toml", rules);
     let command = "anonymize csv:t.csv --rules rules.toml";
     run(&sandbox, command).failed(1, "name of a person");
     run(&sandbox, &format!("{command} --header")).succeeded();
-    write(&sandbox, "t.csv", "Produit,France,Paris\nVis,2,3\n");
+    sandbox.write("t.csv", "Produit,France,Paris\nVis,2,3\n");
     run(&sandbox, "anonymize csv:t.csv --draft").succeeded();
 }
 
@@ -267,7 +259,7 @@ fn search_for_k_anonymity_reads_spelled_values_in_typed_columns_of_sqlite() {
     let sandbox = Sandbox::new();
     let sql = "CREATE TABLE t (born date, pay real); \
                INSERT INTO t VALUES ('5/16/1984', '1 250,50'), ('12/25/1984', '1 900,00'), ('3/4/1990', '2 100,10'), ('10/11/1990', '2 950,00')";
-    sqlite(&sandbox, "t.db", sql);
+    sandbox.sqlite("t.db", sql);
     let rules = "tables.t.born = { rule = 'generalize', interval = ['month', 'year'] }\n\
                  tables.t.pay = { rule = 'generalize', interval = [100, 1000] }\n\
                  anonymity.t = { quasi-identifiers = ['born', 'pay'], k = 2 }";
@@ -285,13 +277,11 @@ fn search_for_k_anonymity_reads_spelled_values_in_typed_columns_of_sqlite() {
 #[test]
 fn refuses_column_names_that_are_identifiers_without_showing_them() {
     let sandbox = Sandbox::new();
-    write(
-        &sandbox,
+    sandbox.write(
         "t.csv",
         "Durand,c.durand@exemple.test\nMoreau,l.moreau@exemple.test\n",
     );
-    write(
-        &sandbox,
+    sandbox.write(
         "t.jsonl",
         "{\"n\":1}\n{\"n\":2,\"c.durand@exemple.test\":3}\n",
     );
@@ -299,7 +289,7 @@ fn refuses_column_names_that_are_identifiers_without_showing_them() {
         ("csv:t.csv --header", "--no-header"),
         ("jsonl:t.jsonl", "keys of the objects"),
     ] {
-        write(&sandbox, "rules.toml", "");
+        sandbox.write("rules.toml", "");
         for option in ["--draft", "--rules rules.toml"] {
             let failed = run(&sandbox, &format!("anonymize {source} {option}"));
             assert!(
@@ -319,7 +309,7 @@ fn refuses_column_names_that_are_identifiers_without_showing_them() {
     assert!(!sandbox.ok(&["log", "show", "--details"]).contains("durand"));
 
     let draft = run(&sandbox, "anonymize csv:t.csv --no-header --draft").succeeded();
-    write(&sandbox, "rules.toml", &draft.stdout);
+    sandbox.write("rules.toml", &draft.stdout);
     let made = run(
         &sandbox,
         "anonymize csv:t.csv --no-header --rules rules.toml",

@@ -3,17 +3,16 @@
 use std::{
     collections::HashMap,
     fs,
-    io::Write,
     os::unix::fs::symlink,
     path::{Path, PathBuf},
-    process::{Command, Output, Stdio},
+    process::{Command, Output},
 };
 
 use protocol::{
     block::{raw_cid, sha256},
     recover::{RECOVER_SH, RECOVER_SH_NAME},
 };
-use souverain_tests::child;
+use souverain_tests::{child, program::pipe};
 
 /// A stream to encrypt.
 pub(crate) struct Stream<'a> {
@@ -319,20 +318,8 @@ pub(crate) fn program(name: &str) -> PathBuf {
 
 /// Runs a program that must succeed, and returns its standard output.
 pub(crate) fn run(name: &str, args: &[&str], folder: &Path, input: &[u8]) -> Vec<u8> {
-    let mut child = child::command(program(name))
-        .args(args)
-        .current_dir(folder)
-        .stdin(Stdio::piped())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped())
-        .spawn()
-        .expect("starts");
-    let mut stdin = child.stdin.take().expect("piped");
-    let output = std::thread::scope(|scope| {
-        scope.spawn(move || stdin.write_all(input));
-        child.wait_with_output().expect("ends")
-    });
-    let stderr = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "{name}: {stderr}");
-    output.stdout
+    pipe(
+        child::command(program(name)).args(args).current_dir(folder),
+        input,
+    )
 }

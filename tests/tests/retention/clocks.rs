@@ -14,10 +14,7 @@ fn a_clock_that_is_ahead_deletes_nothing() {
         let machine = Machine::new(&rules);
         let mut made = vec![machine.night(0), machine.night(1)];
         let ran = machine.at(YEARS_16, &["run", "n"]).succeeded();
-        assert!(
-            ran.stderr.contains("`souverain run n --accept-gap`"),
-            "{ran:?}"
-        );
+        ran.assert_stderr_has("`souverain run n --accept-gap`");
         made.extend([first_line(&ran), machine.night(YEARS_16 + 1)]);
         machine
             .at(YEARS_16 + 1, &["status"])
@@ -86,12 +83,9 @@ fn an_outage_keeps_everything_until_it_is_accepted() {
     let ran = machine
         .at(30, &[&forget[..], &["--dry-run"]].concat())
         .succeeded();
-    assert!(ran.stderr.contains("forgets 3"), "{ran:?}");
+    ran.assert_stderr_has("forgets 3");
     let ran = machine.at(31, &["run", "n"]).succeeded();
-    assert!(
-        ran.stderr.contains("all snapshots of src are kept"),
-        "{ran:?}"
-    );
+    ran.assert_stderr_has("all snapshots of src are kept");
     assert_eq!(machine.listed().len(), 5);
     machine
         .at(31, &[&forget[..], &["--yes"]].concat())
@@ -137,7 +131,7 @@ fn a_clock_that_is_ahead_does_not_end_the_minimum_time_of_a_copy() {
     let old = machine.night(0);
     machine.night(1);
     let ran = machine.at(YEARS_16, &["prune"]).succeeded();
-    assert!(ran.stderr.contains("the clock may be wrong"), "{ran:?}");
+    ran.assert_stderr_has("the clock may be wrong");
     machine.night(YEARS_16);
     assert!(machine.is_on_disk(&old) && !machine.listed().contains(&old));
     machine.night(31);

@@ -50,13 +50,7 @@ impl Machine {
 
     /// Runs the program with a clock that is some days ahead, or behind.
     fn at(&self, day: i64, args: &[&str]) -> CommandOutput {
-        let mut command = self.sandbox.command(args);
-        command
-            .env("LD_PRELOAD", "/usr/$LIB/faketime/libfaketimeMT.so.1")
-            .env("FAKETIME", format!("{day:+}d"))
-            .env("NO_FAKE_STAT", "1")
-            .env("FAKETIME_DONT_FAKE_MONOTONIC", "1");
-        CommandOutput::of(command.output().expect("runs"))
+        self.sandbox.run_at(&format!("{day:+}d"), args)
     }
 
     /// Runs the plan, which must succeed, and returns the CID of its snapshot.

@@ -25,18 +25,14 @@ fn empty_snapshots_do_not_push_out_good_ones() {
         &recover,
     ] {
         let ran = machine.at(0, reads).succeeded();
-        assert!(
-            ran.stderr
-                .contains(&format!("The last good snapshot is {good}")),
-            "{ran:?}"
-        );
+        ran.assert_stderr_has(&format!("The last good snapshot is {good}"));
     }
     // `forget` follows the same rule, and warns if it gets the CID.
     let forget = ["forget", "--keep-last", "1", "--yes"];
     let ran = machine.at(0, &forget).succeeded();
     assert_eq!(ran.stdout.matches("may lack data").count(), 2, "{ran:?}");
     let ran = machine.at(0, &["forget", &good, "--dry-run"]).succeeded();
-    assert!(ran.stderr.contains("may lack data"), "{ran:?}");
+    ran.assert_stderr_has("may lack data");
     assert_eq!(machine.listed().len(), 3);
 
     machine.fill();
@@ -92,11 +88,7 @@ fn a_reinstalled_machine_keeps_the_recovered_snapshots_until_its_data_is_back() 
         assert!(ran.stderr.contains(smaller), "{ran:?}");
     }
     let ran = machine.at(0, &["ls", "latest"]).succeeded();
-    assert!(
-        ran.stderr
-            .contains(&format!("The last good snapshot is {good}")),
-        "{ran:?}"
-    );
+    ran.assert_stderr_has(&format!("The last good snapshot is {good}"));
     machine.fill();
     machine.night(0);
     assert!(machine.listed().contains(&good) && machine.is_on_disk(&good));
@@ -108,16 +100,16 @@ fn a_reinstalled_machine_keeps_the_recovered_snapshots_until_its_data_is_back() 
 fn each_source_is_compared_with_the_recovered_snapshots() {
     let machine = Machine::new(&[]);
     let sandbox = &machine.sandbox;
-    fs::write(sandbox.path("ledger"), noise(2, 20_000)).expect("writes");
+    sandbox.write("ledger", noise(2, 20_000));
     let add = ["plan", "add", "two", "src", "ledger", "--copy-to", "usb"];
     let add = [&add[..], &["--keep-last", "1"]].concat();
     sandbox.ok(&add);
     let good = first_line(&sandbox.run(&["run", "two"]).succeeded());
     machine.reinstall(0, &[]);
     sandbox.ok(&add);
-    fs::write(sandbox.path("ledger"), "new").expect("writes");
+    sandbox.write("ledger", "new");
     let ran = sandbox.run(&["run", "two"]).failed(1, "--accept-smaller");
-    assert!(ran.stderr.contains("ledger is much smaller"), "{ran:?}");
+    ran.assert_stderr_has("ledger is much smaller");
     assert!(machine.listed().contains(&good));
     sandbox.ok(&["run", "two", "--accept-smaller"]);
     assert!(!machine.listed().contains(&good));
@@ -182,11 +174,7 @@ fn small_files_that_lost_their_contents_count_as_missing_data() {
     let good = machine.night(0);
     write_all(0);
     let ran = machine.at(0, &["run", "n"]).failed(1, "--accept-smaller");
-    assert!(
-        ran.stderr
-            .contains("its files have 0 bytes instead of 20000"),
-        "{ran:?}"
-    );
+    ran.assert_stderr_has("its files have 0 bytes instead of 20000");
     assert!(machine.listed().contains(&good));
 }
 
@@ -196,8 +184,5 @@ fn a_plan_that_accepts_every_run_gets_a_warning() {
     let ran = machine
         .at(0, &["plan", "add", "p", "src", "--accept-smaller"])
         .succeeded();
-    assert!(
-        ran.stderr.contains("`accept-smaller` applies to every run"),
-        "{ran:?}"
-    );
+    ran.assert_stderr_has("`accept-smaller` applies to every run");
 }

@@ -189,10 +189,7 @@ fn peers_and_gateways_hand_snapshots_over() {
         souverain verify moved.txt >&2"
     ));
     assert_eq!(printed.stdout, "first draft\nsigned\n".repeat(2));
-    assert!(
-        printed.stderr.contains("all equal the snapshot"),
-        "{printed:#?}"
-    );
+    printed.assert_stderr_has("all equal the snapshot");
 }
 
 #[test]

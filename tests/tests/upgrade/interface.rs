@@ -49,7 +49,7 @@ fn replace_still_requires_yes() {
     let cid = sandbox.ok(&["export", "files"]);
     let import = ["import", &cid, "--into", "target", "--replace"];
     sandbox.run(&import).failed(1, "--yes");
-    let content = || fs::read_to_string(sandbox.path("target/name")).expect("reads");
+    let content = || sandbox.read("target/name");
     assert_eq!(content(), "target");
     sandbox.ok(&[&import[..], &["--yes"]].concat());
     assert_eq!(content(), "files");

@@ -1,6 +1,6 @@
 //! Creates the invalid test vectors. Each one is a small change of a valid file.
 
-use std::{fs, io::Write, process::Command};
+use std::fs;
 
 use protocol::{
     block::{Block, UnverifiedBlock, sha256},
@@ -9,7 +9,7 @@ use protocol::{
     seal::Sealed,
     unixfs::{self, BuildError, Entry, Node},
 };
-use souverain_tests::child;
+use souverain_tests::{child, program::pipe};
 
 use crate::vectors::{
     example::path_index,
@@ -494,24 +494,6 @@ fn age(maker: &Maker, framed: &[u8], args: &[&str]) -> Vec<u8> {
             .args(args),
         framed,
     )
-}
-
-fn pipe(command: &mut Command, input: &[u8]) -> Vec<u8> {
-    let piped = std::process::Stdio::piped;
-    let mut child = command
-        .stdin(piped())
-        .stdout(piped())
-        .spawn()
-        .expect("starts");
-    child
-        .stdin
-        .take()
-        .expect("piped")
-        .write_all(input)
-        .expect("written");
-    let output = child.wait_with_output().expect("ends");
-    assert!(output.status.success());
-    output.stdout
 }
 
 /// Returns snapshots whose parts do not match.

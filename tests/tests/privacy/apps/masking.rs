@@ -1,7 +1,7 @@
 use serde_json::{Value, json};
 use souverain_tests::program::Sandbox;
 
-use super::{Application, DJANGO_TENANTS, FLASK, WAGTAIL, dump, write};
+use super::{Application, DJANGO_TENANTS, FLASK, WAGTAIL, dump};
 
 #[test]
 fn wagtail_works_on_the_copy_of_the_draft() {
@@ -33,7 +33,7 @@ fn flask_works_on_the_copy_of_the_draft() {
 fn assert_draft_works(application: &Application, table: &str, column: &str) -> Value {
     let deployment = application.deploy();
     let use_copy = |rules: &str| {
-        write(&deployment.sandbox, "rules.toml", rules);
+        deployment.sandbox.write("rules.toml", rules);
         let copy = deployment.restore(&deployment.ok("anonymize DB --rules rules.toml"));
         application.assert_none_in(&dump(&copy), |planted| planted.kind != "content");
         application.assert_works(&Sandbox::empty(), &copy, 1)
@@ -43,7 +43,9 @@ fn assert_draft_works(application: &Application, table: &str, column: &str) -> V
     let report = use_copy(&draft);
     assert_eq!(report["passwords"], json!([]));
 
-    write(&deployment.sandbox, "password", "password of the copy\n");
+    deployment
+        .sandbox
+        .write("password", "password of the copy\n");
     let edited = use_copy(&with_password(&draft, table, column));
     assert_eq!(edited["passwords"], json!(["new"]));
     report

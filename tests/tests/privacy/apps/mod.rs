@@ -22,7 +22,7 @@ use souverain_tests::{
     python,
 };
 
-use super::{SERVER, new_database, run, write};
+use super::{SERVER, new_database, run};
 
 static WAGTAIL: LazyLock<Application> = LazyLock::new(|| Application::create("cms"));
 static DJANGO_TENANTS: LazyLock<Application> = LazyLock::new(|| Application::create("schools"));
@@ -77,7 +77,7 @@ impl Application {
         let url = SERVER.create_database_with(&name, &format!("TEMPLATE {}", self.name));
         let sandbox = Sandbox::new();
         for (path, content) in &self.files {
-            write(&sandbox, path, content);
+            sandbox.write(path, content);
         }
         Deployment { sandbox, name, url }
     }

@@ -1,7 +1,7 @@
 use serde_json::json;
 use souverain_tests::program::Sandbox;
 
-use super::{Application, DJANGO_TENANTS, Deployment, FLASK, WAGTAIL, dump, text_of_files, write};
+use super::{Application, DJANGO_TENANTS, Deployment, FLASK, WAGTAIL, dump, text_of_files};
 
 #[test]
 fn django_organization_gets_its_own_rows_with_the_drafted_map() {
@@ -48,7 +48,7 @@ fn flask_tenant_gets_its_own_rows_and_files_with_the_drafted_map() {
 
 fn export_with_draft(deployment: &Deployment, tenant: &str, files: &str) -> String {
     let map = deployment.ok(&format!("export DB {tenant} --draft"));
-    write(&deployment.sandbox, "map.toml", &map);
+    deployment.sandbox.write("map.toml", &map);
     deployment.ok(&format!("export DB {files} {tenant} --map map.toml"))
 }
 

@@ -1,6 +1,6 @@
 use souverain_tests::program::Sandbox;
 
-use super::{super::sqlite, Drafted, run, write};
+use super::{Drafted, run};
 
 #[test]
 fn falls_back_until_the_rules_fit_each_kind_of_constraint() {
@@ -81,13 +81,13 @@ fn draft_has_the_references_and_secrets_of_the_map_in_the_home() {
     let sandbox = Sandbox::new();
     let sql = "CREATE TABLE users (id int PRIMARY KEY, email text); CREATE TABLE things (id int PRIMARY KEY, whose int, door int);
         INSERT INTO users VALUES (1, 'z@corp.test'); INSERT INTO things VALUES (1, 1, 482913)";
-    sqlite(&sandbox, "a.db", sql);
+    sandbox.sqlite("a.db", sql);
     run(
         &sandbox,
         "subject map sqlite:a.db --reference things.whose=users.id",
     )
     .succeeded();
-    write(&sandbox, "map.toml", "secret = ['things.door']");
+    sandbox.write("map.toml", "secret = ['things.door']");
     let rules = run(&sandbox, "anonymize sqlite:a.db --draft --map map.toml")
         .succeeded()
         .stdout;

@@ -1,6 +1,6 @@
 use souverain_tests::program::Sandbox;
 
-use super::{super::sqlite, Drafted, run, write};
+use super::{Drafted, run};
 
 #[test]
 fn names_of_things_are_no_identifiers_even_if_a_person_has_them() {
@@ -95,13 +95,13 @@ fn a_person_in_the_code_of_the_schema_is_never_accepted() {
     let sandbox = Sandbox::new();
     let sql = "CREATE TABLE users (id int PRIMARY KEY, email text); INSERT INTO users VALUES (1, 'boss@corp.test');
         CREATE VIEW boss AS SELECT id FROM users WHERE email = 'boss@corp.test'";
-    sqlite(&sandbox, "a.db", sql);
+    sandbox.sqlite("a.db", sql);
     let draft = run(&sandbox, "anonymize sqlite:a.db --draft").succeeded();
     assert!(
         draft.stderr.contains("CREATE VIEW boss would contain")
             && !draft.stdout.contains("corp.test"),
         "{draft:?}"
     );
-    write(&sandbox, "rules.toml", &draft.stdout);
+    sandbox.write("rules.toml", &draft.stdout);
     run(&sandbox, "anonymize sqlite:a.db --rules rules.toml").failed(3, "1 of users.email");
 }

@@ -6,7 +6,7 @@ mod structure;
 
 use souverain_tests::program::Sandbox;
 
-use super::{new_database, run, write};
+use super::{new_database, run};
 use crate::postgres::SERVER;
 
 /// A database of PostgreSQL, its draft, and the copy that the unedited draft has made.
@@ -25,13 +25,13 @@ impl Drafted {
     fn with_map(sql: &str, map: &str) -> Self {
         let (sandbox, original, copy) = (Sandbox::new(), new_database(), new_database());
         SERVER.psql(&original, sql);
-        write(&sandbox, "map.toml", map);
+        sandbox.write("map.toml", map);
         let draft = run(
             &sandbox,
             &format!("anonymize {original} --draft --map map.toml"),
         )
         .succeeded();
-        write(&sandbox, "rules.toml", &draft.stdout);
+        sandbox.write("rules.toml", &draft.stdout);
         let made = run(
             &sandbox,
             &format!("anonymize {original} --rules rules.toml"),

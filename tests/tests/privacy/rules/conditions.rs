@@ -1,7 +1,7 @@
 use souverain_tests::program::Sandbox;
 
 use super::{on_copy, service};
-use crate::privacy::{run, sqlite, write};
+use crate::privacy::run;
 
 const USERS: &str = "CREATE TABLE users (id int PRIMARY KEY, login text UNIQUE, is_staff boolean, token text, note text);
     CREATE UNIQUE INDEX by_token ON users (token) WHERE token <> '';
@@ -28,8 +28,8 @@ const EXPECTED: &str = "api_key||administrator|0|ask the administrator\nsender|D
 fn conditions_select_the_same_rows_in_both_engines() {
     assert_eq!(on_copy(&service(USERS), RULES, QUERY), EXPECTED);
     let sandbox = Sandbox::new();
-    sqlite(&sandbox, "a.db", USERS);
-    write(&sandbox, "rules.toml", RULES);
+    sandbox.sqlite("a.db", USERS);
+    sandbox.write("rules.toml", RULES);
     let made = run(&sandbox, "anonymize sqlite:a.db --rules rules.toml --tag a").succeeded();
     let unmatched: Vec<&str> = made.stderr.matches("no row has ").collect();
     let misspelt = "no row has \"smtp_password\" in settings.key";
@@ -39,7 +39,7 @@ fn conditions_select_the_same_rows_in_both_engines() {
         made.stderr
     );
     run(&sandbox, "import a --into sqlite:b.db").succeeded();
-    assert_eq!(sqlite(&sandbox, "b.db", QUERY), EXPECTED);
+    assert_eq!(sandbox.sqlite("b.db", QUERY), EXPECTED);
 }
 
 #[test]

@@ -38,12 +38,7 @@ fn evaluates_checks_with_intervals_arrays_and_enums() {
         ),
     ] {
         let refused = service.anonymize(&RULES.replace(old, new), "DB");
-        assert!(
-            refused
-                .stderr
-                .contains(&format!("violates the CHECK constraint {constraint}")),
-            "{refused:?}"
-        );
+        refused.assert_stderr_has(&format!("violates the CHECK constraint {constraint}"));
     }
     service.sql("ALTER TABLE t ADD CHECK (level > 'low' OR name IS NULL)");
     service

@@ -9,7 +9,7 @@ mod vectors;
 
 use souverain_tests::program::Sandbox;
 
-use super::{SERVER, Service, new_database, write};
+use super::{SERVER, Service, new_database};
 
 /// Returns a home, and a database with only these tables.
 fn service(sql: &str) -> Service {
@@ -17,7 +17,7 @@ fn service(sql: &str) -> Service {
         sandbox: Sandbox::new(),
         url: new_database(),
     };
-    write(&service.sandbox, "map.toml", "");
+    service.sandbox.write("map.toml", "");
     service.sql(sql);
     service
 }

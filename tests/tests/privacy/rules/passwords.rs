@@ -1,9 +1,7 @@
-use std::fs;
-
 use souverain_tests::{program::Sandbox, python};
 
 use super::{SERVER, service};
-use crate::privacy::{run, write};
+use crate::privacy::run;
 
 const PASSWORD: &str = "pässword of the copy";
 const RULE: &str = "rule = 'password', file = 'password.txt'";
@@ -27,13 +25,8 @@ fn real_libraries_accept_the_new_password_in_each_format() {
         )
     };
     assert_eq!(python("fill"), "");
-    write(
-        &sandbox,
-        "rules/password.txt",
-        &format!("\u{feff}{PASSWORD}\r\n"),
-    );
-    write(
-        &sandbox,
+    sandbox.write("rules/password.txt", &format!("\u{feff}{PASSWORD}\r\n"));
+    sandbox.write(
         "rules/rules.toml",
         &format!("tables.users.password = {{ {RULE} }}"),
     );
@@ -65,15 +58,15 @@ fn locked_accounts_stay_locked_and_nothing_shows_the_password() {
         ("\n", "has no password"),
         ("one\ntwo", "more than one line"),
     ] {
-        write(&service.sandbox, "password.txt", content);
+        service.sandbox.write("password.txt", content);
         service.anonymize(&rules, "DB").failed(2, message);
     }
-    let report = |name: &str| fs::read_to_string(service.sandbox.path(name)).expect("exists");
-    write(&service.sandbox, "password.txt", "another");
+    let report = |name: &str| service.sandbox.read(name);
+    service.sandbox.write("password.txt", "another");
     service
         .anonymize(&rules, "DB --report other.json")
         .succeeded();
-    write(&service.sandbox, "password.txt", PASSWORD);
+    service.sandbox.write("password.txt", PASSWORD);
     let made = service.anonymize(&rules, "DB --report report.json");
     assert!(!format!("{made:?}{}", report("report.json")).contains(PASSWORD));
     let [other, own] = ["other.json", "report.json"].map(|name| {

@@ -8,7 +8,7 @@ use souverain_tests::{child, libreoffice, program::tree};
 use super::{Engine, Shop};
 
 fn read(shop: &Shop, path: &str) -> String {
-    fs::read_to_string(shop.sandbox.path(path)).expect("reads")
+    shop.sandbox.read(path)
 }
 
 /// Returns the tables of the only database in an export.

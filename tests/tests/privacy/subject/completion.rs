@@ -298,12 +298,8 @@ fn materialised_views_are_refreshed_in_their_order_or_named() {
          CREATE MATERIALIZED VIEW fragile AS SELECT string_agg(line, ','), 1 / (count(*) - 1) AS share FROM audit",
     );
     let erased = shop.run("subject erase ivy@shop.test --yes").succeeded();
-    assert!(
-        erased
-            .stderr
-            .contains("stays open, because the materialised view fragile cannot be refreshed"),
-        "{erased:#?}"
-    );
+    erased
+        .assert_stderr_has("stays open, because the materialised view fragile cannot be refreshed");
     assert_eq!(erased.stdout.matches("refresh ").count(), 3, "{erased:#?}");
     assert_eq!(
         shop.sql("TABLE z; TABLE \"A b\""),

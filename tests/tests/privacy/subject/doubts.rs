@@ -7,7 +7,7 @@ use souverain_tests::{
     python,
 };
 
-use super::{Engine, Shop, has_canary, run, sqlite};
+use super::{Engine, Shop, has_canary, run};
 
 const USERS: &str = "CREATE TABLE users (id integer PRIMARY KEY, email text, first_name text, last_name text); \
                      CREATE TABLE orders (id integer PRIMARY KEY, user_id integer REFERENCES users); \
@@ -48,7 +48,7 @@ fn assert_dump(
 #[test]
 fn workbook_leaves_out_erased_persons() {
     let sandbox = Sandbox::new();
-    sqlite(&sandbox, "app.db", USERS);
+    sandbox.sqlite("app.db", USERS);
     let old = ok(&sandbox, "export sqlite:app.db");
     erase(&sandbox, "app.db", "bob@x.org");
     let read = "import zipfile; z = zipfile.ZipFile('app.xlsx'); print(*map(z.read, z.namelist()))";
@@ -68,7 +68,7 @@ fn erasure_applies_to_its_own_database_among_those_with_one_name() {
     let sandbox = Sandbox::new();
     for directory in ["a", "b"] {
         fs::create_dir(sandbox.path(directory)).expect("creates");
-        sqlite(&sandbox, &format!("{directory}/crm.db"), USERS);
+        sandbox.sqlite(&format!("{directory}/crm.db"), USERS);
     }
     std::os::unix::fs::symlink("b/crm.db", sandbox.path("current.db")).expect("links");
     let [both, a, link] = ["a/crm.db sqlite:b/crm.db", "a/crm.db", "current.db"].map(|files| {
@@ -141,9 +141,9 @@ fn partial_agreement_erases_nobody() {
         ),
     ] {
         let sandbox = Sandbox::new();
-        sqlite(&sandbox, "app.db", USERS);
+        sandbox.sqlite("app.db", USERS);
         let old = ok(&sandbox, "export sqlite:app.db");
-        sqlite(&sandbox, "app.db", change);
+        sandbox.sqlite("app.db", change);
         erase(&sandbox, "app.db", who);
         let warning = "rows of users that are restored, although they have the key or an identifier of an erased person, but too little else agrees: 1;";
         assert_dump(
@@ -162,7 +162,7 @@ fn partial_agreement_erases_nobody() {
 #[test]
 fn warns_of_rows_whose_persons_the_snapshot_leaves_out() {
     let sandbox = Sandbox::new();
-    sqlite(&sandbox, "app.db", USERS);
+    sandbox.sqlite("app.db", USERS);
     let old = ["--exclude-table users", "--table orders"]
         .map(|option| ok(&sandbox, &format!("export sqlite:app.db {option}")));
     erase(&sandbox, "app.db", "alice@x.org");
@@ -235,7 +235,7 @@ fn restore_satisfies_checks_and_keeps_rows_with_malformed_dates() {
 #[test]
 fn copies_in_another_home_take_a_list_or_warn() {
     let sandbox = Sandbox::new();
-    sqlite(&sandbox, "app.db", USERS);
+    sandbox.sqlite("app.db", USERS);
     ok(&sandbox, "export sqlite:app.db --car old.car");
     erase(&sandbox, "app.db", "alice@x.org");
     ok(&sandbox, "subject erasures list");
@@ -302,16 +302,8 @@ fn lost_list_is_noticed_until_it_is_back_or_the_loss_is_accepted() {
 fn erasure_with_a_slow_clock_applies_to_the_newest_snapshot() {
     let shop = Shop::new(Engine::Sqlite);
     let old = shop.ok("export DB");
-    let mut erase = shop
-        .sandbox
-        .command(&["subject", "erase", "canary@example.org", "--yes"]);
-    erase
-        .env("LD_PRELOAD", "/usr/$LIB/faketime/libfaketimeMT.so.1")
-        .env("FAKETIME", "-10m");
-    erase
-        .env("NO_FAKE_STAT", "1")
-        .env("FAKETIME_DONT_FAKE_MONOTONIC", "1");
-    let erased = CommandOutput::of(erase.output().expect("runs")).succeeded();
-    assert!(erased.stderr.contains("dated in the future"), "{erased:#?}");
+    let erase = ["subject", "erase", "canary@example.org", "--yes"];
+    let erased = shop.sandbox.run_at("-10m", &erase).succeeded();
+    erased.assert_stderr_has("dated in the future");
     assert!(!has_canary(shop.ok(&format!("dump {old} users"))));
 }

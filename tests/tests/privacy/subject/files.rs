@@ -6,7 +6,6 @@ use rustix::fs::{FlockOperation, flock};
 use souverain_tests::{child, federation::wait_until, program::tree};
 
 use super::{Engine, Shop};
-use crate::privacy::write;
 
 const TABLES: &str = "
     CREATE TABLE users (id integer PRIMARY KEY, email text);
@@ -30,7 +29,7 @@ fn shop(engine: Engine) -> Shop {
         .iter()
         .chain(&["avatars/1/small/face.png", "uploads/a/ivy.pdf"])
     {
-        write(&shop.sandbox, &format!("data/{name}"), name);
+        shop.sandbox.write(&format!("data/{name}"), name);
     }
     shop
 }
@@ -64,8 +63,7 @@ fn exports_her_files_and_deletes_those_that_no_remaining_row_names() {
         assert!(unpack.status().expect("runs").success());
         for name in own {
             assert_eq!(
-                fs::read_to_string(shop.sandbox.path(&format!("personal-data/files/{name}")))
-                    .expect("reads"),
+                shop.sandbox.read(&format!("personal-data/files/{name}")),
                 name
             );
         }
@@ -95,7 +93,7 @@ fn overwritten_rows_lose_their_files_and_kept_rows_do_not() {
         "files = ['data/uploads/{attachments.path}', 'data/avatars/{users.id}*/*/*.png']";
     let kept = "personal.attachments.erase = 'keep'\npersonal.attachments.ground = 'law'\npersonal.attachments.until = '2999-01-01'";
     shop.write_map(&format!("{patterns}\n{MAP}{kept}"));
-    write(&shop.sandbox, "data/avatars/10/small/joe.png", "");
+    shop.sandbox.write("data/avatars/10/small/joe.png", "");
     shop.ok("subject export ivy@shop.test -o out");
     assert!(!files(&shop, "out").concat().contains("joe"));
     shop.ok("subject erase ivy@shop.test --yes");

@@ -5,7 +5,7 @@ use std::fs;
 use souverain_tests::program::Sandbox;
 
 use crate::postgres::SERVER;
-use crate::privacy::{new_database, run, sqlite, write};
+use crate::privacy::{new_database, run};
 
 const USERS: &str = "CREATE TABLE users (id int PRIMARY KEY, email text);
     INSERT INTO users VALUES (1, 'nia@home.test'), (2, 'oli@home.test');";
@@ -18,7 +18,7 @@ fn propose(sandbox: &Sandbox, url: &str) -> (String, String) {
 }
 
 fn in_sqlite(sandbox: &Sandbox, name: &str, sql: &str) -> String {
-    sqlite(sandbox, name, &format!("{USERS} {sql}"));
+    sandbox.sqlite(name, &format!("{USERS} {sql}"));
     format!("sqlite:{}", sandbox.path(name).display())
 }
 
@@ -198,17 +198,13 @@ fn wrong_entry_of_a_map_is_named_with_its_line_and_changes_nothing() {
             "there is no table \"nodes\"",
         ),
     ] {
-        write(&sandbox, "map.toml", &format!("# A comment\n{map}"));
+        sandbox.write("map.toml", &format!("# A comment\n{map}"));
         let failed = run(
             &sandbox,
             &format!("export {url} --tenant teams.id=1 --map map.toml"),
         );
         assert_eq!(failed.code, Some(2), "{}", failed.stderr);
-        assert!(
-            failed.stderr.contains(&format!("map.toml: line {line}: ")),
-            "{}",
-            failed.stderr
-        );
+        failed.assert_stderr_has(&format!("map.toml: line {line}: "));
         assert!(failed.stderr.contains(cause), "{}", failed.stderr);
     }
     assert_eq!(run(&sandbox, "list --json").succeeded().stdout, "");
@@ -229,7 +225,9 @@ fn wrong_entry_of_a_map_is_named_with_its_line_and_changes_nothing() {
             failed.stderr
         );
         assert_eq!(
-            sqlite(&sandbox, "app.sqlite", "SELECT count(*) FROM notes").trim(),
+            sandbox
+                .sqlite("app.sqlite", "SELECT count(*) FROM notes")
+                .trim(),
             "1"
         );
     }
@@ -254,7 +252,7 @@ fn proven_address_in_a_table_of_its_own_names_its_person() {
     run(&sandbox, "subject erase nia@work.test --yes").succeeded();
     let left = "SELECT email FROM users; SELECT user_id FROM email_addresses; SELECT email FROM newsletter";
     assert_eq!(
-        sqlite(&sandbox, "app.sqlite", left),
+        sandbox.sqlite("app.sqlite", left),
         "oli@home.test\n2\npat@club.test\n"
     );
 }

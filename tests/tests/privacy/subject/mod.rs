@@ -14,7 +14,7 @@ use std::{fs, path::PathBuf};
 
 use souverain_tests::program::{CommandOutput, Sandbox};
 
-use super::{new_database, run, sqlite};
+use super::{new_database, run};
 use crate::postgres::SERVER;
 
 const TABLES: [&str; 13] = [
@@ -148,7 +148,7 @@ impl Shop {
     fn sql_in(&self, url: &str, sql: &str) -> String {
         match url.strip_prefix("sqlite:") {
             // The program would take a leading comment for an option.
-            Some(file) => sqlite(&self.sandbox, file, &format!(" {sql}")),
+            Some(file) => self.sandbox.sqlite(file, &format!(" {sql}")),
             None => SERVER.psql(url, sql),
         }
     }
@@ -258,7 +258,7 @@ fn export_of_a_tenant_uses_the_same_map() {
     let sandbox = Sandbox::new();
     let sql = "CREATE TABLE users (id integer PRIMARY KEY, email text); CREATE TABLE visits (user_id integer); \
                INSERT INTO users VALUES (1, 'a'), (2, 'b'); INSERT INTO visits VALUES (1), (2), (2)";
-    sqlite(&sandbox, "shop.sqlite", sql);
+    sandbox.sqlite("shop.sqlite", sql);
     let export = "export sqlite:shop.sqlite --tenant users.id=2 --dry-run";
     run(&sandbox, export).failed(1, "visits");
     let map = run(&sandbox, "subject map sqlite:shop.sqlite")
@@ -293,7 +293,7 @@ fn requests_have_due_dates_and_answers_close_them() {
     let incomplete = shop
         .run("subject erase canary@example.org --yes")
         .succeeded();
-    assert!(incomplete.stderr.contains("request 1 stays open"));
+    incomplete.assert_stderr_has("request 1 stays open");
     assert!(shop.ok("subject requests").contains("OVERDUE"));
     shop.ok("subject map DB --not-personal jobs");
     shop.ok("subject erase CANARY@example.org --yes");

@@ -2,11 +2,11 @@
 
 use souverain_tests::program::Sandbox;
 
-use super::{Engine, Shop, run, sqlite};
+use super::{Engine, Shop, run};
 
 fn sandbox(sql: &str) -> Sandbox {
     let sandbox = Sandbox::new();
-    sqlite(&sandbox, "crm.db", sql);
+    sandbox.sqlite("crm.db", sql);
     sandbox.ok(&["subject", "map", "sqlite:crm.db"]);
     sandbox
 }
@@ -19,14 +19,11 @@ fn erasure_finds_decomposed_accents_and_only_warns_of_missing_ones() {
     );
     let old = sandbox.ok(&["export", "sqlite:crm.db"]);
     let erased = run(&sandbox, "subject erase rené@x.org --yes").succeeded();
-    assert!(
-        erased.stderr.contains("only in accents or punctuation: 1;"),
-        "{erased:?}"
-    );
+    erased.assert_stderr_has("only in accents or punctuation: 1;");
     let left = "SELECT id FROM salariés; SELECT count(*) FROM newsletter";
-    assert_eq!(sqlite(&sandbox, "crm.db", left), "2\n0\n");
+    assert_eq!(sandbox.sqlite("crm.db", left), "2\n0\n");
     sandbox.ok(&["import", &old, "--into", "sqlite:old.db"]);
-    assert_eq!(sqlite(&sandbox, "old.db", left), "2\n0\n");
+    assert_eq!(sandbox.sqlite("old.db", left), "2\n0\n");
 }
 
 #[test]

@@ -50,7 +50,7 @@ fn request_of_one_tenant_leaves_the_others_alone_also_in_restores() {
             let stopped = shop
                 .run(&format!("subject {command}"))
                 .failed(1, "several tenants: clinics.id=1, clinics.id=2");
-            assert!(stopped.stderr.contains("--all-tenants"));
+            stopped.assert_stderr_has("--all-tenants");
         }
         assert_eq!(
             (shop.sql(CONTENT), shop.ok("subject requests")),

@@ -2,7 +2,7 @@
 
 use souverain_tests::program::Sandbox;
 
-use super::{export, query, sqlite, with_database, write};
+use super::{export, query, with_database};
 
 const ACCOUNTS: &str = "
     CREATE TABLE accounts (id INT PRIMARY KEY); INSERT INTO accounts VALUES (1), (2);
@@ -12,7 +12,7 @@ const MAPPED: &str = "--tenant account_id=1 --map map.toml";
 
 fn draft(sandbox: &Sandbox, tenant: &str) -> String {
     let made = export(sandbox, &format!("{tenant} --draft")).succeeded();
-    write(sandbox, "map.toml", &made.stdout);
+    sandbox.write("map.toml", &made.stdout);
     made.stdout
 }
 
@@ -32,7 +32,7 @@ fn tenant_column_that_can_mean_a_table_with_a_longer_name_stops_the_export() {
             export(&sandbox, MAPPED).failed(2, &format!("{table}.account_id is not decided"));
         }
         let map = format!("[[reference]]\nfrom = '{table}.account_id'\nto = 'ledger_accounts.id'");
-        write(&sandbox, "map.toml", &map);
+        sandbox.write("map.toml", &map);
         let rows = format!("SELECT memo FROM {table}; SELECT * FROM notes");
         assert_eq!(query(&sandbox, export(&sandbox, MAPPED), &rows), "a b 1");
     }
@@ -59,7 +59,7 @@ fn foreign_key_that_remembers_a_choice_needs_a_decision() {
         draft(&sandbox, "--tenant team_id=1");
         assert_eq!(users(), "1");
         let map = format!("[[reference]]\nfrom = 'users.{column}'\nto = '{parent}.id'");
-        write(&sandbox, "map.toml", &map);
+        sandbox.write("map.toml", &map);
         assert_eq!(users(), "1 2");
     }
 }
@@ -77,7 +77,7 @@ fn reference_that_leads_to_another_tenant_than_the_author_stays_open() {
         export(&sandbox, MAPPED).failed(2, &format!("comments.{key} is not decided"));
         let decided = text.replace(&format!("\"comments.{key}\","), "")
             + "[[reference]]\nfrom = 'comments.author_id'\nto = 'users.id'\nowned = false";
-        write(&sandbox, "map.toml", &decided);
+        sandbox.write("map.toml", &decided);
         let made = export(&sandbox, MAPPED);
         assert_eq!(
             query(&sandbox, made, "SELECT body FROM comments"),
@@ -102,7 +102,7 @@ fn draft_follows_details_that_refer_to_each_other_unless_they_lead_to_other_pare
         query(&sandbox, export(&sandbox, MAPPED), all)
     };
     assert_eq!(rows(), "10 100 100");
-    sqlite(&sandbox, "a.db", "INSERT INTO clicks VALUES (101, 1, 20)");
+    sandbox.sqlite("a.db", "INSERT INTO clicks VALUES (101, 1, 20)");
     assert_eq!(rows(), "10");
 }
 
@@ -121,7 +121,7 @@ fn map_that_contradicts_the_tenant_column_fails_with_its_line() {
             "`not-tenant` contradicts the foreign key",
         ),
     ] {
-        write(&sandbox, "map.toml", &format!("shared = []\n{entry}"));
+        sandbox.write("map.toml", &format!("shared = []\n{entry}"));
         for option in ["", " --draft"] {
             export(&sandbox, &format!("{MAPPED}{option}"))
                 .failed(2, &format!("map.toml: line 2: {problem}"));
@@ -129,7 +129,7 @@ fn map_that_contradicts_the_tenant_column_fails_with_its_line() {
     }
     assert!(sandbox.snapshot_cids().is_empty());
     for name in ["accounts.id", "account_id", "users.account_id"] {
-        write(&sandbox, "map.toml", &format!("tenant = '{name}'"));
+        sandbox.write("map.toml", &format!("tenant = '{name}'"));
         let made = export(&sandbox, MAPPED);
         assert_eq!(query(&sandbox, made, "SELECT id FROM users"), "1");
     }

@@ -4,7 +4,7 @@ use std::fs;
 
 use souverain_tests::program::{CommandOutput, Sandbox};
 
-use super::{export, query, run, sqlite, with_database, write};
+use super::{export, query, run, with_database};
 
 /// Ann is a member of both teams. Each text that team 1 must not get begins with `other`.
 const APPLICATION: &str = "
@@ -37,7 +37,7 @@ fn draft(sandbox: &Sandbox, options: &str) -> String {
     let text = export(sandbox, &format!("--draft {options}"))
         .succeeded()
         .stdout;
-    write(sandbox, "map.toml", &text);
+    sandbox.write("map.toml", &text);
     text
 }
 
@@ -47,7 +47,7 @@ fn unedited_draft_gives_the_tenant_its_rows_and_nothing_of_others() {
     for tenant in ["--tenant team_id=1", "--tenant teams.id=1"] {
         let text = draft(&sandbox, tenant);
         let tables = "SELECT name FROM sqlite_master WHERE type = 'table' AND name NOT GLOB 's[eq][al][ri]*_*'";
-        for table in sqlite(&sandbox, "a.db", tables).lines() {
+        for table in sandbox.sqlite("a.db", tables).lines() {
             let is_listed = text.contains(&format!("#   {table} "))
                 || text.contains(&format!("\"{table}\",  # "));
             assert!(is_listed, "{table}: {text}");
@@ -71,7 +71,7 @@ fn unedited_draft_gives_the_tenant_its_rows_and_nothing_of_others() {
             "{copy}"
         );
     }
-    let first = fs::read_to_string(sandbox.path("map.toml")).expect("reads");
+    let first = sandbox.read("map.toml");
     assert_eq!(draft(&sandbox, "--tenant teams.id=1 --map map.toml"), first);
 }
 
@@ -83,13 +83,9 @@ fn secrets_of_parents_get_a_warning_that_does_not_fail_a_plan() {
     );
     run(&sandbox, "plan add one sqlite:a.db --tenant org_id=1").succeeded();
     let made = run(&sandbox, "run one").succeeded();
-    assert!(
-        made.stderr.contains("secrets in users.password"),
-        "{made:?}"
-    );
-    let plans = fs::read_to_string(sandbox.path("home/plans.toml")).expect("reads");
-    write(
-        &sandbox,
+    made.assert_stderr_has("secrets in users.password");
+    let plans = sandbox.read("home/plans.toml");
+    sandbox.write(
         "home/plans.toml",
         &plans.replace("tenant =", "draft = true\ntenant ="),
     );
@@ -133,7 +129,7 @@ fn draft_keeps_the_given_map_and_notices_that_the_shell_has_emptied_it() {
     let sandbox = with_database(APPLICATION);
     let given = "shared = [\n  'signups',  # public anyway\n]\nnot-personal = ['blobs']\n\
                  reference = [{ from = 'documents.team_id', to = 'teams.id' }]\n";
-    write(&sandbox, "map.toml", given);
+    sandbox.write("map.toml", given);
     let text = draft(
         &sandbox,
         "--tenant team_id=1 --map map.toml --exclude-table profiles",

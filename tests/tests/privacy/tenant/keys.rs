@@ -1,6 +1,6 @@
 //! Tenant columns, their homonyms, and declared references.
 
-use super::{export, query, sqlite, with_database, write};
+use super::{export, query, with_database};
 
 const ACCOUNTS: &str = "
     CREATE TABLE accounts (id INT PRIMARY KEY, account_id INT REFERENCES accounts);
@@ -27,16 +27,12 @@ fn column_whose_foreign_key_leads_elsewhere_does_not_name_the_tenant() {
     );
     assert!(sandbox.snapshot_cids().is_empty());
     assert_eq!(tokens("--tenant accounts.id=1"), "ann");
-    write(&sandbox, "map.toml", "tenant = 'accounts.id'");
+    sandbox.write("map.toml", "tenant = 'accounts.id'");
     assert_eq!(tokens("--tenant account_id=1 --map map.toml"), "ann");
     let majority = "CREATE TABLE notes (account_id INT REFERENCES accounts)";
-    sqlite(&sandbox, "a.db", majority);
+    sandbox.sqlite("a.db", majority);
     assert_eq!(tokens("--tenant account_id=1"), "ann");
-    sqlite(
-        &sandbox,
-        "a.db",
-        "CREATE TABLE oauth_grants (account_id INT)",
-    );
+    sandbox.sqlite("a.db", "CREATE TABLE oauth_grants (account_id INT)");
     export(&sandbox, "--tenant account_id=1")
         .failed(2, "it can refer to accounts.id or oauth_accounts.id");
 }
@@ -54,7 +50,7 @@ fn foreign_key_outranks_a_name_without_a_constraint() {
     ));
     export(&sandbox, "--tenant account_id=1 --foreign-rows unlink")
         .failed(2, "cannot tell if payments.account_id names the tenant");
-    write(&sandbox, "map.toml", "not-tenant = ['payments.account_id']");
+    sandbox.write("map.toml", "not-tenant = ['payments.account_id']");
     for tenant in ["account_id", "accounts.id"] {
         let made = export(&sandbox, &format!("--tenant {tenant}=1 --map map.toml"));
         let ids = ["accounts", "charges", "payments", "boards"]
@@ -72,14 +68,14 @@ fn declared_reference_that_gives_a_row_to_two_tenants_fails_with_its_line() {
     ));
     let map = "shared = []\n[[reference]]\nfrom = 'links.target'\nto = 'projects.id'\n";
     let options = "--tenant accounts.id=1 --map map.toml --foreign-rows unlink";
-    write(&sandbox, "map.toml", map);
+    sandbox.write("map.toml", map);
     export(&sandbox, options).failed(
         2,
         "map.toml: line 3: the reference links.target -> projects makes two tenants own one row (rows: 2)",
     );
     assert!(sandbox.snapshot_cids().is_empty());
     for (key, rows) in [("owned = false", "1|10|"), ("joint = true", "1|10| 2||10")] {
-        write(&sandbox, "map.toml", &format!("{map}{key}"));
+        sandbox.write("map.toml", &format!("{map}{key}"));
         let made = export(&sandbox, options);
         assert_eq!(query(&sandbox, made, "SELECT * FROM links"), rows);
     }
@@ -107,7 +103,7 @@ fn recipes_of_the_manual_give_no_warning() {
         { from = 'events.payload', path = '$.orders[*].id', to = 'orders.id' },
         { from = 'files.reviewed_by', to = 'users.id', owned = false },
         { from = 'blobs.id', to = 'variants.blob_id' }]";
-    write(&sandbox, "map.toml", map);
+    sandbox.write("map.toml", map);
     let made = export(&sandbox, "--tenant org_id=1 --map map.toml");
     assert!(!made.stderr.contains("Warning"), "{made:?}");
     let variants = "SELECT blob_id, count(*) FROM variants GROUP BY 1";

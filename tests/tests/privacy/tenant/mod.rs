@@ -12,7 +12,7 @@ use souverain_tests::{
     program::{CommandOutput, Sandbox, tree},
 };
 
-use super::{SERVER, Service, new_database, run, sqlite, write};
+use super::{SERVER, Service, new_database, run};
 
 const EXPORT: &str = "export DB --tenant tenant_id=2 --map map.toml";
 
@@ -53,7 +53,7 @@ fn tenant_gets_its_rows_and_files_from_a_database_and_from_a_snapshot() {
         "blobs/2.txt",
         "blobs/4.txt",
     ] {
-        write(&service.sandbox, &format!("uploads/{file}"), file);
+        service.sandbox.write(&format!("uploads/{file}"), file);
     }
     service.sql("INSERT INTO files VALUES (7, 1, '1'), (10, 1, '2/../1/a.txt')");
     service.ok("export DB uploads --tag all");
@@ -62,7 +62,7 @@ fn tenant_gets_its_rows_and_files_from_a_database_and_from_a_snapshot() {
             "{} --files uploads/{{tenant_id}}/** --files uploads/{{files.path}}",
             EXPORT.replace("DB", source)
         ));
-        assert!(made.stderr.contains("not files in uploads: 2"), "{made:?}");
+        made.assert_stderr_has("not files in uploads: 2");
         service.ok(&format!("verify {}", made.stdout));
         service.ok(&format!(
             "import {} --source uploads --into {target}",
@@ -148,9 +148,8 @@ fn plan_declares_references_and_retention_keeps_tenants_apart() {
     let service = Service::new();
     service.ok("plan add two DB --tenant tenant_id=2 --shared migrations --exclude-table events* --exclude-table messages");
     service.run("run two").failed(1, "files");
-    let plans = fs::read_to_string(service.sandbox.path("home/plans.toml")).expect("reads");
-    write(
-        &service.sandbox,
+    let plans = service.sandbox.read("home/plans.toml");
+    service.sandbox.write(
         "home/plans.toml",
         &format!("{plans}\n[[two.reference]]\nfrom = 'files.user_id'\nto = 'users.id'\n"),
     );
@@ -186,12 +185,12 @@ fn part_of_a_snapshot_of_others_is_not_trusted() {
 #[test]
 fn odd_columns_and_paths_bring_in_no_other_tenant() {
     let sandbox = Sandbox::new();
-    sqlite(&sandbox, "a.db", "CREATE TABLE tenants (id TEXT COLLATE NOCASE PRIMARY KEY); INSERT INTO tenants VALUES ('a'), ('b');
+    sandbox.sqlite("a.db", "CREATE TABLE tenants (id TEXT COLLATE NOCASE PRIMARY KEY); INSERT INTO tenants VALUES ('a'), ('b');
         CREATE TABLE f (id INTEGER PRIMARY KEY, tenant TEXT REFERENCES tenants, path); INSERT INTO f VALUES (1, 'A', 'own'), (2, 'a', 'w/b/a');
         CREATE TABLE g (tenant TEXT CHECK (tenant COLLATE NOCASE <> 'x'), f REFERENCES f); INSERT INTO g VALUES ('A', 1)");
     ["w/a/own", "w/b/a"]
         .iter()
-        .for_each(|file| write(&sandbox, file, ""));
+        .for_each(|file| sandbox.write(file, ""));
     let all = sandbox.ok(&["export", "sqlite:a.db", "w"]);
     for source in ["sqlite:a.db", &format!("--from {all}")] {
         let made = run(&sandbox, &format!("export {source} --tenant tenant=a --files w/{{tenant}}/{{f.path}} --files w/*/{{tenant}}/**")).succeeded();
@@ -206,19 +205,14 @@ fn odd_columns_and_paths_bring_in_no_other_tenant() {
     }
     run(&sandbox, "export sqlite:a.db --tenant tenants.id=a")
         .failed(2, "cannot tell if g.tenant names the tenant");
-    sqlite(
-        &sandbox,
-        "a.db",
-        "CREATE TABLE h (f REFERENCES f, tenant AS ('b'))",
-    );
+    sandbox.sqlite("a.db", "CREATE TABLE h (f REFERENCES f, tenant AS ('b'))");
     run(&sandbox, "export sqlite:a.db --tenant tenant=a").failed(2, "the column is generated");
 }
 
 #[test]
 fn refuses_keys_that_differ_only_in_their_type() {
     let sandbox = Sandbox::new();
-    sqlite(
-        &sandbox,
+    sandbox.sqlite(
         "a.db",
         "CREATE TABLE p (id PRIMARY KEY, tenant INT); INSERT INTO p VALUES (7, 1), ('7', 2);
         CREATE TABLE c (p REFERENCES p); INSERT INTO c VALUES ('7')",
@@ -230,9 +224,8 @@ fn refuses_keys_that_differ_only_in_their_type() {
 #[test]
 fn no_pattern_selects_the_file_with_the_rows_of_all_tenants() {
     let sandbox = Sandbox::new();
-    write(&sandbox, "app/var/logo", "");
-    sqlite(
-        &sandbox,
+    sandbox.write("app/var/logo", "");
+    sandbox.sqlite(
         "app/var/a.db",
         "CREATE TABLE t (id INTEGER PRIMARY KEY, tenant INT); INSERT INTO t VALUES (1, 1), (2, 2)",
     );
@@ -250,7 +243,7 @@ fn no_pattern_selects_the_file_with_the_rows_of_all_tenants() {
 /// Returns a home, and the database `a.db` with these tables.
 fn with_database(sql: &str) -> Sandbox {
     let sandbox = Sandbox::new();
-    sqlite(&sandbox, "a.db", sql);
+    sandbox.sqlite("a.db", sql);
     sandbox
 }
 
@@ -262,7 +255,7 @@ fn export(sandbox: &Sandbox, options: &str) -> CommandOutput {
 fn query(sandbox: &Sandbox, made: CommandOutput, sql: &str) -> String {
     let cid = made.succeeded().stdout.trim().to_owned();
     sandbox.ok(&["import", &cid, "--into", &format!("sqlite:{cid}.db")]);
-    let rows = sqlite(sandbox, &format!("{cid}.db"), sql);
+    let rows = sandbox.sqlite(&format!("{cid}.db"), sql);
     fs::remove_file(sandbox.path(&format!("{cid}.db"))).expect("removes");
     rows.trim_end().replace('\n', " ")
 }

@@ -9,7 +9,7 @@ use souverain_tests::{
     program::{CommandOutput, Sandbox, tree},
 };
 
-use super::{SERVER, Service, new_database, write};
+use super::{SERVER, Service, new_database};
 
 fn service(sql: &str) -> Service {
     let service = Service {
@@ -53,11 +53,9 @@ fn anonymize(service: &Service, tenant: &str) -> CommandOutput {
         }
         _ => format!("{line}\n"),
     };
-    write(
-        &service.sandbox,
-        "rules.toml",
-        &draft.lines().map(keep).collect::<String>(),
-    );
+    service
+        .sandbox
+        .write("rules.toml", &draft.lines().map(keep).collect::<String>());
     service.run(&format!("anonymize DB --rules rules.toml {tenant}"))
 }
 
@@ -65,12 +63,12 @@ fn anonymize(service: &Service, tenant: &str) -> CommandOutput {
 fn tenant_with_a_schema_gets_it_and_learns_nothing_of_others() {
     let service = service(include_str!("schemas.sql"));
     for file in ["media/bluefin/a.txt", "media/rivalcorp/a.txt"] {
-        write(&service.sandbox, file, file);
+        service.sandbox.write(file, file);
     }
     service.ok("export DB media --tag all");
     service.ok("plan add one DB --tenant-schema bluefin");
     let draft = service.ok("export --from all --tenant-schema bluefin --draft");
-    write(&service.sandbox, "map.toml", &draft);
+    service.sandbox.write("map.toml", &draft);
     let exports = [
         "run one",
         "export --from all --tenant-schema bluefin --tenant customer_id=1 --map map.toml --files media/{schema}/{orders.scan}",

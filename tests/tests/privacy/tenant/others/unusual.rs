@@ -2,7 +2,7 @@
 
 use super::{
     super::{export, query, with_database},
-    SERVER, assert_tells_nothing, service, write,
+    SERVER, assert_tells_nothing, service,
 };
 
 #[test]
@@ -23,10 +23,7 @@ fn foreign_key_to_the_tenants_outranks_the_look_of_a_schema() {
     let made = service
         .run("export DB --tenant-schema own --dry-run")
         .succeeded();
-    assert!(
-        made.stderr.contains("another tenant: audit.posts"),
-        "{made:?}"
-    );
+    made.assert_stderr_has("another tenant: audit.posts");
 }
 
 #[test]
@@ -39,8 +36,7 @@ fn schemas_that_the_tenant_does_not_need_are_left_out() {
         CREATE TABLE own.schema_migrations (version text PRIMARY KEY); CREATE TABLE rival.articles (id serial);
         CREATE TABLE rival.schema_migrations (version text PRIMARY KEY); INSERT INTO rival.schema_migrations VALUES ('7777')",
     );
-    write(
-        &service.sandbox,
+    service.sandbox.write(
         "map.toml",
         &service.ok("export DB --tenant-schema own --draft"),
     );
@@ -88,10 +84,7 @@ fn sequences_in_sums_and_domains_continue() {
         INSERT INTO t (tenant_id) VALUES (1), (1), (2)",
     );
     let made = service.run("export DB --tenant tenant_id=1").succeeded();
-    assert!(
-        made.stderr.contains("after the import: scaled\n"),
-        "{made:?}"
-    );
+    made.assert_stderr_has("after the import: scaled\n");
     let next = SERVER.psql(
         &service.restore(made),
         "INSERT INTO t (tenant_id) VALUES (1) RETURNING a, b",
@@ -112,7 +105,7 @@ fn secrets_under_a_check_are_replaced_or_stop_the_export() {
     };
     let service = service(&sql("length(password_hash) >= 8"));
     let draft = service.ok("export DB --tenant tenant_id=1 --draft");
-    write(&service.sandbox, "map.toml", &draft);
+    service.sandbox.write("map.toml", &draft);
     let made = service
         .run("export DB --tenant tenant_id=1 --map map.toml")
         .succeeded();
@@ -123,7 +116,7 @@ fn secrets_under_a_check_are_replaced_or_stop_the_export() {
     let [short, fixed] = ["length(password_hash) = 10", "password_hash LIKE '% hash'"]
         .map(|check| with_database(&sql(check)));
     let [made, refused] = [&short, &fixed].map(|sandbox| {
-        write(sandbox, "map.toml", &draft);
+        sandbox.write("map.toml", &draft);
         export(sandbox, "--tenant tenant_id=1 --map map.toml")
     });
     assert_eq!(
