@@ -100,13 +100,14 @@ pub fn description() -> String {
         .into();
     document["security"] = json!([{ "token": [] }]);
     let components = &mut document["components"];
-    // utoipa ignores `deny_unknown_fields` on enums.
+    // utoipa ignores `deny_unknown_fields` on enums, and loses the title of a variant with flattened options.
     for variant in components["schemas"]["JobRequest"]["oneOf"]
         .as_array_mut()
         .into_iter()
         .flatten()
     {
         merge_parts(variant);
+        variant["title"] = json!(title(&variant["properties"]["command"]["enum"][0]));
         variant["additionalProperties"] = json!(false);
     }
     components["securitySchemes"]["token"] = json!({ "type": "http", "scheme": "bearer" });
@@ -151,6 +152,13 @@ fn merge_parts(schema: &mut Value) {
         let required = [&schema["required"], &part["required"]].map(Value::as_array);
         schema["required"] = required.into_iter().flatten().flatten().cloned().collect();
     }
+}
+
+/// Returns the name that generated clients give the request for a command, such as `ArchiveLogJob`.
+fn title(command: &Value) -> String {
+    let words = command.as_str().expect("it is the tag").split('_');
+    let capitalized = words.map(|word| word[..1].to_uppercase() + &word[1..]);
+    capitalized.collect::<String>() + "Job"
 }
 
 async fn scrape(caller: Caller, headers: HeaderMap) -> Result<impl IntoResponse> {

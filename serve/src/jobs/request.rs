@@ -29,7 +29,6 @@ use crate::{
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(tag = "command", rename_all = "snake_case", deny_unknown_fields)]
 pub(crate) enum JobRequest {
-    #[schema(title = "ExportJob")]
     Export {
         sources: Vec<String>,
         #[serde(default)]
@@ -40,7 +39,6 @@ pub(crate) enum JobRequest {
         #[serde(default)]
         dry_run: bool,
     },
-    #[schema(title = "RunJob")]
     Run {
         plan: String,
         #[serde(flatten)]
@@ -48,34 +46,29 @@ pub(crate) enum JobRequest {
         options: RunOptions,
     },
     /// Verifies one snapshot, or all. A home without an identity verifies the encrypted blocks.
-    #[schema(title = "VerifyJob")]
     Verify {
         snapshot: Option<String>,
         #[serde(flatten)]
         #[schema(inline)]
         options: VerifyOptions,
     },
-    #[schema(title = "PullJob")]
     Pull {
         snapshot: String,
         #[serde(flatten)]
         #[schema(inline)]
         options: PullOptions,
     },
-    #[schema(title = "ShareJob")]
     Share {
         snapshot: String,
         #[serde(flatten)]
         #[schema(inline)]
         options: ShareOptions,
     },
-    #[schema(title = "PinJob")]
     Pin {
         snapshot: String,
         options: PinOptions,
     },
     /// Forgets one snapshot, or those that the rules do not keep.
-    #[schema(title = "ForgetJob")]
     Forget {
         snapshot: Option<String>,
         #[serde(default)]
@@ -84,14 +77,12 @@ pub(crate) enum JobRequest {
         #[schema(inline)]
         options: ForgetOptions,
     },
-    #[schema(title = "PruneJob")]
     Prune {
         #[serde(flatten)]
         #[schema(inline)]
         options: PruneOptions,
     },
     /// Masks a live database.
-    #[schema(title = "AnonymizeJob")]
     Anonymize {
         source: String,
         /// NAME of the file `rules/NAME.toml` in the home. Only the operator can write it, because rules can run programs.
@@ -104,7 +95,6 @@ pub(crate) enum JobRequest {
         options: AnonymizeOptions,
     },
     /// Proves that an entry is in the log.
-    #[schema(title = "ProveJob")]
     Prove {
         /// Number of the entry, or the CID of a snapshot.
         entry: String,
@@ -112,7 +102,6 @@ pub(crate) enum JobRequest {
         #[schema(inline)]
         options: ProveOptions,
     },
-    #[schema(title = "ArchiveLogJob")]
     ArchiveLog {
         #[serde(flatten)]
         #[schema(inline)]
