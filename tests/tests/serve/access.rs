@@ -279,7 +279,7 @@ fn only_the_operator_may_use_options_that_are_not_marked_for_tenants() {
     let level = || host.call("GET tenants/a/plans/p").ok()["settings"]["export"]["level"].take();
     put(&host.admin, "'level':9").ok();
     put(&token, "'level':9").refused(403, "`level`");
-    let seen = put(&token, "'level':null,'exclude':['*.tmp']").ok();
+    let seen = put(&token, "'level':null,'exclude':['skipped']").ok();
     assert!(
         seen["settings"]["export"].get("level").is_none() && level() == 9,
         "{seen}"
