@@ -18,20 +18,20 @@ pub(crate) const FILE_SIZE_MAX: usize = 1 << 20;
 
 #[derive(Clone, Debug, Deserialize)]
 #[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
-pub struct Config {
-    pub listen: String,
+pub(crate) struct Config {
+    pub(crate) listen: String,
     /// Directory with a home for each tenant.
-    pub tenants: Option<PathBuf>,
+    pub(crate) tenants: Option<PathBuf>,
     /// Names under which clients reach the server, beside `localhost` and IP addresses.
-    pub hosts: Vec<String>,
-    pub tls_cert: Option<PathBuf>,
-    pub tls_key: Option<PathBuf>,
+    pub(crate) hosts: Vec<String>,
+    pub(crate) tls_cert: Option<PathBuf>,
+    pub(crate) tls_key: Option<PathBuf>,
     /// Maximum number of running jobs.
-    pub jobs: NonZeroUsize,
+    pub(crate) jobs: NonZeroUsize,
     /// Free disk space below which the server sends an alert.
     #[serde(deserialize_with = "size")]
     pub(crate) min_free_space: u64,
-    pub alerts: BTreeMap<String, Channel>,
+    pub(crate) alerts: BTreeMap<String, Channel>,
 }
 
 impl Default for Config {
@@ -51,7 +51,7 @@ impl Default for Config {
 
 /// Receiver of alerts.
 #[derive(Clone, Debug, Deserialize)]
-pub struct Channel {
+pub(crate) struct Channel {
     /// Minimum severity.
     #[serde(default)]
     pub(crate) severity: Severity,
@@ -107,7 +107,7 @@ pub(crate) enum Severity {
 
 impl Config {
     /// Reads a file, which need not exist. Relative paths in it begin at its directory.
-    pub fn read(path: &Path) -> Result<Self> {
+    pub(crate) fn read(path: &Path) -> Result<Self> {
         let mut config: Self = parse_toml(path, &read_text(path)?)?;
         let secrets = config
             .alerts

@@ -37,7 +37,7 @@ use crate::{
 pub(crate) const PLANS_MAX: usize = 100;
 
 /// Creates the home of a tenant. Without recipients, the home gets an identity. `token` is `None` on the command line.
-pub fn add_tenant(
+pub(crate) fn add_tenant(
     service: &Service,
     token: Option<&str>,
     name: &str,
@@ -95,7 +95,7 @@ pub fn add_tenant(
 }
 
 /// Replaces the settings of a tenant by the result of `change`, which gets the present ones.
-pub fn set_tenant<E: From<ServeError>>(
+pub(crate) fn set_tenant<E: From<ServeError>>(
     service: &Service,
     token: Option<&str>,
     tenant: &Tenant,

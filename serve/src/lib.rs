@@ -8,7 +8,7 @@ pub mod admin;
 mod agents;
 mod alerts;
 mod api;
-pub mod config;
+mod config;
 mod copies;
 mod database;
 mod error;
@@ -38,7 +38,7 @@ pub use error::{Failure, Refusal, ServeError};
 pub use jobs::work::Work;
 pub use metrics::{ALERT_RULES, DASHBOARD, describe_metrics};
 pub use server::Server;
-pub use service::{LastStart, Service};
+pub use service::Service;
 pub use time::Time;
 
 /// Decodes the body of a request for a job, and returns the standard input of the job. For fuzzing, so it also decodes the

@@ -33,7 +33,7 @@ const ENVIRONMENT: [&str; 6] = [
 ];
 
 pub struct Service {
-    pub config: Config,
+    pub(crate) config: Config,
     pub tenants: Tenants,
     /// Path of this program, which runs the jobs.
     pub(crate) program: PathBuf,
@@ -46,15 +46,15 @@ pub struct Service {
 
 /// Settings of the last server, so that other commands need not repeat its options.
 #[derive(Default, Serialize, Deserialize)]
-pub struct LastStart {
+pub(crate) struct LastStart {
     pub(crate) url: Option<String>,
-    pub tenants: Option<PathBuf>,
+    pub(crate) tenants: Option<PathBuf>,
 }
 
 impl LastStart {
     const FILE: &str = "serve/last-start.toml";
 
-    pub fn read(home: &Path) -> Result<Self> {
+    pub(crate) fn read(home: &Path) -> Result<Self> {
         let path = home.join(Self::FILE);
         parse_toml(&path, &read_text(&path)?)
     }
@@ -62,7 +62,7 @@ impl LastStart {
 
 impl Service {
     /// Opens the state in `HOME/serve`, or creates it.
-    pub fn open(home: &Home, config: Config, session: Uuid) -> Result<Self> {
+    pub(crate) fn open(home: &Home, config: Config, session: Uuid) -> Result<Self> {
         let create = |path: &Path| {
             Disk::default()
                 .create_dir(path)
@@ -96,7 +96,7 @@ impl Service {
     }
 
     /// Returns the directory with the homes of the tenants, unless the server serves only its own home.
-    pub fn tenants_directory(&self) -> Option<&Path> {
+    pub(crate) fn tenants_directory(&self) -> Option<&Path> {
         self.tenants.directory.as_deref()
     }
 

@@ -12,7 +12,7 @@ use operations::{Error, Session, text::unit_quoted};
 use snapshot::disk::durable_file;
 
 use super::options::ServerOptions;
-use crate::LastStart;
+use crate::service::LastStart;
 
 /// Start of the first line of a unit. The hash of the other lines follows, so that edits are never overwritten.
 const MARK: &str =

@@ -167,7 +167,7 @@ impl Tenants {
 
 impl Tenant {
     /// Describes settings that are valid, but probably a mistake.
-    pub fn doubts(&self, all: &[Arc<Self>]) -> Vec<String> {
+    pub(crate) fn doubts(&self, all: &[Arc<Self>]) -> Vec<String> {
         let own = &self.settings;
         let paths = own
             .roots

@@ -1,7 +1,7 @@
 //! Finds the homes of tenants, and reads their settings and plans again whenever the files change.
 
 pub(crate) mod access;
-pub mod databases;
+pub(crate) mod databases;
 mod settings;
 
 use std::{

@@ -21,14 +21,14 @@ use crate::{
 const SERVER_FILE: &str = ".server";
 
 /// Home of a hosted tenant, with the databases that all tenants use.
-pub struct HostedHome {
+pub(crate) struct HostedHome {
     tenant: Arc<Tenant>,
     databases: Databases,
 }
 
 impl HostedHome {
     /// Returns `None` unless the home is in a directory of tenants.
-    pub fn find(home: &Path) -> Result<Option<Self>> {
+    pub(crate) fn find(home: &Path) -> Result<Option<Self>> {
         // The home can be a link in that directory, or be named by a link to it.
         let paths = [path::absolute(home), home.canonicalize()];
         let found = paths.into_iter().flatten().find_map(|home| {
@@ -45,7 +45,7 @@ impl HostedHome {
     }
 
     /// Fails if the new plan in a text would give the tenant a whole shared database, and does not say so.
-    pub fn admit(&self, text: &str) -> Result<()> {
+    pub(crate) fn admit(&self, text: &str) -> Result<()> {
         plans::parse(text)?.values().try_for_each(|plan| {
             let export = Export::of_plan(&plan.settings);
             self.databases
@@ -55,7 +55,7 @@ impl HostedHome {
 
     /// Returns the warnings about a plan, and about the plans of others that export all of its databases.
     #[must_use]
-    pub fn warnings(&self, plan: &str) -> Vec<Failure> {
+    pub(crate) fn warnings(&self, plan: &str) -> Vec<Failure> {
         let (databases, tenant) = (&self.databases, &self.tenant);
         let mut warnings = databases.warnings(tenant, plan);
         warnings.extend(databases.unknown_variable(tenant, plan));

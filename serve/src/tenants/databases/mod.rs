@@ -6,7 +6,7 @@ mod source;
 
 use std::{path::PathBuf, sync::Arc};
 
-pub use self::hosted::HostedHome;
+pub(crate) use self::hosted::HostedHome;
 use self::source::Source;
 use super::{OWN_TENANT, REMOVED, Tenant, Tenants};
 use crate::{
@@ -78,7 +78,7 @@ pub(crate) enum Asker {
 
 /// Databases that the tenants of a server use, at one time.
 #[derive(Default)]
-pub struct Databases(Vec<User>);
+pub(crate) struct Databases(Vec<User>);
 
 struct User {
     tenant: Arc<Tenant>,
@@ -96,7 +96,7 @@ enum Use {
 }
 
 impl Databases {
-    pub fn of(tenants: &Tenants) -> Result<Self> {
+    pub(crate) fn of(tenants: &Tenants) -> Result<Self> {
         if tenants.directory.is_none() {
             return Ok(Self::default());
         }
@@ -176,7 +176,7 @@ impl Databases {
 
     /// Returns a warning for each shared database that a plan exports whole without saying so. It names other tenants.
     #[must_use]
-    pub fn warnings(&self, tenant: &Tenant, plan: &str) -> Vec<Failure> {
+    pub(crate) fn warnings(&self, tenant: &Tenant, plan: &str) -> Vec<Failure> {
         unfiltered_sources(tenant, plan)
             .filter_map(|source| self.warning(tenant, plan, &source))
             .collect()
@@ -184,7 +184,7 @@ impl Databases {
 
     /// Returns the warnings about the plans of other tenants that export all of a database in `sources`.
     #[must_use]
-    pub fn warnings_of_others(&self, tenant: &Tenant, sources: &[String]) -> Vec<Failure> {
+    pub(crate) fn warnings_of_others(&self, tenant: &Tenant, sources: &[String]) -> Vec<Failure> {
         let own = sources.iter().map(|text| Source::new(tenant, text));
         let own: Vec<_> = own.filter(Source::is_database).collect();
         let others = self.0.iter().map(|user| &user.tenant);
@@ -202,7 +202,7 @@ impl Databases {
 
     /// Returns a warning if [`Self::warnings`] can miss one, because only the server has a variable that a tenant names.
     #[must_use]
-    pub fn unknown_variable(&self, tenant: &Tenant, plan: &str) -> Option<Failure> {
+    pub(crate) fn unknown_variable(&self, tenant: &Tenant, plan: &str) -> Option<Failure> {
         let is_open = |own: &Source| own.is_database() && self.sharer(tenant, own).is_none();
         let others = self.0.iter().filter(|user| user.tenant.name != tenant.name);
         let others = others.flat_map(|user| &user.uses).map(|(source, _)| source);
