@@ -249,7 +249,7 @@ fn changes_during_the_run_do_not_reach_the_copy() {
     let changes = "-c 'SET lock_timeout = 100' -c 'ALTER TABLE users ADD secret text' -c 'CREATE TABLE later AS SELECT email FROM users' -c 'DELETE FROM messages'";
     service.sandbox.write(
         "change.sh",
-        &format!("psql -X {} {changes} >&2; tr a-z b-za", service.url),
+        format!("psql -X {} {changes} >&2; tr a-z b-za", service.url),
     );
     let made = service.anonymize(
         &RULES.replace(r#""tr", "a-z", "b-za""#, "'sh', 'change.sh'"),

@@ -24,7 +24,7 @@ fn finds_a_thousand_values_in_ten_places_and_lists_no_snapshot() {
     SERVER.psql(&url, PLANTED);
     sandbox.write(
         "uploads/list.txt",
-        &SERVER.psql(&url, "SELECT email FROM people WHERE n >= 900"),
+        SERVER.psql(&url, "SELECT email FROM people WHERE n >= 900"),
     );
     let original = sandbox.ok(&["export", &url, "uploads"]);
     let rules = "files = 'keep'\nlarge-objects = 'keep'\ncomments = 'keep'\ndefaults.'notes.body' = 'keep'\nenums.staff = 'keep'

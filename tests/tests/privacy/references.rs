@@ -61,7 +61,7 @@ fn generalize_adult(
         .filter(|line| !line.is_empty() && !line.contains('?'))
         .take(rows + 1)
         .collect();
-    sandbox.write("adult.csv", &lines.join("\n"));
+    sandbox.write("adult.csv", lines.join("\n"));
     let rule = |name: &str| match quasi_identifiers.contains(&name) {
         true => format!(
             "{name} = {{ rule = 'generalize', hierarchy = '{}/data/adult/{name}.csv' }}\n",
@@ -70,7 +70,7 @@ fn generalize_adult(
         false => format!("{name} = 'keep'\n"),
     };
     let rules: String = lines[0].split(',').map(rule).collect();
-    sandbox.write("rules.toml", &format!(
+    sandbox.write("rules.toml", format!(
             "[tables.adult]\n{rules}[anonymity.adult]\nquasi-identifiers = {quasi_identifiers:?}\n{goal}"
         ));
     let made = run(
@@ -134,7 +134,7 @@ fn report_has_the_measures_of_pycanon_and_no_values() {
     );
     sandbox.write(
         "copy.csv",
-        &sandbox.ok(&["dump", "latest", "adult", "--format", "csv"]),
+        sandbox.ok(&["dump", "latest", "adult", "--format", "csv"]),
     );
     assert_eq!(
         python::run(
@@ -183,7 +183,7 @@ fn draft_finds_the_structured_identifiers_of_presidios_people_without_column_nam
     for rows in lines[1..].chunks(100) {
         sandbox.write(
             "people.csv",
-            &format!("{}\n{}", hidden.join(","), rows.join("\n")),
+            format!("{}\n{}", hidden.join(","), rows.join("\n")),
         );
         let rules = sandbox.ok(&["anonymize", "csv:people.csv", "--draft"]);
         for (name, line) in names

@@ -73,7 +73,7 @@ fn draft_masks_a_french_file_without_edits() {
 fn draft_knows_columns_without_telling_names_by_their_values() {
     let sandbox = Sandbox::new();
     let rows = "HELENE,Müller,DURAND Zoé,16-05-84,3 allée des Lilas\njérôme,Schäfer,Mme Xyz,03-04-75,12 Hauptstraße\n";
-    sandbox.write("t.csv", &format!("a,b,c,d,e\n{}", rows.repeat(20)));
+    sandbox.write("t.csv", format!("a,b,c,d,e\n{}", rows.repeat(20)));
     let draft = sandbox.ok(&["anonymize", "csv:t.csv", "--draft"]);
     let reasons = draft
         .lines()

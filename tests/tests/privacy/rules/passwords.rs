@@ -25,10 +25,10 @@ fn real_libraries_accept_the_new_password_in_each_format() {
         )
     };
     assert_eq!(python("fill"), "");
-    sandbox.write("rules/password.txt", &format!("\u{feff}{PASSWORD}\r\n"));
+    sandbox.write("rules/password.txt", format!("\u{feff}{PASSWORD}\r\n"));
     sandbox.write(
         "rules/rules.toml",
-        &format!("tables.users.password = {{ {RULE} }}"),
+        format!("tables.users.password = {{ {RULE} }}"),
     );
     run(
         &sandbox,

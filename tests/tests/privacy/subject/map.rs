@@ -198,7 +198,7 @@ fn wrong_entry_of_a_map_is_named_with_its_line_and_changes_nothing() {
             "there is no table \"nodes\"",
         ),
     ] {
-        sandbox.write("map.toml", &format!("# A comment\n{map}"));
+        sandbox.write("map.toml", format!("# A comment\n{map}"));
         let failed = run(
             &sandbox,
             &format!("export {url} --tenant teams.id=1 --map map.toml"),

@@ -121,7 +121,7 @@ fn map_that_contradicts_the_tenant_column_fails_with_its_line() {
             "`not-tenant` contradicts the foreign key",
         ),
     ] {
-        sandbox.write("map.toml", &format!("shared = []\n{entry}"));
+        sandbox.write("map.toml", format!("shared = []\n{entry}"));
         for option in ["", " --draft"] {
             export(&sandbox, &format!("{MAPPED}{option}"))
                 .failed(2, &format!("map.toml: line 2: {problem}"));
@@ -129,7 +129,7 @@ fn map_that_contradicts_the_tenant_column_fails_with_its_line() {
     }
     assert!(sandbox.snapshot_cids().is_empty());
     for name in ["accounts.id", "account_id", "users.account_id"] {
-        sandbox.write("map.toml", &format!("tenant = '{name}'"));
+        sandbox.write("map.toml", format!("tenant = '{name}'"));
         let made = export(&sandbox, MAPPED);
         assert_eq!(query(&sandbox, made, "SELECT id FROM users"), "1");
     }

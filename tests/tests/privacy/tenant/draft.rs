@@ -87,7 +87,7 @@ fn secrets_of_parents_get_a_warning_that_does_not_fail_a_plan() {
     let plans = sandbox.read("home/plans.toml");
     sandbox.write(
         "home/plans.toml",
-        &plans.replace("tenant =", "draft = true\ntenant ="),
+        plans.replace("tenant =", "draft = true\ntenant ="),
     );
     run(&sandbox, "run one").failed(2, "draft");
 }

@@ -75,7 +75,7 @@ fn declared_reference_that_gives_a_row_to_two_tenants_fails_with_its_line() {
     );
     assert!(sandbox.snapshot_cids().is_empty());
     for (key, rows) in [("owned = false", "1|10|"), ("joint = true", "1|10| 2||10")] {
-        sandbox.write("map.toml", &format!("{map}{key}"));
+        sandbox.write("map.toml", format!("{map}{key}"));
         let made = export(&sandbox, options);
         assert_eq!(query(&sandbox, made, "SELECT * FROM links"), rows);
     }

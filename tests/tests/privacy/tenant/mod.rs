@@ -151,7 +151,7 @@ fn plan_declares_references_and_retention_keeps_tenants_apart() {
     let plans = service.sandbox.read("home/plans.toml");
     service.sandbox.write(
         "home/plans.toml",
-        &format!("{plans}\n[[two.reference]]\nfrom = 'files.user_id'\nto = 'users.id'\n"),
+        format!("{plans}\n[[two.reference]]\nfrom = 'files.user_id'\nto = 'users.id'\n"),
     );
     for command in [
         "export DB",

@@ -55,7 +55,7 @@ fn anonymize(service: &Service, tenant: &str) -> CommandOutput {
     };
     service
         .sandbox
-        .write("rules.toml", &draft.lines().map(keep).collect::<String>());
+        .write("rules.toml", draft.lines().map(keep).collect::<String>());
     service.run(&format!("anonymize DB --rules rules.toml {tenant}"))
 }
 

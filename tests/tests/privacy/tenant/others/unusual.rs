@@ -38,7 +38,7 @@ fn schemas_that_the_tenant_does_not_need_are_left_out() {
     );
     service.sandbox.write(
         "map.toml",
-        &service.ok("export DB --tenant-schema own --draft"),
+        service.ok("export DB --tenant-schema own --draft"),
     );
     let made = service
         .run("export DB --tenant-schema own --map map.toml")
