@@ -180,20 +180,14 @@ impl StoredBlocks {
         if progress.stop.load(Ordering::Relaxed) {
             return Err(TransferError::Interrupted);
         }
+        let mode = match self.is_portable {
+            true => Mode::Portable,
+            false => Mode::Erasable,
+        };
         let record = SnapshotRecord {
-            created: created.to_owned(),
-            mode: match self.is_portable {
-                true => Mode::Portable,
-                false => Mode::Erasable,
-            },
-            epoch: 0,
-            bytes: 0,
-            written: None,
             segments: self.objects,
-            sources: Vec::new(),
-            source_ids: Vec::new(),
-            tags: Vec::new(),
             is_partial: self.missing_object.is_some(),
+            ..SnapshotRecord::new(created, mode, 0)
         };
         let circumstances = Circumstances {
             arrived_ms: Some(clock::now().as_millisecond()),

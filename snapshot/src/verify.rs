@@ -20,7 +20,7 @@ use crate::{
     format1,
     open::OpenSnapshot,
     progress::Progress,
-    reading::{self, Item, Part, PartFilter, PartReader, StreamDamage},
+    reading::{self, Item, PartFilter, PartReader, StreamDamage},
 };
 
 /// Random selection of segments to verify.
@@ -271,29 +271,15 @@ pub fn check_content(
     sample: Option<&Sample>,
     progress: &Progress,
 ) -> Result<ContentReport, BlocksError> {
-    let is_wanted =
-        |part: &Part, _| sample.is_none_or(|sample| sample.includes(&part.segment.block));
-    let (report, fallback) = check_segments(
-        blocks,
-        snapshot,
-        listed_blocks,
-        &is_wanted,
-        sample,
-        progress,
-    )?;
+    let check = |is_wanted: &PartFilter<'_>| {
+        check_segments(blocks, snapshot, listed_blocks, is_wanted, sample, progress)
+    };
+    let (report, fallback) =
+        check(&|part, _| sample.is_none_or(|sample| sample.includes(&part.segment.block)))?;
     let Some(block) = fallback.needed() else {
         return Ok(report);
     };
-    let is_wanted = |part: &Part, _| part.segment.block == block;
-    Ok(check_segments(
-        blocks,
-        snapshot,
-        listed_blocks,
-        &is_wanted,
-        sample,
-        progress,
-    )?
-    .0)
+    Ok(check(&|part, _| part.segment.block == block)?.0)
 }
 
 /// Decrypts the wanted segments.

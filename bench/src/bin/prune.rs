@@ -146,18 +146,7 @@ fn put_directory(store: &Store, entries: Vec<Entry>) -> Result<Cid, Box<dyn Erro
 }
 
 fn record() -> SnapshotRecord {
-    SnapshotRecord {
-        created: String::new(),
-        mode: Mode::Portable,
-        epoch: 1,
-        bytes: 0,
-        written: None,
-        segments: 0,
-        sources: Vec::new(),
-        source_ids: Vec::new(),
-        tags: Vec::new(),
-        is_partial: false,
-    }
+    SnapshotRecord::new("", Mode::Portable, 1)
 }
 
 /// Returns the maximum resident memory so far.

@@ -57,6 +57,23 @@ pub struct SnapshotRecord {
 }
 
 impl SnapshotRecord {
+    /// Returns the record of a snapshot whose content is unknown.
+    #[must_use]
+    pub fn new(created: &str, mode: Mode, epoch: u32) -> Self {
+        Self {
+            created: created.to_owned(),
+            mode,
+            epoch,
+            bytes: 0,
+            written: None,
+            segments: 0,
+            sources: Vec::new(),
+            source_ids: Vec::new(),
+            tags: Vec::new(),
+            is_partial: false,
+        }
+    }
+
     /// Returns the size of all streams in bytes, or `None` for an imported snapshot that was not opened.
     #[must_use]
     pub fn data_size(&self) -> Option<u64> {
@@ -364,18 +381,7 @@ mod tests {
     fn snapshots_come_in_the_order_in_which_they_were_listed() {
         let home = tempfile::tempdir().expect("temp");
         let root = |name: &str| raw_cid(&sha256(name.as_bytes()));
-        let record = |created: &str| SnapshotRecord {
-            created: created.to_owned(),
-            mode: Mode::Portable,
-            epoch: 1,
-            bytes: 0,
-            written: None,
-            segments: 0,
-            sources: Vec::new(),
-            source_ids: Vec::new(),
-            tags: Vec::new(),
-            is_partial: false,
-        };
+        let record = |created: &str| SnapshotRecord::new(created, Mode::Portable, 1);
         let names = ["2031", "1970", "9999", "2026", "2025", "2024"];
         for name in names {
             // Open the store anew for each snapshot, as separate processes do.

@@ -102,18 +102,7 @@ mod tests {
                 Listed::Own(day) => (1, Some(day), None),
                 Listed::Received(began, arrived) => (0, began, Some(arrived)),
             };
-            let record = SnapshotRecord {
-                created: String::new(),
-                mode: Mode::Portable,
-                epoch,
-                bytes: 0,
-                written: None,
-                segments: 0,
-                sources: Vec::new(),
-                source_ids: Vec::new(),
-                tags: Vec::new(),
-                is_partial: false,
-            };
+            let record = SnapshotRecord::new("", Mode::Portable, epoch);
             ListedSnapshot {
                 circumstances: Circumstances {
                     began_ms: began.map(day_ms),

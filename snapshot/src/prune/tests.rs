@@ -36,18 +36,7 @@ fn prune_as_planned(store: &Store) -> Pruned {
 }
 
 fn record() -> SnapshotRecord {
-    SnapshotRecord {
-        created: String::new(),
-        mode: Mode::Portable,
-        epoch: 0,
-        bytes: 0,
-        written: None,
-        segments: 0,
-        sources: Vec::new(),
-        source_ids: Vec::new(),
-        tags: Vec::new(),
-        is_partial: false,
-    }
+    SnapshotRecord::new("", Mode::Portable, 0)
 }
 
 fn leaf(store: &Store, text: &str) -> Cid {

@@ -26,18 +26,11 @@ fn listed(snapshots: impl IntoIterator<Item = SnapshotRecord>) -> Vec<ListedSnap
 fn snapshot(created: &str, sources: &[&str]) -> SnapshotRecord {
     let owned = |texts: &[&str]| texts.iter().map(|&text| text.to_owned()).collect();
     SnapshotRecord {
-        created: created.to_owned(),
-        mode: Mode::Portable,
-        epoch: 1,
-        bytes: 0,
-        written: None,
-        segments: 0,
         sources: owned(sources),
         source_ids: (sources.iter())
             .map(|source| SourceId::new(source.as_bytes()))
             .collect(),
-        tags: Vec::new(),
-        is_partial: false,
+        ..SnapshotRecord::new(created, Mode::Portable, 1)
     }
 }
 
