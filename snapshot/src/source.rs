@@ -1,6 +1,6 @@
 //! Interface of data sources, from which exports read.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use protocol::{manifest::SourceMeta, selection::Selection};
 
@@ -115,6 +115,14 @@ pub enum SourceError {
 }
 
 impl SourceError {
+    /// Returns the conversion of a failure to read `path`.
+    pub fn unreadable(path: &Path) -> impl Fn(std::io::Error) -> Self + Copy {
+        move |cause| Self::Io {
+            path: path.to_owned(),
+            cause,
+        }
+    }
+
     /// Returns advice for the user.
     #[must_use]
     pub fn hint(&self) -> Option<String> {

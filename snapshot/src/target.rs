@@ -1,6 +1,11 @@
 //! Interface of targets, to which imports write.
 
-use std::{fmt, io::BufRead, ops::Range, path::PathBuf};
+use std::{
+    fmt,
+    io::{self, BufRead},
+    ops::Range,
+    path::{Path, PathBuf},
+};
 
 use protocol::manifest::{Engine, SourceMeta, Stream, StreamMeta};
 
@@ -330,14 +335,14 @@ pub enum TargetError {
     Io {
         path: PathBuf,
         #[source]
-        cause: std::io::Error,
+        cause: io::Error,
     },
     /// The content could not be read, because it is damaged.
     #[error("cannot read stream {stream}")]
     Content {
         stream: String,
         #[source]
-        cause: std::io::Error,
+        cause: io::Error,
     },
     /// The content would do something that is not allowed.
     #[error("stream {stream} is malformed or malicious: {what}")]
@@ -385,6 +390,27 @@ impl fmt::Display for Mebibytes {
 }
 
 impl TargetError {
+    /// Returns the conversion of a failure to write `path`.
+    pub fn unwritable(path: &Path) -> impl Fn(io::Error) -> Self + Copy {
+        move |cause| Self::Io {
+            path: path.to_owned(),
+            cause,
+        }
+    }
+
+    /// Returns the conversion of a failure to read the content of a stream.
+    pub fn unreadable(stream: &str) -> impl Fn(io::Error) -> Self + Copy {
+        move |cause| Self::Content {
+            stream: stream.to_owned(),
+            cause,
+        }
+    }
+
+    pub fn hostile(stream: &str, what: impl Into<String>) -> Self {
+        let (stream, what) = (stream.to_owned(), what.into());
+        Self::Hostile { stream, what }
+    }
+
     /// Returns advice for the user.
     #[must_use]
     pub fn hint(&self) -> Option<String> {

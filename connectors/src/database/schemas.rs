@@ -71,10 +71,7 @@ pub fn schema_start(
         &progress.uncounted(),
         |content| {
             let start = content.fill_buf().map(<[u8]>::to_vec);
-            start.map_err(|cause| TargetError::Content {
-                stream: schema.meta.name.clone(),
-                cause,
-            })
+            start.map_err(TargetError::unreadable(&schema.meta.name))
         },
     )
 }

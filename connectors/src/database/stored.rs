@@ -123,10 +123,7 @@ impl<'a> StoredDatabase<'a> {
     /// Passes the lines between the head and the tail of a stream to `visit`.
     fn read(&self, stream: &Stream, visit: &mut LineVisitor<'_>) -> Result<(), SourceError> {
         let meta = self.snapshot.restored_meta(stream);
-        let unreadable = |cause| TargetError::Content {
-            stream: meta.name.clone(),
-            cause,
-        };
+        let unreadable = TargetError::unreadable(&meta.name);
         let mut is_abandoned = false;
         let read = import::read_excerpt(
             self.blocks,

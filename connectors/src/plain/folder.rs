@@ -121,10 +121,7 @@ impl Target for FolderTarget {
         if let Some(command) = command.filter(|_| self.format == TableFormat::Csv) {
             let mut schema = import.files.append(SCHEMA)?;
             let written = schema.write_all(command.as_bytes());
-            written.map_err(|cause| TargetError::Io {
-                path: schema.path,
-                cause,
-            })?;
+            written.map_err(TargetError::unwritable(&schema.path))?;
         }
         Ok(report)
     }

@@ -71,20 +71,16 @@ impl TableSource {
     ) -> Result<(), TargetError> {
         let mut is_first = meta.kind == StreamKind::Before;
         loop {
-            let sql = content.fill_buf().map_err(|cause| TargetError::Content {
-                stream: meta.name.clone(),
-                cause,
-            })?;
+            let sql = content
+                .fill_buf()
+                .map_err(TargetError::unreadable(&meta.name))?;
             if sql.is_empty() {
                 return Ok(());
             }
             if std::mem::take(&mut is_first) {
                 self.syntax = self.syntax.for_schema(sql);
             }
-            out.write_all(sql).map_err(|cause| TargetError::Io {
-                path: path.to_owned(),
-                cause,
-            })?;
+            out.write_all(sql).map_err(TargetError::unwritable(path))?;
             let len = sql.len();
             content.consume(len);
         }
@@ -99,7 +95,9 @@ impl TableSource {
         path: &Path,
     ) -> Result<StreamReport, TargetError> {
         let (syntax, skip_damaged) = (self.syntax, self.skip_damaged);
-        let mut writer = self.writer(table, out).map_err(unwritable(path))?;
+        let mut writer = self
+            .writer(table, out)
+            .map_err(TargetError::unwritable(path))?;
         copy_rows(table, syntax, skip_damaged, content, &mut *writer, path)
     }
 
@@ -110,7 +108,9 @@ impl TableSource {
         path: &Path,
     ) -> Result<Conclusion, TargetError> {
         let cautions = match self.workbook.take() {
-            Some(workbook) => workbook.finish(out).map_err(unwritable(path))?,
+            Some(workbook) => workbook
+                .finish(out)
+                .map_err(TargetError::unwritable(path))?,
             None => formula::warning(&self.formulas).into_iter().collect(),
         };
         Ok(Conclusion {
@@ -153,12 +153,9 @@ fn copy_rows(
     writer: &mut dyn RowWriter,
     path: &Path,
 ) -> Result<StreamReport, TargetError> {
-    let unreadable = |cause| TargetError::Content {
-        stream: table.name.clone(),
-        cause,
-    };
+    let unreadable = TargetError::unreadable(&table.name);
     if table.head > HEAD_LEN_MAX {
-        return Err(hostile(table, "its head is too long"));
+        return Err(TargetError::hostile(&table.name, "its head is too long"));
     }
     let mut decoder = syntax.decoder(table);
     let mut lines = Lines::new(content, ROW_LEN_MAX);
@@ -176,7 +173,7 @@ fn copy_rows(
         }
         let decoded = decoder.decode(&mut lines.line, writer);
         if decoded.is_ok() && lines.is_whole() {
-            writer.end_row().map_err(unwritable(path))?;
+            writer.end_row().map_err(TargetError::unwritable(path))?;
             rows += 1;
         } else if skip_damaged && lines.has_gaps() {
             writer.undo_row();
@@ -184,7 +181,7 @@ fn copy_rows(
             return Err(refusal(table, rows + 1, decoded));
         }
     }
-    writer.end_table().map_err(unwritable(path))?;
+    writer.end_table().map_err(TargetError::unwritable(path))?;
     let expected = table.rows.unwrap_or_default();
     let mut report = StreamReport {
         rows,
@@ -195,16 +192,9 @@ fn copy_rows(
         report.skipped.push(format!("{lost} rows"));
     } else if !at_end || rows != expected {
         let what = format!("it has {rows} rows, which is not the expected number");
-        return Err(hostile(table, what));
+        return Err(TargetError::hostile(&table.name, what));
     }
     Ok(report)
-}
-
-fn unwritable(path: &Path) -> impl FnOnce(io::Error) -> TargetError {
-    |cause| TargetError::Io {
-        path: path.to_owned(),
-        cause,
-    }
 }
 
 fn refusal(table: &StreamMeta, row: u64, decoded: Result<(), RowError>) -> TargetError {
@@ -213,14 +203,7 @@ fn refusal(table: &StreamMeta, row: u64, decoded: Result<(), RowError>) -> Targe
             "cannot write row {row} of table {} as text: it is not valid UTF-8",
             table.name
         )),
-        _ => hostile(table, format!("row {row} is malformed")),
-    }
-}
-
-fn hostile(table: &StreamMeta, what: impl Into<String>) -> TargetError {
-    TargetError::Hostile {
-        stream: table.name.clone(),
-        what: what.into(),
+        _ => TargetError::hostile(&table.name, format!("row {row} is malformed")),
     }
 }
 
@@ -290,9 +273,8 @@ impl<W: Write> Target for TableTarget<W> {
     }
 
     fn commit(mut self: Box<Self>) -> Result<(), TargetError> {
-        self.out.flush().map_err(|cause| TargetError::Io {
-            path: self.name.clone(),
-            cause,
-        })
+        self.out
+            .flush()
+            .map_err(TargetError::unwritable(&self.name))
     }
 }

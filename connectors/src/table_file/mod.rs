@@ -94,10 +94,7 @@ impl TableFile {
     }
 
     pub(crate) fn unreadable(&self, cause: io::Error) -> SourceError {
-        SourceError::Io {
-            path: self.path.clone(),
-            cause,
-        }
+        SourceError::unreadable(&self.path)(cause)
     }
 
     /// Returns the error for a file whose content is malformed. `problem` names line and column.

@@ -94,10 +94,9 @@ impl Output<'_> {
         }
         self.write(table.into(), |content, out| {
             loop {
-                let bytes = content.fill_buf().map_err(|cause| TargetError::Content {
-                    stream: table.meta.name.clone(),
-                    cause,
-                })?;
+                let bytes = content
+                    .fill_buf()
+                    .map_err(TargetError::unreadable(&table.meta.name))?;
                 if bytes.is_empty() {
                     return Ok(());
                 }
@@ -151,10 +150,9 @@ impl Output<'_> {
     ) -> Result<(), Error> {
         let mut writer = (self.open)(false)?;
         let mut out = |bytes: &[u8]| {
-            writer.write_all(bytes).map_err(|cause| TargetError::Io {
-                path: "standard output".into(),
-                cause,
-            })
+            writer
+                .write_all(bytes)
+                .map_err(TargetError::unwritable("standard output".as_ref()))
         };
         let progress = &self.session.progress;
         import::read(self.blocks, self.snapshot, excerpt, progress, |content| {

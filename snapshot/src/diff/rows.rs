@@ -137,10 +137,9 @@ fn row_hashes(
     let take = |content: &mut dyn Content| {
         let (mut hashes, mut hasher) = (Vec::new(), blake3::Hasher::new());
         loop {
-            let bytes = content.fill_buf().map_err(|cause| TargetError::Content {
-                stream: stream.meta.name.clone(),
-                cause,
-            })?;
+            let bytes = content
+                .fill_buf()
+                .map_err(TargetError::unreadable(&stream.meta.name))?;
             if bytes.is_empty() {
                 break;
             }

@@ -25,10 +25,7 @@ impl Deletion {
     pub fn of_files(target: &Path, files: &[PathBuf]) -> Result<Self, TargetError> {
         let mut found = Self::at(target);
         for file in files {
-            let metadata = fs::metadata(file).map_err(|cause| TargetError::Io {
-                path: file.clone(),
-                cause,
-            })?;
+            let metadata = fs::metadata(file).map_err(TargetError::unwritable(file))?;
             if !metadata.is_file() {
                 return Err(refusal(target, &Protected::Special(file.clone())));
             }
@@ -96,10 +93,7 @@ pub fn refuse_if_home(target: &Path, directory: &Path) -> Result<(), TargetError
 
 /// Refuses a target if `path`, which the import would replace, is immutable.
 fn refuse_immutable(target: &Path, path: &Path) -> Result<(), TargetError> {
-    let is_immutable = file_tree::is_immutable(path).map_err(|cause| TargetError::Io {
-        path: path.to_owned(),
-        cause,
-    })?;
+    let is_immutable = file_tree::is_immutable(path).map_err(TargetError::unwritable(path))?;
     match is_immutable {
         true => Err(refusal(target, &Protected::Immutable(path.to_owned()))),
         false => Ok(()),

@@ -1,6 +1,6 @@
 //! Restores streams to their targets.
 
-use std::{collections::HashMap, fs, io, path::Path, sync::atomic::Ordering};
+use std::{collections::HashMap, fs, path::Path, sync::atomic::Ordering};
 
 use protocol::manifest::{Engine, Stream, StreamKind};
 
@@ -83,7 +83,7 @@ impl SharedDirectory {
         match checked {
             Ok(true) => Ok(()),
             Ok(false) => Err(TargetError::NotDirectory(path.to_owned())),
-            Err(cause) => Err(cannot_write(path, cause)),
+            Err(cause) => Err(TargetError::unwritable(path)(cause)),
         }
     }
 
@@ -93,16 +93,9 @@ impl SharedDirectory {
         if let Some(path) = Self::of(first) {
             std::path::absolute(path)
                 .and_then(|absolute| created.create(&absolute))
-                .map_err(|cause| cannot_write(path, cause))?;
+                .map_err(TargetError::unwritable(path))?;
         }
         Ok(Self { _created: created })
-    }
-}
-
-fn cannot_write(path: &Path, cause: io::Error) -> TargetError {
-    TargetError::Io {
-        path: path.to_owned(),
-        cause,
     }
 }
 

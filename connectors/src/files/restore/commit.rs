@@ -50,10 +50,7 @@ impl TargetState {
             }
             // An empty directory is filled, not replaced.
             (Self::EmptyDirectory, _) => {
-                CreatedParents::check(path).map_err(|cause| TargetError::Io {
-                    path: path.to_owned(),
-                    cause,
-                })
+                CreatedParents::check(path).map_err(TargetError::unwritable(path))
             }
             _ => Ok(()),
         }
@@ -99,10 +96,7 @@ impl TreeLocation {
         refuse_home(path)?;
         // A killed import into this place may have staged its data here.
         staging::delete_stale(path);
-        let failed = |cause| TargetError::Io {
-            path: path.to_owned(),
-            cause,
-        };
+        let failed = TargetError::unwritable(path);
         let mut parents = CreatedParents::default();
         let (path, found) = match fs::symlink_metadata(path) {
             // Follow a symlink at the path itself, but never below it.
@@ -115,10 +109,9 @@ impl TreeLocation {
                 let absolute = std::path::absolute(path).map_err(failed)?;
                 let name = absolute.file_name().ok_or(cause).map_err(failed)?;
                 let parent = absolute.parent().unwrap_or(Path::new("/"));
-                let parent = parents.create(parent).map_err(|cause| TargetError::Io {
-                    path: parent.to_owned(),
-                    cause,
-                })?;
+                let parent = parents
+                    .create(parent)
+                    .map_err(TargetError::unwritable(parent))?;
                 (parent.join(name), TargetState::Missing)
             }
             Err(cause) => return Err(failed(cause)),
@@ -152,10 +145,7 @@ impl TreeLocation {
             Err(_) if is_directory => Staging::in_directory(&self.path, is_trusted),
             beside => beside,
         }
-        .map_err(|cause| TargetError::Io {
-            path: self.parent.clone(),
-            cause,
-        })
+        .map_err(TargetError::unwritable(&self.parent))
     }
 
     /// Puts the tree in place, and on disk. A merge replaces none of the files `protected_files`.
@@ -164,10 +154,7 @@ impl TreeLocation {
         mut staging: Staging,
         protected_files: &[PathBuf],
     ) -> Result<(), TargetError> {
-        let failed = |cause| TargetError::Io {
-            path: self.path.clone(),
-            cause,
-        };
+        let failed = TargetError::unwritable(&self.path);
         staging.sync().map_err(failed)?;
         let merge = self.found == TargetState::FilledDirectory && self.existing == Existing::Merge;
         if merge || self.is_filled_in_place(&staging) {
@@ -207,10 +194,7 @@ impl TreeLocation {
 
     /// Exchanges the new tree with the old data, and deletes the old data.
     fn replace(&self, mut staging: Staging) -> Result<(), TargetError> {
-        let failed = |cause| TargetError::Io {
-            path: self.path.clone(),
-            cause,
-        };
+        let failed = TargetError::unwritable(&self.path);
         let (new, spare) = (staging.new_path(), staging.old_path().join("0"));
         staging.directory.protect().map_err(failed)?;
         if let Err(cause) = exchange(&new, &self.path, &spare) {
@@ -244,10 +228,7 @@ impl TreeLocation {
         mut staging: Staging,
         merge: Option<&[PathBuf]>,
     ) -> Result<(), TargetError> {
-        let failed = |cause| TargetError::Io {
-            path: self.path.clone(),
-            cause,
-        };
+        let failed = TargetError::unwritable(&self.path);
         let mut mover = Mover::new(&staging, &self.path).map_err(failed)?;
         let plan = match (merge, self.found) {
             (Some(protected_files), _) => mover.plan_merge(protected_files)?,
@@ -397,10 +378,7 @@ pub(super) fn merged_directory(path: &Path) -> Result<Option<PathBuf>, TargetErr
 
 /// Returns the real path of a target and what is there, or `None` if it does not exist.
 fn inspect_existing(path: &Path) -> Result<Option<(PathBuf, TargetState)>, TargetError> {
-    let failed = |cause| TargetError::Io {
-        path: path.to_owned(),
-        cause,
-    };
+    let failed = TargetError::unwritable(path);
     let path = match fs::canonicalize(path) {
         Err(cause) if cause.kind() == io::ErrorKind::NotFound => return Ok(None),
         path => path.map_err(failed)?,

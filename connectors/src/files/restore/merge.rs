@@ -49,10 +49,7 @@ impl<'a> MergeTarget<'a> {
             let root_stat = stat(root.dir(b"")?, b"")?;
             Ok((root, root_stat))
         });
-        let (root, root_stat) = opened.map_err(|cause| TargetError::Io {
-            path: path.to_owned(),
-            cause,
-        })?;
+        let (root, root_stat) = opened.map_err(TargetError::unwritable(path))?;
         Ok(Self {
             path,
             root,
@@ -102,10 +99,7 @@ impl<'a> MergeTarget<'a> {
         is_new_directory: bool,
     ) -> Result<bool, TargetError> {
         let full_path = self.path.join(OsStr::from_bytes(path));
-        let failed = |cause| TargetError::Io {
-            path: full_path.clone(),
-            cause,
-        };
+        let failed = TargetError::unwritable(&full_path);
         let (directory, name) = match self.root.parent(path) {
             Err(cause) if is_absent(&cause) => return Ok(false),
             parent => parent.map_err(failed)?,
@@ -121,10 +115,9 @@ impl<'a> MergeTarget<'a> {
             (_, None) | (false, Some(false)) => {
                 let parent = stat(&directory, b"").map_err(failed)?;
                 self.check_move(full_path.clone(), &parent, old.as_ref())?;
-                check_access(&directory, &parent).map_err(|cause| TargetError::Io {
-                    path: full_path.parent().unwrap_or(&full_path).to_owned(),
-                    cause,
-                })?;
+                check_access(&directory, &parent).map_err(TargetError::unwritable(
+                    full_path.parent().unwrap_or(&full_path),
+                ))?;
                 return Ok(old.is_some());
             }
         };
@@ -135,10 +128,7 @@ impl<'a> MergeTarget<'a> {
     /// Checks that an existing entry has exactly this name. On a disk that ignores case, `readme` would replace `README`.
     pub(super) fn check_spelling(&mut self, path: &[u8]) -> Result<(), TargetError> {
         let full_path = self.path.join(OsStr::from_bytes(path));
-        let failed = |cause| TargetError::Io {
-            path: full_path.clone(),
-            cause,
-        };
+        let failed = TargetError::unwritable(&full_path);
         let (directory, name) = self.root.parent(path).map_err(failed)?;
         let text = String::from_utf8_lossy(name);
         let is_found =

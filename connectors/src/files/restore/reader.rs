@@ -1,7 +1,5 @@
 //! Reads the entries of a tar, and resynchronises after damage.
 
-use std::io;
-
 use snapshot::target::{Content, TargetError};
 use tar::{EntryType, GnuExtSparseHeader, Header};
 
@@ -93,10 +91,7 @@ impl<'a> Reader<'a> {
     }
 
     pub(super) fn hostile(&self, what: impl Into<String>) -> TargetError {
-        TargetError::Hostile {
-            stream: self.stream.to_owned(),
-            what: what.into(),
-        }
+        TargetError::hostile(self.stream, what)
     }
 
     /// Returns the next entry. Skips the rest of the previous one.
@@ -477,10 +472,5 @@ fn is_special(kind: EntryType) -> bool {
 }
 
 fn fill<'c>(content: &'c mut dyn Content, stream: &str) -> Result<&'c [u8], TargetError> {
-    content
-        .fill_buf()
-        .map_err(|cause: io::Error| TargetError::Content {
-            stream: stream.to_owned(),
-            cause,
-        })
+    content.fill_buf().map_err(TargetError::unreadable(stream))
 }

@@ -410,10 +410,7 @@ impl Staging {
 
     fn failed(&self, path: &[u8], cause: io::Error) -> TargetError {
         use std::os::unix::ffi::OsStrExt;
-        TargetError::Io {
-            path: self.new_path().join(std::ffi::OsStr::from_bytes(path)),
-            cause,
-        }
+        TargetError::unwritable(&self.new_path().join(std::ffi::OsStr::from_bytes(path)))(cause)
     }
 
     fn creation_error(&self, path: &[u8], cause: Errno, reader: &Reader<'_>) -> TargetError {

@@ -82,10 +82,7 @@ impl TreeSource {
     /// # Errors
     /// The path does not exist, cannot be read, or is neither a directory nor a file.
     pub fn open(path: &Path, index: u32, options: TreeOptions) -> Result<Self, SourceError> {
-        let failed = |cause| SourceError::Io {
-            path: path.to_owned(),
-            cause,
-        };
+        let failed = SourceError::unreadable(path);
         let root = fs::canonicalize(path).map_err(failed)?;
         let metadata = fs::metadata(&root).map_err(failed)?;
         let name = root.file_name().unwrap_or_default();
@@ -124,10 +121,7 @@ impl TreeSource {
     fn walk(&self) -> Result<Walk<'_>, SourceError> {
         let (file, home) = (self.single_file.as_deref(), self.options.home.as_deref());
         let walk = Walk::new(&self.root, file, home, &self.options.rules);
-        walk.map_err(|cause| SourceError::Io {
-            path: self.root.clone(),
-            cause,
-        })
+        walk.map_err(SourceError::unreadable(&self.root))
     }
 }
 
@@ -236,10 +230,8 @@ struct Archiver<'a> {
 
 impl<'a> Archiver<'a> {
     fn new(source: &'a TreeSource, writer: StreamWriter<'a>) -> Result<Self, SourceError> {
-        let root = crate::roots::open_directory(&source.root).map_err(|cause| SourceError::Io {
-            path: source.root.clone(),
-            cause,
-        })?;
+        let root = crate::roots::open_directory(&source.root)
+            .map_err(SourceError::unreadable(&source.root))?;
         Ok(Self {
             writer,
             path: &source.root,

@@ -135,10 +135,7 @@ impl<'a> StoredTree<'a> {
                 let mut content = Read::take(&mut *content, entry.tar_len);
                 visit(entry, &read_headers(&mut content)?, &mut content)
             });
-            read.map_err(|cause| TargetError::Content {
-                stream: stream.meta.name.clone(),
-                cause,
-            })
+            read.map_err(TargetError::unreadable(&stream.meta.name))
         };
         Ok(import::read(
             self.blocks,

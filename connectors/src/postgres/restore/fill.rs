@@ -87,8 +87,11 @@ impl Fill {
         match meta.kind {
             StreamKind::Table => return self.table(client, meta, content),
             StreamKind::Before => {
-                self.encodings =
-                    Encodings::read(content.fill_buf().map_err(super::unreadable(meta))?);
+                self.encodings = Encodings::read(
+                    content
+                        .fill_buf()
+                        .map_err(TargetError::unreadable(&meta.name))?,
+                );
                 (self.encodings.check(client.charset()))
                     .map_err(failed("cannot begin the import"))?;
             }

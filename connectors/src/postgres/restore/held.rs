@@ -5,7 +5,7 @@ use std::io::{Cursor, Read};
 use protocol::manifest::StreamMeta;
 use snapshot::target::{Content, TargetError};
 
-use super::{failed, statement::Statement, unreadable};
+use super::{failed, statement::Statement};
 use crate::postgres::failure::Failure;
 
 /// Maximum size in bytes of all that waits.
@@ -32,7 +32,7 @@ impl Held {
         content
             .take(meta.bytes)
             .read_to_end(&mut bytes)
-            .map_err(unreadable(meta))?;
+            .map_err(TargetError::unreadable(&meta.name))?;
         self.tables.push((meta.clone(), Whole(Cursor::new(bytes))));
         Ok(())
     }

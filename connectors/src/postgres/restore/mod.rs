@@ -95,20 +95,6 @@ fn failed(what: impl Into<String>) -> impl FnOnce(Failure) -> TargetError {
     }
 }
 
-fn hostile(meta: &StreamMeta, what: impl Into<String>) -> TargetError {
-    TargetError::Hostile {
-        stream: meta.name.clone(),
-        what: what.into(),
-    }
-}
-
-fn unreadable(meta: &StreamMeta) -> impl FnOnce(std::io::Error) -> TargetError {
-    |cause| TargetError::Content {
-        stream: meta.name.clone(),
-        cause,
-    }
-}
-
 /// Passes each statement of a stream to `visit`.
 pub(crate) fn read_statements(
     meta: &StreamMeta,
@@ -119,15 +105,19 @@ pub(crate) fn read_statements(
     loop {
         let portion = splitter.next(content);
         if !content.gaps().is_empty() {
-            return Err(unreadable(meta)(std::io::Error::other(
+            return Err(TargetError::unreadable(&meta.name)(std::io::Error::other(
                 "damaged SQL cannot be run",
             )));
         }
         match portion {
             Ok(Some(statements)) => statements.into_iter().try_for_each(&mut *visit)?,
             Ok(None) => return Ok(()),
-            Err(ScriptError::Unreadable(cause)) => return Err(unreadable(meta)(cause)),
-            Err(ScriptError::Malformed(what)) => return Err(hostile(meta, what)),
+            Err(ScriptError::Unreadable(cause)) => {
+                return Err(TargetError::unreadable(&meta.name)(cause));
+            }
+            Err(ScriptError::Malformed(what)) => {
+                return Err(TargetError::hostile(&meta.name, what));
+            }
         }
     }
 }

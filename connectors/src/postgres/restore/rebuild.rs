@@ -9,13 +9,12 @@ use super::{
     encoding::Encodings,
     existing, failed, fill,
     held::Held,
-    hostile, read_statements,
+    read_statements,
     rows::{LoadError, Rows},
     runner::Runner,
     staging::{self, Staging},
     statement::{Kind, Statement},
     transactions::Transactions,
-    unreadable,
 };
 use crate::{
     postgres::{failure::Failure, name::TableName, script, session},
@@ -87,7 +86,10 @@ impl Rebuild {
             .is_intact()
             .map_err(failed("cannot continue the import"))?
         {
-            return Err(hostile(meta, "its SQL ends the transaction of the import"));
+            return Err(TargetError::hostile(
+                &meta.name,
+                "its SQL ends the transaction of the import",
+            ));
         }
         Ok(StreamReport {
             skipped: std::mem::take(&mut self.runner.skipped),
@@ -103,10 +105,14 @@ impl Rebuild {
         content: &mut dyn Content,
     ) -> Result<(), TargetError> {
         if meta.bytes > SCHEMA_SIZE_MAX {
-            return Err(hostile(meta, "it is too large"));
+            return Err(TargetError::hostile(&meta.name, "it is too large"));
         }
         let charset = transactions.client.charset().clone();
-        let encodings = Encodings::read(content.fill_buf().map_err(unreadable(meta))?);
+        let encodings = Encodings::read(
+            content
+                .fill_buf()
+                .map_err(TargetError::unreadable(&meta.name))?,
+        );
         encodings
             .check(&charset)
             .map_err(failed("cannot begin the import"))?;

@@ -5,7 +5,7 @@ use std::io::Read;
 use protocol::manifest::StreamMeta;
 use snapshot::target::{Content, StreamReport, TargetError};
 
-use super::{encoding::Encodings, failed, hostile, unreadable};
+use super::{encoding::Encodings, failed};
 use crate::postgres::{
     charset::Charset,
     client::Client,
@@ -102,18 +102,29 @@ impl<'a> Rows<'a> {
         target: &Charset,
     ) -> Result<Self, TargetError> {
         if meta.head > HEAD_SIZE_MAX || meta.tail as usize != COPY_TAIL.len() {
-            return Err(hostile(meta, "its head or tail has the wrong size"));
+            return Err(TargetError::hostile(
+                &meta.name,
+                "its head or tail has the wrong size",
+            ));
         }
         // Gaps are only known after the first read.
-        content.fill_buf().map_err(unreadable(meta))?;
+        content
+            .fill_buf()
+            .map_err(TargetError::unreadable(&meta.name))?;
         let first_gap = content.gaps().first();
         let head = if first_gap.is_some_and(|gap| gap.start < u64::from(meta.head)) {
             head_from_manifest(meta)?
         } else {
             let mut text = vec![0; meta.head as usize];
-            content.read_exact(&mut text).map_err(unreadable(meta))?;
-            CopyHead::parse(&encodings.decode(&text, target))
-                .ok_or_else(|| hostile(meta, "its head is not the COPY statement of its table"))?
+            content
+                .read_exact(&mut text)
+                .map_err(TargetError::unreadable(&meta.name))?;
+            CopyHead::parse(&encodings.decode(&text, target)).ok_or_else(|| {
+                TargetError::hostile(
+                    &meta.name,
+                    "its head is not the COPY statement of its table",
+                )
+            })?
         };
         Ok(Self {
             meta,
@@ -163,7 +174,7 @@ impl<'a> Rows<'a> {
                 .push(format!("{name}: {lost} rows in {bytes} damaged bytes"));
         } else if self.meta.rows != Some(rows) {
             let what = format!("it should have {said} rows, but {rows} were inserted");
-            return Err(hostile(self.meta, what));
+            return Err(TargetError::hostile(&self.meta.name, what));
         }
         Ok(report)
     }
@@ -174,7 +185,9 @@ impl<'a> Rows<'a> {
         let mut chunk: Vec<u8> = Vec::with_capacity(CHUNK_SIZE);
         loop {
             let mut portion = (&mut *self.content).take((CHUNK_SIZE - chunk.len()) as u64);
-            let read = portion.read_to_end(&mut chunk).map_err(unreadable(meta));
+            let read = portion
+                .read_to_end(&mut chunk)
+                .map_err(TargetError::unreadable(&meta.name));
             if read.map_err(LoadError::Content)? == 0 {
                 break;
             }
@@ -188,7 +201,10 @@ impl<'a> Rows<'a> {
         if last_gap.is_some_and(|gap| gap.end > meta.bytes.saturating_sub(u64::from(meta.tail))) {
             write(&chunk)?;
         } else if chunk != COPY_TAIL {
-            return Err(LoadError::Content(hostile(meta, "its tail is malformed")));
+            return Err(LoadError::Content(TargetError::hostile(
+                &meta.name,
+                "its tail is malformed",
+            )));
         }
         Ok(())
     }
@@ -197,7 +213,7 @@ impl<'a> Rows<'a> {
 /// Returns the head for inserting the rows into the table that the stream is named after.
 pub(super) fn head_from_manifest(meta: &StreamMeta) -> Result<CopyHead, TargetError> {
     let table = TableName::parse(&meta.name)
-        .ok_or_else(|| hostile(meta, "its name is not the name of a table"))?;
+        .ok_or_else(|| TargetError::hostile(&meta.name, "its name is not the name of a table"))?;
     let columns = meta.row_columns().map(|c| c.name.clone()).collect();
     Ok(CopyHead { table, columns })
 }

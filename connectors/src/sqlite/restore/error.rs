@@ -14,10 +14,3 @@ pub(super) fn failed(path: &Path) -> impl Fn(rusqlite::Error) -> TargetError + u
         cause: Box::new(cause),
     }
 }
-
-pub(super) fn hostile(stream: &str, what: impl Into<String>) -> TargetError {
-    TargetError::Hostile {
-        stream: stream.to_owned(),
-        what: what.into(),
-    }
-}

@@ -67,7 +67,7 @@ impl DatabaseLocation {
         existing: Existing,
     ) -> Result<Option<(Self, FileConnection)>, TargetError> {
         let (path, found) = Self::check_existing(path, existing)?;
-        CreatedParents::check(directory(&path)).map_err(|cause| cannot_write(&path, cause))?;
+        CreatedParents::check(directory(&path)).map_err(TargetError::unwritable(&path))?;
         if (found, existing) != (ExistingFile::Database, Existing::Merge) {
             return Ok(None);
         }
@@ -95,9 +95,9 @@ impl DatabaseLocation {
         let path = match fs::canonicalize(path) {
             Ok(path) => path,
             Err(cause) if cause.kind() == io::ErrorKind::NotFound => {
-                std::path::absolute(path).map_err(|cause| cannot_write(path, cause))?
+                std::path::absolute(path).map_err(TargetError::unwritable(path))?
             }
-            Err(cause) => return Err(cannot_write(path, cause)),
+            Err(cause) => return Err(TargetError::unwritable(path)(cause)),
         };
         let found = ExistingFile::inspect(&path)?;
         if found == ExistingFile::Missing
@@ -135,14 +135,14 @@ impl DatabaseLocation {
         let mut parents = CreatedParents::default();
         parents
             .create(directory(&path))
-            .map_err(|cause| cannot_write(&path, cause))?;
+            .map_err(TargetError::unwritable(&path))?;
         let staging = StagingDirectory::create(directory(&path), "import")
-            .map_err(|cause| cannot_write(&path, cause))?;
+            .map_err(TargetError::unwritable(&path))?;
         let file = tempfile::Builder::new()
             .suffix(".sqlite")
             .permissions(permissions(&path))
             .tempfile_in(staging.path())
-            .map_err(|cause| cannot_write(&path, cause))?
+            .map_err(TargetError::unwritable(&path))?
             .into_temp_path();
         let connection = open(&file).and_then(|connection| {
             connection.execute_batch(
@@ -180,7 +180,7 @@ impl DatabaseLocation {
         else {
             return Ok(());
         };
-        let io = |cause| cannot_write(&path, cause);
+        let io = TargetError::unwritable(&path);
         File::open(&file).and_then(|f| f.sync_all()).map_err(io)?;
         // Lock the old database until the new file is in place, so that nobody writes to it in between.
         let _old = match found {
@@ -242,7 +242,7 @@ impl ExistingFile {
         let metadata = match fs::metadata(path) {
             Ok(metadata) => metadata,
             Err(cause) if cause.kind() == io::ErrorKind::NotFound => return Ok(Self::Missing),
-            Err(cause) => return Err(cannot_write(path, cause)),
+            Err(cause) => return Err(TargetError::unwritable(path)(cause)),
         };
         if metadata.is_dir() {
             return Err(TargetError::IsDirectory(path.to_owned()));
@@ -315,12 +315,5 @@ fn directory(path: &Path) -> &Path {
     match path.parent() {
         Some(parent) if parent != Path::new("") => parent,
         _ => Path::new("."),
-    }
-}
-
-fn cannot_write(path: &Path, cause: io::Error) -> TargetError {
-    TargetError::Io {
-        path: path.to_owned(),
-        cause,
     }
 }

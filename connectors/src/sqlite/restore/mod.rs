@@ -23,7 +23,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use error::{failed, hostile};
+use error::failed;
 use location::DatabaseLocation;
 use parked::ParkedRows;
 use protocol::manifest::{Engine, SourceMeta, Stream, StreamKind, StreamMeta};
@@ -135,7 +135,7 @@ impl Target for SqliteTarget {
         let taken = match meta.kind {
             StreamKind::Before | StreamKind::After => import.schema(meta, content),
             StreamKind::Table => import.rows(meta, content),
-            StreamKind::Tree => Err(hostile(&meta.name, "it is a file tree")),
+            StreamKind::Tree => Err(TargetError::hostile(&meta.name, "it is a file tree")),
         };
         taken.map_err(|error| import.explain(error))
     }

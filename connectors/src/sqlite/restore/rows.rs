@@ -9,7 +9,7 @@ use rusqlite::{
 };
 use snapshot::target::{Content, StreamReport, TargetError};
 
-use super::{DatabaseImport, error::hostile, size::ROWS_GROWTH};
+use super::{DatabaseImport, size::ROWS_GROWTH};
 use crate::{
     lines::Lines,
     sqlite::{
@@ -31,7 +31,7 @@ impl DatabaseImport {
     ) -> Result<StreamReport, TargetError> {
         let (table, mut left_out) = self.table(meta)?;
         let Some(table) = table else {
-            io::copy(content, &mut io::sink()).map_err(|cause| unreadable(meta, cause))?;
+            io::copy(content, &mut io::sink()).map_err(TargetError::unreadable(&meta.name))?;
             self.has_lost_rows = true;
             left_out.push(format!(
                 "{} rows of table {}, which could not be created",
@@ -45,7 +45,7 @@ impl DatabaseImport {
         };
         if self.is_merge() && meta.name.starts_with(STATISTICS) {
             let unread = io::copy(content, &mut io::sink());
-            unread.map_err(|cause| unreadable(meta, cause))?;
+            unread.map_err(TargetError::unreadable(&meta.name))?;
             let skipped = vec!["the statistics of the query planner were kept".to_owned()];
             return Ok(StreamReport {
                 skipped,
@@ -96,7 +96,7 @@ impl DatabaseImport {
         }
         let mut table = Table::read(&self.connection, &meta.name).map_err(self.failed())?;
         if table.columns.is_empty() || !table.has_columns(&meta.columns) {
-            return Err(hostile(
+            return Err(TargetError::hostile(
                 &meta.name,
                 "its columns differ from those of the table",
             ));
@@ -130,11 +130,14 @@ impl DatabaseImport {
         let mut at_end = table.tail().is_empty();
         let head = table.head();
         let found = lines.read_head(head.len());
-        let found = found.map_err(|cause| unreadable(meta, cause))?;
+        let found = found.map_err(TargetError::unreadable(&meta.name))?;
         if found.is_some_and(|found| found != head.as_bytes()) {
-            return Err(hostile(&meta.name, "it has unexpected SQL before its rows"));
+            return Err(TargetError::hostile(
+                &meta.name,
+                "it has unexpected SQL before its rows",
+            ));
         }
-        while lines.next().map_err(|cause| unreadable(meta, cause))? {
+        while lines.next().map_err(TargetError::unreadable(&meta.name))? {
             self.size
                 .allow(&self.connection, lines.line.len(), ROWS_GROWTH)
                 .map_err(&failed)?;
@@ -159,7 +162,10 @@ impl DatabaseImport {
                 lost += 1;
             } else {
                 let row = report.rows + 1;
-                return Err(hostile(&meta.name, format!("row {row} is malformed")));
+                return Err(TargetError::hostile(
+                    &meta.name,
+                    format!("row {row} is malformed"),
+                ));
             }
         }
         if refused > 0 {
@@ -178,7 +184,7 @@ impl DatabaseImport {
                 "it has {} rows, which is not the expected number",
                 report.rows
             );
-            return Err(hostile(&meta.name, what));
+            return Err(TargetError::hostile(&meta.name, what));
         }
         Ok(report)
     }
@@ -186,13 +192,6 @@ impl DatabaseImport {
 
 fn is_constraint(cause: &rusqlite::Error) -> bool {
     cause.sqlite_error_code() == Some(ErrorCode::ConstraintViolation)
-}
-
-fn unreadable(meta: &StreamMeta, cause: io::Error) -> TargetError {
-    TargetError::Content {
-        stream: meta.name.clone(),
-        cause,
-    }
 }
 
 /// Parser for the rows of one table.

@@ -10,7 +10,6 @@ use snapshot::target::{Content, StreamReport, TargetError};
 use super::{
     DatabaseImport,
     edits::{TextFix, VirtualTable},
-    error::hostile,
     size::{SCHEMA_GROWTH, limit_programs},
 };
 use crate::sqlite::{
@@ -42,11 +41,8 @@ impl DatabaseImport {
         let mut report = StreamReport::default();
         loop {
             let statement = read_statement(&mut content).map_err(|error| match error {
-                StatementError::Io(cause) => TargetError::Content {
-                    stream: meta.name.clone(),
-                    cause,
-                },
-                StatementError::Malformed(what) => hostile(&meta.name, what),
+                StatementError::Io(cause) => TargetError::unreadable(&meta.name)(cause),
+                StatementError::Malformed(what) => TargetError::hostile(&meta.name, what),
             })?;
             let Some(statement) = statement else { break };
             let failed = self.failed();
@@ -97,20 +93,21 @@ impl DatabaseImport {
             // Only `sqlite3` needs these.
         } else if let Some(literals) = statement.strip_prefix(&Table::schema().prefix()) {
             let object = VirtualTable::parse(literals, self.encoding)
-                .ok_or_else(|| hostile(&meta.name, quote_start(statement)))?;
+                .ok_or_else(|| TargetError::hostile(&meta.name, quote_start(statement)))?;
             self.declare(&object)?;
         } else if let Some(rest) = statement.strip_prefix(TextFix::PREFIX) {
             let fix = TextFix::parse(rest, self.encoding)
-                .ok_or_else(|| hostile(&meta.name, quote_start(statement)))?;
+                .ok_or_else(|| TargetError::hostile(&meta.name, quote_start(statement)))?;
             self.fix_text(meta, &fix)?;
         } else if statement != "COMMIT;" {
-            return Err(hostile(&meta.name, quote_start(statement)));
+            return Err(TargetError::hostile(&meta.name, quote_start(statement)));
         }
         Ok(None)
     }
 
     fn setting(&mut self, meta: &StreamMeta, setting: &str) -> Result<(), TargetError> {
-        let refused = || hostile(&meta.name, quote_start(&format!("PRAGMA {setting}")));
+        let refused =
+            || TargetError::hostile(&meta.name, quote_start(&format!("PRAGMA {setting}")));
         let setting = setting.strip_suffix(';').ok_or_else(refused)?;
         let (name, value) = setting.split_once('=').ok_or_else(refused)?;
         let before = meta.kind == StreamKind::Before;
@@ -164,7 +161,7 @@ impl DatabaseImport {
         meta: &StreamMeta,
         statement: &str,
     ) -> Result<Option<String>, TargetError> {
-        let refused = || hostile(&meta.name, quote_start(statement));
+        let refused = || TargetError::hostile(&meta.name, quote_start(statement));
         let (what, name) = parse_create(statement).ok_or_else(refused)?;
         match (meta.kind, what) {
             (StreamKind::Before, "TABLE") => {}
@@ -219,7 +216,7 @@ impl DatabaseImport {
             return Ok(None);
         };
         if is_refusal(&cause) {
-            return Err(hostile(stream, quote_start(statement)));
+            return Err(TargetError::hostile(stream, quote_start(statement)));
         }
         let lacks_table = what != "TABLE" && cause.to_string().starts_with("no such table");
         if lacks_table && self.options.partial {
@@ -336,7 +333,7 @@ impl DatabaseImport {
         }
         if !is_equivalent(&own.unwrap_or_default(), &fix.sql) {
             let what = format!("it changes the meaning of {} {}", fix.kind, fix.name);
-            return Err(hostile(&meta.name, what));
+            return Err(TargetError::hostile(&meta.name, what));
         }
         let update = "UPDATE main.sqlite_master SET sql = ?1 WHERE type = ?2 AND name = ?3";
         let done = self

@@ -76,10 +76,7 @@ impl SqliteSource {
     }
 
     fn check_roots(&self, connection: &FileConnection) -> Result<(), SourceError> {
-        check_roots(connection).map_err(|cause| SourceError::Io {
-            path: self.path.clone(),
-            cause,
-        })
+        check_roots(connection).map_err(SourceError::unreadable(&self.path))
     }
 
     fn failed(&self) -> impl Fn(rusqlite::Error) -> SourceError + use<> {
@@ -110,10 +107,7 @@ impl Source for SqliteSource {
 
 /// Opens a database read-only, and checks that it is a SQLite database.
 pub(crate) fn open_read_only(path: &Path, wait: Duration) -> Result<FileConnection, SourceError> {
-    let io = |cause| SourceError::Io {
-        path: path.to_owned(),
-        cause,
-    };
+    let io = SourceError::unreadable(path);
     if !std::fs::metadata(path).map_err(io)?.is_file() {
         return Err(SourceError::Unsupported {
             what: format!("{} is not a SQLite database: not a file", path.display()),
