@@ -38,7 +38,7 @@ pub const ADDRESSES_MAX: usize = 8;
 /// Maximum number of recipients in an invite.
 pub const RECIPIENTS_MAX: usize = 4;
 /// Maximum size of an invite in bytes.
-pub const INVITE_SIZE_MAX: usize = 16 << 10;
+pub(crate) const INVITE_SIZE_MAX: usize = 16 << 10;
 /// Maximum size of the file in bytes.
 const FILE_SIZE_MAX: u64 = (ORIGINS_MAX * INVITE_SIZE_MAX) as u64;
 /// Start of the optional word in an invite that checks the peer id, which has no checksum of its own.
@@ -128,7 +128,7 @@ pub enum FederationError {
 }
 
 impl Role {
-    pub const ALL: [Self; 3] = [Self::Tenant, Self::Witness, Self::Auditor];
+    pub(crate) const ALL: [Self; 3] = [Self::Tenant, Self::Witness, Self::Auditor];
 
     /// Returns the name of the role.
     #[must_use]

@@ -11,7 +11,7 @@ use toml_edit::DocumentMut;
 
 use crate::{disk::durable_file, federation::Federation};
 
-pub const FILE: &str = "places.toml";
+pub(crate) const FILE: &str = "places.toml";
 /// Name of the home itself as a holder.
 pub const HOME: &str = "home";
 

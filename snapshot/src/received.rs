@@ -20,7 +20,7 @@ pub struct ReceivedRoots {
 
 impl ReceivedRoots {
     /// Adds the roots in the header of a file.
-    pub fn add_named(&mut self, roots: &[Cid]) {
+    pub(crate) fn add_named(&mut self, roots: &[Cid]) {
         for root in roots {
             if self.is_new(root) {
                 self.named.push(*root);
@@ -29,7 +29,7 @@ impl ReceivedRoots {
     }
 
     /// Adds a directory if it looks like the root of a snapshot.
-    pub fn add_if_root(&mut self, block: &Block) {
+    pub(crate) fn add_if_root(&mut self, block: &Block) {
         if has_entries(block, &[MANIFEST]) && self.is_new(block.cid()) {
             self.found.push(*block.cid());
         }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use protocol::manifest::SourceMeta;
 
 /// Gives each source a unique name; see [`unique_names`].
-pub fn make_unique(sources: &mut [SourceMeta]) {
+pub(crate) fn make_unique(sources: &mut [SourceMeta]) {
     let names = unique_names(sources.iter().map(|source| source.name.as_str()));
     for (source, name) in sources.iter_mut().zip(names) {
         source.name = name;

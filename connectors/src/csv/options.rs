@@ -46,7 +46,7 @@ impl CsvOptions {
 pub struct Separator(u8);
 
 impl Separator {
-    pub const COMMA: Self = Self(b',');
+    pub(crate) const COMMA: Self = Self(b',');
     pub const SEMICOLON: Self = Self(b';');
     /// Separators that are detected, in the order of preference.
     pub(super) const USUAL: [Self; 4] = [Self::COMMA, Self::SEMICOLON, Self(b'\t'), Self(b'|')];

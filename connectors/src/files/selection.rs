@@ -28,7 +28,7 @@ const CACHE_TAG: &str = "CACHEDIR.TAG";
 const CACHE_SIGNATURE: &[u8] = b"Signature: 8a477f597d28d172789f06886806bc55";
 
 /// Warning about a folder in [`FileRules::holders`], after its path.
-pub const HOLDER_WARNING: &str = "holds the copies of this node, and is left out";
+pub(crate) const HOLDER_WARNING: &str = "holds the copies of this node, and is left out";
 
 /// Error of an invalid pattern.
 #[derive(Debug, thiserror::Error)]

@@ -28,7 +28,7 @@ const STAGING_PREFIX: &str = "souverain_import_";
 /// Makes the paths of certificates and other files in an address absolute. Returns `None` if none is relative, or if the address is
 /// malformed or has a password.
 #[must_use]
-pub fn with_absolute_paths(address: &str) -> Option<String> {
+pub(crate) fn with_absolute_paths(address: &str) -> Option<String> {
     let mut given = address::Parameters::parse(address).ok()?;
     (given.make_paths_absolute() && !given.has_secret()).then(|| given.public_url())
 }

@@ -34,7 +34,7 @@ impl Sink for Vec<u8> {
 }
 
 /// Writes an integer.
-pub fn put_integer<S: Sink>(sink: &mut S, value: i64) -> Result<(), S::Error> {
+pub(crate) fn put_integer<S: Sink>(sink: &mut S, value: i64) -> Result<(), S::Error> {
     let mut digits = [0; 20];
     let mut start = digits.len();
     let mut rest = value.unsigned_abs();
@@ -54,12 +54,12 @@ pub fn put_integer<S: Sink>(sink: &mut S, value: i64) -> Result<(), S::Error> {
 }
 
 /// Writes a real. It must not be NaN.
-pub fn put_real<S: Sink>(sink: &mut S, value: f64) -> Result<(), S::Error> {
+pub(crate) fn put_real<S: Sink>(sink: &mut S, value: f64) -> Result<(), S::Error> {
     sink.put(real::RealSql::new(value).as_bytes())
 }
 
 /// Writes a blob.
-pub fn put_blob<S: Sink>(sink: &mut S, blob: &[u8]) -> Result<(), S::Error> {
+pub(crate) fn put_blob<S: Sink>(sink: &mut S, blob: &[u8]) -> Result<(), S::Error> {
     const DIGITS: &[u8; 16] = b"0123456789ABCDEF";
     sink.put(b"X'")?;
     let mut hex = [0; 4096];
@@ -74,7 +74,11 @@ pub fn put_blob<S: Sink>(sink: &mut S, blob: &[u8]) -> Result<(), S::Error> {
 }
 
 /// Writes text, given as bytes in the encoding of the database.
-pub fn put_text<S: Sink>(sink: &mut S, text: &[u8], encoding: Encoding) -> Result<(), S::Error> {
+pub(crate) fn put_text<S: Sink>(
+    sink: &mut S,
+    text: &[u8],
+    encoding: Encoding,
+) -> Result<(), S::Error> {
     if encoding == Encoding::Utf8 {
         return put_decoded(sink, text, Some(text), encoding);
     }
@@ -164,7 +168,7 @@ pub fn parse(
 ///
 /// # Errors
 /// The literal is not in canonical form.
-pub fn parse_one(
+pub(crate) fn parse_one(
     line: &mut [u8],
     at: usize,
     encoding: Encoding,

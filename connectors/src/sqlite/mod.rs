@@ -32,7 +32,7 @@ pub(crate) fn path(given: &OsStr) -> &Path {
 }
 
 /// Maximum size of a statement in `sqlite3` in bytes, and therefore of a row's line.
-pub const SQL_LEN_MAX: usize = 1_000_000_000;
+pub(crate) const SQL_LEN_MAX: usize = 1_000_000_000;
 
 /// Timeout for locks of other processes.
 pub(crate) const LOCK_WAIT: Duration = Duration::from_secs(5);
@@ -110,7 +110,7 @@ impl Encoding {
 
     /// Returns the encoding with the given SQLite name.
     #[must_use]
-    pub fn from_name(name: &str) -> Option<Self> {
+    pub(crate) fn from_name(name: &str) -> Option<Self> {
         [Self::Utf8, Self::Utf16le, Self::Utf16be]
             .into_iter()
             .find(|encoding| encoding.name() == name)
@@ -144,7 +144,7 @@ impl Encoding {
 
     /// Returns the SQLite name of the encoding.
     #[must_use]
-    pub fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Utf8 => "UTF-8",
             Self::Utf16le => "UTF-16le",
@@ -155,7 +155,7 @@ impl Encoding {
 
 /// Quotes an identifier.
 #[must_use]
-pub fn quoted(name: &str) -> String {
+pub(crate) fn quoted(name: &str) -> String {
     format!("\"{}\"", name.replace('"', "\"\""))
 }
 

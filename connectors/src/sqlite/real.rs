@@ -9,7 +9,7 @@
 use std::fmt::Write;
 
 /// Maximum length of a real in bytes.
-pub const REAL_LEN_MAX: usize = 512;
+pub(crate) const REAL_LEN_MAX: usize = 512;
 
 const INFINITY: &str = "9e999";
 const DECIMAL_MIN: f64 = 1e-290;
@@ -28,7 +28,7 @@ pub struct RealSql {
 impl RealSql {
     /// Formats `value`. It must not be NaN, which SQLite cannot store.
     #[must_use]
-    pub fn new(value: f64) -> Self {
+    pub(crate) fn new(value: f64) -> Self {
         let mut text = Self {
             bytes: [0; REAL_LEN_MAX],
             len: 0,
@@ -51,7 +51,7 @@ impl RealSql {
 
     /// Returns the SQL.
     #[must_use]
-    pub fn as_bytes(&self) -> &[u8] {
+    pub(crate) fn as_bytes(&self) -> &[u8] {
         &self.bytes[..self.len]
     }
 

@@ -6,7 +6,7 @@
 use std::{borrow::Cow, io::BufRead};
 
 /// Maximum size of a schema statement in bytes.
-pub const STATEMENT_LEN_MAX: usize = 16 << 20;
+pub(crate) const STATEMENT_LEN_MAX: usize = 16 << 20;
 
 /// Kinds of objects in a schema.
 const OBJECT_KINDS: [&str; 4] = ["TABLE", "INDEX", "VIEW", "TRIGGER"];
@@ -28,7 +28,7 @@ pub enum Kind {
 }
 
 /// Splits SQL into tokens. Together they contain the whole text.
-pub fn tokens(sql: &str) -> impl Iterator<Item = (Kind, &str)> {
+pub(crate) fn tokens(sql: &str) -> impl Iterator<Item = (Kind, &str)> {
     let mut rest = sql;
     std::iter::from_fn(move || {
         let (kind, len) = first_token(rest)?;
@@ -79,7 +79,7 @@ fn is_word(byte: u8) -> bool {
 }
 
 /// Returns the tokens without white space and comments.
-pub fn significant(sql: &str) -> impl Iterator<Item = &str> {
+pub(crate) fn significant(sql: &str) -> impl Iterator<Item = &str> {
     tokens(sql)
         .filter(|(kind, _)| matches!(kind, Kind::Quoted | Kind::Word | Kind::Symbol))
         .map(|(_, token)| token)
@@ -88,7 +88,7 @@ pub fn significant(sql: &str) -> impl Iterator<Item = &str> {
 /// Returns true if two schema statements have the same meaning. SQLite stores the first keywords in upper
 /// case, but a schema that was edited by hand may differ.
 #[must_use]
-pub fn is_equivalent(one: &str, other: &str) -> bool {
+pub(crate) fn is_equivalent(one: &str, other: &str) -> bool {
     let mut others = significant(other);
     let mut in_keywords = true;
     for token in significant(one) {
@@ -125,7 +125,7 @@ pub struct ScriptStatement {
 
 /// Formats a statement so that the shell executes it correctly.
 #[must_use]
-pub fn to_script(sql: &str) -> ScriptStatement {
+pub(crate) fn to_script(sql: &str) -> ScriptStatement {
     let mut text = String::with_capacity(sql.len() + 2);
     let mut line_begins = false;
     let mut last = Kind::Space;
@@ -152,7 +152,7 @@ pub fn to_script(sql: &str) -> ScriptStatement {
 
 /// Returns the kind and the name of the object that a `CREATE` statement creates. The kind is in upper case.
 #[must_use]
-pub fn parse_create(sql: &str) -> Option<(&'static str, Cow<'_, str>)> {
+pub(crate) fn parse_create(sql: &str) -> Option<(&'static str, Cow<'_, str>)> {
     let mut tokens = significant(sql);
     if !tokens.next()?.eq_ignore_ascii_case("CREATE") {
         return None;
@@ -172,7 +172,7 @@ pub fn parse_create(sql: &str) -> Option<(&'static str, Cow<'_, str>)> {
 
 /// Returns true if a statement creates a virtual table.
 #[must_use]
-pub fn creates_virtual(sql: &str) -> bool {
+pub(crate) fn creates_virtual(sql: &str) -> bool {
     let words = ["CREATE", "VIRTUAL", "TABLE"];
     let mut tokens = significant(sql);
     words.iter().all(|word| {
@@ -210,7 +210,7 @@ pub enum StatementError {
 ///
 /// # Errors
 /// The statement has no end, is too long, or is not UTF-8.
-pub fn read_statement(
+pub(crate) fn read_statement(
     script: &mut (impl BufRead + ?Sized),
 ) -> Result<Option<String>, StatementError> {
     let mut bytes = Vec::new();

@@ -19,7 +19,7 @@ pub struct Table {
 
 impl Table {
     /// Reads the columns of a table from the schema.
-    pub fn read(connection: &Connection, name: &str) -> rusqlite::Result<Self> {
+    pub(crate) fn read(connection: &Connection, name: &str) -> rusqlite::Result<Self> {
         let mut columns = Vec::new();
         let mut names = Vec::new();
         let mut keys = Vec::new();
@@ -65,7 +65,7 @@ impl Table {
 
     /// Returns true if the table has these columns in this order. SQLite ignores the case of names and types.
     #[must_use]
-    pub fn has_columns(&self, columns: &[Column]) -> bool {
+    pub(crate) fn has_columns(&self, columns: &[Column]) -> bool {
         let is_same = |(own, other): (&Column, &Column)| {
             own.name.eq_ignore_ascii_case(&other.name)
                 && own.native_type.eq_ignore_ascii_case(&other.native_type)
@@ -75,7 +75,7 @@ impl Table {
 
     /// Returns the schema table itself. Virtual tables are declared by inserting into it.
     #[must_use]
-    pub fn schema() -> Self {
+    pub(crate) fn schema() -> Self {
         let columns = ["type", "name", "tbl_name", "rootpage", "sql"].map(|name| Column {
             name: name.to_owned(),
             native_type: String::new(),
@@ -90,7 +90,7 @@ impl Table {
     /// Returns the query for all rows, in storage order. In UTF-16 databases, there are two result columns
     /// per table column: the value, with text as a blob, and a flag that is true for text.
     #[must_use]
-    pub fn select(&self, encoding: Encoding) -> String {
+    pub(crate) fn select(&self, encoding: Encoding) -> String {
         let column = |column: &Column| {
             let name = quoted(&column.name);
             match encoding {
@@ -111,7 +111,7 @@ impl Table {
     ///
     /// `OR ABORT` overrides `ON CONFLICT` clauses of the table, which could drop or replace rows without an error.
     #[must_use]
-    pub fn insert(&self, encoding: Encoding) -> String {
+    pub(crate) fn insert(&self, encoding: Encoding) -> String {
         let parameter = |number: usize| match encoding {
             Encoding::Utf8 => format!("?{number}"),
             _ => {
@@ -131,7 +131,7 @@ impl Table {
 
     /// Returns the SQL before the rows.
     #[must_use]
-    pub fn head(&self) -> String {
+    pub(crate) fn head(&self) -> String {
         if self.name == "sqlite_sequence" {
             return "DELETE FROM sqlite_sequence;\n".to_owned();
         }
@@ -159,7 +159,7 @@ impl Table {
 
     /// Returns the SQL before the values of each row.
     #[must_use]
-    pub fn prefix(&self) -> String {
+    pub(crate) fn prefix(&self) -> String {
         if self.needs_view() {
             return format!("INSERT INTO {VIEW} VALUES(");
         }
@@ -171,11 +171,11 @@ impl Table {
     }
 
     /// SQL after the values of each row.
-    pub const SUFFIX: &'static str = ");\n";
+    pub(crate) const SUFFIX: &'static str = ");\n";
 
     /// Returns the SQL after the rows.
     #[must_use]
-    pub fn tail(&self) -> String {
+    pub(crate) fn tail(&self) -> String {
         if self.needs_view() {
             return format!("DROP VIEW temp.{VIEW};\n");
         }

@@ -38,7 +38,7 @@ impl Arrivals {
     }
 
     /// Waits until a block is in the store and returns it. Returns `None` if it is missing when the transfer ends.
-    pub fn wait(
+    pub(crate) fn wait(
         &self,
         store: &Store,
         cid: &Cid,

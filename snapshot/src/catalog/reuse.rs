@@ -56,13 +56,13 @@ impl SegmentRecord {
     /// Returns true if the last snapshot of the source used at least half of the segment. Otherwise, the next export
     /// writes the used parts again.
     #[must_use]
-    pub fn is_half_used(&self) -> bool {
+    pub(crate) fn is_half_used(&self) -> bool {
         self.used >= self.segment.len / 2
     }
 
     /// Returns true if the segment has contained unused bytes for too long. `today` is a number of days since 1970.
     #[must_use]
-    pub fn is_expired(&self, today: u32) -> bool {
+    pub(crate) fn is_expired(&self, today: u32) -> bool {
         let [first, second, ..] = self.segment.block;
         let spread = u32::from(u16::from_le_bytes([first, second])) % UNUSED_DAYS_MORE;
         self.is_expired_after(UNUSED_DAYS_MIN + spread, today)
@@ -70,7 +70,7 @@ impl SegmentRecord {
 
     /// Returns true if the segment has contained unused bytes for at least this many days.
     #[must_use]
-    pub fn is_expired_after(&self, days: u32, today: u32) -> bool {
+    pub(crate) fn is_expired_after(&self, days: u32, today: u32) -> bool {
         self.unused_since > 0 && today >= self.unused_since.saturating_add(days)
     }
 
@@ -231,7 +231,7 @@ pub struct UnitRecord {
 const FILE_HASH_MARK: u8 = 1;
 
 /// Maximum number of chunks in the record of a unit. Larger units are read again in each export.
-pub const UNIT_CHUNKS_MAX: usize = 1 << 17;
+pub(crate) const UNIT_CHUNKS_MAX: usize = 1 << 17;
 
 impl UnitRecord {
     fn encode(&self) -> Vec<u8> {
@@ -287,7 +287,7 @@ pub fn segment(store: &Store, block: &[u8; 32]) -> Result<Option<SegmentRecord>,
 }
 
 /// Iterates over all segments, sorted by the digest of the encrypted block.
-pub fn segments(store: &Store) -> impl Iterator<Item = Result<SegmentRecord, CatalogError>> {
+pub(crate) fn segments(store: &Store) -> impl Iterator<Item = Result<SegmentRecord, CatalogError>> {
     store.scan(Table::Segments).map(|entry| {
         let (key, value) = entry?;
         let block = key.as_slice().try_into().ok();
@@ -304,7 +304,7 @@ pub fn put_segment(store: &Store, block: Block, record: &SegmentRecord) -> Resul
 }
 
 /// Stages the record of a segment, and returns its size in bytes.
-pub fn set_segment(store: &Store, record: &SegmentRecord) -> Result<usize, StoreError> {
+pub(crate) fn set_segment(store: &Store, record: &SegmentRecord) -> Result<usize, StoreError> {
     store.set(Table::Segments, &record.segment.block, &record.encode())?;
     Ok(32 + SEGMENT_VALUE_LEN)
 }
@@ -322,12 +322,16 @@ pub fn set_chunk(store: &Store, key: &ChunkKey, record: &ChunkRecord) -> Result<
     set(store, Table::Chunks, key, &record.encode())
 }
 
-pub fn unit(store: &Store, key: &[u8; 32]) -> Result<Option<UnitRecord>, CatalogError> {
+pub(crate) fn unit(store: &Store, key: &[u8; 32]) -> Result<Option<UnitRecord>, CatalogError> {
     decoded(store.value(Table::Units, key)?, "units", UnitRecord::decode)
 }
 
 /// Stages the record of a unit, and returns its size in bytes.
-pub fn set_unit(store: &Store, key: &[u8; 32], record: &UnitRecord) -> Result<usize, StoreError> {
+pub(crate) fn set_unit(
+    store: &Store,
+    key: &[u8; 32],
+    record: &UnitRecord,
+) -> Result<usize, StoreError> {
     set(store, Table::Units, key, &record.encode())
 }
 
@@ -340,7 +344,7 @@ fn set(store: &Store, table: Table, key: &[u8], value: &[u8]) -> Result<usize, S
 const OUTLINE_PART_CHUNKS: usize = 1 << 16;
 
 /// Returns the chunks of a stream in the last snapshot of its source, in order.
-pub fn outline(store: &Store, stream: &[u8; 16]) -> Result<Vec<ChunkKey>, CatalogError> {
+pub(crate) fn outline(store: &Store, stream: &[u8; 16]) -> Result<Vec<ChunkKey>, CatalogError> {
     let mut chunks = Vec::new();
     for part in 0u32.. {
         let Some(value) = store.value(Table::Outlines, &outline_key(stream, part))? else {
@@ -373,7 +377,7 @@ fn set_outline(store: &Store, stream: &[u8; 16], chunks: &[ChunkKey]) -> Result<
 ///
 /// Also removes the records of chunks that are no longer in the stream and consist of several ranges. Such chunks belong
 /// to a table that changes often. They would hardly be found again, and their records are long.
-pub fn replace_outline(
+pub(crate) fn replace_outline(
     store: &Store,
     stream: &[u8; 16],
     chunks: &[ChunkKey],

@@ -38,7 +38,7 @@ pub struct Item<'a> {
 impl Item<'_> {
     /// Returns the name of a file in the tree.
     #[must_use]
-    pub fn name_of(&self, entry: &IndexedEntry) -> Vec<u8> {
+    pub(crate) fn name_of(&self, entry: &IndexedEntry) -> Vec<u8> {
         self.name_of_path(&entry.entry.path)
     }
 

@@ -111,7 +111,7 @@ impl PathPattern {
 
     /// Returns true if the pattern matches the name, or its last part if the pattern has no slash.
     #[must_use]
-    pub fn matches_anywhere(&self, name: &[u8]) -> bool {
+    pub(crate) fn matches_anywhere(&self, name: &[u8]) -> bool {
         match self.given.contains(&b'/') {
             true => self.matches(name),
             false => self.matches(name.rsplit(|&byte| byte == b'/').next().unwrap_or(name)),

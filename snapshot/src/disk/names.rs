@@ -34,7 +34,7 @@ fn map_invalid(name: &[u8], push: impl Fn(u8, &mut String)) -> Cow<'_, str> {
 /// Decodes the escapes in a printed name: `\x80` to `\xff` for bytes, and `\u{a}` for control characters. Other
 /// backslashes stay.
 #[must_use]
-pub fn unescape(text: &[u8]) -> Vec<u8> {
+pub(crate) fn unescape(text: &[u8]) -> Vec<u8> {
     let (mut name, mut rest) = (Vec::new(), text);
     while let Some((&first, after)) = rest.split_first() {
         if let Some((byte, after)) = byte_escape(rest) {

@@ -15,7 +15,7 @@ use protocol::{
 use zeroize::Zeroizing;
 
 /// Prefix of the names of witness keys.
-pub const WITNESS_PREFIX: &str = "souverain-witness/";
+pub(crate) const WITNESS_PREFIX: &str = "souverain-witness/";
 /// Number of characters of the peer id in a witness name, taken from its end. Names are short because every proof
 /// contains them; the keys distinguish the peers.
 const WITNESS_PEER_LEN: usize = 16;

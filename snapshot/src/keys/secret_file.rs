@@ -12,7 +12,7 @@ use secrecy::SecretString;
 use zeroize::Zeroizing;
 
 /// Maximum length of a secret in bytes.
-pub const SECRET_LEN_MAX: usize = 4096;
+pub(crate) const SECRET_LEN_MAX: usize = 4096;
 /// Number of bytes that hold the longest secret in UTF-16, with a byte order mark and a line end.
 const START_LEN: usize = 2 * (SECRET_LEN_MAX + 3);
 

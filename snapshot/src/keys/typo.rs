@@ -27,7 +27,7 @@ pub enum Typo {
 
 impl Typo {
     /// Advice for the user.
-    pub const HINT: &str =
+    pub(crate) const HINT: &str =
         "compare the key with the original; after its prefix, it never contains 1, b, i or o";
 
     /// Returns `None` if the text does not look like a key, or if its checksum is right.

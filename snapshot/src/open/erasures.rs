@@ -55,7 +55,11 @@ impl OpenSnapshot {
     }
 
     /// Returns a reader that removes the erased rows from the content of a stream.
-    pub fn without_erased<R: BufRead>(&self, stream: &Stream, content: R) -> WithoutErased<'_, R> {
+    pub(crate) fn without_erased<R: BufRead>(
+        &self,
+        stream: &Stream,
+        content: R,
+    ) -> WithoutErased<'_, R> {
         WithoutErased {
             inner: content,
             changes: self.changes(stream),

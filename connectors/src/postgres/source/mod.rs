@@ -106,7 +106,7 @@ impl PostgresSource {
 
     /// Chooses the tables whose rows are exported.
     #[must_use]
-    pub fn with_tables(self, rules: TableRules) -> Self {
+    pub(crate) fn with_tables(self, rules: TableRules) -> Self {
         Self { rules, ..self }
     }
 

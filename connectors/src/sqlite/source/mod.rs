@@ -65,7 +65,7 @@ impl SqliteSource {
 
     /// Chooses the tables whose rows are exported.
     #[must_use]
-    pub fn with_tables(self, rules: TableRules) -> Self {
+    pub(crate) fn with_tables(self, rules: TableRules) -> Self {
         Self { rules, ..self }
     }
 

@@ -70,7 +70,7 @@ impl Keyring<'_> {
 
     /// Returns erasable epochs together with all that share a class identity with them, so that they can only be destroyed
     /// together. In snapshot format 1, the capsule of an erasable epoch also contained the identities of earlier ones.
-    pub fn with_shared_keys(
+    pub(crate) fn with_shared_keys(
         &self,
         mut numbers: BTreeSet<u32>,
     ) -> Result<BTreeSet<u32>, KeyringError> {
@@ -149,7 +149,7 @@ impl Keyring<'_> {
     }
 
     /// Returns true if the keys of an erasable epoch were destroyed, or will be with the next commit.
-    pub fn is_destroyed(&self, number: u32) -> Result<bool, StoreError> {
+    pub(crate) fn is_destroyed(&self, number: u32) -> Result<bool, StoreError> {
         let marker = self.store.value(Table::Epochs, &destroyed_key(number))?;
         Ok(marker.is_some())
     }

@@ -37,7 +37,7 @@ mod tests;
 pub use change::{CapsuleRecipients, Change, KeyExposure};
 
 /// Maximum number of identities in a capsule that an export creates.
-pub const CAPSULE_EPOCHS_MAX: usize = 256;
+pub(crate) const CAPSULE_EPOCHS_MAX: usize = 256;
 /// Maximum number of earlier epochs among which an export looks for one with the same recipients.
 const EPOCHS_SEARCHED_MAX: usize = 256;
 /// Maximum number of stored capsules that one export tries to open.
@@ -218,7 +218,7 @@ impl<'a> Keyring<'a> {
 
     /// Begins an epoch for an isolated copy of a snapshot, whose keys decrypt nothing else. Its recipients are those of
     /// `capsule` after a change. Exports never use the epoch, because `copy` is none of their sources.
-    pub fn for_copy(
+    pub(crate) fn for_copy(
         &self,
         capsule: &[u8],
         mode: Mode,

@@ -16,7 +16,7 @@ impl Keyring<'_> {
     ///
     /// # Errors
     /// Fails if the capsule of `old` is sealed to a passphrase, and `passphrase` is `None`.
-    pub fn for_rewrite(
+    pub(crate) fn for_rewrite(
         &self,
         old: Epoch,
         passphrase: Option<&Passphrase>,

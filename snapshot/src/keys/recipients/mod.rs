@@ -116,7 +116,7 @@ impl RecipientSet {
 
     /// Returns the passphrase, if the set consists of one.
     #[must_use]
-    pub fn as_passphrase(&self) -> Option<&Passphrase> {
+    pub(crate) fn as_passphrase(&self) -> Option<&Passphrase> {
         match &self.set {
             Set::Recipients(_) => None,
             Set::Passphrase(passphrase) => Some(passphrase),
