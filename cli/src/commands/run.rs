@@ -9,8 +9,6 @@ use operations::{
 use super::{car, copy, drill, export, forget, pin, verify};
 use crate::context::Context;
 
-pub(super) use operations::plan::LastRun;
-
 /// Run a plan: export, verify, copy the snapshot, drill, and forget old ones
 ///
 /// If a stage fails, or gives a warning that the plan does not accept, the run keeps all old snapshots and the old CAR file, and ends
@@ -35,6 +33,7 @@ impl Args {
             Event::Drill(event) => drill::print(context, event),
             Event::Forget(event) => forget::print(context, event),
             Event::Finished(report) => print(context, report),
+            _ => Ok(()),
         })
     }
 }

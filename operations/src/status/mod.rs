@@ -21,6 +21,7 @@ use crate::{
     Error, Session,
     erased_keys::{self, Unconfirmed},
     input::Age,
+    plan::{self, LastRun, Plan},
     text::{Printable, SourceLabels},
 };
 
@@ -33,6 +34,7 @@ pub use self::{
 };
 
 #[derive(Clone, Debug, Default, clap::Args)]
+#[non_exhaustive]
 pub struct Options {
     /// Plans to print [default: all plans and sources]
     #[arg(value_name = "PLAN")]
@@ -44,6 +46,7 @@ pub struct Options {
 
 /// A plan, or a source that no plan exports.
 #[derive(Debug)]
+#[non_exhaustive]
 pub struct Subject {
     pub plan: Option<String>,
     pub sources: Vec<String>,
@@ -62,26 +65,9 @@ pub enum Problem<'a> {
     TooOld,
 }
 
-/// Function that returns the named plans of a home, or all of them.
-pub type ReadPlans = fn(&std::path::Path, &[String]) -> Result<Vec<Plan>, Error>;
-
-#[derive(Debug)]
-pub struct Plan {
-    pub name: String,
-    pub sources: Vec<String>,
-    /// Maximum age of the last good export: `max-age`, or the limit that follows from the schedule.
-    pub max_age: Option<Age>,
-    pub last_run: Option<LastRun>,
-}
-
-#[derive(Clone, Debug)]
-pub struct LastRun {
-    pub time: String,
-    pub error: Option<String>,
-}
-
 /// Part of the status.
 #[derive(Clone, Copy)]
+#[non_exhaustive]
 pub enum Event<'a> {
     /// A plan or source, and its problems.
     Subject(&'a Subject, &'a [Problem<'a>]),
@@ -105,6 +91,7 @@ pub enum Event<'a> {
 pub type OnEvent<'a> = &'a mut dyn FnMut(Event<'_>) -> Result<(), Error>;
 
 #[derive(Debug)]
+#[non_exhaustive]
 pub struct Report {
     /// Free space on the disk of the home.
     pub free_bytes: u64,
@@ -113,16 +100,11 @@ pub struct Report {
 }
 
 /// Reports each part as soon as it is read, so that a damaged file does not hide the parts before it.
-pub fn run(
-    session: &Session,
-    options: &Options,
-    read_plans: ReadPlans,
-    on_event: OnEvent<'_>,
-) -> Result<Report, Error> {
+pub fn run(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Result<Report, Error> {
     let home = session.open_home()?;
     let listed = catalog::snapshots(&session.open_store_to_read("status")?)?;
     let copies = Copies::read(&home, &listed)?;
-    let subjects = options.subjects(session, &copies, read_plans)?;
+    let subjects = options.subjects(session, &copies)?;
     let mut failing = Vec::new();
     for subject in &subjects {
         let problems = subject.problems();
@@ -188,14 +170,9 @@ fn explain(
 }
 
 impl Options {
-    fn subjects(
-        &self,
-        session: &Session,
-        copies: &Copies,
-        read_plans: ReadPlans,
-    ) -> Result<Vec<Subject>, Error> {
+    fn subjects(&self, session: &Session, copies: &Copies) -> Result<Vec<Subject>, Error> {
         let home = session.open_home()?;
-        let plans = read_plans(home.path(), &self.plans)?;
+        let plans = plan::find_all(home.path(), &self.plans)?;
         let store = Store::open_read(home.path(), "status")?;
         let exports = Export::all(&store, copies)?;
         let mut subjects: Vec<Subject> = Vec::new();
@@ -209,7 +186,7 @@ impl Options {
                     .clone()
                     .flat_map(|export| &export.snapshot.record.source_ids),
             );
-            let last_run = plan.last_run.clone();
+            let last_run = LastRun::read(home.path(), &plan.name)?;
             subjects.push(self.plan(plan, last_run, of_plan));
         }
         if self.plans.is_empty() {
@@ -229,7 +206,7 @@ impl Options {
         Subject {
             plan: Some(plan.name.clone()),
             sources: plan.sources.clone(),
-            max_age: self.max_age.or(plan.max_age),
+            max_age: self.max_age.or(plan.max_age).or(plan.scheduled_age()),
             last: LastTimes::of(exports),
             last_run,
         }

@@ -14,8 +14,6 @@ use serve::hosted;
 
 use crate::context::Context;
 
-pub(super) use operations::plan::{find, read};
-
 /// Manage plans: named exports with retention and copies, which `souverain run` executes
 #[derive(Debug, clap::Subcommand)]
 pub(crate) enum Command {

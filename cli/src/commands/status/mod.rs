@@ -11,7 +11,7 @@ use operations::{
 use serde::Serialize;
 use snapshot::{clock, retention::ClockDoubt};
 
-use super::{erased_keys::print_unconfirmed, plan, run::LastRun};
+use super::erased_keys::print_unconfirmed;
 use crate::context::Context;
 
 /// Print when each plan and source was last exported, verified and copied
@@ -61,9 +61,7 @@ struct JsonDamaged {
 
 impl Args {
     pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
-        let report = status::run(context, &self.options, read_plans, &mut |event| {
-            print(context, event)
-        })?;
+        let report = status::run(context, &self.options, &mut |event| print(context, event))?;
         let free_bytes = report.free_bytes;
         let text = format!("free space: {}", Size(free_bytes));
         context
@@ -71,28 +69,6 @@ impl Args {
             .print_result("disk", &JsonDisk { free_bytes }, text)?;
         report.problem.map_or(Ok(()), Err)
     }
-}
-
-fn read_plans(home: &std::path::Path, names: &[String]) -> Result<Vec<status::Plan>, Error> {
-    let plans = match names {
-        [] => plan::read(home)?,
-        names => {
-            let plans = names.iter().map(|name| plan::find(home, name));
-            plans.collect::<Result<_, _>>()?
-        }
-    };
-    let plans = plans.into_iter().map(|plan| {
-        Ok(status::Plan {
-            last_run: LastRun::read(home, &plan.name)?.map(|run| status::LastRun {
-                time: run.time,
-                error: run.error,
-            }),
-            max_age: plan.max_age.or(plan.scheduled_age()),
-            name: plan.name,
-            sources: plan.sources,
-        })
-    });
-    plans.collect()
 }
 
 fn print(context: &Context, event: Event<'_>) -> Result<(), Error> {
@@ -117,6 +93,7 @@ fn print(context: &Context, event: Event<'_>) -> Result<(), Error> {
                 .ui
                 .print_result("damaged", &JsonDamaged { cid, held }, text)
         }
+        _ => Ok(()),
     }
 }
 
