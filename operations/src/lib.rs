@@ -1,18 +1,38 @@
 //! The use cases of Souverain as a library.
 //!
-//! A [`Session`] names a home, which `souverain init` creates, and an [`Observer`] of warnings and progress. Each use case is a
-//! module with its options and its result. It adds the same entry to the log as the command of that name.
+//! A [`Session`] names a home, and an [`Observer`] of warnings and progress. Each use case is a module with its options and its
+//! report. It makes the same checks, and adds the same entry to the log, as the command of that name.
 //!
-//! ```no_run
-//! use souverain_operations::{Error, Session, Warning, export};
+//! This program creates a home, exports a directory, and restores it:
 //!
-//! let session = Session::open("/var/lib/souverain", |warning: &Warning| eprintln!("{}", warning.text))?;
-//! let mut options = export::Options::new(["sqlite:shop.sqlite", "uploads"]);
-//! options.encryption.tags.push("nightly".to_owned());
-//! let report = export::run(&session, &options, &mut |_event| Ok(()))?;
-//! println!("exported {} rows as {:?}", report.rows, report.root);
-//! # Ok::<(), Error>(())
 //! ```
+//! use std::fs;
+//!
+//! use souverain_operations::{Session, Warning, export, init, restore};
+//!
+//! fn main() -> Result<(), Box<dyn std::error::Error>> {
+//!     let work = tempfile::tempdir()?;
+//!     let (data, copy) = (work.path().join("data"), work.path().join("copy"));
+//!     fs::create_dir(&data)?;
+//!     fs::write(data.join("note.txt"), "hello")?;
+//!
+//!     let observer = |warning: &Warning| eprintln!("{}: {}", warning.code, warning.text);
+//!     let session = Session::open(work.path().join("home"), observer)?;
+//!     init::run(&session, &init::Options::default())?;
+//!
+//!     let mut options = export::Options::new([&data]);
+//!     options.encryption.tags.push("nightly".to_owned());
+//!     export::run(&session, &options, &mut |_event| Ok(()))?;
+//!
+//!     // `prepare` only reads and checks. `apply` writes.
+//!     let options = restore::Options::new("nightly".parse()?, &copy);
+//!     restore::prepare(&session, &options)?.apply()?;
+//!     assert_eq!(fs::read_to_string(copy.join("note.txt"))?, "hello");
+//!     Ok(())
+//! }
+//! ```
+//!
+//! [`dump::rows`] reads a table without a restore, and [`run`] executes a [`plan`].
 //!
 //! The library does not use the terminal. It reads secrets from the same environment variables as the program.
 
