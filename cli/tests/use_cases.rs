@@ -4,7 +4,7 @@ use std::{fs, time::Duration};
 
 use operations::{
     Session, Silent,
-    forget::{self, Loss, RuleOptions},
+    forget::{self, Loss},
     home, init, recipients, restore,
     session::SessionOptions,
 };
@@ -14,11 +14,9 @@ use crate::souverain::Sandbox;
 /// Returns a home that the library has created, with three snapshots.
 fn three_snapshots() -> (Sandbox, Session, [String; 3]) {
     let sandbox = Sandbox::empty();
-    let options = SessionOptions {
-        home: Some(sandbox.home()),
-        wait_time: Some(Duration::ZERO),
-        ..SessionOptions::default()
-    };
+    let mut options = SessionOptions::default();
+    options.home = Some(sandbox.home());
+    options.wait_time = Some(Duration::ZERO);
     let session = Session::new(options, Silent);
     init::run(&session, &init::Options::default()).expect("creates a home");
     fs::create_dir(sandbox.path("files")).expect("creates");
@@ -30,13 +28,9 @@ fn three_snapshots() -> (Sandbox, Session, [String; 3]) {
 }
 
 fn keep_last(count: u32) -> forget::Options {
-    forget::Options {
-        rules: RuleOptions {
-            keep_last: Some(count),
-            ..RuleOptions::default()
-        },
-        ..forget::Options::default()
-    }
+    let mut options = forget::Options::default();
+    options.rules.keep_last = Some(count);
+    options
 }
 
 fn listed(sandbox: &Sandbox) -> Vec<String> {
@@ -63,10 +57,10 @@ fn forget_applies_its_plan_even_after_another_export() {
 #[test]
 fn options_that_the_parser_refuses_change_nothing() {
     let (sandbox, session, roots) = three_snapshots();
-    let named = |name: &str, options| forget::Options {
-        snapshots: vec![name.parse().expect("a snapshot")],
-        all: true,
-        ..options
+    let named = |name: &str, mut options: forget::Options| {
+        options.snapshots = vec![name.parse().expect("a snapshot")];
+        options.all = true;
+        options
     };
     for options in [
         keep_last(0),
@@ -80,13 +74,9 @@ fn options_that_the_parser_refuses_change_nothing() {
 
     sandbox.ok(&["init", "--home", "friend"]);
     let friend = sandbox.path("friend/recipients.txt").display().to_string();
-    let isolate_all = recipients::AddOptions {
-        change: recipients::ChangeOptions {
-            all: vec![friend],
-            ..recipients::ChangeOptions::default()
-        },
-        isolate: true,
-    };
+    let mut isolate_all = recipients::AddOptions::default();
+    isolate_all.change.all = vec![friend];
+    isolate_all.isolate = true;
     let result = recipients::add(&session, &isolate_all, &mut |_| Ok(()));
     assert!(result.is_err_and(|error| error.is_usage()));
     assert_eq!(listed(&sandbox), roots);
@@ -96,10 +86,7 @@ fn options_that_the_parser_refuses_change_nothing() {
 fn session_moves_the_home_that_it_uses() {
     let (sandbox, session, roots) = three_snapshots();
     session.open_home().expect("opens");
-    let options = home::Options {
-        to: sandbox.path("moved"),
-        dry_run: false,
-    };
+    let options = home::Options::new(sandbox.path("moved"));
     home::run(&session, &options, &mut |_| Ok(())).expect("moves");
     assert!(sandbox.home().is_symlink());
     assert_eq!(listed(&sandbox), roots);

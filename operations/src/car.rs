@@ -33,6 +33,7 @@ const DELETED_LATER: &str =
     "`souverain prune` deletes blocks that belong to no listed snapshot after 7 days";
 
 #[derive(Clone, Debug, clap::Args)]
+#[non_exhaustive]
 pub struct ExportOptions {
     /// Snapshot: a CID, its start, a tag, or `latest` (see `souverain list --help`)
     #[arg(value_name = "CID")]
@@ -45,15 +46,33 @@ pub struct ExportOptions {
     pub is_logged: bool,
 }
 
+impl ExportOptions {
+    pub fn new(snapshot: SnapshotRef, file: impl Into<PathBuf>) -> Self {
+        Self {
+            snapshot,
+            file: file.into(),
+            is_logged: false,
+        }
+    }
+}
+
 #[derive(Clone, Debug, clap::Args)]
+#[non_exhaustive]
 pub struct ImportOptions {
     /// Files to import, or - for standard input
     #[arg(value_name = "FILE", required = true)]
     pub files: Vec<PathBuf>,
 }
 
+impl ImportOptions {
+    pub fn new(files: Vec<PathBuf>) -> Self {
+        Self { files }
+    }
+}
+
 /// Copy of a snapshot in a file or directory.
 #[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
 pub struct Written {
     pub cid: String,
     pub path: String,

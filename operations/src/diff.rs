@@ -10,6 +10,7 @@ use crate::{
 };
 
 #[derive(Clone, Debug, clap::Args)]
+#[non_exhaustive]
 pub struct Options {
     /// Earlier snapshot (see `souverain list --help`)
     #[arg(value_name = "OLD_CID")]
@@ -21,7 +22,18 @@ pub struct Options {
     pub keys: KeyOptions,
 }
 
+impl Options {
+    pub fn new(before: SnapshotRef, after: SnapshotRef) -> Self {
+        Self {
+            before,
+            after,
+            keys: KeyOptions::default(),
+        }
+    }
+}
+
 /// Result of a part of the comparison. Files and rows follow their stream.
+#[non_exhaustive]
 pub enum Event<'a> {
     /// Any stream, also one that is the same in both snapshots.
     Stream(&'a StreamDiff<'a>),
@@ -32,6 +44,7 @@ pub enum Event<'a> {
 
 /// Numbers of all streams, and of those that are the same.
 #[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
 pub struct Report {
     pub count: usize,
     pub equal: usize,

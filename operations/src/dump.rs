@@ -32,6 +32,7 @@ use crate::{
 pub use connectors::database::{Value, ValueKind};
 
 #[derive(Clone, Debug, clap::Args)]
+#[non_exhaustive]
 pub struct Options {
     /// Snapshot (see `souverain list --help`), or a CAR file
     #[arg(value_name = "CID|FILE.car")]
@@ -53,6 +54,7 @@ pub struct Options {
 
 /// Row of a table, without its generated columns.
 #[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
 pub struct Row<'a> {
     pub columns: &'a [String],
     /// Value of each column, or `None` for NULL.

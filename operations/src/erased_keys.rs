@@ -15,6 +15,7 @@ use crate::{
 
 /// Result of a use case that destroys keys.
 #[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
 pub enum Event<'a> {
     /// No copy of these snapshots can be decrypted any more.
     Destroyed(&'a [Cid]),
@@ -23,6 +24,7 @@ pub enum Event<'a> {
 
 /// Member from which the receipts of some erasures are missing.
 #[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
 pub struct Unconfirmed {
     pub peer: String,
     pub name: Option<String>,

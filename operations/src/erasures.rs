@@ -25,6 +25,7 @@ use crate::{
 
 #[derive(Clone, Debug, Default, clap::Args, serde::Deserialize)]
 #[serde(default, rename_all = "kebab-case")]
+#[non_exhaustive]
 pub struct ErasureOptions {
     /// Leave out the persons in this list of erasures, in addition to those of the home (see `souverain subject erasures`); can be repeated
     #[arg(long = "erasures", value_name = "CID|FILE")]

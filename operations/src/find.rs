@@ -15,6 +15,7 @@ use crate::{
 };
 
 #[derive(Clone, Debug, clap::Args)]
+#[non_exhaustive]
 pub struct Options {
     /// Name or glob; without a slash, it matches in every directory. Can begin with the name or the absolute path of the source
     #[arg(value_name = "PATTERN", value_parser = path_pattern())]
@@ -23,8 +24,18 @@ pub struct Options {
     pub keys: KeyOptions,
 }
 
+impl Options {
+    pub fn new(pattern: PathPattern) -> Self {
+        Self {
+            pattern,
+            keys: KeyOptions::default(),
+        }
+    }
+}
+
 /// Versions of the matching files. `first` and `last` of a version are places in `snapshots`.
 #[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
 pub struct Found<'a> {
     pub versions: &'a [FileVersion],
     pub snapshots: &'a [ListedSnapshot],

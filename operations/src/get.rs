@@ -17,6 +17,7 @@ use crate::{
 pub use crate::car::Written;
 
 #[derive(Clone, Debug, clap::Args)]
+#[non_exhaustive]
 pub struct Options {
     /// Snapshot: a CID, its start, a tag, or `latest` (see `souverain list --help`)
     #[arg(value_name = "CID")]
@@ -29,6 +30,16 @@ pub struct Options {
     /// Pass this file to `recover.sh` as the third argument. To erase the snapshot, you also have to destroy this file.
     #[arg(long, value_name = "FILE")]
     pub capsule: Option<PathBuf>,
+}
+
+impl Options {
+    pub fn new(snapshot: SnapshotRef, directory: impl Into<PathBuf>) -> Self {
+        Self {
+            snapshot,
+            directory: directory.into(),
+            capsule: None,
+        }
+    }
 }
 
 /// Writes the directory, passes the result to `on_written`, and then logs the copy.

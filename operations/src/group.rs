@@ -15,6 +15,7 @@ use crate::{
 };
 
 #[derive(Clone, Debug, Default, clap::Args)]
+#[non_exhaustive]
 pub struct Options {
     /// Name of the group; without options, prints its peers
     #[arg(value_name = "GROUP")]
@@ -31,6 +32,7 @@ pub struct Options {
 pub struct Member(pub OrName<PeerId>);
 
 #[derive(Clone, Debug)]
+#[non_exhaustive]
 pub enum Removal {
     Peer(OrName<PeerId>),
     All,
@@ -60,6 +62,7 @@ impl FromStr for Removal {
 }
 
 #[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
 pub struct Group {
     pub name: String,
     pub peers: Vec<String>,

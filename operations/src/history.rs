@@ -20,6 +20,7 @@ const WAIT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Result of the verification of a snapshot.
 #[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
 pub struct Verified {
     pub root: Cid,
     pub is_damaged: bool,

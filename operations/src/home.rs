@@ -13,6 +13,7 @@ use snapshot::home::{Home, relocation::Relocation};
 use crate::{Error, Session};
 
 #[derive(Clone, Debug, clap::Args)]
+#[non_exhaustive]
 pub struct Options {
     /// New or empty directory
     #[arg(value_name = "NEW_DIR")]
@@ -23,6 +24,7 @@ pub struct Options {
 }
 
 #[derive(Clone, Debug)]
+#[non_exhaustive]
 pub struct Report {
     pub from: PathBuf,
     pub to: PathBuf,
@@ -42,6 +44,13 @@ pub fn run(
 }
 
 impl Options {
+    pub fn new(to: impl Into<PathBuf>) -> Self {
+        Self {
+            to: to.into(),
+            dry_run: false,
+        }
+    }
+
     fn relocate(
         &self,
         session: &Session,

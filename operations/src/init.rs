@@ -9,6 +9,7 @@ use tlog::{OwnLog, now_ms};
 use crate::{Error, Session};
 
 #[derive(Clone, Debug, Default, clap::Args)]
+#[non_exhaustive]
 pub struct Options {
     /// Create no identity, and encrypt exports only to the recipients of --to
     #[arg(long, requires = "to")]
@@ -22,6 +23,7 @@ pub struct Options {
 }
 
 #[derive(Clone, Debug)]
+#[non_exhaustive]
 pub struct Report {
     pub home: PathBuf,
     /// Peer id of the node.

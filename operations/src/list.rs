@@ -13,6 +13,7 @@ use crate::{
 };
 
 #[derive(Clone, Debug, Default, clap::Args)]
+#[non_exhaustive]
 pub struct Options {
     /// List only snapshots of this source, given by its name or location
     #[arg(long, value_name = "SOURCE")]
@@ -29,6 +30,7 @@ pub struct Options {
 }
 
 #[derive(Debug)]
+#[non_exhaustive]
 pub struct Report {
     /// Chosen snapshots, oldest first.
     pub snapshots: Vec<ListedSnapshot>,

@@ -15,6 +15,7 @@ use crate::{
 };
 
 #[derive(Clone, Debug, clap::Args)]
+#[non_exhaustive]
 pub struct Options {
     /// Snapshot (see `souverain list --help`), or a CAR file
     #[arg(value_name = "CID|FILE.car")]
@@ -29,8 +30,20 @@ pub struct Options {
     pub keys: KeyOptions,
 }
 
+impl Options {
+    pub fn new(input: SnapshotInput) -> Self {
+        Self {
+            input,
+            path: None,
+            sources: Vec::new(),
+            keys: KeyOptions::default(),
+        }
+    }
+}
+
 /// File or table of a snapshot.
 #[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
 pub enum Item<'a> {
     /// The root of the only tree has an empty name.
     File {

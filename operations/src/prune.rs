@@ -22,6 +22,7 @@ use crate::{
 
 #[derive(Clone, Debug, clap::Args, Deserialize)]
 #[serde(default, rename_all = "kebab-case")]
+#[non_exhaustive]
 pub struct Options {
     /// Let at most this share of the files be unused; a smaller one frees more, and copies more data
     #[arg(long, value_name = "PERCENT", default_value = "5%", value_parser = Percentage::parse_or_zero)]
@@ -62,6 +63,7 @@ impl From<&Options> for PruneOptions {
 const DAMAGED_NAMED_MAX: usize = 3;
 
 #[derive(Clone, Copy)]
+#[non_exhaustive]
 pub enum Event<'a> {
     /// Keys that a killed `forget` had left are destroyed.
     Keys(erased_keys::Event<'a>),
@@ -73,6 +75,7 @@ pub enum Event<'a> {
 
 /// Sizes in bytes, and the number of deleted blocks.
 #[derive(Clone, Copy, Debug, Serialize)]
+#[non_exhaustive]
 pub struct Freed {
     pub bytes: u64,
     pub blocks: u64,

@@ -31,6 +31,7 @@ pub use holders::pull::PeerShare;
 
 /// Snapshot to fetch, and its sources.
 #[derive(Clone, Debug, clap::Args, serde::Deserialize)]
+#[non_exhaustive]
 pub struct Options {
     /// Full CID of the snapshot, or its name if this home lists it
     #[arg(value_name = "CID")]
@@ -54,6 +55,7 @@ pub struct Options {
 /// Peers and gateways that have a snapshot.
 #[derive(Clone, Debug, Default, clap::Args, serde::Deserialize)]
 #[serde(default, rename_all = "kebab-case")]
+#[non_exhaustive]
 pub struct Sources {
     /// Fetch from the peer with this name or address, as printed by its `souverain agent run`: …/p2p/PEER; can be repeated
     ///
@@ -86,6 +88,7 @@ fn read_peers<'de, D: serde::Deserializer<'de>>(
 
 /// Result of a pull.
 #[derive(Debug, Serialize)]
+#[non_exhaustive]
 pub struct Report {
     pub cid: String,
     pub blocks: u64,

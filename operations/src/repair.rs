@@ -13,6 +13,7 @@ use crate::{Error, Session};
 
 /// Result of the repair of one snapshot.
 #[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
 pub struct Repaired {
     pub cid: String,
     /// False if it is still damaged.

@@ -17,6 +17,7 @@ use crate::{Error, Session, input::SnapshotRef, settings::text, text::as_text};
 
 #[derive(Clone, Debug, clap::Args, serde::Deserialize)]
 #[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
 pub struct Options {
     /// Snapshot: a CID, its start, a tag, or `latest` (see `souverain list --help`)
     #[arg(value_name = "CID")]
@@ -33,6 +34,7 @@ pub struct Options {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub enum Grantee {
     Public,
     All,
@@ -42,6 +44,7 @@ pub enum Grantee {
 
 /// Access rights of a snapshot.
 #[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
 pub struct Report {
     #[serde(serialize_with = "as_text")]
     pub cid: Cid,
@@ -104,6 +107,14 @@ pub(crate) fn refresh_agent(session: &Session) -> Result<(), Error> {
 }
 
 impl Options {
+    pub fn new(snapshot: SnapshotRef) -> Self {
+        Self {
+            snapshot,
+            with: Vec::new(),
+            without: Vec::new(),
+        }
+    }
+
     fn apply(mut self, session: &Session) -> Result<Report, Error> {
         if self.with.contains(&Grantee::All) {
             return Err(Error::usage("`all` is only for `--without`")

@@ -11,6 +11,7 @@ use crate::{
 };
 
 #[derive(Clone, Debug, clap::Args)]
+#[non_exhaustive]
 pub struct Options {
     /// Snapshot (see `souverain list --help`), or a CAR file
     #[arg(value_name = "CID|FILE.car")]
@@ -19,7 +20,17 @@ pub struct Options {
     pub keys: KeyOptions,
 }
 
+impl Options {
+    pub fn new(input: SnapshotInput) -> Self {
+        Self {
+            input,
+            keys: KeyOptions::default(),
+        }
+    }
+}
+
 #[derive(Clone, Debug)]
+#[non_exhaustive]
 pub struct Report {
     pub root: Cid,
     pub manifest: Manifest,

@@ -5,6 +5,7 @@ use crate::{Error, Session, prune::other_roots, text::SourceLabels};
 pub use snapshot::prune::stats::{SnapshotStats, Stats};
 
 #[derive(Debug)]
+#[non_exhaustive]
 pub struct Report {
     pub stats: Stats,
     pub labels: SourceLabels,

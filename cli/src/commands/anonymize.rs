@@ -33,6 +33,7 @@ impl Args {
                 Some(cid) => ui.print_result("anonymized", report, cid),
                 None => ui.print_result("dry_run", report, report.to_text().trim_end()),
             },
+            _ => Ok(()),
         };
         if !self.options.draft {
             return anonymize::run(context, &self.options, print).map(drop);

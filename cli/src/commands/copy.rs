@@ -108,7 +108,7 @@ pub(super) fn print(context: &Context, event: Event<'_>) -> Result<(), Error> {
             let (name, intact) = (&checked.holder, checked.intact);
             let all = intact + checked.failed.len();
             let mut text = format!("{name}  {intact} of {all} copies passed the check");
-            for test::Failed { cid, reason } in &checked.failed {
+            for test::Failed { cid, reason, .. } in &checked.failed {
                 text += &format!("\n{cid}  FAILED at {name}: {}", Printable(reason));
             }
             context.ui.print_result("checked", checked, text)
@@ -118,6 +118,7 @@ pub(super) fn print(context: &Context, event: Event<'_>) -> Result<(), Error> {
                 .ui
                 .print_result("holder", holder, describe(context, holder))
         }
+        _ => Ok(()),
     }
 }
 

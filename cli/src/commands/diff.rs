@@ -57,11 +57,12 @@ struct JsonDifference<'a> {
 impl Args {
     pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
         let mut lines = Lines::new(&context.ui);
-        let Report { count, equal } =
+        let Report { count, equal, .. } =
             diff::run(context, &self.options, &mut |event| match event {
                 Event::Stream(diff) => lines.flush().and_then(|()| print(context, diff)),
                 Event::File(diff, entries) => print_file(&mut lines, diff, entries),
                 Event::Rows(diff, rows) => print_rows(context, diff, rows),
+                _ => Ok(()),
             })?;
         lines.finish()?;
         context.note(match equal == count {

@@ -72,6 +72,7 @@ pub(super) fn print(context: &Context, event: Event<'_>) -> Result<(), Error> {
     match event {
         Event::NotDue(last) => print_not_due(context, last),
         Event::Drilled(report) => print_report(context, report),
+        _ => Ok(()),
     }
 }
 
@@ -82,6 +83,7 @@ fn print_report(context: &Context, report: &Report) -> Result<(), Error> {
         live,
         statement: note,
         file,
+        ..
     } = report;
     let mut lines = describe(context, drill);
     for report in live {

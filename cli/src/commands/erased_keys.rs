@@ -29,6 +29,7 @@ pub(super) fn print(context: &Context, event: Event<'_>) -> Result<(), Error> {
             Ok(())
         }
         Event::Unconfirmed(member) => print_unconfirmed(context, member),
+        _ => Ok(()),
     }
 }
 

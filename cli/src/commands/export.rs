@@ -94,12 +94,13 @@ pub(super) fn print(context: &Context, event: Event<'_>) -> Result<(), Error> {
         Event::Streaming => ui.require_binary_stdout(),
         Event::Exported { report, seconds } => print_report(context, report, seconds),
         Event::Pin(event) => pin::print(context, event, None),
+        _ => Ok(()),
     }
 }
 
 pub(super) fn print_dialect(
     context: &Context,
-    DetectedDialect { path, dialect }: &DetectedDialect,
+    DetectedDialect { path, dialect, .. }: &DetectedDialect,
 ) -> Result<(), Error> {
     let path = &path.display().to_string();
     if !context.ui.is_json() {

@@ -120,6 +120,7 @@ pub(super) fn print(context: &Context, event: Event<'_>) -> Result<(), Error> {
         Event::Keys(event) => erased_keys::print(context, event),
         Event::Prune(operations::prune::Event::Freed(_)) if ui.is_quiet() => Ok(()),
         Event::Prune(event) => prune::print(context, event),
+        _ => Ok(()),
     }
 }
 

@@ -48,7 +48,9 @@ struct JsonSnapshot<'a> {
 
 impl Args {
     pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
-        let list::Report { snapshots, labels } = list::run(context, &self.options)?;
+        let list::Report {
+            snapshots, labels, ..
+        } = list::run(context, &self.options)?;
         let (now, zone) = (clock::now(), TimeZone::system());
         let is_terminal = io::stdout().is_terminal();
         for listed in &snapshots {

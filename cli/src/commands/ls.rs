@@ -47,6 +47,7 @@ impl Args {
         ls::run(context, &self.options, &mut |item| match item {
             Item::File { name, entry } => print_file(&mut lines, name, entry),
             Item::Table { name, meta } => print_table(&mut lines, name, meta),
+            _ => Ok(()),
         })?;
         lines.finish()
     }

@@ -39,6 +39,7 @@ impl Args {
                 Some(path) => ui.print_result("migrated", report, path.display()),
                 None => ui.print_raw(report.statement.as_bytes()),
             },
+            _ => Ok(()),
         })
         .map(drop)
     }

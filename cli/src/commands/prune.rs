@@ -33,6 +33,7 @@ pub(super) fn print(context: &Context, event: Event<'_>) -> Result<(), Error> {
         Event::Repaired(repaired) => return print_repaired(context, repaired),
         Event::Freed(freed) => ("pruned", freed, "freed"),
         Event::WouldFree(freed) => ("dry_run", freed, "would be freed"),
+        _ => return Ok(()),
     };
     context
         .ui

@@ -41,6 +41,7 @@ impl Command {
         let mut print = |event: Event<'_>| match event {
             Event::Changed(changed) => context.ui.print_result("snapshot", &changed, changed.cid),
             Event::Forget(event) => forget::print(context, event),
+            _ => Ok(()),
         };
         match self {
             Self::List(args) => args.run(context),

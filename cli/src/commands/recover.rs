@@ -35,6 +35,7 @@ impl Args {
             Event::Unreadable(_) => Ok(()),
             Event::Snapshot(snapshot) => print_snapshot(context, snapshot),
             Event::Recovered(home) => print_home(context, home),
+            _ => Ok(()),
         };
         recover::run(context, &self.options, print, |planned| {
             import::finish(context, planned)

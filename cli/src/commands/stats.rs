@@ -41,7 +41,7 @@ struct OfSnapshot<'a> {
 
 impl Args {
     pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
-        let Report { stats, labels } = stats::run(context)?;
+        let Report { stats, labels, .. } = stats::run(context)?;
         for snapshot in &stats.snapshots {
             let record = &snapshot.record;
             let shown = OfSnapshot {

@@ -51,6 +51,7 @@ pub(super) fn print(context: &Context, event: Event<'_>) -> Result<(), Error> {
         Event::Drill(statement, note) => drill::print_statement(context, statement, note),
         Event::AuditResults(results) => print_audit(context, results),
         Event::Statement(signed) => print_statement(context, signed),
+        _ => Ok(()),
     }
 }
 
@@ -77,6 +78,7 @@ pub(super) fn print_repaired(context: &Context, repaired: &Repaired) -> Result<(
         ok,
         blocks,
         holders,
+        ..
     } = repaired;
     let outcome = if *ok { "repaired" } else { "still damaged" };
     let unit = if *blocks == 1 { "block" } else { "blocks" };

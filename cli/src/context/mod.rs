@@ -21,16 +21,15 @@ impl Context {
     /// Creates the context of a command, and installs the signal handlers that interrupt it.
     pub(crate) fn new(options: GlobalOptions, ui: Ui) -> Result<Self, Error> {
         let is_default_home = options.home.is_none() && env::var_os("SOUVERAIN_HOME").is_none();
-        let settings = SessionOptions {
-            home: options.home.or_else(default_home),
-            id: options.output.job,
-            actor: options.actor,
-            wait_time: match options.wait {
-                _ if options.no_wait => Some(Duration::ZERO),
-                // Zero is for pinning services: the command does not wait for them.
-                limit => limit.map(|limit| limit.0).filter(|time| !time.is_zero()),
-            },
-            within: options.within,
+        let mut settings = SessionOptions::default();
+        settings.home = options.home.or_else(default_home);
+        settings.id = options.output.job;
+        settings.actor = options.actor;
+        settings.within = options.within;
+        settings.wait_time = match options.wait {
+            _ if options.no_wait => Some(Duration::ZERO),
+            // Zero is for pinning services: the command does not wait for them.
+            limit => limit.map(|limit| limit.0).filter(|time| !time.is_zero()),
         };
         let session = Session::new(settings, ui.clone());
         signals::install(session.interrupted(), &session.progress.stop)?;

@@ -42,6 +42,7 @@ pub use privacy::report::Report;
 
 #[derive(Clone, Debug, Default, clap::Args, serde::Deserialize)]
 #[serde(default, rename_all = "kebab-case")]
+#[non_exhaustive]
 pub struct Options {
     /// Database as for `souverain export` (postgres://…, sqlite:, csv:, jsonl: or json:), a snapshot, or a CAR file
     #[arg(value_name = "SOURCE|CID")]
@@ -95,6 +96,7 @@ pub struct Options {
 
 /// Result that is known before [`run`] returns.
 #[derive(Clone, Copy)]
+#[non_exhaustive]
 pub enum Event<'a> {
     /// A CSV file is read in another dialect than the default.
     Dialect(&'a DetectedDialect),

@@ -14,6 +14,7 @@ use super::open_home;
 use crate::{Error, Session, input::KeyOptions};
 
 #[derive(Clone, Debug, clap::Args)]
+#[non_exhaustive]
 pub struct Options {
     /// File with the copy
     #[arg(value_name = "FILE")]
@@ -21,6 +22,7 @@ pub struct Options {
 }
 
 #[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
 pub struct Report {
     /// Recipients of the home for which the copy decrypts.
     pub recipients: Vec<String>,
@@ -31,6 +33,10 @@ pub fn run(session: &Session, options: &Options) -> Result<Report, Error> {
 }
 
 impl Options {
+    pub fn new(file: impl Into<PathBuf>) -> Self {
+        Self { file: file.into() }
+    }
+
     fn test(&self, session: &Session, home: &Home) -> Result<Report, Error> {
         if self.file.ends_with("OFFLINE_COPY") {
             return Err(Error::usage("OFFLINE_COPY stands for a path of your own")

@@ -25,6 +25,7 @@ use crate::{
 const KEY_DIRECTORIES: [&str; 5] = ["", ".ssh", ".age", ".config/age", ".config/sops/age"];
 
 #[derive(Clone, Debug, Default, clap::Args)]
+#[non_exhaustive]
 pub struct Options {
     /// Write the results as OSCAL assessment results in JSON, and their signature to FILE.dsse; replaces earlier results
     #[arg(long, value_name = "FILE")]
@@ -40,6 +41,7 @@ pub struct Options {
 }
 
 #[derive(Clone, Copy, Debug, Default, clap::Args)]
+#[non_exhaustive]
 pub struct LanguageOption {
     /// Use this language first [default: fr if the locale is French, else en]
     #[arg(long, value_name = "LANGUAGE", value_enum)]
@@ -47,6 +49,7 @@ pub struct LanguageOption {
 }
 
 #[derive(Clone, Copy, Debug, clap::ValueEnum)]
+#[non_exhaustive]
 pub enum LanguageArg {
     En,
     Fr,
@@ -54,6 +57,7 @@ pub enum LanguageArg {
 
 /// Public key that signs the results of audits.
 #[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
 pub struct Key {
     pub peer: String,
     pub pem: String,
@@ -61,6 +65,7 @@ pub struct Key {
 
 /// Findings of an audit. They are reported also if a later step fails.
 #[derive(Clone, Copy)]
+#[non_exhaustive]
 pub enum Event<'a> {
     /// The findings are signed, and the log names them.
     Recorded(&'a RecordedAudit),

@@ -7,6 +7,7 @@ use snapshot::places::{Country, Place, Places};
 use crate::{Error, Session, text::Printable};
 
 #[derive(Clone, Debug, clap::Args)]
+#[non_exhaustive]
 pub struct Options {
     /// Name of the place; without --holder, also its holder
     #[arg(value_name = "NAME")]
@@ -31,7 +32,27 @@ pub struct Options {
     pub currency: Option<String>,
 }
 
+impl Options {
+    pub fn new(
+        name: impl Into<String>,
+        operator: impl Into<String>,
+        country: Country,
+        controlled_from: Country,
+    ) -> Self {
+        Self {
+            name: name.into(),
+            holders: Vec::new(),
+            operator: operator.into(),
+            country,
+            controlled_from,
+            price_per_gb: None,
+            currency: None,
+        }
+    }
+}
+
 #[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
 pub struct Report {
     pub name: String,
     pub holders: Vec<String>,

@@ -15,6 +15,7 @@ use crate::{Error, Session, input::nearest, text::Printable};
 const TEXT_LEN_MAX: usize = 2000;
 
 #[derive(Clone, Debug, clap::Args)]
+#[non_exhaustive]
 pub struct DeletedOptions {
     /// Holder, as the audit names it
     #[arg(value_name = "HOLDER")]
@@ -24,8 +25,18 @@ pub struct DeletedOptions {
     pub by: String,
 }
 
+impl DeletedOptions {
+    pub fn new(holder: impl Into<String>, by: impl Into<String>) -> Self {
+        Self {
+            holder: holder.into(),
+            by: by.into(),
+        }
+    }
+}
+
 /// Signed statement that the log names.
 #[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
 pub struct Stated {
     pub digest: String,
     #[serde(flatten)]

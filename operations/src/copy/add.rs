@@ -11,6 +11,7 @@ use crate::{Error, Session, input::Age};
 
 /// Holder to add. Options that are `None` keep their values if the holder exists.
 #[derive(Clone, Debug, clap::Args)]
+#[non_exhaustive]
 pub struct Options {
     /// Name of the holder
     #[arg(value_name = "NAME")]
@@ -34,6 +35,7 @@ pub struct Options {
 
 /// Snapshots that a holder gets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+#[non_exhaustive]
 pub enum Exports {
     /// Every export of this home, also the earlier ones
     All,

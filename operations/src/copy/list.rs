@@ -9,6 +9,7 @@ use crate::{Error, Session};
 
 /// Holder, with the number of its copies.
 #[derive(Debug, Serialize)]
+#[non_exhaustive]
 pub struct Holder {
     pub name: String,
     pub address: String,

@@ -34,6 +34,7 @@ pub use snapshot::name::Name;
 /// Snapshots to copy, and their holders.
 #[derive(Clone, Debug, Default, clap::Args, serde::Deserialize)]
 #[serde(default, rename_all = "kebab-case")]
+#[non_exhaustive]
 pub struct Options {
     /// Snapshot: a CID, its start, a tag, or `latest` (see `souverain list --help`)
     #[arg(value_name = "CID", required = true)]
@@ -47,6 +48,7 @@ pub struct Options {
 
 /// Result that is known while the work goes on.
 #[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
 pub enum Event<'a> {
     Copied(&'a Copied),
     Checked(&'a test::Checked),
@@ -58,6 +60,7 @@ type OnEvent<'a> = &'a mut dyn FnMut(Event<'_>) -> Result<(), Error>;
 
 /// Complete copy of a snapshot.
 #[derive(Debug, Serialize)]
+#[non_exhaustive]
 pub struct Copied {
     pub cid: String,
     pub holder: String,

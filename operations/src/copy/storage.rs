@@ -8,6 +8,7 @@ use crate::{Error, Session, input::secrets};
 
 /// Access to a directory, a bucket, Kubo or a cluster.
 #[derive(Clone, Debug, Default, clap::Args)]
+#[non_exhaustive]
 pub struct StorageOptions {
     /// Read the credentials from this file of mode 0600; for a bucket, lines such as AWS_ACCESS_KEY_ID=… [default: the environment]
     #[arg(long, value_name = "FILE")]

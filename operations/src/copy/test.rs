@@ -9,6 +9,7 @@ use crate::{Error, Session};
 
 /// Holders to check.
 #[derive(Clone, Debug, Default, clap::Args)]
+#[non_exhaustive]
 pub struct Options {
     /// Holders to check [default: all]
     #[arg(value_name = "NAME")]
@@ -20,6 +21,7 @@ pub struct Options {
 
 /// Result of the check of one holder.
 #[derive(Debug, Serialize)]
+#[non_exhaustive]
 pub struct Checked {
     pub holder: String,
     pub intact: usize,
@@ -28,6 +30,7 @@ pub struct Checked {
 
 /// Copy that failed a check.
 #[derive(Debug, Serialize)]
+#[non_exhaustive]
 pub struct Failed {
     pub cid: String,
     pub reason: String,

@@ -18,6 +18,7 @@ use store::StoreError;
 use crate::migrate::MigrateError;
 
 #[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
 pub enum DrillError {
     #[error("cannot block {name:?}: it is no holder, peer, place or operator that this home knows")]
     UnknownProvider { name: String },

@@ -40,6 +40,7 @@ pub(super) struct Location {
 
 /// Result of the comparison of one source.
 #[derive(Debug)]
+#[non_exhaustive]
 pub struct LiveReport {
     pub source: String,
     /// Path or URL, without secrets.
@@ -50,6 +51,7 @@ pub struct LiveReport {
 
 /// Differences in one table or file tree.
 #[derive(Debug, Default)]
+#[non_exhaustive]
 pub struct StreamDrift {
     pub stream: String,
     pub counts: Drift,

@@ -52,6 +52,7 @@ pub use tlog::statement::{
 
 /// Result of a drill. It comes before the error of a drill that failed.
 #[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
 pub enum Event<'a> {
     /// This earlier drill satisfies [`Options::every`].
     NotDue(&'a Drill),
@@ -59,6 +60,7 @@ pub enum Event<'a> {
 }
 
 #[derive(Debug)]
+#[non_exhaustive]
 pub struct Report {
     pub drill: Drill,
     /// Differences from the live sources.

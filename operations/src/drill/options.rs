@@ -26,6 +26,7 @@ const CAPSULE_SIZE_MAX: usize = 16 << 20;
 
 #[derive(Clone, Debug, clap::Args, serde::Deserialize)]
 #[serde(default = "Options::of_latest", rename_all = "kebab-case")]
+#[non_exhaustive]
 pub struct Options {
     /// Full CID of the snapshot, or its name if this home lists it
     #[arg(value_name = "CID")]

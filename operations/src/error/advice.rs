@@ -8,6 +8,7 @@ pub const OTHER_COPY: &str = "`souverain verify --all --repair` repairs a home f
 
 /// Kind of an error. It decides the exit code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub enum ErrorKind {
     Failed,
     /// A failure because the home has reached its quota.

@@ -18,6 +18,7 @@ use crate::{
 #[derive(Clone, Debug, Default, clap::Args, serde::Deserialize)]
 #[command(next_help_heading = "CSV files")]
 #[serde(default, rename_all = "kebab-case")]
+#[non_exhaustive]
 pub struct DialectOptions {
     /// Split values at this sign, such as ';' or tab [default: detected]
     #[arg(long, value_name = "SIGN")]
@@ -52,6 +53,7 @@ pub struct DialectOptions {
 
 /// Dialect in which a CSV file is read.
 #[derive(Debug)]
+#[non_exhaustive]
 pub struct DetectedDialect {
     pub path: PathBuf,
     pub dialect: Dialect,

@@ -13,6 +13,7 @@ use crate::{
 
 #[derive(Clone, Debug, Default, clap::Args, serde::Deserialize)]
 #[serde(default, rename_all = "kebab-case")]
+#[non_exhaustive]
 pub struct EncryptionOptions {
     /// Also encrypt to this recipient: age1…, the name of a peer, an SSH public key, a recipient of an age plugin, or a file with recipients; can be repeated
     #[arg(long, value_name = "RECIPIENT")]
@@ -37,6 +38,7 @@ pub struct EncryptionOptions {
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum, serde::Deserialize)]
 #[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
 pub enum KeyMode {
     /// In the snapshot, encrypted: a CID and an identity are enough to restore
     #[default]

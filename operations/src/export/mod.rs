@@ -46,6 +46,7 @@ pub use snapshot::export::ExportReport;
 
 /// Result that is known before [`run`] returns.
 #[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
 pub enum Event<'a> {
     /// A CSV file is read in another dialect than the default.
     Dialect(&'a DetectedDialect),
@@ -90,6 +91,7 @@ pub fn draft(session: &Session, options: &Options) -> Result<String, Error> {
 
 /// Time at which the sizes of the sources become those that later exports are compared with.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub enum SizeUpdate {
     /// At the end of the export, unless it warns of a source that is much smaller.
     Now,

@@ -11,6 +11,7 @@ use crate::{Error, Session, input::PurgeAge, settings::text, text::Printable};
 
 #[derive(Clone, Copy, Debug, Default, clap::Args, serde::Deserialize)]
 #[serde(default, rename_all = "kebab-case")]
+#[non_exhaustive]
 pub struct OneTimeOptions {
     /// Encrypt parts of old data again so that rows and files deleted this long ago, such as 30d, are not in the snapshot; with `now`, none are [default: after 180 to 360 days]
     #[arg(long, value_name = "AGE|now")]

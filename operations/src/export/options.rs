@@ -16,6 +16,7 @@ const COMMIT_EVERY_MIB: u64 = 64;
 
 #[derive(Clone, Debug, clap::Args, serde::Deserialize)]
 #[serde(default, rename_all = "kebab-case")]
+#[non_exhaustive]
 pub struct Options {
     /// Directories, files and databases to export
     #[arg(value_name = "SOURCE", required_unless_present = "from")]

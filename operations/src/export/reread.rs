@@ -10,6 +10,7 @@ use crate::{Error, input::Age, settings::text};
 
 #[derive(Clone, Copy, Debug, Default, clap::Args, serde::Deserialize)]
 #[serde(default, rename_all = "kebab-case")]
+#[non_exhaustive]
 pub struct RereadOptions {
     /// Read all files if the last export that did so is older than this, such as 30d
     #[arg(long, value_name = "AGE")]

@@ -15,6 +15,7 @@ use crate::{
 #[derive(Clone, Debug, Default, clap::Args, serde::Deserialize)]
 #[command(group(clap::ArgGroup::new("any_tenant").multiple(true)))]
 #[serde(default, rename_all = "kebab-case")]
+#[non_exhaustive]
 pub struct RowOptions {
     /// Select the rows of one tenant, such as tenant_id=42 or tenants.id=42, with their children and the parents that they need
     #[arg(long, value_name = "COLUMN=VALUE", group = "any_tenant")]
@@ -36,6 +37,7 @@ pub struct RowOptions {
 
 #[derive(Clone, Copy, Debug, clap::ValueEnum, serde::Deserialize)]
 #[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
 pub enum ForeignRowsAction {
     /// Name the rows, and fail
     Refuse,

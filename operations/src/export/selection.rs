@@ -30,6 +30,7 @@ const WINDOWS_PATH: &str =
 #[derive(Clone, Debug, Default, clap::Args, serde::Deserialize)]
 #[command(next_help_heading = "Selection")]
 #[serde(default, rename_all = "kebab-case")]
+#[non_exhaustive]
 pub struct Selection {
     /// Leave out files that match this pattern, as in .gitignore, or a path that begins with the source; can be repeated
     #[arg(long, value_name = "PATTERN")]

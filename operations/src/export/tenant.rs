@@ -23,6 +23,7 @@ use crate::{
 #[derive(Clone, Debug, Default, clap::Args, serde::Deserialize)]
 #[command(next_help_heading = "One tenant")]
 #[serde(default, rename_all = "kebab-case")]
+#[non_exhaustive]
 pub struct TenantOptions {
     #[command(flatten)]
     pub rows: RowOptions,

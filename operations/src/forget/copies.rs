@@ -17,6 +17,7 @@ use crate::{
 
 /// Copy of a snapshot outside the home.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[non_exhaustive]
 pub struct OutsideCopy {
     #[serde(rename = "cid", serialize_with = "as_text")]
     pub root: Cid,

@@ -8,6 +8,7 @@ use crate::text::{SourceLabels, as_text, as_texts};
 
 /// A snapshot, with the reasons to keep it. It is forgotten if there are none.
 #[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
 pub struct Decision {
     #[serde(serialize_with = "as_text")]
     pub cid: Cid,

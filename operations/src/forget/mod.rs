@@ -34,6 +34,7 @@ use self::{erase::Erasure, pins::Pins};
 use crate::{Error, Session, copy, erased_keys, prune, share, text::snapshots};
 
 #[derive(Clone, Copy)]
+#[non_exhaustive]
 pub enum Event<'a> {
     /// The fate of each snapshot that was named, or that the rules cover.
     Decisions(&'a [Decision]),

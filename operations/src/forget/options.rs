@@ -14,6 +14,7 @@ const PREFIX_LEN_MIN: usize = 15;
 
 #[derive(Clone, Debug, Default, clap::Args, serde::Deserialize)]
 #[serde(default, rename_all = "kebab-case")]
+#[non_exhaustive]
 pub struct Options {
     /// Snapshot to forget: its CID, at least the first 15 characters, or a tag that no other snapshot has
     #[arg(value_name = "CID", conflicts_with = "RuleOptions", value_parser = parse_snapshot)]

@@ -24,6 +24,7 @@ pub(super) struct Pins {
 }
 
 #[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
 pub struct Unpinned {
     #[serde(serialize_with = "as_text")]
     pub cid: Cid,

@@ -21,6 +21,7 @@ const NAMED_TAGS_MAX: usize = 10;
 #[derive(Clone, Debug, Default, clap::Args, serde::Deserialize)]
 #[command(next_help_heading = "Rules")]
 #[serde(default, rename_all = "kebab-case")]
+#[non_exhaustive]
 pub struct RuleOptions {
     /// Keep the last N snapshots
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]

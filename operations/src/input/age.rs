@@ -9,6 +9,7 @@ use jiff::Span;
 pub struct Age(pub Span);
 
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
 pub enum AgeError {
     #[error("the unit is missing: write `{0}d` for days")]
     NoUnit(String),

@@ -12,6 +12,7 @@ use crate::{Error, Reporter};
 
 #[derive(Clone, Debug, Default, clap::Args, serde::Deserialize)]
 #[serde(default, rename_all = "kebab-case")]
+#[non_exhaustive]
 pub struct KeyOptions {
     /// Decrypt with the identities in this file, in addition to the home's own; can be repeated
     #[arg(long = "identity", short = 'i', value_name = "FILE")]

@@ -6,6 +6,7 @@ use snapshot::name::Name;
 
 /// A peer id, an address or a key; or the name of the peer that has it.
 #[derive(Clone, Debug)]
+#[non_exhaustive]
 pub enum OrName<T> {
     Value(T),
     Name(Name),

@@ -4,6 +4,7 @@ use std::{fmt, str::FromStr};
 
 /// Percentage up to 100%. Above 0%, unless it was parsed with [`Percentage::parse_or_zero`].
 #[derive(Clone, Copy, Debug, PartialEq)]
+#[non_exhaustive]
 pub struct Percentage {
     /// At most 1.
     pub fraction: f64,

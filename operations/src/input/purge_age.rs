@@ -12,6 +12,7 @@ use super::age::{Age, AgeError};
 pub struct PurgeAge(pub PurgeDeleted);
 
 #[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
 pub enum PurgeAgeError {
     #[error(transparent)]
     Unit(AgeError),

@@ -7,6 +7,7 @@ use jiff::{Timestamp, civil::Date, tz::TimeZone};
 use super::{Age, age::AgeError};
 
 #[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
 pub enum Since {
     /// Midnight of this day.
     Date(Date),
@@ -25,6 +26,7 @@ impl Since {
 }
 
 #[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
 pub enum SinceError {
     #[error("not a date in the order year, month, day, such as 2026-05-16")]
     Date,

@@ -25,6 +25,7 @@ const LATEST: &str = "latest";
 
 /// Name of a snapshot in this home.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub enum SnapshotRef {
     Cid(Cid),
     /// `latest`, `latest:SOURCE` or `latest~N`.
@@ -174,6 +175,7 @@ fn latest(store: &Store, source: Option<&str>, skipped: usize) -> Result<Option<
 }
 
 #[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
 pub enum SnapshotRefError {
     #[error(
         "neither a CID, the first {PREFIX_LEN_MIN} or more characters of one, a tag nor `latest`"
@@ -267,6 +269,7 @@ pub struct SnapshotInput {
 
 /// The meaning of a [`SnapshotInput`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub enum Located<'a> {
     Snapshot(&'a SnapshotRef),
     /// The file may not exist.

@@ -11,6 +11,7 @@ use crate::{Error, Session, settings::text};
 
 #[derive(Clone, Debug, clap::Args, serde::Deserialize)]
 #[serde(default, rename_all = "kebab-case")]
+#[non_exhaustive]
 pub struct Options {
     #[command(flatten)]
     pub log: LogOption,
@@ -35,6 +36,7 @@ impl Default for Options {
 
 /// CAR file with the entries `from` to `to`, both included.
 #[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
 pub struct Archive {
     pub path: String,
     pub cid: String,
@@ -57,6 +59,7 @@ pub struct Planned<'a> {
 }
 
 #[derive(Clone, Debug, Default)]
+#[non_exhaustive]
 pub struct Report {
     pub archives: Vec<Archive>,
     /// Bytes that were freed in the log file.

@@ -11,6 +11,7 @@ use super::log_option::LogOption;
 use crate::{Error, Session, input::KeyOptions, output_file::OutputFile};
 
 #[derive(Clone, Debug, clap::Args)]
+#[non_exhaustive]
 pub struct Options {
     /// File to create
     #[arg(value_name = "FILE")]
@@ -39,8 +40,25 @@ pub struct Options {
     pub keys: KeyOptions,
 }
 
+impl Options {
+    pub fn new(file: impl Into<PathBuf>) -> Self {
+        Self {
+            file: file.into(),
+            log: LogOption::default(),
+            from: 0,
+            to: None,
+            disclose: Vec::new(),
+            details: false,
+            policy: None,
+            fork: Vec::new(),
+            keys: KeyOptions::default(),
+        }
+    }
+}
+
 /// Bundle with the entries `from` to `to` of a log of `size` entries, and the number of its encrypted details.
 #[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
 pub struct Report {
     pub path: String,
     pub origin: String,

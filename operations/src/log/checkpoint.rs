@@ -6,6 +6,7 @@ use super::LogOption;
 use crate::{Error, Session};
 
 #[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
 pub struct Checkpoint {
     pub origin: String,
     /// Number of entries.

@@ -20,6 +20,7 @@ const REFUSED: &str = "ask the operator of the witness which key it has for this
 
 /// Answer of one witness.
 #[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
 pub struct Answer {
     pub witness: String,
     pub vkey: String,
@@ -31,6 +32,7 @@ pub struct Answer {
 
 /// Checkpoint of `size` entries, with the number of witnesses that cosigned it.
 #[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
 pub struct Report {
     pub origin: String,
     pub size: u64,

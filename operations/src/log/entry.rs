@@ -14,6 +14,7 @@ use crate::Error;
 pub type OnEntry<'a> = &'a mut dyn FnMut(&Entry<'_>) -> Result<(), Error>;
 
 #[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
 pub struct Entry<'a> {
     pub seq: u64,
     pub cid: String,

@@ -11,6 +11,7 @@ use crate::{Error, Session};
 
 /// Copy of a log, with the number of its fork proofs, which are kept.
 #[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
 pub struct Report {
     pub origin: String,
     pub entries: Option<u64>,

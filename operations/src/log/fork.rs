@@ -13,6 +13,7 @@ use crate::{
 
 /// Fork proof in the home. It accuses the log itself, or else a former key or a witness.
 #[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
 pub struct StoredFork {
     pub origin: String,
     pub kind: &'static str,
@@ -22,6 +23,7 @@ pub struct StoredFork {
 
 /// Verified fork proof. Unless it is `vouched`, nothing confirms that its signers speak for the log.
 #[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
 pub struct ProvenFork {
     pub origin: String,
     pub kind: &'static str,

@@ -9,6 +9,7 @@ use super::LogOption;
 use crate::{Error, Session, input::secrets};
 
 #[derive(Clone, Debug, clap::Args)]
+#[non_exhaustive]
 pub struct RecoverOptions {
     /// Revoke all entries from this number on; pass the number of the next entry to revoke none
     #[arg(long, value_name = "N")]
@@ -18,8 +19,18 @@ pub struct RecoverOptions {
     pub recovery_file: Option<PathBuf>,
 }
 
+impl RecoverOptions {
+    pub fn new(from: u64) -> Self {
+        Self {
+            from,
+            recovery_file: None,
+        }
+    }
+}
+
 /// Public key that verifies a log.
 #[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
 pub struct CurrentKey {
     pub origin: String,
     pub vkey: String,
@@ -27,6 +38,7 @@ pub struct CurrentKey {
 
 /// New public key of the own log, and the entry that announces it.
 #[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
 pub struct NewKey {
     pub vkey: String,
     pub seq: u64,

@@ -9,6 +9,7 @@ use crate::{Error, Session};
 
 /// Choice of a log in the home.
 #[derive(Clone, Debug, Default, clap::Args, serde::Deserialize)]
+#[non_exhaustive]
 pub struct LogOption {
     /// Use the log of another node that this home follows, by its name or origin [default: this home's own log]
     #[arg(long, value_name = "ORIGIN")]

@@ -9,6 +9,7 @@ use tlog::OwnPolicy;
 use crate::{Error, Session};
 
 #[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
 pub struct Policy {
     /// Text in the format c2sp.org/tlog-policy.
     pub policy: String,
@@ -16,6 +17,7 @@ pub struct Policy {
 }
 
 #[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
 pub struct Witness {
     pub witness: String,
     pub vkey: String,

@@ -9,6 +9,7 @@ use crate::{Error, Session, input::SnapshotRef, output_file::OutputFile, setting
 
 #[derive(Clone, Debug, clap::Args, serde::Deserialize)]
 #[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
 pub struct Options {
     /// Number of the entry, or a snapshot for the latest entry about it
     #[arg(value_name = "CID|SEQ")]
@@ -25,8 +26,20 @@ pub struct Options {
     pub log: LogOption,
 }
 
+impl Options {
+    pub fn new(entry: EntryRef) -> Self {
+        Self {
+            entry,
+            action: None,
+            output: None,
+            log: LogOption::default(),
+        }
+    }
+}
+
 /// Entry of a log: by its number, or the latest one about a snapshot.
 #[derive(Clone, Debug)]
+#[non_exhaustive]
 pub enum EntryRef {
     Number(u64),
     Snapshot(SnapshotRef),
@@ -44,6 +57,7 @@ impl std::str::FromStr for EntryRef {
 }
 
 #[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
 pub struct Report {
     pub seq: u64,
     pub path: Option<String>,

@@ -9,6 +9,7 @@ use crate::{Error, Session};
 
 /// Published folder. `size` is the number of its entries.
 #[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
 pub struct Report {
     pub cid: String,
     pub size: u64,

@@ -18,6 +18,7 @@ const BATCH_LEN: u64 = 256;
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 #[derive(Clone, Debug, Default, clap::Args)]
+#[non_exhaustive]
 pub struct Options {
     /// Proof or bundle to print instead of a log
     #[arg(value_name = "FILE", conflicts_with_all = ["origin", "action", "outcome", "about", "from", "to", "follow"])]

@@ -47,6 +47,7 @@ pub(crate) use self::{
 };
 
 #[derive(Clone, Debug, clap::Args)]
+#[non_exhaustive]
 pub struct Options {
     /// Full CID of the snapshot, or its name if this home lists it
     #[arg(value_name = "CID")]
@@ -85,6 +86,7 @@ pub struct Options {
 }
 
 #[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
 pub enum Event<'a> {
     /// The targets are checked, and still unchanged. An error cancels the migration, and a dry run ends here.
     Planned(&'a Preview),
@@ -94,6 +96,7 @@ pub enum Event<'a> {
 }
 
 #[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
 pub struct Report {
     pub cid: String,
     /// True if data and schemas in the targets equal the snapshot.

@@ -22,6 +22,7 @@ use crate::{
 
 /// Error of a migration.
 #[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
 pub enum MigrateError {
     #[error(transparent)]
     Pull(#[from] PullerError),

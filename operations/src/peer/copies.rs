@@ -15,6 +15,7 @@ use crate::{Error, Session};
 
 /// Held copies to delete.
 #[derive(Clone, Debug, clap::Args)]
+#[non_exhaustive]
 pub struct DropOptions {
     /// Name or peer id of the owner
     #[arg(value_name = "PEER")]
@@ -24,8 +25,18 @@ pub struct DropOptions {
     pub snapshots: Vec<Cid>,
 }
 
+impl DropOptions {
+    pub fn new(owner: impl Into<String>) -> Self {
+        Self {
+            owner: owner.into(),
+            snapshots: Vec::new(),
+        }
+    }
+}
+
 /// Copy that this node holds for another.
 #[derive(Debug, Serialize)]
+#[non_exhaustive]
 pub struct Held {
     pub owner: String,
     pub cid: String,
@@ -47,6 +58,7 @@ pub struct PlannedDrop<'a> {
 
 /// Result of a deletion.
 #[derive(Debug, Serialize)]
+#[non_exhaustive]
 pub struct Dropped {
     pub snapshots: usize,
     /// Size of the freed space.

@@ -22,6 +22,7 @@ const KEEP_DAYS_DEFAULT: i64 = 30;
 
 /// Terms on which this node holds copies for a member.
 #[derive(Clone, Debug, Default, clap::Args)]
+#[non_exhaustive]
 pub struct HoldOptions {
     /// Hold copies of the node's snapshots up to this size, such as 200GiB; 0 takes no new copies, and deletes none
     #[arg(long, value_name = "SIZE", value_parser = parse_quota)]
@@ -36,6 +37,7 @@ pub struct HoldOptions {
 
 /// Quota of an owner, and its use.
 #[derive(Debug, Serialize)]
+#[non_exhaustive]
 pub struct Hold {
     pub snapshots: Option<usize>,
     pub used_bytes: Option<u64>,

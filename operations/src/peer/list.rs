@@ -13,6 +13,7 @@ use crate::{Error, Session};
 
 /// Member of the federation, as this home knows it.
 #[derive(Debug, Serialize)]
+#[non_exhaustive]
 pub struct Peer {
     pub name: Option<String>,
     pub peer: String,

@@ -25,6 +25,7 @@ pub use self::{
 
 /// Contents of an invite.
 #[derive(Clone, Debug, Default, clap::Args)]
+#[non_exhaustive]
 pub struct InviteOptions {
     /// Include this address of the node; can be repeated [default: the addresses of the running agent]
     #[arg(long, value_name = "MULTIADDR", value_parser = listen_address)]
@@ -33,6 +34,7 @@ pub struct InviteOptions {
 
 /// Node to add to the federation.
 #[derive(Clone, Debug, Default, clap::Args)]
+#[non_exhaustive]
 pub struct AddOptions {
     /// Invite that `souverain peer invite` printed on the other node
     #[arg(value_name = "INVITE", required = true)]
@@ -49,6 +51,7 @@ pub struct AddOptions {
 
 /// Role of a member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+#[non_exhaustive]
 pub enum RoleChoice {
     /// Records its operations in its log, as every member does
     Tenant,

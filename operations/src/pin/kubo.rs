@@ -20,6 +20,7 @@ const FORM: &str =
 /// Options of commands that can use a Kubo node.
 #[derive(Clone, Debug, clap::Args, serde::Deserialize)]
 #[serde(default, rename_all = "kebab-case")]
+#[non_exhaustive]
 pub struct KuboOptions {
     /// Use only this home (embedded), or also a Kubo node, by the URL, multiaddr or unix:PATH of its RPC API
     // Parsed later: clap prints values that it rejects, and this one can contain a password.

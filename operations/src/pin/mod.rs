@@ -21,6 +21,7 @@ pub use holders::pinning::{PinStatus, ServiceName};
 /// Snapshot to pin, and the places for it.
 #[derive(Clone, Debug, clap::Args, serde::Deserialize)]
 #[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
 pub struct Options {
     /// Snapshot: a CID, its start, a tag, or `latest` (see `souverain list --help`)
     #[arg(value_name = "CID")]
@@ -34,8 +35,19 @@ pub struct Options {
     pub service: ServiceOptions,
 }
 
+impl Options {
+    pub fn new(snapshot: SnapshotRef) -> Self {
+        Self {
+            snapshot,
+            backend: KuboOptions::default(),
+            service: ServiceOptions::default(),
+        }
+    }
+}
+
 /// Kubo node or pinning service.
 #[derive(Clone, Debug, Default, clap::Args)]
+#[non_exhaustive]
 pub struct Location {
     #[command(flatten)]
     pub backend: KuboOptions,
@@ -57,6 +69,7 @@ type OnEvent<'a> = &'a mut dyn FnMut(Event<'_>) -> Result<(), Error>;
 
 /// New or existing pin in Kubo.
 #[derive(Debug, Serialize)]
+#[non_exhaustive]
 pub struct Pinned {
     pub cid: String,
     pub backend: String,

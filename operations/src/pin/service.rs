@@ -24,6 +24,7 @@ const SERVICE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Pinning service to add.
 #[derive(Clone, Debug, clap::Args)]
+#[non_exhaustive]
 pub struct AddOptions {
     /// Name for the service: lower-case letters, digits, - and _
     #[arg(value_name = "NAME")]
@@ -36,9 +37,20 @@ pub struct AddOptions {
     pub token_file: PathBuf,
 }
 
+impl AddOptions {
+    pub fn new(name: ServiceName, url: impl Into<String>, token_file: impl Into<PathBuf>) -> Self {
+        Self {
+            name,
+            url: url.into(),
+            token_file: token_file.into(),
+        }
+    }
+}
+
 /// Options of commands that can use a pinning service.
 #[derive(Clone, Debug, Default, clap::Args, serde::Deserialize)]
 #[serde(default, rename_all = "kebab-case")]
+#[non_exhaustive]
 pub struct ServiceOptions {
     /// Ask this pinning service to store a copy of the snapshot (see `souverain pin service`)
     #[arg(long, value_name = "NAME")]
@@ -53,6 +65,7 @@ pub struct ServiceOptions {
 
 /// Pinning service that a home knows.
 #[derive(Debug, Serialize)]
+#[non_exhaustive]
 pub struct Service {
     pub name: String,
     pub url: String,
@@ -61,6 +74,7 @@ pub struct Service {
 
 /// Request for a pin, as the service reports it.
 #[derive(Debug, Serialize)]
+#[non_exhaustive]
 pub struct Request {
     pub cid: String,
     pub service: String,

@@ -22,6 +22,7 @@ pub struct Schedule {
 }
 
 #[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
 pub enum ScheduleError {
     #[error("the schedule is invalid: {0}")]
     Invalid(String),

@@ -18,6 +18,7 @@ use crate::{
 
 /// Line of `plans.toml`.
 #[derive(Clone, Debug)]
+#[non_exhaustive]
 pub struct Setting {
     /// `None` for a key of the plan itself.
     pub stage: Option<Stage>,

@@ -17,6 +17,7 @@ use crate::{
 
 /// Use case that a run executes if the plan has a table with its name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
 pub enum Stage {
     Export,
     Verify,

@@ -21,6 +21,7 @@ pub(super) const RESULTS: [&str; 2] = ["json", "dialects"];
 
 /// Result of the last run of a plan.
 #[derive(Clone, Debug, Serialize, Deserialize)]
+#[non_exhaustive]
 pub struct LastRun {
     /// RFC 3339 in UTC.
     pub time: String,

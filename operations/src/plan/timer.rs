@@ -19,6 +19,7 @@ const MARK: &str = "# Written by `souverain plan timer` for the home ";
 
 /// Plan, and what to do with its timer.
 #[derive(Clone, Debug, clap::Args)]
+#[non_exhaustive]
 pub struct Options {
     /// Name of the plan
     #[arg(value_name = "NAME")]
@@ -35,6 +36,18 @@ pub struct Options {
     /// Stop and delete the timer of the plan
     #[arg(long, conflicts_with_all = ["at", "cron"])]
     pub remove: bool,
+}
+
+impl Options {
+    pub fn new(name: impl Into<String>) -> Self {
+        Self {
+            name: name.into(),
+            at: None,
+            cron: false,
+            dry_run: false,
+            remove: false,
+        }
+    }
 }
 
 fn parse_time(text: &str) -> Result<Time, &'static str> {

@@ -19,6 +19,7 @@ use crate::{
 };
 
 #[derive(Clone, Debug, Default, clap::Args)]
+#[non_exhaustive]
 pub struct AddOptions {
     #[command(flatten)]
     pub change: ChangeOptions,
@@ -28,6 +29,7 @@ pub struct AddOptions {
 }
 
 #[derive(Clone, Debug, Default, clap::Args)]
+#[non_exhaustive]
 pub struct ChangeOptions {
     /// Snapshot: a CID, its start, a tag, or `latest` (see `souverain list --help`)
     #[arg(value_name = "CID", required_unless_present = "all")]
@@ -44,6 +46,7 @@ pub struct ChangeOptions {
 
 /// Recipient of a snapshot. If another home exported the snapshot, only the type is known.
 #[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
 pub struct Recipient {
     pub recipient: Option<String>,
     /// Type of the age stanza, such as `X25519` or `scrypt`.
@@ -51,6 +54,7 @@ pub struct Recipient {
 }
 
 #[derive(Clone, Copy, Debug, Serialize)]
+#[non_exhaustive]
 pub struct Changed {
     /// The same as before if the snapshot is erasable.
     #[serde(serialize_with = "as_text")]
@@ -60,6 +64,7 @@ pub struct Changed {
 }
 
 #[derive(Clone, Copy)]
+#[non_exhaustive]
 pub enum Event<'a> {
     Changed(Changed),
     /// A change of all snapshots forgets their old versions.

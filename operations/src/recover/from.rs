@@ -17,6 +17,7 @@ use crate::{
 };
 
 #[derive(Clone, Debug, Default, clap::Args)]
+#[non_exhaustive]
 pub struct FromOptions {
     /// Holder with the copies: a directory, s3://BUCKET/PREFIX, gs://…, az://…, or the invite or the address (…/p2p/PEER) of a peer
     // Parsed later: clap prints values that it rejects, and this one can contain a password.

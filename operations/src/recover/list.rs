@@ -10,6 +10,7 @@ use super::{Event, OnEvent, Options};
 use crate::{Error, Session, text::snapshots};
 
 #[derive(Debug, Serialize)]
+#[non_exhaustive]
 pub struct Snapshot<'a> {
     pub cid: String,
     pub created: String,
@@ -26,6 +27,7 @@ pub struct Snapshot<'a> {
 }
 
 #[derive(Debug, Serialize)]
+#[non_exhaustive]
 pub struct Unreadable<'a> {
     pub other_recipients: usize,
     pub erasable: usize,
@@ -34,6 +36,7 @@ pub struct Unreadable<'a> {
 }
 
 #[derive(Debug, Serialize)]
+#[non_exhaustive]
 pub struct SkippedFile<'a> {
     pub file: &'a str,
     pub reason: &'a str,

@@ -31,6 +31,7 @@ const OTHER_HOLDER: &str =
     "run the same command with `--from` another holder, which then sends only what is missing";
 
 #[derive(Clone, Debug, Default, clap::Args)]
+#[non_exhaustive]
 pub struct Options {
     /// Snapshot to restore: a CID, a tag, `latest:SOURCE`, … [default: latest]
     #[arg(value_name = "CID", requires = "into")]
@@ -53,6 +54,7 @@ pub struct Options {
 }
 
 #[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
 pub enum Event<'a> {
     /// The copies that cannot be recovered. This comes first, also if there are none.
     Unreadable(&'a Unreadable<'a>),

@@ -25,6 +25,7 @@ use super::{Event, Found, OTHER_HOLDER, OnEvent, list};
 use crate::{Error, Session, input::secrets, peer, text::snapshots};
 
 #[derive(Clone, Debug, Default, clap::Args)]
+#[non_exhaustive]
 pub struct NewHomeOptions {
     /// Create a home with all snapshots, which takes over the copies of the lost one
     #[arg(long)]
@@ -44,6 +45,7 @@ pub struct NewHomeOptions {
 }
 
 #[derive(Debug, Serialize)]
+#[non_exhaustive]
 pub struct RecoveredHome<'a> {
     pub home: String,
     pub peer: String,

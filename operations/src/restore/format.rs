@@ -3,6 +3,7 @@
 use snapshot::target::TableFormat;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+#[non_exhaustive]
 pub enum Format {
     /// Comma-separated values, with the names of the columns in the first line
     Csv,

@@ -89,6 +89,7 @@ self_cell::self_cell!(
 );
 
 #[derive(Clone, Debug)]
+#[non_exhaustive]
 pub struct Report {
     pub sources: Vec<SourceReport>,
 }

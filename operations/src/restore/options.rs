@@ -16,6 +16,7 @@ use crate::{
 };
 
 #[derive(Clone, Debug, clap::Args)]
+#[non_exhaustive]
 pub struct Options {
     /// Snapshot (see `souverain list --help`), or a CAR file
     #[arg(value_name = "CID|FILE.car")]
@@ -29,6 +30,7 @@ pub struct Options {
 
 /// The data to restore, and the way to write it.
 #[derive(Clone, Debug, Default, clap::Args)]
+#[non_exhaustive]
 pub struct Settings {
     /// Restore only this stream, a table or a file tree (see `souverain show`); can be repeated
     #[arg(long = "stream", value_name = "NAME")]

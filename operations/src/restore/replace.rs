@@ -17,6 +17,7 @@ use crate::{
 };
 
 #[derive(Clone, Debug, Default, clap::Args)]
+#[non_exhaustive]
 pub struct ReplaceOptions {
     /// Replace the target, and delete everything in it
     #[arg(long)]

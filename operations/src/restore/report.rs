@@ -9,6 +9,7 @@ use crate::{Error, Session, text::Printable};
 
 /// The data that a restore would write and delete.
 #[derive(Clone, Debug)]
+#[non_exhaustive]
 pub struct Preview {
     pub streams: Vec<PlannedStream>,
     pub deletions: Vec<Deletion>,
@@ -18,6 +19,7 @@ pub struct Preview {
 }
 
 #[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
 pub struct PlannedStream {
     pub source: String,
     /// Path or URL, without secrets.
@@ -30,6 +32,7 @@ pub struct PlannedStream {
 
 /// Result for one stream.
 #[derive(Clone, Copy, Debug, Serialize)]
+#[non_exhaustive]
 pub struct Restored<'a> {
     pub source: &'a str,
     /// Path or URL, without secrets.

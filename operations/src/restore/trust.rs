@@ -11,6 +11,7 @@ use super::gaps::refuse_only_copies;
 use crate::{Error, Session};
 
 #[derive(Clone, Debug, Default, clap::Args)]
+#[non_exhaustive]
 pub struct TrustOptions {
     /// Trust a snapshot of others: allow PostgreSQL roles that can run programs, SQLite databases of any size, and setuid programs
     #[arg(long)]

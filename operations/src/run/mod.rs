@@ -1,4 +1,4 @@
-//! Executes a [plan](crate::plan): exports, verifies, copies the snapshot, drills, and forgets old snapshots.
+//! Executes a [`plan`]: exports, verifies, copies the snapshot, drills, and forgets old snapshots.
 //!
 //! Each stage calls its use case, which has its own entry in the log. After a stage that fails, or a warning that the plan does
 //! not accept, the run keeps all old snapshots and the old CAR file.
@@ -34,6 +34,7 @@ pub use self::report::{Event, FinishedStage, Report};
 
 #[derive(Clone, Debug, Default, clap::Args, serde::Deserialize)]
 #[serde(default, rename_all = "kebab-case")]
+#[non_exhaustive]
 pub struct Options {
     /// Name of the plan
     #[arg(value_name = "PLAN")]

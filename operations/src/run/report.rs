@@ -8,6 +8,7 @@ use crate::{car, copy, drill, export, forget, pin, verify};
 
 /// Result of a stage, or of the whole run.
 #[derive(Clone, Copy)]
+#[non_exhaustive]
 pub enum Event<'a> {
     Export(export::Event<'a>),
     Verify(verify::Event<'a>),
@@ -21,6 +22,7 @@ pub enum Event<'a> {
 }
 
 #[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
 pub struct Report {
     pub plan: String,
     pub ok: bool,
@@ -32,6 +34,7 @@ pub struct Report {
 }
 
 #[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
 pub struct FinishedStage {
     pub stage: &'static str,
     pub ok: bool,

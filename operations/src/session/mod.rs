@@ -69,6 +69,7 @@ pub struct Session {
 
 /// Settings of a session.
 #[derive(Clone, Debug, Default)]
+#[non_exhaustive]
 pub struct SessionOptions {
     /// Directory of the home. Without it, everything fails that looks for a home.
     pub home: Option<PathBuf>,

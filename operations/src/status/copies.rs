@@ -30,6 +30,7 @@ pub(super) struct Copies {
 
 /// Copy of a snapshot at one holder.
 #[derive(Debug)]
+#[non_exhaustive]
 pub struct HeldCopy {
     pub holder: Name,
     pub state: CopyState,

@@ -10,6 +10,7 @@ use crate::{Error, peer::Hold};
 
 /// Copies that this node holds for one owner.
 #[derive(Serialize)]
+#[non_exhaustive]
 pub struct Held {
     pub owner: String,
     pub peer: String,
@@ -25,6 +26,7 @@ pub struct Held {
 
 /// Account whose owner is unknown.
 #[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
 pub struct Unreadable {
     pub ok: bool,
     pub damage: String,

@@ -11,6 +11,7 @@ use super::{PersonOptions, Search, Who, log_requests, rows, warn_of_all, warn_of
 use crate::{Error, Session, input::KeyOptions};
 
 #[derive(Clone, Debug)]
+#[non_exhaustive]
 pub struct Options {
     pub person: PersonOptions,
     pub dry_run: bool,
@@ -29,6 +30,7 @@ impl Options {
 
 /// Numbers of rows, files and views that an erasure has changed or kept.
 #[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
 pub struct Report {
     pub deleted: u64,
     pub overwritten: u64,
@@ -43,6 +45,7 @@ pub struct Report {
 }
 
 #[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
 pub enum Event<'a> {
     /// Changes to one database, before any is made.
     Plan(&'a DatabasePlan),

@@ -17,6 +17,7 @@ use crate::{
 };
 
 #[derive(Clone, Debug, Default, clap::Args)]
+#[non_exhaustive]
 pub struct Options {
     /// File to write; an older copy of the list is replaced
     #[arg(value_name = "FILE")]
@@ -29,6 +30,7 @@ pub struct Options {
 }
 
 #[derive(Clone, Copy, Debug, Serialize)]
+#[non_exhaustive]
 pub struct Report {
     /// Number of erasures in the list of the home.
     pub erasures: usize,

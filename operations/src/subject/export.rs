@@ -18,6 +18,7 @@ use crate::{
 };
 
 #[derive(Clone, Debug, clap::Args)]
+#[non_exhaustive]
 pub struct Options {
     #[command(flatten)]
     pub person: PersonOptions,
@@ -45,6 +46,7 @@ pub struct Options {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+#[non_exhaustive]
 pub enum Format {
     /// A file for each table; a text that looks like a formula gets a leading apostrophe
     Csv,
@@ -53,6 +55,7 @@ pub enum Format {
 }
 
 #[derive(Clone, Copy, Debug, Serialize)]
+#[non_exhaustive]
 pub struct Count<'a> {
     pub database: &'a str,
     pub table: &'a str,
@@ -60,6 +63,7 @@ pub struct Count<'a> {
 }
 
 #[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
 pub struct Report {
     pub path: PathBuf,
     pub encrypted: bool,
@@ -73,6 +77,7 @@ pub struct Report {
 }
 
 #[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
 pub enum Event<'a> {
     Table(Count<'a>),
     /// The result, before the log gets its entry.

@@ -9,6 +9,7 @@ use snapshot::location;
 use crate::{Error, Session, text::Printable};
 
 #[derive(Clone, Debug, Default, clap::Args)]
+#[non_exhaustive]
 pub struct Options {
     /// sqlite:PATH, env:VARIABLE, or postgres://USER@HOST/DATABASE with the password in PGPASSWORD, PGPASSFILE or ~/.pgpass
     #[arg(value_name = "DATABASE")]
@@ -26,6 +27,7 @@ pub struct Options {
 
 /// Table that has got a rule.
 #[derive(Clone, Copy, Debug, Serialize)]
+#[non_exhaustive]
 pub struct Classified<'a> {
     pub table: &'a str,
     pub rule: &'a str,

@@ -19,6 +19,7 @@ use snapshot::{home::Home, location};
 use crate::{Error, Session, text::Printable};
 
 #[derive(Clone, Debug, clap::Args)]
+#[non_exhaustive]
 pub struct PersonOptions {
     /// Value of an identity column, such as alice@example.org, or a row, such as users.id=7
     #[arg(value_name = "WHO")]
@@ -37,6 +38,7 @@ pub struct PersonOptions {
 }
 
 #[derive(Clone, Debug, Default, clap::Args)]
+#[non_exhaustive]
 pub struct TenantOptions {
     /// Limit the request to one tenant, as in tenant_id=42 or tenants.id=42
     #[arg(long, value_name = "COLUMN=VALUE")]

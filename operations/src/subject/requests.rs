@@ -11,6 +11,7 @@ use super::{TenantOptions, Who, log_requests};
 use crate::{Error, Session, erasures::warn_of_lost_erasures, input::KeyOptions, text::in_seconds};
 
 #[derive(Clone, Debug, clap::Args)]
+#[non_exhaustive]
 pub struct AddOptions {
     /// Right that the person uses
     #[arg(value_enum)]
@@ -25,7 +26,19 @@ pub struct AddOptions {
     pub tenant: TenantOptions,
 }
 
+impl AddOptions {
+    pub fn new(kind: Kind, who: Who) -> Self {
+        Self {
+            kind,
+            who,
+            received: None,
+            tenant: TenantOptions::default(),
+        }
+    }
+}
+
 #[derive(Clone, Copy, Debug, clap::ValueEnum)]
+#[non_exhaustive]
 pub enum Kind {
     /// Answered by `souverain subject export`
     Access,
@@ -36,6 +49,7 @@ pub enum Kind {
 }
 
 #[derive(Clone, Debug)]
+#[non_exhaustive]
 pub enum Change {
     Add(AddOptions),
     /// Closes a request that was refused, withdrawn or answered in another way.
@@ -51,6 +65,7 @@ pub enum Change {
 
 /// State of a request.
 #[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
 pub struct Report {
     pub id: u64,
     pub kind: RequestKind,

@@ -13,6 +13,7 @@ const ENVELOPE_SIZE_MAX: usize = 64 << 10;
 
 /// Results of an audit with a valid signature.
 #[derive(Debug, Serialize)]
+#[non_exhaustive]
 pub struct AuditResults<'a> {
     pub signer: String,
     pub date: &'a str,
@@ -23,6 +24,7 @@ pub struct AuditResults<'a> {
 
 /// Statement of a person with a valid signature.
 #[derive(Debug, Serialize)]
+#[non_exhaustive]
 pub struct SignedStatement<'a> {
     pub signer: String,
     #[serde(flatten)]

@@ -14,6 +14,7 @@ use crate::Error;
 
 /// Result for one snapshot.
 #[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
 pub struct Verified {
     pub cid: String,
     pub ok: bool,
@@ -30,6 +31,7 @@ pub struct Verified {
 }
 
 #[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
 pub struct Decrypted {
     pub segments: u64,
     pub bytes: u64,
@@ -38,6 +40,7 @@ pub struct Decrypted {
 
 /// Damaged block, or without a CID a contradiction to the manifest.
 #[derive(Debug, Default, Serialize)]
+#[non_exhaustive]
 pub struct Problem<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub stream: Option<&'a str>,

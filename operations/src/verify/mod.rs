@@ -35,6 +35,7 @@ pub use audit::statement::{Claim, Statement};
 
 #[derive(Clone, Debug, Default, clap::Args, serde::Deserialize)]
 #[serde(default, rename_all = "kebab-case")]
+#[non_exhaustive]
 pub struct Options {
     /// Snapshot (see `souverain list`), a CAR file, or a folder of `souverain get`; or another file
     #[arg(value_name = "CID|FILE|DIR", required_unless_present = "all")]
@@ -62,6 +63,7 @@ const REPAIR: &str = "`souverain verify --all --repair` repairs this home from i
 
 /// One result. Each comes as soon as it is known, and before the error that it causes.
 #[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
 pub enum Event<'a> {
     Problem(&'a Problem<'a>),
     /// A snapshot was read. Its problems came before.

@@ -11,6 +11,7 @@ use crate::{Error, input::read_signed};
 
 /// Statement of a migration with a valid signature.
 #[derive(Debug, Serialize)]
+#[non_exhaustive]
 pub struct MigrationStatement {
     pub cid: String,
     /// Peer id of the node that made the snapshot.

@@ -108,5 +108,6 @@ pub(super) fn run(context: &Context, mut options: Options) -> Result<(), Error> 
     audit::run(context, &options, &mut |event| match event {
         Event::Recorded(audit) => print::audit(context, audit, language),
         Event::Unrecorded(report) => print::findings(context, report, language),
+        _ => Ok(()),
     })
 }

@@ -66,14 +66,12 @@ impl Args {
             yes,
             keys,
         } = self;
-        let options = &erase::Options {
-            person,
-            dry_run,
-            keys,
-        };
+        let options = &mut erase::Options::new(person.who.clone());
+        (options.person, options.dry_run, options.keys) = (person, dry_run, keys);
         let mut print = |event: Event<'_>| match event {
             Event::Plan(plan) => print_plan(context, plan),
             Event::Erased(report) => print_result(context, report),
+            _ => Ok(()),
         };
         if yes || dry_run {
             return erase::run(context, options, &mut print).map(drop);

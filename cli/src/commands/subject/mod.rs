@@ -108,6 +108,7 @@ impl ExportArgs {
             Event::Written(report) => {
                 ui.print_result("subject_export", report, report.path.display())
             }
+            _ => Ok(()),
         };
         export::run(context, &self.options, &mut print).map(drop)
     }

@@ -24,6 +24,7 @@ pub use self::{
 };
 
 #[derive(Clone, Debug, Default, clap::Args)]
+#[non_exhaustive]
 pub struct Options {
     /// Log to verify: the name or origin of a peer, a CID of `log publish`, a folder, or a URL; or a file made from a log
     /// [default: the home's own log]

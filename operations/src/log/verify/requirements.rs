@@ -11,6 +11,7 @@ use crate::{Error, Session, input::OrName};
 
 /// Key and cosignatures that a log must have.
 #[derive(Clone, Debug, Default, clap::Args)]
+#[non_exhaustive]
 pub struct Requirements {
     /// Require this public key, from a source that you trust, or that of the peer with this name [default: known for the home's own log and those of `peer add`]
     #[arg(long, value_name = "VKEY")]

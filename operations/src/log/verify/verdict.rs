@@ -20,6 +20,7 @@ pub enum Verdict {
 
 /// Whole log.
 #[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
 pub struct VerifiedLog {
     pub origin: String,
     pub entries: u64,
@@ -38,6 +39,7 @@ pub struct VerifiedLog {
 
 /// Bundle with the entries `from` to `to` of a log of `size` entries.
 #[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
 pub struct Bundled {
     pub origin: String,
     pub from: u64,
@@ -57,6 +59,7 @@ pub struct Bundled {
 
 /// Detail that a bundle discloses.
 #[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
 pub struct Disclosed {
     pub seq: u64,
     pub name: String,
@@ -65,6 +68,7 @@ pub struct Disclosed {
 
 /// Proof that an entry is in a log of `size` entries. Entries of other programs have no action and no outcome.
 #[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
 pub struct Proof {
     pub origin: String,
     pub seq: u64,
@@ -78,6 +82,7 @@ pub struct Proof {
 
 /// Archive with the entries `from` to `to`.
 #[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
 pub struct Archive {
     pub origin: String,
     pub from: u64,
@@ -87,6 +92,7 @@ pub struct Archive {
 
 /// Signed checkpoint of `size` entries.
 #[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
 pub struct Checkpoint {
     pub origin: String,
     pub size: u64,
