@@ -50,6 +50,7 @@ class Run:
             self.results.prepare(Job("Go programs", ["tests/go/build"]))
         self.check("format", Job("formatting", ["cargo", "fmt", "--all", "--check"]))
         self.check("lints", Job("workflow", ["tools/run", "actionlint"]))
+        self.check("lints", Job("structure", ["python3", "-B", "tools/structure.py"]))
         for linter in ("ruff", "mypy", "eslint", "tsc", "shellcheck"):
             self.check("lints", Job(linter, ["tools/lint", linter]))
         self.check("dependencies", Job("dependencies", ["tools/run", "cargo-deny", "--locked", "check", "licenses", "bans", "sources"]))

@@ -1,0 +1,116 @@
+"""Checks the rules of docs/layout.md that the compiler does not know.
+
+usage: python3 tools/structure.py
+"""
+
+import doctest
+import re
+import sys
+from collections.abc import Iterator
+from graphlib import CycleError, TopologicalSorter
+from pathlib import Path
+
+# These crates test and measure the program.
+AROUND = {"bench", "fuzz", "tests"}
+NOT_IN_CLI = {"connectors", "network", "privacy", "store"}
+ENGINE = re.compile(r'Engine::(POSTGRES|SQLITE|CSV|JSONL?)\b|"(postgres(ql)?|sqlite)(:|://)?"')
+# The folders `csv` and `json` also have the parsers of these formats, which everybody may use.
+ENGINE_FOLDERS = {"postgres", "sqlite"}
+MAY_NAME_ENGINES = (
+    *(f"connectors/src/{name}" for name in ("postgres/", "sqlite/", "csv/", "json/", "registry.rs")),
+    # Stored manifests have their names.
+    "protocol/src/manifest/",
+    # Messages must not show the password in a mistyped address.
+    "snapshot/src/location.rs",
+    # The quickstart makes a sample database, and compares it with its copy.
+    "cli/src/commands/quickstart/",
+    "operations/src/compare.rs",
+)
+
+Module = tuple[str, ...]
+
+
+def paths(tree: str) -> list[Module]:
+    """Returns the paths in the tree of a `use`.
+
+    >>> paths("a::{self, b as c, d::{e, f},}")
+    [('a', 'self'), ('a', 'b'), ('a', 'd', 'e'), ('a', 'd', 'f')]
+    """
+    found: list[Module] = []
+    prefixes, word = [""], ""
+    for token in re.findall(r"[{},]|[^{},]+", re.sub(r"\s+as\s+\w+|\s", "", tree) + ","):
+        if token == "{":
+            prefixes.append(prefixes[-1] + word)
+        elif token in "}," and word:
+            found.append(tuple((prefixes[-1] + word).split("::")))
+        if token == "}":
+            prefixes.pop()
+        word = "" if token in "{}," else token
+    return found
+
+
+def code_of(file: Path) -> str:
+    """Returns a source file without its comments and unit tests."""
+    code = re.split(r"#\[cfg\(test\)\]\n(?:pub\S* )?mod \w+ \{", file.read_text())[0]
+    return re.sub(r"(?m)^\s*//.*", "", code)
+
+
+def used(code: str, module: Module) -> Iterator[Module]:
+    """Yields what the code of a module names. Paths into its own crate begin with `crate`.
+
+    >>> sorted(set(used("use super::{a, b::C}; let x = store::open();", ("m", "n"))))
+    [('crate', 'm', 'a'), ('crate', 'm', 'b', 'C'), ('store', 'open')]
+    """
+    use = re.compile(r"\buse ([\w:{},*\s]+);")
+    for tree in [*use.findall(code), *re.findall(r"\b\w+(?:::\w+)+", use.sub("", code))]:
+        for path in paths(tree):
+            up = path.count("super")
+            yield ("crate", *module[: len(module) - up], *path[up:]) if up else path
+
+
+def loop(edges: dict[str, set[str]]) -> list[str]:
+    """Returns one loop of a graph, if there is any.
+
+    >>> loop({"a": {"b"}, "b": {"c"}}), loop({"a": {"b"}, "b": {"a"}})
+    ([], ['a', 'b', 'a'])
+    """
+    try:
+        TopologicalSorter(edges).prepare()
+    except CycleError as error:
+        return list(reversed(error.args[1]))
+    return []
+
+
+def faults(source: Path) -> Iterator[str]:
+    """Yields the broken rules in the `src` of a crate."""
+    modules = {entry.stem for entry in source.iterdir()}
+    root = next(source / name for name in ("lib.rs", "main.rs") if (source / name).exists())
+    exported = (path[path[0] == "crate" :] for path in used(code_of(root), ()))
+    owners = {path[-1]: path[0] for path in exported if path[0] in modules} | {name: name for name in modules}
+    edges: dict[str, set[str]] = {}
+    for file in sorted(source.rglob("*.rs")):
+        module = tuple(part for part in file.relative_to(source).with_suffix("").parts if part != "mod")
+        if any(part.endswith(("tests", "vectors")) for part in module):
+            continue
+        code = code_of(file)
+        named = set(used(code, module))
+        inside = {owners[path[1]] for path in named if path[0] == "crate" and owners.keys() & path[1:2]}
+        edges.setdefault(module[0], set()).update(inside - {module[0]})
+        names_engine = ENGINE.search(code) or any(path[0] == "connectors" and ENGINE_FOLDERS & set(path[1:2]) for path in named)
+        if names_engine and not file.as_posix().startswith(MAY_NAME_ENGINES):
+            yield f"{file} names an engine: ask its connector instead"
+    if found := loop(edges):
+        yield f"{source} has a loop of imports: {' uses '.join(found)}"
+
+
+def main() -> int:
+    sources = [source for source in sorted(Path().glob("*/src")) if source.parent.name not in AROUND]
+    found = [fault for source in sources for fault in faults(source)]
+    dependencies = Path("cli/Cargo.toml").read_text().split("[dependencies]")[1].split("\n[")[0]
+    found += [f"cli depends on {name}: use operations instead" for name in sorted(NOT_IN_CLI & set(re.findall(r"(?m)^\w+", dependencies)))]
+    print(*found, sep="\n")
+    return int(bool(found or doctest.testmod().failed))
+
+
+if __name__ == "__main__":
+    sys.exit(main())
