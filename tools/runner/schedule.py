@@ -8,6 +8,7 @@ import sys
 import time
 import traceback
 from collections.abc import Callable
+from dataclasses import replace
 from pathlib import Path
 from threading import Thread
 
@@ -17,8 +18,9 @@ PARTS = ["format", "lints", "dependencies", "docs", "tests", "site", "packages"]
 # With other packages or features, Cargo would compile dependencies a second time. The feature makes chosen writes fail.
 WORKSPACE = ["--workspace", "--features", "souverain-tests/fault", "--locked"]
 PROGRAM = "target/debug/souverain"
-# Compilers take only the time that tests leave, because tests have timeouts.
+# Compilers, and tests that only compute, take the time that the other tests leave, because those have timeouts.
 IDLE = ["nice", "-n", "19"]
+ONLY_COMPUTING = ("fuzz/", "protocol/")
 PROCESSORS = len(os.sched_getaffinity(0))
 
 
@@ -31,7 +33,7 @@ class Run:
 
     def all(self) -> None:
         self.together(self.build, self.install_and_check_files)
-        self.together(self.test_all, self.check_rust)
+        self.together(self.test_waiting, self.check_products, self.use_idle_time)
 
     def build(self) -> None:
         if not {"tests", "site", "packages"} & set(self.parts):
@@ -62,12 +64,19 @@ class Run:
         if (not version or int(version[1]) < 20) and self.results.prepare(job):
             os.environ["PATH"] = f"{Path(job.run()[1].strip()).parent}:{os.environ['PATH']}"
 
-    def test_all(self) -> None:
+    def test_waiting(self) -> None:
         # Tests often wait for other programs, so more of them run than there are processors. With still more, they time out.
-        self.test(self.suites, 2 * PROCESSORS)
+        self.test([suite for suite in self.suites if not suite.name.startswith(ONLY_COMPUTING)], 2 * PROCESSORS)
+
+    def check_products(self) -> None:
         if self.is_built:
             self.check("packages", Job("packages", ["tests/packages", PROGRAM]))
             self.check("site", Job("site", ["docs/site/build", PROGRAM]))
+
+    def use_idle_time(self) -> None:
+        self.check_rust()
+        computing = [suite for suite in self.suites if suite.name.startswith(ONLY_COMPUTING)]
+        self.test([replace(suite, command=[*IDLE, *suite.command]) for suite in computing], PROCESSORS)
 
     def check_rust(self) -> None:
         self.check("lints", Job("clippy", [*IDLE, "cargo", "clippy", "--quiet", *WORKSPACE, "--all-targets", "--", "-Dwarnings"]))
