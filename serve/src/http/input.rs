@@ -5,6 +5,7 @@ use axum::{
     extract::{self, FromRequest, FromRequestParts, Request},
     http::request::Parts,
 };
+use operations::input::secrets::has_key;
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 
@@ -73,11 +74,10 @@ pub(crate) fn decode<T: DeserializeOwned + Serialize>(body: &[u8]) -> Result<T> 
     let mut value: Value = serde_json::from_slice(body).map_err(malformed)?;
     make_integers(&mut value);
     // First, because later errors can quote values.
-    let text = value.to_string().to_ascii_uppercase();
-    if ["AGE-SECRET-KEY-", "AGE-PLUGIN-", "PRIVATE KEY-----"]
-        .iter()
-        .any(|mark| text.contains(mark))
-    {
+    let original = value.to_string();
+    let text = original.to_ascii_uppercase();
+    let marks = ["AGE-SECRET-KEY-", "AGE-PLUGIN-", "PRIVATE KEY-----"];
+    if marks.iter().any(|mark| text.contains(mark)) || has_key(original.as_ref()) {
         return Err(Refusal::Invalid.with(
             "the request contains a secret key",
             "never send an identity to the server; `age-keygen -y` prints its recipient",

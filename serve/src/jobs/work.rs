@@ -4,6 +4,7 @@ use std::{io::Read, path::Path};
 
 use operations::{
     Error, anonymize, export, forget,
+    input::secrets::has_key,
     log::{archive, prove},
     pin, prune, pull, run,
     settings::{InvalidOption, Settings, read},
@@ -11,7 +12,10 @@ use operations::{
 };
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use snapshot::disk::staging::{self, StagingLock};
+use snapshot::{
+    disk::staging::{self, StagingLock},
+    location,
+};
 
 /// Maximum size of a message in bytes.
 const SIZE_MAX: usize = 1 << 20;
@@ -49,11 +53,19 @@ impl Work {
             Value::Array(items) => items.as_slice(),
             value => std::slice::from_ref(value),
         });
-        let paths = values.filter_map(Value::as_str).map(Path::new);
-        Ok((
-            message.work()?,
-            paths.flat_map(staging::lock_around).collect(),
-        ))
+        let texts: Vec<&str> = values.filter_map(Value::as_str).collect();
+        // Errors and the log repeat the values of options.
+        if (texts.iter()).any(|text| has_key(text.as_ref()) || location::has_password(text)) {
+            return Err(
+                Error::usage("an option of the job contains a secret key or a password")
+                    .with_hint("name a file or a variable that has the secret"),
+            );
+        }
+        let locks = texts
+            .into_iter()
+            .map(Path::new)
+            .flat_map(staging::lock_around);
+        Ok((message.work()?, locks.collect()))
     }
 
     fn check(&self) -> Result<(), InvalidOption> {
@@ -92,5 +104,28 @@ impl Message {
         };
         work.check()?;
         Ok(work)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn refuses_secrets_without_repeating_them() {
+        let read = |pattern: &str| {
+            let message = json!({"command": "export", "sources": ["a"], "exclude": [pattern]});
+            Work::read(message.to_string().as_bytes())
+        };
+        assert!(read("hunter2").is_ok());
+        for secret in ["postgres://me:hunter2@db/shop", "PRIVATE+KEY+log+hunter2"] {
+            let error = format!("{:?}", read(secret).err());
+            assert!(
+                error.contains("a password") && !error.contains("hunter2"),
+                "{error}"
+            );
+        }
     }
 }

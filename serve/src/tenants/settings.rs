@@ -129,7 +129,7 @@ impl TenantSettings {
     }
 }
 
-/// Refuses a URL with a password, which would be stored, and be visible in the arguments of a job.
+/// Refuses a URL with a password, which would be stored.
 pub(crate) fn refuse_password(url: &str) -> Result<()> {
     match location::has_password(url) {
         true => Err(Refusal::Invalid.with(
