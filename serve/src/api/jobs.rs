@@ -81,7 +81,8 @@ async fn list_jobs(
                 ],
             )?;
             paging.page(
-                jobs.into_iter().map(|job| Ok(job.with_progress(service))),
+                jobs.into_iter()
+                    .map(|job| Ok(job.with_progress(service).seen_by(&caller.token))),
                 |job| job.id.clone(),
             )
         })
@@ -123,7 +124,9 @@ async fn start_job(
     responses((status = 200, description = "Job", body = Job)),
 )]
 async fn read_job(caller: Caller, Path(id): Path<String>) -> Result<Json<Job>> {
-    caller.run(move |caller, _| find(caller, &id)).await
+    caller
+        .run(move |caller, _| Ok(find(caller, &id)?.seen_by(&caller.token)))
+        .await
 }
 
 /// Cancels a job.
@@ -140,7 +143,7 @@ async fn cancel_job(caller: Caller, Path(id): Path<String>) -> Result<Json<Job>>
         .run(move |caller, service| {
             let job = find(caller, &id)?;
             caller.token.require(job.request.scope())?;
-            jobs::cancel(service, &caller.token, job)
+            Ok(jobs::cancel(service, &caller.token, job)?.seen_by(&caller.token))
         })
         .await
 }
@@ -180,7 +183,7 @@ async fn next_event(
             tokens::current(service.database.read(), &caller.token.id)
                 .and_then(|_| find(caller, &id))
         });
-        let job = job.await.ok()?.0;
+        let job = job.await.ok()?.0.seen_by(&caller.token);
         let event = format!(
             "event: {}\ndata: {}\n\n",
             word(job.state),

@@ -136,6 +136,14 @@ impl Job {
         Process(service.path("jobs").join(&self.id))
     }
 
+    /// Returns the job as a token may see it. The result must not be stored.
+    pub(crate) fn seen_by(mut self, token: &Token) -> Self {
+        if !token.is_operator() {
+            self.request.retain_common();
+        }
+        self
+    }
+
     /// Adds the progress that a running job printed last.
     pub(crate) fn with_progress(mut self, service: &Service) -> Self {
         if self.state == JobState::Running {

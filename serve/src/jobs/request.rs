@@ -188,6 +188,26 @@ impl JobRequest {
         options.require_all_for_tenants()
     }
 
+    /// Removes the options that only the operator may see.
+    pub(super) fn retain_common(&mut self) {
+        match self {
+            Self::Export { options, .. } => options.retain_common(),
+            Self::Run { options, .. } => options.retain_common(),
+            Self::Verify { options, .. } => options.retain_common(),
+            Self::Pull { options, .. } => options.retain_common(),
+            Self::Share { options, .. } => options.retain_common(),
+            Self::Pin { options, .. } => options.retain_common(),
+            Self::Forget { options, rules, .. } => {
+                options.retain_common();
+                rules.retain_common();
+            }
+            Self::Prune { options } => options.retain_common(),
+            Self::Anonymize { options, .. } => options.retain_common(),
+            Self::Prove { options, .. } => options.retain_common(),
+            Self::ArchiveLog { options } => options.retain_common(),
+        }
+    }
+
     /// Returns the tags of the snapshot that the job makes without a plan.
     pub(crate) fn tags(&self) -> Vec<&str> {
         match self {

@@ -71,7 +71,7 @@ impl Options {
         }
     }
 
-    /// Removes the options that only the operator may see in a plan.
+    /// Removes the options that only the operator may see.
     pub(crate) fn retain_common(&mut self) {
         self.values.retain(|name, _| self.table.is_common(name));
     }

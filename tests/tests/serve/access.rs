@@ -232,7 +232,19 @@ fn only_the_operator_may_use_options_that_are_not_marked_for_tenants() {
         )
         .refused(403, "only the operator may use");
     }
-    let cid = text(&host.job(export, "done")["snapshot"]);
+    let job = host.job(export, "done");
+    assert!(job["request"].to_string().contains("patterns"), "{job}");
+    for path in ["jobs".to_owned(), format!("jobs/{}", text(&job["id"]))] {
+        let seen = host
+            .call_as(&token, &format!("GET {path}"))
+            .ok()
+            .to_string();
+        assert!(
+            seen.contains("sources") && !seen.contains("patterns"),
+            "{seen}"
+        );
+    }
+    let cid = text(&job["snapshot"]);
     assert!(
         !host
             .cli(&format!("--home tenants/a ls {cid} -i home/identity.txt"))
@@ -258,6 +270,11 @@ fn only_the_operator_may_use_options_that_are_not_marked_for_tenants() {
             "'verify','identity':['~/home/identity.txt']",
             400,
             "unknown field",
+        ),
+        (
+            "'export','sources':['~/a'],'options':{'exclude':['/key/swarm/psk/1.0.0/']}",
+            422,
+            "secret key",
         ),
         ("'prune','level':null", 400, "unknown field"),
         (
