@@ -3,7 +3,7 @@
 use std::{fs, time::Duration};
 
 use operations::{
-    Session, Silent,
+    Session, Silent, export,
     forget::{self, Loss},
     home, init, recipients, restore,
     session::SessionOptions,
@@ -130,4 +130,33 @@ fn restore_neither_applies_a_dry_run_nor_replaces_a_target_with_one_file() {
     options.settings.paths = vec![restore::PathPattern::new("a".as_ref()).expect("a pattern")];
     assert!(restore::prepare(&session, &options).is_err_and(|error| error.is_usage()));
     assert!(sandbox.path("files/c").exists());
+}
+
+#[test]
+fn restore_into_a_directory_goes_to_no_writer() {
+    let (sandbox, session, roots) = three_snapshots();
+    let options = restore::Options::new(roots[0].parse().expect("a CID"), sandbox.path("out"));
+    let planned = restore::prepare(&session, &options).expect("prepares");
+    let result = planned.write_to(&|_| panic!("the writer is opened"));
+    assert!(result.is_err_and(|error| error.is_usage()));
+    let entries = sandbox.run(&["log", "show", "--json"]).objects();
+    let import = entries.iter().find(|entry| entry["action"] == "import");
+    assert_eq!(import.expect("is logged")["outcome"], "failed");
+}
+
+#[test]
+fn export_repeats_no_key_that_is_given_as_a_source() {
+    let (sandbox, session, _) = three_snapshots();
+    let identity = fs::read_to_string(sandbox.path("home/identity.txt")).expect("reads");
+    let key = identity.lines().find(|line| line.starts_with("AGE-"));
+    let options = export::Options::new([key.expect("has a key")]);
+    let error = format!(
+        "{:?}",
+        export::run(&session, &options, &mut |_| Ok(())).err()
+    );
+    assert!(
+        error.contains("secret key") && !error.contains("AGE-"),
+        "{error}"
+    );
+    assert!(!sandbox.ok(&["log", "show", "--details"]).contains("AGE-"));
 }

@@ -84,6 +84,7 @@ pub mod subject;
 pub mod text;
 pub mod verify;
 
+pub use cid::Cid;
 pub use error::Error;
 pub use observer::{Observer, Reporter, Silent, Step, Warning};
 pub use session::Session;

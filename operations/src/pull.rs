@@ -203,7 +203,7 @@ impl Sources {
     }
 
     /// Starts a node for the pull, or connects to the running agent.
-    pub fn puller(&self, session: &Session, root: Cid) -> Result<Puller, Error> {
+    pub(crate) fn puller(&self, session: &Session, root: Cid) -> Result<Puller, Error> {
         let home = session.open_home()?;
         let peers = session.peer_addresses(&self.peer)?;
         for peer in &peers {

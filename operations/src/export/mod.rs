@@ -91,8 +91,7 @@ pub fn draft(session: &Session, options: &Options) -> Result<String, Error> {
 
 /// Time at which the sizes of the sources become those that later exports are compared with.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum SizeUpdate {
+pub(crate) enum SizeUpdate {
     /// At the end of the export, unless it warns of a source that is much smaller.
     Now,
     /// Later, if the caller calls [`series::accept_sizes`].
@@ -130,7 +129,7 @@ impl Options {
     }
 
     /// Exports to the home.
-    pub fn run_to_store(
+    pub(crate) fn run_to_store(
         &self,
         session: &Session,
         size_update: SizeUpdate,

@@ -6,6 +6,7 @@ use super::{
     DialectOptions, EncryptionOptions, OneTimeOptions, RereadOptions, Selection, TenantOptions,
 };
 use crate::{
+    input::secrets::has_key,
     pin::{KuboOptions, ServiceOptions},
     settings::{InvalidOption, conflict, in_range, required, text},
 };
@@ -103,6 +104,12 @@ impl Options {
             return Err(InvalidOption::new(
                 "from",
                 "'--from' cannot be used with sources",
+            ));
+        }
+        if self.sources.iter().any(|source| has_key(source)) {
+            return Err(InvalidOption::new(
+                "sources",
+                "a source contains a secret key",
             ));
         }
         in_range("level <N>", &self.level, 1..=19)?;

@@ -150,7 +150,8 @@ impl<'a> Planned<'a> {
         )
     }
 
-    /// Restores the data, and deletes [`Preview::deletions`]. Fails with the option `dry_run`.
+    /// Restores the data, and deletes [`Preview::deletions`]. Fails with the option `dry_run`. It asks nobody, also without
+    /// the option `yes`, which only adds a warning of the deletions.
     ///
     /// If parts are left out, the rest is restored, the observer gets a warning for each part, and the result is an error for
     /// which [`Error::is_unverified`] is true. After other errors, the targets are unchanged, unless the error says otherwise.
@@ -189,6 +190,9 @@ impl<'a> Planned<'a> {
     /// Writes the only selected file or table, or a workbook with all selected tables.
     pub fn write_to(self, open: &OpenWriter<'_>) -> Result<(), Error> {
         self.finish(|planned| {
+            if !planned.needs_writer() {
+                return Err(Error::usage("only the target `-` goes to a writer"));
+            }
             let (session, sequence) = (planned.session, planned.selected.borrow_dependent());
             let output = Output {
                 session,

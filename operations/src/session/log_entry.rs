@@ -53,7 +53,7 @@ impl LogEntry {
     }
 
     /// Begins an entry. Fails if other nodes have a newer version of the log: then the command must not run.
-    pub fn begin(&self, home: &Home, action: Action) -> Result<(), Error> {
+    pub(crate) fn begin(&self, home: &Home, action: Action) -> Result<(), Error> {
         let has_followers = tlog::confirm_log(home)?;
         self.record_killed_exports(home);
         self.set_pending(home, action, Some(has_followers))
@@ -148,12 +148,12 @@ impl LogEntry {
     }
 
     /// Names a holder that gets, gives or drops a copy of the subjects. The audit finds it there.
-    pub fn add_holder(&self, holder: &str) {
+    pub(crate) fn add_holder(&self, holder: &str) {
         self.add_detail(HOLDER, &holder.replace('\n', " "));
     }
 
     /// Names recipients for the audit.
-    pub fn add_readers<'a>(&self, recipients: impl IntoIterator<Item = &'a str>) {
+    pub(crate) fn add_readers<'a>(&self, recipients: impl IntoIterator<Item = &'a str>) {
         for recipient in recipients {
             self.add_detail(READERS, abbreviated(recipient));
         }
@@ -176,7 +176,7 @@ impl LogEntry {
     }
 
     /// Adds the number of rows of each table. Hundreds of tables need several details.
-    pub fn add_counts(&self, counts: &[TableCount]) {
+    pub(crate) fn add_counts(&self, counts: &[TableCount]) {
         let mut lines = counts
             .iter()
             .map(|count| format!("{} {}\n", count.table, count.rows))
