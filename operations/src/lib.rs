@@ -82,6 +82,7 @@ pub mod stats;
 pub mod status;
 pub mod subject;
 pub mod text;
+pub mod types;
 pub mod verify;
 
 pub use cid::Cid;

@@ -1,0 +1,29 @@
+//! Types of other crates that options, reports and the [`Observer`](crate::Observer) have.
+
+pub use audit::RecordedAudit;
+pub use connectors::{csv::Separator, tables::TablePattern};
+pub use holders::{copies::CopyRecord, pull::PullReport};
+pub use jiff::{
+    Span, Timestamp,
+    civil::{Date, Time},
+};
+pub use network::{fetch::GatewayUrl, node::Multiaddr};
+pub use privacy::{map::DeclaredReference, subset::Filter, tenant::FilePattern};
+pub use protocol::{
+    dialect::Dialect,
+    manifest::{Engine, Manifest},
+    note::VerifierKey,
+    paths::{PathEntry, PathKind},
+    text::Encoding,
+};
+pub use snapshot::{
+    catalog::{ListedSnapshot, SnapshotRecord},
+    contents::FileVersion,
+    diff::{RowDiff, StreamDiff},
+    keys::Prompt,
+    places::Country,
+    progress::Progress,
+    retention::{ClockDoubt, Reason},
+};
+pub use uuid::Uuid;
+pub use zeroize::Zeroizing;
