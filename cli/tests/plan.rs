@@ -318,6 +318,9 @@ fn set_writes_nothing_unless_all_settings_are_valid() {
         ("export.level=20", 2, "invalid value '20'"),
         ("export.levl=3", 2, "did you mean `level`?"),
         ("exprt.level=3", 2, "did you mean `export`?"),
+        ("keep-daily=3", 2, "did you mean `forget.keep-daily`?"),
+        ("accept-warnings=", 2, "would accept all warnings"),
+        ("export.to=age1x", 2, "recipient"),
         ("export.pad=yes", 2, "must be true or false"),
         ("export.dry-run=true", 2, "unknown key"),
         ("forget.keep-daily=0", 2, "at least 1 snapshot"),
@@ -440,4 +443,16 @@ fn accepts_the_url_of_kubo_unless_it_has_a_password() {
     assert!(!ran.stderr.contains("hunter2"), "{ran:?}");
     ran.exited(2, "password of a URL");
     trap.assert_unused();
+}
+
+#[test]
+fn failed_run_names_the_code_that_set_can_accept() {
+    let sandbox = sandbox_with_tree();
+    sandbox.ok(&["plan", "add", "a", "tree", "--exclude", "absent"]);
+    let ran = sandbox.run(&["run", "a"]);
+    ran.exited(1, "its code (unused-pattern)");
+    sandbox.ok(&["plan", "set", "a", "accept-warnings=unused-pattern"]);
+    sandbox.ok(&["run", "a"]);
+    let ran = sandbox.run(&["plan", "set", "a", "accept-warnings=smaller"]);
+    ran.exited(0, "an empty source can replace all good snapshots");
 }

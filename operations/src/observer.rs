@@ -2,6 +2,7 @@
 
 use std::{
     any::Any,
+    collections::BTreeSet,
     fmt, io,
     sync::{Arc, Mutex, MutexGuard},
 };
@@ -86,6 +87,8 @@ struct Tally {
     accepted: Vec<String>,
     /// Number of other serious warnings.
     others: u64,
+    /// Their codes.
+    other_codes: BTreeSet<&'static str>,
 }
 
 impl Reporter {
@@ -151,6 +154,10 @@ impl Reporter {
         self.tally().others
     }
 
+    pub(crate) fn unaccepted_codes(&self) -> Vec<&'static str> {
+        self.tally().other_codes.iter().copied().collect()
+    }
+
     fn report(&self, code: &'static str, text: String, is_serious: bool) -> Result<(), Error> {
         self.observer.warning(&Warning {
             code,
@@ -159,11 +166,12 @@ impl Reporter {
         })
     }
 
-    fn accepts(&self, code: &str, text: &str) -> bool {
+    fn accepts(&self, code: &'static str, text: &str) -> bool {
         let mut tally = self.tally();
         let is_accepted = tally.expected.contains(&code)
             || (tally.accepted.iter()).any(|one| one == code || text.contains(one));
         tally.others += u64::from(!is_accepted);
+        tally.other_codes.extend((!is_accepted).then_some(code));
         is_accepted
     }
 

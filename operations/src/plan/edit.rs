@@ -45,7 +45,7 @@ pub fn prepare_add(session: &Session, name: &str, settings: &[Setting]) -> Resul
         .any(|plan| plan.name == name)
     {
         let message = format!("there is already a plan {name}");
-        let hint = format!("choose another name, or edit {}", path.display());
+        let hint = format!("choose another name, or change it with `souverain plan set {name}`");
         return Err(Error::failed(message).with_hint(hint));
     }
     let (mut text, mut current) = (format!("[{}]\n", quoted_key(name)), None);
@@ -91,7 +91,12 @@ pub fn prepare_set(
     })?;
     let (text, _) = lines::cut(&after, document_with(&path, &after, name)?.as_table(), name);
     let after = in_form_of(&path, &after);
-    Planned::checked(path, lock, name, text, after, "the changed plan")
+    let planned = Planned::checked(path, lock, name, text, after, "the changed plan")?;
+    let is_to = |one: &&Setting| one.stage == Some(Stage::Export) && one.key == "to";
+    if let Some(to) = settings.iter().find(is_to) {
+        session.recipients(&to.values)?;
+    }
+    Ok(planned)
 }
 
 impl Planned {
@@ -162,6 +167,15 @@ impl Planned {
                 "`{key}` applies to every run of the plan, so {effect}; to accept one run, remove it from plans.toml, and pass \
                  `--{key}` to `souverain run`"
             );
+            session.warn("lasting-consent", text)?;
+        }
+        if self
+            .plan
+            .accepted_warnings
+            .iter()
+            .any(|one| one == "smaller")
+        {
+            let text = "the plan accepts the warning `smaller` in every run, so an empty source can replace all good snapshots";
             session.warn("lasting-consent", text)?;
         }
         Ok(())

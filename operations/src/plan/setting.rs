@@ -65,10 +65,18 @@ impl Setting {
     pub(super) fn value(&self) -> Result<String, Error> {
         let known = self.stage.map_or_else(|| KEYS.to_vec(), Stage::keys);
         let Some(key) = known.iter().find(|key| key.name == self.key) else {
-            let hint = hint_for_unknown(&self.key, known.iter().map(|key| key.name));
+            let has_key = |stage: &Stage| stage.keys().iter().any(|key| key.name == self.key);
+            let hint = match Stage::ALL.into_iter().find(has_key) {
+                Some(stage) => format!("did you mean `{}.{}`?", stage.name(), self.key),
+                None => hint_for_unknown(&self.key, known.iter().map(|key| key.name)),
+            };
             let message = format!("unknown key `{}`", Printable(&self.key));
             return Err(Error::usage(message).with_hint(hint));
         };
+        if key.name == "accept-warnings" && self.values.iter().any(|one| one.trim().is_empty()) {
+            return Err(Error::usage("an empty text would accept all warnings")
+                .with_hint("name a code, or remove the list with `--unset accept-warnings`"));
+        }
         let values = self.values.iter().map(|value| self.item(key, value));
         let values = values.collect::<Vec<_>>();
         Ok(match values.as_slice() {

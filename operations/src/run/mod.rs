@@ -345,10 +345,10 @@ impl Run<'_> {
             true => format!(
                 "find out whether data was lost; if not, `souverain run {name} --accept-smaller` accepts the new size"
             ),
-            false => {
-                "solve the problem, or add a part of the warning to `accept-warnings` in plans.toml"
-                    .to_owned()
-            }
+            false => format!(
+                "solve the problem, or add a part of the warning, or its code ({}), to `accept-warnings` in plans.toml",
+                self.session.reporter.unaccepted_codes().join(", ")
+            ),
         };
         let kept = match (self.plan.forget.is_some(), self.plan.car.is_some()) {
             (true, true) => "; old snapshots and the old CAR file were kept",
