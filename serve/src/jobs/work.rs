@@ -49,23 +49,12 @@ impl Work {
     /// Reads a message of the server. The locks keep the job from deleting a staging directory with a file that it names.
     pub fn read(input: impl Read) -> Result<(Self, Vec<StagingLock>), Error> {
         let message = Message::read(input)?;
-        let values = message.settings.values().flat_map(|value| match value {
-            Value::Array(items) => items.as_slice(),
-            value => std::slice::from_ref(value),
-        });
-        let texts: Vec<&str> = values.filter_map(Value::as_str).collect();
-        // Errors and the log repeat the values of options.
-        if (texts.iter()).any(|text| has_key(text.as_ref()) || location::has_password(text)) {
-            return Err(
-                Error::usage("an option of the job contains a secret key or a password")
-                    .with_hint("name a file or a variable that has the secret"),
-            );
-        }
-        let locks = texts
-            .into_iter()
+        let work = message.work()?;
+        let locks = message
+            .texts()
             .map(Path::new)
             .flat_map(staging::lock_around);
-        Ok((message.work()?, locks.collect()))
+        Ok((work, locks.collect()))
     }
 
     fn check(&self) -> Result<(), InvalidOption> {
@@ -85,8 +74,22 @@ impl Message {
             .map_err(|cause| Error::usage("cannot read the request of the job").with_cause(&cause))
     }
 
-    /// Fails if a value is wrong, or if options do not fit together.
+    fn texts(&self) -> impl Iterator<Item = &str> {
+        let values = self.settings.values().flat_map(|value| match value {
+            Value::Array(items) => items.as_slice(),
+            value => std::slice::from_ref(value),
+        });
+        values.filter_map(Value::as_str)
+    }
+
+    /// Fails if a value is wrong or secret, or if options do not fit together.
     pub(crate) fn work(&self) -> Result<Work, Error> {
+        // The server stores the values, and errors and the log repeat them.
+        if (self.texts()).any(|text| has_key(text.as_ref()) || location::has_password(text)) {
+            return Err(Error::usage(
+                "an option of the job contains a secret key or a password",
+            ));
+        }
         let settings = &self.settings;
         let work = match self.command.as_str() {
             "export" => Work::Export(read(settings)?),

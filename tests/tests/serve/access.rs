@@ -276,6 +276,11 @@ fn only_the_operator_may_use_options_that_are_not_marked_for_tenants() {
             422,
             "secret key",
         ),
+        (
+            "'export','sources':['~/a'],'options':{'exclude_from':['postgres://me:pw@db/x']}",
+            422,
+            "password",
+        ),
         ("'prune','level':null", 400, "unknown field"),
         (
             "'forget','rules':{'keep_last':1},'backend':'kubo=http://me:pw@127.0.0.1:0'",
