@@ -320,6 +320,7 @@ fn set_writes_nothing_unless_all_settings_are_valid() {
         ("exprt.level=3", 2, "did you mean `export`?"),
         ("keep-daily=3", 2, "did you mean `forget.keep-daily`?"),
         ("accept-warnings=", 2, "would accept all warnings"),
+        ("accept-warnings=smaller,dialect", 2, "for each code"),
         ("export.to=age1x", 2, "recipient"),
         ("export.pad=yes", 2, "must be true or false"),
         ("export.dry-run=true", 2, "unknown key"),

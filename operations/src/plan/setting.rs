@@ -73,9 +73,8 @@ impl Setting {
             let message = format!("unknown key `{}`", Printable(&self.key));
             return Err(Error::usage(message).with_hint(hint));
         };
-        if key.name == "accept-warnings" && self.values.iter().any(|one| one.trim().is_empty()) {
-            return Err(Error::usage("an empty text would accept all warnings")
-                .with_hint("name a code, or remove the list with `--unset accept-warnings`"));
+        if key.name == "accept-warnings" {
+            self.values.iter().try_for_each(|one| check_accepted(one))?;
         }
         let values = self.values.iter().map(|value| self.item(key, value));
         let values = values.collect::<Vec<_>>();
@@ -108,6 +107,26 @@ impl Setting {
             _ => quoted(value),
         }
     }
+}
+
+/// Refuses an entry of `accept-warnings` that would not mean what it seems to mean.
+fn check_accepted(entry: &str) -> Result<(), Error> {
+    let is_code = |part: &str| {
+        part.trim()
+            .bytes()
+            .all(|b| b.is_ascii_lowercase() || b == b'-')
+    };
+    if entry.trim().is_empty() {
+        return Err(Error::usage("an empty text would accept all warnings")
+            .with_hint("name a code, or remove the list with `--unset accept-warnings`"));
+    }
+    if entry.contains(',') && entry.split(',').all(is_code) {
+        return Err(
+            Error::usage("a comma does not separate the codes of warnings")
+                .with_hint("repeat `accept-warnings=CODE` for each code"),
+        );
+    }
+    Ok(())
 }
 
 /// Returns the table of a stage, and creates it if it is missing. Without a stage, returns the table of the plan itself.
