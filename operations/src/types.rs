@@ -16,6 +16,7 @@ pub use protocol::{
     paths::{PathEntry, PathKind},
     text::Encoding,
 };
+pub use secrecy::SecretString;
 pub use snapshot::{
     catalog::{ListedSnapshot, SnapshotRecord},
     contents::FileVersion,
