@@ -141,7 +141,7 @@ fn restore_into_a_directory_goes_to_no_writer() {
     assert!(result.is_err_and(|error| error.is_usage()));
     let entries = sandbox.run(&["log", "show", "--json"]).objects();
     let import = entries.iter().find(|entry| entry["action"] == "import");
-    assert_eq!(import.expect("is logged")["outcome"], "failed");
+    assert_eq!(import.expect("is logged")["outcome"], "refused");
 }
 
 #[test]
