@@ -64,6 +64,7 @@ tests! {
     password_format
     paths
     plain
+    plan
     postgres
     profiles
     rules
