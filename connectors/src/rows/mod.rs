@@ -11,7 +11,7 @@ pub mod sql;
 mod syntax;
 mod types;
 
-use std::{ops::ControlFlow, path::PathBuf};
+use std::{collections::BTreeSet, ops::ControlFlow, path::PathBuf};
 
 use protocol::manifest::{Column, SourceMeta, TableKeys};
 use snapshot::source::SourceError;
@@ -40,6 +40,9 @@ pub trait Database: Send {
     /// Passes the rows of a table to `visit`, in the syntax of its stream.
     fn read_rows(&mut self, scan: Scan<'_>, visit: &mut LineVisitor<'_>)
     -> Result<(), SourceError>;
+
+    /// Says that the caller needs only these large objects. Later passes may leave out the others.
+    fn limit_large_objects(&mut self, _ids: &BTreeSet<u32>) {}
 
     /// Passes the statements that create the large objects to `visit`.
     fn read_large_objects(&mut self, _visit: &mut LineVisitor<'_>) -> Result<(), SourceError> {
@@ -73,6 +76,10 @@ impl<D: Database + ?Sized> Database for &mut D {
         visit: &mut LineVisitor<'_>,
     ) -> Result<(), SourceError> {
         (**self).read_rows(scan, visit)
+    }
+
+    fn limit_large_objects(&mut self, ids: &BTreeSet<u32>) {
+        (**self).limit_large_objects(ids);
     }
 
     fn read_large_objects(&mut self, visit: &mut LineVisitor<'_>) -> Result<(), SourceError> {

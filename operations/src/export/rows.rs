@@ -90,6 +90,7 @@ impl RowOptions {
             tenant_schema: self.tenant_schema.clone(),
             filters: Vec::new(),
             foreign_rows,
+            reads_all: false,
         })
     }
 }

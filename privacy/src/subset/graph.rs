@@ -2,24 +2,21 @@
 //!
 //! Each key becomes a keyed hash with the number of its row. Sorting brings the children of a key behind their parent.
 
-use std::{
-    collections::{BTreeSet, HashMap},
-    ops::Range,
-};
+use std::{collections::BTreeSet, ops::Range};
 
-use connectors::database::Value;
 use snapshot::progress::Progress;
 use zeroize::Zeroizing;
 
 use super::{
     columns::is_unique,
     edges::{ABSENT, Edges, Neighbour},
+    keys::{KeyReader, KeyUse},
 };
 use crate::{
     PrivacyError, Problem,
     input::{Input, Row, stop_if_asked},
-    map::{Key, Reference, ResolvedMap, Role, has_values},
-    schema::{Schema, Table, by_table},
+    map::{Key, Reference, ResolvedMap, Role},
+    schema::Schema,
     sort::{Sorter, keyed_hash, random_key},
 };
 
@@ -50,53 +47,28 @@ impl Graph {
         mut visit: impl FnMut(u64, Row<'_>) -> Result<(), PrivacyError>,
     ) -> Result<Self, PrivacyError> {
         let references = &map.references[..];
-        let mut first_with_parents = HashMap::new();
-        let targets = (0..).zip(references).map(|(index, reference)| {
-            *first_with_parents
-                .entry(&reference.parents)
-                .or_insert(index)
-        });
-        let by_table = by_table(
-            schema.tables.len(),
-            references.iter().map(Reference::tables),
-        );
+        let mut reader = KeyReader::new(schema, references);
         let mut keys = Keys {
             schema,
             references,
-            targets: targets.collect(),
             secret: random_key()?,
             records: Sorter::default(),
-            is_used: vec![false; references.len()],
             buffer: Vec::new(),
         };
         let (mut rows, mut end) = (Vec::new(), 0);
         for table in &schema.tables {
             let start = end;
             if map.roles[table.index] != Role::Excluded {
-                let mut uses = keys.uses_of(table, &by_table[table.index]);
+                let mut uses = reader.uses_of(table);
                 uses.columns.extend(extra[table.index]);
                 end += input.rows(table, &uses.columns, |row| {
-                    keys.add_row(&uses, start + row.number, row)?;
+                    reader.read(&uses, row, |key| keys.add(start + row.number, key))?;
                     visit(start + row.number, row)
                 })?;
             }
             rows.push(start..end);
         }
-        // Each partition has the reference once.
-        let labels = |is_used: bool| -> BTreeSet<String> {
-            let found = references
-                .iter()
-                .zip(&keys.is_used)
-                .filter(|(reference, used)| {
-                    **used == is_used
-                        && !reference.is_plain()
-                        && !rows[reference.child.table].is_empty()
-                });
-            found
-                .map(|(reference, _)| reference.label(schema))
-                .collect()
-        };
-        let unused = &labels(false) - &labels(true);
+        let unused = reader.unused(references.len(), |table| !rows[table].is_empty());
         let [to_parents, to_children] = keys.join(&input.progress)?;
         Ok(Self {
             rows,
@@ -104,6 +76,15 @@ impl Graph {
             to_parents,
             to_children,
         })
+    }
+
+    pub(super) fn without_edges(rows: Vec<Range<u64>>) -> Self {
+        Self {
+            rows,
+            to_parents: Edges::default(),
+            to_children: Edges::default(),
+            unused: BTreeSet::new(),
+        }
     }
 
     /// Returns the table of a row, and the position of the row in it.
@@ -117,113 +98,19 @@ impl Graph {
 struct Keys<'a> {
     schema: &'a Schema,
     references: &'a [Reference],
-    /// For each reference, the first one with the same parents.
-    targets: Vec<usize>,
     secret: Zeroizing<[u8; 32]>,
     records: Sorter<3>,
     buffer: Vec<u8>,
-    is_used: Vec<bool>,
 }
 
-/// References that concern one table.
-#[derive(Default)]
-struct Uses<'a> {
-    as_parent: Vec<(usize, &'a Key)>,
-    as_child: Vec<(usize, &'a Reference)>,
-    columns: Vec<usize>,
-}
-
-impl<'a> Keys<'a> {
-    /// Sorts the references that start or end at a table, given by their positions.
-    fn uses_of(&self, table: &Table, positions: &[usize]) -> Uses<'a> {
-        let mut uses = Uses::default();
-        for &index in positions {
-            let reference = &self.references[index];
-            if reference.child.table == table.index {
-                uses.as_child.push((index, reference));
-                uses.columns.extend(
-                    reference
-                        .child
-                        .columns
-                        .iter()
-                        .chain(reference.when.iter().map(|(column, _)| column)),
-                );
-            }
-            for key in reference
-                .parents
-                .iter()
-                .filter(|key| key.table == table.index && self.targets[index] == index)
-            {
-                uses.as_parent.push((index, key));
-                uses.columns.extend(&key.columns);
-            }
-        }
-        uses
-    }
-
-    fn add_row(&mut self, uses: &Uses<'_>, number: u64, row: Row<'_>) -> Result<(), PrivacyError> {
-        let end = |reference| Neighbour {
-            row: number,
-            reference,
-        };
-        for &(index, key) in &uses.as_parent {
-            self.add(
-                end(index),
-                0,
-                key.columns.iter().map(|&column| row.value(column)),
-            )?;
-        }
-        for &(index, reference) in &uses.as_child {
-            match &reference.path {
-                _ if !has_values(row, &reference.when)? => {}
-                None => self.add(
-                    end(index),
-                    CHILD,
-                    reference
-                        .child
-                        .columns
-                        .iter()
-                        .map(|&column| row.value(column)),
-                )?,
-                Some(path) => {
-                    for key in reference.keys_in_json(row, path)? {
-                        self.add(end(index), CHILD, [Ok(Some(key))].into_iter())?;
-                    }
-                }
-            }
-        }
-        Ok(())
-    }
-
-    fn add<'v>(
-        &mut self,
-        end: Neighbour,
-        flag: u64,
-        values: impl Iterator<Item = Result<Option<Value<'v>>, PrivacyError>>,
-    ) -> Result<(), PrivacyError> {
-        let Reference { child, parents, .. } = &self.references[end.reference];
-        let domain = |key: &Key, part: usize| {
-            &self.schema.tables[key.table].columns[key.columns[part]].domain
-        };
-        self.is_used[end.reference] |= flag == CHILD;
+impl Keys<'_> {
+    fn add(&mut self, row: u64, key: KeyUse<'_>) -> Result<(), PrivacyError> {
         self.buffer.clear();
-        self.buffer
-            .extend(self.targets[end.reference].to_le_bytes());
-        for (part, value) in values.enumerate() {
-            // As in SQL, a key with a NULL refers to nothing.
-            let Some(value) = value? else { return Ok(()) };
-            let text = if flag == CHILD {
-                domain(child, part).without_padding(&value.text)
-            } else {
-                &value.text
-            };
-            self.buffer
-                .extend_from_slice(domain(&parents[0], part).canonical(text).as_bytes());
-            // No text contains this byte.
-            self.buffer.push(0xff);
-        }
+        self.buffer.extend(key.target.to_le_bytes());
+        self.buffer.extend_from_slice(key.bytes);
         let [high, low] = keyed_hash(&self.secret, &self.buffer);
-        Ok(self.records.push([high, low, flag | end.pack()])?)
+        let (flag, reference) = (u64::from(key.is_child) * CHILD, key.reference);
+        Ok((self.records).push([high, low, flag | Neighbour { row, reference }.pack()])?)
     }
 
     /// Returns the edges to parents, and those to children.

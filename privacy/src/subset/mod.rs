@@ -7,6 +7,7 @@ mod crossings;
 pub(crate) mod edges;
 pub(crate) mod graph;
 mod homonyms;
+pub(crate) mod keys;
 pub(crate) mod namesakes;
 pub(crate) mod objections;
 mod ownership;
@@ -16,7 +17,8 @@ mod row_set;
 pub(crate) mod row_tenants;
 pub(crate) mod schemas;
 pub(crate) mod scope;
-mod select;
+pub(crate) mod select;
+pub(crate) mod settled;
 #[cfg(test)]
 mod tests;
 pub(crate) mod trial;
@@ -28,7 +30,7 @@ use connectors::database::Scan;
 use protocol::manifest::SourceWarning;
 use serde::Serialize;
 
-use self::{graph::Graph, ownership::Owners, paths::Path};
+use self::{graph::Graph, ownership::Owners, paths::Path, settled::Extent};
 use crate::{
     PrivacyError,
     input::{Input, Row},
@@ -55,6 +57,7 @@ pub(crate) struct Subset {
     map: ResolvedMap,
     pub(crate) scope: Scope,
     paths: Vec<Path>,
+    pub(crate) extent: Extent,
     /// For each reference, true if it leads from a key to the rows that refer to it.
     is_reverse: Vec<bool>,
     /// For each reference, the columns to set to NULL if its parent is left out, or `None` if that is impossible.
@@ -91,7 +94,8 @@ impl Subset {
         if request.has_tenant() || !request.filters.is_empty() || may_dangle {
             subset.graph = Some(subset.close(input, schema, request)?);
         }
-        subset.refuse_undeclared_pairs(input, schema, request)?;
+        let undeclared = undeclared::find(input, schema, &subset.paths, request)?;
+        subset.refuse_undeclared(input, schema, &undeclared)?;
         Ok(subset)
     }
 
@@ -109,6 +113,7 @@ impl Subset {
             map,
             scope,
             paths,
+            extent: Extent::Whole,
             nullable,
             graph: None,
             owners: Owners::default(),

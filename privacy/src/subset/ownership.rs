@@ -2,7 +2,10 @@
 
 use std::{collections::BTreeMap, ops::Range};
 
-use super::{RowSet, Subset, edges::Neighbour, graph::Graph, paths::Path};
+use super::{
+    RowSet, Subset, edges::Neighbour, graph::Graph, paths::Path, select::SIMILAR_ROWS,
+    settled::Extent,
+};
 use crate::{
     PrivacyError, Problem,
     input::Input,
@@ -92,11 +95,12 @@ impl Subset {
             Ok(())
         })?;
         self.check_tenant(schema, &graph, &owners)?;
-        self.warn(
-            owners.similar.iter().count() as u64,
-            "rows that are left out although their tenant differs only in case, spaces or decimals"
-                .to_owned(),
-        );
+        if self.extent != Extent::Share {
+            self.warn(
+                owners.similar.iter().count() as u64,
+                SIMILAR_ROWS.to_owned(),
+            );
+        }
         Ok((graph, owners))
     }
 
@@ -283,7 +287,7 @@ impl Subset {
 
 /// Returns the type that decides which values of a column are equal: that of the key that it refers to, or else its own.
 /// `references` are those that start at its table.
-fn key_domain<'s, 'r>(
+pub(super) fn key_domain<'s, 'r>(
     schema: &'s Schema,
     mut references: impl Iterator<Item = &'r Reference>,
     table: usize,

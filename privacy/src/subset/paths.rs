@@ -30,7 +30,7 @@ impl Path {
         matches!(self, Self::Schema | Self::Column(_) | Self::Child(_))
     }
 
-    pub(super) fn column(self) -> Option<usize> {
+    pub(crate) fn column(self) -> Option<usize> {
         if let Self::Column(column) = self {
             Some(column)
         } else {

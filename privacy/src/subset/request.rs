@@ -16,6 +16,9 @@ pub struct Request {
     pub tenant_schema: Option<String>,
     pub filters: Vec<Filter>,
     pub foreign_rows: ForeignRows,
+    /// Reads all rows even where indexes could find those of the tenant, for complete counts and warnings.
+    #[serde(skip)]
+    pub reads_all: bool,
 }
 
 /// A tenant, as in `tenant_id=42` or `tenants.id=42`.

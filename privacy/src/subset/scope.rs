@@ -166,7 +166,7 @@ impl Scope {
     }
 
     /// Returns true if a table has a tenant column with the name in `--tenant`, or names the schemas of the tenants.
-    pub(super) fn names_tenants(&self, table: &Table) -> bool {
+    pub(crate) fn names_tenants(&self, table: &Table) -> bool {
         let named = (self.tenant.as_ref()).and_then(|tenant| table.column(&tenant.column).ok());
         (named.is_some() && named == self.columns.by_table[table.index])
             || (self.registry.as_ref()).is_some_and(|found| found.column.0 == table.index)

@@ -6,18 +6,38 @@
 
 use std::collections::BTreeMap;
 
-use protocol::manifest::WarningKind;
+use protocol::manifest::{SourceWarning, WarningKind};
 
 use super::{
     Filter, ForeignRows, Request, RowSet, Subset,
     graph::Graph,
     paths::{self, Path},
+    settled::Extent,
 };
 use crate::{
     PrivacyError, Problem,
     input::Input,
     schema::{Condition, Evaluator, Schema, Table},
 };
+
+pub(crate) const SIMILAR_ROWS: &str =
+    "rows that are left out although their tenant differs only in case, spaces or decimals";
+
+pub(crate) fn unused_reference(label: &str) -> SourceWarning {
+    WarningKind::Other.with(format!(
+        "no row has the reference {label}; check its `when` and `path`"
+    ))
+}
+
+pub(crate) fn shared_rows(table: &Table) -> String {
+    let name = table.own_name();
+    format!("rows of {name} that are shared although they name their tenant")
+}
+
+pub(crate) fn ownerless_rows(table: &Table) -> String {
+    let name = table.own_name();
+    format!("rows of {name} that are left out because they belong to no tenant")
+}
 
 impl Subset {
     pub(super) fn close(
@@ -35,11 +55,9 @@ impl Subset {
         self.refuse_contradictions(schema)?;
         self.select_roots(&graph);
         let foreign = std::mem::take(&mut self.owners.foreign);
-        self.warnings.extend(graph.unused.iter().map(|label| {
-            WarningKind::Other.with(format!(
-                "no row has the reference {label}; check its `when` and `path`"
-            ))
-        }));
+        if self.extent == Extent::Whole {
+            (self.warnings).extend(graph.unused.iter().map(|label| unused_reference(label)));
+        }
         let mut rejected = RowSet::default();
         for filter in &filters {
             let mut rows = numbered(&graph, filter);
@@ -54,7 +72,8 @@ impl Subset {
         graph.to_parents.spread(&mut self.selected, |parent| {
             !references[parent.reference].is_cut && (includes || !foreign.contains(parent.row))
         })?;
-        for table in schema.user_tables() {
+        let is_share = self.extent == Extent::Share;
+        for table in schema.user_tables().filter(|_| !is_share) {
             let (rows, name) = (graph.rows[table.index].clone(), table.own_name());
             let needed = rows
                 .clone()
@@ -62,19 +81,13 @@ impl Subset {
                 .count();
             self.warn(needed as u64, format!("rows of {name} that do not match `--where`, but are included because others refer to them"));
             if self.paths[table.index] == Path::Whole && self.scope.names_tenants(table) {
-                self.warn(
-                    rows.end - rows.start,
-                    format!("rows of {name} that are shared although they name their tenant"),
-                );
+                self.warn(rows.end - rows.start, shared_rows(table));
             }
             if self.paths[table.index].has_owners() && filters.is_empty() {
                 let ownerless = rows
                     .filter(|&row| !self.selected.contains(row) && !foreign.contains(row))
                     .count();
-                self.warn(
-                    ownerless as u64,
-                    format!("rows of {name} that are left out because they belong to no tenant"),
-                );
+                self.warn(ownerless as u64, ownerless_rows(table));
             }
         }
         self.check_references(input, schema, &mut graph, &foreign, request.foreign_rows)?;

@@ -11,34 +11,46 @@ use crate::{
     schema::Schema,
 };
 
+/// Returns the references that such pairs seem to be.
+pub(super) fn find(
+    input: &mut Input<'_>,
+    schema: &Schema,
+    paths: &[Path],
+    request: &Request,
+) -> Result<Vec<Reference>, PrivacyError> {
+    let mut references = Vec::new();
+    if !request.has_tenant() || request.foreign_rows == ForeignRows::Include {
+        return Ok(references);
+    }
+    // Without rows, the model calls each undeclared pair unused.
+    let open = Model::new(schema, &request.map)?.open.into_iter();
+    let pairs: BTreeSet<(usize, usize)> = open
+        .filter(|open| open.is_unused && matches!(paths[open.table], Path::Child(_)))
+        .map(|open| (open.table, open.column))
+        .collect();
+    if pairs.is_empty() {
+        return Ok(references);
+    }
+    for guess in &Model::read(input, schema, &request.map)?.guesses {
+        if pairs.contains(&guess.child) && paths[guess.parent].has_owners() {
+            references.extend(guess.reference.resolve(schema)?);
+        }
+    }
+    Ok(references)
+}
+
 impl Subset {
-    /// Fails if such a row, like a comment on the project of another tenant, belongs to the tenant only by its other parents.
-    pub(super) fn refuse_undeclared_pairs(
+    /// Fails if a row, like a comment on the project of another tenant, belongs to the tenant only by its other parents.
+    pub(super) fn refuse_undeclared(
         &self,
         input: &mut Input<'_>,
         schema: &Schema,
-        request: &Request,
+        references: &[Reference],
     ) -> Result<(), PrivacyError> {
-        if !request.has_tenant() || request.foreign_rows == ForeignRows::Include {
-            return Ok(());
-        }
-        // Without rows, the model calls each undeclared pair unused.
-        let open = Model::new(schema, &request.map)?.open.into_iter();
-        let pairs: BTreeSet<(usize, usize)> = open
-            .filter(|open| open.is_unused && matches!(self.paths[open.table], Path::Child(_)))
-            .map(|open| (open.table, open.column))
-            .collect();
-        if pairs.is_empty() {
-            return Ok(());
-        }
-        let (mut counts, model) = (BTreeMap::new(), Model::read(input, schema, &request.map)?);
-        for guess in &model.guesses {
-            if pairs.contains(&guess.child) && self.paths[guess.parent].has_owners() {
-                for reference in guess.reference.resolve(schema)? {
-                    *counts.entry(reference.label(schema)).or_insert(0) +=
-                        self.foreign_parents(input, schema, &reference)?;
-                }
-            }
+        let mut counts = BTreeMap::new();
+        for reference in references {
+            *counts.entry(reference.label(schema)).or_insert(0) +=
+                self.foreign_parents(input, schema, reference)?;
         }
         let problems = counts.into_iter().filter(|(_, count)| *count > 0).map(|(label, count)| {
             Problem::new(

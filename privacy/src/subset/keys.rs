@@ -1,0 +1,168 @@
+//! Reads the keys of rows in a form that is equal for a child and its parents.
+
+use std::collections::{BTreeSet, HashMap};
+
+use connectors::database::Value;
+
+use crate::{
+    PrivacyError,
+    input::Row,
+    map::{Key, Reference, has_values},
+    schema::{Schema, Table, by_table},
+};
+
+/// Byte after each part of a key. No text contains it.
+pub(crate) const PART_END: u8 = 0xff;
+
+/// Key of a row at one end of a reference.
+#[derive(Clone, Copy)]
+pub(crate) struct KeyUse<'a> {
+    /// Position of the reference. For a parent, it is the same as `target`.
+    pub(crate) reference: usize,
+    /// Position of the first reference with the same parents.
+    pub(crate) target: usize,
+    pub(crate) is_child: bool,
+    pub(crate) bytes: &'a [u8],
+}
+
+pub(crate) struct KeyReader<'a> {
+    schema: &'a Schema,
+    references: &'a [Reference],
+    /// For each reference, the first one with the same parents.
+    pub(crate) targets: Vec<usize>,
+    /// Positions of the references that start or end at each table.
+    by_table: Vec<Vec<usize>>,
+    is_used: Vec<bool>,
+    buffer: Vec<u8>,
+}
+
+/// References that concern one table.
+#[derive(Default)]
+pub(crate) struct Uses<'a> {
+    as_parent: Vec<(usize, &'a Key)>,
+    as_child: Vec<(usize, &'a Reference)>,
+    pub(crate) columns: Vec<usize>,
+}
+
+impl<'a> KeyReader<'a> {
+    pub(crate) fn new(schema: &'a Schema, references: &'a [Reference]) -> Self {
+        let mut first_with_parents = HashMap::new();
+        let targets = (0..).zip(references).map(|(index, reference)| {
+            *first_with_parents
+                .entry(&reference.parents)
+                .or_insert(index)
+        });
+        Self {
+            schema,
+            references,
+            targets: targets.collect(),
+            by_table: by_table(
+                schema.tables.len(),
+                references.iter().map(Reference::tables),
+            ),
+            is_used: vec![false; references.len()],
+            buffer: Vec::new(),
+        }
+    }
+
+    /// Sorts the references that start or end at a table.
+    pub(crate) fn uses_of(&self, table: &Table) -> Uses<'a> {
+        let mut uses = Uses::default();
+        for &index in &self.by_table[table.index] {
+            let reference = &self.references[index];
+            if reference.child.table == table.index {
+                uses.as_child.push((index, reference));
+                let types = reference.when.iter().map(|(column, _)| column);
+                (uses.columns).extend(reference.child.columns.iter().chain(types));
+            }
+            for key in reference
+                .parents
+                .iter()
+                .filter(|key| key.table == table.index && self.targets[index] == index)
+            {
+                uses.as_parent.push((index, key));
+                uses.columns.extend(&key.columns);
+            }
+        }
+        uses
+    }
+
+    /// Passes each key of a row to `visit`. As in SQL, a key with a NULL refers to nothing, and is left out.
+    pub(crate) fn read(
+        &mut self,
+        uses: &Uses<'_>,
+        row: Row<'_>,
+        mut visit: impl FnMut(KeyUse<'_>) -> Result<(), PrivacyError>,
+    ) -> Result<(), PrivacyError> {
+        for &(index, key) in &uses.as_parent {
+            let values = key.columns.iter().map(|&column| row.value(column));
+            self.encode(index, false, values, &mut visit)?;
+        }
+        for &(index, reference) in &uses.as_child {
+            match &reference.path {
+                _ if !has_values(row, &reference.when)? => {}
+                None => {
+                    let columns = reference.child.columns.iter();
+                    let values = columns.map(|&column| row.value(column));
+                    self.encode(index, true, values, &mut visit)?;
+                }
+                Some(path) => {
+                    for key in reference.keys_in_json(row, path)? {
+                        self.encode(index, true, [Ok(Some(key))].into_iter(), &mut visit)?;
+                    }
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the labels of those of the first `count` references with `when` or `path` that no row has, although their
+    /// table has rows.
+    pub(crate) fn unused(
+        &self,
+        count: usize,
+        has_rows: impl Fn(usize) -> bool,
+    ) -> BTreeSet<String> {
+        // Each partition has the reference once.
+        let labels = |is_used: bool| -> BTreeSet<String> {
+            let all = self.references[..count].iter().zip(&self.is_used);
+            all.filter(|(reference, used)| {
+                **used == is_used && !reference.is_plain() && has_rows(reference.child.table)
+            })
+            .map(|(reference, _)| reference.label(self.schema))
+            .collect()
+        };
+        &labels(false) - &labels(true)
+    }
+
+    fn encode<'v>(
+        &mut self,
+        reference: usize,
+        is_child: bool,
+        values: impl Iterator<Item = Result<Option<Value<'v>>, PrivacyError>>,
+        visit: &mut impl FnMut(KeyUse<'_>) -> Result<(), PrivacyError>,
+    ) -> Result<(), PrivacyError> {
+        let Reference { child, parents, .. } = &self.references[reference];
+        let domain = |key: &Key, part: usize| {
+            &self.schema.tables[key.table].columns[key.columns[part]].domain
+        };
+        self.is_used[reference] |= is_child;
+        self.buffer.clear();
+        for (part, value) in values.enumerate() {
+            let Some(value) = value? else { return Ok(()) };
+            let text = match is_child {
+                true => domain(child, part).without_padding(&value.text),
+                false => &value.text,
+            };
+            self.buffer
+                .extend_from_slice(domain(&parents[0], part).canonical(text).as_bytes());
+            self.buffer.push(PART_END);
+        }
+        visit(KeyUse {
+            reference,
+            target: self.targets[reference],
+            is_child,
+            bytes: &self.buffer,
+        })
+    }
+}

@@ -1,0 +1,146 @@
+//! Decides once what holds for all tenants, so that the rule for rows can run on an excerpt of the database.
+//!
+//! An excerpt gives the same selection and the same refusals as the whole database if it has:
+//! 1. the rows that name the tenant, and their children over owning references, except for those that name another tenant;
+//! 2. in tables whose tenant column is unproven, also the children that name another tenant;
+//! 3. the shared tables, and the table of [`Settled::labels`];
+//! 4. all parents of its rows, also over undeclared references. Only the labels of other tenants need none.
+
+use std::ops::Range;
+
+use super::{
+    Request, RowSet, Scope, Subset,
+    graph::Graph,
+    ownership::key_domain,
+    paths::{self, Path},
+    schemas::Schemas,
+    undeclared,
+};
+use crate::{
+    PrivacyError,
+    input::Input,
+    map::{Reference, ResolvedMap},
+    model::Model,
+    schema::{Domain, Schema},
+};
+
+/// Part of a database that a selection sees.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Extent {
+    Whole,
+    /// An excerpt of a division, which gives the warnings about the whole database itself.
+    Share,
+}
+
+#[derive(Debug)]
+pub(crate) struct Settled {
+    pub(crate) map: ResolvedMap,
+    pub(crate) scope: Scope,
+    pub(crate) paths: Vec<Path>,
+    /// Polymorphic pairs that the map does not declare. They bring in no rows, but must not lead to other tenants.
+    undeclared: Vec<Reference>,
+    /// The table of tenants, if partitions or schemas can be named after its rows.
+    pub(crate) labels: Option<usize>,
+}
+
+/// Rows of an excerpt in which each reference of a selected row leads to one parent, and none to another tenant.
+#[derive(Debug, Default)]
+pub(crate) struct Undisputed {
+    /// Numbers of the rows of each table.
+    pub(crate) rows: Vec<Range<u64>>,
+    pub(crate) selected: RowSet,
+    pub(crate) own: RowSet,
+    pub(crate) foreign: RowSet,
+}
+
+impl Settled {
+    pub(crate) fn new(
+        input: &mut Input<'_>,
+        schema: &Schema,
+        request: &Request,
+    ) -> Result<Self, PrivacyError> {
+        let mut map = request.map.resolve(schema)?;
+        let scope = Scope::settle(input, schema, &mut map, request)?;
+        let paths = paths::find(schema, &map, &scope)?;
+        let has_labels = schema.syntax.objects().is_some()
+            && (schema.tables.iter().any(|table| table.names.len() > 1)
+                || !Schemas::new(schema, &Model::new(schema, &request.map)?).is_empty());
+        Ok(Self {
+            undeclared: undeclared::find(input, schema, &paths, request)?,
+            labels: scope.columns.key.filter(|_| has_labels).map(|key| key.0),
+            map,
+            scope,
+            paths,
+        })
+    }
+
+    /// Returns the references of the map, and then the undeclared ones.
+    pub(crate) fn all_references(&self) -> Vec<Reference> {
+        let undeclared = self.undeclared.iter().map(|reference| Reference {
+            is_owned: false,
+            ..reference.clone()
+        });
+        (self.map.references.iter().cloned().chain(undeclared)).collect()
+    }
+
+    /// Returns true if the children of a reference belong to the tenants of their parents.
+    pub(crate) fn owns(&self, reference: &Reference) -> bool {
+        reference.is_owned && self.paths[reference.child.table].has_owners()
+    }
+
+    /// Returns for each table its tenant column, with the type that decides which of its values are equal.
+    pub(crate) fn tenant_columns<'s>(
+        &self,
+        schema: &'s Schema,
+    ) -> Vec<Option<(usize, &'s Domain)>> {
+        let by_child = self.map.by_child();
+        let columns = self.paths.iter().enumerate().map(|(table, path)| {
+            let references = (by_child[table].iter()).map(|&index| &self.map.references[index]);
+            let column = path.column()?;
+            Some((column, key_domain(schema, references, table, column)))
+        });
+        columns.collect()
+    }
+
+    /// Selects the rows of the tenant of a request. Only the value of its tenant may differ from the settled request.
+    pub(crate) fn select(
+        &self,
+        input: &mut Input<'_>,
+        schema: &Schema,
+        request: &Request,
+        extent: Extent,
+    ) -> Result<Subset, PrivacyError> {
+        let mut subset = self.subset(schema, request, extent)?;
+        subset.graph = Some(subset.close(input, schema, request)?);
+        subset.refuse_undeclared(input, schema, &self.undeclared)?;
+        Ok(subset)
+    }
+
+    /// Returns the same as [`Settled::select`] without reading a row, because the rule has nothing to decide.
+    pub(crate) fn accept(
+        &self,
+        schema: &Schema,
+        request: &Request,
+        rows: Undisputed,
+    ) -> Result<Subset, PrivacyError> {
+        let mut subset = self.subset(schema, request, Extent::Share)?;
+        subset.graph = Some(Graph::without_edges(rows.rows));
+        subset.selected = rows.selected;
+        (subset.owners.own, subset.owners.foreign) = (rows.own, rows.foreign);
+        Ok(subset)
+    }
+
+    fn subset(
+        &self,
+        schema: &Schema,
+        request: &Request,
+        extent: Extent,
+    ) -> Result<Subset, PrivacyError> {
+        let mut scope = self.scope.clone();
+        scope.tenant = request.tenant.clone().or(scope.tenant);
+        Ok(Subset {
+            extent,
+            ..Subset::new(schema, self.map.clone(), scope)?
+        })
+    }
+}
