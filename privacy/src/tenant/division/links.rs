@@ -1,0 +1,164 @@
+//! References between all rows, in memory. Rows lead to keys and keys to rows, so no key multiplies the edges.
+
+use std::{collections::BTreeSet, ops::Range};
+
+use super::numbering::{KeyNumbers, NOBODY, TenantNumbers};
+use crate::{
+    PrivacyError, Problem,
+    input::Input,
+    schema::Schema,
+    subset::{keys::KeyReader, paths::Path, settled::Settled},
+};
+
+/// Flag of a reference that the map does not declare.
+pub(super) const UNDECLARED: u32 = 1 << 31;
+/// Flag of a reference that the search for the rows of a tenant follows to the child.
+const DESCENDS: u32 = 1 << 30;
+/// Bits with the number of a key. Also the maximum number of rows, and of references between them.
+pub(super) const NUMBER: u32 = DESCENDS - 1;
+
+/// A list of numbers for each position.
+pub(super) struct Lists {
+    starts: Vec<u32>,
+    items: Vec<u32>,
+}
+
+pub(super) struct Links {
+    /// Numbers of the rows of each table.
+    pub(super) rows: Vec<Range<u32>>,
+    /// Tenant that each row names.
+    pub(super) named: Vec<u32>,
+    /// Keys that each row refers to, with flags.
+    pub(super) wanted_keys: Lists,
+    /// Keys under which others can refer to each row.
+    pub(super) own_keys: Lists,
+    /// Rows that have each key.
+    pub(super) parents: Lists,
+    /// Rows that belong to the tenants of each key, or that can contradict their unproven tenant column by it.
+    pub(super) children: Lists,
+    pub(super) key_count: usize,
+    /// See [`KeyReader::unused`].
+    pub(super) unused: BTreeSet<String>,
+}
+
+impl Links {
+    /// Reads the keys of all tables that are not excluded.
+    pub(super) fn read<'s>(
+        input: &mut Input<'_>,
+        schema: &'s Schema,
+        settled: &Settled,
+        ids: &[String],
+        tenants: &mut TenantNumbers<'s>,
+    ) -> Result<Self, PrivacyError> {
+        let (references, declared) = (settled.all_references(), settled.map.references.len());
+        let flags = references.iter().enumerate().map(|(index, reference)| {
+            (u32::from(index >= declared) * UNDECLARED)
+                | (u32::from(settled.owns(reference)) * DESCENDS)
+        });
+        let flags: Vec<u32> = flags.collect();
+        let mut reader = KeyReader::new(schema, &references);
+        let mut keys = KeyNumbers::new(references.len())?;
+        let (mut wanted_keys, mut own_keys) = (Lists::new(), Lists::new());
+        let (mut rows, mut named) = (Vec::new(), Vec::new());
+        for (table, column) in schema.tables.iter().zip(settled.tenant_columns(schema)) {
+            let start = named.len() as u32;
+            let column = column.map(|(column, domain)| (column, tenants.add_domain(domain, ids)));
+            let is_unproven = settled.scope.columns.unproven.contains(&table.index);
+            let mut uses = reader.uses_of(table);
+            uses.columns.extend(column.map(|(column, _)| column));
+            if settled.paths[table.index] != Path::Excluded {
+                input.rows(table, &uses.columns, |row| {
+                    let mut tenant = NOBODY;
+                    if let Some((column, domain)) = column
+                        && let Some(value) = row.value(column)?
+                    {
+                        tenant = tenants.number(domain, &value.text);
+                    }
+                    named.push(tenant);
+                    // The parents of a row that names its tenant do not decide on it.
+                    let mask = !(u32::from(tenant != NOBODY && !is_unproven) * DESCENDS);
+                    reader.read(&uses, row, |key| {
+                        let number = keys.number(key);
+                        match key.is_child {
+                            true => (wanted_keys.items).push(number | flags[key.reference] & mask),
+                            false => own_keys.items.push(number),
+                        }
+                        Ok(())
+                    })?;
+                    check_size(
+                        named
+                            .len()
+                            .max(wanted_keys.end_list() + own_keys.end_list()),
+                    )
+                })?;
+            }
+            rows.push(start..named.len() as u32);
+        }
+        let key_count = keys.len as usize;
+        drop(keys);
+        Ok(Self {
+            unused: reader.unused(declared, |table| !rows[table].is_empty()),
+            parents: own_keys.invert(key_count, |_| true),
+            children: wanted_keys.invert(key_count, |key| key & DESCENDS != 0),
+            rows,
+            named,
+            wanted_keys,
+            own_keys,
+            key_count,
+        })
+    }
+}
+
+impl Lists {
+    fn new() -> Self {
+        Self {
+            starts: vec![0],
+            items: Vec::new(),
+        }
+    }
+
+    pub(super) fn of(&self, position: u32) -> &[u32] {
+        let position = position as usize;
+        &self.items[self.starts[position] as usize..self.starts[position + 1] as usize]
+    }
+
+    /// Ends the list of one position. Returns the number of all items.
+    fn end_list(&mut self) -> usize {
+        self.starts.push(self.items.len() as u32);
+        self.items.len()
+    }
+
+    /// Returns for each of `count` numbers the positions that have it in an accepted item.
+    fn invert(&self, count: usize, accepts: impl Fn(u32) -> bool) -> Self {
+        let mut starts = vec![0_u32; count + 1];
+        for item in self.items.iter().filter(|item| accepts(**item)) {
+            starts[(item & NUMBER) as usize] += 1;
+        }
+        let mut total = 0;
+        for end in &mut starts {
+            total += *end;
+            *end = total;
+        }
+        // Filling each list from its end leaves its start behind.
+        let mut items = vec![0; total as usize];
+        for position in (0..self.starts.len() as u32 - 1).rev() {
+            for item in self.of(position).iter().filter(|item| accepts(**item)) {
+                let start = &mut starts[(item & NUMBER) as usize];
+                *start -= 1;
+                items[*start as usize] = position;
+            }
+        }
+        Self { starts, items }
+    }
+}
+
+fn check_size(count: usize) -> Result<(), PrivacyError> {
+    if count < NUMBER as usize {
+        return Ok(());
+    }
+    Err(Problem::new(
+        format!("cannot divide a database with more than {NUMBER} rows or keys"),
+        "exclude large tables, or export each tenant by itself with `--tenant`",
+    )
+    .into())
+}

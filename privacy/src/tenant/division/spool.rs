@@ -1,0 +1,168 @@
+//! Lines in a temporary file without a name. Its key exists only in memory.
+
+use std::{
+    fs::File,
+    io,
+    ops::ControlFlow,
+    os::unix::fs::FileExt,
+    sync::atomic::{AtomicU64, Ordering},
+};
+
+use connectors::database::LineVisitor;
+use ring::aead::{AES_256_GCM, Aad, LessSafeKey, MAX_TAG_LEN, NONCE_LEN, Nonce, UnboundKey};
+
+use crate::{PrivacyError, sort::random_key};
+
+/// Maximum size of a block in bytes, unless it has a single line.
+pub(super) const BLOCK_LEN_MAX: usize = 256 << 10;
+
+pub(super) struct Spool {
+    file: File,
+    key: LessSafeKey,
+    len: AtomicU64,
+}
+
+/// Encrypted lines, each after its length.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Block {
+    offset: u64,
+    len: usize,
+}
+
+/// Collects lines, and writes them in blocks.
+pub(super) struct SpoolWriter<'a> {
+    spool: &'a Spool,
+    block_len: usize,
+    buffer: Vec<u8>,
+    blocks: Vec<Block>,
+}
+
+impl Spool {
+    pub(super) fn new() -> Result<Self, PrivacyError> {
+        let key = UnboundKey::new(&AES_256_GCM, &*random_key()?).expect("the key has 32 bytes");
+        Ok(Self {
+            file: tempfile::tempfile()?,
+            key: LessSafeKey::new(key),
+            len: AtomicU64::new(0),
+        })
+    }
+
+    pub(super) fn writer(&self, block_len: usize) -> SpoolWriter<'_> {
+        SpoolWriter {
+            spool: self,
+            block_len,
+            buffer: Vec::new(),
+            blocks: Vec::new(),
+        }
+    }
+
+    pub(super) fn read(
+        &self,
+        blocks: impl IntoIterator<Item = Block>,
+        visit: &mut LineVisitor<'_>,
+    ) -> io::Result<()> {
+        let mut buffer = Vec::new();
+        for block in blocks {
+            buffer.resize(block.len, 0);
+            self.file.read_exact_at(&mut buffer, block.offset)?;
+            let opened = (self.key).open_in_place(nonce(block.offset), Aad::empty(), &mut buffer);
+            let mut rest = &*opened.map_err(|_| io::Error::other("its content has changed"))?;
+            while let Some((len, after)) = rest.split_first_chunk() {
+                let line;
+                (line, rest) = after.split_at(u32::from_le_bytes(*len) as usize);
+                if visit(line) == ControlFlow::Break(()) {
+                    return Ok(());
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Gives the space of a block back, where the file system can do that. The block is unreadable afterwards.
+    pub(super) fn free(&self, block: Block) {
+        #[cfg(target_os = "linux")]
+        {
+            use rustix::fs::{FallocateFlags, fallocate};
+            let flags = FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE;
+            let _ = fallocate(&self.file, flags, block.offset, block.len as u64);
+        }
+        #[cfg(not(target_os = "linux"))]
+        let _ = block;
+    }
+}
+
+impl SpoolWriter<'_> {
+    pub(super) fn push(&mut self, line: &[u8]) -> io::Result<()> {
+        let len = u32::try_from(line.len()).map_err(io::Error::other)?;
+        let needed = size_of::<u32>() + line.len() + MAX_TAG_LEN;
+        if self.buffer.len() + needed > self.block_len {
+            self.flush()?;
+        }
+        if self.buffer.is_empty() {
+            (self.buffer.try_reserve_exact(self.block_len.max(needed)))
+                .map_err(io::Error::other)?;
+        }
+        self.buffer.extend_from_slice(&len.to_le_bytes());
+        self.buffer.extend_from_slice(line);
+        Ok(())
+    }
+
+    /// Returns the blocks with all lines since the last call.
+    pub(super) fn finish(&mut self) -> io::Result<Vec<Block>> {
+        self.flush()?;
+        Ok(std::mem::take(&mut self.blocks))
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        if self.buffer.is_empty() {
+            return Ok(());
+        }
+        let Spool {
+            file,
+            key,
+            len: end,
+        } = self.spool;
+        let len = self.buffer.len() + AES_256_GCM.tag_len();
+        let offset = end.fetch_add(len as u64, Ordering::Relaxed);
+        key.seal_in_place_append_tag(nonce(offset), Aad::empty(), &mut self.buffer)
+            .expect("a block is shorter than the limit of AES-GCM");
+        file.write_all_at(&self.buffer, offset)?;
+        self.blocks.push(Block { offset, len });
+        self.buffer.clear();
+        self.buffer.shrink_to(self.block_len);
+        Ok(())
+    }
+}
+
+/// No two blocks have the same offset, because the file only grows.
+fn nonce(offset: u64) -> Nonce {
+    let mut bytes = [0; NONCE_LEN];
+    bytes[..8].copy_from_slice(&offset.to_le_bytes());
+    Nonce::assume_unique_for_key(bytes)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn lines_return_in_order_and_the_file_shows_none_of_them() {
+        let spool = Spool::new().unwrap();
+        let lines: Vec<Vec<u8>> = (0..40).map(|n| b"planted\n".repeat(n)).collect();
+        let mut writer = spool.writer(100);
+        lines.iter().for_each(|line| writer.push(line).unwrap());
+        let (blocks, mut read) = (writer.finish().unwrap(), Vec::new());
+        let mut collect = |line: &[u8]| {
+            read.push(line.to_vec());
+            ControlFlow::Continue(())
+        };
+        spool.read(blocks.iter().copied(), &mut collect).unwrap();
+        spool.file.write_all_at(&[0; 16], 0).unwrap();
+        assert!(spool.read(blocks, &mut collect).is_err());
+        assert_eq!(read, lines);
+        let mut stored = Vec::new();
+        io::Read::read_to_end(&mut &spool.file, &mut stored).unwrap();
+        assert!(stored.len() > lines.concat().len());
+        assert!(memchr::memmem::find(&stored, b"planted").is_none());
+    }
+}
