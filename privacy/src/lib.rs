@@ -7,7 +7,7 @@
 //!                              -> anonymize (rules, transform, leak) -> export
 //! ```
 //!
-//! Temporary files contain only keyed hashes and numbers of rows.
+//! Temporary files contain only keyed hashes, numbers of rows, and rows under a key that exists only in memory.
 
 pub mod anonymity;
 pub mod anonymize;

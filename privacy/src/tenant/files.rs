@@ -218,9 +218,10 @@ impl<'a> TenantSource<'a> {
                     )));
             }
             if found.is_empty() {
-                self.subset.warnings.push(WarningKind::Other.with(format!(
-                    "{name} is left out: no `--files` pattern matches a file in it"
-                )));
+                let what = format!("{name} is left out: no `--files` pattern matches a file in it");
+                // Among all tenants, some have no files.
+                (self.subset.warnings)
+                    .extend((!self.is_divided).then(|| WarningKind::Other.with(what)));
                 continue;
             }
             let list: Vec<u8> = found
@@ -266,7 +267,9 @@ impl<'a> TenantSource<'a> {
             .own_schema
             .iter()
             .map(|name| ("{schema}".to_owned(), name.clone()));
-        tenant.chain(schema).collect()
+        let mut names: Vec<_> = tenant.chain(schema).collect();
+        names.push(("{id}".to_owned(), names[0].1.clone()));
+        names
     }
 
     /// Replaces the names in a pattern that is relative to a tree.

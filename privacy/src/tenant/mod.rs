@@ -1,23 +1,26 @@
 //! Exports the rows, large objects and files of one tenant.
 
 pub(crate) mod conceal;
+mod division;
 mod draft;
 mod files;
 mod secrets;
 
 use std::collections::BTreeSet;
 
-use connectors::database::Database;
+use connectors::database::{Database, Description};
 use protocol::{
     manifest::{SourceMeta, SourceWarning, StreamKind, WarningKind},
     selection::Selection,
 };
+use serde::Serialize;
 use snapshot::{
     progress::Progress,
     source::{Source, SourceError},
     writing::{SnapshotWriter, StreamWriter},
 };
 
+pub use division::{Division, EachTenant, ExportableTable, describe};
 pub use draft::{MapDraft, draft};
 pub use files::{FilePattern, Tree};
 
@@ -30,8 +33,12 @@ use crate::{
     input::{Input, Row},
     model::Model,
     output::Output,
-    schema::{Schema, Table},
-    subset::{Request, Subset, TableCount, Tenant},
+    schema::{Column, Schema, Table},
+    subject::TenantName,
+    subset::{
+        Request, Subset, TableCount, Tenant,
+        settled::{Extent, Settled},
+    },
 };
 
 /// Selected rows of a tenant, in an open database. It must be the first source of its export.
@@ -47,6 +54,17 @@ pub struct TenantSource<'a> {
     /// Hash of everything that decided on the selection.
     digest: String,
     large_objects: BTreeSet<u32>,
+    /// The source is part of a [`Division`], which gives the warnings about the whole database.
+    is_divided: bool,
+}
+
+/// Rows of a table, or of all its partitions, in the export of a tenant.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct TableShare {
+    pub name: String,
+    pub rows: u64,
+    /// The table is excluded, so no tenant gets its rows.
+    pub is_withheld: bool,
 }
 
 impl<'a> TenantSource<'a> {
@@ -57,10 +75,20 @@ impl<'a> TenantSource<'a> {
         progress: &Progress,
     ) -> Result<Self, PrivacyError> {
         assert!(request.has_tenant(), "the caller has checked its options");
-        let mut schema = Schema::read(database.description())?;
+        let schema = Schema::read(database.description())?;
         let mut input = Input::new(database, progress);
-        let map = request.map.resolve(&schema)?;
-        let mut subset = Subset::select(&mut input, &schema, map, &request)?;
+        let settled = Settled::new(&mut input, &schema, &request)?;
+        let subset = settled.select(&mut input, &schema, &request, Extent::Whole)?;
+        Self::new(input, schema, subset, &request, false)
+    }
+
+    fn new(
+        mut input: Input<'a>,
+        mut schema: Schema,
+        mut subset: Subset,
+        request: &Request,
+        is_divided: bool,
+    ) -> Result<Self, PrivacyError> {
         let model = Model::new(&schema, &request.map)?;
         let concealment = Concealment::new(&mut input, &schema, &model, &mut subset)?;
         let blanks = Blanks::new(&mut input, &schema, &model, &request.map, &mut subset)?;
@@ -78,6 +106,7 @@ impl<'a> TenantSource<'a> {
             tenant: request.tenant.clone(),
             digest: request.digest(),
             large_objects: BTreeSet::new(),
+            is_divided,
         };
         if source.input.database.description().has_large_objects {
             source.select_large_objects()?;
@@ -85,29 +114,50 @@ impl<'a> TenantSource<'a> {
         Ok(source)
     }
 
+    /// Counts the selected rows. The numbers of all rows are known only if the whole database was read for this tenant.
     #[must_use]
     pub fn counts(&self) -> Vec<TableCount> {
-        self.subset.counts(&self.schema, &[])
+        let mut counts = self.subset.counts(&self.schema, &[]);
+        if self.is_divided || self.subset.extent != Extent::Whole {
+            counts.iter_mut().for_each(|count| count.of = None);
+        }
+        counts
+    }
+
+    /// Returns the tables as the tenant may see them: without the schemas and partitions of others.
+    #[must_use]
+    pub fn tables(&self) -> Vec<TableShare> {
+        let share = |count: TableCount| TableShare {
+            name: count.table,
+            rows: count.rows,
+            is_withheld: count.of.is_none(),
+        };
+        let counts = self.subset.counts(&self.schema, &[]);
+        counts.into_iter().map(share).collect()
+    }
+
+    #[must_use]
+    pub fn name(&self) -> TenantName {
+        let schema = self.subset.scope.own_schema.clone().map(TenantName::Schema);
+        (schema.or(self.tenant.clone().map(TenantName::from))).expect("a source has a tenant")
+    }
+
+    /// Returns the engine and the name of the database with a zero byte between them, as the tag of an erasure has them.
+    #[must_use]
+    pub fn database_name(&self) -> String {
+        let source = &self.input.database.description().source;
+        format!("{}\0{}", source.engine, source.name)
     }
 
     /// Returns warnings for the operator. They can describe other tenants, so the snapshot does not contain them.
     #[must_use]
     pub fn warnings(&self) -> Vec<SourceWarning> {
-        let SourceMeta {
-            warnings,
-            selection,
-            name,
-            ..
-        } = &self.input.database.description().source;
-        let partial = (!selection.is_everything()).then(|| {
-            WarningKind::Other.with(format!(
-                "the snapshot contains only a part of {name}, so rows of the tenant may be missing"
-            ))
-        });
-        partial
-            .into_iter()
-            .chain(warnings.iter().chain(&self.subset.warnings).cloned())
-            .collect()
+        let mut warnings = match self.is_divided {
+            true => Vec::new(),
+            false => source_warnings(self.input.database.description()),
+        };
+        warnings.extend_from_slice(&self.subset.warnings);
+        warnings
     }
 
     /// Returns the warnings that mean no lost data.
@@ -119,12 +169,7 @@ impl<'a> TenantSource<'a> {
     /// Selects the large objects that the selected rows name in columns of the type `oid`.
     fn select_large_objects(&mut self) -> Result<(), PrivacyError> {
         for table in &self.schema.tables {
-            let holds_id = |column: &usize| {
-                matches!(
-                    table.columns[*column].domain.sql.rsplit('.').next(),
-                    Some("oid" | "lo" | "oid[]" | "lo[]")
-                )
-            };
+            let holds_id = |column: &usize| holds_large_object(&table.columns[*column]);
             for column in (0..table.columns.len()).filter(holds_id) {
                 self.subset.rows(&mut self.input, table, &[column], |row| {
                     let ids = row
@@ -139,7 +184,8 @@ impl<'a> TenantSource<'a> {
                 })?;
             }
         }
-        if self.large_objects.is_empty() {
+        (self.input.database).limit_large_objects(&self.large_objects);
+        if self.large_objects.is_empty() && !self.is_divided {
             self.subset.warnings.push(WarningKind::MissingRows.with("all large objects are left out: no row of the tenant names one in a column of the type oid"));
         }
         Ok(())
@@ -193,6 +239,32 @@ impl<'a> TenantSource<'a> {
             .map(|name| format!("schema {name}"));
         format!("tenant {}", Vec::from_iter(tenant.chain(schema)).join(", "))
     }
+}
+
+/// Returns the warnings that reading a database has caused.
+fn source_warnings(database: &Description) -> Vec<SourceWarning> {
+    let SourceMeta {
+        warnings,
+        selection,
+        name,
+        ..
+    } = &database.source;
+    let partial = (!selection.is_everything()).then(|| {
+        WarningKind::Other.with(format!(
+            "the snapshot contains only a part of {name}, so rows of the tenant may be missing"
+        ))
+    });
+    partial
+        .into_iter()
+        .chain(warnings.iter().cloned())
+        .collect()
+}
+
+fn holds_large_object(column: &Column) -> bool {
+    matches!(
+        column.domain.sql.rsplit('.').next(),
+        Some("oid" | "lo" | "oid[]" | "lo[]")
+    )
 }
 
 /// Selected rows on their way to the export.

@@ -1,0 +1,107 @@
+//! Describes the tables that tenants get, for the public.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::Serialize;
+
+use crate::{
+    PrivacyError,
+    input::Input,
+    map::Map,
+    model::{Model, names::short_name},
+    schema::{Schema, Table},
+    subset::{paths::Path, schemas::Schemas, settled::Settled},
+};
+
+/// Treatment of a table whose rows no tenant gets.
+const WITHHELD: &str = "withheld";
+
+/// Table in the public register. `*` stands for the schema of a tenant.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct ExportableTable {
+    pub name: String,
+    /// Name and type of each column.
+    pub columns: Vec<(String, String)>,
+    /// Rows that a tenant gets: `own`, `shared` (all), `needed` (those that its rows refer to), or `withheld` (none).
+    pub rows: &'static str,
+}
+
+pub(super) fn list(
+    input: &mut Input<'_>,
+    schema: &Schema,
+    map: &Map,
+    settled: &Settled,
+) -> Result<Vec<ExportableTable>, PrivacyError> {
+    let (scope, private) = (
+        &settled.scope,
+        private_schemas(input, schema, map, settled)?,
+    );
+    let public_type = |sql: &str| match sql.split_once('.') {
+        Some((home, rest)) if private.contains(home.trim_matches('"')) => format!("*.{rest}"),
+        _ => sql.to_owned(),
+    };
+    // A table that inherits from another can be named after its tenant.
+    let is_listed = |table: &&Table| {
+        !scope.is_of_other(table.index) && !schema.declarations.inherits.contains_key(table.name())
+    };
+    let mut tables = BTreeMap::<String, ExportableTable>::new();
+    for table in schema.user_tables().filter(is_listed) {
+        let name = match table.name().split_once('.') {
+            Some((home, _)) if private.contains(home) => format!("*.{}", short_name(table)),
+            _ => table.name().to_owned(),
+        };
+        let rows = match settled.paths[table.index] {
+            Path::Schema | Path::Column(_) | Path::Child(_) => "own",
+            Path::Whole => "shared",
+            Path::Parent(_) => "needed",
+            Path::Excluded => WITHHELD,
+        };
+        if tables.get(&name).is_none_or(|known| known.rows == WITHHELD) {
+            let columns = (table.description.row_columns().zip(&table.columns))
+                .filter(|(_, column)| !column.is_rowid)
+                .map(|(column, _)| (column.name.clone(), public_type(&column.native_type)));
+            let columns = columns.collect();
+            tables.insert(
+                name.clone(),
+                ExportableTable {
+                    name,
+                    columns,
+                    rows,
+                },
+            );
+        }
+    }
+    Ok(tables.into_values().collect())
+}
+
+/// Returns the schemas that may be those of tenants: the table of tenants names them, or they look like another one.
+fn private_schemas(
+    input: &mut Input<'_>,
+    schema: &Schema,
+    map: &Map,
+    settled: &Settled,
+) -> Result<BTreeSet<String>, PrivacyError> {
+    let (scope, schemas) = (
+        &settled.scope,
+        Schemas::new(schema, &Model::new(schema, map)?),
+    );
+    let mut private = scope.other_schemas.clone();
+    private.extend(scope.own_schema.clone());
+    if let Some((table, _)) = scope.columns.key.filter(|_| !schemas.is_empty()) {
+        let found = schemas.columns_with_names(input, &schema.tables[table])?;
+        private.extend(found.into_iter().flat_map(|found| found.rows.into_keys()));
+    }
+    for name in schemas.names() {
+        if private.contains(name) {
+            continue;
+        }
+        let twins = schemas.twins(&[name].into());
+        // With a schema for each tenant, one that gives no rows can be that of a tenant without migrations.
+        let mut paths = scope.schemas.iter().zip(&settled.paths);
+        let is_unused = scope.own_schema.is_some()
+            && !paths.any(|(home, path)| home == name && path.has_owners());
+        private.extend((is_unused || !twins.is_empty()).then(|| name.to_owned()));
+        private.extend(twins);
+    }
+    Ok(private)
+}

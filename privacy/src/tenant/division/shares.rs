@@ -1,0 +1,192 @@
+//! Divides the rows of a database by a tenant column, and copies the excerpt of each tenant into blocks of its own.
+
+use std::{collections::BTreeSet, ops::ControlFlow, ops::Range};
+
+use protocol::manifest::{SourceWarning, WarningKind};
+use snapshot::progress::Progress;
+
+use super::{
+    cache::{Cache, Excerpt},
+    links::Links,
+    numbering::TenantNumbers,
+    search::{Search, Share},
+    spool::{BLOCK_LEN_MAX, Block, SpoolWriter},
+};
+use crate::{
+    PrivacyError,
+    input::stop_if_asked,
+    schema::Schema,
+    subset::{
+        paths::Path,
+        select::{SIMILAR_ROWS, ownerless_rows, shared_rows, unused_reference},
+        settled::{Settled, Undisputed},
+    },
+};
+
+/// Memory in bytes for the unfinished blocks of all tenants.
+const BUFFERS_LEN: usize = 64 << 20;
+/// Minimum size of a full block in bytes.
+const BLOCK_LEN_MIN: usize = 4 << 10;
+/// End of a list of tenants.
+const END: u32 = u32::MAX;
+
+pub(super) struct Shares {
+    pub(super) settled: Settled,
+    /// Numbers of the rows of each table.
+    rows: Vec<Range<u32>>,
+    is_divided: Vec<bool>,
+    shares: Vec<Share>,
+    /// Blocks of each tenant, with their tables.
+    blocks: Vec<Vec<(usize, Block)>>,
+    /// Tenants whose id is equal to another one.
+    pub(super) ambiguous: BTreeSet<usize>,
+    pub(super) warnings: Vec<SourceWarning>,
+}
+
+impl Shares {
+    pub(super) fn read(
+        cache: &Cache<'_>,
+        schema: &Schema,
+        settled: Settled,
+        ids: &[String],
+        progress: &Progress,
+    ) -> Result<Self, PrivacyError> {
+        let (mut input, mut tenants) = (cache.input(None, progress), TenantNumbers::new(ids));
+        let links = Links::read(&mut input, schema, &settled, ids, &mut tenants)?;
+        if let Some(table) = settled.labels {
+            cache.load(table, progress)?;
+        }
+        let mut search = Search::new(&links, &settled);
+        let mut shares = Vec::with_capacity(ids.len());
+        for (tenant, roots) in (0..).zip(search.roots(ids.len())) {
+            stop_if_asked(progress)?;
+            shares.push(search.share(tenant, roots));
+        }
+        let mut counts = vec![(tenants.similar, SIMILAR_ROWS.to_owned())];
+        let ownerless = search.ownerless().into_iter();
+        counts
+            .extend(ownerless.map(|(table, count)| (count, ownerless_rows(&schema.tables[table]))));
+        let shared = schema.user_tables().filter(|table| {
+            settled.paths[table.index] == Path::Whole && settled.scope.names_tenants(table)
+        });
+        counts
+            .extend(shared.map(|table| (links.rows[table.index].len() as u64, shared_rows(table))));
+        let counted = (counts.into_iter().filter(|(count, _)| *count > 0))
+            .map(|(count, what)| WarningKind::Other.with(format!("{what}: {count}")));
+        let unused = links.unused.iter().map(|label| unused_reference(label));
+        let is_divided = settled.paths.iter().enumerate().map(|(table, path)| {
+            !matches!(path, Path::Whole | Path::Excluded) && settled.labels != Some(table)
+        });
+        let mut divided = Self {
+            warnings: unused.chain(counted).collect(),
+            is_divided: is_divided.collect(),
+            rows: links.rows.clone(),
+            blocks: vec![Vec::new(); ids.len()],
+            ambiguous: tenants.ambiguous,
+            settled,
+            shares,
+        };
+        drop(links);
+        let block_len = (BUFFERS_LEN / ids.len().max(1)).clamp(BLOCK_LEN_MIN, BLOCK_LEN_MAX);
+        let mut writers = Vec::from_iter(ids.iter().map(|_| cache.spool.writer(block_len)));
+        for table in 0..schema.tables.len() {
+            if divided.is_divided[table] {
+                divided.copy_table(cache, table, &mut writers, progress)?;
+            }
+        }
+        Ok(divided)
+    }
+
+    pub(super) fn excerpt(&self, tenant: usize) -> Excerpt<'_> {
+        Excerpt {
+            is_divided: &self.is_divided,
+            blocks: &self.blocks[tenant],
+        }
+    }
+
+    /// Returns the selection in the excerpt of a tenant, unless the rule for rows must decide.
+    pub(super) fn undisputed(&self, tenant: usize) -> Option<Undisputed> {
+        let share = &self.shares[tenant];
+        let (own, mut found, mut start) = (share.undisputed.as_ref()?, Undisputed::default(), 0);
+        for (table, rows) in self.rows.iter().enumerate() {
+            let positions = positions_in(&share.rows, rows);
+            let is_divided = self.is_divided[table];
+            let len = if is_divided {
+                positions.len()
+            } else {
+                rows.len()
+            };
+            let numbers = start..start + len as u64;
+            if self.settled.paths[table] == Path::Whole {
+                found.selected.extend(numbers.clone());
+            } else if !is_divided {
+                found.foreign.extend(numbers.clone());
+            }
+            for (index, position) in (0..).zip(positions) {
+                let number = match is_divided {
+                    true => start + index,
+                    false => start + u64::from(share.rows[position] - rows.start),
+                };
+                found.selected.insert(number);
+                found.foreign.remove(number);
+                if own.contains(position as u64) {
+                    found.own.insert(number);
+                }
+            }
+            start = numbers.end;
+            found.rows.push(numbers);
+        }
+        Some(found)
+    }
+
+    /// Moves the rows of a table into the blocks of the tenants.
+    fn copy_table(
+        &mut self,
+        cache: &Cache<'_>,
+        table: usize,
+        writers: &mut [SpoolWriter<'_>],
+        progress: &Progress,
+    ) -> Result<(), PrivacyError> {
+        let rows = &self.rows[table];
+        let wanted =
+            (self.shares.iter()).map(|share| share.rows[positions_in(&share.rows, rows)].iter());
+        let mut wanted: Vec<_> = wanted.collect();
+        // Each tenant waits in a linked list at the next row that it needs.
+        let (mut first, mut next) = (vec![END; rows.len()], vec![END; writers.len()]);
+        let mut wait = |first: &mut [u32], tenant: u32| {
+            let row = wanted[tenant as usize].next();
+            let behind = row.map_or(END, |row| {
+                std::mem::replace(&mut first[(row - rows.start) as usize], tenant)
+            });
+            std::mem::replace(&mut next[tenant as usize], behind)
+        };
+        for tenant in 0..writers.len() as u32 {
+            wait(&mut first, tenant);
+        }
+        let (mut position, mut written) = (0, Ok(()));
+        for &block in cache.load(table, progress)? {
+            stop_if_asked(progress)?;
+            cache.spool.read([block], &mut |line| {
+                let mut tenant = first[position];
+                position += 1;
+                while tenant != END && written.is_ok() {
+                    written = writers[tenant as usize].push(line);
+                    tenant = wait(&mut first, tenant);
+                }
+                ControlFlow::Continue(())
+            })?;
+            std::mem::replace(&mut written, Ok(()))?;
+            cache.spool.free(block);
+        }
+        for (writer, blocks) in writers.iter_mut().zip(&mut self.blocks) {
+            blocks.extend(writer.finish()?.into_iter().map(|block| (table, block)));
+        }
+        Ok(())
+    }
+}
+
+/// Returns the positions of the members of a range in a sorted list.
+fn positions_in(sorted: &[u32], range: &Range<u32>) -> Range<usize> {
+    let position = |end: u32| sorted.partition_point(|&row| row < end);
+    position(range.start)..position(range.end)
+}
