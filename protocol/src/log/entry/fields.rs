@@ -138,6 +138,18 @@ actions! {
     SUBJECT_REQUEST = "subject.request": "A request of a data subject was registered or closed.";
     SUBJECT_EXPORT = "subject.export": "The data of a person was exported.";
     SUBJECT_ERASE = "subject.erase": "The data of a person was erased.";
+    EXPORT_TENANTS = "export.tenants": "A database was divided among the homes of its tenants.";
+    SUBSCRIBE = "subscribe": "A node subscribed to the deliveries of a tenant. The first subject is the digest of the subscription.";
+    UNSUBSCRIBE = "unsubscribe": "A node no longer gets deliveries.";
+    TICKET = "ticket": "A ticket for a subscription was issued.";
+    TICKET_REVOKE = "ticket.revoke": "The open tickets were revoked.";
+    PROMISE = "promise": "The operator stated how old the newest delivery may get.";
+    DELIVER = "deliver": "A snapshot was made for the tenant. The second subject is the digest of the list of its tables.";
+    DELIVER_RECEIPT = "deliver.receipt": "A subscriber signed that it has a delivery.";
+    DELIVER_ERASURES = "deliver.erasures": "The list of the tenant's erasures changed. The subject is its digest.";
+    RECEIVE = "receive": "A delivery arrived. The subjects are the snapshot and the entry that delivered it.";
+    LEAVE = "leave": "The tenant has left. The subject is the digest of the statement.";
+    REGISTER = "register": "The exportable tables and formats were described. The subject is the digest of the description.";
 }
 
 impl Action {
