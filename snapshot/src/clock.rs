@@ -3,7 +3,10 @@
 //! A machine without a battery or with a damaged clock can show any time. Formats and libraries refuse times beyond
 //! these years, so every caller that records or prints the current time reads it here.
 
-use std::time::{Duration, SystemTime};
+use std::{
+    sync::OnceLock,
+    time::{Duration, SystemTime},
+};
 
 use jiff::{SignedDuration, Timestamp};
 use rustls::{pki_types::UnixTime, time_provider::TimeProvider};
@@ -14,10 +17,18 @@ const LATEST: Timestamp = Timestamp::constant(253_402_207_200, 0);
 /// Difference between two clocks, or step of one, that is not suspicious.
 pub const TOLERANCE: SignedDuration = SignedDuration::from_mins(10);
 
+static LEAD: OnceLock<Duration> = OnceLock::new();
+
+/// Puts the clock of this process ahead, so that a demo can show several nights. Only the first call counts.
+pub fn set_lead(lead: Duration) {
+    let _ = LEAD.set(lead);
+}
+
 /// Returns the current time, or the nearest one between 1970 and 9999.
 #[must_use]
 pub fn now() -> Timestamp {
-    limited(SystemTime::now())
+    let time = SystemTime::now();
+    limited((LEAD.get().and_then(|lead| time.checked_add(*lead))).unwrap_or(time))
 }
 
 /// Returns [`now`] in milliseconds since 1970.

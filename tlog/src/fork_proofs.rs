@@ -90,7 +90,7 @@ pub fn stored_forks(home: &Path) -> Result<Vec<StoredFork>, LogError> {
 }
 
 /// Stores a fork proof permanently, next to the log in `dir`.
-pub(crate) fn store(disk: &Disk, dir: &Path, fork: &Fork) -> io::Result<()> {
+pub fn store(disk: &Disk, dir: &Path, fork: &Fork) -> io::Result<()> {
     make_dir(disk, dir)?;
     make_dir(disk, &dir.join("forks"))?;
     let text = fork.to_string();

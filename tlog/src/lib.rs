@@ -36,7 +36,7 @@ pub use copies::{CopyEvent, CopyKind, HOLDER_NAME, LoggedCopy, copies, pinned};
 pub use details::{add_auditors, auditors, remove_auditors};
 pub use error::LogError;
 pub use forget::{ForgetError, LogRemoval};
-pub use fork_proofs::{StoredFork, stored_forks};
+pub use fork_proofs::{StoredFork, store as store_fork, stored_forks};
 pub use last_cosignatures::last_quorum_s;
 pub use own::{
     Event, OwnLog, Recorded, check_disk_space, check_not_lost,

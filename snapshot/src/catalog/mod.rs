@@ -18,6 +18,7 @@ pub use self::{
 };
 
 pub mod circumstances;
+pub mod delivered;
 pub mod history;
 mod order;
 pub mod recovered;

@@ -1,6 +1,6 @@
 //! Home of a node: a directory with its keys and settings, readable only by its owner.
 //!
-//! All files are written once, atomically and durably, and never overwritten:
+//! All files are written atomically and durably, and only the recipients are ever replaced:
 //!
 //! - `node.key`: Ed25519 key of the node, in the protobuf encoding of libp2p
 //! - `secret.key`: 32 bytes from which the keys for chunk boundaries and deduplication are derived
@@ -46,7 +46,7 @@ use self::{
 };
 pub use crate::disk::home_files::is_home;
 use crate::disk::home_files::{NODE_KEY, SECRET_KEY, VERSION};
-use crate::{clock, keys::RecipientSet};
+use crate::{clock, disk::durable_file, keys::RecipientSet};
 
 const WITNESS_KEY: &str = "witness.key";
 const IDENTITY: &str = "identity.txt";
@@ -119,6 +119,22 @@ impl Home {
         // Otherwise the keys would be written, but neither a store nor a log.
         store::require_clock()?;
         let given = given_recipients(options)?;
+        Self::create(path, || match &given {
+            Some(set) => Ok(set.to_lines()),
+            None => make_identity(&path.join(IDENTITY), options.post_quantum),
+        })
+    }
+
+    /// Creates a home for a tenant that has sent no key yet. It cannot export before [`Home::set_default_recipients`].
+    pub fn init_without_keys(path: &Path) -> Result<Self, HomeError> {
+        store::require_clock()?;
+        Self::create(path, || Ok(String::new()))
+    }
+
+    fn create(
+        path: &Path,
+        recipients: impl FnOnce() -> Result<String, HomeError>,
+    ) -> Result<Self, HomeError> {
         refuse_moved(path)?;
         make_directory(path)?;
         write_once(&path.join(NODE_KEY), || {
@@ -129,17 +145,14 @@ impl Home {
         for file in [SECRET_KEY, WITNESS_KEY] {
             write_once(&path.join(file), random)?;
         }
-        let recipients = match &given {
-            Some(set) => set.strings().map(|line| format!("{line}\n")).collect(),
-            None => make_identity(&path.join(IDENTITY), options.post_quantum)?,
-        };
+        let recipients = recipients()?;
         write_once(&path.join(RECIPIENTS), || {
             Ok(Zeroizing::new(recipients.into_bytes()))
         })?;
         write_once(&path.join(VERSION), || {
             Ok(Zeroizing::new(VERSION_1.as_bytes().to_vec()))
         })?;
-        tracing::info!(path = %path.display(), write_only = given.is_some(), "home created");
+        tracing::info!(path = %path.display(), "home created");
         Self::open(path)
     }
 
@@ -189,6 +202,19 @@ impl Home {
         RecipientSet::parse_file(&self.path.join(RECIPIENTS)).map_err(HomeError::Recipients)
     }
 
+    /// Returns true if the home has no recipient yet, or no longer.
+    #[must_use]
+    pub fn lacks_recipients(&self) -> bool {
+        lacks_recipients(&self.path)
+    }
+
+    /// Replaces the default recipients. Durable on return.
+    pub fn set_default_recipients(&self, set: Option<&RecipientSet>) -> Result<(), HomeError> {
+        let (path, text) = (self.path.join(RECIPIENTS), set.map(RecipientSet::to_lines));
+        durable_file::replace(&path, text.unwrap_or_default().as_bytes())
+            .map_err(|cause| io_error("write", &path, cause))
+    }
+
     /// Returns the path of the identity file. Returns `None` if the node is write-only, or if the owner moved the
     /// file away.
     #[must_use]
@@ -220,6 +246,12 @@ impl fmt::Debug for Home {
             .field("peer_id", &self.peer_id())
             .finish_non_exhaustive()
     }
+}
+
+/// Does the same as [`Home::lacks_recipients`] without opening the home.
+#[must_use]
+pub fn lacks_recipients(home: &Path) -> bool {
+    (home.join(RECIPIENTS).metadata()).is_ok_and(|file| file.len() == 0)
 }
 
 /// Parses the recipients that were passed to `init`.

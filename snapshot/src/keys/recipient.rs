@@ -151,6 +151,8 @@ pub enum RecipientError {
     /// All recipients are post-quantum, but the class key is not, which would undo their protection.
     #[error("cannot encrypt a class key that is not post-quantum to post-quantum recipients")]
     ClassNotPostQuantum,
+    #[error("the recipient needs a plugin of age")]
+    Plugin,
     #[error("plugin {name} is not installed")]
     PluginMissing { name: String },
 }

@@ -192,7 +192,7 @@ impl<'a> OwnLog<'a> {
         event: &Event,
     ) -> Result<(EntryFields, Option<DetailsError>), LogError> {
         let details = details::salt(&event.details)?;
-        let (sealed, error) = match details.by_name().is_empty() {
+        let (sealed, error) = match details.by_name().is_empty() || self.home.lacks_recipients() {
             true => (None, None),
             false => match details::store(self.home, &details) {
                 Ok(cid) => (Some(cid), None),

@@ -27,7 +27,7 @@ pub fn sign(migration: &Migration, key: &Keypair) -> Result<String, StatementErr
 }
 
 /// Returns a text as a note that is signed under the peer id of a node.
-pub(crate) fn sign_text(text: &str, key: &Keypair) -> Result<String, StatementError> {
+pub fn sign_text(text: &str, key: &Keypair) -> Result<String, StatementError> {
     let signer = verifier(&key.public().to_peer_id().to_string())?;
     let signer_failed = || StatementError::Signer {
         peer: signer.name().to_owned(),
@@ -50,7 +50,7 @@ pub fn verify(note: &[u8]) -> Result<Migration, StatementError> {
 }
 
 /// Returns the key for a node's signatures. The peer id contains the key, and is also its name.
-pub(crate) fn verifier(peer: &str) -> Result<VerifierKey, StatementError> {
+pub fn verifier(peer: &str) -> Result<VerifierKey, StatementError> {
     let key = || {
         let id: PeerId = peer.parse().ok()?;
         let key = PublicKey::try_decode_protobuf(id.as_ref().digest()).ok()?;

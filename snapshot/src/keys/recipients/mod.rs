@@ -59,6 +59,24 @@ impl RecipientSet {
         Self::from_map(recipients)
     }
 
+    /// Parses public keys from somebody who must not make this machine read a file or start a plugin.
+    pub fn parse_untrusted<S: AsRef<str>>(strings: &[S]) -> Result<Self, RecipientError> {
+        let mut recipients = BTreeMap::new();
+        for given in strings {
+            let recipient = Recipient::parse(given.as_ref())?;
+            if recipient.kind().is_none() {
+                return Err(RecipientError::Plugin);
+            }
+            add_recipient(recipient, &mut recipients)?;
+        }
+        Self::from_map(recipients)
+    }
+
+    /// Returns the text of a file with the recipients.
+    pub(crate) fn to_lines(&self) -> String {
+        self.strings().map(|line| format!("{line}\n")).collect()
+    }
+
     fn from_map(recipients: BTreeMap<String, Recipient>) -> Result<Self, RecipientError> {
         if recipients.is_empty() {
             return Err(RecipientError::None);
@@ -274,9 +292,16 @@ pub enum RecipientSealError {
 }
 
 const PASSPHRASE_TEXT: &str = "a passphrase";
+/// Start of a line with a recipient in the output of `souverain init`.
+const INIT_RECIPIENT: &str = "recipient: ";
 
 /// Adds the recipient, or the recipients in the file, that an argument names.
 fn add_argument(given: &str, into: &mut BTreeMap<String, Recipient>) -> Result<(), RecipientError> {
+    let lines: Vec<&str> = given.lines().map(text::trim).collect();
+    if lines.iter().any(|line| line.starts_with(INIT_RECIPIENT)) {
+        let mut named = lines.into_iter().filter_map(recipient_in);
+        return named.try_for_each(|text| add_recipient(Recipient::parse(text)?, into));
+    }
     let unknown = match Recipient::parse(text::trim(given)) {
         Ok(recipient) => return add_recipient(recipient, into),
         Err(unknown @ (RecipientError::Unknown { .. } | RecipientError::Mistyped { .. })) => {
@@ -314,13 +339,18 @@ fn add_file(path: &Path, into: &mut BTreeMap<String, Recipient>) -> Result<(), R
                 given: "a line that is not UTF-8".to_owned(),
             })
         })?;
-        let text = text::trim(text);
-        if text.is_empty() || text.starts_with('#') {
-            continue;
+        if let Some(text) = recipient_in(text::trim(text)) {
+            add_recipient(Recipient::parse(text).map_err(malformed)?, into)?;
         }
-        add_recipient(Recipient::parse(text).map_err(malformed)?, into)?;
     }
     Ok(())
+}
+
+/// Returns the recipient in a line of a file or of the output of `souverain init`, unless the line has something else.
+fn recipient_in(line: &str) -> Option<&str> {
+    let is_other = |start: &&str| line.starts_with(start);
+    (!line.is_empty() && !["#", "peer: ", "log: "].iter().any(is_other))
+        .then(|| line.strip_prefix(INIT_RECIPIENT).unwrap_or(line))
 }
 
 fn add_recipient(
