@@ -152,13 +152,13 @@ pub const COSIGNING_MAX: usize = 32;
 /// Maximum number of cosignature requests in progress per member. Further ones are dropped.
 pub const COSIGNING_PER_MEMBER_MAX: usize = 4;
 
-/// Timeout for connecting to a holder.
+/// Timeout for connecting to a holder or a server of deliveries.
 pub const DIAL_TIMEOUT: Duration = Duration::from_secs(15);
-/// Maximum size of a request to a holder in bytes.
-pub const HOLD_REQUEST_SIZE_MAX: usize = 56 << 10;
-/// Maximum size of the answer of a holder in bytes.
-pub const HOLD_ANSWER_SIZE_MAX: usize = 4 << 20;
-/// Maximum number of requests in progress that one peer has sent to this holder. Further ones are dropped.
-pub const HOLD_STREAMS_PER_PEER_MAX: usize = 3;
+/// Maximum size of a request to a holder or a server of deliveries, in bytes.
+pub const REQUEST_SIZE_MAX: usize = 56 << 10;
+/// Maximum size of an answer to such a request, in bytes.
+pub const ANSWER_SIZE_MAX: usize = 4 << 20;
+/// Maximum number of requests in progress that one peer has sent to this node. Further ones are dropped.
+pub const REQUESTS_PER_PEER_MAX: usize = 3;
 /// Maximum number of requests that this holder answers at the same time. Further ones wait.
 pub const HOLD_ANSWERING_MAX: usize = 4;

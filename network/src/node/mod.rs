@@ -12,7 +12,6 @@ mod dial_all;
 mod exchange;
 mod frames;
 mod handshakes;
-mod hold_stream;
 pub mod limits;
 mod log_messages;
 mod metrics;
@@ -20,6 +19,7 @@ mod quic;
 mod rate_limiter;
 mod read_ahead;
 mod redialer;
+mod requests;
 mod security;
 mod session;
 mod status;
@@ -40,8 +40,8 @@ use protocol::bitswap::{Rates, SessionId, Wanted};
 use tokio::sync::{mpsc, oneshot};
 
 pub use budget::{Budget, Budgets};
-pub use hold_stream::AnswerRequest;
 pub use libp2p::{Multiaddr, PeerId};
+pub use requests::AnswerRequest;
 pub use security::NoTls;
 pub use session::{Inbox, Session, SessionEvent};
 pub use status::{PeerStatus, Status};
@@ -257,7 +257,7 @@ pub enum Providers {
 pub struct Handle {
     commands: mpsc::Sender<Command>,
     download: Budget,
-    streams: hold_stream::Streams,
+    streams: requests::Streams,
 }
 
 /// Error when the node has stopped.

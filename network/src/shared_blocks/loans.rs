@@ -50,7 +50,9 @@ struct ActiveLoan {
 impl SharedBlocks {
     /// Lets a peer fetch a snapshot from `store`, or by default from the store of the home. Reads its directories.
     pub fn lend(&self, loan: Loan, store: Option<Arc<Store>>) -> Result<(), StoreError> {
-        let store = store.unwrap_or_else(|| self.store.clone());
+        let Some(store) = store.or_else(|| self.store.clone()) else {
+            return Ok(());
+        };
         let blocks = blocks_under(&store, vec![loan.root], SHARED_BLOCKS_MAX)?;
         let mut loans = self.loans.active();
         loans.retain(|other| other.loan != loan);

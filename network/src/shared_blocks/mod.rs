@@ -39,7 +39,8 @@ const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// Blocks of the store with their access control.
 #[derive(Debug)]
 pub struct SharedBlocks {
-    store: Arc<Store>,
+    /// `None` for a node without blocks.
+    store: Option<Arc<Store>>,
     buffers: Buffers,
     index: RwLock<Arc<Index>>,
     /// Time of the last check for changes. Locked during a check.
@@ -51,7 +52,7 @@ pub struct SharedBlocks {
 /// Publicly shared blocks, as of one moment.
 #[derive(Clone, Debug)]
 pub struct Public {
-    store: Arc<Store>,
+    store: Option<Arc<Store>>,
     index: Arc<Index>,
 }
 
@@ -96,7 +97,16 @@ impl SharedBlocks {
     /// Returns the access control for the blocks of a store, without recording served peers in the log.
     pub fn new(store: Arc<Store>) -> Self {
         Self {
-            store,
+            store: Some(store),
+            ..Self::none()
+        }
+    }
+
+    /// Returns the access control of a node that serves no blocks.
+    #[must_use]
+    pub fn none() -> Self {
+        Self {
+            store: None,
             buffers: Buffers::default(),
             index: RwLock::default(),
             checked_at: Mutex::default(),
@@ -198,16 +208,19 @@ impl SharedBlocks {
     ) -> Option<&'a Store> {
         match lent.iter().find(|blocks| blocks.contains(cid)) {
             Some(blocks) => Some(&blocks.store),
-            None => index.allows(peer, cid).then_some(&self.store),
+            None => self.store.as_deref().filter(|_| index.allows(peer, cid)),
         }
     }
 
     fn update_index(&self) -> Result<(), SharingError> {
-        let changes = sharing::changes(&self.store)?;
+        let Some(store) = &self.store else {
+            return Ok(());
+        };
+        let changes = sharing::changes(store)?;
         if self.current().changes == changes {
             return Ok(());
         }
-        let index = Arc::new(Index::build(&self.store, changes)?);
+        let index = Arc::new(Index::build(store, changes)?);
         *self.index.write().expect("no panic while it is held") = index;
         Ok(())
     }
@@ -256,19 +269,23 @@ impl Public {
 
     /// Returns the size in bytes of a block, if it is public and in the store.
     pub fn size(&self, cid: &Cid) -> Result<Option<u64>, StoreError> {
-        match self.number(cid) {
-            Some(_) => self.store.block_len(cid),
+        match self.store_with(cid) {
+            Some(store) => store.block_len(cid),
             None => Ok(None),
         }
     }
 
     /// Reads and verifies a public block.
     pub fn load(&self, cid: &Cid) -> Result<Option<Block>, LoadError> {
-        if self.number(cid).is_none() {
+        let Some(store) = self.store_with(cid) else {
             return Ok(None);
-        }
-        let block = self.store.get(cid)?.map(UnverifiedBlock::verify);
+        };
+        let block = store.get(cid)?.map(UnverifiedBlock::verify);
         block.transpose().map_err(LoadError::Damaged)
+    }
+
+    fn store_with(&self, cid: &Cid) -> Option<&Store> {
+        self.number(cid).and(self.store.as_deref())
     }
 }
 

@@ -42,7 +42,6 @@ use super::{
     behaviour::{Behaviour, BehaviourEvent, PUBLIC_DHT, SOUVERAIN_DHT},
     budget::Budgets,
     exchange::Exchange,
-    hold_stream::Streams,
     limits::{
         ADDRESSES_PER_PEER_MAX, AGENT_NAME_LEN_MAX, COMMANDS_MAX, EVENTS_PER_CONNECTION,
         IDLE_TIMEOUT, LISTEN_TIMEOUT, STOP_TIMEOUT, STREAMS_NEGOTIATING_MAX,
@@ -50,6 +49,7 @@ use super::{
     log_messages::{Incoming, LogMessenger},
     metrics::NodeMetrics,
     redialer::Redialer,
+    requests::Streams,
     session::{SessionEvent, Sessions},
     traffic::Traffic,
     transport,
