@@ -1,6 +1,9 @@
 //! Adds a holder to a home.
 
-use super::{Address, Caller, CopyError, Records, Settings, StorageError, connect, packs::Finder};
+use super::{
+    Address, Caller, CopyError, Records, Settings, StorageError, connect, packs::Finder,
+    storage::Storage,
+};
 use crate::holder::settings::create_directory;
 
 impl Settings {
@@ -36,5 +39,24 @@ impl Settings {
             _ => self.save(home)?,
         }
         Ok(warnings)
+    }
+
+    /// Writes files beside the copies in a directory or bucket. Does nothing at other holders.
+    pub fn put_files(
+        &self,
+        caller: Caller<'_>,
+        files: Vec<(String, Vec<u8>)>,
+    ) -> Result<(), CopyError> {
+        let (address, options) = (&self.address, &self.options);
+        let Some(storage) = Storage::open(address, options, caller.environment, caller.progress)?
+        else {
+            return Ok(());
+        };
+        let folder = self.folder(caller.home);
+        for (name, bytes) in files {
+            let path = format!("{folder}/{name}");
+            storage.put(path.trim_start_matches('/'), bytes.into(), None)?;
+        }
+        Ok(())
     }
 }
