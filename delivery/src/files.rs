@@ -1,0 +1,97 @@
+//! Files in `HOME/delivery/`: states as JSON, and the files that log entries name by their digest.
+
+use std::{
+    fs::{self, File},
+    io,
+    path::{Path, PathBuf},
+};
+
+use cid::Cid;
+use rustix::fs::{FlockOperation, flock};
+use serde::{Serialize, de::DeserializeOwned};
+use snapshot::{disk::durable_file, home::write_private};
+use store::{Disk, private_file};
+use tlog::statement::stored::digest;
+
+use crate::DeliveryError;
+
+/// Version of the states.
+const VERSION: u64 = 1;
+
+pub(crate) fn path(home: &Path, name: &str) -> PathBuf {
+    home.join("delivery").join(name)
+}
+
+/// Returns `None` if the file does not exist.
+pub(crate) fn read(path: &Path) -> Result<Option<Vec<u8>>, DeliveryError> {
+    match fs::read(path) {
+        Err(cause) if cause.kind() == io::ErrorKind::NotFound => Ok(None),
+        read => read.map(Some).map_err(DeliveryError::io("read", path)),
+    }
+}
+
+pub(crate) fn read_state<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, DeliveryError> {
+    let parse = |bytes: Vec<u8>| {
+        let state: serde_json::Value = serde_json::from_slice(&bytes).ok()?;
+        (state["v"] == VERSION).then(|| serde_json::from_value(state).ok())?
+    };
+    let parse = |bytes| parse(bytes).ok_or_else(|| DeliveryError::Damaged(path.to_owned()));
+    read(path)?.map(parse).transpose()
+}
+
+pub(crate) fn write_state(path: &Path, state: &impl Serialize) -> Result<(), DeliveryError> {
+    let mut state = serde_json::to_value(state).expect("plain structures serialize");
+    state["v"] = VERSION.into();
+    write(path, format!("{state:#}\n").as_bytes())
+}
+
+/// Replaces a file durably.
+pub(crate) fn write(path: &Path, bytes: &[u8]) -> Result<(), DeliveryError> {
+    let written = make_parents(path).and_then(|()| durable_file::replace(path, bytes));
+    written.map_err(DeliveryError::io("write", path))
+}
+
+pub(crate) fn remove(path: &Path) -> Result<(), DeliveryError> {
+    match fs::remove_file(path) {
+        Err(cause) if cause.kind() == io::ErrorKind::NotFound => Ok(()),
+        removed => removed.map_err(DeliveryError::io("delete", path)),
+    }
+}
+
+/// Waits for the lock of a file. Its holders only change the state and append to the log.
+pub(crate) fn lock(path: &Path) -> Result<File, DeliveryError> {
+    let lock = || {
+        make_parents(path)?;
+        let file = private_file().create(true).truncate(false).open(path)?;
+        rustix::io::retry_on_intr(|| flock(&file, FlockOperation::LockExclusive))?;
+        Ok(file)
+    };
+    lock().map_err(DeliveryError::io("lock", path))
+}
+
+/// Stores a file under its digest, and returns that. Durable on return.
+pub(crate) fn keep(home: &Path, bytes: &[u8]) -> Result<Cid, DeliveryError> {
+    let digest = digest(bytes);
+    let path = kept_path(home, &digest);
+    make_parents(&path).map_err(DeliveryError::io("write", &path))?;
+    write_private(&path, bytes)?;
+    Ok(digest)
+}
+
+/// Returns `None` if the file is missing, or does not match its digest.
+pub(crate) fn kept(home: &Path, wanted: &Cid) -> Result<Option<Vec<u8>>, DeliveryError> {
+    Ok(read(&kept_path(home, wanted))?.filter(|bytes| digest(bytes) == *wanted))
+}
+
+pub(crate) fn kept_path(home: &Path, digest: &Cid) -> PathBuf {
+    path(home, "files").join(digest.to_string())
+}
+
+pub(crate) fn make_parents(path: &Path) -> io::Result<()> {
+    let Some(directory) = path.parent().filter(|directory| !directory.exists()) else {
+        return Ok(());
+    };
+    make_parents(directory)?;
+    Disk::default().create_dir(directory)?;
+    Disk::default().sync_dir(directory.parent().unwrap_or(directory))
+}

@@ -1,0 +1,149 @@
+//! Everything that the entries of a log say about deliveries.
+
+use std::collections::HashMap;
+
+use cid::Cid;
+use memchr::memmem;
+use protocol::log::{
+    entry::{Action, EntryFields, Outcome, UnverifiedEntry},
+    keys::Validity,
+};
+use store::log::{BUNDLE_WIDTH, LogReader};
+use tlog::LogError;
+
+use crate::{
+    DeliveryError,
+    format::{
+        entries::{Promise, Receipt, inlined},
+        fingerprint::Fingerprint,
+    },
+};
+
+/// Facts in the order of their entries. Times are in milliseconds since 1970, by the clock of the operator.
+#[derive(Clone, Debug, Default)]
+pub struct History {
+    pub deliveries: Vec<Delivery>,
+    pub promises: Vec<Promised>,
+    pub subscribers: Vec<Subscribed>,
+    /// Index and digest of the newest list of erasures.
+    pub erasures: Option<(u64, Cid)>,
+    /// Index and digest of the statement that the tenant has left.
+    pub left: Option<(u64, Cid)>,
+    /// Time of the last entry.
+    pub end_ms: u64,
+    /// Position in `deliveries`, by the CID of the entry.
+    positions: HashMap<Cid, usize>,
+}
+
+#[derive(Clone, Debug)]
+pub struct Delivery {
+    pub seq: u64,
+    /// CID of the entry.
+    pub entry: Cid,
+    pub time_ms: u64,
+    pub session: [u8; 16],
+    pub root: Cid,
+    /// Digest of its [`Contents`](crate::Contents).
+    pub contents: Cid,
+    /// Empty for an export without a plan.
+    pub plan: String,
+    /// Receipts with a valid signature.
+    pub receipts: Vec<Receipt>,
+}
+
+#[derive(Clone, Debug)]
+pub struct Promised {
+    pub seq: u64,
+    pub time_ms: u64,
+    pub plan: String,
+    /// `None` if the promise ends.
+    pub promise: Option<Promise>,
+}
+
+#[derive(Clone, Debug)]
+pub struct Subscribed {
+    pub seq: u64,
+    pub node: String,
+    pub fingerprint: Fingerprint,
+}
+
+impl Delivery {
+    pub(crate) fn of(entry: Cid, fields: &EntryFields) -> Option<Self> {
+        let [root, contents, plan @ ..] = &fields.subject[..] else {
+            return None;
+        };
+        (fields.action == Action::DELIVER && fields.outcome == Outcome::Ok).then(|| Self {
+            seq: fields.seq,
+            entry,
+            time_ms: fields.time_ms,
+            session: fields.session.0,
+            root: *root,
+            contents: *contents,
+            plan: String::from_utf8_lossy(&inlined(plan)).into_owned(),
+            receipts: Vec::new(),
+        })
+    }
+}
+
+impl History {
+    /// Reads a log of a home, which has verified its entries.
+    pub fn read(log: &LogReader) -> Result<Self, DeliveryError> {
+        Self::read_from(log, 0)
+    }
+
+    /// Reads the entries from an index on. Leaves out revoked ones.
+    pub fn read_from(log: &LogReader, from: u64) -> Result<Self, DeliveryError> {
+        let (keys, size, mut history) = (tlog::key_history(log)?, log.head().size, Self::default());
+        // A fast search, so that most entries are not parsed.
+        let words = ["deliver", "promise", "subscribe", "leave"].map(memmem::Finder::new);
+        for first in (from..size).step_by(BUNDLE_WIDTH as usize) {
+            let entries = log.entries(first..size.min(first + BUNDLE_WIDTH))?;
+            for (index, bytes) in (first..).zip(entries) {
+                let may_matter = words.iter().any(|word| word.find(&bytes).is_some());
+                if (may_matter || index + 1 == size) && keys.validity(index) == Validity::Valid {
+                    let entry = UnverifiedEntry::parse(&bytes)
+                        .map_err(|reason| LogError::Entry { index, reason })?;
+                    history.add(entry.cid(), entry.fields_unverified());
+                }
+            }
+        }
+        Ok(history)
+    }
+
+    /// Adds the next verified entry. Ignores malformed ones, which promise and prove nothing.
+    pub fn add(&mut self, entry: Cid, fields: &EntryFields) {
+        let EntryFields { seq, time_ms, .. } = *fields;
+        self.end_ms = time_ms;
+        let (Outcome::Ok, Some(first)) = (fields.outcome, fields.subject.first()) else {
+            return;
+        };
+        if let Some(delivery) = Delivery::of(entry, fields) {
+            self.positions.insert(entry, self.deliveries.len());
+            self.deliveries.push(delivery);
+        } else if fields.action == Action::DELIVER_RECEIPT {
+            if let Some((entry, receipt)) = Receipt::verify(&fields.actor, &fields.subject)
+                && let Some(&position) = self.positions.get(&entry)
+            {
+                self.deliveries[position].receipts.push(receipt);
+            }
+        } else if fields.action == Action::PROMISE {
+            let promised = |(plan, promise)| Promised {
+                seq,
+                time_ms,
+                plan,
+                promise,
+            };
+            (self.promises).extend(Promise::parse(&fields.subject).map(promised));
+        } else if fields.action == Action::SUBSCRIBE {
+            self.subscribers.push(Subscribed {
+                seq,
+                node: fields.actor.clone(),
+                fingerprint: Fingerprint::of(first),
+            });
+        } else if fields.action == Action::DELIVER_ERASURES {
+            self.erasures = Some((seq, *first));
+        } else if fields.action == Action::LEAVE {
+            self.left = Some((seq, *first));
+        }
+    }
+}

@@ -1,0 +1,378 @@
+//! Compares the deliveries of a log with its promises.
+//!
+//! A delivery is due when the one before it reaches the promised age. It is late if it comes within half an interval after
+//! that. Otherwise its period is missing, and the next one is due an interval later.
+
+use std::collections::BTreeSet;
+
+use cid::Cid;
+use jiff::Timestamp;
+use serde::Serialize;
+
+use crate::{
+    Fingerprint, History, Promise,
+    history::{Delivery, Promised},
+};
+
+/// Maximum number of missing periods in a row that get a line each.
+const MISSING_LINES_MAX: u64 = 60;
+
+/// The periods of all plans in a log.
+#[derive(Clone, Debug, Default, Serialize)]
+pub struct Report {
+    /// Periods of each plan, oldest first.
+    pub periods: Vec<Period>,
+    /// Promises that still hold.
+    pub open: Vec<OpenPromise>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Period {
+    pub plan: String,
+    pub state: State,
+    /// `None` for a delivery without a promise.
+    pub due: Option<Timestamp>,
+    /// Number of periods, which is 1 except after a long outage.
+    pub count: u64,
+    /// Time of the delivery in the operator's log.
+    pub delivered: Option<Timestamp>,
+    pub cid: Option<String>,
+    /// Index of the entry.
+    pub entry: Option<u64>,
+    /// Time in the first receipt, by the clock of the subscriber.
+    pub received: Option<Timestamp>,
+    /// Subscriber that signed it.
+    pub received_by: Option<Fingerprint>,
+    pub time_by: TimeSource,
+    #[serde(skip)]
+    pub contents: Option<Cid>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum State {
+    /// Delivered in time, with a receipt.
+    Confirmed,
+    /// Delivered in time, without a receipt.
+    Unconfirmed,
+    Late,
+    Missing,
+}
+
+/// Party that shows that a delivery existed when it was due.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum TimeSource {
+    Operator,
+    Receipt,
+    Witness,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct OpenPromise {
+    pub plan: String,
+    #[serde(flatten)]
+    pub promise: Promise,
+    /// Time at which the promise passes, or has passed, without another delivery.
+    pub due: Timestamp,
+}
+
+/// Limits of what the reader of a log knows, in milliseconds since 1970.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Horizon {
+    /// Time until which the log is complete. Later periods are not judged, because an old copy must accuse nobody.
+    pub complete_ms: u64,
+    /// Time at which a trusted witness had seen all entries.
+    pub witnessed_ms: Option<u64>,
+}
+
+/// A promise between two entries.
+#[derive(Clone, Copy)]
+struct Running {
+    promise: Promise,
+    /// Time of the last delivery, or of the first promise.
+    base_ms: u64,
+    /// End of the first period that has no line yet.
+    due_ms: u64,
+    /// Time at which the promise passes.
+    passes_ms: u64,
+}
+
+struct Timeline<'a> {
+    history: &'a History,
+    plan: &'a str,
+    horizon: Horizon,
+    running: Option<Running>,
+    periods: &'a mut Vec<Period>,
+}
+
+#[must_use]
+pub fn judge(history: &History, horizon: Horizon) -> Report {
+    let promised = history.promises.iter().map(|one| &one.plan);
+    let plans = promised.chain(history.deliveries.iter().map(|one| &one.plan));
+    let mut report = Report::default();
+    for plan in BTreeSet::from_iter(plans) {
+        let mut timeline = Timeline {
+            history,
+            plan,
+            horizon,
+            running: None,
+            periods: &mut report.periods,
+        };
+        let promises = history.promises.iter().filter(|one| one.plan == *plan);
+        let mut promises = promises.peekable();
+        for delivery in history.deliveries.iter().filter(|one| one.plan == *plan) {
+            while let Some(promised) = promises.next_if(|one| one.seq < delivery.seq) {
+                timeline.change(promised);
+            }
+            timeline.deliver(delivery);
+        }
+        promises.for_each(|promised| timeline.change(promised));
+        timeline.miss_before(horizon.complete_ms);
+        report
+            .open
+            .extend(timeline.running.map(|running| OpenPromise {
+                plan: plan.clone(),
+                promise: running.promise,
+                due: time(running.passes_ms),
+            }));
+    }
+    report
+}
+
+impl Running {
+    fn new(promise: Promise, base_ms: u64) -> Self {
+        let due_ms = base_ms.saturating_add(promise.max_age_s * 1000);
+        Self {
+            promise,
+            base_ms,
+            due_ms,
+            passes_ms: due_ms,
+        }
+    }
+}
+
+impl Timeline<'_> {
+    fn change(&mut self, promised: &Promised) {
+        let now_ms = promised.time_ms;
+        let Some(old) = self.running else {
+            self.running = promised.promise.map(|new| Running::new(new, now_ms));
+            return;
+        };
+        self.running = match promised.promise {
+            Some(new) if new == old.promise => Some(old),
+            // No new promise excuses what was due before it.
+            new if now_ms > old.passes_ms => {
+                self.miss_before(now_ms);
+                new.map(|new| Running {
+                    passes_ms: old.passes_ms,
+                    ..Running::new(new, now_ms)
+                })
+            }
+            Some(new) if new.max_age_s >= old.promise.max_age_s => {
+                Some(Running::new(new, old.base_ms))
+            }
+            // A shorter promise counts from its own time.
+            Some(new) => Some(Running::new(new, now_ms))
+                .filter(|new| new.due_ms < old.due_ms)
+                .or(Some(Running {
+                    promise: new,
+                    ..old
+                })),
+            None => None,
+        };
+    }
+
+    fn deliver(&mut self, delivery: &Delivery) {
+        let grace_ms = self.running.map_or(0, |one| one.promise.interval_s * 500);
+        self.miss_before(delivery.time_ms.saturating_sub(grace_ms));
+        let due_ms = self.running.map(|running| running.due_ms);
+        let receipt = delivery.receipts.iter().min_by_key(|one| one.time_ms);
+        let is_in_time = |time_ms: u64| due_ms.is_none_or(|due_ms| time_ms <= due_ms);
+        let signer = receipt.and_then(|receipt| {
+            let mut subscribers = self.history.subscribers.iter().rev();
+            subscribers.find(|one| one.node == receipt.node)
+        });
+        self.periods.push(Period {
+            plan: self.plan.to_owned(),
+            state: match receipt {
+                _ if !is_in_time(delivery.time_ms) => State::Late,
+                Some(_) => State::Confirmed,
+                None => State::Unconfirmed,
+            },
+            due: due_ms.map(time),
+            count: 1,
+            delivered: Some(time(delivery.time_ms)),
+            cid: Some(delivery.root.to_string()),
+            entry: Some(delivery.seq),
+            received: receipt.map(|receipt| time(receipt.time_ms)),
+            received_by: signer.map(|signer| signer.fingerprint),
+            time_by: if receipt.is_some_and(|receipt| is_in_time(receipt.time_ms)) {
+                TimeSource::Receipt
+            } else if due_ms
+                .and(self.horizon.witnessed_ms)
+                .is_some_and(is_in_time)
+            {
+                TimeSource::Witness
+            } else {
+                TimeSource::Operator
+            },
+            contents: Some(delivery.contents),
+        });
+        self.running = (self.running).map(|old| Running::new(old.promise, delivery.time_ms));
+    }
+
+    /// Adds the periods that were due before a time.
+    fn miss_before(&mut self, time_ms: u64) {
+        let Some(running) = &mut self.running else {
+            return;
+        };
+        let interval_ms = running.promise.interval_s * 1000;
+        let missed = time_ms.saturating_sub(running.due_ms).div_ceil(interval_ms);
+        let count = if missed > MISSING_LINES_MAX {
+            missed
+        } else {
+            1
+        };
+        for _ in 0..missed / count {
+            self.periods.push(Period {
+                plan: self.plan.to_owned(),
+                state: State::Missing,
+                due: Some(time(running.due_ms)),
+                count,
+                delivered: None,
+                cid: None,
+                entry: None,
+                received: None,
+                received_by: None,
+                time_by: TimeSource::Operator,
+                contents: None,
+            });
+            running.due_ms = (running.due_ms).saturating_add(count.saturating_mul(interval_ms));
+        }
+    }
+}
+
+/// Converts milliseconds since 1970 to whole seconds, or to the last one in the calendar.
+#[must_use]
+pub fn time(time_ms: u64) -> Timestamp {
+    let seconds = (time_ms / 1000).cast_signed();
+    Timestamp::from_second(seconds.min(Timestamp::MAX.as_second())).unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{State::*, *};
+    use crate::format::entries::Receipt;
+
+    const HOUR: u64 = 60 * 60 * 1000;
+
+    /// Returns a history with a nightly promise at hour 0. An event is an hour, with a delivery or with a new promise in hours.
+    fn history(events: &[(f64, Option<u64>)]) -> History {
+        let mut history = History::default();
+        for (seq, &(hour, hours)) in (0..).zip([&(0.0, Some(26))].into_iter().chain(events)) {
+            let (time_ms, plan) = ((hour * HOUR as f64) as u64, "nightly".to_owned());
+            let Some(hours) = hours else {
+                history.deliveries.push(Delivery {
+                    seq,
+                    entry: Cid::default(),
+                    time_ms,
+                    session: [0; 16],
+                    root: Cid::default(),
+                    contents: Cid::default(),
+                    plan,
+                    receipts: Vec::new(),
+                });
+                continue;
+            };
+            let promise = (hours > 0).then(|| Promise {
+                max_age_s: hours * 3600,
+                interval_s: (hours - 2) * 3600,
+            });
+            history.promises.push(Promised {
+                seq,
+                time_ms,
+                plan,
+                promise,
+            });
+        }
+        history
+    }
+
+    fn periods(history: &History, until_hour: u64) -> Vec<Period> {
+        let horizon = Horizon {
+            complete_ms: until_hour * HOUR,
+            witnessed_ms: None,
+        };
+        judge(history, horizon).periods
+    }
+
+    #[test]
+    fn judges_each_period() {
+        let (ok, at) = (Unconfirmed, |hour| (hour, None));
+        let cases: [(&[_], _, &[_]); 9] = [
+            (&[at(3.0), at(27.0)], 53, &[ok, ok]),
+            (&[at(3.0), at(27.0)], 54, &[ok, ok, Missing]),
+            (&[at(3.0), at(33.0), at(51.0)], 51, &[ok, Late, ok]),
+            (&[at(3.0), at(75.0)], 75, &[ok, Missing, Missing, ok]),
+            // A longer promise counts at once, but excuses nothing that was due.
+            (&[at(3.0), (9.0, Some(170)), at(171.0)], 171, &[ok, ok]),
+            (
+                &[at(3.0), (30.0, Some(170)), at(99.0)],
+                99,
+                &[ok, Missing, ok],
+            ),
+            (&[at(3.0), (20.0, Some(3)), at(22.0)], 22, &[ok, ok]),
+            (&[at(3.0), (20.0, Some(26))], 30, &[ok, Missing]),
+            (&[at(3.0), (4.0, Some(0))], 999, &[ok]),
+        ];
+        for (events, until_hour, expected) in cases {
+            let periods = periods(&history(events), until_hour).into_iter();
+            let states = Vec::from_iter(periods.map(|period| period.state));
+            assert_eq!(states, expected, "{events:?}");
+        }
+    }
+
+    #[test]
+    fn misses_exactly_the_nights_without_a_run() {
+        let mut random = fastrand::Rng::with_seed(1);
+        for _ in 0..200 {
+            // Runs take up to an hour, and summer time moves them by another one.
+            let runs = (0..100).filter(|night| *night == 0 || *night == 99 || random.u8(..9) > 0);
+            let runs = Vec::from_iter(runs).into_iter().map(|night| {
+                let start = f64::from(night * 24 + i32::from(night > 50));
+                (start + random.f64(), None)
+            });
+            let runs = Vec::from_iter(runs);
+            let periods = periods(&history(&runs), 100 * 24);
+            let count = |state| periods.iter().filter(|one| one.state == state).count();
+            assert_eq!((count(Missing), count(Late)), (100 - runs.len(), 0));
+        }
+    }
+
+    #[test]
+    fn only_a_receipt_in_time_confirms_the_time() {
+        let mut history = history(&[(3.0, None), (27.0, None)]);
+        for (delivery, hour) in history.deliveries.iter_mut().zip([4, 99]) {
+            delivery.receipts.push(Receipt {
+                node: String::new(),
+                time_ms: hour * HOUR,
+                signature: Vec::new(),
+            });
+        }
+        let periods = periods(&history, 0).into_iter();
+        assert_eq!(
+            Vec::from_iter(periods.map(|period| (period.state, period.time_by))),
+            [
+                (Confirmed, TimeSource::Receipt),
+                (Confirmed, TimeSource::Operator)
+            ]
+        );
+    }
+
+    #[test]
+    fn a_long_outage_is_one_line() {
+        let periods = periods(&history(&[]), 1_000_000 * 24 + 26);
+        assert_eq!((periods.len(), periods[0].count), (1, 1_000_000));
+    }
+}
