@@ -1,0 +1,109 @@
+//! Ends the deliveries of a tenant with a last one, and a signed statement.
+
+use std::{collections::BTreeMap, fmt::Write, time::Duration};
+
+use cid::Cid;
+use protocol::log::entry::Action;
+use snapshot::clock::now_ms;
+use tlog::statement::migration::sign_text;
+
+use super::{Account, Leaving, Left};
+use crate::{DeliveryError, History, bucket, files, history::Delivery, periods::time};
+
+/// Progress of a tenant that leaves.
+#[derive(Clone, Debug)]
+pub enum Departure {
+    /// These plans must run once more. Without any, no plan has delivered.
+    NeedsDelivery(Vec<String>),
+    /// No receipt and no bucket confirms these last deliveries yet.
+    NeedsReceipt(Vec<Cid>),
+    Left(Left),
+}
+
+impl Account<'_> {
+    /// Makes the next delivery of each plan the last one. A second call only changes the retrieval period.
+    pub fn begin_leaving(&self, keep: Duration) -> Result<(), DeliveryError> {
+        if self.home.lacks_recipients() || self.state()?.id.is_none() {
+            return Err(DeliveryError::not_allowed(
+                "cannot make a last delivery: the tenant has no id or no key",
+                "`souverain tenant invite NAME --id VALUE` prints a ticket with which it sends its key",
+            ));
+        }
+        self.change(|state| {
+            let (since, keep_s, left) = (self.log()?.head().size, keep.as_secs(), None);
+            let new = Leaving {
+                since,
+                keep_s,
+                left,
+            };
+            state.leaving.get_or_insert(new).keep_s = keep_s;
+            Ok(())
+        })
+    }
+
+    /// Signs the statement as soon as the tenant has its last deliveries. The retrieval period begins then.
+    pub fn finish_leaving(&self, without_receipt: bool) -> Result<Departure, DeliveryError> {
+        self.change(|state| {
+            let leaving = state.leaving.as_mut().ok_or_else(|| {
+                let hint = "`souverain tenant leave NAME` begins with a last delivery";
+                DeliveryError::not_allowed("the tenant is not leaving", hint)
+            })?;
+            if let Some(left) = &leaving.left {
+                return Ok(Departure::Left(left.clone()));
+            }
+            let history = History::read_from(&self.log()?, leaving.since)?;
+            let last = history.deliveries.iter().map(|one| (&one.plan, one));
+            let last = BTreeMap::from_iter(last);
+            let open = state
+                .promises
+                .keys()
+                .filter(|plan| !last.contains_key(plan));
+            let open = Vec::from_iter(open.cloned());
+            if last.is_empty() || !open.is_empty() {
+                return Ok(Departure::NeedsDelivery(open));
+            }
+            let (mut lines, mut unconfirmed) = (String::new(), Vec::new());
+            for delivery in last.values() {
+                let confirmation = self.confirmation(delivery)?;
+                unconfirmed.extend(confirmation.is_none().then_some(delivery.root));
+                let confirmation = confirmation.as_deref().unwrap_or("unconfirmed");
+                let _ = writeln!(lines, "delivery {} {confirmation}", delivery.root);
+            }
+            if !unconfirmed.is_empty() && !without_receipt {
+                return Ok(Departure::NeedsReceipt(unconfirmed));
+            }
+            let kept_until_ms = now_ms().saturating_add(leaving.keep_s.saturating_mul(1000));
+            let left = Left {
+                kept_until_ms,
+                snapshots: last.values().map(|one| one.root.to_string()).collect(),
+                statement: self.sign_statement(&lines, kept_until_ms)?,
+            };
+            Ok(Departure::Left(leaving.left.insert(left).clone()))
+        })
+    }
+
+    fn confirmation(&self, delivery: &Delivery) -> Result<Option<String>, DeliveryError> {
+        Ok(match delivery.receipts.first() {
+            Some(one) => Some(format!("received {} by {}", time(one.time_ms), one.node)),
+            None => bucket::has_copy(self.home.path(), &delivery.root)?
+                .then(|| "copied to the tenant's bucket".to_owned()),
+        })
+    }
+
+    fn sign_statement(
+        &self,
+        deliveries: &str,
+        kept_until_ms: u64,
+    ) -> Result<String, DeliveryError> {
+        let text = format!(
+            "souverain departure 1\nlog {}\ntime {}\n{deliveries}kept-until {}\n",
+            tlog::key_history(&self.log()?)?.origin(),
+            time(now_ms()),
+            time(kept_until_ms),
+        );
+        let statement = sign_text(&text, self.home.node_key())?;
+        let digest = files::keep(self.home.path(), statement.as_bytes())?;
+        self.record(vec![self.event(Action::LEAVE, vec![digest])])?;
+        Ok(statement)
+    }
+}
