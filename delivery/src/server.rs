@@ -1,0 +1,341 @@
+//! Answers the subscribers of all tenants. A request names its tenant, and reaches only that home.
+
+use std::{
+    collections::HashMap,
+    fs,
+    os::unix::fs::MetadataExt,
+    path::{Path, PathBuf},
+    sync::{Arc, Mutex, Weak},
+    time::Duration,
+};
+
+use cid::Cid;
+use libp2p_identity::Keypair;
+use network::{
+    lock::StartError,
+    node::{self, Budgets, Dht, Handle, Listen, Multiaddr, NodeOptions},
+    shared_blocks::SharedBlocks,
+};
+use snapshot::{
+    catalog,
+    home::{Home, read_seed, write_private},
+    name::Name,
+};
+use store::{Store, log::BUNDLE_WIDTH};
+use tokio::{
+    sync::Semaphore,
+    task::spawn_blocking,
+    time::{Instant, sleep},
+};
+
+use crate::{
+    Account, DeliveryError,
+    account::State,
+    error::random,
+    files,
+    format::{
+        entries::Receipt,
+        wire::{ANSWER_FILL, Answer, Ask, BLOCKS_MAX, Refusal, Request},
+    },
+    homes,
+};
+
+/// Maximum time that a request waits for a new entry. Transports give up after 30 s.
+const WAIT_MAX: Duration = Duration::from_secs(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// Maximum number of requests that read or write homes at the same time. Further ones wait.
+const WORKING_MAX: usize = 8;
+/// Maximum number of requests in progress for one subscriber, and for all of a tenant that do not wait.
+const REQUESTS_MAX: usize = 3;
+/// Time for which a store stays open after a request, for the next one.
+const STORE_LINGER: Duration = Duration::from_millis(500);
+
+pub struct Server {
+    directory: PathBuf,
+    session: [u8; 16],
+    working: Semaphore,
+    /// Each request in progress has a clone of the value of its subscriber or tenant.
+    requests: Mutex<HashMap<String, Weak<()>>>,
+    stores: Mutex<HashMap<PathBuf, Weak<Store>>>,
+}
+
+/// Request for a tenant that exists, from a subscriber or with a ticket.
+struct Admitted {
+    home: PathBuf,
+    request: Request,
+    /// See [`Subscriber::since`](crate::account::Subscriber::since).
+    since: u64,
+    /// Limit in bytes per second.
+    bandwidth: Option<u64>,
+}
+
+/// Starts the node of a server, with the key in `key_file`, which it creates if necessary. Returns its addresses.
+/// The node stops when the handle is dropped.
+pub async fn listen(
+    server: Arc<Server>,
+    key_file: &Path,
+    addresses: Vec<Multiaddr>,
+) -> Result<(Handle, Vec<Multiaddr>), DeliveryError> {
+    if !key_file.exists() {
+        write_private(key_file, &random::<32>()?)?;
+    }
+    let key = Keypair::ed25519_from_bytes(read_seed(key_file)?).expect("any 32 bytes are a key");
+    let (node, addresses) = start_node(&key, Listen::At(addresses)).await?;
+    node.answer_as_server(move |request| server.clone().answer(request));
+    Ok((node, addresses))
+}
+
+/// Starts a node that has no blocks, and joins no DHT.
+pub(crate) async fn start_node(
+    key: &Keypair,
+    listen: Listen,
+) -> Result<(Handle, Vec<Multiaddr>), StartError> {
+    let options = NodeOptions {
+        listen,
+        dht: Dht::Off,
+        ..NodeOptions::default()
+    };
+    let (budgets, blocks) = (Budgets::new(&options.rates), Arc::new(SharedBlocks::none()));
+    let (node, addresses, _) = node::start(key, &options, &budgets, blocks, None, false).await?;
+    Ok((node, addresses))
+}
+
+impl Server {
+    /// `directory` has the homes of the tenants.
+    #[must_use]
+    pub fn new(directory: PathBuf, session: [u8; 16]) -> Arc<Self> {
+        Arc::new(Self {
+            directory,
+            session,
+            working: Semaphore::new(WORKING_MAX),
+            requests: Mutex::default(),
+            stores: Mutex::default(),
+        })
+    }
+
+    pub async fn answer(self: Arc<Self>, request: Vec<u8>) -> Vec<u8> {
+        self.answer_holding(request, || ()).await
+    }
+
+    /// Calls `hold` once the request is known to be a subscriber's, and drops its result with the answer.
+    pub async fn answer_holding<T>(
+        self: Arc<Self>,
+        request: Vec<u8>,
+        hold: impl FnOnce() -> T,
+    ) -> Vec<u8> {
+        let answer = match self.try_answer(request, hold).await {
+            Ok(answer) => return answer,
+            Err(DeliveryError::Refused(refusal)) => refusal,
+            // The reason can name paths and other facts of the operator.
+            Err(error) => {
+                let error = &error as &dyn std::error::Error;
+                tracing::warn!(error, "cannot answer a subscriber");
+                Refusal::Failed
+            }
+        };
+        Answer::Refused(answer).encode()
+    }
+
+    async fn try_answer<T>(
+        self: &Arc<Self>,
+        request: Vec<u8>,
+        hold: impl FnOnce() -> T,
+    ) -> Result<Vec<u8>, DeliveryError> {
+        let admitted = Arc::new(self.work(move |server| server.admit(&request)).await?);
+        let Request { tenant, node, .. } = &admitted.request;
+        let is_subscriber = !matches!(admitted.request.ask, Ask::Subscribe(_));
+        let _held = is_subscriber.then(hold);
+        if let Ask::Log { from, waits: true } = admitted.request.ask {
+            // A node that restarts leaves its requests behind. Then it gets its answer without waiting.
+            if let Ok(_place) = self.take_place(format!("{tenant} {node}")) {
+                self.wait_for_entry(&admitted.home, from).await?;
+            }
+        }
+        let _place = self.take_place(format!("{tenant} {is_subscriber}"))?;
+        let shared = admitted.clone();
+        let answer = self.work(move |server| server.execute(&shared)).await?;
+        let answer = answer.encode();
+        if let Some(rate) = admitted.bandwidth {
+            sleep(Duration::from_secs_f64(answer.len() as f64 / rate as f64)).await;
+        }
+        Ok(answer)
+    }
+
+    async fn work<T: Send + 'static>(
+        self: &Arc<Self>,
+        work: impl FnOnce(&Self) -> Result<T, DeliveryError> + Send + 'static,
+    ) -> Result<T, DeliveryError> {
+        let (_permit, server) = (self.working.acquire().await, self.clone());
+        let done = spawn_blocking(move || work(&server)).await;
+        done.map_err(|_| Refusal::Failed)?
+    }
+
+    fn take_place(&self, name: String) -> Result<Arc<()>, Refusal> {
+        let mut requests = self.requests.lock().expect("no panic while it is held");
+        requests.retain(|_, places| places.strong_count() > 0);
+        let places = requests.entry(name).or_default();
+        let is_free = places.strong_count() < REQUESTS_MAX;
+        let place = (is_free.then(|| places.upgrade().unwrap_or_default())).ok_or(Refusal::Busy)?;
+        *places = Arc::downgrade(&place);
+        Ok(place)
+    }
+
+    fn admit(&self, request: &[u8]) -> Result<Admitted, DeliveryError> {
+        let request = Request::verify(request).ok_or(Refusal::Malformed)?;
+        let name: Name = request.tenant.parse().map_err(|_| Refusal::Unknown)?;
+        let home = self.directory.join(name.as_str());
+        let state = State::read(&home)?;
+        let subscriber = (state.subscribers.iter()).find(|one| one.node == request.node);
+        let since = match (subscriber, &request.ask) {
+            (_, Ask::Subscribe(_)) if !state.tickets.is_empty() => 0,
+            (Some(subscriber), _) => subscriber.since,
+            _ if state.pending.iter().any(|one| one.node == request.node) => {
+                return Err(Refusal::Pending.into());
+            }
+            _ => return Err(Refusal::Unknown.into()),
+        };
+        let log = tlog::open_own(&home)?.ok_or(Refusal::Unknown)?;
+        if !(log.head().note).starts_with(format!("{}\n", request.log).as_bytes()) {
+            return Err(Refusal::Unknown.into());
+        }
+        Ok(Admitted {
+            bandwidth: homes::bandwidth(&home),
+            home,
+            request,
+            since,
+        })
+    }
+
+    /// Waits until the log is not exactly as long as the subscriber knows it, or for [`WAIT_MAX`].
+    async fn wait_for_entry(self: &Arc<Self>, home: &Path, last: u64) -> Result<(), DeliveryError> {
+        let (deadline, mut seen) = (Instant::now() + WAIT_MAX, None);
+        let checkpoint = tlog::paths::own_dir(home).join("checkpoint");
+        while Instant::now() < deadline {
+            // This is so fast that a thread for it would cost more.
+            let stamp = fs::metadata(&checkpoint).ok();
+            let stamp = stamp.map(|file| (file.ino(), file.ctime(), file.ctime_nsec()));
+            if seen.replace(stamp) != Some(stamp) {
+                let home = home.to_owned();
+                let log = self.work(move |_| Ok(tlog::open_own(&home)?)).await?;
+                if log.is_none_or(|log| log.head().size.checked_sub(1) != Some(last)) {
+                    break;
+                }
+            }
+            sleep(POLL_INTERVAL).await;
+        }
+        Ok(())
+    }
+
+    fn execute(&self, admitted: &Admitted) -> Result<Answer, DeliveryError> {
+        let Request { log, node, ask, .. } = &admitted.request;
+        // With a limit of bandwidth, an answer must not take so long that the transport gives up.
+        let fill = admitted
+            .bandwidth
+            .map_or(ANSWER_FILL as u64, |rate| rate.saturating_mul(2));
+        let fill = fill.min(ANSWER_FILL as u64) as usize;
+        let open = || Home::open(&admitted.home);
+        match ask {
+            Ask::Subscribe(application) => {
+                Account::new(&open()?, self.session).apply(log, node, application)
+            }
+            Ask::Confirm(fingerprint) => {
+                match (Account::new(&open()?, self.session).by(Some(node))).confirm(*fingerprint) {
+                    Err(DeliveryError::UnknownFingerprint(_)) => Err(Refusal::NotPending.into()),
+                    confirmed => confirmed.map(|_| Answer::Done),
+                }
+            }
+            Ask::Log { from, .. } => entries(admitted, *from, fill),
+            Ask::Blocks { root, cids } => self.blocks(&admitted.home, root, cids, fill),
+            Ask::File { digest, offset } => {
+                let file = files::kept(&admitted.home, digest)?.ok_or(Refusal::Gone)?;
+                let rest = usize::try_from(*offset)
+                    .ok()
+                    .and_then(|start| file.get(start..));
+                let rest = rest.ok_or(Refusal::Malformed)?;
+                Ok(Answer::File {
+                    size: file.len() as u64,
+                    part: rest[..rest.len().min(fill)].to_vec().into(),
+                })
+            }
+            Ask::Receipt {
+                seq,
+                time,
+                signature,
+            } => {
+                let receipt = Receipt {
+                    node: node.clone(),
+                    time_ms: *time,
+                    signature: signature.to_vec(),
+                };
+                match Account::new(&open()?, self.session).add_receipt(*seq, &receipt)? {
+                    true => Ok(Answer::Done),
+                    false => Err(Refusal::Malformed.into()),
+                }
+            }
+        }
+    }
+
+    fn blocks(
+        &self,
+        home: &Path,
+        root: &Cid,
+        cids: &[Cid],
+        fill: usize,
+    ) -> Result<Answer, DeliveryError> {
+        let store = self.store(home)?;
+        catalog::snapshot(&store, root)?.ok_or(Refusal::Gone)?;
+        let (mut blocks, mut size) = (Vec::new(), 0);
+        for cid in cids.iter().take(BLOCKS_MAX) {
+            let block = match store.get_checked(cid, |size| vec![0; size]) {
+                Ok(None) | Err(store::StoreError::DamagedBlock { .. }) => None,
+                read => read?,
+            };
+            let block = block.ok_or(Refusal::Damaged)?;
+            size += block.len();
+            blocks.push(block.into());
+            if size >= fill {
+                break;
+            }
+        }
+        Ok(Answer::Blocks(blocks))
+    }
+
+    fn store(&self, home: &Path) -> Result<Arc<Store>, DeliveryError> {
+        let lock = || self.stores.lock().expect("no panic while it is held");
+        let open = lock().get(home).and_then(Weak::upgrade);
+        let store = match open {
+            Some(store) => store,
+            None => Arc::new(Store::open_read(home, "deliver")?),
+        };
+        let mut stores = lock();
+        stores.retain(|_, store| store.strong_count() > 0);
+        stores.insert(home.to_owned(), Arc::downgrade(&store));
+        let lingering = store.clone();
+        tokio::spawn(async move {
+            sleep(STORE_LINGER).await;
+            spawn_blocking(move || drop(lingering));
+        });
+        Ok(store)
+    }
+}
+
+fn entries(admitted: &Admitted, from: u64, fill: usize) -> Result<Answer, DeliveryError> {
+    let log = tlog::open_own(&admitted.home)?.ok_or(Refusal::Unknown)?;
+    let size = log.head().size;
+    let (first, mut entries, mut len) = (from.min(size.saturating_sub(1)), Vec::new(), 0);
+    for start in (first..size).step_by(BUNDLE_WIDTH as usize) {
+        for entry in log.entries(start..size.min(start + BUNDLE_WIDTH))? {
+            len += entry.len();
+            entries.push(entry.into());
+        }
+        if len >= fill {
+            break;
+        }
+    }
+    Ok(Answer::Log {
+        checkpoint: log.head().note.clone().into(),
+        first,
+        entries,
+        since: admitted.since,
+    })
+}
