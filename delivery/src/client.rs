@@ -1,0 +1,223 @@
+//! Sends the requests of a subscriber: over libp2p if possible, and otherwise over HTTP.
+
+use std::{
+    cell::{Cell, OnceCell},
+    error::Error,
+    io, iter,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    thread,
+    time::Duration,
+};
+
+use libp2p_identity::Keypair;
+use network::{
+    lock::{StartError, threads},
+    node::{Handle, Listen, Multiaddr, limits::ANSWER_SIZE_MAX, peer_of},
+    web::{self, Cause, printable},
+};
+use reqwest::{NoProxy, Proxy, Url};
+use snapshot::home::Home;
+use tokio::{runtime::Runtime, time::timeout};
+
+use crate::{
+    Address, DeliveryError,
+    format::wire::{Answer, Ask, HTTP_PATH, Refusal, Request},
+    server::start_node,
+    subscription::Subscription,
+};
+
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// Maximum time without a byte from the server over HTTP.
+const SILENCE_MAX: Duration = Duration::from_secs(60);
+const BUSY_DELAY: Duration = Duration::from_millis(500);
+const BUSY_ATTEMPTS_MAX: u32 = 20;
+
+/// Connection of a home to the server of one subscription. Its methods block the thread.
+pub struct Client {
+    key: Keypair,
+    tenant: String,
+    origin: String,
+    routes: Vec<Route>,
+    /// Position of the route that answered last.
+    preferred: Cell<usize>,
+    stop: Arc<AtomicBool>,
+    /// It has a key of its own, because requests are signed. So it also works while the agent of the home runs.
+    node: OnceCell<Handle>,
+    web: OnceCell<reqwest::Client>,
+    runtime: Runtime,
+}
+
+enum Route {
+    /// Addresses of one peer, which are tried at the same time.
+    Peer(Vec<Multiaddr>),
+    Web(Url),
+}
+
+impl Client {
+    /// Connects only with the first request.
+    pub fn new(
+        home: &Home,
+        subscription: &Subscription,
+        stop: Arc<AtomicBool>,
+    ) -> Result<Self, DeliveryError> {
+        let (mut peer, mut routes) = (Vec::new(), Vec::new());
+        for address in subscription.addresses.iter().cloned() {
+            match address {
+                Address::Peer(address) => peer.push(address),
+                Address::Web(url) => routes.push(Route::Web(url)),
+            }
+        }
+        let peers = peer.chunk_by(|a, b| peer_of(a).ok() == peer_of(b).ok());
+        routes.splice(..0, peers.map(|same| Route::Peer(same.to_vec())));
+        Ok(Self {
+            key: home.node_key().clone(),
+            tenant: subscription.tenant.clone(),
+            origin: subscription.origin().to_owned(),
+            routes,
+            preferred: Cell::new(0),
+            stop,
+            node: OnceCell::new(),
+            web: OnceCell::new(),
+            runtime: threads()?,
+        })
+    }
+
+    /// Returns the answer of the first route that has one. A refusal is an error.
+    pub fn ask(&self, ask: Ask) -> Result<Answer, DeliveryError> {
+        let request = Request {
+            tenant: self.tenant.clone(),
+            log: self.origin.clone(),
+            node: self.key.public().to_peer_id().to_string(),
+            ask,
+        };
+        let request = request.sign(&self.key);
+        for _ in 1..BUSY_ATTEMPTS_MAX {
+            match self.ask_routes(&request) {
+                Err(DeliveryError::Refused(Refusal::Busy)) => thread::sleep(BUSY_DELAY),
+                answer => return answer,
+            }
+        }
+        self.ask_routes(&request)
+    }
+
+    /// Sends a request whose answer has no content.
+    pub fn tell(&self, ask: Ask) -> Result<(), DeliveryError> {
+        match self.ask(ask)? {
+            Answer::Done => Ok(()),
+            _ => Err(unexpected()),
+        }
+    }
+
+    fn ask_routes(&self, request: &[u8]) -> Result<Answer, DeliveryError> {
+        let (count, first) = (self.routes.len(), self.preferred.get());
+        let (mut reasons, mut is_unknown) = (Vec::new(), false);
+        for position in (first..count).chain(0..first) {
+            let answer = self.send(&self.routes[position], request)?;
+            let parse = |bytes: Vec<u8>| Answer::parse(&bytes).ok_or("not a server".into());
+            match answer.and_then(parse) {
+                // An address such as 127.0.0.1 can lead to another server.
+                Ok(Answer::Refused(Refusal::Unknown)) => is_unknown = true,
+                Ok(answer) => {
+                    self.preferred.set(position);
+                    return match answer {
+                        Answer::Refused(refusal) => Err(refusal.into()),
+                        answer => Ok(answer),
+                    };
+                }
+                Err(cause) => reasons.push(self.routes[position].describe(&*cause)),
+            }
+        }
+        Err(match is_unknown {
+            true => Refusal::Unknown.into(),
+            false => DeliveryError::Unreachable(reasons.join("; ")),
+        })
+    }
+
+    /// The inner error concerns only this route.
+    fn send(&self, route: &Route, request: &[u8]) -> Result<Result<Vec<u8>, Cause>, DeliveryError> {
+        let sent = async {
+            match route {
+                Route::Peer(addresses) => {
+                    let (node, peer) = (self.node().await?, peer_of(&addresses[0])?);
+                    Ok(node.ask_server(peer, addresses, request).await?)
+                }
+                Route::Web(url) => self.post(url, request).await,
+            }
+        };
+        let stopped = async {
+            while !self.stop.load(Ordering::Relaxed) {
+                tokio::time::sleep(POLL_INTERVAL).await;
+            }
+        };
+        self.runtime.block_on(async {
+            tokio::select! {
+                biased;
+                () = stopped => Err(DeliveryError::Interrupted),
+                answer = sent => Ok(answer),
+            }
+        })
+    }
+
+    async fn node(&self) -> Result<&Handle, StartError> {
+        if let Some(node) = self.node.get() {
+            return Ok(node);
+        }
+        let (node, _) = start_node(&Keypair::generate_ed25519(), Listen::Nowhere).await?;
+        Ok(self.node.get_or_init(|| node))
+    }
+
+    async fn post(&self, server: &Url, request: &[u8]) -> Result<Vec<u8>, Cause> {
+        let client = match self.web.get() {
+            Some(client) => client,
+            None => {
+                let client = web_client()?;
+                self.web.get_or_init(|| client)
+            }
+        };
+        let url = format!("{}{HTTP_PATH}", server.as_str().trim_end_matches('/'));
+        let sent = client.post(url).body(request.to_vec()).send();
+        let (mut response, mut answer) = (timeout(SILENCE_MAX, sent).await??, Vec::new());
+        if !response.status().is_success() {
+            return Err(format!("status {}", response.status()).into());
+        }
+        while let Some(part) = timeout(SILENCE_MAX, response.chunk()).await?? {
+            answer.extend_from_slice(&part);
+            if answer.len() > ANSWER_SIZE_MAX {
+                return Err(io::Error::from(io::ErrorKind::FileTooLarge).into());
+            }
+        }
+        Ok(answer)
+    }
+}
+
+impl Route {
+    fn describe(&self, error: &(dyn Error + 'static)) -> String {
+        let causes = iter::successors(Some(error), |&error| error.source());
+        let cause = causes.last().unwrap_or(error).to_string();
+        let cause = cause.split(" (os error ").next().unwrap_or_default();
+        printable(&match self {
+            // The reason names the addresses.
+            Self::Peer(_) => cause.to_owned(),
+            Self::Web(url) => format!("{cause} at {}", Address::Web(url.clone())),
+        })
+    }
+}
+
+/// Returns a client that uses the proxy in `HTTPS_PROXY`, because networks that allow only HTTPS often need one.
+fn web_client() -> reqwest::Result<reqwest::Client> {
+    let mut named = ["HTTPS_PROXY", "https_proxy"]
+        .map(std::env::var)
+        .into_iter();
+    match named.find_map(|proxy| proxy.ok().filter(|proxy| !proxy.is_empty())) {
+        Some(proxy) => web::client().proxy(Proxy::https(proxy)?.no_proxy(NoProxy::from_env())),
+        None => web::client(),
+    }
+    .build()
+}
+
+pub(crate) fn unexpected() -> DeliveryError {
+    DeliveryError::Invalid("the answer to another request")
+}

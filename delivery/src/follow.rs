@@ -1,0 +1,131 @@
+//! Keeps a verified copy of the operator's log in the home of a subscriber.
+
+use std::path::Path;
+
+use protocol::log::{
+    chain::Chain,
+    checkpoint::UnverifiedCheckpoint,
+    entry::UnverifiedEntry,
+    fork::{Evidence, Fork, Signer},
+};
+use store::{
+    Disk,
+    log::{LogReader, LogWriter},
+};
+use tlog::{
+    LogError,
+    state::{continue_chain, is_control},
+};
+
+use crate::{
+    DeliveryError,
+    client::{Client, unexpected},
+    format::wire::{Answer, Ask},
+    subscription::Subscription,
+};
+
+/// Maximum number of entries of a log. A server could invent an endless one.
+const ENTRIES_MAX: u64 = 1 << 22;
+
+const NOT_THE_LOG: DeliveryError = DeliveryError::Invalid("a log that does not match its key");
+
+/// Fetches the new entries. Returns the log, and the index from which the subscriber can decrypt deliveries.
+///
+/// Each answer begins with the last known entry, so that a fork shows at once.
+pub fn update(
+    home: &Path,
+    subscription: &Subscription,
+    client: &Client,
+) -> Result<(LogReader, u64), DeliveryError> {
+    if subscription.is_forked(home)? {
+        return Err(DeliveryError::Forked);
+    }
+    let directory = subscription.log_directory(home);
+    let (mut writer, _) = LogWriter::open(&directory, is_control)?;
+    let known = writer.reader()?;
+    let keys = known.as_ref().map(tlog::key_history).transpose()?;
+    let mut chain = keys.map(Chain::resume);
+    loop {
+        let (have, waits) = (writer.size(), false);
+        let from = have.saturating_sub(1);
+        let Answer::Log {
+            checkpoint,
+            first,
+            entries,
+            since,
+        } = client.ask(Ask::Log { from, waits })?
+        else {
+            return Err(unexpected());
+        };
+        let checkpoint = UnverifiedCheckpoint::parse(&checkpoint).map_err(|_| NOT_THE_LOG)?;
+        let size = checkpoint.checkpoint_unverified().size();
+        let mut entries = entries.into_iter().map(serde_bytes::ByteBuf::into_vec);
+        if have > 0 {
+            let overlap = entries.next().ok_or(NOT_THE_LOG)?;
+            if let Some(known) = known.as_ref().filter(|log| first < log.head().size) {
+                compare(known, &directory, first, &overlap)?;
+            }
+        }
+        let new = continue_chain(&mut chain, entries.collect(), size.saturating_sub(have))?;
+        let keys = chain.as_ref().map(Chain::keys).ok_or(NOT_THE_LOG)?;
+        if keys.origin().as_str() != subscription.origin() || size > ENTRIES_MAX {
+            return Err(NOT_THE_LOG);
+        }
+        if !new.is_empty() {
+            writer.stage(&new)?;
+        }
+        if writer.size() < size && !new.is_empty() {
+            continue;
+        }
+        let (_, signed) = keys.verify(&checkpoint).map_err(|_| NOT_THE_LOG)?;
+        if size < have {
+            return Err(DeliveryError::RolledBack { size, seen: have });
+        }
+        if writer.size() != size || *signed.checkpoint().root() != writer.root() {
+            return Err(NOT_THE_LOG);
+        }
+        if writer.head().is_none_or(|head| head.size < size) {
+            writer.publish(signed.to_string().as_bytes())?;
+        }
+        return Ok((writer.reader()?.ok_or(LogError::Empty)?, since));
+    }
+}
+
+/// Waits some seconds for a new entry. Returns true if the server's log differs in length from the copy.
+pub fn wait(
+    home: &Path,
+    subscription: &Subscription,
+    client: &Client,
+) -> Result<bool, DeliveryError> {
+    let Some(log) = LogReader::open(&subscription.log_directory(home))? else {
+        return Ok(true);
+    };
+    let (from, waits) = (log.head().size.saturating_sub(1), true);
+    match client.ask(Ask::Log { from, waits })? {
+        Answer::Log { first, entries, .. } => Ok((first, entries.len()) != (from, 1)),
+        _ => Err(unexpected()),
+    }
+}
+
+/// Fails if the server has another entry at an index than the copy. Keeps the proof, if both are signed.
+fn compare(
+    log: &LogReader,
+    directory: &Path,
+    index: u64,
+    sent: &[u8],
+) -> Result<(), DeliveryError> {
+    let known = log.entry(index)?;
+    if known == sent {
+        return Ok(());
+    }
+    let keys = tlog::key_history(log)?;
+    let prove = || {
+        let [known, sent] = [&known, sent].map(|bytes| UnverifiedEntry::parse(bytes).ok());
+        let key = keys.keys().find(|key| key.public() == keys.key_at(index))?;
+        let signers = [(); 2].map(|()| Signer::Log(key.clone()));
+        Fork::new(Evidence::Entries(Box::new([known?, sent?])), signers).ok()
+    };
+    tlog::store_fork(&Disk::default(), directory, &prove().ok_or(NOT_THE_LOG)?)
+        .map_err(DeliveryError::io("keep a fork proof in", directory))?;
+    Err(DeliveryError::Forked)
+}

@@ -1,0 +1,306 @@
+//! The tenant's side: its subscriptions in `HOME/delivery/subscriptions/`, and whether their promises hold.
+
+use std::{
+    collections::BTreeMap,
+    fs, io,
+    path::{Path, PathBuf},
+};
+
+use jiff::Timestamp;
+use protocol::log::keys::ORIGIN_PREFIX;
+use serde::{Deserialize, Serialize};
+use snapshot::{
+    clock::now_ms,
+    home::Home,
+    keys::{Identities, RecipientSet},
+};
+use store::log::LogReader;
+
+use crate::{
+    Address, DeliveryError, Fingerprint, History, Ticket,
+    client::{Client, unexpected},
+    files,
+    format::{
+        fingerprint,
+        wire::{Answer, Application, Ask, solve},
+    },
+    periods::{self, Horizon, OpenPromise, time},
+};
+
+const DIRECTORY: &str = "subscriptions";
+
+/// Times are in milliseconds since 1970, by the clock of the tenant.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Subscription {
+    /// Name of the tenant at the server.
+    pub tenant: String,
+    /// Key of the operator's log, from the ticket.
+    pub log: String,
+    pub addresses: Vec<Address>,
+    pub fingerprint: Fingerprint,
+    /// True until the server has sent its log.
+    pub is_pending: bool,
+    pub subscribed_ms: u64,
+    /// Rules of `souverain forget` for the deliveries, by the names of their options.
+    pub keep: serde_json::Map<String, serde_json::Value>,
+    /// Number of the entries of the log that need no more work.
+    pub handled: u64,
+    /// Time at which the copy of the log was last complete.
+    pub checked_ms: Option<u64>,
+    /// Error of the last attempt to get deliveries.
+    pub error: Option<String>,
+    /// Newest delivery of each plan that has arrived.
+    pub received: BTreeMap<String, Received>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Received {
+    /// Index of its entry in the operator's log.
+    pub seq: u64,
+    pub root: String,
+    pub time_ms: u64,
+}
+
+/// State of a subscription now.
+#[derive(Clone, Debug)]
+pub struct Health {
+    /// Promises, each with the time at which it passes by the deliveries that have arrived.
+    pub promises: Vec<OpenPromise>,
+    pub has_left: bool,
+    pub problem: Option<Problem>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Problem {
+    pub what: String,
+    pub hint: String,
+}
+
+/// Returns true if a home has a subscription, also a damaged one.
+#[must_use]
+pub fn has_any(home: &Path) -> bool {
+    paths(home).is_ok_and(|paths| !paths.is_empty())
+}
+
+/// Returns the subscriptions of a home, in the order of their names.
+pub fn list(home: &Path) -> Result<Vec<Subscription>, DeliveryError> {
+    let mut all = Vec::new();
+    for path in paths(home)? {
+        let found: Option<Subscription> = files::read_state(&path)?;
+        if found.as_ref().is_some_and(|one| one.path(home) != path) {
+            return Err(DeliveryError::Damaged(path));
+        }
+        all.extend(found);
+    }
+    all.sort_by(|a, b| (&a.tenant, a.subscribed_ms).cmp(&(&b.tenant, b.subscribed_ms)));
+    Ok(all)
+}
+
+/// Returns the first problem of the subscriptions of a home.
+pub fn problem(home: &Path) -> Result<Option<Problem>, DeliveryError> {
+    let problems = list(home)?
+        .into_iter()
+        .map(|one| Ok(one.health(home)?.problem));
+    problems.filter_map(Result::transpose).next().transpose()
+}
+
+/// Returns the file to lock while subscriptions change or get deliveries.
+pub fn lock_path(home: &Path) -> Result<PathBuf, DeliveryError> {
+    let path = files::path(home, "subscriptions.lock");
+    files::make_parents(&path).map_err(DeliveryError::io("create", &path))?;
+    Ok(path)
+}
+
+impl Subscription {
+    /// Returns the subscription that a ticket would give a home. It continues an earlier one to the same log.
+    pub fn new(
+        home: &Home,
+        ticket: &Ticket,
+        recipients: &RecipientSet,
+    ) -> Result<Self, DeliveryError> {
+        let new = Self {
+            tenant: ticket.tenant.to_string(),
+            log: ticket.log.to_string(),
+            addresses: ticket.addresses.clone(),
+            fingerprint: Fingerprint::of(&digest(home, ticket, recipients).0),
+            is_pending: true,
+            subscribed_ms: now_ms(),
+            keep: serde_json::Map::new(),
+            handled: 0,
+            checked_ms: None,
+            error: None,
+            received: BTreeMap::new(),
+        };
+        Ok(match files::read_state::<Self>(&new.path(home.path()))? {
+            Some(old) => Self {
+                addresses: new.addresses,
+                fingerprint: new.fingerprint,
+                ..old
+            },
+            None => new,
+        })
+    }
+
+    #[must_use]
+    pub fn origin(&self) -> &str {
+        self.log.split('+').next().unwrap_or_default()
+    }
+
+    /// Replaces this by its stored state, which another process may have changed. Returns false if it was cancelled.
+    pub fn reload(&mut self, home: &Path) -> Result<bool, DeliveryError> {
+        let stored = files::read_state(&self.path(home))?;
+        Ok(stored.map(|stored| *self = stored).is_some())
+    }
+
+    /// Durable on return.
+    pub fn save(&self, home: &Path) -> Result<(), DeliveryError> {
+        files::write_state(&self.path(home), self)
+    }
+
+    /// Ends the subscription in this home. The deliveries and the copy of the log stay.
+    pub fn remove(&self, home: &Path) -> Result<(), DeliveryError> {
+        files::remove(&self.path(home))
+    }
+
+    /// Returns the history in the copy of the log, which is empty before the first answer.
+    pub fn history(&self, home: &Path) -> Result<History, DeliveryError> {
+        let log = LogReader::open(&self.log_directory(home))?;
+        log.map_or(Ok(History::default()), |log| History::read(&log))
+    }
+
+    pub fn health(&self, home: &Path) -> Result<Health, DeliveryError> {
+        let mut history = self.history(home)?;
+        let (has_left, logged) = (history.left.is_some(), history.deliveries.clone());
+        // Only a delivery that is here keeps the promise, and no date of the operator makes it newer than its arrival.
+        history.deliveries.retain_mut(|delivery| {
+            let newest = self.received.get(&delivery.plan);
+            let newest = newest.filter(|newest| delivery.seq <= newest.seq);
+            (newest.map(|newest| delivery.time_ms = delivery.time_ms.min(newest.time_ms))).is_some()
+        });
+        let mut promises = periods::judge(&history, Horizon::default()).open;
+        for open in (promises.iter_mut()).filter(|open| !self.received.contains_key(&open.plan)) {
+            let first_ms = self.subscribed_ms + open.promise.max_age_s * 1000;
+            open.due = open.due.max(time(first_ms));
+        }
+        let passed = promises.iter().find(|open| open.due < time(now_ms()));
+        let problem = match passed {
+            _ if self.is_forked(home)? => Some(self.fork_problem()),
+            _ if self.is_pending => Some(self.pending_problem()),
+            Some(OpenPromise { plan, due, .. }) => {
+                let last = logged.iter().rfind(|delivery| delivery.plan == *plan);
+                let has_arrived = |seq| self.received.get(plan).is_some_and(|one| one.seq >= seq);
+                Some(self.passed(*due, last.is_none_or(|last| has_arrived(last.seq))))
+            }
+            None => None,
+        };
+        Ok(Health {
+            promises,
+            has_left,
+            problem,
+        })
+    }
+
+    /// Says that a promise has passed. Blames the operator only if its log, as of a later time, has no further delivery.
+    fn passed(&self, due: Timestamp, has_all: bool) -> Problem {
+        let what = format!("a delivery for {} was due at {due}", self.tenant);
+        let (what, hint) = match self.checked_ms.map(time) {
+            Some(checked) if has_all && checked > due => (
+                format!("{what}, and the operator's log has none"),
+                "ask the operator; `souverain log deliveries` shows each period",
+            ),
+            _ => (
+                match &self.error {
+                    Some(error) => format!("{what}, and has not arrived: {error}"),
+                    None => format!("{what}, and has not arrived"),
+                },
+                "`souverain sync` asks the server now; the deliveries in this home work without it",
+            ),
+        };
+        let hint = hint.to_owned();
+        Problem { what, hint }
+    }
+
+    fn pending_problem(&self) -> Problem {
+        let (tenant, fingerprint) = (&self.tenant, self.fingerprint);
+        Problem {
+            what: format!("the subscription to {tenant} is not confirmed yet"),
+            hint: format!(
+                "the operator runs `souverain tenant confirm {tenant} {fingerprint}`, or a subscribed node `souverain subscribe --confirm {fingerprint}`; then run `souverain sync`"
+            ),
+        }
+    }
+
+    fn fork_problem(&self) -> Problem {
+        Problem {
+            what: format!("the operator's log for {} is forked", self.tenant),
+            hint: "`souverain log fork` prints the proof; deliveries need a new log, and a ticket for it".to_owned(),
+        }
+    }
+
+    pub(crate) fn is_forked(&self, home: &Path) -> Result<bool, DeliveryError> {
+        let mut forks = tlog::stored_forks(home)?.into_iter();
+        Ok(forks.any(|fork| fork.accuses_log && fork.origin.as_str() == self.origin()))
+    }
+
+    pub(crate) fn log_directory(&self, home: &Path) -> PathBuf {
+        home.join("log").join(self.genesis())
+    }
+
+    fn path(&self, home: &Path) -> PathBuf {
+        files::path(home, DIRECTORY).join(format!("{}.json", self.genesis()))
+    }
+
+    fn genesis(&self) -> &str {
+        self.origin().trim_start_matches(ORIGIN_PREFIX)
+    }
+}
+
+/// Sends a ticket with the recipients of a home. Returns false if the request must be confirmed first.
+///
+/// `identities` is called only if the tenant has a key already, which one of them may be.
+pub fn apply<E: From<DeliveryError>>(
+    client: &Client,
+    (home, ticket, recipients): (&Home, &Ticket, &RecipientSet),
+    identities: impl FnOnce() -> Result<Option<Identities>, E>,
+) -> Result<bool, E> {
+    let (digest, recipients) = digest(home, ticket, recipients);
+    let mut application = Application {
+        ticket: ticket.id(),
+        proof: ticket.prove(&digest).into(),
+        recipients,
+        solution: None,
+    };
+    let challenge = match client.ask(Ask::Subscribe(application.clone()))? {
+        Answer::Done => return Ok(true),
+        Answer::Challenge(challenge) => challenge,
+        _ => return Err(unexpected().into()),
+    };
+    let Some(secret) = identities()?.and_then(|all| all.decrypt(&challenge).ok()) else {
+        return Ok(false);
+    };
+    application.solution = Some(solve(&secret, &digest).to_vec().into());
+    Ok(client.ask(Ask::Subscribe(application))? == Answer::Done)
+}
+
+fn digest(home: &Home, ticket: &Ticket, recipients: &RecipientSet) -> (cid::Cid, Vec<String>) {
+    let recipients = Vec::from_iter(recipients.strings().map(str::to_owned));
+    let node = home.peer_id().to_string();
+    let digest = fingerprint::digest(ticket.log.name(), &node, &recipients);
+    (digest, recipients)
+}
+
+fn paths(home: &Path) -> Result<Vec<PathBuf>, DeliveryError> {
+    let directory = files::path(home, DIRECTORY);
+    let entries = match fs::read_dir(&directory) {
+        Err(cause) if cause.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
+        entries => entries.map_err(DeliveryError::io("read", &directory))?,
+    };
+    let paths = entries.map(|entry| Ok(entry?.path()));
+    let mut paths: Vec<PathBuf> =
+        (paths.collect::<io::Result<_>>()).map_err(DeliveryError::io("read", &directory))?;
+    paths.retain(|path| {
+        path.extension()
+            .is_some_and(|extension| extension == "json")
+    });
+    Ok(paths)
+}
