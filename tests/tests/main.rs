@@ -6,6 +6,7 @@ mod bad_input;
 mod clock;
 mod copies;
 mod damage;
+mod deliveries;
 mod discovery;
 mod drill;
 mod export_faults;

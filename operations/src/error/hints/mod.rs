@@ -6,6 +6,7 @@
 mod audit;
 mod copies;
 mod damage;
+mod delivery;
 mod holding;
 mod keys;
 mod log;

@@ -1,0 +1,67 @@
+//! Hints for errors of deliveries.
+
+use ::delivery::{
+    DeliveryError,
+    format::{ticket::TicketError, wire::Refusal},
+};
+
+use crate::error::advice::{Advice, Explain, LATER_VERSION, NO_HINT, failed, unverified, usage};
+
+const NEW_TICKET: &str = "ask the operator for a new ticket";
+
+impl Explain for DeliveryError {
+    fn advice(&self) -> Advice {
+        match self {
+            Self::Home(error) => error.advice(),
+            Self::Store(error) => error.advice(),
+            Self::Catalog(error) => error.advice(),
+            Self::Transfer(error) => error.advice(),
+            Self::Log(error) => error.advice(),
+            Self::Bundle(error) => error.advice(),
+            Self::Recipients(error) => error.advice(),
+            Self::Erasures(error) => error.advice(),
+            Self::Copy(error) => error.advice(),
+            Self::Start(error) => error.advice(),
+            Self::Io { cause, .. } => cause.advice(),
+            Self::Ticket(TicketError::LaterVersion) => failed(LATER_VERSION),
+            Self::Ticket(_) => usage(
+                "pass the whole output of `souverain tenant invite`, as in `souverain subscribe - < ticket`",
+            ),
+            Self::Damaged(_) => failed("correct the file, or restore it from a backup"),
+            Self::NotAllowed { hint, .. } => failed(*hint),
+            Self::UnknownFingerprint(_) => {
+                failed("`souverain tenant list` prints the fingerprints")
+            }
+            Self::Unreachable(_) => failed(
+                "try again later; `souverain subscribe --address ADDRESS` names another way to the server",
+            ),
+            Self::Refused(refusal) => advice_on(*refusal),
+            Self::Invalid(_) => unverified("nothing of it was accepted; tell the operator"),
+            Self::Forked => unverified(
+                "`souverain log fork` prints the proof; earlier deliveries stay, and new ones need a new log and a ticket for it",
+            ),
+            Self::RolledBack { .. } => unverified(
+                "tell the operator, who may have restored an old backup; `souverain log bundle --origin NAME FILE` writes the missing entries",
+            ),
+            Self::Statement(_) | Self::Seal(_) | Self::Random | Self::Interrupted => NO_HINT,
+        }
+    }
+}
+
+fn advice_on(refusal: Refusal) -> Advice {
+    failed(match refusal {
+        Refusal::Unknown | Refusal::Expired | Refusal::Revoked => NEW_TICKET,
+        Refusal::Used => {
+            "if that was not you, somebody else has the ticket: tell the operator at once, who got an alert"
+        }
+        Refusal::Pending => "`souverain status` says who can confirm it",
+        Refusal::NotPending => "`souverain status` on the new node prints its fingerprint",
+        Refusal::Recipients => {
+            "recipients.txt can have up to 16 keys of age or SSH, without plugins; a tenant's keys are all post-quantum, or none is"
+        }
+        Refusal::TooMany => "the operator can end some with `souverain tenant revoke`",
+        Refusal::Malformed => "the server may run an earlier version",
+        Refusal::Gone | Refusal::Damaged => "ask the operator for a new delivery",
+        Refusal::Busy | Refusal::Failed => "try again later; if it stays so, tell the operator",
+    })
+}

@@ -1,0 +1,1 @@
+//! Deliveries: one plan for all tenants, tickets, subscriptions, and the promise.
