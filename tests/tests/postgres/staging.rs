@@ -1,7 +1,5 @@
 //! Imports that need more locks than one transaction can have.
 
-use std::sync::LazyLock;
-
 use souverain_tests::{
     federation::{wait_for_exit, wait_until},
     postgres::PostgresServer,
@@ -15,12 +13,14 @@ use crate::postgres::{
     url_of,
 };
 
-/// Has room for 250 locks, so that a few dozen tables take several transactions.
-static SMALL: LazyLock<PostgresServer> = LazyLock::new(|| {
-    PostgresServer::start_with("-c max_locks_per_transaction=10 -c max_connections=25")
-});
-
 const STAGED: &str = "SELECT count(*) FROM pg_namespace WHERE nspname LIKE 'souverain%'";
+
+/// Starts a server with room for 250 locks, so that a few dozen tables take several transactions.
+///
+/// Tests cannot share it: all its sessions together run out of memory at about 520 locks, and `fill` takes 390 for 30 tables.
+fn small_server() -> PostgresServer {
+    PostgresServer::start_with("-c max_locks_per_transaction=10 -c max_connections=25")
+}
 
 /// Creates tables that refer to each other, with a value in each. The last one can only be loaded while `gate()` lets it.
 fn fill(url: &str, count: u32, value: &str) {
@@ -51,9 +51,9 @@ fn state(url: &str) -> String {
 }
 
 /// Returns a home with a snapshot, the URL of its source, and that of an empty target of a role without special rights.
-fn prepare(name: &str, count: u32) -> (Sandbox, String, String) {
+fn prepare(small: &PostgresServer, name: &str, count: u32) -> (Sandbox, String, String) {
     let (sandbox, role) = (Sandbox::new(), format!("CREATE ROLE {name} LOGIN"));
-    let [source, target] = [&*SERVER, &*SMALL].map(|server| {
+    let [source, target] = [&*SERVER, small].map(|server| {
         server.psql(&server.url("postgres"), &role);
         url_of(
             name,
@@ -69,7 +69,8 @@ fn prepare(name: &str, count: u32) -> (Sandbox, String, String) {
 fn restores_every_kind_of_object() {
     let (source, sandbox) = (torture("staged torture"), Sandbox::new());
     sandbox.ok(&["export", &source]);
-    let target = SMALL.create_database("staged torture");
+    let small = small_server();
+    let target = small.create_database("staged torture");
     // The first import swaps schemas. The second keeps the extensions, and so moves objects.
     for options in [&["--grants"][..], &["--grants", "--replace", "--yes"]] {
         let ran = import_latest(&sandbox, &target, options).succeeded();
@@ -80,9 +81,10 @@ fn restores_every_kind_of_object() {
 
 #[test]
 fn a_failure_leaves_the_target_as_it_was() {
+    let small = small_server();
     // With 140 tables and their sequences, the switch itself takes several transactions.
     for (name, count) in [("failing", 40), ("failing_large", 140)] {
-        let (sandbox, source, target) = prepare(name, count);
+        let (sandbox, source, target) = prepare(&small, name, count);
         let closed = format!("{target}?options=-c%20gate.closed%3Don");
         let empty = state(&target);
         import_latest(&sandbox, &closed, &[]).failed(1, "other.z");
@@ -105,7 +107,8 @@ fn a_failure_leaves_the_target_as_it_was() {
 
 #[test]
 fn range_types_move_without_their_constructors() {
-    let (sandbox, source, target) = prepare("ranges", 40);
+    let small = small_server();
+    let (sandbox, source, target) = prepare(&small, "ranges", 40);
     let range = |name: &str| {
         format!(
             "CREATE TYPE {name} AS RANGE (subtype = float8); CREATE TABLE spans AS SELECT {name}(1, 2)"
@@ -131,20 +134,33 @@ fn range_types_move_without_their_constructors() {
 
 #[test]
 fn after_a_kill_the_old_data_is_in_place_and_only_the_staging_goes() {
-    let (sandbox, source, target) = prepare("killed", 60);
+    let small = small_server();
+    let (sandbox, source, target) = prepare(&small, "killed", 60);
     let kill_at_gate = |options: &[&str]| {
         let mut gate = SERVER.connect(&target);
         gate.batch_execute("SELECT pg_advisory_lock(1)")
             .expect("locks");
         let mut import =
             sandbox.spawn(&[&["import", "latest", "--into", &target], options].concat());
-        let waits = "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'advisory' AND datname = 'killed'";
-        wait_until("the import waits", || {
-            (SERVER.psql(&target, waits) == "1\n").then_some(())
+        let waits = "SELECT pid FROM pg_stat_activity WHERE wait_event = 'advisory'";
+        let mut watcher = SERVER.connect(&target);
+        let has_ended = wait_until("the import waits", || {
+            let has_ended = import.try_wait().expect("waits").is_some();
+            let row = watcher.query_opt(waits, &[]).expect("asks");
+            (has_ended || row.is_some()).then_some(has_ended)
         });
+        assert!(!has_ended, "{:#?}", wait_for_exit(import));
         import.kill().expect("kills");
         assert_eq!(wait_for_exit(import).signal, Some(9));
         assert_ne!(SERVER.psql(&target, STAGED), "0\n");
+        // The session of the killed import keeps its locks until it has passed the gate.
+        drop(gate);
+        let others =
+            "SELECT FROM pg_stat_activity WHERE usename = current_user AND pid <> pg_backend_pid()";
+        wait_until("the session of the import ends", || {
+            let rows = watcher.query(others, &[]).expect("asks");
+            rows.is_empty().then_some(())
+        });
     };
     kill_at_gate(&[]);
     assert_eq!(
