@@ -8,6 +8,7 @@ use souverain_tests::{
     program::{CommandOutput, Sandbox, noise, note, tree},
     running::RunningAgent,
 };
+use store::Store;
 
 static SERVER: LazyLock<PostgresServer> = LazyLock::new(PostgresServer::start);
 
@@ -40,8 +41,13 @@ fn is_running(child: &mut Child) -> bool {
 }
 
 fn wait_until(child: &mut Child, condition: impl Fn() -> bool) {
-    while !condition() {
-        assert!(is_running(child), "it ended too early");
+    loop {
+        // In this order: the child can fulfil the condition and end between the two questions.
+        let was_running = is_running(child);
+        if condition() {
+            return;
+        }
+        assert!(was_running, "it ended too early: {:?}", child.try_wait());
         std::thread::sleep(Duration::from_millis(2));
     }
 }
@@ -116,6 +122,9 @@ fn reader_survives_the_end_of_the_export() {
         // Use new data each time, because the next export would reuse what a killed one committed.
         let new = format!("new{n}");
         write(&sandbox, &new, 1000 * (n + 1), 30);
+        // A writer first removes what the killed export had not committed. On a slow disk, that is nearly all of its
+        // data, and the next export would never get beyond this size.
+        drop(Store::open(&sandbox.home(), "a test").expect("the store opens"));
         let size = packs::size(&sandbox.home());
         let mut child = sandbox.spawn(&["export", &new, "--commit-every", "1"]);
         wait_until(&mut child, || {
