@@ -16,6 +16,10 @@ NOT_TESTED = re.compile(r"^NOT TESTED: (.*)", re.MULTILINE)
 CANNOT_GO_ON = re.compile(r"panicked at .*\nNOT TESTED: (.*)")
 CAPTURED = re.compile(r"^---- ([^\n]+) stdout ----\n(.*?)(?=^---- [^\n]+ stdout ----$|^(?:successes|failures):$)", re.MULTILINE | re.DOTALL)
 PROGRESS = re.compile(r"test .*( \.\.\. \w+|for over \d+ seconds)$| +Compiling |To install what")
+BACKTRACE = re.compile(r"^stack backtrace:\n(?: +\S.*\n?)*(?:note: Some details are omitted.*)?", re.MULTILINE)
+# Size of the end of a failure's output that the summary repeats. Logs of CI are often cut to their last lines.
+EXCERPT_LINES = 15
+EXCERPT_LINE_LENGTH = 300
 PRINTING = threading.Lock()
 
 
@@ -49,6 +53,7 @@ class Job:
 class Results:
     passed: list[str] = field(default_factory=list)
     failed: list[str] = field(default_factory=list)
+    excerpts: dict[str, str] = field(default_factory=dict)
     skipped: list[tuple[str, str]] = field(default_factory=list)
     seconds: list[tuple[str, float]] = field(default_factory=list)
 
@@ -104,6 +109,7 @@ class Results:
         else:
             say(f"\n== failed: {name}\n{output}")
             self.failed.append(name)
+            self.excerpts[name] = excerpt(output)
 
     def report(self, seconds: float, is_ci: bool) -> bool:
         """Prints the summary. Returns true if the run passes."""
@@ -114,6 +120,8 @@ class Results:
         say(f"The processors worked for {(usage.children_user + usage.children_system) / 60:.1f} minutes.\n")
         for name, reason in sorted(self.skipped):
             say(f"skipped: {name}: {reason}")
+        for name, text in sorted(self.excerpts.items()):
+            say(f"== end of the output of {name}\n{text}\n")
         for name in sorted(self.failed):
             say(f"failed: {name}")
         subprocess.run([DEBIAN, "command"], check=False)
@@ -126,6 +134,15 @@ class Results:
 def say(text: str) -> None:
     with PRINTING:
         print(text, flush=True)
+
+
+def excerpt(output: str) -> str:
+    """Returns the last lines of an output, without backtraces. The start of a long panic message is kept too."""
+    lines = [line[:EXCERPT_LINE_LENGTH] for line in BACKTRACE.sub("", output).splitlines() if line.strip()]
+    earlier, last = lines[:-EXCERPT_LINES], lines[-EXCERPT_LINES:]
+    panics = [number for number, line in enumerate(earlier) if " panicked at " in line]
+    start = [*earlier[panics[0] :][:3], "…"] if panics else []
+    return "\n".join(f"    {line}" for line in [*start, *last])
 
 
 def listed(output: str, heading: str) -> list[str]:
