@@ -6,28 +6,28 @@
 mod dialects;
 mod hook;
 mod report;
+pub(crate) mod stages;
 
 use std::time::Instant;
 
 use cid::Cid;
 use protocol::log::entry::Action;
-use snapshot::{
-    catalog::{circumstances, recovered, series},
-    home::Home,
-};
+use snapshot::home::Home;
 
-use self::hook::Hook;
+use self::{
+    hook::Hook,
+    stages::{Stages, assess},
+};
 use crate::{
     Error, Session, car, copy, drill,
     export::{self, ExportReport, OneTimeOptions, SizeUpdate},
     forget,
-    input::{SnapshotInput, SnapshotRef, TimeLimit},
+    input::{SnapshotRef, TimeLimit},
     pin,
     plan::{
         self, LastRun, Plan,
         state::{self, PlanLock},
     },
-    verify,
 };
 
 pub use self::report::{Event, FinishedStage, Report};
@@ -73,12 +73,10 @@ pub fn run(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Resul
             session,
             home: &home,
             plan: &plan,
-            on_event,
+            stages: Stages::new(session, &home, &plan, on_event),
             lock,
             began: Instant::now(),
             exported: None,
-            stages: Vec::new(),
-            error: None,
         };
         run.run_stages();
         run.finish()
@@ -103,35 +101,15 @@ fn dry_run(
     forget::run(session, &rules, &mut |event| on_event(Event::Forget(event)))
 }
 
-/// Records whether the new snapshot of a plan can take the place of older ones. After a warning that the plan does not accept,
-/// the sizes to compare with stay, so that every run fails until the user accepts that a source is much smaller.
-fn assess(session: &Session, plan: &Plan, report: &ExportReport) -> Result<(), Error> {
-    let Some(root) = &report.root else {
-        return Ok(());
-    };
-    let store = session.open_store_to_write("run")?;
-    if session.reporter.unaccepted_warnings() == 0 {
-        circumstances::set_lacks_data(&store, root, false)?;
-        series::accept_sizes(&store, &report.sizes)?;
-    } else if report.coverage.left_out > 0 {
-        circumstances::set_lacks_data(&store, root, true)?;
-        store.commit()?;
-    }
-    Ok(recovered::join_series(&store, &plan.name, root)?)
-}
-
 /// State of a run.
 struct Run<'a> {
     session: &'a Session,
     home: &'a Home,
     plan: &'a Plan,
     lock: PlanLock,
-    on_event: OnEvent<'a>,
+    stages: Stages<'a>,
     began: Instant,
     exported: Option<ExportReport>,
-    stages: Vec<FinishedStage>,
-    /// First error.
-    error: Option<Error>,
 }
 
 impl Run<'_> {
@@ -140,19 +118,22 @@ impl Run<'_> {
         if let Some(command) = &plan.before {
             let hook = hook("before", command, plan.hook_timeout);
             let variables = [("SOUVERAIN_PLAN", plan.name.clone())];
-            if !self.stage("before", |_| hook.run(session, &variables, true)) {
+            if !self
+                .stages
+                .run("before", |_| hook.run(session, &variables, true))
+            {
                 return;
             }
         }
         let mut exported = None;
-        self.stage("export", |on_event| {
+        self.stages.run("export", |on_event| {
             let on_event = &mut |event: export::Event<'_>| on_event(Event::Export(event));
             let report = exported.insert(plan.export.run_to_store(
                 session,
                 SizeUpdate::Later,
                 on_event,
             )?);
-            assess(session, plan, report)?;
+            assess(session, &session.open_store_to_write("run")?, plan, report)?;
             let record = state::path(home.path(), &plan.name, "dialects");
             dialects::compare(session, &record, &plan.export.csv.findings)
         });
@@ -165,140 +146,47 @@ impl Run<'_> {
     /// Runs the stages after the export.
     fn run_stages_with(&mut self, root: &Cid) {
         let (session, home, plan) = (self.session, self.home, self.plan);
-        if let Some(mut options) = plan.verify.clone() {
-            let is_intact = self.stage("verify", |on_event| {
-                options.input = Some(SnapshotInput::from(*root));
-                verify::run(session, &options, &mut |event| {
-                    on_event(Event::Verify(event))
-                })
-            });
-            // A damaged snapshot must not replace good copies.
-            if !is_intact {
-                return;
-            }
+        // A damaged snapshot must not replace good copies.
+        if !self.stages.verify(root) {
+            return;
         }
-        self.copy(root);
+        self.stages.copy(root, copy::automatic_holders(home));
         if let Some(mut options) = plan.pin.clone() {
             options.snapshot = SnapshotRef::Cid(*root);
-            self.stage("pin", |on_event| {
+            self.stages.run("pin", |on_event| {
                 pin::run(session, &options, &mut |event| on_event(Event::Pin(event)))
             });
         }
         // The last copy may be the only one with data that the source has lost.
-        if let Some(file) = plan.car.as_ref().filter(|_| self.is_clean()) {
-            self.stage("car", |on_event| {
+        if let Some(file) = plan.car.as_ref().filter(|_| self.stages.is_clean()) {
+            self.stages.run("car", |on_event| {
                 car::replace_copy(session, home, root, file, &mut |file| {
                     on_event(Event::Car(file))
                 })
             });
         }
         // After the copies, so that the drill can use them. If it fails, the old snapshots stay.
-        if let Some(mut options) = plan.drill.clone().filter(|_| self.is_clean()) {
+        if let Some(mut options) = plan.drill.clone().filter(|_| self.stages.is_clean()) {
             options.snapshot = SnapshotRef::Cid(*root);
-            self.stage("drill", |on_event| {
+            self.stages.run("drill", |on_event| {
                 drill::run(session, &options, &mut |event| {
                     on_event(Event::Drill(event))
                 })
             });
         }
-        if let Some(options) = plan.forget.as_ref().filter(|_| self.is_clean()) {
-            self.stage("forget", |on_event| {
-                forget::run(session, options, &mut |event| {
-                    on_event(Event::Forget(event))
-                })
-            });
-        }
-    }
-
-    /// Copies the snapshot to the holders that the plan names, and to those that get every export.
-    fn copy(&mut self, root: &Cid) {
-        let (session, home, plan) = (self.session, self.home, self.plan);
-        let automatic = copy::automatic_holders(home);
-        if plan.copy.is_none() && automatic.as_ref().is_ok_and(Vec::is_empty) {
-            return;
-        }
-        let mut is_queued = false;
-        self.stage("copy", |on_event| {
-            let (mut holders, mut named) = (automatic?, Ok(()));
-            // A holder that was removed must not keep the snapshot from the others.
-            for found in plan
-                .copy
-                .iter()
-                .flat_map(|options| options.find_holders(home))
-            {
-                match found {
-                    Ok(found) if holders.iter().any(|known| known.name == found.name) => {}
-                    Ok(found) => holders.push(found),
-                    Err(error) => named = Err(error),
-                }
-            }
-            let on_event = &mut |event: copy::Event<'_>| on_event(Event::Copy(event));
-            is_queued = copy::run_in_plan(
-                session,
-                home,
-                root,
-                &holders,
-                plan.drill.is_some(),
-                on_event,
-            )?;
-            Ok(named?)
-        });
-        if let Some(stage) = self.stages.last_mut() {
-            stage.queued = is_queued;
-        }
-    }
-
-    /// Runs one stage. Returns true if it succeeded.
-    fn stage(
-        &mut self,
-        stage: &'static str,
-        work: impl FnOnce(OnEvent<'_>) -> Result<(), Error>,
-    ) -> bool {
-        let session = self.session;
-        let began = Instant::now();
-        session.progress.reset();
-        let done = session
-            .stop_if_interrupted()
-            .and_then(|()| work(self.on_event));
-        self.stages.push(FinishedStage {
-            stage,
-            ok: done.is_ok(),
-            queued: false,
-            seconds: began.elapsed().as_secs_f64(),
-        });
-        let Err(error) = done else {
-            return true;
-        };
-        if let Err(log_error) = session.log_entry.record_failure(&error) {
-            self.add_error(log_error);
-        }
-        self.add_error(error);
-        false
-    }
-
-    /// Keeps the first error, and reports others as warnings.
-    fn add_error(&mut self, error: Error) {
-        match self.error {
-            None => self.error = Some(error),
-            // The run fails anyway, also if the warning cannot be shown.
-            Some(_) => drop(self.session.warn("stage-failed", error)),
-        }
+        self.stages.forget();
     }
 
     fn root(&self) -> Option<Cid> {
         self.exported.as_ref().and_then(|report| report.root)
     }
 
-    fn is_clean(&self) -> bool {
-        self.error.is_none() && self.session.reporter.unaccepted_warnings() == 0
-    }
-
     /// Runs the last command, adds the run to the log, and reports it.
     fn finish(mut self) -> Result<(), Error> {
         let (session, plan) = (self.session, self.plan);
         let warnings = session.reporter.unaccepted_warnings();
-        if self.error.is_none() && warnings > 0 {
-            self.error = Some(self.unaccepted(warnings));
+        if self.stages.error.is_none() && warnings > 0 {
+            self.stages.error = Some(self.unaccepted(warnings));
         }
         if let Some(command) = &plan.after {
             let hook = hook("after", command, plan.hook_timeout);
@@ -306,30 +194,30 @@ impl Run<'_> {
             // After an interruption, the command must still run, for example to start a service again.
             let began = Instant::now();
             let done = hook.run(session, &variables, false);
-            self.stages.push(FinishedStage {
+            self.stages.finished.push(FinishedStage {
                 stage: "after",
                 ok: done.is_ok(),
                 queued: false,
                 seconds: began.elapsed().as_secs_f64(),
             });
             if let Err(error) = done {
-                self.add_error(error);
+                self.stages.add_error(error);
             }
         }
         if let Err(error) = self.record() {
-            self.add_error(error);
+            self.stages.add_error(error);
         }
         let result = LastRun {
             time: session.now(),
             is_job: session.is_job(),
-            error: self.error.as_ref().map(ToString::to_string),
+            error: self.stages.error.as_ref().map(ToString::to_string),
         };
         if let Err(error) = self.lock.record(&result) {
-            self.add_error(error);
+            self.stages.add_error(error);
         }
         let report = self.report(warnings);
-        (self.on_event)(Event::Finished(&report))?;
-        self.error.map_or(Ok(()), Err)
+        (self.stages.on_event)(Event::Finished(&report))?;
+        self.stages.error.map_or(Ok(()), Err)
     }
 
     /// Returns the error of a run that gave warnings.
@@ -362,11 +250,11 @@ impl Run<'_> {
 
     /// Returns the environment variables that tell the last command what happened.
     fn outcome(&self) -> Vec<(&'static str, String)> {
-        let outcome = match self.error {
+        let outcome = match self.stages.error {
             None => "ok",
             Some(_) => "failed",
         };
-        let error = self.error.as_ref().map(ToString::to_string);
+        let error = self.stages.error.as_ref().map(ToString::to_string);
         let cid = self.root().map(|root| root.to_string());
         vec![
             ("SOUVERAIN_PLAN", self.plan.name.clone()),
@@ -381,13 +269,13 @@ impl Run<'_> {
         let entry = &self.session.log_entry;
         entry.begin_with_late_check(self.home, Action::RUN)?;
         entry.add_detail("plan", &self.plan.name);
-        for stage in &self.stages {
+        for stage in &self.stages.finished {
             entry.add_detail("stages", &stage.to_string());
         }
         if let Some(root) = self.root() {
             entry.add_subject(&root);
         }
-        match &self.error {
+        match &self.stages.error {
             None => entry.record_success(),
             Some(error) => entry.record_failure(error),
         }
@@ -396,11 +284,11 @@ impl Run<'_> {
     fn report(&self, warnings: u64) -> Report {
         Report {
             plan: self.plan.name.clone(),
-            ok: self.error.is_none(),
+            ok: self.stages.error.is_none(),
             cid: self.root().map(|root| root.to_string()),
             warnings,
             seconds: self.began.elapsed().as_secs_f64(),
-            stages: self.stages.clone(),
+            stages: self.stages.finished.clone(),
         }
     }
 }
