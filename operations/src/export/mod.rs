@@ -3,6 +3,7 @@
 mod car_file;
 mod csv;
 mod draft;
+mod each_tenant;
 mod encryption;
 mod one_time;
 mod options;
@@ -12,7 +13,7 @@ mod rows;
 mod selection;
 mod tenant;
 
-use std::{path::Path, sync::atomic::Ordering, time::Instant};
+use std::{sync::atomic::Ordering, time::Instant};
 
 use connectors::{SourceOptions, files::selection::Patterns};
 use protocol::{capsule::Mode, log::entry::Action};
@@ -28,9 +29,12 @@ use snapshot::{
 };
 use store::Store;
 
-use self::{car_file::write_car, tenant::OpenSources};
-use crate::{Error, Session, erasures::last_erasures, input::KeyOptions, pin, text::Printable};
+use self::tenant::OpenSources;
+use crate::{
+    Error, Session, deliver, erasures::last_erasures, input::KeyOptions, pin, text::Printable,
+};
 
+pub(crate) use self::each_tenant::{Divided, TenantExport};
 pub use self::{
     csv::{DetectedDialect, DialectOptions, describe_dialect},
     encryption::{EncryptionOptions, KeyMode},
@@ -60,11 +64,17 @@ pub enum Event<'a> {
         seconds: f64,
     },
     Pin(pin::Event<'a>),
+    /// One tenant of `each-tenant` is done.
+    Tenant(&'a deliver::TenantReport),
+    /// All tenants are done. This comes before the error that names those that failed.
+    Tenants(&'a deliver::Summary),
 }
 
 type OnEvent<'a> = &'a mut dyn FnMut(Event<'_>) -> Result<(), Error>;
 
 /// Exports the sources to the home or to a CAR file, and adds an entry to the log.
+///
+/// With `each-tenant`, the snapshots go to the homes of the tenants. The report then has their sums, and no root.
 pub fn run(
     session: &Session,
     options: &Options,
@@ -77,6 +87,7 @@ pub fn run(
     options.warn_of_passwords(session)?;
     session.logged(|| match &options.car {
         Some(file) => options.to_car(session, file, on_event),
+        None if options.tenant.each_tenant.is_some() => deliver::export(session, options, on_event),
         None => options.run_to_store(session, SizeUpdate::Now, on_event),
     })
 }
@@ -86,7 +97,8 @@ pub fn draft(session: &Session, options: &Options) -> Result<String, Error> {
     options.check()?;
     options.warn_of_passwords(session)?;
     options.check_selection()?;
-    (options.tenant).draft(session, &options.sources, &options.source_options(None)?)
+    let tenant = options.tenant.of_first_tenant(session)?;
+    tenant.draft(session, &options.sources, &options.source_options(None)?)
 }
 
 /// Time at which the sizes of the sources become those that later exports are compared with.
@@ -115,6 +127,9 @@ impl Options {
     /// Checks that the sources can be opened, and the recipients read.
     pub fn check_sources(&self, session: &Session, home: &Home) -> Result<(), Error> {
         self.check_selection()?;
+        if self.tenant.each_tenant.is_some() {
+            return self.exportable_tables(session, home).map(drop);
+        }
         self.encryption.recipients(session, Some(home))?;
         self.with_sources(session, Some(home), |_, _| Ok(()))
     }
@@ -122,7 +137,7 @@ impl Options {
     fn check_selection(&self) -> Result<(), Error> {
         self.csv.check_sources(&self.sources)?;
         // The sources of a tenant can come from `--from` and `--files`.
-        match self.tenant.rows.has_tenant() {
+        match self.tenant.has_tenant() {
             true => Ok(()),
             false => self.selection.check(&self.sources),
         }
@@ -221,55 +236,6 @@ impl Options {
         Ok(())
     }
 
-    /// Exports to a CAR file. This needs no store, and with named recipients also no home.
-    fn to_car(
-        &self,
-        session: &Session,
-        file: &Path,
-        on_event: OnEvent<'_>,
-    ) -> Result<ExportReport, Error> {
-        self.check_selection()?;
-        if self.encryption.mode() == Mode::Erasable {
-            return Err(Error::usage(
-                "cannot export an erasable snapshot directly to a CAR file",
-            )
-            .with_hint(
-                "leave out `--car`, then run `souverain car export`; the keys of the snapshot \
-                 stay in the home",
-            ));
-        }
-        let home = session.open_home_if_any()?;
-        if home.is_none() && !self.encryption.names_readers() {
-            session.open_home()?;
-        }
-        if let Some(home) = &home {
-            self.begin_log_entry(session, home)?;
-            session.log_entry.add_holder_path(file);
-            tlog::check_disk_space(home)?;
-        }
-        let recipients = self.encryption.recipients(session, home.as_ref())?;
-        session.log_entry.add_readers(recipients.strings());
-        let keys = ExportKeys::once(self.encryption.kind(&recipients), &recipients)?;
-        let secrets = match &home {
-            Some(home) => home.class_secrets(keys.domain),
-            None => ClassSecrets::generate()?,
-        };
-        self.with_sources(session, home.as_ref(), |sources, exclude| {
-            write_car(session, file, on_event, |destination, on_event| {
-                let report = self.export(
-                    session,
-                    home.as_ref(),
-                    sources,
-                    (&keys, &secrets),
-                    destination,
-                    on_event,
-                )?;
-                self.selection.warn_of_unused(session, exclude)?;
-                Ok(report)
-            })
-        })
-    }
-
     fn export(
         &self,
         session: &Session,
@@ -289,7 +255,7 @@ impl Options {
             keeps_summary: session.is_job(),
             commit_every: self.commit_every << 20,
             // A row that has left a tenant may now belong to another one.
-            purge_deleted: match self.tenant.rows.has_tenant() {
+            purge_deleted: match self.tenant.has_tenant() {
                 true => PurgeDeleted::Now,
                 false => self.one_time.purge_deleted(),
             },
@@ -349,7 +315,7 @@ impl Options {
     ) -> Result<T, Error> {
         let options = self.source_options(home)?;
         self.tenant
-            .with_sources(session, &self.sources, &options, |sources| {
+            .with_sources(session, &self.sources, &options, self.dry_run, |sources| {
                 f(sources, &options.files.exclude)
             })
     }

@@ -127,12 +127,13 @@ impl Options {
         conflict(("draft", tenant.draft), ("dry-run", self.dry_run))?;
         conflict(
             ("files-from", self.selection.files_from.is_some()),
-            tenant.rows.any_tenant(),
+            tenant.any_tenant(),
         )?;
         conflict(
             ("table", !self.selection.tables.is_empty()),
-            tenant.rows.any_tenant(),
+            tenant.any_tenant(),
         )?;
+        self.check_each_tenant()?;
         self.encryption.check()?;
         self.csv.check()?;
         tenant.check()

@@ -49,7 +49,12 @@ pub enum ForeignRowsAction {
 
 impl RowOptions {
     pub(crate) fn check(&self) -> Result<(), InvalidOption> {
-        requires(("shared", !self.shared.is_empty()), self.any_tenant())
+        self.check_with(self.any_tenant())
+    }
+
+    /// `tenant` is the option that chooses a tenant.
+    pub(super) fn check_with(&self, tenant: (&str, bool)) -> Result<(), InvalidOption> {
+        requires(("shared", !self.shared.is_empty()), tenant)
     }
 
     /// Returns the name of the option that chooses a tenant, and true if it is set.

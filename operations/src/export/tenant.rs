@@ -7,7 +7,7 @@ use privacy::{
     map::{DeclaredReference, Map},
     subject::StoredMap,
     subset::{Request, TableCount},
-    tenant::{FilePattern, TenantSource, Tree},
+    tenant::{EachTenant, FilePattern, TenantSource, Tree},
 };
 use snapshot::source::Source;
 
@@ -16,7 +16,7 @@ use crate::{
     Error, Session,
     erasures::ErasureOptions,
     input::{KeyOptions, SnapshotInput},
-    settings::{InvalidOption, requires, text},
+    settings::{InvalidOption, conflict, requires, text},
     text::Printable,
 };
 
@@ -27,6 +27,17 @@ use crate::{
 pub struct TenantOptions {
     #[command(flatten)]
     pub rows: RowOptions,
+    /// Deliver to each hosted tenant its own rows, by a column such as tenants.id, or with `schema` by its schema of PostgreSQL
+    #[arg(long, value_name = "COLUMN|schema", group = "any_tenant")]
+    #[serde(deserialize_with = "text::option")]
+    pub each_tenant: Option<EachTenant>,
+    /// Directory with the homes of the tenants [default: SOUVERAIN_TENANTS, or that of `souverain serve`]
+    #[arg(long, value_name = "DIR", requires = "each_tenant")]
+    pub tenants: Option<PathBuf>,
+    /// Names of the only tenants that get a delivery in this run of a plan.
+    #[arg(skip)]
+    #[serde(skip)]
+    pub(crate) only: Vec<String>,
     /// Print a complete map for the tenant, with the reason beside each line, and export nothing
     #[arg(long, requires = "any_tenant", conflicts_with_all = ["car", "dry_run"])]
     pub draft: bool,
@@ -67,14 +78,29 @@ pub(super) struct OpenSources<'a> {
 
 impl TenantOptions {
     pub(crate) fn check(&self) -> Result<(), InvalidOption> {
-        let (tenant, from) = (self.rows.any_tenant(), ("from", self.from.is_some()));
+        let (tenant, from) = (self.any_tenant(), ("from", self.from.is_some()));
+        let each = ("each-tenant", self.each_tenant.is_some());
+        conflict(each, self.rows.any_tenant())?;
+        requires(("tenants", self.tenants.is_some()), each)?;
         requires(("draft", self.draft), tenant)?;
         requires(("files", !self.files.is_empty()), tenant)?;
         requires(from, tenant)?;
         requires(("source", !self.source_names.is_empty()), from)?;
         requires(("identity", !self.identities.is_empty()), from)?;
-        self.rows.check()?;
+        self.rows.check_with(tenant)?;
         self.erasures.check()
+    }
+
+    /// Returns the name of the option that chooses tenants, and true if it is set.
+    pub(super) fn any_tenant(&self) -> (&'static str, bool) {
+        match self.each_tenant {
+            Some(_) => ("each-tenant", true),
+            None => self.rows.any_tenant(),
+        }
+    }
+
+    pub(super) fn has_tenant(&self) -> bool {
+        self.any_tenant().1
     }
 
     /// Opens the sources, and calls `f` with them. With `--tenant`, first selects the rows and the files.
@@ -83,6 +109,7 @@ impl TenantOptions {
         session: &Session,
         given: &[OsString],
         options: &SourceOptions,
+        is_dry_run: bool,
         f: impl FnOnce(OpenSources<'_>) -> Result<T, Error>,
     ) -> Result<T, Error> {
         if !self.rows.has_tenant() {
@@ -101,6 +128,17 @@ impl TenantOptions {
                 counts: Vec::new(),
             });
         }
+        self.add_to_log(session);
+        self.with_database_and_trees(session, given, options, |database, trees| {
+            let (mut request, _) = self.request(session, &*database, options)?;
+            // A dry run also counts the rows that no tenant gets.
+            request.reads_all = is_dry_run;
+            f(self.select(session, database, request, trees, options)?)
+        })
+    }
+
+    /// Names the tenant in the log entry.
+    pub(super) fn add_to_log(&self, session: &Session) {
         if let Some(tenant) = &self.rows.tenant {
             let tenant = format!("{}={}", tenant.column, tenant.value);
             session.log_entry.add_detail("tenant", &tenant);
@@ -108,6 +146,16 @@ impl TenantOptions {
         if let Some(name) = &self.rows.tenant_schema {
             session.log_entry.add_detail("tenant-schema", name);
         }
+    }
+
+    /// Opens the database with the rows of all tenants, and calls `f` with it and with the directories of their files.
+    pub(super) fn with_database_and_trees<T>(
+        &self,
+        session: &Session,
+        given: &[OsString],
+        options: &SourceOptions,
+        f: impl for<'a> FnOnce(Box<dyn Database + 'a>, &[Tree<'a>]) -> Result<T, Error>,
+    ) -> Result<T, Error> {
         let directories = given.iter().filter(|source| !has_prefix(source));
         let live = self.live_trees(directories.collect());
         self.with_database(session, given, options, |database, stored| {
@@ -119,7 +167,7 @@ impl TenantOptions {
                 }
                 Some(_) => (stored.into_iter().map(|tree| Tree::Stored(Box::new(tree)))).collect(),
             };
-            f(self.select(session, database, &trees, options)?)
+            f(database, &trees)
         })
     }
 
@@ -184,7 +232,11 @@ impl TenantOptions {
     /// Returns the directories among the sources or, if there are none, those with which the patterns begin.
     fn live_trees(&self, directories: Vec<&OsString>) -> Result<Vec<Tree<'static>>, Error> {
         if !directories.is_empty() && self.files.is_empty() {
-            let name = (self.rows.tenant.as_ref()).map_or("schema", |tenant| &tenant.column);
+            let name = match (&self.each_tenant, &self.rows.tenant) {
+                (Some(each), _) => each.to_string(),
+                (None, Some(tenant)) => tenant.column.clone(),
+                (None, None) => "schema".to_owned(),
+            };
             return Err(
                 Error::usage("cannot tell which files belong to the tenant").with_hint(format!(
                     "add a pattern, such as `--files 'uploads/{{{name}}}/**'`"
@@ -205,10 +257,10 @@ impl TenantOptions {
         &self,
         session: &Session,
         database: Box<dyn Database + 'a>,
+        request: Request,
         trees: &[Tree<'a>],
         options: &SourceOptions,
     ) -> Result<OpenSources<'a>, Error> {
-        let (request, _) = self.request(session, &*database, options)?;
         let bar = session.step("selecting rows");
         let mut source = TenantSource::select(database, request, &session.progress)?;
         let mut sources = source.select_files(trees, &self.files, options)?;

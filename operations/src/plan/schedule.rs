@@ -11,6 +11,12 @@ use crate::error::advice::{Advice, Explain, usage};
 
 /// Maximum length of an expression in bytes.
 const LEN_MAX: usize = 200;
+/// Resolution of [`Schedule::longest_gap`] in seconds.
+const HOUR: i64 = 3600;
+/// Time in seconds that the search for the longest gap covers at least: all months, and both changes of the clocks.
+const SEARCHED_TIME_MIN: i64 = 370 * 24 * HOUR;
+/// Number of gaps that the search covers at least, so that monthly schedules meet a leap year.
+const SEARCHED_GAPS_MIN: usize = 60;
 
 /// Times at which something runs. All times are seconds since 1970.
 #[derive(Clone, Debug)]
@@ -90,6 +96,22 @@ impl Schedule {
         let mut earlier = earlier.map(|time| time.timestamp().as_second());
         let (last, before) = (earlier.next()?, earlier.next()?);
         Some((next - last).max(last - before))
+    }
+
+    /// Returns the longest time between two runs in seconds, at least one hour. If runs follow each other within an hour, it
+    /// can be up to an hour too long.
+    pub fn longest_gap(&self) -> Option<i64> {
+        let now = clock::now().as_second();
+        let mut last = self.next(now)?;
+        let mut longest = self.interval_before(last).unwrap_or(0).max(HOUR);
+        let mut gaps = 0;
+        while gaps < SEARCHED_GAPS_MIN || last < now + SEARCHED_TIME_MIN {
+            let Some(next) = self.next(last + HOUR - 1).filter(|next| *next > last) else {
+                break;
+            };
+            (longest, last, gaps) = (longest.max(next - last), next, gaps + 1);
+        }
+        Some(longest)
     }
 
     fn zoned(&self, time: i64) -> Zoned {

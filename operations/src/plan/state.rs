@@ -1,12 +1,14 @@
 //! Locks plans while they run, and remembers the result of their last run.
 //!
 //! `HOME/plans/` has these files for each plan. `NAME.lock` is locked during a run, and contains its start until it ends.
-//! `NAME.json` contains the result of the last run, and `NAME.dialects` the dialects of its CSV files.
+//! `NAME.json` contains the result of the last run, and `NAME.dialects` the dialects of its CSV files. A plan that delivers
+//! also has `NAME.tables`, the exportable tables of its last run, `NAME.round`, its attempts that have not ended, and
+//! `NAME.tenants`, the directory of the tenants that have its promise.
 
 use std::{
     fs::{self, DirBuilder, File},
-    io::{self, Read, Write},
-    os::unix::fs::DirBuilderExt,
+    io::{self, Read},
+    os::unix::fs::{DirBuilderExt, FileExt},
     path::{Path, PathBuf},
 };
 
@@ -17,7 +19,7 @@ use store::file_lock::try_lock;
 use crate::{Error, Session};
 
 /// Extensions of the files with results of runs.
-pub(super) const RESULTS: [&str; 2] = ["json", "dialects"];
+pub(super) const RESULTS: [&str; 4] = ["json", "dialects", "tables", "round"];
 
 /// Result of the last run of a plan.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -30,6 +32,9 @@ pub struct LastRun {
     /// True if `souverain serve` started the run, and so knows more about it.
     #[serde(default)]
     pub is_job: bool,
+    /// End of the last run that delivered to tenants, which can be an earlier one. RFC 3339 in UTC.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub delivered: Option<String>,
 }
 
 impl LastRun {
@@ -41,6 +46,7 @@ impl LastRun {
                 time,
                 error,
                 is_job: false,
+                delivered: last_delivery(&path(home, plan, "json")),
             }));
         }
         let path = path(home, plan, "json");
@@ -51,6 +57,12 @@ impl LastRun {
         let parsed = read.and_then(|text| Ok(serde_json::from_slice(&text)?));
         parsed.map_err(|cause| Error::cannot_read(&path, &cause))
     }
+}
+
+/// Returns the time of the last delivery in a file with a result. A damaged file has none.
+fn last_delivery(result: &Path) -> Option<String> {
+    let text = fs::read(result).ok()?;
+    serde_json::from_slice::<LastRun>(&text).ok()?.delivered
 }
 
 /// Returns the start of the last run if it ended without a result.
@@ -69,6 +81,8 @@ fn killed_run(lock: &Path) -> Option<String> {
 pub(crate) struct PlanLock {
     file: File,
     result: PathBuf,
+    /// Start of the run before this one if it was killed, and otherwise empty.
+    killed: Vec<u8>,
 }
 
 impl PlanLock {
@@ -86,18 +100,27 @@ impl PlanLock {
             created.map_err(cannot_lock)?;
         }
         let mut file = wait(session, home, plan)?;
-        let written = file.set_len(0);
-        let written = written.and_then(|()| file.write_all(session.now().as_bytes()));
-        written.map_err(cannot_lock)?;
+        let mut killed = Vec::new();
+        file.read_to_end(&mut killed).map_err(cannot_lock)?;
+        rewrite(&file, session.now().as_bytes()).map_err(cannot_lock)?;
         Ok(Self {
             file,
+            killed,
             result: self::path(home, plan, "json"),
         })
     }
 
-    /// Records the result of the run.
-    pub(crate) fn record(&self, result: &LastRun) -> Result<(), Error> {
-        let text = serde_json::to_vec(result).expect("plain structures serialize");
+    /// Ends the run without a result of its own.
+    pub(crate) fn keep_last_result(&self) -> Result<(), Error> {
+        rewrite(&self.file, &self.killed).map_err(|cause| {
+            Error::failed("cannot record the end of the run in its lock").with_cause(&cause)
+        })
+    }
+
+    /// Records the result of the run. If it has not delivered, keeps the time of the last one that has.
+    pub(crate) fn record(&self, mut result: LastRun) -> Result<(), Error> {
+        result.delivered = result.delivered.or_else(|| last_delivery(&self.result));
+        let text = serde_json::to_vec(&result).expect("plain structures serialize");
         let written = durable_file::replace(&self.result, &text);
         written
             .and_then(|()| self.file.set_len(0))
@@ -107,10 +130,26 @@ impl PlanLock {
     }
 }
 
+fn rewrite(file: &File, bytes: &[u8]) -> io::Result<()> {
+    file.set_len(0)?;
+    file.write_all_at(bytes, 0)
+}
+
 /// Locks a plan, as soon as no run has its lock.
 pub(super) fn wait(session: &Session, home: &Path, plan: &str) -> Result<File, Error> {
     let other = format!("another run of the plan {plan}");
     session.lock(&path(home, plan, "lock"), &other)
+}
+
+/// Replaces a file of a plan, unless it has this content. Durable on return.
+pub(crate) fn keep(home: &Path, plan: &str, extension: &str, content: &[u8]) -> Result<(), Error> {
+    let path = path(home, plan, extension);
+    if fs::read(&path).is_ok_and(|kept| kept == content) {
+        return Ok(());
+    }
+    durable_file::replace(&path, content).map_err(|cause| {
+        Error::failed(format!("cannot write {}", path.display())).with_cause(&cause)
+    })
 }
 
 /// Returns the path of a file of a plan, whose name is a valid tag.

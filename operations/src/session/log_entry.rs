@@ -30,6 +30,8 @@ pub struct LogEntry {
     /// Id of the token that started this command as a job.
     actor: Option<String>,
     reporter: Reporter,
+    /// True if the readers of the log must not see the causes of failures, which can name the rows of others.
+    pub(super) conceals_errors: bool,
     pending: RefCell<Option<PendingEntry>>,
 }
 
@@ -48,6 +50,7 @@ impl LogEntry {
             session,
             actor,
             reporter,
+            conceals_errors: false,
             pending: RefCell::new(None),
         }
     }
@@ -126,6 +129,12 @@ impl LogEntry {
         }
     }
 
+    /// Returns the CIDs that the entry has so far.
+    pub(crate) fn subjects(&self) -> Vec<Cid> {
+        let pending = self.pending.borrow();
+        (pending.as_ref()).map_or(Vec::new(), |pending| pending.event.subject.clone())
+    }
+
     /// Adds a detail, which can be personal: the log contains only a salted hash of it, and the text is stored encrypted.
     /// Passwords from the arguments are removed.
     pub(crate) fn add_detail(&self, name: &'static str, value: &str) {
@@ -175,11 +184,15 @@ impl LogEntry {
         self.add_holder(&resolved.unwrap_or(absolute).to_string_lossy());
     }
 
-    /// Adds the number of rows of each table. Hundreds of tables need several details.
+    /// Adds the number of rows of each table.
     pub(crate) fn add_counts(&self, counts: &[TableCount]) {
-        let mut lines = counts
-            .iter()
-            .map(|count| format!("{} {}\n", count.table, count.rows))
+        self.add_tables(counts.iter().map(|count| (&*count.table, count.rows)));
+    }
+
+    /// Adds names of tables with their rows. Hundreds of tables need several details.
+    pub(crate) fn add_tables<'a>(&self, tables: impl Iterator<Item = (&'a str, u64)>) {
+        let mut lines = tables
+            .map(|(table, rows)| format!("{table} {rows}\n"))
             .peekable();
         for name in [
             "tables", "tables.2", "tables.3", "tables.4", "tables.5", "tables.6", "tables.7",
@@ -256,7 +269,12 @@ impl LogEntry {
 
     /// Records a failure, unless the entry was already recorded.
     pub(crate) fn record_failure(&self, error: &Error) -> Result<(), Error> {
-        self.add_detail("error", &error.to_string());
+        let text = match self.conceals_errors {
+            false => &error.to_string(),
+            true if error.is_over_quota() => "the home has reached its quota",
+            true => "the operator knows the cause",
+        };
+        self.add_detail("error", text);
         match self.pending.take() {
             Some(mut pending) => {
                 let is_refused = error.is_usage() || pending.event.outcome == Outcome::Refused;

@@ -7,6 +7,7 @@ mod log_entry;
 mod names;
 mod origin;
 mod running_export;
+mod tenant;
 
 use std::{
     cell::{OnceCell, RefCell},
@@ -46,6 +47,7 @@ pub use self::log_entry::LogEntry;
 pub(crate) use self::{
     held::{HeldBlocks, resolve_and_hold},
     log_entry::PendingEntry,
+    tenant::TenantSessions,
 };
 
 /// Use of a home by one program, for one use case at a time.

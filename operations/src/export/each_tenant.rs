@@ -1,0 +1,250 @@
+//! Reads a database once, and exports the share of each tenant into the home of that tenant.
+
+use cid::Cid;
+use connectors::SourceOptions;
+use delivery::{Contents, Table, account::Selection};
+use privacy::{
+    map::Map,
+    tenant::{self, Division, EachTenant, ExportableTable, Tree},
+};
+use protocol::log::entry::Action;
+use snapshot::{home::Home, location, source::Source};
+use store::Store;
+
+use super::{
+    ExportReport, KeyMode, Options, RowOptions, TenantOptions, report, tenant::OpenSources,
+};
+use crate::{
+    Error, Session, deliver,
+    pin::KuboOptions,
+    settings::{InvalidOption, conflict},
+    text::Printable,
+};
+
+/// Database whose rows are assigned to tenants. Several threads can export from it.
+pub(crate) struct Divided<'a> {
+    /// Options of the export of one tenant.
+    options: Options,
+    ids: &'a [String],
+    division: Division<'a>,
+    trees: &'a [Tree<'a>],
+    source_options: &'a SourceOptions,
+    /// Snapshot of another node that the rows come from. An import must not trust the new snapshots more than that one.
+    foreign: Vec<Cid>,
+}
+
+/// Snapshot of one tenant.
+pub(crate) struct TenantExport {
+    pub(crate) report: ExportReport,
+    pub(crate) contents: Contents,
+    pub(crate) selection: Selection,
+    pub(crate) has_files: bool,
+}
+
+impl Options {
+    /// Refuses options that contradict a snapshot for the keys and the home of each tenant.
+    pub(super) fn check_each_tenant(&self) -> Result<(), InvalidOption> {
+        let each = ("each-tenant", self.tenant.each_tenant.is_some());
+        let encryption = &self.encryption;
+        let others = [
+            ("car", self.car.is_some()),
+            ("to", !encryption.to.is_empty()),
+            ("passphrase", encryption.passphrase),
+            ("passphrase-file", encryption.passphrase_file.is_some()),
+            ("mode erasable", encryption.mode == KeyMode::Erasable),
+            (
+                "backend",
+                self.backend.backend != KuboOptions::default().backend,
+            ),
+            ("pin-service", self.service.pin_service.is_some()),
+        ];
+        others.into_iter().try_for_each(|other| {
+            conflict(each, other).map_err(|error| {
+                error.with_hint("each tenant gets its snapshot in its own home, for its own keys")
+            })
+        })
+    }
+
+    /// Returns the tables that tenants can get, without reading rows.
+    pub(crate) fn exportable_tables(
+        &self,
+        session: &Session,
+        home: &Home,
+    ) -> Result<Vec<ExportableTable>, Error> {
+        let (tenant, options) = (&self.tenant, self.source_options(Some(home))?);
+        let first_id = deliver::first_id(home, tenant)?;
+        tenant.with_database_and_trees(session, &self.sources, &options, |database, _| {
+            let (request, _) = tenant.request(session, &*database, &options)?;
+            let (each, progress) = (tenant.each(), &session.progress);
+            Ok(tenant::describe(
+                database,
+                request,
+                each,
+                first_id.as_deref(),
+                progress,
+            )?)
+        })
+    }
+
+    /// Reads the database for the tenants with these ids, and calls `f` with it. Begins the entry in the operator's log.
+    pub(crate) fn with_divided<T>(
+        &self,
+        session: &Session,
+        home: &Home,
+        ids: &[String],
+        f: impl FnOnce(&Divided<'_>) -> Result<T, Error>,
+    ) -> Result<T, Error> {
+        self.check_selection()?;
+        let (tenant, source_options) = (&self.tenant, &self.source_options(Some(home))?);
+        if !self.dry_run {
+            let entry = &session.log_entry;
+            entry.begin(home, Action::EXPORT_TENANTS)?;
+            entry.add_detail("each-tenant", &tenant.each().to_string());
+            for source in &self.sources {
+                entry.add_detail("source", &location::redact(&source.to_string_lossy()));
+            }
+        }
+        tenant.with_database_and_trees(session, &self.sources, source_options, |database, trees| {
+            let (request, _) = tenant.request(session, &*database, source_options)?;
+            let bar = session.step("selecting rows");
+            let division =
+                Division::read(database, request, tenant.each(), ids, &session.progress)?;
+            drop(bar);
+            session.progress.reset();
+            for warning in division.warnings() {
+                session.warn(warning.kind.code(), Printable(&warning))?;
+            }
+            (division.cautions().iter())
+                .try_for_each(|text| session.caution("tenant", Printable(text)))?;
+            let mut options = self.clone();
+            // The tenant decides what it deletes, and its own node warns of it.
+            options.one_time.accept_smaller = true;
+            let foreign = session.log_entry.subjects();
+            f(&Divided {
+                options,
+                ids,
+                division,
+                trees,
+                source_options,
+                foreign,
+            })
+        })
+    }
+}
+
+impl TenantOptions {
+    fn each(&self) -> &EachTenant {
+        (self.each_tenant.as_ref()).expect("the caller has checked the options")
+    }
+
+    /// Returns the options with the first hosted tenant in place of `each-tenant`.
+    pub(super) fn of_first_tenant(&self, session: &Session) -> Result<Self, Error> {
+        if self.each_tenant.is_none() {
+            return Ok(self.clone());
+        }
+        let id = deliver::first_id(&session.open_home()?, self)?.ok_or_else(|| {
+            Error::usage("cannot draft a map: no tenant has an id")
+                .with_hint("add one with `souverain tenant add NAME --id VALUE`, or name one with `--tenant COLUMN=VALUE`")
+        })?;
+        self.of_tenant(&id)
+    }
+
+    /// Returns the options with one tenant in place of `each-tenant`.
+    fn of_tenant(&self, id: &str) -> Result<Self, Error> {
+        let request = self
+            .each()
+            .request(RowOptions::default().request(Map::default())?, id);
+        let mut options = self.clone();
+        options.each_tenant = None;
+        (options.rows.tenant, options.rows.tenant_schema) = (request.tenant, request.tenant_schema);
+        Ok(options)
+    }
+}
+
+impl Divided<'_> {
+    pub(crate) fn exportable(&self) -> Vec<ExportableTable> {
+        self.division.exportable()
+    }
+
+    /// Exports the share of the tenant at a position among the ids. `session` and `home` are those of the tenant.
+    pub(crate) fn export(
+        &self,
+        position: usize,
+        session: &Session,
+        home: &Home,
+    ) -> Result<(Store, TenantExport), Error> {
+        let (options, entry) = (&self.options, &session.log_entry);
+        if !options.dry_run {
+            options.begin_log_entry(session, home)?;
+            self.foreign.iter().for_each(|root| entry.add_subject(root));
+            options
+                .tenant
+                .of_tenant(&self.ids[position])?
+                .add_to_log(session);
+        }
+        let recipients = options.encryption.recipients(session, Some(home))?;
+        let mut source = self.division.select(position, &session.progress)?;
+        let files = source.select_files(self.trees, &options.tenant.files, self.source_options)?;
+        session.progress.reset();
+        for warning in source.warnings() {
+            session.warn(warning.kind.code(), Printable(&warning))?;
+        }
+        (source.cautions().iter())
+            .try_for_each(|text| session.caution("tenant", Printable(text)))?;
+        // Unlike the counts for the operator, these tables name no schema or partition of others.
+        let mut contents = Contents::default();
+        for table in source.tables() {
+            let (name, rows) = (table.name, table.rows);
+            match table.is_withheld {
+                true => contents.withheld.push(name),
+                false => contents.tables.push(Table { name, rows }),
+            }
+        }
+        entry.add_tables(
+            contents
+                .tables
+                .iter()
+                .map(|table| (&*table.name, table.rows)),
+        );
+        let selection = Selection {
+            database: source.database_name(),
+            tenant: source.name(),
+        };
+        let has_files = !files.is_empty();
+        let source: Box<dyn Source> = Box::new(source);
+        let sources = OpenSources {
+            sources: [source].into_iter().chain(files).collect(),
+            counts: Vec::new(),
+        };
+        let (store, report) =
+            options.to_store(session, home, &recipients, sources, &mut |_| Ok(()))?;
+        if let (Some(root), false) = (report.root, options.dry_run) {
+            report::add_to_log(session, &report, &root);
+            entry.record_success()?;
+            options.one_time.record_accepted(&store, &root)?;
+        }
+        for text in &report.shrinkage {
+            session.caution("smaller", Printable(text))?;
+        }
+        Ok((
+            store,
+            TenantExport {
+                report,
+                contents,
+                selection,
+                has_files,
+            },
+        ))
+    }
+
+    /// Warns of patterns that had no effect for any tenant. Call this after all of them were exported.
+    pub(crate) fn warn_of_unused(&self, session: &Session, has_files: bool) -> Result<(), Error> {
+        if !has_files && !self.options.tenant.files.is_empty() {
+            session.warn(
+                "unused-pattern",
+                "no `--files` pattern matches a file of any tenant",
+            )?;
+        }
+        (self.options.selection).warn_of_unused(session, &self.source_options.files.exclude)
+    }
+}

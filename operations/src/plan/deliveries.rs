@@ -1,0 +1,136 @@
+//! Plans with `each-tenant`: their limits, and their promise to the tenants.
+
+use delivery::Promise;
+use jiff::Span;
+use privacy::tenant::ExportableTable;
+
+use super::{Plan, Schedule};
+use crate::{Error, Session, input::Age, settings::InvalidOption};
+
+const HOUR: u64 = 3600;
+const DAY: u64 = 24 * HOUR;
+/// Time in seconds that a promise allows for the run itself.
+const RUN_TIME: u64 = 2 * HOUR;
+
+impl Plan {
+    /// Returns true if the plan has `each-tenant`, so that its snapshots are in the homes of the tenants.
+    #[must_use]
+    pub fn delivers(&self) -> bool {
+        self.export.tenant.each_tenant.is_some()
+    }
+
+    /// Returns the promise of a plan that delivers. With a schedule, this follows the schedule for a year.
+    #[must_use]
+    pub fn promise(&self) -> Option<Promise> {
+        let (max_age_s, interval_s) = self.delivers().then(|| self.promised_seconds())?;
+        Some(Promise {
+            max_age_s,
+            interval_s,
+        })
+    }
+
+    /// Returns the greatest age of the last export or delivery that `souverain status` accepts.
+    pub(crate) fn allowed_age(&self) -> Option<Age> {
+        self.max_age.or_else(|| match self.delivers() {
+            true => {
+                let seconds = i64::try_from(self.promised_seconds().0).ok()?;
+                Span::new().try_seconds(seconds).ok().map(Age)
+            }
+            false => self.scheduled_age(),
+        })
+    }
+
+    /// Returns the tables that the tenants of a plan that delivers can get.
+    pub(crate) fn exportable_tables(
+        &self,
+        session: &Session,
+    ) -> Result<Vec<ExportableTable>, Error> {
+        self.export
+            .exportable_tables(session, &session.open_home()?)
+    }
+
+    /// Refuses keys that need the snapshot in the home of the plan, or a key to it.
+    pub(super) fn check_deliveries(&self) -> Result<(), InvalidOption> {
+        let keys = [
+            ("car", self.car.is_some()),
+            ("pin", self.pin.is_some()),
+            ("drill", self.drill.is_some()),
+            ("restricted", self.restricted),
+            ("whole-database", self.whole_database),
+        ];
+        match keys
+            .into_iter()
+            .find(|(_, is_set)| *is_set && self.delivers())
+        {
+            Some((key, _)) => Err(InvalidOption::new(
+                key,
+                format!("a plan with `each-tenant` cannot have `{key}`"),
+            )),
+            None => Ok(()),
+        }
+    }
+
+    /// Returns the greatest age of the newest delivery, and the time between two deliveries.
+    fn promised_seconds(&self) -> (u64, u64) {
+        let zone = self.time_zone.as_deref();
+        let schedule = (self.schedule.as_ref()).and_then(|cron| Schedule::new(cron, zone).ok());
+        let gap = schedule
+            .and_then(|schedule| schedule.longest_gap())
+            .map(i64::unsigned_abs);
+        let max_age = (self.max_age).map_or(gap.unwrap_or(DAY) + RUN_TIME, longest_seconds);
+        let interval = match gap {
+            Some(gap) => gap.min(max_age),
+            None if max_age < DAY => max_age,
+            None => max_age / DAY * DAY,
+        };
+        (max_age, interval)
+    }
+}
+
+/// Returns the length of an age if its months and years are the longest ones.
+fn longest_seconds(Age(span): Age) -> u64 {
+    let parts = [
+        (i64::from(span.get_years()), 366 * DAY),
+        (i64::from(span.get_months()), 31 * DAY),
+        (i64::from(span.get_weeks()), 7 * DAY),
+        (i64::from(span.get_days()), DAY),
+        (i64::from(span.get_hours()), HOUR),
+        (span.get_minutes(), 60),
+        (span.get_seconds(), 1),
+    ];
+    parts
+        .iter()
+        .map(|(count, unit)| count.unsigned_abs() * unit)
+        .sum()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn promise_allows_for_the_longest_gap_of_the_schedule() {
+        for (lines, hours) in [
+            ("", (26, 24)),
+            ("max-age = '8h'", (8, 8)),
+            ("max-age = '50h'", (50, 48)),
+            ("max-age = '1mo'", (744, 744)),
+            ("schedule = '15 3 * * *'", (26, 24)),
+            ("schedule = '15 3 * * *'\nmax-age = '3d'", (72, 24)),
+            (
+                "schedule = '15 3 * * *'\ntime-zone = 'Europe/Paris'",
+                (27, 25),
+            ),
+            ("schedule = '15 3 * * 1-5'", (74, 72)),
+            ("schedule = '0 3,9 * * *'", (20, 18)),
+            ("schedule = '0 0 31 * *'", (61 * 24 + 2, 61 * 24)),
+            ("schedule = '*/5 * * * *'", (3, 1)),
+            ("schedule = '0 * * 1-11 *'", (31 * 24 + 3, 31 * 24 + 1)),
+        ] {
+            let text = format!("[a]\nsources = 'sqlite:/x'\nexport.each-tenant = 'id'\n{lines}");
+            let plans = crate::plan::parse(&text).expect("is valid");
+            let expected = (hours.0 * HOUR, hours.1 * HOUR);
+            assert_eq!(plans[0].promised_seconds(), expected, "{lines}");
+        }
+    }
+}
