@@ -42,6 +42,7 @@ pub mod audit;
 pub mod car;
 pub mod compare;
 pub mod copy;
+pub mod deliver;
 pub mod diff;
 pub mod drill;
 pub mod dump;
