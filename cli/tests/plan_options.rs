@@ -24,7 +24,7 @@ fn every_option_is_a_key_with_the_same_type_values_and_default() {
     assert_same::<export::Options>(
         Stage::Export,
         "sources",
-        "backend car commit-every draft dry-run erasures from identity ignore-erasures kubo-auth pin-service source stdin-name wait",
+        "backend car commit-every draft dry-run erasures identity ignore-erasures kubo-auth pin-service stdin-name wait",
     );
     assert_same::<verify::Options>(Stage::Verify, "input", "all");
     assert_same::<copy::Options>(Stage::Copy, "snapshots", "");

@@ -6,7 +6,8 @@ pub(crate) fn run(bytes: &[u8]) {
     match plan::parse(&String::from_utf8_lossy(bytes)) {
         Ok(plans) => {
             for plan in plans {
-                assert!(!plan.sources.is_empty() && plan.export.check().is_ok());
+                let has_source = !plan.sources.is_empty() || plan.export.tenant.from.is_some();
+                assert!(has_source && plan.export.check().is_ok());
                 assert!(plan.export.encryption.tags.contains(&plan.name));
                 // Rules without the tag would forget the snapshots of other plans.
                 assert!(plan.forget.is_none_or(|rules| rules.tag == Some(plan.name)));

@@ -146,7 +146,8 @@ impl Origin<'_> {
                 }
             }
         }
-        if plan.sources.is_empty() {
+        let reads_snapshot = stages[&Stage::Export].settings.contains_key("from");
+        if plan.sources.is_empty() && !reads_snapshot {
             let message = format!("the plan {} has no sources", plan.name);
             let hint = "add a line such as `sources = [\"/srv/data\"]`";
             return Err(self.error(span, message).with_hint(hint));
@@ -168,6 +169,7 @@ impl Origin<'_> {
                 self.error(key.unwrap_or(&span).clone(), &error)
             })?;
         }
+        (plan.check_deliveries()).map_err(|error| self.error(span, &error))?;
         plan.export.tenant.references = references;
         Ok(plan)
     }
@@ -272,6 +274,18 @@ mod tests {
             (
                 "[a]\nsources = '/x'\nexport.map = 'map.toml'",
                 "line 3: `map.toml` is not an absolute path",
+            ),
+            (
+                "[a]\nsources = 'sqlite:/x'\ncar = '/y'\nexport.each-tenant = 'id'",
+                "line 1: a plan with `each-tenant` cannot have `car`",
+            ),
+            (
+                "[a]\nsources = 'sqlite:/x'\nexport.each-tenant = 'id'\ndrill.every = '9d'",
+                "line 1: a plan with `each-tenant` cannot have `drill`",
+            ),
+            (
+                "[a]\nexport.tenant = 'id=1'\nexport.from = 'latest'",
+                "line 3: a plan can read a snapshot only with `each-tenant`",
             ),
             ("a = 1", "line 1: `a` is not a plan"),
             ("['a b']", "line 1: `a b` cannot be the name of a plan"),

@@ -2,6 +2,7 @@
 //!
 //! Each table of a plan has the options of the use case with its name. [`crate::run`] executes a plan.
 
+mod deliveries;
 mod edit;
 mod entry;
 mod file;
@@ -126,8 +127,19 @@ impl Plan {
         }
     }
 
+    /// Returns a plan that has only an export.
+    pub(crate) fn of_export(name: &str, export: export::Options) -> Self {
+        Self {
+            export,
+            ..Self::new(name)
+        }
+    }
+
     /// Checks that the sources can be opened.
     pub fn check_sources(&self, session: &Session) -> Result<(), Error> {
+        if self.delivers() {
+            return self.exportable_tables(session).map(drop);
+        }
         self.export.check_sources(session, &session.open_home()?)
     }
 

@@ -1,4 +1,4 @@
-//! Removes a plan with its timer and the results of its runs. Snapshots and their copies stay.
+//! Removes a plan with its timer and the results of its runs. Ends its promise. Snapshots and their copies stay.
 
 use std::{
     fs,
@@ -12,7 +12,7 @@ use super::{
     file, lines, state,
     timer::{self, Units},
 };
-use crate::{Error, Session};
+use crate::{Error, Session, deliver};
 
 /// Removal of a plan that is not carried out yet.
 #[derive(Debug)]
@@ -76,8 +76,13 @@ impl Removal {
             Error::failed("the plan is removed, but not the result of its last run")
                 .with_cause(&cause)
         })?;
+        let ended = match is_tag(name) {
+            true => deliver::end_promises(home.path(), name, session.id.into_bytes()),
+            false => Ok(()),
+        };
+        let ended = ended.map_err(|error| error.within("the plan is removed, but not its promise"));
         let Some(units) = self.units.as_ref().filter(|_| !self.timer.is_empty()) else {
-            return Ok(());
+            return ended;
         };
         timer::remove(name, false, units)
             .map(drop)
@@ -87,6 +92,7 @@ impl Removal {
                     .within("the plan is removed, but not its timer")
                     .with_hint(hint)
             })
+            .and(ended)
     }
 }
 

@@ -84,8 +84,6 @@ impl Stage {
                 "draft",
                 "stdin-name",
                 "commit-every",
-                "from",
-                "source",
                 "erasures",
                 "ignore-erasures",
                 "identity",
@@ -120,6 +118,10 @@ impl Plan {
                 self.export = settings::read(&table)?;
                 // The tag says which snapshots belong to the plan.
                 self.export.encryption.tags.push(self.name.clone());
+                if self.export.tenant.from.is_some() && !self.delivers() {
+                    let message = "a plan can read a snapshot only with `each-tenant`";
+                    return Err(InvalidOption::new("from", message));
+                }
                 self.export.check()
             }
             Stage::Verify => self.verify.insert(for_a_snapshot("input", table)?).check(),
@@ -162,6 +164,8 @@ pub(super) fn is_path(stage: Option<Stage>, key: &Key, value: &str) -> bool {
         (Some(Stage::Export), "files") => true,
         // This option takes recipients, and files of recipients.
         (Some(Stage::Export), "to") => Path::new(value).is_file(),
+        // This option takes names of snapshots, and CAR files.
+        (Some(Stage::Export), "from") => value.contains(['/', '.']),
         _ => key.kind == Kind::Path,
     }
 }

@@ -8,7 +8,7 @@ mod hook;
 mod report;
 pub(crate) mod stages;
 
-use std::time::Instant;
+use std::{path::PathBuf, time::Instant};
 
 use cid::Cid;
 use protocol::log::entry::Action;
@@ -19,7 +19,9 @@ use self::{
     stages::{Stages, assess},
 };
 use crate::{
-    Error, Session, car, copy, drill,
+    Error, Session, car, copy,
+    deliver::Round,
+    drill,
     export::{self, ExportReport, OneTimeOptions, SizeUpdate},
     forget,
     input::{SnapshotRef, TimeLimit},
@@ -42,6 +44,12 @@ pub struct Options {
     /// Print what would be exported and forgotten, and change nothing
     #[arg(long)]
     pub dry_run: bool,
+    /// Directory with the homes of the tenants, for a plan with --each-tenant [default: that of the plan, SOUVERAIN_TENANTS, or that of `souverain serve`]
+    #[arg(long, value_name = "DIR")]
+    pub tenants: Option<PathBuf>,
+    /// Deliver only to the tenant of this name; can be repeated
+    #[arg(long, value_name = "NAME")]
+    pub only: Vec<String>,
     #[command(flatten)]
     pub one_time: OneTimeOptions,
     /// Keeps a dry run from finding out how much space would be freed, which takes as long as a prune.
@@ -58,6 +66,7 @@ pub fn run(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Resul
         let home = session.open_home()?;
         let mut plan = plan::find(home.path(), &options.name)?;
         plan.export.one_time = options.one_time.or(plan.export.one_time);
+        options.choose_tenants(&mut plan)?;
         if options.dry_run {
             return dry_run(session, plan, options.skips_estimate, on_event);
         }
@@ -77,10 +86,27 @@ pub fn run(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Resul
             lock,
             began: Instant::now(),
             exported: None,
+            has_delivered: false,
         };
         run.run_stages();
         run.finish()
     })
+}
+
+impl Options {
+    fn choose_tenants(&self, plan: &mut Plan) -> Result<(), Error> {
+        if !plan.delivers() && (self.tenants.is_some() || !self.only.is_empty()) {
+            return Err(Error::usage(format!(
+                "cannot choose tenants: the plan {} has no `each-tenant`",
+                plan.name
+            ))
+            .with_hint("leave out `--tenants` and `--only`"));
+        }
+        let tenant = &mut plan.export.tenant;
+        tenant.tenants = self.tenants.clone().or(tenant.tenants.take());
+        tenant.only.clone_from(&self.only);
+        Ok(())
+    }
 }
 
 fn dry_run(
@@ -93,7 +119,8 @@ fn dry_run(
     export::run(session, &plan.export, &mut |event| {
         on_event(Event::Export(event))
     })?;
-    let Some(mut rules) = plan.forget else {
+    // The rules of a plan that delivers apply in the homes of the tenants.
+    let Some(mut rules) = plan.forget.clone().filter(|_| !plan.delivers()) else {
         return Ok(());
     };
     (rules.dry_run, rules.skips_estimate) = (true, skips_estimate);
@@ -110,20 +137,17 @@ struct Run<'a> {
     stages: Stages<'a>,
     began: Instant,
     exported: Option<ExportReport>,
+    has_delivered: bool,
 }
 
 impl Run<'_> {
     fn run_stages(&mut self) {
         let (session, home, plan) = (self.session, self.home, self.plan);
-        if let Some(command) = &plan.before {
-            let hook = hook("before", command, plan.hook_timeout);
-            let variables = [("SOUVERAIN_PLAN", plan.name.clone())];
-            if !self
-                .stages
-                .run("before", |_| hook.run(session, &variables, true))
-            {
-                return;
-            }
+        if plan.delivers() {
+            return self.deliver();
+        }
+        if !self.before() {
+            return;
         }
         let mut exported = None;
         self.stages.run("export", |on_event| {
@@ -141,6 +165,34 @@ impl Run<'_> {
         if let Some(root) = self.root() {
             self.run_stages_with(&root);
         }
+    }
+
+    /// Runs the first command. Returns false if it fails.
+    fn before(&mut self) -> bool {
+        let (session, plan) = (self.session, self.plan);
+        plan.before.as_ref().is_none_or(|command| {
+            let hook = hook("before", command, plan.hook_timeout);
+            let variables = [("SOUVERAIN_PLAN", plan.name.clone())];
+            (self.stages).run("before", |_| hook.run(session, &variables, true))
+        })
+    }
+
+    /// Runs the stages in the home of each tenant.
+    fn deliver(&mut self) {
+        // The promise comes first, so that the tenants can see a night on which nothing else works.
+        let mut round = match Round::prepare(self.session, self.home, self.plan) {
+            Ok(round) => round,
+            Err(error) => {
+                self.stages.run("deliver", |_| Err(error));
+                return;
+            }
+        };
+        if self.before() {
+            self.stages.run("deliver", |on_event| {
+                round.deliver(&mut |event| on_event(Event::Export(event)))
+            });
+        }
+        self.has_delivered = round.has_delivered();
     }
 
     /// Runs the stages after the export.
@@ -207,17 +259,27 @@ impl Run<'_> {
         if let Err(error) = self.record() {
             self.stages.add_error(error);
         }
-        let result = LastRun {
-            time: session.now(),
-            is_job: session.is_job(),
-            error: self.stages.error.as_ref().map(ToString::to_string),
-        };
-        if let Err(error) = self.lock.record(&result) {
+        if let Err(error) = self.record_result() {
             self.stages.add_error(error);
         }
         let report = self.report(warnings);
         (self.stages.on_event)(Event::Finished(&report))?;
         self.stages.error.map_or(Ok(()), Err)
+    }
+
+    /// Keeps the result for `souverain status`.
+    fn record_result(&self) -> Result<(), Error> {
+        // A run for some tenants must not hide that the others got nothing.
+        if !self.plan.export.tenant.only.is_empty() {
+            return self.lock.keep_last_result();
+        }
+        let time = self.session.now();
+        self.lock.record(LastRun {
+            delivered: self.has_delivered.then(|| time.clone()),
+            time,
+            is_job: self.session.is_job(),
+            error: self.stages.error.as_ref().map(ToString::to_string),
+        })
     }
 
     /// Returns the error of a run that gave warnings.

@@ -52,6 +52,8 @@ pub struct Subject {
     pub sources: Vec<String>,
     pub max_age: Option<Age>,
     pub last: LastTimes,
+    /// True for a plan whose snapshots are in the homes of tenants. Its last run says when it has delivered.
+    pub delivers: bool,
     /// `None` if the plan never ran, and for sources without a plan.
     pub last_run: Option<LastRun>,
 }
@@ -149,6 +151,7 @@ fn explain(
         Problem::WrongClock(doubt) => {
             format!("the dates of {name} show a wrong clock: {doubt}")
         }
+        Problem::TooOld if first.delivers => format!("the last delivery of {name} is too old"),
         Problem::TooOld => format!("the last good export of {name} is too old"),
     };
     if more > 0 {
@@ -206,7 +209,8 @@ impl Options {
         Subject {
             plan: Some(plan.name.clone()),
             sources: plan.sources.clone(),
-            max_age: self.max_age.or(plan.max_age).or(plan.scheduled_age()),
+            max_age: self.max_age.or_else(|| plan.allowed_age()),
+            delivers: plan.delivers(),
             last: LastTimes::of(exports),
             last_run,
         }
@@ -235,6 +239,7 @@ impl Options {
                     .iter()
                     .filter(|export| export.snapshot.record.source_ids.contains(id)),
             ),
+            delivers: false,
             last_run: None,
         });
         let mut sources: Vec<Subject> = sources.collect();
@@ -249,12 +254,19 @@ impl Subject {
         Printable(&name).to_string()
     }
 
+    /// Returns the time of the last good export, or of the last run that delivered.
+    pub fn exported(&self) -> Option<&str> {
+        match self.delivers {
+            true => self.last_run.as_ref()?.delivered.as_deref(),
+            false => Some(&self.last.export.as_ref()?.1),
+        }
+    }
+
     fn is_overdue(&self) -> bool {
         let Some(Age(max_age)) = self.max_age else {
             return false;
         };
-        let exported = self.last.export.as_ref();
-        let exported = exported.and_then(|(_, created)| created.parse::<Timestamp>().ok());
+        let exported = (self.exported()).and_then(|time| time.parse::<Timestamp>().ok());
         let oldest = clock::now().to_zoned(TimeZone::UTC).checked_sub(max_age);
         // A span beyond the range of the calendar allows any age.
         let oldest = oldest.map_or(Timestamp::MIN, |oldest| oldest.timestamp());

@@ -64,9 +64,8 @@ impl Args for AddArgs {
                 arg.conflicts_with(Resettable::Reset)
                     .help("Print the lines for plans.toml, and change nothing")
             })
-            // A plan reads live sources.
-            .mut_arg("sources", |arg| arg.required_unless_present(Resettable::Reset).required(true))
-            .mut_args(|arg| match arg.get_long() { Some("draft" | "from" | "source" | "identity" | "erasures" | "ignore-erasures") => arg.hide(true), _ => arg })
+            .mut_arg("from", |arg| arg.help("With --each-tenant, read the rows and files from the newest snapshot with this tag, instead of a SOURCE"))
+            .mut_args(|arg| match arg.get_long() { Some("draft" | "identity" | "erasures" | "ignore-erasures") => arg.hide(true), _ => arg })
             .about("Add a plan to plans.toml in the home")
             .long_about(
                 "Add a plan to plans.toml in the home\n\n\

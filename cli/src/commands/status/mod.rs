@@ -114,7 +114,7 @@ fn print_subject(
         sources: &subject.sources,
         ok: problems.is_empty(),
         cid: export.as_ref().map(|(root, _)| root.to_string()),
-        exported: export.as_ref().map(|(_, created)| created.as_str()),
+        exported: subject.exported(),
         verified: verified.as_ref().map(|verified| verified.time.as_str()),
         damaged: subject.last.is_damaged(),
         lacks_data: subject.last.newest_lacks_data,
@@ -131,13 +131,17 @@ fn print_subject(
         Some(verified) if verified.is_damaged => "found damaged",
         _ => "verified",
     };
-    let mut text = format!(
-        "{}  {}  {}  {}",
-        subject.name(),
-        event("exported", status.exported),
-        event(checked, status.verified),
-        event("copied", status.copied)
-    );
+    let times = match subject.delivers {
+        true => event("delivered", status.exported),
+        false => [
+            ("exported", status.exported),
+            (checked, status.verified),
+            ("copied", status.copied),
+        ]
+        .map(|(name, time)| event(name, time))
+        .join("  "),
+    };
+    let mut text = format!("{}  {times}", subject.name());
     if let Some(place) = status.copied_to {
         text.push_str(&format!(" to {}", Printable(place)));
     }
