@@ -6,8 +6,9 @@ use crate::text::Text;
 /// First bytes of every report.
 pub const START: &str = "<!doctype html>\n<!-- souverain audit -->\n";
 
-const STYLE: &str = include_str!("report.css");
-const POLICY: &str = "default-src 'none'; style-src 'unsafe-inline'; img-src data:";
+pub const STYLE: &str = include_str!("report.css");
+/// Content security policy of a page that loads nothing and runs nothing.
+pub const POLICY: &str = "default-src 'none'; style-src 'unsafe-inline'; img-src data:";
 
 /// Returns the file. It shows the first page, and the second one after a click.
 #[must_use]
@@ -155,7 +156,8 @@ fn each<T>(items: impl IntoIterator<Item = T>, html: impl FnMut(T) -> String) ->
     items.into_iter().map(html).collect()
 }
 
-fn escape(text: &str) -> String {
+#[must_use]
+pub fn escape(text: &str) -> String {
     text.replace('&', "&amp;")
         .replace('<', "&lt;")
         .replace('>', "&gt;")

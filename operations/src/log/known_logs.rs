@@ -1,4 +1,4 @@
-//! Finds the keys of logs that this home knows: its own, and those of its federation.
+//! Finds the keys of logs that this home knows: its own, and those of its federation and its subscriptions.
 
 use protocol::{log::keys::KeyHistory, note::VerifierKey};
 use snapshot::{federation::Federation, home::Home, name::Name};
@@ -28,8 +28,10 @@ pub(super) fn known_log(session: &Session, origin: &str) -> Option<KnownLog> {
         Some(key) => (key, tlog::open_own(home.path())),
         None => {
             let federation = Federation::load(home.path()).ok()?;
-            let mut keys = federation.members().map(|member| &member.invite.log);
-            let key = keys.find(|key| key.name() == origin)?.clone();
+            let members = federation.members().map(|member| member.invite.log.clone());
+            let subscriptions = delivery::subscription::list(home.path()).unwrap_or_default();
+            let operators = subscriptions.iter().filter_map(|one| one.log.parse().ok());
+            let key = members.chain(operators).find(|key| key.name() == origin)?;
             (
                 key,
                 tlog::open_followed(home.path(), &parse_origin(origin).ok()?),

@@ -39,9 +39,14 @@ impl LogOption {
     }
 }
 
-/// Returns the CID of the first entry of a log, given its origin or the name of its peer.
+/// Returns the CID of the first entry of a log, given its origin or the name of its peer or subscription.
 pub(super) fn resolve_origin(session: &Session, given: &str) -> Result<Cid, Error> {
     let peer = session.find_peer(given)?;
+    if let (None, Some(home)) = (&peer, session.open_home_if_any()?)
+        && let Ok(subscription) = crate::subscribe::find(&home, Some(given))
+    {
+        return parse_origin(subscription.origin());
+    }
     parse_origin(peer.as_ref().map_or(given, |peer| peer.log.name()))
 }
 

@@ -5,6 +5,7 @@ pub mod auditor;
 pub mod bundle;
 pub mod checkpoint;
 pub mod cosign;
+pub mod deliveries;
 mod details;
 mod entry;
 pub mod forget;

@@ -1,5 +1,6 @@
 //! `souverain log`: prints, proves and verifies logs.
 
+mod deliveries;
 pub(super) mod fork;
 mod keys;
 pub(super) mod verify;
@@ -60,6 +61,15 @@ pub(crate) enum Command {
     souverain log bundle audit.car\n  \
     souverain log bundle audit.car --from 100 --to 199 --disclose source -i identity.txt")]
     Bundle(log::bundle::Options),
+    /// Print for each period whether a tenant got its delivery
+    ///
+    /// A period is delivered and confirmed, delivered without a receipt, late, or missing. Each line says whether the time is only
+    /// the operator's word, or a receipt or witnesses confirm it. This needs no network, and for a bundle no home. Only periods
+    /// that were due while the log is known to be complete are judged; the exit code does not depend on them.
+    #[command(after_help = "Examples:\n  \
+    souverain log deliveries\n  \
+    souverain log deliveries acme.car --vkey souverain/bafy…+1a2b3c4d+AQ… --html acme.html")]
+    Deliveries(log::deliveries::Options),
     Fork(fork::Args),
     /// Delete the copy of a log that this node no longer follows
     ///
@@ -120,6 +130,7 @@ impl Command {
                 let bundle = log::bundle::run(context, &options)?;
                 ui.print_result("bundle", &bundle, &bundle.path)
             }
+            Self::Deliveries(options) => deliveries::run(context, &options),
             Self::Fork(args) => args.run(context),
             Self::Forget { origin, dry_run } => forget(context, &origin, dry_run),
             Self::Checkpoint(log) => match log::checkpoint::run(context, &log)? {
@@ -189,7 +200,8 @@ fn print_entry(context: &Context, shown: &Entry<'_>) -> Result<(), Error> {
             other => format!("  {other}"),
         }
     );
-    for cid in &shown.subject {
+    // These CIDs contain the values of a promise or a receipt, which `log deliveries` prints.
+    for cid in shown.subject.iter().filter(|cid| !cid.starts_with("bafkq")) {
         text.push_str(&format!("  {cid}"));
     }
     if shown.actor.starts_with("token") {

@@ -26,7 +26,7 @@ pub struct Requirements {
 
 impl Requirements {
     /// Returns the required key. A name stands for the key in the invite of its peer.
-    pub(super) fn key(&self, session: &Session) -> Result<Option<VerifierKey>, Error> {
+    pub(in crate::log) fn key(&self, session: &Session) -> Result<Option<VerifierKey>, Error> {
         Ok(match &self.vkey {
             None => None,
             Some(OrName::Value(key)) => Some(key.clone()),
@@ -34,7 +34,7 @@ impl Requirements {
         })
     }
 
-    pub(super) fn read_policy(&self) -> Result<Option<Policy>, Error> {
+    pub(in crate::log) fn read_policy(&self) -> Result<Option<Policy>, Error> {
         let Some(path) = &self.policy else {
             return Ok(None);
         };
