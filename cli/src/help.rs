@@ -5,10 +5,14 @@
 use std::collections::BTreeMap;
 
 /// Headings and their commands. The tests and the site expect headings of the forms "… commands" and "Commands to …".
-const GROUPS: [(&str, &str); 8] = [
+const GROUPS: [(&str, &str); 9] = [
     (
         "Everyday commands",
         "quickstart init export list import verify copy plan run status",
+    ),
+    (
+        "Commands to deliver data to tenants",
+        "serve tenant token alert subscribe sync",
     ),
     ("Commands to look into snapshots", "show ls find dump diff"),
     (
@@ -22,8 +26,8 @@ const GROUPS: [(&str, &str); 8] = [
     ("Commands to check and prove", "drill audit log"),
     ("Commands to manage disk space", "stats forget prune home"),
     (
-        "Commands to work with other nodes and tenants",
-        "agent peer share group serve tenant token alert",
+        "Commands to work with other nodes",
+        "agent peer share group",
     ),
     ("Other commands", "completions man help"),
 ];

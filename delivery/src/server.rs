@@ -69,20 +69,25 @@ struct Admitted {
     bandwidth: Option<u64>,
 }
 
-/// Starts the node of a server, with the key in `key_file`, which it creates if necessary. Returns its addresses.
+/// Starts the node of a server, with the key in `key_file`. Returns its addresses.
 /// The node stops when the handle is dropped.
 pub async fn listen(
     server: Arc<Server>,
     key_file: &Path,
     addresses: Vec<Multiaddr>,
 ) -> Result<(Handle, Vec<Multiaddr>), DeliveryError> {
-    if !key_file.exists() {
-        write_private(key_file, &random::<32>()?)?;
-    }
-    let key = Keypair::ed25519_from_bytes(read_seed(key_file)?).expect("any 32 bytes are a key");
+    let key = node_key(key_file)?;
     let (node, addresses) = start_node(&key, Listen::At(addresses)).await?;
     node.answer_as_server(move |request| server.clone().answer(request));
     Ok((node, addresses))
+}
+
+/// Returns the key of the node of a server. Creates its file if necessary.
+pub fn node_key(key_file: &Path) -> Result<Keypair, DeliveryError> {
+    if !key_file.exists() {
+        write_private(key_file, &random::<32>()?)?;
+    }
+    Ok(Keypair::ed25519_from_bytes(read_seed(key_file)?).expect("any 32 bytes are a key"))
 }
 
 /// Starts a node that has no blocks, and joins no DHT.

@@ -6,6 +6,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use cid::Cid;
 use jiff::Timestamp;
 use protocol::log::keys::ORIGIN_PREFIX;
 use serde::{Deserialize, Serialize};
@@ -19,11 +20,14 @@ use store::log::LogReader;
 use crate::{
     Address, DeliveryError, Fingerprint, History, Ticket,
     client::{Client, unexpected},
+    fetch::kept_contents,
     files,
     format::{
+        contents::Loss,
         fingerprint,
         wire::{Answer, Application, Ask, solve},
     },
+    history::Delivery,
     periods::{self, Horizon, OpenPromise, time},
 };
 
@@ -67,6 +71,8 @@ pub struct Health {
     /// Promises, each with the time at which it passes by the deliveries that have arrived.
     pub promises: Vec<OpenPromise>,
     pub has_left: bool,
+    /// Tables that are gone or much smaller in the newest deliveries.
+    pub losses: Vec<Loss>,
     pub problem: Option<Problem>,
 }
 
@@ -104,6 +110,19 @@ pub fn problem(home: &Path) -> Result<Option<Problem>, DeliveryError> {
     problems.filter_map(Result::transpose).next().transpose()
 }
 
+/// Compares the tables of a delivery with those of the last one of its plan that has arrived.
+pub fn losses(
+    home: &Path,
+    history: &History,
+    delivery: &Delivery,
+) -> Result<Vec<Loss>, DeliveryError> {
+    let earlier = history.deliveries.iter().rev();
+    let earlier = earlier.filter(|one| one.seq < delivery.seq && one.plan == delivery.plan);
+    let mut earlier = earlier.filter_map(|one| kept_contents(home, &one.contents).transpose());
+    let both = kept_contents(home, &delivery.contents)?.zip(earlier.next().transpose()?);
+    Ok(both.map_or_else(Vec::new, |(new, old)| new.losses(&old)))
+}
+
 /// Returns the file to lock while subscriptions change or get deliveries.
 pub fn lock_path(home: &Path) -> Result<PathBuf, DeliveryError> {
     let path = files::path(home, "subscriptions.lock");
@@ -122,7 +141,7 @@ impl Subscription {
             tenant: ticket.tenant.to_string(),
             log: ticket.log.to_string(),
             addresses: ticket.addresses.clone(),
-            fingerprint: Fingerprint::of(&digest(home, ticket, recipients).0),
+            fingerprint: Fingerprint::of(&digest(home, ticket.log.name(), recipients).0),
             is_pending: true,
             subscribed_ms: now_ms(),
             keep: serde_json::Map::new(),
@@ -144,6 +163,18 @@ impl Subscription {
     #[must_use]
     pub fn origin(&self) -> &str {
         self.log.split('+').next().unwrap_or_default()
+    }
+
+    /// Returns true for the name of the tenant, the fingerprint and the origin.
+    #[must_use]
+    pub fn has_name(&self, name: &str) -> bool {
+        name == self.tenant || name == self.origin() || name.parse().ok() == Some(self.fingerprint)
+    }
+
+    /// Returns the digest by which both logs name the subscription.
+    #[must_use]
+    pub fn digest(&self, home: &Home, recipients: &RecipientSet) -> Cid {
+        digest(home, self.origin(), recipients).0
     }
 
     /// Replaces this by its stored state, which another process may have changed. Returns false if it was cancelled.
@@ -171,6 +202,12 @@ impl Subscription {
     pub fn health(&self, home: &Path) -> Result<Health, DeliveryError> {
         let mut history = self.history(home)?;
         let (has_left, logged) = (history.left.is_some(), history.deliveries.clone());
+        let mut lost = Vec::new();
+        for delivery in &logged {
+            if (self.received.get(&delivery.plan)).is_some_and(|one| one.seq == delivery.seq) {
+                lost.extend(losses(home, &history, delivery)?);
+            }
+        }
         // Only a delivery that is here keeps the promise, and no date of the operator makes it newer than its arrival.
         history.deliveries.retain_mut(|delivery| {
             let newest = self.received.get(&delivery.plan);
@@ -196,6 +233,7 @@ impl Subscription {
         Ok(Health {
             promises,
             has_left,
+            losses: lost,
             problem,
         })
     }
@@ -263,7 +301,7 @@ pub fn apply<E: From<DeliveryError>>(
     (home, ticket, recipients): (&Home, &Ticket, &RecipientSet),
     identities: impl FnOnce() -> Result<Option<Identities>, E>,
 ) -> Result<bool, E> {
-    let (digest, recipients) = digest(home, ticket, recipients);
+    let (digest, recipients) = digest(home, ticket.log.name(), recipients);
     let mut application = Application {
         ticket: ticket.id(),
         proof: ticket.prove(&digest).into(),
@@ -282,10 +320,10 @@ pub fn apply<E: From<DeliveryError>>(
     Ok(client.ask(Ask::Subscribe(application))? == Answer::Done)
 }
 
-fn digest(home: &Home, ticket: &Ticket, recipients: &RecipientSet) -> (cid::Cid, Vec<String>) {
+fn digest(home: &Home, origin: &str, recipients: &RecipientSet) -> (Cid, Vec<String>) {
     let recipients = Vec::from_iter(recipients.strings().map(str::to_owned));
     let node = home.peer_id().to_string();
-    let digest = fingerprint::digest(ticket.log.name(), &node, &recipients);
+    let digest = fingerprint::digest(origin, &node, &recipients);
     (digest, recipients)
 }
 

@@ -177,7 +177,7 @@ impl Erasures {
             .is_some_and(|home| home.peer_id().to_string() == snapshot.manifest.snapshot.node);
         let list = match &self.list {
             Some(list) if list.may_apply_to(snapshot) => list,
-            None if !is_own => {
+            None if !is_own && !session.is_delivery(&snapshot.root) => {
                 return session.warn("no-erasures", format!(
                     "no list of erasures: persons who were erased after this snapshot {effect}; pass `--erasures CID|FILE`"
                 ));

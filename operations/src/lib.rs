@@ -82,6 +82,8 @@ pub mod show;
 pub mod stats;
 pub mod status;
 pub mod subject;
+pub mod subscribe;
+pub mod sync;
 pub mod text;
 pub mod types;
 pub mod verify;

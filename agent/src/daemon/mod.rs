@@ -48,6 +48,7 @@ use crate::http::{HttpError, HttpOptions, Server};
 
 mod periodic;
 mod server;
+mod subscriptions;
 
 /// Time for a node that stops after a fatal error to notify its peers.
 const FORK_PROOF_DELAY: Duration = Duration::from_secs(1);
@@ -305,7 +306,7 @@ impl Daemon {
     }
 }
 
-/// Starts the threads that answer the erasures of members, and that scrub the store.
+/// Starts the threads that answer the erasures of members, get deliveries, and scrub the store.
 fn start_periodic(
     agent: (&Home, [u8; 16], &Environment),
     scrub: Option<Span>,
@@ -325,7 +326,17 @@ fn start_periodic(
             move |caller| scrubber::scrub(caller, interval),
         )
     });
-    [erasures].into_iter().chain(scrubber).collect()
+    let mut subscriptions = subscriptions::Subscriptions::default();
+    let deliveries = Periodic::start(
+        "get deliveries",
+        agent,
+        subscriptions::POLL_INTERVAL,
+        move |caller| {
+            subscriptions.supervise(caller.home.path());
+            Ok(())
+        },
+    );
+    [erasures, deliveries].into_iter().chain(scrubber).collect()
 }
 
 async fn serve(http: Option<&Server>) {

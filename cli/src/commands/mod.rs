@@ -41,6 +41,8 @@ mod show;
 mod stats;
 mod status;
 mod subject;
+mod subscribe;
+mod sync;
 mod verify;
 
 use clap::{CommandFactory, Parser, Subcommand};
@@ -80,6 +82,8 @@ pub(crate) enum Command {
     #[command(subcommand)]
     Plan(plan::Command),
     Status(status::Args),
+    Subscribe(subscribe::Args),
+    Sync(sync::Args),
     Copy(Box<copy::Args>),
     List(list::Args),
     Show(show::Args),
@@ -136,7 +140,7 @@ impl Command {
             Self::Export(args) => args.options.is_resumable(),
             Self::Car(command) => matches!(command, car::Command::Import(_)),
             Self::Pin(command) => command.is_resumable(),
-            Self::Copy(_) | Self::Pull(_) | Self::Recover(_) | Self::Run(_) => true,
+            Self::Copy(_) | Self::Pull(_) | Self::Recover(_) | Self::Run(_) | Self::Sync(_) => true,
             _ => false,
         }
     }
@@ -155,6 +159,8 @@ impl Command {
             Self::Run(args) => args.run(context),
             Self::Plan(command) => command.run(context),
             Self::Status(args) => args.run(context),
+            Self::Subscribe(args) => args.run(context),
+            Self::Sync(args) => args.run(context),
             Self::Copy(args) => args.run(context),
             Self::List(args) => args.run(context),
             Self::Show(args) => args.run(context),

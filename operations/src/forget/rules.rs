@@ -51,7 +51,7 @@ pub struct RuleOptions {
 }
 
 impl RuleOptions {
-    pub(super) fn check(&self) -> Result<(), InvalidOption> {
+    pub(crate) fn check(&self) -> Result<(), InvalidOption> {
         let counts = [
             ("keep-last <N>", self.keep_last),
             ("keep-hourly <N>", self.keep_hourly),

@@ -4,8 +4,13 @@ use std::{ffi::OsStr, io, path::Path};
 
 use crate::Error;
 
-/// Texts that only secret keys contain: PEM keys, log keys and keys of private networks.
-const KEY_MARKS: [&str; 3] = ["PRIVATE KEY-----", "PRIVATE+KEY+", "/key/swarm/psk/"];
+/// Texts that only secret keys contain: PEM keys, log keys, keys of private networks, and tickets.
+const KEY_MARKS: [&str; 4] = [
+    "PRIVATE KEY-----",
+    "PRIVATE+KEY+",
+    "/key/swarm/psk/",
+    "souverain-ticket-1.pW",
+];
 /// Characters of the data of an age identity.
 const BECH32: &[u8] = b"QPZRY9X8GF2TVDW0S3JN54KHCE6MUA7L";
 /// Data characters that make a text a key. File names such as `age-secret-key-1password.txt` have fewer.

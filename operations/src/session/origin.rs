@@ -5,7 +5,10 @@ use connectors::{
     database::{Database, StoredDatabase},
     files::source::StoredTree,
 };
-use protocol::manifest::{Engine, StreamKind};
+use protocol::{
+    log::entry::{Action, EntryFields},
+    manifest::{Engine, StreamKind},
+};
 use snapshot::{blocks::Blocks, home::Home, open::OpenSnapshot};
 
 use super::Session;
@@ -31,6 +34,17 @@ impl Session {
             )?;
             Ok(false)
         })
+    }
+
+    /// Returns true if a snapshot came as a delivery, and so with its erasures.
+    pub(crate) fn is_delivery(&self, root: &Cid) -> bool {
+        let is_it = |entry: &EntryFields| (entry.subject.first() == Some(root)).then_some(());
+        let find = |home: Home| tlog::pick_newest(&home, &Action::RECEIVE, is_it).ok()?;
+        self.open_home_if_any()
+            .ok()
+            .flatten()
+            .and_then(find)
+            .is_some()
     }
 
     /// Calls `f` with the only database of a snapshot, and with its trees. If there are `names`, only these sources count.

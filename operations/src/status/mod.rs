@@ -4,6 +4,7 @@ mod copies;
 mod exports;
 mod held;
 mod scrub;
+mod subscriptions;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -31,6 +32,7 @@ pub use self::{
     copies::HeldCopy,
     exports::LastTimes,
     held::{Held, Unreadable},
+    subscriptions::Subscribed,
 };
 
 #[derive(Clone, Debug, Default, clap::Args)]
@@ -79,6 +81,7 @@ pub enum Event<'a> {
         copy: &'a HeldCopy,
         forgotten: bool,
     },
+    Subscription(&'a Subscribed),
     Held(&'a Held),
     Unreadable(&'a Unreadable),
     /// A snapshot that is not repaired. With `held`, it is a copy for a peer.
@@ -113,6 +116,10 @@ pub fn run(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Resul
         on_event(Event::Subject(subject, &problems))?;
         failing.extend(problems.into_iter().next().map(|first| (subject, first)));
     }
+    let delivery_error = match options.plans.is_empty() {
+        true => subscriptions::report(session, &home, on_event)?,
+        false => None,
+    };
     let copy_error = copies.report(&listed, &options.plans, on_event)?;
     let held_error = match options.plans.is_empty() {
         true => held::report(&home, on_event)?.or(scrub::report(session, &home, on_event)?),
@@ -132,7 +139,7 @@ pub fn run(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Resul
     });
     Ok(Report {
         free_bytes: free_space(home.path()),
-        problem: problem.or(held_error).or(copy_error),
+        problem: problem.or(delivery_error).or(held_error).or(copy_error),
     })
 }
 

@@ -5,7 +5,7 @@ mod copies;
 use jiff::Timestamp;
 use operations::{
     Error,
-    status::{self, Event, LastTimes, Problem, Subject},
+    status::{self, Event, LastTimes, Problem, Subject, Subscribed},
     text::{Printable, Size, day},
 };
 use serde::Serialize;
@@ -21,6 +21,8 @@ use crate::context::Context;
 /// plans.toml. Without this key, the limit of a plan with a schedule is its interval and two hours. Sources that no plan exports have a line of their own.
 ///
 /// Damage that the scrubber could not repair also gives the exit code 1. Members that have not confirmed an erasure are listed.
+///
+/// Each subscription has a line. The exit code is 1 if its newest delivery is older than the operator has promised.
 ///
 /// Each copy at a holder has a line too. The exit code is also 1 if a copy or its check failed, or if it has waited for 26 hours.
 #[derive(Debug, clap::Args)]
@@ -79,6 +81,7 @@ fn print(context: &Context, event: Event<'_>) -> Result<(), Error> {
             copy,
             forgotten,
         } => copies::print_copy(context, copy, root, forgotten),
+        Event::Subscription(subscription) => print_subscription(context, subscription),
         Event::Held(held) => copies::print_held(context, held),
         Event::Unconfirmed(member) => print_unconfirmed(context, member),
         Event::Unreadable(account) => {
@@ -164,6 +167,38 @@ fn print_subject(
         });
     }
     context.ui.print_result("status", &status, text)
+}
+
+fn print_subscription(context: &Context, subscription: &Subscribed) -> Result<(), Error> {
+    let since =
+        |what, time: Option<Timestamp>| event(what, time.map(|time| time.to_string()).as_deref());
+    let due = subscription
+        .promises
+        .iter()
+        .map(|promise| promise.due)
+        .min();
+    let state = match due {
+        _ if subscription.pending => "NOT CONFIRMED".to_owned(),
+        Some(due) if due < clock::now() => format!("OVERDUE since {}", due.strftime("%FT%RZ")),
+        _ if !subscription.ok => "FORKED LOG".to_owned(),
+        Some(due) => format!("next one due by {}", due.strftime("%FT%RZ")),
+        None if subscription.left => "has left".to_owned(),
+        None => "no promise".to_owned(),
+    };
+    let mut parts = vec![
+        format!(
+            "deliveries for {} ({})",
+            subscription.tenant, subscription.fingerprint
+        ),
+        since("received", subscription.received),
+        since("synced", subscription.checked),
+        state,
+    ];
+    let error = subscription.error.iter().filter(|_| !subscription.pending);
+    parts.extend(error.map(|error| format!("last attempt: {}", Printable(error))));
+    context
+        .ui
+        .print_result("subscription", subscription, parts.join("  "))
 }
 
 /// Returns a text such as `verified 5 hours ago` or `never copied`.

@@ -1,0 +1,65 @@
+//! Says whether the deliveries of each subscription arrive as promised.
+
+use delivery::{
+    Fingerprint,
+    periods::{OpenPromise, time},
+    subscription::{self, Problem},
+};
+use jiff::Timestamp;
+use serde::Serialize;
+use snapshot::home::Home;
+
+use super::{Event, OnEvent};
+use crate::{Error, Session, text::Printable};
+
+#[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
+pub struct Subscribed {
+    pub tenant: String,
+    pub fingerprint: Fingerprint,
+    pub ok: bool,
+    pub pending: bool,
+    /// True if the tenant has left the service.
+    pub left: bool,
+    /// Newest delivery in this home, and the time of its arrival.
+    pub cid: Option<String>,
+    pub received: Option<Timestamp>,
+    /// Time at which the server last answered.
+    pub checked: Option<Timestamp>,
+    pub promises: Vec<OpenPromise>,
+    /// Error of the last attempt to get deliveries.
+    pub error: Option<String>,
+    pub problem: Option<String>,
+}
+
+/// Reports each subscription, and returns the first problem.
+pub(super) fn report(
+    session: &Session,
+    home: &Home,
+    on_event: OnEvent<'_>,
+) -> Result<Option<Error>, Error> {
+    let mut first = None;
+    for subscription in subscription::list(home.path())? {
+        let health = subscription.health(home.path())?;
+        let newest = subscription.received.values().max_by_key(|one| one.seq);
+        on_event(Event::Subscription(&Subscribed {
+            tenant: subscription.tenant.clone(),
+            fingerprint: subscription.fingerprint,
+            ok: health.problem.is_none(),
+            pending: subscription.is_pending,
+            left: health.has_left,
+            cid: newest.map(|one| one.root.clone()),
+            received: newest.map(|one| time(one.time_ms)),
+            checked: subscription.checked_ms.map(time),
+            promises: health.promises,
+            error: subscription.error.clone(),
+            problem: health.problem.as_ref().map(|one| one.what.clone()),
+        }))?;
+        for loss in health.losses {
+            let text = format!("in the newest delivery for {}, {loss}", subscription.tenant);
+            session.warn("delivery-smaller", Printable(&text))?;
+        }
+        first = first.or(health.problem);
+    }
+    Ok(first.map(|Problem { what, hint }| Error::failed(Printable(&what)).with_hint(hint)))
+}

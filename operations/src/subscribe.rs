@@ -1,0 +1,232 @@
+//! Subscribes a home to the deliveries of a tenant, with a ticket of the operator.
+
+use std::{io::Read, path::PathBuf};
+
+pub use delivery::{Address, Fingerprint, Ticket};
+use delivery::{
+    DeliveryError,
+    client::Client,
+    follow,
+    format::{ticket::TICKET_SIZE_MAX, wire::Ask},
+    subscription::{self, Subscription},
+};
+use protocol::log::entry::Action;
+use serde::Serialize;
+use serde_json::json;
+use snapshot::home::Home;
+
+use crate::{
+    Error, Session, forget::RuleOptions, init, input::KeyOptions, settings::Settings, sync,
+    text::Printable,
+};
+
+#[derive(Clone, Debug, Default, clap::Args)]
+#[non_exhaustive]
+pub struct Options {
+    /// Reach the server at this URL or multiaddr, instead of the addresses in the ticket; can be repeated
+    #[arg(long, value_name = "ADDRESS")]
+    pub address: Vec<Address>,
+    /// Show with the identities in this file that you have a key of the tenant already; can be repeated
+    #[arg(long = "identity", short = 'i', value_name = "FILE")]
+    pub identities: Vec<PathBuf>,
+    /// Rules that forget old deliveries. Without any, all stay.
+    #[command(flatten)]
+    pub rules: RuleOptions,
+}
+
+#[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
+pub struct Report {
+    /// Name of the tenant at the server.
+    pub tenant: String,
+    /// The operator sees the same one.
+    pub fingerprint: Fingerprint,
+    /// True if the operator or a subscribed node must still confirm the fingerprint.
+    pub pending: bool,
+    /// Key of the operator's log for the tenant.
+    pub log: String,
+    pub addresses: Vec<Address>,
+    pub keep: Settings,
+}
+
+/// Reads a ticket from a file that may have passed through an editor or a mail program.
+pub fn read_ticket(input: impl Read) -> Result<Ticket, Error> {
+    let text = protocol::text::read(input, TICKET_SIZE_MAX)
+        .map_err(|cause| Error::usage("cannot read the ticket").with_cause(&cause))?;
+    Ok(Ticket::parse(&text).map_err(DeliveryError::from)?)
+}
+
+/// Sends the recipients of the home to the server. Creates the home if there is none, and passes it to `on_new_home`.
+///
+/// After a failure or a kill, the same home can use the ticket again.
+pub fn run(
+    session: &Session,
+    ticket: &Ticket,
+    options: &Options,
+    on_new_home: &mut dyn FnMut(&init::Report) -> Result<(), Error>,
+) -> Result<Report, Error> {
+    options.rules.check()?;
+    if session.open_home_if_any()?.is_none() {
+        on_new_home(&init::run(session, &init::Options::default())?)?;
+    }
+    let home = session.open_home()?;
+    let (recipients, _lock) = (home.default_recipients()?, sync::lock(session, &home)?);
+    let mut subscription = Subscription::new(&home, ticket, &recipients)?;
+    options.apply_to(&mut subscription);
+    session.logged(|| {
+        session.log_entry.begin(&home, Action::SUBSCRIBE)?;
+        let client = Client::new(&home, &subscription, session.progress.stop.clone())?;
+        let keys = KeyOptions::with_identities(&options.identities);
+        let identities = || match session.has_key(&keys)? {
+            true => keys.load(Some(&home), &session.reporter).map(Some),
+            false => Ok(None),
+        };
+        let is_accepted = subscription::apply(&client, (&home, ticket, &recipients), identities)?;
+        if is_accepted {
+            check_log(&home, &subscription, &client)?;
+            subscription.is_pending = false;
+        }
+        subscription.save(home.path())?;
+        let fingerprint = subscription.fingerprint.to_string();
+        session
+            .log_entry
+            .add_subject(&subscription.digest(&home, &recipients));
+        session.log_entry.add_detail("log", &subscription.log);
+        session.log_entry.add_detail("fingerprint", &fingerprint);
+        session.log_entry.record_success()?;
+        Ok(Report {
+            pending: !is_accepted,
+            ..Report::of(&subscription)
+        })
+    })
+}
+
+/// Changes the addresses or the rules of a subscription. `name` can be left out if the home has only one.
+pub fn change(session: &Session, name: Option<&str>, options: &Options) -> Result<Report, Error> {
+    options.rules.check()?;
+    let home = session.open_home()?;
+    let _lock = sync::lock(session, &home)?;
+    let mut subscription = find(&home, name)?;
+    options.apply_to(&mut subscription);
+    subscription.save(home.path())?;
+    Ok(Report::of(&subscription))
+}
+
+/// Lets another node of the tenant, which has used a ticket, get deliveries.
+pub fn confirm(session: &Session, name: Option<&str>, other: Fingerprint) -> Result<Report, Error> {
+    let home = session.open_home()?;
+    let subscription = find(&home, name)?;
+    session.logged(|| {
+        session.log_entry.begin(&home, Action::CONFIG)?;
+        session
+            .log_entry
+            .add_detail("confirmed", &other.to_string());
+        let client = Client::new(&home, &subscription, session.progress.stop.clone())?;
+        client.tell(Ask::Confirm(other))?;
+        session.log_entry.record_success()?;
+        Ok(Report::of(&subscription))
+    })
+}
+
+/// Ends a subscription in this home. Its deliveries and the copy of the operator's log stay.
+pub fn cancel(session: &Session, name: Option<&str>) -> Result<Report, Error> {
+    let home = session.open_home()?;
+    let _lock = sync::lock(session, &home)?;
+    let subscription = find(&home, name)?;
+    session.logged(|| {
+        session.log_entry.begin(&home, Action::UNSUBSCRIBE)?;
+        session.log_entry.add_detail("log", &subscription.log);
+        subscription.remove(home.path())?;
+        session.log_entry.record_success()?;
+        Ok(Report::of(&subscription))
+    })
+}
+
+/// Returns the subscriptions with a name, a fingerprint or an origin, or all. Fails if there is none.
+pub(crate) fn matching(home: &Home, name: Option<&str>) -> Result<Vec<Subscription>, Error> {
+    let mut all = subscription::list(home.path())?;
+    all.retain(|one| name.is_none_or(|name| one.has_name(name)));
+    match (all.is_empty(), name) {
+        (false, _) => Ok(all),
+        (true, None) => Err(Error::failed("this home has no subscription").with_hint(
+            "`souverain subscribe - < ticket` subscribes with a ticket of the operator",
+        )),
+        (true, Some(name)) => Err(Error::failed(format!(
+            "this home has no subscription {}",
+            Printable(name)
+        ))
+        .with_hint("`souverain status` lists the subscriptions")),
+    }
+}
+
+pub(crate) fn find(home: &Home, name: Option<&str>) -> Result<Subscription, Error> {
+    match <[_; 1]>::try_from(matching(home, name)?) {
+        Ok([only]) => Ok(only),
+        Err(all) => {
+            let names = all
+                .iter()
+                .map(|one| format!("{} ({})", one.tenant, one.fingerprint));
+            Err(
+                Error::usage("this home has several subscriptions").with_hint(format!(
+                    "choose one by its name or fingerprint: {}",
+                    Vec::from_iter(names).join(", ")
+                )),
+            )
+        }
+    }
+}
+
+/// Fails unless the log with the key in the ticket has the subscription. So only the real server can accept it.
+fn check_log(home: &Home, subscription: &Subscription, client: &Client) -> Result<(), Error> {
+    follow::update(home.path(), subscription, client)?;
+    let subscribers = subscription.history(home.path())?.subscribers;
+    match (subscribers.iter()).any(|one| one.fingerprint == subscription.fingerprint) {
+        true => Ok(()),
+        false => Err(DeliveryError::Invalid("a log without the subscription").into()),
+    }
+}
+
+impl Options {
+    /// Returns true if the options change nothing in a subscription.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.address.is_empty() && self.rules.is_empty()
+    }
+
+    fn apply_to(&self, subscription: &mut Subscription) {
+        if !self.address.is_empty() {
+            subscription.addresses.clone_from(&self.address);
+        }
+        let rules = &self.rules;
+        let keep = [
+            ("keep-last", json!(rules.keep_last)),
+            ("keep-hourly", json!(rules.keep_hourly)),
+            ("keep-daily", json!(rules.keep_daily)),
+            ("keep-weekly", json!(rules.keep_weekly)),
+            ("keep-monthly", json!(rules.keep_monthly)),
+            ("keep-yearly", json!(rules.keep_yearly)),
+            ("keep-within", json!(rules.keep_within.map(|age| age.0))),
+            (
+                "keep-tag",
+                json!(rules.keep_tag.first().and(Some(&rules.keep_tag))),
+            ),
+        ];
+        if !rules.is_empty() {
+            let given = keep.into_iter().filter(|(_, value)| !value.is_null());
+            subscription.keep = given.map(|(key, value)| (key.to_owned(), value)).collect();
+        }
+    }
+}
+
+impl Report {
+    fn of(subscription: &Subscription) -> Self {
+        Self {
+            tenant: subscription.tenant.clone(),
+            fingerprint: subscription.fingerprint,
+            pending: subscription.is_pending,
+            log: subscription.log.clone(),
+            addresses: subscription.addresses.clone(),
+            keep: subscription.keep.clone(),
+        }
+    }
+}

@@ -1,0 +1,178 @@
+//! Gets the new deliveries and erasures of the subscriptions of a home, and confirms them.
+
+mod receive;
+
+use std::{
+    fs::File,
+    path::Path,
+    thread,
+    time::{Duration, Instant},
+};
+
+use cid::Cid;
+use delivery::{
+    client::Client,
+    follow,
+    subscription::{self, Subscription},
+};
+use jiff::Timestamp;
+use serde::Serialize;
+use snapshot::home::Home;
+
+use self::receive::Receiver;
+use crate::{Error, Session, forget, subscribe, text::as_text};
+
+/// Delays between the attempts of [`keep_up`] to reach a server.
+const RETRY_DELAY_MIN: Duration = Duration::from_millis(500);
+const RETRY_DELAY_MAX: Duration = Duration::from_secs(30);
+/// Interval at which [`keep_up`] records that the log is still complete.
+const RECORD_INTERVAL: Duration = Duration::from_secs(300);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+#[derive(Clone, Debug, Default, clap::Args)]
+#[non_exhaustive]
+pub struct Options {
+    /// Name or fingerprint of the subscription [default: all]
+    #[arg(value_name = "NAME")]
+    pub name: Option<String>,
+}
+
+#[derive(Clone, Copy)]
+#[non_exhaustive]
+pub enum Event<'a> {
+    /// A delivery is in the home, and the server has its receipt.
+    Received(&'a Received),
+    /// This number of erasures has arrived for a tenant.
+    Erasures {
+        tenant: &'a str,
+        count: usize,
+    },
+    /// The tenant has left the service. The file has the signed statement.
+    Left {
+        tenant: &'a str,
+        statement: &'a Path,
+    },
+    Forget(forget::Event<'a>),
+    /// The home has everything that the server offers a tenant. `deliveries` have just arrived.
+    Complete {
+        tenant: &'a str,
+        deliveries: usize,
+    },
+}
+
+#[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
+pub struct Received {
+    pub tenant: String,
+    pub plan: String,
+    #[serde(serialize_with = "as_text")]
+    pub cid: Cid,
+    /// Time in the operator's log.
+    pub delivered: Timestamp,
+    pub tables: Vec<delivery::Table>,
+    pub withheld: Vec<String>,
+    /// Number and size of the blocks that the home did not have.
+    pub blocks: u64,
+    pub bytes: u64,
+}
+
+type OnEvent<'a> = &'a mut dyn FnMut(Event<'_>) -> Result<(), Error>;
+
+/// Asks each server once. Goes on after one has failed, and returns the first error.
+pub fn run(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Result<(), Error> {
+    let (home, mut first) = (session.open_home()?, None);
+    for mut subscription in subscribe::matching(&home, options.name.as_deref())? {
+        session.stop_if_interrupted()?;
+        let client = Client::new(&home, &subscription, session.progress.stop.clone())?;
+        match once(session, &home, &mut subscription, &client, on_event) {
+            Err(error) if first.is_some() => session.warn("sync-failed", error)?,
+            done => first = first.or(done.err()),
+        }
+    }
+    first.map_or(Ok(()), Err)
+}
+
+/// Gets the deliveries of the log with this origin as they are made. Reports failures as warnings, and tries again.
+///
+/// Returns when the subscription ends or gets other addresses, and fails when the session is interrupted.
+pub fn keep_up(session: &Session, origin: &str, on_event: OnEvent<'_>) -> Result<(), Error> {
+    let home = session.open_home()?;
+    let mut subscription = subscribe::find(&home, Some(origin))?;
+    let client = Client::new(&home, &subscription, session.progress.stop.clone())?;
+    let (addresses, mut delay) = (subscription.addresses.clone(), RETRY_DELAY_MIN);
+    let mut last_error = None;
+    while subscription.reload(home.path())? && subscription.addresses == addresses {
+        let (began, done) = (
+            Instant::now(),
+            once(session, &home, &mut subscription, &client, on_event),
+        );
+        session.stop_if_interrupted()?;
+        let error = done.as_ref().err().map(ToString::to_string);
+        if let Some(new) = error.as_ref().filter(|_| error != last_error) {
+            session.warn("sync-failed", new)?;
+        }
+        delay = match error {
+            Some(_) => RETRY_DELAY_MAX.min(delay * 2),
+            None => RETRY_DELAY_MIN,
+        };
+        last_error = error;
+        // The pause also keeps a server that answers at once from getting a flood of requests.
+        pause(session, delay)?;
+        while last_error.is_none()
+            && began.elapsed() < RECORD_INTERVAL
+            && matches!(follow::wait(home.path(), &subscription, &client), Ok(false))
+            && subscription.reload(home.path())?
+        {
+            pause(session, RETRY_DELAY_MIN)?;
+        }
+    }
+    Ok(())
+}
+
+/// Waits until no other command changes the subscriptions of a home.
+pub(crate) fn lock(session: &Session, home: &Home) -> Result<File, Error> {
+    let path = subscription::lock_path(home.path())?;
+    session.lock(&path, "another command that gets deliveries")
+}
+
+/// Catches up with one subscription, and records the outcome for `status`.
+fn once(
+    session: &Session,
+    home: &Home,
+    subscription: &mut Subscription,
+    client: &Client,
+    on_event: OnEvent<'_>,
+) -> Result<(), Error> {
+    let _lock = lock(session, home)?;
+    if !subscription.reload(home.path())? {
+        return Ok(());
+    }
+    let before = subscription.clone();
+    let mut receiver = Receiver {
+        session,
+        home,
+        subscription,
+        client,
+        on_event,
+    };
+    let done = session.logged(|| receiver.catch_up());
+    if session.stop_if_interrupted().is_ok() {
+        subscription.error = done.as_ref().err().map(ToString::to_string);
+    }
+    let saved = match *subscription == before {
+        true => Ok(()),
+        false => subscription.save(home.path()),
+    };
+    let what = format!("cannot get the deliveries for {}", subscription.tenant);
+    done.and(saved.map_err(Error::from))
+        .map_err(|error| error.within(what))
+}
+
+fn pause(session: &Session, time: Duration) -> Result<(), Error> {
+    let began = Instant::now();
+    while began.elapsed() < time {
+        session.stop_if_interrupted()?;
+        thread::sleep(POLL_INTERVAL);
+    }
+    Ok(())
+}

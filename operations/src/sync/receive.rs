@@ -1,0 +1,235 @@
+//! Works through the new entries of the operator's log.
+//!
+//! Each step can be repeated, and the subscription moves past an entry only after its last one. So a kill loses nothing.
+
+use cid::Cid;
+use delivery::{
+    DeliveryError, History,
+    client::Client,
+    fetch, follow,
+    format::{
+        entries::Receipt,
+        wire::{Ask, Refusal},
+    },
+    history::Delivery,
+    periods::time,
+    subscription::{self, Subscription},
+};
+use protocol::log::entry::Action;
+use snapshot::{catalog, clock::now_ms, home::Home};
+use store::Store;
+
+use super::{Event, OnEvent, Received};
+use crate::{Error, Session, forget, input::KeyOptions, settings, text::Printable};
+
+pub(super) struct Receiver<'a, 'e> {
+    pub(super) session: &'a Session,
+    pub(super) home: &'a Home,
+    pub(super) subscription: &'a mut Subscription,
+    pub(super) client: &'a Client,
+    pub(super) on_event: OnEvent<'e>,
+}
+
+impl Receiver<'_, '_> {
+    pub(super) fn catch_up(&mut self) -> Result<(), Error> {
+        let (home, asked_ms) = (self.home.path(), now_ms());
+        let (log, since) = follow::update(home, self.subscription, self.client)?;
+        (self.subscription.is_pending, self.subscription.checked_ms) = (false, Some(asked_ms));
+        let (tenant, handled) = (&self.subscription.tenant.clone(), self.subscription.handled);
+        if handled == log.head().size {
+            let deliveries = 0;
+            return (self.on_event)(Event::Complete { tenant, deliveries });
+        }
+        let history = History::read(&log)?;
+        let is_new = |(seq, _): &(u64, Cid)| *seq >= handled;
+        self.warn_of_changes(&history)?;
+        // First, so that no restore of a new delivery lacks them.
+        if let Some((_, digest)) = history.erasures.filter(is_new) {
+            match fetch::erasures(self.client, self.home, &digest) {
+                // The log has just got an entry for a longer list.
+                Ok(0) | Err(DeliveryError::Refused(Refusal::Gone)) => {}
+                count => (self.on_event)(Event::Erasures {
+                    tenant,
+                    count: count?,
+                })?,
+            }
+        }
+        let deliveries = self.receive_all(&history, handled.max(since))?;
+        if let Some((_, digest)) = history.left.filter(is_new) {
+            let statement = &fetch::file(self.client, home, &digest)?;
+            (self.on_event)(Event::Left { tenant, statement })?;
+        }
+        self.subscription.handled = log.head().size;
+        if deliveries > 0 && !self.subscription.keep.is_empty() {
+            self.forget()?;
+        }
+        (self.on_event)(Event::Complete { tenant, deliveries })
+    }
+
+    /// Returns the number of deliveries that have arrived. One that the server cannot send does not hold up later ones.
+    fn receive_all(&mut self, history: &History, from: u64) -> Result<usize, Error> {
+        let (mut count, mut gone) = (0, 0);
+        for delivery in history.deliveries.iter().filter(|one| one.seq >= from) {
+            let is_newest = history
+                .deliveries
+                .last()
+                .is_some_and(|last| last.seq == delivery.seq);
+            let step = self.session.step("receiving");
+            let store = self.session.open_store_to_write("sync")?;
+            let fetched =
+                fetch::snapshot(self.client, &store, delivery.root, &self.session.progress)
+                    .and_then(|fetched| {
+                        let contents =
+                            fetch::contents(self.client, self.home.path(), &delivery.contents);
+                        Ok((fetched, contents?))
+                    });
+            drop(step);
+            match fetched {
+                Ok((fetched, contents)) if self.accept(store, history, delivery)? => {
+                    count += 1;
+                    (self.on_event)(Event::Received(&Received {
+                        tenant: self.subscription.tenant.clone(),
+                        plan: delivery.plan.clone(),
+                        cid: delivery.root,
+                        delivered: time(delivery.time_ms),
+                        tables: contents.tables,
+                        withheld: contents.withheld,
+                        blocks: fetched.blocks,
+                        bytes: fetched.bytes,
+                    }))?;
+                }
+                Ok(_) => {}
+                Err(DeliveryError::Refused(Refusal::Gone)) if !is_newest => gone += 1,
+                Err(
+                    error @ (DeliveryError::Refused(Refusal::Damaged) | DeliveryError::Invalid(_)),
+                ) if !is_newest => {
+                    let text = format!("the delivery {} is skipped: {error}", delivery.root);
+                    self.session.warn("delivery-skipped", text)?;
+                }
+                Err(error) => return Err(error.into()),
+            }
+            self.subscription.handled = delivery.seq + 1;
+            self.subscription.save(self.home.path())?;
+        }
+        if gone > 0 {
+            (self.session).note(format!(
+                "older deliveries that the server no longer has: {gone}"
+            ));
+        }
+        Ok(count)
+    }
+
+    /// Records a complete delivery, and sends its receipt. Returns false if the key of the home does not open it.
+    fn accept(
+        &mut self,
+        store: Store,
+        history: &History,
+        delivery: &Delivery,
+    ) -> Result<bool, Error> {
+        let (session, home, root) = (self.session, self.home, &delivery.root);
+        let is_readable = self.describe(&store, root)?;
+        let losses = subscription::losses(home.path(), history, delivery)?;
+        let series = format!("{}\0{}", self.subscription.origin(), delivery.plan);
+        let lacks_data = !is_readable || !losses.is_empty();
+        catalog::delivered::join_series(&store, root, (&series, self.tag()), lacks_data)?;
+        store.commit()?;
+        drop(store);
+        for loss in losses {
+            let text = format!("in the delivery {root}, {loss}");
+            session.warn("delivery-smaller", Printable(&text))?;
+        }
+        if !is_readable {
+            let text = format!(
+                "the key of this home does not open the delivery {root}, so it gets no receipt"
+            );
+            return session.warn("delivery-unreadable", text).map(|()| false);
+        }
+        let is_it = |subject: &[Cid]| subject.contains(&delivery.entry);
+        let logged = tlog::pick_newest(home, &Action::RECEIVE, |entry| {
+            is_it(&entry.subject).then_some(entry.time_ms)
+        })?;
+        if logged.is_none() {
+            session.log_entry.begin(home, Action::RECEIVE)?;
+            session.log_entry.add_subject(root);
+            session.log_entry.add_subject(&delivery.entry);
+            session.log_entry.record_success()?;
+        }
+        let (seq, time_ms) = (delivery.seq, logged.unwrap_or_else(now_ms));
+        let root = root.to_string();
+        let received = subscription::Received { seq, root, time_ms };
+        self.subscription
+            .received
+            .insert(delivery.plan.clone(), received);
+        let receipt = Receipt::sign(home.node_key(), &delivery.entry, time_ms);
+        self.client.tell(Ask::Receipt {
+            seq,
+            time: time_ms,
+            signature: receipt.signature.into(),
+        })?;
+        Ok(true)
+    }
+
+    /// Stages what the manifest says. Returns false if the home has a key that should open the snapshot, and does not.
+    fn describe(&self, store: &Store, root: &Cid) -> Result<bool, Error> {
+        let Ok(identities) = KeyOptions::default().load_without_prompt(Some(self.home)) else {
+            return Ok(true);
+        };
+        match snapshot::open::open(store, root, &identities, None) {
+            Ok(open) => Ok(catalog::describe_imported(store, root, &open.manifest).map(|()| true)?),
+            Err(_) => {
+                let recipients = self.home.default_recipients()?;
+                Ok(!recipients.includes_any_of(&identities).unwrap_or(false))
+            }
+        }
+    }
+
+    /// Warns of new subscribers, and of promises that became weaker.
+    fn warn_of_changes(&self, history: &History) -> Result<(), Error> {
+        let Subscription {
+            tenant, handled, ..
+        } = &*self.subscription;
+        let own = self.home.peer_id().to_string();
+        for other in
+            (history.subscribers.iter()).filter(|one| one.seq >= *handled && one.node != own)
+        {
+            let fingerprint = other.fingerprint;
+            let text = format!(
+                "another node has subscribed to {tenant}, with the fingerprint {fingerprint}"
+            );
+            self.session.caution("other-subscriber", text)?;
+        }
+        for (at, new) in history.promises.iter().enumerate() {
+            let old = history.promises[..at]
+                .iter()
+                .rfind(|old| old.plan == new.plan);
+            let old = old
+                .and_then(|old| old.promise)
+                .filter(|_| *handled > 0 && new.seq >= *handled);
+            let change = match (old, new.promise) {
+                (Some(_), None) => "has ended".to_owned(),
+                (Some(old), Some(new)) if new.max_age_s > old.max_age_s => {
+                    format!("now allows an age of {} hours", new.max_age_s / 3600)
+                }
+                _ => continue,
+            };
+            let text = format!("the promise of the plan {} {change}", Printable(&new.plan));
+            self.session.caution("promise-changed", text)?;
+        }
+        Ok(())
+    }
+
+    fn forget(&mut self) -> Result<(), Error> {
+        let mut options: forget::Options = settings::read(&self.subscription.keep)?;
+        (options.tag, options.prune) = (Some(self.tag()), true);
+        let on_event = &mut |event: forget::Event<'_>| (self.on_event)(Event::Forget(event));
+        forget::run(self.session, &options, on_event)
+    }
+
+    /// Returns the tag that the deliveries get in this home, so that the rules of the subscription touch nothing else.
+    fn tag(&self) -> String {
+        format!(
+            "delivery-{:.55}",
+            self.subscription.tenant.replace('.', "-")
+        )
+    }
+}
