@@ -1,0 +1,129 @@
+//! The server's part of deliveries: ids, tickets, subscribers, promises, buckets and leaving.
+//!
+//! The state of each tenant is in its home, and the crate `delivery` changes it. `token` is `None` on the command line.
+
+pub(crate) mod bucket;
+pub(crate) mod leaving;
+pub(crate) mod node;
+mod status;
+pub(crate) mod tickets;
+pub(crate) mod watch;
+
+use std::time::Duration;
+
+pub use delivery::Fingerprint;
+use delivery::{Account, DeliveryError, account::Revoked, homes};
+use snapshot::home::Home;
+
+pub use self::status::{LeavingStatus, SubscriberState, SubscriberStatus};
+use crate::{
+    Service,
+    error::{Refusal, Result},
+    tenants::{OWN_TENANT, Tenant, lock_file},
+    time::seconds_in,
+};
+
+/// Ties a tenant to its rows.
+pub(crate) fn set_id(
+    service: &Service,
+    token: Option<&str>,
+    tenant: &Tenant,
+    id: &str,
+) -> Result<()> {
+    let _lock = lock_file(&service.path("tenants.lock"))?;
+    require_free_id(service, &tenant.name, id)?;
+    with_account(service, token, tenant, |account| account.set_id(id))
+}
+
+/// Fails if another tenant has an id. The caller holds `tenants.lock`.
+pub(crate) fn require_free_id(service: &Service, name: &str, id: &str) -> Result<()> {
+    let has_it = |other: &Tenant| {
+        (other.account.id.as_deref()).is_some_and(|taken| homes::is_same_id(taken, id))
+    };
+    let mut others = service.tenants.matching(None, |other| other != name)?;
+    match others.find(|other| has_it(other)) {
+        Some(other) => Err(Refusal::Conflict.with(
+            format!("the id belongs to the tenant {}", other.name),
+            "check the id: each tenant gets all rows that have its id",
+        )),
+        None => Ok(()),
+    }
+}
+
+/// Lets the node that waits with this fingerprint have deliveries.
+pub fn confirm(
+    service: &Service,
+    token: Option<&str>,
+    tenant: &Tenant,
+    fingerprint: Fingerprint,
+) -> Result<SubscriberStatus> {
+    with_account(service, token, tenant, |account| {
+        Ok(SubscriberStatus::from(&account.confirm(fingerprint)?))
+    })
+}
+
+/// Ends a subscription or a request, and withdraws the keys that only this subscriber brought.
+pub fn remove_subscriber(
+    service: &Service,
+    token: Option<&str>,
+    tenant: &Tenant,
+    fingerprint: Fingerprint,
+) -> Result<()> {
+    with_account(service, token, tenant, |account| {
+        account.remove_subscriber(fingerprint)
+    })
+}
+
+/// Revokes the open tickets of a tenant, and refuses the requests that wait for a confirmation.
+pub fn revoke_tickets(service: &Service, token: Option<&str>, tenant: &Tenant) -> Result<Revoked> {
+    with_account(service, token, tenant, |account| account.revoke_tickets())
+}
+
+pub(crate) fn with_account<T>(
+    service: &Service,
+    token: Option<&str>,
+    tenant: &Tenant,
+    work: impl FnOnce(Account<'_>) -> Result<T, DeliveryError>,
+) -> Result<T> {
+    if tenant.name == OWN_TENANT {
+        return Err(Refusal::Conflict.with(
+            "the home of the server gets no deliveries",
+            "`souverain tenant invite NAME --id VALUE` adds a tenant that does",
+        ));
+    }
+    let home = Home::open(&tenant.home)?;
+    Ok(work(Account::new(&home, service.session()).by(token))?)
+}
+
+/// Parses a time such as `7d`. `what` names it in the error.
+fn duration(text: &str, what: &str) -> Result<Duration> {
+    let seconds = seconds_in(text).map(i64::unsigned_abs);
+    seconds.map(Duration::from_secs).ok_or_else(|| {
+        Refusal::Invalid.with(
+            format!("the {what} is invalid"),
+            "write a time such as 12h, 7d or 3mo",
+        )
+    })
+}
+
+impl Tenant {
+    pub(crate) fn require_id(&self) -> Result<()> {
+        match self.account.id {
+            Some(_) => Ok(()),
+            None => Err(self.unreadable().unwrap_or_else(|| {
+                Refusal::Conflict.with(
+                    "the tenant has no id, so it gets no deliveries",
+                    format!(
+                        "the operator can tie it to its rows with `souverain tenant set {} --id VALUE`",
+                        self.name
+                    ),
+                )
+            })),
+        }
+    }
+
+    fn unreadable(&self) -> Option<crate::ServeError> {
+        let problem = self.problem.clone()?;
+        Some(crate::ServeError::Refused(Refusal::Conflict, problem))
+    }
+}

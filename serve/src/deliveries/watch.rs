@@ -1,0 +1,173 @@
+//! Work of the monitor for deliveries: it states promises, finds incidents, and ends departures.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    thread,
+    time::Duration,
+};
+
+use delivery::{Promise, account::Departure, subscription};
+
+use super::{bucket, leaving, with_account};
+use crate::{
+    Failure, Refusal, ServeError, Service, Time,
+    alerts::{Finding, Kind},
+    error::Result,
+    plans,
+    tenants::{OWN_TENANT, Stamp, Tenant, stamps},
+};
+
+/// Interval for checking a home with subscriptions. The server has at most one.
+const SUBSCRIBER_INTERVAL: Duration = Duration::from_secs(15);
+
+/// Promises of the plans in the home of the server, at one time.
+#[derive(Default)]
+pub(crate) struct Promises {
+    /// State of the file of the plans.
+    pub(crate) stamps: Vec<Stamp>,
+    current: BTreeMap<String, Promise>,
+    /// Plans that have stopped delivering while this server ran. Other promises can be those of another home's plans.
+    ended: BTreeSet<String>,
+}
+
+impl Promises {
+    /// Reads the plans again if they have changed.
+    pub(crate) fn refresh(&mut self, service: &Service) {
+        let stamps = stamps(&service.tenants.own_home, &[plans::FILE]);
+        if stamps == self.stamps {
+            return;
+        }
+        self.stamps = stamps;
+        // An invalid file ends no promise. Its runs fail, which has its incident.
+        if let Ok(current) = promises(service) {
+            let earlier = std::mem::replace(&mut self.current, current);
+            self.ended.extend(earlier.into_keys());
+            self.ended.retain(|plan| !self.current.contains_key(plan));
+        }
+    }
+
+    /// Writes the promises into the log of a tenant. Unless `are_new`, adds only missing ones: a run may have stated newer ones.
+    pub(crate) fn state(&self, service: &Service, tenant: &Tenant, are_new: bool) -> Result<()> {
+        let stated = &tenant.account.promises;
+        let is_served = tenant.account.id.is_some()
+            && tenant.has_key
+            && !tenant.settings.suspended
+            && tenant.account.leaving.is_none();
+        let changed = Vec::from_iter(self.current.iter().filter(|(plan, new)| {
+            is_served
+                && stated
+                    .get(*plan)
+                    .is_none_or(|(old, _)| are_new && old != *new)
+        }));
+        let ended = self.ended.iter();
+        let ended = Vec::from_iter(ended.filter(|plan| are_new && stated.contains_key(*plan)));
+        if changed.is_empty() && ended.is_empty() {
+            return Ok(());
+        }
+        with_account(service, None, tenant, |account| {
+            ended
+                .iter()
+                .try_for_each(|plan| account.end_promise(plan))?;
+            (changed.iter()).try_for_each(|(plan, promise)| account.promise(plan, **promise))
+        })
+    }
+}
+
+/// Returns the promise of each plan of the server that delivers to its tenants.
+pub(super) fn promises(service: &Service) -> Result<BTreeMap<String, Promise>> {
+    let Some(directory) = service.tenants_directory() else {
+        return Ok(BTreeMap::new());
+    };
+    let plans = operations::plan::read(&service.tenants.own_home);
+    let plans = plans.map_err(|error| ServeError::Refused(Refusal::Conflict, error.into()))?;
+    let promise = |plan: operations::plan::Plan| {
+        let mut named = plan.export.tenant.tenants.iter();
+        let is_here = named.all(|path| path.canonicalize().is_ok_and(|path| path == directory));
+        Some((plan.name.clone(), is_here.then(|| plan.promise())??))
+    };
+    Ok(plans.into_iter().filter_map(promise).collect())
+}
+
+/// Returns the time after which a home needs another check, although none of its files has changed.
+pub(crate) fn interval(tenant: &Tenant) -> Option<Duration> {
+    let promises = tenant.account.promises.values();
+    let halves = promises.map(|(promise, _)| Duration::from_secs(promise.max_age_s / 2));
+    halves
+        .chain(tenant.has_subscriptions.then_some(SUBSCRIBER_INTERVAL))
+        .min()
+}
+
+/// Returns the finding for a ticket that a second node has tried.
+pub(crate) fn reused_ticket(tenant: &Tenant) -> Option<Finding> {
+    let (time, name) = (Time::from_ms(tenant.account.misuse?), &tenant.name);
+    let tickets = tenant.account.tickets.iter();
+    let first = tickets.rev().find(|ticket| !ticket.refused.is_empty());
+    let first = first.and_then(|ticket| ticket.used_by);
+    let first = first.map_or("FINGERPRINT".to_owned(), |by| by.to_string());
+    Some(Finding {
+        kind: Kind::TicketReused,
+        subject: None,
+        failure: Failure::new(
+            format!("a ticket that {first} had used was tried again at {time}, and refused"),
+            format!(
+                "ask the tenant for its fingerprint; if it is {first}, `souverain tenant revoke {name}` ends this incident; \
+                 otherwise the ticket was stolen, and `souverain tenant revoke {name} {first}` removes the thief"
+            ),
+        ),
+    })
+}
+
+/// Returns a finding for each promise that has passed: one to a hosted tenant, or one to a subscription of the own home.
+pub(crate) fn missed_deliveries(service: &Service, tenant: &Tenant) -> Result<Vec<Finding>> {
+    let finding = |subject, failure| Finding {
+        kind: Kind::DeliveryMissed,
+        subject,
+        failure,
+    };
+    if tenant.name == OWN_TENANT {
+        let failure = match subscription::problem(&tenant.home) {
+            Ok(problem) => problem.map(|problem| Failure::new(problem.what, problem.hint)),
+            Err(error) => Some(ServeError::from(error).failure()),
+        };
+        return Ok(Vec::from_iter(
+            failure.map(|failure| finding(None, failure)),
+        ));
+    }
+    if tenant.account.promises.is_empty() || tenant.settings.suspended {
+        return Ok(Vec::new());
+    }
+    // The cause can concern other tenants, so only the job of the operator has it.
+    let missed = |plan: String| {
+        let hint =
+            format!("the operator can read the last job of the plan {plan}, and run it again");
+        let error = "the newest delivery is older than the operator has promised";
+        finding(Some(plan), Failure::new(error, hint))
+    };
+    let overdue = with_account(service, None, tenant, |account| account.overdue())?;
+    Ok(overdue.into_iter().map(missed).collect())
+}
+
+/// Signs the statement for a tenant that leaves, once its last deliveries are confirmed.
+pub(crate) fn end_departure(service: &Service, tenant: &Arc<Tenant>) -> Result<()> {
+    let is_leaving = tenant.account.leaving.is_some() && tenant.account.left().is_none();
+    if is_leaving && let Departure::Left(_) = leaving::finish(service, None, tenant, false)? {
+        send_statement(service, tenant.clone());
+    }
+    Ok(())
+}
+
+/// Writes the statement of a departure to the bucket of the tenant. A slow bucket delays nobody.
+pub(crate) fn send_statement(service: &Service, tenant: Arc<Tenant>) {
+    let session = service.session();
+    thread::spawn(move || {
+        if let Err(error) = bucket::send_log(session, &tenant) {
+            let error = error.failure().error;
+            tracing::error!(
+                tenant = tenant.name,
+                error,
+                "cannot send the statement to the bucket"
+            );
+        }
+    });
+}
