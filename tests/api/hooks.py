@@ -9,7 +9,10 @@ FOLDER, PORT = os.environ["FOLDER"], os.environ["TRAP_PORT"]
 URL = f"http://127.0.0.1:{PORT}"
 # Members that name a place, each with a place that the test made.
 PLACES = {
+    "addresses": URL,
     "backend": f"kubo={URL}",
+    "bucket": "s3://made-up",
+    "endpoint": URL,
     "exclude_from": FOLDER,
     "files": FOLDER,
     "files_from": FOLDER,
