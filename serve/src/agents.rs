@@ -1,4 +1,4 @@
-//! Keeps an agent running for each tenant with a plan that asks for one.
+//! Keeps an agent running for each tenant with a plan that asks for one, and for a home with subscriptions.
 
 use std::{fs, sync::Arc, time::Duration};
 
@@ -66,7 +66,8 @@ pub(crate) fn outcome(service: &Service, tenant: &Tenant) -> Option<Result<(), F
 }
 
 pub(crate) fn is_wanted(tenant: &Tenant) -> bool {
-    !tenant.settings.suspended && tenant.plans.values().any(|plan| plan.settings.agent)
+    let is_planned = tenant.plans.values().any(|plan| plan.settings.agent);
+    !tenant.settings.suspended && (is_planned || tenant.has_subscriptions)
 }
 
 fn start(service: &Service, tenant: &Tenant) -> Result<()> {

@@ -24,6 +24,12 @@ pub(crate) struct Config {
     pub(crate) tenants: Option<PathBuf>,
     /// Names under which clients reach the server, beside `localhost` and IP addresses.
     pub(crate) hosts: Vec<String>,
+    /// Multiaddrs at which the nodes of tenants fetch their deliveries.
+    pub(crate) p2p: Vec<String>,
+    /// Multiaddrs and URLs for tickets, instead of the addresses at which the server listens.
+    pub(crate) announce: Vec<String>,
+    /// URLs of the S3 servers at which a tenant may name a bucket, letter by letter.
+    pub(crate) bucket_endpoints: Vec<String>,
     pub(crate) tls_cert: Option<PathBuf>,
     pub(crate) tls_key: Option<PathBuf>,
     /// Maximum number of running jobs.
@@ -40,6 +46,9 @@ impl Default for Config {
             listen: "127.0.0.1:8480".to_owned(),
             tenants: None,
             hosts: Vec::new(),
+            p2p: Vec::new(),
+            announce: Vec::new(),
+            bucket_endpoints: Vec::new(),
             tls_cert: None,
             tls_key: None,
             jobs: NonZeroUsize::new(4).expect("it is not zero"),

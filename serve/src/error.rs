@@ -32,6 +32,8 @@ pub enum ServeError {
     Copies(#[from] holders::copies::CopyError),
     #[error(transparent)]
     Audit(#[from] audit::AuditError),
+    #[error(transparent)]
+    Delivery(#[from] delivery::DeliveryError),
     #[error("cannot use the database of the server")]
     Database(#[from] rusqlite::Error),
     #[error("cannot use {}", path.display())]

@@ -22,6 +22,7 @@ impl Explain for ServeError {
             Self::Catalog(error) => error.advice(),
             Self::Copies(cause) => cause.advice(),
             Self::Audit(error) => error.advice(),
+            Self::Delivery(error) => error.advice(),
             Self::Database(_) => failed(
                 "check the free space and the permissions of `serve/state.sqlite` in the home",
             ),

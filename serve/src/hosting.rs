@@ -5,6 +5,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use delivery::Account;
 use operations::plan::{self, Schedule};
 use protocol::log::entry::Action;
 use rustix::fs::{FlockOperation, flock};
@@ -19,6 +20,7 @@ use crate::{
     ServeError, Service, Time,
     config::{FILE_SIZE_MAX, read_text},
     database::Tables,
+    deliveries::{self, leaving},
     error::{Refusal, Result, at, not_found},
     jobs::{Job, UNFINISHED},
     plans::{self, Plan, PlanSettings},
@@ -36,12 +38,36 @@ use crate::{
 /// Maximum number of plans of a tenant. This also limits the labels of metrics.
 pub(crate) const PLANS_MAX: usize = 100;
 
-/// Creates the home of a tenant. Without recipients, the home gets an identity. `token` is `None` on the command line.
+/// Keys of a new tenant.
+#[derive(Clone, Debug)]
+pub enum Keys {
+    /// Recipients, or files with recipients.
+    Recipients(Vec<String>),
+    /// An identity in the home, with which the operator can decrypt everything.
+    Identity,
+    /// None, until the tenant subscribes.
+    Later,
+}
+
+impl Keys {
+    fn create_home(self, path: &Path) -> Result<Home> {
+        let mut options = InitOptions::default();
+        match self {
+            Self::Later => return Ok(Home::init_without_keys(path)?),
+            Self::Recipients(recipients) => options.recipients_only = recipients,
+            Self::Identity => {}
+        }
+        Ok(Home::init(path, &options)?)
+    }
+}
+
+/// Creates the home of a tenant. `token` is `None` on the command line.
 pub(crate) fn add_tenant(
     service: &Service,
     token: Option<&str>,
     name: &str,
-    recipients: Vec<String>,
+    id: Option<&str>,
+    keys: Keys,
     settings: TenantSettings,
 ) -> Result<()> {
     let directory = directory(service)?;
@@ -57,24 +83,24 @@ pub(crate) fn add_tenant(
             "choose another name",
         ));
     }
+    id.map_or(Ok(()), |id| deliveries::require_free_id(service, name, id))?;
     // The server must never see half a home.
     let staging = tempfile::Builder::new()
         .prefix(".new-")
         .tempdir_in(directory)
         .map_err(at(directory))?;
-    let home = Home::init(
-        &staging.path().join(name),
-        &InitOptions {
-            recipients_only: recipients,
-            post_quantum: false,
-        },
-    )?;
+    let home = keys.create_home(&staging.path().join(name))?;
     stores::create(name, home.path().to_owned())?;
     service.record(
         home.path(),
         &[event(Action::CONFIG, token, "settings", &settings)],
     )?;
     settings.write(home.path())?;
+    if let Some(id) = id {
+        Account::new(&home, service.session())
+            .by(token)
+            .set_id(id)?;
+    }
     service.record(
         &service.tenants.own_home,
         &[event(Action::TENANT_ADD, token, "tenant", &name)],
@@ -90,7 +116,7 @@ pub(crate) fn add_tenant(
     let last = service.last_start()?;
     match last.tenants {
         Some(_) => Ok(()),
-        None => service.remember_start(last.url),
+        None => service.remember_start(last.url, last.addresses),
     }
 }
 
@@ -119,6 +145,7 @@ pub fn path_after_removal(service: &Service, tenant: &Tenant) -> Result<PathBuf>
             "remove its plans instead",
         ));
     }
+    leaving::require_no_retrieval_period(tenant)?;
     let path = |second| format!("{REMOVED}/{}-{second}", tenant.name);
     let directory = directory(service)?;
     Ok((Time::now().0..)

@@ -2,7 +2,7 @@
 //!
 //! Homes stay the only source of truth for plans, snapshots and logs. Everything else is in one SQLite database, so that a
 //! killed server loses nothing. Modules depend only on those to their left: `options`, `plans`, `tenants`, `service`, `tokens`, `snapshots`,
-//! `jobs`, `tasks`, `alerts`, `http`, `api`, `server`, `admin`.
+//! `jobs`, `tasks`, `alerts`, `deliveries`, `http`, `api`, `server`, `admin`.
 
 pub mod admin;
 mod agents;
@@ -11,6 +11,7 @@ mod api;
 mod config;
 mod copies;
 mod database;
+pub mod deliveries;
 mod error;
 mod hints;
 pub mod hosting;

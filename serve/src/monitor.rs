@@ -13,6 +13,7 @@ use crate::{
     alerts::{self, Finding, Incident, Kind},
     copies,
     database::Tables,
+    deliveries::watch::{self, Promises},
     error::Result,
     jobs::{Job, Reason},
     logs,
@@ -24,6 +25,8 @@ use crate::{
 };
 
 const SCAN_INTERVAL: Duration = Duration::from_secs(3);
+/// Time that each tenant adds to the interval once there are many, so that an idle server stays idle.
+const SCAN_INTERVAL_PER_TENANT: Duration = Duration::from_millis(10);
 /// Interval for checking what changes with time alone, in each home and in the server.
 const TENANT_INTERVAL: Duration = Duration::from_secs(300);
 const SERVER_INTERVAL: Duration = Duration::from_secs(60);
@@ -35,6 +38,8 @@ const EXPIRY_NOTICE: i64 = 7 * DAY;
 /// State of the files of a home at its last check.
 struct Checked {
     stamps: Vec<Stamp>,
+    /// State of the plans of the server, whose promises the home has.
+    promises: Vec<Stamp>,
     agent: Option<Result<(), Failure>>,
     time: Instant,
 }
@@ -42,9 +47,10 @@ struct Checked {
 /// Watches until the sender of `stop` is dropped. Then stops the agents.
 pub(crate) fn run(service: &Service, stop: &Receiver<()>) {
     let (mut checked, mut next_server_check) = (HashMap::new(), Instant::now());
-    let mut was_low = false;
+    let (mut was_low, mut promises) = (false, Promises::default());
     loop {
-        let deadline = Instant::now() + SCAN_INTERVAL;
+        let interval = SCAN_INTERVAL_PER_TENANT * checked.len().try_into().unwrap_or(u32::MAX);
+        let deadline = Instant::now() + SCAN_INTERVAL.max(interval);
         if let Some(tenants) = service.report("list the tenants", service.tenants.all()) {
             agents::supervise(service, &tenants);
             let is_low =
@@ -62,7 +68,8 @@ pub(crate) fn run(service: &Service, stop: &Receiver<()>) {
                 }
                 service.report("reserve disk space", service.database.reserve_space());
             }
-            scan(service, tenants, &mut checked, deadline);
+            promises.refresh(service);
+            scan(service, &promises, tenants, &mut checked, deadline);
         }
         if stop.recv_deadline(deadline) == Err(RecvTimeoutError::Disconnected) {
             return agents::supervise(service, &[]);
@@ -73,6 +80,7 @@ pub(crate) fn run(service: &Service, stop: &Receiver<()>) {
 /// Checks changed homes until the deadline, beginning with the one that has waited longest.
 fn scan(
     service: &Service,
+    promises: &Promises,
     mut tenants: Vec<Arc<Tenant>>,
     checked: &mut HashMap<String, Checked>,
     deadline: Instant,
@@ -87,25 +95,47 @@ fn scan(
         .concat();
         let now = Checked {
             stamps,
+            promises: promises.stamps.clone(),
             agent: agents::outcome(service, tenant),
             time: Instant::now(),
         };
+        let interval =
+            watch::interval(tenant).map_or(TENANT_INTERVAL, |own| own.min(TENANT_INTERVAL));
+        let last = checked.get(&tenant.name);
+        let are_new = last.is_none_or(|last| last.promises != now.promises);
         let is_unchanged = |last: &Checked| {
-            last.stamps == now.stamps
-                && last.agent == now.agent
-                && last.time.elapsed() < TENANT_INTERVAL
+            last.stamps == now.stamps && last.agent == now.agent && last.time.elapsed() < interval
         };
-        if !checked.get(&tenant.name).is_some_and(is_unchanged)
-            && service
-                .report(
-                    "check a home",
-                    check_home(service, tenant, now.agent.clone()),
-                )
-                .is_some()
-        {
+        if !are_new && last.is_some_and(is_unchanged) {
+            continue;
+        }
+        // If one of these fails, the log has its incident, and the next check or run repeats the step.
+        service.report("state a promise", promises.state(service, tenant, are_new));
+        service.report("end a departure", watch::end_departure(service, tenant));
+        let result = check_home(service, tenant, now.agent.clone())
+            .and_then(|()| check_deliveries(service, tenant));
+        if service.report("check a home", result).is_some() {
             checked.insert(tenant.name.clone(), now);
         }
     }
+}
+
+fn check_deliveries(service: &Service, tenant: &Tenant) -> Result<()> {
+    let missed = service.report(
+        "check the promises",
+        watch::missed_deliveries(service, tenant),
+    );
+    let reused = Vec::from_iter(watch::reused_ticket(tenant));
+    service.database.write(|tables| {
+        // Without its state, nothing is known of a tenant.
+        if tenant.problem.is_some() || service.tenants.find(&tenant.name).is_err() {
+            return Ok(());
+        }
+        let update =
+            |kind, findings| alerts::update(service, tables, Some(&tenant.name), &[kind], findings);
+        update(Kind::TicketReused, reused)?;
+        missed.map_or(Ok(()), |missed| update(Kind::DeliveryMissed, missed))
+    })
 }
 
 fn check_home(

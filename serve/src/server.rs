@@ -22,6 +22,7 @@ use crate::{
     alerts::{outbox, transport},
     api,
     config::{Config, read_text},
+    deliveries::node::{self, Node},
     error::{Refusal, Result, at},
     http::{guard::Guard, listener},
     jobs::{self, JobRequest, confine},
@@ -41,6 +42,7 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 pub struct Server {
     pub service: Arc<Service>,
     pub url: String,
+    node: Node,
     runtime: Runtime,
 }
 
@@ -72,7 +74,8 @@ impl Server {
             )
         })?;
         let url = url(&service.config, socket.local_addr()?);
-        service.remember_start(Some(url.clone()))?;
+        let node = runtime.block_on(Node::start(&service))?;
+        service.remember_start(Some(url.clone()), node.announced(&service.config, &url))?;
         service.report(
             "mark the directory of the tenants",
             service.tenants.mark_directory(),
@@ -92,26 +95,21 @@ impl Server {
             let (service, name) = (service.clone(), name.clone());
             thread::spawn(move || outbox::run(&service, &name));
         }
-        runtime.spawn(listener::serve(
-            socket,
-            tls,
-            Arc::new(Guard::new(service.clone(), api::router())),
-        ));
-        if service.config.tls_cert.is_none() && !address.ip().is_loopback() {
-            tracing::warn!(
-                "tokens travel in clear text to {address}: use TLS, or a proxy with TLS"
-            );
-        }
-        if !confine::is_supported() {
-            tracing::warn!(
-                "the kernel has no Landlock: a tenant that can create symbolic links in its roots could export other SQLite databases"
-            );
-        }
+        let guard = Guard::new(service.clone(), api::router(), node.server.clone());
+        runtime.spawn(listener::serve(socket, tls, Arc::new(guard)));
+        warn_of_risks(&service.config, address);
         Ok(Self {
             service,
             url,
+            node,
             runtime,
         })
+    }
+
+    /// Returns the multiaddrs at which the nodes of tenants reach the server.
+    #[must_use]
+    pub fn addresses(&self) -> &[String] {
+        &self.node.addresses
     }
 
     /// Runs until `stop` becomes readable. Running jobs continue, and the next server takes them over.
@@ -130,6 +128,7 @@ impl Server {
 pub(crate) fn check(service: &Service) -> Result<Vec<(String, Failure)>> {
     check_config(&service.config)?;
     listener::tls(&service.config)?;
+    node::check(service)?;
     for (name, channel) in &service.config.alerts {
         if channel
             .tenant
@@ -182,6 +181,17 @@ fn check_config(config: &Config) -> Result<SocketAddr> {
         .parse::<HttpAddress>()
         .map_err(|error| Refusal::Invalid.with(error, "correct `listen`"))?
         .0)
+}
+
+fn warn_of_risks(config: &Config, address: SocketAddr) {
+    if config.tls_cert.is_none() && !address.ip().is_loopback() {
+        tracing::warn!("tokens travel in clear text to {address}: use TLS, or a proxy with TLS");
+    }
+    if !confine::is_supported() {
+        tracing::warn!(
+            "the kernel has no Landlock: a tenant that can create symbolic links in its roots could export other SQLite databases"
+        );
+    }
 }
 
 /// Keeps other servers away from the home and the tenants, because each would run the schedules.

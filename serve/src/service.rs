@@ -37,7 +37,6 @@ pub struct Service {
     pub tenants: Tenants,
     /// Path of this program, which runs the jobs.
     pub(crate) program: PathBuf,
-    /// Id of this process in the log.
     session: Uuid,
     pub(crate) database: Database,
     /// Tells the runner that a job may be ready to start.
@@ -49,6 +48,9 @@ pub struct Service {
 pub(crate) struct LastStart {
     pub(crate) url: Option<String>,
     pub(crate) tenants: Option<PathBuf>,
+    /// Multiaddrs and URLs for tickets.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) addresses: Vec<String>,
 }
 
 impl LastStart {
@@ -100,14 +102,20 @@ impl Service {
         self.tenants.directory.as_deref()
     }
 
+    /// Returns the id of this process in the log.
+    pub(crate) fn session(&self) -> [u8; 16] {
+        self.session.into_bytes()
+    }
+
     pub(crate) fn last_start(&self) -> Result<LastStart> {
         LastStart::read(&self.tenants.own_home)
     }
 
-    pub(crate) fn remember_start(&self, url: Option<String>) -> Result<()> {
+    pub(crate) fn remember_start(&self, url: Option<String>, addresses: Vec<String>) -> Result<()> {
         let text = toml_edit::ser::to_string(&LastStart {
             url,
             tenants: self.tenants.directory.clone(),
+            addresses,
         })
         .map_err(std::io::Error::other)?;
         let path = self.tenants.own_home.join(LastStart::FILE);
@@ -148,6 +156,9 @@ impl Service {
                 .env_clear()
                 .envs(inherited)
                 .env("HOME", &tenant.home);
+        } else if let Some(directory) = self.tenants_directory() {
+            // For plans that deliver. It takes the place of a relative path in the environment of the server.
+            command.env("SOUVERAIN_TENANTS", directory);
         }
         command
             .arg("--home")
@@ -172,7 +183,7 @@ impl Service {
         let home = Home::open(home)?;
         let has_followers = tlog::confirm_log(&home)?;
         tlog::check_disk_space(&home)?;
-        OwnLog::new(&home, self.session.into_bytes()).record(now_ms(), events)?;
+        OwnLog::new(&home, self.session()).record(now_ms(), events)?;
         if has_followers && !events.is_empty() {
             self.report(
                 "submit new log entries",

@@ -27,6 +27,12 @@ impl Time {
         Self(clock::now().as_second())
     }
 
+    /// Converts milliseconds since 1970.
+    #[must_use]
+    pub fn from_ms(time_ms: u64) -> Self {
+        Self((time_ms / 1000).cast_signed())
+    }
+
     pub(crate) fn timestamp(self) -> Timestamp {
         Timestamp::from_second(self.0.clamp(0, Timestamp::MAX.as_second()))
             .expect("it is in the range")

@@ -1,5 +1,6 @@
 //! Use cases of the operator, which work with or without a running server.
 
+pub mod deliveries;
 pub mod hosted;
 pub mod install;
 mod options;

@@ -52,6 +52,33 @@ pub struct ServerOptions {
         value_delimiter = ','
     )]
     pub host: Vec<String>,
+    /// Serve the deliveries of all tenants at this address, such as /ip4/0.0.0.0/tcp/4001; can be repeated
+    #[arg(
+        long,
+        value_name = "MULTIADDR",
+        env = "SOUVERAIN_P2P",
+        hide_env_values = true,
+        value_delimiter = ','
+    )]
+    pub p2p: Vec<String>,
+    /// Put this address into tickets; can be repeated [default: the addresses at which the server listens]
+    #[arg(
+        long,
+        value_name = "MULTIADDR|URL",
+        env = "SOUVERAIN_ANNOUNCE",
+        hide_env_values = true,
+        value_delimiter = ','
+    )]
+    pub announce: Vec<String>,
+    /// Let tenants name their own buckets at this S3 server; can be repeated
+    #[arg(
+        long,
+        value_name = "URL",
+        env = "SOUVERAIN_BUCKET_ENDPOINTS",
+        hide_env_values = true,
+        value_delimiter = ','
+    )]
+    pub bucket_endpoint: Vec<String>,
     /// Use TLS with the certificates in this PEM file
     #[arg(
         long,
@@ -112,9 +139,16 @@ impl ServerOptions {
     pub fn open(&self, session: &Session) -> Result<Service, Error> {
         let mut config = self.location.config(session)?;
         config.listen = self.listen.clone().unwrap_or(config.listen);
-        config.hosts = Some(self.host.clone())
-            .filter(|hosts| !hosts.is_empty())
-            .unwrap_or(config.hosts);
+        for (given, configured) in [
+            (&self.host, &mut config.hosts),
+            (&self.p2p, &mut config.p2p),
+            (&self.announce, &mut config.announce),
+            (&self.bucket_endpoint, &mut config.bucket_endpoints),
+        ] {
+            if !given.is_empty() {
+                configured.clone_from(given);
+            }
+        }
         config.tls_cert = self.tls_cert.clone().or(config.tls_cert);
         config.tls_key = self.tls_key.clone().or(config.tls_key);
         config.jobs = self.jobs.unwrap_or(config.jobs);
@@ -139,7 +173,14 @@ impl ServerOptions {
                 .iter()
                 .map(|address| format!("--listen={address}").into()),
         );
-        arguments.extend(self.host.iter().map(|host| format!("--host={host}").into()));
+        for (name, values) in [
+            ("--host", &self.host),
+            ("--p2p", &self.p2p),
+            ("--announce", &self.announce),
+            ("--bucket-endpoint", &self.bucket_endpoint),
+        ] {
+            arguments.extend(values.iter().map(|value| format!("{name}={value}").into()));
+        }
         arguments.extend(self.jobs.map(|jobs| format!("--jobs={jobs}").into()));
         Ok(arguments)
     }

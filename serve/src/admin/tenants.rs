@@ -12,12 +12,16 @@ use tlog::{OwnLog, now_ms};
 
 use super::{Location, warn_of_databases};
 use crate::{
-    Service, hosting,
+    Service, deliveries,
+    hosting::{self, Keys},
     tenants::{Tenant, TenantSettings, databases::Databases},
 };
 
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct Changes {
+    /// Tie the tenant to its rows: the value that names it in the database, or the name of its schema
+    #[arg(long, value_name = "VALUE", allow_negative_numbers = true)]
+    pub id: Option<String>,
     /// Let the tenant name sources below this directory; can be repeated
     #[arg(long, value_name = "DIR")]
     pub root: Vec<PathBuf>,
@@ -74,18 +78,18 @@ impl Changes {
     }
 }
 
-/// Creates the home of a tenant, and that of the server if it is missing. Without recipients, the tenant gets an identity.
+/// Creates the home of a tenant, and that of the server if it is missing.
 pub fn add(
     session: &Session,
     location: &Location,
     name: &str,
-    recipients: Vec<String>,
+    keys: Keys,
     changes: &Changes,
 ) -> Result<Arc<Tenant>, Error> {
     location.create_home_for_tenants(session)?;
     let service = location.open(session)?;
     let settings = changes.apply(TenantSettings::default())?;
-    hosting::add_tenant(&service, None, name, recipients, settings)?;
+    hosting::add_tenant(&service, None, name, changes.id.as_deref(), keys, settings)?;
     review(session, &service, name)
 }
 
@@ -97,6 +101,9 @@ pub fn set(
     changes: &Changes,
     without: &[String],
 ) -> Result<Arc<Tenant>, Error> {
+    if let Some(id) = &changes.id {
+        deliveries::set_id(service, None, &*service.tenants.find(name)?, id)?;
+    }
     change(session, service, name, |old| {
         changes.apply(withdraw(old, without)?)
     })

@@ -34,6 +34,8 @@ pub(crate) enum Kind {
     InvalidSettings,
     AgentFailed,
     CopyFailed,
+    DeliveryMissed,
+    TicketReused,
     Test,
 }
 
@@ -79,7 +81,9 @@ impl Incident {
             | Kind::RunMissed
             | Kind::InvalidSettings
             | Kind::AgentFailed
-            | Kind::CopyFailed => Severity::Error,
+            | Kind::CopyFailed
+            | Kind::DeliveryMissed
+            | Kind::TicketReused => Severity::Error,
         };
         Self {
             id: new_id(),
@@ -105,6 +109,8 @@ impl Incident {
             Kind::InvalidSettings => "settings cannot be read",
             Kind::AgentFailed => "the agent failed",
             Kind::CopyFailed => "a copy or its check failed",
+            Kind::DeliveryMissed => "a delivery was missed",
+            Kind::TicketReused => "a ticket was used again",
             Kind::Test => "test alert",
         };
         let place: Vec<&str> = self

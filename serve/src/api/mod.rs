@@ -2,11 +2,13 @@
 
 mod alerts;
 mod audit;
+mod deliveries;
 mod jobs;
 mod log;
 mod page;
 mod plans;
 mod snapshots;
+mod subscribers;
 mod tenants;
 mod tokens;
 
@@ -33,8 +35,12 @@ use crate::{
     tokens::Scope,
 };
 
-const TAGS: [(&str, &str); 7] = [
+const TAGS: [(&str, &str); 8] = [
     ("alerts", "Incidents, and the channels that report them."),
+    (
+        "deliveries",
+        "Tickets, subscribers, buckets and departures of tenants.",
+    ),
     ("jobs", "Commands that run in the background."),
     ("log", "Signed entries with their proofs, and audits."),
     ("plans", "Named exports with schedules."),
@@ -47,10 +53,12 @@ fn operations() -> OpenApiRouter {
     let parts = [
         alerts::routes(),
         audit::routes(),
+        deliveries::routes(),
         jobs::routes(),
         log::routes(),
         plans::routes(),
         snapshots::routes(),
+        subscribers::routes(),
         tenants::routes(),
         tokens::routes(),
     ];

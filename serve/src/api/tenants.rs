@@ -9,8 +9,9 @@ use utoipa_axum::{router::OpenApiRouter, routes};
 use super::page::{OfTenant, Page, Paging};
 use crate::{
     Failure, Service, agents,
+    deliveries::{LeavingStatus, SubscriberStatus},
     error::{Refusal, Result},
-    hosting,
+    hosting::{self, Keys},
     http::{
         caller::Caller,
         input::{Input, Path, Query},
@@ -51,6 +52,15 @@ struct TenantStatus {
     snapshots: usize,
     /// Multiaddrs of its agent.
     addresses: Vec<String>,
+    /// Value that names the tenant in the database. Only tenants with one get deliveries.
+    id: Option<String>,
+    /// False until a tenant that was added without recipients has subscribed.
+    has_key: bool,
+    /// Nodes that fetch its deliveries, or wait for a confirmation.
+    subscribers: Vec<SubscriberStatus>,
+    /// Number of tickets that still work.
+    open_tickets: usize,
+    leaving: Option<LeavingStatus>,
 }
 
 /// Name and keys of a new tenant.
@@ -59,7 +69,10 @@ struct TenantStatus {
 struct NewTenant {
     /// Up to 64 characters of a-z, 0-9, `-`, `_` and `.`. Metrics show it, so it should not name a person.
     name: String,
-    /// Public keys of age or SSH.
+    /// Value that names the tenant in the database, or the name of its schema.
+    id: Option<String>,
+    /// Public keys of age or SSH. A tenant with an id can send them later, with a ticket.
+    #[serde(default)]
     recipients: Vec<String>,
     #[serde(default)]
     settings: TenantSettings,
@@ -86,6 +99,11 @@ fn status(caller: &Caller, tenant: &Tenant) -> Result<TenantStatus> {
         stored_bytes: store.bytes,
         snapshots: store.snapshots,
         addresses: agents::addresses(&caller.service, tenant),
+        id: tenant.account.id.clone(),
+        has_key: tenant.has_key,
+        subscribers: tenant.subscribers(),
+        open_tickets: tenant.account.revocable().tickets,
+        leaving: tenant.leaving(),
     })
 }
 
@@ -135,18 +153,24 @@ async fn add_tenant(
         caller.token.require_operator()?;
         // The parser also takes the names of files.
         let is_key = |text: &String| text.starts_with("age1") || text.starts_with("ssh-");
-        if !new.recipients.iter().all(is_key) || RecipientSet::parse(&new.recipients).is_err() {
+        let keys = if new.recipients.is_empty() && new.id.is_some() {
+            Keys::Later
+        } else if new.recipients.iter().all(is_key) && RecipientSet::parse(&new.recipients).is_ok()
+        {
+            Keys::Recipients(new.recipients)
+        } else {
             return Err(Refusal::Invalid.with(
                 "the recipients are missing or invalid",
                 "the tenant runs `age-keygen`, keeps the file, and sends the public key: age1…",
             ));
-        }
+        };
         if !(caller.is_repeated && service.tenants.find(&new.name).is_ok()) {
             hosting::add_tenant(
                 service,
                 Some(&caller.token.id),
                 &new.name,
-                new.recipients,
+                new.id.as_deref(),
+                keys,
                 new.settings,
             )?;
         }

@@ -13,6 +13,7 @@ use axum::{
     http::{HeaderMap, HeaderValue, Method, header, uri::Authority},
     response::{IntoResponse, Response},
 };
+use delivery::{format::wire::HTTP_PATH, server::Server};
 use http_body_util::BodyExt;
 use secrecy::{ExposeSecret, SecretString};
 use tower_service::Service as _;
@@ -41,6 +42,8 @@ const CHANGES_PER_MINUTE_MAX: u32 = 300;
 const REQUESTS_MAX: usize = 32;
 /// Maximum number of requests in progress for a token without a tenant.
 const OPERATOR_REQUESTS_MAX: usize = 256;
+/// Maximum number of connections that subscribers can keep open. Further ones make room, so that the API stays reachable.
+const BUSY_SUBSCRIBERS_MAX: usize = 128;
 const RESPONSE_HEADERS: [(&str, &str); 5] = [
     (
         "content-security-policy",
@@ -56,16 +59,22 @@ const RESPONSE_HEADERS: [(&str, &str); 5] = [
 pub(crate) struct Guard {
     service: Arc<Service>,
     router: Router,
+    deliveries: Option<Arc<Server>>,
     slots: Arc<Slots>,
     failures: RateLimit<Network>,
     changes: RateLimit<String>,
 }
 
 impl Guard {
-    pub(crate) fn new(service: Arc<Service>, router: Router) -> Self {
+    pub(crate) fn new(
+        service: Arc<Service>,
+        router: Router,
+        deliveries: Option<Arc<Server>>,
+    ) -> Self {
         Self {
             service,
             router,
+            deliveries,
             slots: Arc::default(),
             failures: RateLimit::per_minute(FAILURES_PER_MINUTE_MAX),
             changes: RateLimit::per_minute(CHANGES_PER_MINUTE_MAX),
@@ -89,8 +98,16 @@ impl Guard {
     }
 
     async fn admit(&self, request: Request, client: Client, network: Network) -> Result<Response> {
-        check_headers(request.headers(), &self.service.config.hosts)?;
+        check_framing(request.headers())?;
         let path = request.uri().path().to_owned();
+        if let Some(server) = &self.deliveries
+            && (request.method(), path.as_str()) == (&Method::POST, HTTP_PATH)
+        {
+            return self
+                .deliver(server.clone(), request.into_body(), client)
+                .await;
+        }
+        check_site(request.headers(), &self.service.config.hosts)?;
         if path == DESCRIPTION_PATH || !(path.starts_with("/api/") || path == "/metrics") {
             return Ok(self.route(request).await);
         }
@@ -134,6 +151,16 @@ impl Guard {
         }))
     }
 
+    /// Answers a subscriber. It signs its request, so that neither a token nor the name of the server matters.
+    async fn deliver(&self, server: Arc<Server>, body: Body, client: Client) -> Result<Response> {
+        let hold = || {
+            let slot = (self.slots).take("subscribers".to_owned(), BUSY_SUBSCRIBERS_MAX);
+            slot.map(|slot| (slot, client.busy()))
+        };
+        let answer = server.answer_holding(read(body).await?.into(), hold).await;
+        Ok(answer.into_response())
+    }
+
     async fn route(&self, request: Request) -> Response {
         let Ok(response) = self.router.clone().call(request).await;
         response
@@ -172,8 +199,8 @@ impl Guard {
     }
 }
 
-/// Refuses requests that a proxy could read differently, and those that another site makes a browser send.
-fn check_headers(headers: &HeaderMap, hosts: &[String]) -> Result<()> {
+/// Refuses requests that a proxy could read differently.
+fn check_framing(headers: &HeaderMap) -> Result<()> {
     if headers.contains_key(header::TRANSFER_ENCODING) {
         return Err(Refusal::LengthRequired.with(
             "the request has a Transfer-Encoding",
@@ -186,6 +213,11 @@ fn check_headers(headers: &HeaderMap, hosts: &[String]) -> Result<()> {
     {
         return Err(malformed("a header is repeated"));
     }
+    Ok(())
+}
+
+/// Refuses requests that another site makes a browser send.
+fn check_site(headers: &HeaderMap, hosts: &[String]) -> Result<()> {
     let host = headers
         .get(header::HOST)
         .and_then(|host| Authority::try_from(host.as_bytes()).ok());

@@ -7,6 +7,7 @@ use axum::{
     http::{HeaderValue, StatusCode, header},
     response::{IntoResponse, Response},
 };
+use delivery::DeliveryError;
 use serde::Serialize;
 use snapshot::home::HomeError;
 use utoipa::ToSchema;
@@ -32,6 +33,10 @@ impl IntoResponse for ServeError {
         let refusal = match self {
             Self::Refused(refusal, _) => refusal,
             Self::Home(HomeError::Recipients(_)) => Refusal::Invalid,
+            Self::Delivery(DeliveryError::NotAllowed { .. } | DeliveryError::Refused(_)) => {
+                Refusal::Conflict
+            }
+            Self::Delivery(DeliveryError::UnknownFingerprint(_)) => Refusal::NotFound,
             _ => Refusal::Unavailable,
         };
         (

@@ -128,7 +128,8 @@ impl JobRequest {
     /// Returns the name of the plan or of the maintenance that the job carries out. No plan has a colon in its name.
     pub(crate) fn task(&self) -> Option<&str> {
         match self {
-            Self::Run { plan, .. } => Some(plan),
+            // A run for some tenants must not hide that the others got nothing.
+            Self::Run { plan, options } if !options.is_set("only") => Some(plan),
             Self::Verify {
                 snapshot: None,
                 options,

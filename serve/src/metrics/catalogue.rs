@@ -34,6 +34,8 @@ macro_rules! metrics {
 metrics! {
     AGENT_RECEIVED_BYTES = Counter "agent_received_bytes" [tenant] "Bytes that the agent received";
     AGENT_SENT_BYTES = Counter "agent_sent_bytes" [tenant] "Bytes that the agent sent";
+    DELIVERY_PROMISED_AGE_SECONDS = Gauge "delivery_promised_age_seconds" [tenant, plan] "Age that the newest delivery may reach";
+    DELIVERY_SUBSCRIBERS = Gauge "delivery_subscribers" [tenant, state] "Nodes that fetch deliveries, or wait for a confirmation";
     EXPORTED_ROWS = Counter "exported_rows" [tenant] "Rows in new snapshots";
     HOLDER_COPIES = Gauge "holder_copies" [tenant, holder, state] "Copies of listed snapshots at a holder";
     JOB_DURATION_SECONDS = Counter "job_duration_seconds" [tenant] "Duration of finished jobs";
@@ -47,7 +49,7 @@ metrics! {
     PLAN_EXPECTED_INTERVAL_SECONDS = Gauge "plan_expected_interval_seconds" [tenant, plan] "Expected time between runs";
     PLAN_LAST_DURATION_SECONDS = Gauge "plan_last_duration_seconds" [tenant, plan] "Duration of the last run";
     PLAN_LAST_RUN_FAILED = Gauge "plan_last_run_failed" [tenant, plan] "1 if the last run failed";
-    PLAN_LAST_SUCCESS_TIMESTAMP_SECONDS = Gauge "plan_last_success_timestamp_seconds" [tenant, plan] "Time of the last good snapshot";
+    PLAN_LAST_SUCCESS_TIMESTAMP_SECONDS = Gauge "plan_last_success_timestamp_seconds" [tenant, plan] "Time of the last good snapshot or delivery";
     PLAN_SNAPSHOT_BYTES = Gauge "plan_snapshot_bytes" [tenant, plan] "Size of the data in the last good snapshot";
     PLAN_SNAPSHOT_COPIES = Gauge "plan_snapshot_copies" [tenant, plan] "Known copies of the last good snapshot elsewhere";
     PLAN_SNAPSHOT_ROWS = Gauge "plan_snapshot_rows" [tenant, plan] "Rows in the last good snapshot";

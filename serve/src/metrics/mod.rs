@@ -60,6 +60,7 @@ pub(crate) fn collect(service: &Service, token: &Token) -> Result<String> {
         metrics.add_jobs(service, &tenant)?;
         metrics.add_home(service, &tenant)?;
         metrics.add_holders(&tenant);
+        metrics.add_deliveries(&tenant);
     }
     let tables = service.database.read();
     for incident in tables.all::<Incident>(
@@ -118,7 +119,7 @@ impl Metrics {
             self.add(
                 &catalogue::PLAN_LAST_SUCCESS_TIMESTAMP_SECONDS,
                 labels,
-                good.map(|good| good.created.0),
+                plan.last_success().map(|time| time.0),
             );
             self.add(&catalogue::PLAN_EXPECTED_INTERVAL_SECONDS, labels, interval);
             self.add(
@@ -227,6 +228,25 @@ impl Metrics {
             );
         }
         Ok(())
+    }
+
+    fn add_deliveries(&mut self, tenant: &Tenant) {
+        let (account, name) = (&tenant.account, tenant.name.as_str());
+        for (state, count) in [
+            ("active", account.subscribers.len()),
+            ("pending", account.pending.len()),
+        ] {
+            let count = account.id.as_ref().map(|_| count);
+            self.add(&catalogue::DELIVERY_SUBSCRIBERS, &[name, state], count);
+        }
+        for (plan, (promise, _)) in account.promises.iter().take(PLANS_MAX) {
+            let age = Some(promise.max_age_s);
+            self.add(
+                &catalogue::DELIVERY_PROMISED_AGE_SECONDS,
+                &[name, plan],
+                age,
+            );
+        }
     }
 
     fn add_holders(&mut self, tenant: &Tenant) {

@@ -18,8 +18,8 @@ use serde_json::Value;
 use self::table::Table;
 use crate::error::{Refusal, Result};
 
-/// Values of `tenant` and `tenant_schema`, of which at least one is given.
-pub(crate) type RowFilter<'a> = [Option<&'a str>; 2];
+/// Values of `tenant`, `tenant_schema` and `each_tenant`, of which at least one is given.
+pub(crate) type RowFilter<'a> = [Option<&'a str>; 3];
 
 /// Values of a group of options. They have the right types, but the use case has not checked them yet.
 #[derive(Clone, Debug, PartialEq)]
@@ -44,8 +44,10 @@ impl Options {
     }
 
     pub(crate) fn row_filter(&self) -> Option<RowFilter<'_>> {
-        let filter = ["tenant", "tenant_schema"].map(|name| self.text(name));
-        (filter != [None, None]).then_some(filter)
+        // Not each group has all of them.
+        let text = |name| self.values.get(name)?.as_str();
+        let filter = ["tenant", "tenant_schema", "each_tenant"].map(text);
+        (filter != [None; 3]).then_some(filter)
     }
 
     pub(crate) fn is_empty(&self) -> bool {

@@ -73,9 +73,11 @@ pub(crate) struct PlanStatus {
     /// plans for the same databases. Always empty for a token with a tenant.
     pub(crate) warnings: Vec<Failure>,
     pub(crate) last_good: Option<Snapshot>,
+    /// End of the last run that delivered to tenants. A plan with `each_tenant` has no `last_good`: its snapshots are in their homes.
+    delivered: Option<Time>,
     pub(crate) last_run: Option<LastRun>,
     pub(crate) missed: Option<MissedRun>,
-    /// True if the last good snapshot is older than `max_age`.
+    /// True if the last good snapshot or delivery is older than `max_age`.
     pub(crate) overdue: bool,
     /// Value of `max_age`.
     pub(crate) max_age_seconds: Option<i64>,
@@ -84,6 +86,13 @@ pub(crate) struct PlanStatus {
     next_run: Option<Time>,
     /// Id of a waiting or running job.
     job: Option<String>,
+}
+
+impl PlanStatus {
+    pub(crate) fn last_success(&self) -> Option<Time> {
+        self.delivered
+            .or(self.last_good.as_ref().map(|snapshot| snapshot.created))
+    }
 }
 
 impl Task {
@@ -270,11 +279,15 @@ pub(crate) fn plan_statuses(
             last_good(tables, &tenant.name, name, now)?,
         );
         let max_age_seconds = plan.settings.max_age.as_deref().and_then(seconds_in);
-        let age = now
-            - last_good
-                .as_ref()
-                .map_or(task.since, |snapshot| snapshot.created);
-        let elsewhere = run_in_home(tenant, name).filter(|run| {
+        let recorded = Recorded::read(tenant, name);
+        let delivers = plan.settings.export.is_set("each_tenant");
+        let delivered = recorded
+            .as_ref()
+            .and_then(|run| run.delivered)
+            .filter(|_| delivers);
+        let newest = delivered.or(last_good.as_ref().map(|snapshot| snapshot.created));
+        let age = now - newest.unwrap_or(task.since);
+        let elsewhere = recorded.and_then(Recorded::on_command_line).filter(|run| {
             job.is_none()
                 && task
                     .last_run
@@ -288,6 +301,7 @@ pub(crate) fn plan_statuses(
             restricted: plan.is_restricted,
             warnings: Vec::new(),
             last_good,
+            delivered,
             last_run: elsewhere.or(task.last_run),
             missed: task.missed,
             overdue: store.is_known()
@@ -307,28 +321,33 @@ pub(crate) fn plan_statuses(
         .collect()
 }
 
-/// Returns the last run according to the home, if it ran on the command line.
-fn run_in_home(tenant: &Tenant, plan: &str) -> Option<LastRun> {
-    #[derive(Deserialize)]
-    struct Recorded {
-        time: Time,
-        error: Option<String>,
-        #[serde(default)]
-        is_job: bool,
+/// Last run of a plan according to its home.
+#[derive(Deserialize)]
+struct Recorded {
+    time: Time,
+    error: Option<String>,
+    #[serde(default)]
+    is_job: bool,
+    delivered: Option<Time>,
+}
+
+impl Recorded {
+    fn read(tenant: &Tenant, plan: &str) -> Option<Self> {
+        serde_json::from_slice(&fs::read(tenant.home.join(format!("plans/{plan}.json"))).ok()?).ok()
     }
-    let run: Recorded =
-        serde_json::from_slice(&fs::read(tenant.home.join(format!("plans/{plan}.json"))).ok()?)
-            .ok()?;
-    let failure = run
-        .error
-        .map(|error| Failure::new(error, "run the plan again"));
-    (!run.is_job).then_some(LastRun {
-        job: None,
-        finished: run.time,
-        seconds: None,
-        failure,
-        reason: None,
-    })
+
+    fn on_command_line(self) -> Option<LastRun> {
+        let failure = self
+            .error
+            .map(|error| Failure::new(error, "run the plan again"));
+        (!self.is_job).then_some(LastRun {
+            job: None,
+            finished: self.time,
+            seconds: None,
+            failure,
+            reason: None,
+        })
+    }
 }
 
 #[cfg(test)]

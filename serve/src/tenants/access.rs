@@ -31,9 +31,10 @@ pub(crate) struct Resources<'a> {
 impl<'a> Resources<'a> {
     pub(crate) fn of_export(sources: &'a [String], options: &ExportOptions) -> Self {
         let names_files = options.is_set("map") || options.is_set("files");
+        let delivers = options.is_set("each_tenant").then_some("use `each_tenant`");
         Self {
             sources,
-            privileged: names_files.then_some("use `files` and `map`"),
+            privileged: delivers.or(names_files.then_some("use `files` and `map`")),
             ..Self::default()
         }
     }

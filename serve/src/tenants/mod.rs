@@ -12,6 +12,7 @@ use std::{
     sync::{Arc, Mutex},
 };
 
+use delivery::{account::State, subscription};
 use rustix::fs::{FlockOperation, flock};
 use snapshot::name::Name;
 use store::private_file;
@@ -25,7 +26,7 @@ use crate::{
     plans::{self, Plan},
 };
 
-/// Name of the home of the server as a tenant. Beside a directory of tenants, the home is one only if it has plans.
+/// Name of the home of the server as a tenant. Beside a directory of tenants, the home is one only if it has plans or subscriptions.
 pub(crate) const OWN_TENANT: &str = "default";
 /// Directory among the homes of the tenants that contains those of removed ones.
 pub(crate) const REMOVED: &str = ".removed";
@@ -38,6 +39,12 @@ pub struct Tenant {
     pub settings: TenantSettings,
     pub plans: BTreeMap<String, Plan>,
     pub has_identity: bool,
+    /// False until a tenant that was added without a key has subscribed.
+    pub has_key: bool,
+    /// State of the deliveries to this tenant.
+    pub account: State,
+    /// True if the home of the server gets deliveries from other servers.
+    pub(crate) has_subscriptions: bool,
     /// Reason for which the settings or the plans cannot be read. No job of such a tenant starts.
     pub problem: Option<Failure>,
     pub(crate) stamps: Vec<Stamp>,
@@ -114,7 +121,9 @@ impl Tenants {
             }
             directory
                 if name == OWN_TENANT
-                    && (directory.is_none() || self.own_home.join(plans::FILE).exists()) =>
+                    && (directory.is_none()
+                        || self.own_home.join(plans::FILE).exists()
+                        || subscription::has_any(&self.own_home)) =>
             {
                 self.own_home.clone()
             }
@@ -143,30 +152,37 @@ impl Tenants {
                 settings::FILE,
                 "quota",
                 plans::FILE,
+                "recipients.txt",
+                "delivery/account.json",
             ],
         );
+        let has_subscriptions = name == OWN_TENANT && subscription::has_any(&home);
         if stamps[0].is_none() {
             lock(&self.loaded).remove(name);
             return Err(not_found("tenant"));
         }
-        if let Some(tenant) = lock(&self.loaded)
-            .get(name)
-            .filter(|tenant| tenant.stamps == stamps)
-        {
+        if let Some(tenant) = lock(&self.loaded).get(name).filter(|tenant| {
+            tenant.stamps == stamps && tenant.has_subscriptions == has_subscriptions
+        }) {
             return Ok(tenant.clone());
         }
         let settings = TenantSettings::read(&home);
         let plans = read_text(&home.join(plans::FILE)).and_then(|text| plans::parse(&text));
+        let account = State::read(&home).map_err(ServeError::from);
         let tenant = Arc::new(Tenant {
             name: name.to_owned(),
+            has_key: !snapshot::home::lacks_recipients(&home),
             home,
             problem: settings
                 .as_ref()
                 .err()
                 .or(plans.as_ref().err())
+                .or(account.as_ref().err())
                 .map(ServeError::failure),
             settings: settings.unwrap_or_default(),
             plans: plans.unwrap_or_default(),
+            account: account.unwrap_or_default(),
+            has_subscriptions,
             has_identity: stamps[1].is_some(),
             stamps,
         });

@@ -1,6 +1,7 @@
 //! `souverain serve`, and the commands that manage its tenants, tokens and alerts.
 
 pub(super) mod alert;
+mod deliveries;
 pub(super) mod tenant;
 pub(super) mod token;
 
@@ -19,12 +20,12 @@ use crate::{
 
 /// Run the API, the schedules, the alerts and the console
 ///
-/// Prints `http URL`, and then `ready`. Options override the environment, which overrides serve.toml in the home. After Ctrl-C or
-/// SIGTERM, running jobs continue, and the next server takes them over. See docs/serve.md.
+/// Prints `http URL`, `listening MULTIADDR` for each address of --p2p, and then `ready`. Options override the environment, which
+/// overrides serve.toml in the home. After Ctrl-C or SIGTERM, running jobs continue, and the next server takes them over. See docs/serve.md.
 #[derive(Debug, clap::Args)]
 #[command(
     args_conflicts_with_subcommands = true,
-    after_help = "Examples:\n  souverain serve\n  souverain serve --tenants /srv/tenants --listen 127.0.0.1:8480"
+    after_help = "Examples:\n  souverain serve\n  souverain serve --tenants /srv/tenants --p2p /ip4/0.0.0.0/tcp/4001"
 )]
 pub(crate) struct Args {
     #[command(subcommand)]
@@ -98,6 +99,13 @@ fn serve(context: &Context, options: &ServerOptions) -> Result<(), Error> {
         &json!({ "url": server.url }),
         format!("http {}", server.url),
     )?;
+    for address in server.addresses() {
+        let (object, text) = (
+            json!({ "address": address }),
+            format!("listening {address}"),
+        );
+        context.ui.print_result("listening", &object, text)?;
+    }
     // Elsewhere, the link would end up in a log.
     if stderr_is_terminal() {
         context.note(format!(

@@ -10,16 +10,21 @@ use serve::{
         Location,
         tenants::{self, Changes},
     },
-    hosting,
+    deliveries::SubscriberState,
+    hosting::{self, Keys},
     tenants::Tenant,
 };
 
+use super::deliveries::{ConfirmArgs, InviteArgs, LeaveArgs, RevokeArgs};
 use crate::{context::Context, output::is_confirmed};
 
 /// Manage the tenants of `souverain serve`, with or without a running server
 #[derive(Debug, clap::Subcommand)]
 pub(crate) enum Command {
     Add(AddArgs),
+    Invite(InviteArgs),
+    Confirm(ConfirmArgs),
+    Revoke(RevokeArgs),
     /// List the tenants; each line begins with the name
     List(Location),
     Set(SetArgs),
@@ -27,6 +32,7 @@ pub(crate) enum Command {
     Suspend(Named),
     /// Let a suspended tenant run jobs again
     Resume(Named),
+    Leave(LeaveArgs),
     Remove(RemoveArgs),
 }
 
@@ -34,26 +40,27 @@ pub(crate) enum Command {
 pub(crate) struct Named {
     /// Name of the tenant
     #[arg(value_name = "NAME")]
-    name: String,
+    pub(super) name: String,
     #[command(flatten)]
-    location: Location,
+    pub(super) location: Location,
 }
 
 /// Create a home for a tenant
 ///
-/// The home is write-only: it encrypts to the keys of the tenant, and cannot decrypt.
+/// The home is write-only: it encrypts to the keys of the tenant, and cannot decrypt. With --id alone, it has no key until the
+/// tenant subscribes.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "Example:\n  souverain tenant add acme --to age1… --root /srv/acme --tenants /srv/tenants"
+    after_help = "Examples:\n  souverain tenant add acme --id 42 --to age1…\n  souverain tenant add acme --to age1… --root /srv/acme --tenants /srv/tenants"
 )]
 pub(crate) struct AddArgs {
     #[command(flatten)]
     named: Named,
-    /// Encrypt to this recipient: age1…, an SSH public key, or a file with recipients; can be repeated
+    /// Encrypt to this recipient: age1…, an SSH public key, the output of `init`, or a file with these; can be repeated
     #[arg(
         long,
         value_name = "RECIPIENT",
-        required_unless_present = "with_identity"
+        required_unless_present_any = ["with_identity", "id"]
     )]
     to: Vec<String>,
     /// Create an identity in the home instead, with which the operator can decrypt everything
@@ -95,15 +102,28 @@ impl Command {
         let open = |location: &Location| location.open(context);
         let changed = match &self {
             Self::Add(AddArgs {
-                named, to, changes, ..
+                named,
+                to,
+                with_identity,
+                changes,
             }) => {
-                let tenant =
-                    tenants::add(context, &named.location, &named.name, to.clone(), changes)?;
+                let keys = match (with_identity, to.is_empty()) {
+                    (true, _) => Keys::Identity,
+                    (false, true) => Keys::Later,
+                    (false, false) => Keys::Recipients(to.clone()),
+                };
+                let tenant = tenants::add(context, &named.location, &named.name, keys, changes)?;
                 print(context, &tenant)?;
-                let key = tenants::log_key(context, &tenant)?;
-                context.note(format!("Give the tenant the key of its log: {key}"));
+                context.note(match tenant.has_key {
+                    true => format!("Give the tenant the key of its log: {}", tenants::log_key(context, &tenant)?),
+                    false => format!("`souverain tenant invite {}` prints the ticket with which the tenant sends its key", tenant.name),
+                });
                 return Ok(());
             }
+            Self::Invite(args) => return args.run(context),
+            Self::Confirm(args) => return args.run(context),
+            Self::Revoke(args) => return args.run(context),
+            Self::Leave(args) => return args.run(context),
             Self::List(location) => {
                 let all = open(location)?.tenants.all()?;
                 return all.iter().try_for_each(|tenant| print(context, tenant));
@@ -160,19 +180,23 @@ impl RemoveArgs {
     }
 }
 
-fn print(
-    context: &Context,
-    Tenant {
+fn print(context: &Context, tenant: &Tenant) -> Result<(), Error> {
+    let Tenant {
         name,
         home,
         settings,
         plans,
         has_identity,
+        has_key,
+        account,
         problem,
         ..
-    }: &Tenant,
-) -> Result<(), Error> {
-    let object = json!({ "name": name, "home": home.display().to_string(), "write_only": !has_identity, "plans": plans.len(), "settings": settings, "problem": problem });
+    } = tenant;
+    let object = json!({
+        "name": name, "home": home.display().to_string(), "write_only": !has_identity, "plans": plans.len(), "settings": settings,
+        "problem": problem, "id": account.id, "has_key": has_key, "subscribers": tenant.subscribers(),
+        "open_tickets": account.revocable().tickets, "leaving": tenant.leaving(),
+    });
     let (state, keys) = (
         if settings.suspended {
             "suspended"
@@ -181,11 +205,14 @@ fn print(
         },
         if *has_identity {
             "has an identity"
-        } else {
+        } else if *has_key {
             "write-only"
+        } else {
+            "no key yet"
         },
     );
     let mut parts = vec![format!("{name}  {state}  {keys}  plans: {}", plans.len())];
+    parts.extend(describe_deliveries(tenant));
     parts.extend(
         settings
             .quota
@@ -208,4 +235,19 @@ fn print(
     context
         .ui
         .print_result("tenant", &object, Printable(&parts.join("  ")))
+}
+
+fn describe_deliveries(tenant: &Tenant) -> Vec<String> {
+    let mut parts = Vec::from_iter(tenant.account.id.iter().map(|id| format!("id: {id}")));
+    parts.extend(tenant.subscribers().iter().map(|one| match one.state {
+        SubscriberState::Active => format!("subscriber: {}", one.fingerprint),
+        SubscriberState::Pending => format!("pending: {}", one.fingerprint),
+    }));
+    let tickets = tenant.account.revocable().tickets;
+    parts.extend((tickets > 0).then(|| format!("open tickets: {tickets}")));
+    parts.extend(tenant.leaving().map(|leaving| match leaving.keep_until {
+        Some(time) => format!("left, kept until {time}"),
+        None => "leaving".to_owned(),
+    }));
+    parts
 }
