@@ -1,6 +1,6 @@
 // Draws the frame, logs in, and keeps the current screen up to date.
 //
-// A screen has a `title`, the `scope` that it needs, `load` to read from the API, and `draw` to describe the result.
+// A screen has a `title`, the `scope` that it needs, perhaps `needsTenants`, `load` to read from the API, and `draw` to describe the result.
 
 import { actionButton, closeDialogs } from './actions.js';
 import { call, forgetSession, hasSecret, list, logIn, may, path, readSession, session } from './api.js';
@@ -8,6 +8,7 @@ import { button, command, errorWithHint, field, input, part, select, status, sub
 import { h, patch } from './dom.js';
 import * as access from './screens/access.js';
 import * as audit from './screens/audit.js';
+import * as deliveries from './screens/deliveries.js';
 import * as log from './screens/log.js';
 import * as overview from './screens/overview.js';
 import * as runs from './screens/runs.js';
@@ -15,7 +16,7 @@ import * as snapshots from './screens/snapshots.js';
 import { duration, language, t } from './text.js';
 import { address, view } from './view.js';
 
-const SCREENS = { overview, runs, snapshots, log, audit, access };
+const SCREENS = { overview, runs, snapshots, deliveries, log, audit, access };
 /** Pauses between updates: while a job runs, and otherwise. */
 const [BUSY_PAUSE_MS, IDLE_PAUSE_MS] = [1000, 10_000];
 const root = document.documentElement;
@@ -23,7 +24,8 @@ const darkSystem = matchMedia('(prefers-color-scheme: dark)');
 /** `turn` counts the updates, so that a slow answer cannot replace a newer one. */
 const state = { loaded: null, loadedAt: 0, error: null, turn: 0, timer: 0 };
 
-const allowedScreens = () => Object.keys(SCREENS).filter((name) => !SCREENS[name].scope || may(SCREENS[name].scope));
+const isAllowed = ({ scope, needsTenants }) => (!scope || may(scope)) && (!needsTenants || session.hosted);
+const allowedScreens = () => Object.keys(SCREENS).filter((name) => isAllowed(SCREENS[name]));
 const focusVerdict = () => document.querySelector('h1').focus({ preventScroll: true });
 
 async function followAddress() {

@@ -246,12 +246,46 @@ test('a new token shows once, and gets a console within its scopes until it is r
   await verdict('No token needs attention.');
   await show('overview');
   await verdict('All 2 plans are on time.');
-  assert.deepEqual(await page.locator('nav a, main button').allTextContents(), ['Overview', 'Runs', 'Snapshots', 'Access']);
+  assert.deepEqual(await page.locator('nav a, main button').allTextContents(), ['Overview', 'Runs', 'Snapshots', 'Deliveries', 'Access']);
   await show('access');
   await button('Revoke portal').click();
   await confirm('Revoke token');
   await verdict('Log in');
 });
+
+test('the operator invites a tenant, confirms and revokes a node, and ends the deliveries', (context) => inNewProfile(async () => {
+  const host = new Server();
+  context.after(() => host.stop());
+  await host.start('--tenants', `${host.folder}/tenants`);
+  await page.goto(await host.shell(`sqlite3 shop.db 'CREATE TABLE tenants (id INTEGER PRIMARY KEY); INSERT INTO tenants VALUES (1)'
+    souverain plan add nightly sqlite:shop.db --each-tenant tenants.id >&2; souverain tenant add acme --id 1 >&2; souverain serve login`));
+  await verdict('no snapshot yet');
+  await show('deliveries?tenant=acme');
+  await button('Invite…').click();
+  await confirm('Create ticket');
+  writeFileSync(`${host.folder}/ticket`, await page.getByText(/^souverain-ticket-/).textContent());
+  await checkAccessibility();
+  await button('Hide ticket').click();
+  await host.shell(`souverain --home first subscribe - < ticket
+    souverain tenant invite acme | souverain --home second subscribe - || true`);
+  await refresh();
+  await verdict('1 request needs a confirmation.');
+  const { fingerprint } = (await host.call('GET', '/tenants/acme/subscribers')).items.find(({ state }) => state === 'pending');
+  await button(`Confirm ${fingerprint}`).click();
+  await confirm('Confirm');
+  await verdict('acme has no delivery yet.');
+  await button(`Revoke ${fingerprint}`).click();
+  await confirm('Revoke');
+  await button(`Revoke ${fingerprint}`).waitFor({ state: 'detached' });
+  await button('Leave…').click();
+  await submit('Type acme to confirm', 'acme');
+  await page.getByText('No receipt', { exact: true }).waitFor();
+  await host.shell('souverain --home first sync');
+  await verdict('acme has left.');
+  await page.getByText('Confirmed', { exact: true }).waitFor();
+  await page.setViewportSize(PHONE);
+  await checkAccessibility();
+}));
 
 test('a single home creates, runs, restores and removes a plan', async (context) => {
   const single = new Server();

@@ -84,7 +84,8 @@ function incidentPart(incidents) {
   const kinds = {
     run_failed: t('Run failed'), run_missed: t('Run missed'), damage: t('Damaged'), low_disk_space: t('Low disk space'),
     log_conflict: t('Log conflict'), token_expires: t('Token expires'), invalid_settings: t('Unreadable settings'),
-    agent_failed: t('Agent failed'), copy_failed: t('Copy failed'),
+    agent_failed: t('Agent failed'), copy_failed: t('Copy failed'), delivery_missed: t('Delivery missed'),
+    ticket_reused: t('Ticket used again'),
   };
   const below = ({ failure, severity }) => errorWithHint(failure, { isWarning: severity === 'warning' });
   return part({ title: t('Open incidents'), count: incidents.length }, longTable(incidents, [

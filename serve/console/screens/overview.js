@@ -55,11 +55,14 @@ export function draw({ plans, usage, incidents }) {
 }
 
 const failureOf = (plan) => plan.last_run?.failure ?? plan.missed?.failure;
+/** The snapshots of a plan that delivers are in the homes of the tenants. */
+const lastSuccess = (plan) => plan.delivered ?? plan.last_good?.created;
 const limitOf = (plan) => plan.max_age_seconds && duration(plan.max_age_seconds);
 
 /** Returns the age of the last good snapshot, divided by the limit or else by the interval. */
-function shareOfLimit({ last_good, max_age_seconds, interval_seconds }) {
-  return last_good ? Math.max(0, Math.floor(secondsSince(last_good.created))) / (max_age_seconds ?? interval_seconds ?? Infinity) : 1;
+function shareOfLimit(plan) {
+  const time = lastSuccess(plan);
+  return time ? Math.max(0, Math.floor(secondsSince(time))) / (plan.max_age_seconds ?? plan.interval_seconds ?? Infinity) : 1;
 }
 
 function conditionOf(plan) {
@@ -67,7 +70,7 @@ function conditionOf(plan) {
   if (plan.missed) return 'missed';
   if (plan.overdue) return 'overdue';
   if (view.tenants.find(({ name }) => name === plan.tenant)?.settings.suspended) return 'suspended';
-  return plan.last_good ? 'good' : 'unused';
+  return lastSuccess(plan) ? 'good' : 'unused';
 }
 
 function verdict({ failed, missed, overdue, suspended, unused, good }, broken) {
@@ -88,7 +91,7 @@ function planPart(plans, title, note) {
   const link = (plan) => h('a', { href: address('runs', { tenant: plan.tenant, task: plan.name }) }, plan.name);
   const limit = (plan) => limitOf(plan) && h('span.sub.narrow', t('of {limit}', { limit: limitOf(plan) }));
   const columns = [
-    [t('Last good'), 'num.c-age', (plan) => [age(plan.last_good?.created), limit(plan)]],
+    [t('Last good'), 'num.c-age', (plan) => [age(lastSuccess(plan)), limit(plan)]],
     [t('Age against limit'), 'limit.medium', limitBar],
     [t('Limit'), 'quiet.medium.c-short', limitOf],
     [t('Last run'), 'c-status', lastRun],
@@ -112,7 +115,7 @@ function planActions(plan) {
 }
 
 function limitBar(plan) {
-  if (!plan.last_good || !plan.max_age_seconds) return null;
+  if (!lastSuccess(plan) || !plan.max_age_seconds) return null;
   const share = shareOfLimit(plan);
   const width = Math.min(95, Math.ceil(share * LIMIT_PERCENT));
   return [

@@ -9,7 +9,8 @@ macro_rules! files {
 const FILES: &[(&str, &str)] = files! {
     "console.css" "icon.svg" "index.html"
     "actions.js" "api.js" "catalogue.js" "components.js" "dom.js" "main.js" "text.js" "verifier.js" "view.js"
-    "screens/access.js" "screens/audit.js" "screens/log.js" "screens/overview.js" "screens/plan.js" "screens/runs.js" "screens/snapshots.js"
+    "screens/access.js" "screens/audit.js" "screens/deliveries.js" "screens/log.js" "screens/overview.js" "screens/plan.js"
+    "screens/runs.js" "screens/snapshots.js"
     "verifier/bytes.js" "verifier/formats.js"
 };
 
