@@ -2,13 +2,18 @@
 
 mod access;
 mod alerts;
+mod bucket;
 mod contract;
 mod copies;
 mod databases;
+mod deliveries;
 mod faults;
 mod jobs;
+mod leaving;
 mod mail;
 mod operation;
+mod subscribers;
+mod tickets;
 mod variables;
 
 use std::{
