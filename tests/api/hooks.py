@@ -16,6 +16,7 @@ PLACES = {
     "exclude_from": FOLDER,
     "files": FOLDER,
     "files_from": FOLDER,
+    "from": FOLDER,
     "gateway": URL,
     "kubo_auth": FOLDER,
     "listen": "/ip4/127.0.0.1/tcp/0",
@@ -27,6 +28,7 @@ PLACES = {
     "source": FOLDER,
     "sources": FOLDER,
     "swarm_key": FOLDER,
+    "tenants": FOLDER,
     "to": FOLDER,
     "urls": URL,
 }
