@@ -196,6 +196,13 @@ impl Erasures {
         let streams = snapshot.manifest.streams.iter();
         let rows: u64 = streams.map(|stream| snapshot.erased_rows(stream)).sum();
         session.log_entry.add_detail("erased", &rows.to_string());
+        // The owner of the home did not make these erasures, and may not know of them.
+        if rows > 0 && !is_own {
+            session.note(format!(
+                "erasures leave out or overwrite {} of this snapshot; `--ignore-erasures` restores it unchanged",
+                crate::subject::rows(rows)
+            ));
+        }
         warnings
             .iter()
             .try_for_each(|warning| session.warn("erasure-incomplete", Printable(warning)))

@@ -7,7 +7,9 @@ use privacy::subject::{CompletedErasure, PlannedErasure};
 use protocol::log::entry;
 use serde::Serialize;
 
-use super::{PersonOptions, Search, Who, log_requests, rows, warn_of_all, warn_of_gaps};
+use super::{
+    PersonOptions, Search, Who, forward::Tenants, log_requests, rows, warn_of_all, warn_of_gaps,
+};
 use crate::{Error, Session, input::KeyOptions};
 
 #[derive(Clone, Debug)]
@@ -42,6 +44,9 @@ pub struct Report {
     pub requests: Vec<u64>,
     /// False if these requests stay open.
     pub closed: bool,
+    /// Names of the hosted tenants that get the erasure with their deliveries.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub tenants: Vec<String>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -138,11 +143,14 @@ impl<'a> Planned<'a> {
                 .log_entry
                 .begin(home, entry::Action::SUBJECT_ERASE)?;
             let step = session.step("erasing");
-            let done = self.erasure.run(home, is_exact, &session.progress)?;
+            let mut tenants = Tenants::read(home);
+            let progress = &session.progress;
+            let mut done = (self.erasure).run(home, &tenants.addressees, is_exact, progress)?;
+            let told = tenants.publish(session, std::mem::take(&mut done.forwarded));
             drop(step);
             log_requests(session, &done.requests);
-            let report = Report::new(&done);
-            let reported = report.send(session, &done, on_event);
+            let report = Report::new(&done, told);
+            let reported = (tenants.warn(session)).and(report.send(session, &done, on_event));
             session.log_entry.record_printed(reported)?;
             Ok(report)
         })
@@ -157,7 +165,7 @@ impl Report {
         format!("{deleted} deleted, {overwritten} overwritten, {kept} kept, {unlinked} unlinked")
     }
 
-    fn new(erasure: &CompletedErasure) -> Self {
+    fn new(erasure: &CompletedErasure, tenants: Vec<String>) -> Self {
         let done = &erasure.plans;
         let files = done.iter().flat_map(|plan| &plan.files);
         let count = |actions: &[Action]| -> u64 {
@@ -182,6 +190,7 @@ impl Report {
             views: done.iter().map(|plan| plan.views.len()).sum(),
             requests: erasure.requests.clone(),
             closed: erasure.gaps.is_empty(),
+            tenants,
         }
     }
 
@@ -202,6 +211,10 @@ impl Report {
             session
                 .log_entry
                 .add_detail("files", &self.files.to_string());
+        }
+        if !self.tenants.is_empty() {
+            let names = self.tenants.join(", ");
+            session.log_entry.add_detail("tenants", &names);
         }
         on_event(Event::Erased(self))?;
         session.note("keep a new copy of the list of erasures outside this home: `souverain subject erasures FILE`");

@@ -5,6 +5,7 @@
 pub mod erase;
 pub mod erasures;
 pub mod export;
+mod forward;
 pub mod map;
 pub mod requests;
 

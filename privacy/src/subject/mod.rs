@@ -26,7 +26,8 @@ mod traces;
 
 pub use access::{Language, PersonalData, Scope, text_without_secrets};
 pub use erase::{
-    Action, CompletedErasure, DatabasePlan, ErasureList, FileAction, PlannedErasure, Step,
+    Action, Addressee, CompletedErasure, DatabasePlan, ErasureList, FileAction, Forwarded,
+    PlannedErasure, Step,
 };
 pub use identify::Inquiry;
 pub use map::{Classification, Decisions, MapUpdate, PersonalTable, StoredMap, classification};

@@ -58,7 +58,7 @@ impl TenantName {
         }
     }
 
-    fn column(&self) -> Option<&str> {
+    pub(super) fn column(&self) -> Option<&str> {
         match self {
             Self::Key { column, .. } => Some(column),
             Self::Schema(_) => None,
@@ -216,6 +216,23 @@ impl Tenants {
         self.limit.is_some()
     }
 
+    /// Makes a limited search cover all tenants of the same kind. Returns the name that the tenant of the limit has here.
+    pub(super) fn remove_limit(&mut self) -> Option<TenantName> {
+        self.limit.take().map(|limit| self.names[limit].clone())
+    }
+
+    /// Returns the name of a tenant with the spelling that its key has in the database.
+    pub(super) fn as_stored(&self, tenant: &TenantName) -> Option<&TenantName> {
+        let owners = tenant.column().and(self.owners.as_ref())?;
+        self.names.get(owners.find(tenant.value())?)
+    }
+
+    /// Returns true if the request is limited, and a table is in the schema of another tenant.
+    pub(super) fn is_of_other(&self, table: usize) -> bool {
+        let tenants = self.of_tables.get(&table).zip(self.limit);
+        tenants.is_some_and(|(tenant, limit)| *tenant != limit)
+    }
+
     pub(super) fn is_empty(&self) -> bool {
         self.names.is_empty()
     }
@@ -348,7 +365,7 @@ impl Tenants {
 }
 
 /// Returns the schemas that look like another one.
-fn twins(schemas: &Schemas<'_>) -> BTreeSet<String> {
+pub(super) fn twins(schemas: &Schemas<'_>) -> BTreeSet<String> {
     let mut all = BTreeSet::new();
     for name in BTreeSet::from_iter(&schemas.of_tables) {
         if !all.contains(name) {

@@ -167,5 +167,8 @@ fn print_result(context: &Context, report: &Report) -> Result<(), Error> {
     if report.files > 0 {
         text += &format!("; files deleted: {}", report.files);
     }
+    if !report.tenants.is_empty() {
+        text += &format!("; passed on to: {}", report.tenants.join(", "));
+    }
     context.ui.print_result("subject_erased", report, text)
 }

@@ -1,7 +1,7 @@
 //! Carries out a planned erasure, in an order that a second run can continue after a crash.
 //!
 //! 1. The rows change, and the views are refreshed, in one open transaction for each database.
-//! 2. The list of erasures gets the person, and the open request the work that remains.
+//! 2. The list of erasures gets the person, as do the lists of the person's tenants, and the open request the work that remains.
 //! 3. The transactions are committed, and then the files are deleted.
 //! 4. The request is closed, if nothing remains.
 
@@ -9,9 +9,11 @@ use connectors::database::{EditableDatabase, open_to_edit};
 use snapshot::{home::Home, keys::RecipientSet, progress::Progress};
 
 use super::{
-    CompletedErasure, DatabasePlan, FileAction, Part, PlannedErasure,
+    Addressee, CompletedErasure, DatabasePlan, FileAction, Part, PlannedErasure,
     earlier::Pending,
-    file_actions, gaps,
+    file_actions,
+    forward::{Before, Forwarding},
+    gaps,
     list::{Entry, Erasure, ErasureList, future_warning},
     origin::History,
     transaction::{Changed, Task},
@@ -47,6 +49,7 @@ impl PlannedErasure<'_> {
     pub fn run(
         mut self,
         home: &Home,
+        addressees: &[Addressee],
         is_exact: bool,
         progress: &Progress,
     ) -> Result<CompletedErasure, PrivacyError> {
@@ -56,6 +59,7 @@ impl PlannedErasure<'_> {
             std::mem::take(&mut self.plans),
         );
         let (mut open, mut gaps) = (Vec::new(), self.gaps_of_records());
+        let mut forwarding = Forwarding::new(addressees, self.inquiry.who);
         for ((stored, part), shown) in self.inquiry.maps.iter().zip(parts).zip(shown) {
             let mut database = match part.is_empty() {
                 true => {
@@ -64,6 +68,13 @@ impl PlannedErasure<'_> {
                 }
                 false => open_to_edit(&stored.address())?,
             };
+            let before = Before {
+                stored,
+                database: &mut *database,
+                person: &part.person,
+                progress,
+            };
+            forwarding.add(before, &self.coverage);
             let mut changed = self.change(stored, &part, &mut *database, progress)?;
             gaps.append(&mut changed.gaps);
             let entry = self.entry(stored, &part, &changed, &*database, &history, &recipients)?;
@@ -84,7 +95,7 @@ impl PlannedErasure<'_> {
         }
         self.coverage.check()?;
         stop_if_asked(progress)?;
-        self.commit(home, open, gaps, history.newest_ms)
+        self.commit(home, open, gaps, forwarding, history.newest_ms)
     }
 
     fn change(
@@ -191,6 +202,7 @@ impl PlannedErasure<'_> {
         home: &Home,
         open: Vec<Prepared>,
         mut gaps: Vec<Problem>,
+        mut forwarding: Forwarding<'_>,
         newest_ms: i64,
     ) -> Result<CompletedErasure, PrivacyError> {
         let entries: Vec<Entry> = open
@@ -213,6 +225,7 @@ impl PlannedErasure<'_> {
         };
         // First the list: after a crash, a restore must not bring back rows that were erased.
         ErasureList::record(home, &entries, newest_ms)?;
+        forwarding.record();
         let requests = Register::open(home)?.begin_erasure(
             self.inquiry.who,
             &self.coverage,
@@ -228,20 +241,9 @@ impl PlannedErasure<'_> {
             .collect::<Result<Vec<_>, PrivacyError>>();
         // An export that began before the commit still has the rows, so the entries need a later time.
         let (time, mut plans) = (ErasureList::record(home, &entries, newest_ms)?, Vec::new());
+        forwarding.record();
         for (mut plan, mut pending, files) in done? {
-            for (file, cause) in files::delete(&files) {
-                gaps.push(gaps::file(&file.path(), cause));
-                plan.files
-                    .retain(|(path, action)| *action != FileAction::Delete || *path != file.path());
-                pending.files.push(file);
-            }
-            // A later run also removes the directories that are then empty.
-            let has_files = !pending.files.is_empty();
-            pending.files.extend(
-                files
-                    .into_values()
-                    .filter(|file| has_files && file.kind == Kind::Directory),
-            );
+            gaps.extend(delete_files(files, &mut plan, &mut pending));
             unfinished.insert(plan.database.clone(), pending);
             plans.push(plan);
         }
@@ -253,6 +255,26 @@ impl PlannedErasure<'_> {
             plans,
             requests,
             gaps,
+            forwarded: forwarding.finish(),
         })
     }
+}
+
+/// Deletes files. Those that remain move from the plan to the pending work: returns a gap for each.
+fn delete_files(files: Files, plan: &mut DatabasePlan, pending: &mut Pending) -> Vec<Problem> {
+    let mut gaps = Vec::new();
+    for (file, cause) in files::delete(&files) {
+        gaps.push(gaps::file(&file.path(), cause));
+        plan.files
+            .retain(|(path, action)| *action != FileAction::Delete || *path != file.path());
+        pending.files.push(file);
+    }
+    // A later run also removes the directories that are then empty.
+    let has_files = !pending.files.is_empty();
+    pending.files.extend(
+        files
+            .into_values()
+            .filter(|file| has_files && file.kind == Kind::Directory),
+    );
+    gaps
 }

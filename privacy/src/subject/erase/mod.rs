@@ -5,10 +5,12 @@ mod bystanders;
 mod checks;
 mod commit;
 mod earlier;
+mod forward;
 mod gaps;
 mod list;
 mod origin;
 mod outcome;
+mod own_map;
 mod plan;
 mod recognise;
 mod restore;
@@ -20,6 +22,7 @@ use std::{collections::BTreeSet, path::PathBuf};
 
 use snapshot::{home::Home, keys::Identities, progress::Progress};
 
+pub use forward::{Addressee, Forwarded};
 pub use list::ErasureList;
 pub use step::{Action, Step};
 
@@ -71,6 +74,7 @@ pub struct CompletedErasure {
     pub requests: Vec<u64>,
     /// Reasons for which these requests stay open. Without any, they are closed.
     pub gaps: Vec<Problem>,
+    pub forwarded: Forwarded,
 }
 
 /// Result of a dry run.

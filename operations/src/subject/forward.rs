@@ -1,0 +1,82 @@
+//! Tells the hosted tenants of an erasure, so that restores of their deliveries leave the person out too.
+
+use std::{fmt::Display, path::Path};
+
+use delivery::{Account, DeliveryError, homes};
+use privacy::subject::{Addressee, Forwarded};
+use snapshot::home::Home;
+
+use crate::{Error, Session, text::Printable};
+
+/// The tenants that have got deliveries from a server's home.
+#[derive(Default)]
+pub(super) struct Tenants {
+    pub(super) addressees: Vec<Addressee>,
+    /// Tenants that may lack the erasure, each with the reason.
+    failures: Vec<(String, Error)>,
+}
+
+impl Tenants {
+    /// Never fails: the person's rows must be erased in any case.
+    pub(super) fn read(home: &Home) -> Self {
+        let list = || -> Result<_, DeliveryError> {
+            // A server creates the directory with its first tenant.
+            let directory = homes::directory(home.path(), None)?;
+            let directory = directory.filter(|path| !matches!(path.try_exists(), Ok(false)));
+            directory.map_or(Ok(Vec::new()), |directory| homes::list(&directory))
+        };
+        let mut tenants = Self::default();
+        let all = list().unwrap_or_else(|error| {
+            let whom = "the tenants".to_owned();
+            tenants.failures.push((whom, error.into()));
+            Vec::new()
+        });
+        for hosted in all {
+            match hosted.state {
+                Ok(state) => {
+                    let addressees = state.selections.into_iter().map(|selection| Addressee {
+                        home: hosted.path.clone(),
+                        database: selection.database,
+                        tenant: selection.tenant,
+                    });
+                    tenants.addressees.extend(addressees);
+                }
+                Err(error) => {
+                    let whom = format!("the tenant {}", hosted.name);
+                    tenants.failures.push((whom, error.into()));
+                }
+            }
+        }
+        tenants
+    }
+
+    /// Offers the changed lists to the nodes of their tenants, and returns the names of these tenants.
+    pub(super) fn publish(&mut self, session: &Session, forwarded: Forwarded) -> Vec<String> {
+        let mut names = Vec::new();
+        for (path, recorded) in forwarded {
+            let name = path.file_name().unwrap_or_default().display().to_string();
+            match (recorded.map_err(Error::from)).and_then(|()| publish(session, &path)) {
+                Ok(()) => names.push(name),
+                Err(error) => self.failures.push((format!("the tenant {name}"), error)),
+            }
+        }
+        names
+    }
+
+    pub(super) fn warn(&self, session: &Session) -> Result<(), Error> {
+        (self.failures.iter()).try_for_each(|(whom, error)| warn(session, whom, error))
+    }
+}
+
+fn publish(session: &Session, path: &Path) -> Result<(), Error> {
+    let home = Home::open(path)?;
+    Ok(Account::new(&home, session.id.into_bytes()).publish_erasures()?)
+}
+
+fn warn(session: &Session, whom: &str, error: impl Display) -> Result<(), Error> {
+    let text = format!(
+        "cannot pass the erasure on to {whom}: {error}; restores of earlier deliveries can bring the person back; \
+         remove the cause, and repeat the command with `--tenant` or `--tenant-schema`"
+    );
+    session.warn("erasure-not-forwarded", Printable(&text))
+}
