@@ -1,8 +1,10 @@
-//! Opens the blocks of a snapshot in the home or in a CAR file, and keeps a prune from deleting them.
+//! Opens the blocks of a snapshot in the home, among the copies for peers, or in a CAR file, and keeps a prune from deleting them.
 
 use cid::Cid;
+use holders::holding::Account;
+use protocol::block::UnverifiedBlock;
 use snapshot::{
-    blocks::{Blocks, CarFile},
+    blocks::{Blocks, BlocksError, CarFile},
     catalog, location,
 };
 use store::{InUse, Store};
@@ -36,6 +38,12 @@ impl Session {
             Located::Snapshot(snapshot) => {
                 self.examine_name(snapshot, keys)?;
                 let store = self.open_store_to_read(purpose)?;
+                if let SnapshotRef::Cid(root) = snapshot
+                    && !store.contains(root)?
+                    && let Some(copy) = self.copy_for_peer(root, purpose)?
+                {
+                    return Ok(copy);
+                }
                 let (root, in_use) = resolve_and_hold(snapshot, &store)?;
                 let record = catalog::snapshot(&store, &root)?;
                 Ok(HeldBlocks {
@@ -61,6 +69,31 @@ impl Session {
                 Ok(HeldBlocks::new(car, root))
             }
         }
+    }
+
+    /// Returns the blocks of a complete copy that this node holds for a peer.
+    fn copy_for_peer(&self, root: &Cid, purpose: &str) -> Result<Option<HeldBlocks>, Error> {
+        // `status` reports damaged accounts.
+        let has_copy = |account: &Account| account.roots().is_ok_and(|roots| roots.contains(root));
+        let accounts = Account::list(self.open_home()?.path())?;
+        let Some(account) = accounts.into_iter().find(has_copy) else {
+            return Ok(None);
+        };
+        let store = Store::open_read(&account.store_directory(), purpose)?;
+        Ok(Some(HeldBlocks {
+            _in_use: store.hold(root),
+            ..HeldBlocks::new(PeerCopies(store), *root)
+        }))
+    }
+}
+
+/// Store with the copies for a peer. It is not [`Blocks::store`], because callers take that for the store of the home.
+#[derive(Debug)]
+struct PeerCopies(Store);
+
+impl Blocks for PeerCopies {
+    fn block(&self, cid: &Cid) -> Result<Option<UnverifiedBlock>, BlocksError> {
+        self.0.block(cid)
     }
 }
 

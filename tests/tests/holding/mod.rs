@@ -2,6 +2,7 @@
 
 mod faults;
 mod hostile;
+mod opening;
 mod raw;
 mod records;
 
