@@ -4,7 +4,10 @@ use std::sync::LazyLock;
 
 use serde::Deserialize;
 
-use crate::text::{Language, Translations};
+use crate::{
+    Finding,
+    text::{Language, Translations},
+};
 
 static TABLE: LazyLock<Table> = LazyLock::new(|| {
     toml_edit::de::from_str(include_str!("../criteria.toml")).expect("a test parses the table")
@@ -41,6 +44,15 @@ pub fn all() -> impl Iterator<Item = (&'static Law, &'static Criterion)> {
         .law
         .iter()
         .flat_map(|law| law.criteria.iter().map(move |criterion| (law, criterion)))
+}
+
+/// Iterates over the criteria that some findings cite.
+pub(crate) fn cited_by(
+    findings: &[Finding],
+) -> impl Iterator<Item = (&'static Law, &'static Criterion)> {
+    all().filter(|(_, criterion)| {
+        (findings.iter()).any(|finding| finding.criteria.contains(&criterion.id))
+    })
 }
 
 /// Returns citations such as `GDPR 44, SecNumCloud 19.2`.

@@ -15,6 +15,7 @@ mod evidence;
 mod finding;
 pub mod output;
 mod record;
+pub mod register;
 mod report;
 pub mod settings;
 pub mod statement;

@@ -72,6 +72,7 @@ pub mod pseudonyms;
 pub mod pull;
 pub mod recipients;
 pub mod recover;
+pub mod register;
 pub mod repair;
 pub mod restore;
 pub mod run;

@@ -2,7 +2,7 @@
 
 use std::{
     fs::File,
-    io::{BufWriter, ErrorKind, Seek, Write},
+    io::{BufWriter, ErrorKind, Read, Seek, Write},
     path::{Path, PathBuf},
 };
 
@@ -31,6 +31,15 @@ impl OutputFile {
     /// Creates the file, which replaces an existing one when it is published.
     pub fn replacing(path: &Path) -> Result<Self, Error> {
         Self::new(path, true)
+    }
+
+    /// Creates the file, which replaces an existing one only if that begins with `start`.
+    pub(crate) fn replacing_own(path: &Path, start: &str) -> Result<Self, Error> {
+        let mut found = vec![0; start.len()];
+        let is_file = path.symlink_metadata().is_ok_and(|file| file.is_file());
+        let is_read =
+            is_file && (File::open(path).and_then(|mut file| file.read_exact(&mut found))).is_ok();
+        Self::new(path, is_read && found == start.as_bytes())
     }
 
     fn new(path: &Path, replaces: bool) -> Result<Self, Error> {
@@ -117,7 +126,7 @@ fn exists(path: &Path) -> Error {
         .with_hint("pass another path, or delete the file first")
 }
 
-fn cannot_write(path: &Path, cause: &std::io::Error) -> Error {
+pub(crate) fn cannot_write(path: &Path, cause: &std::io::Error) -> Error {
     Error::failed(format!("cannot write {}", path.display())).with_cause(cause)
 }
 

@@ -1,4 +1,4 @@
-//! The checks, one file each. A check turns the evidence into at least one finding, and reports each fault only once.
+//! The checks, one file each. A check turns the evidence into findings, and reports each fault only once.
 
 mod completeness;
 mod exit_time;
@@ -18,6 +18,7 @@ mod public_snapshots;
 mod recipients;
 mod recover_script;
 mod recovery_key;
+mod register;
 mod statements;
 mod subject_requests;
 
@@ -52,6 +53,7 @@ pub(crate) const CHECKS: &[Check] = &[
     recover_script::CHECK,
     exit_time::CHECK,
     formats::CHECK,
+    register::CHECK,
     statements::OWNERSHIP,
     statements::LAW,
     statements::STAFF,

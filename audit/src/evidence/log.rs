@@ -72,6 +72,8 @@ pub(crate) struct LogFacts {
     /// Tests of copies of identities, with their abbreviated recipients.
     pub(crate) backups: Vec<(EntryRef, BTreeSet<String>)>,
     pub(crate) statements: Vec<(EntryRef, Statement)>,
+    /// Last register of exportable data, with its digest.
+    pub(crate) register: Option<(EntryRef, Cid)>,
     pub(crate) last_audit: Option<[Cid; 2]>,
 }
 
@@ -226,6 +228,8 @@ impl LogFacts {
             let statement = first.and_then(|digest| Statement::read(home, &digest));
             self.statements
                 .extend(statement.map(|statement| (entry, statement)));
+        } else if *action == Action::REGISTER {
+            self.register = first.map(|digest| (entry, digest));
         } else if *action == Action::AUDIT {
             self.last_audit = fields.subject[..].try_into().ok();
         }

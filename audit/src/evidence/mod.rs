@@ -21,7 +21,7 @@ use self::{
     snapshots::Snapshot,
 };
 use crate::{
-    AuditError,
+    AuditError, register,
     settings::{Limit, Settings},
 };
 
@@ -45,6 +45,10 @@ pub struct Plan {
     pub max_age: Option<Limit>,
     /// Error of the last run, if that failed.
     pub error: Option<String>,
+    /// True if the plan delivers to each tenant.
+    pub delivers: bool,
+    /// Tables that the last run of such a plan found.
+    pub tables: Option<Vec<register::Table>>,
 }
 
 pub(crate) struct Evidence<'a> {

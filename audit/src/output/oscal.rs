@@ -59,7 +59,7 @@ pub fn results(report: &Report) -> Value {
         observations.push(observation(finding, &id, &report.date));
         findings.extend(judgement(finding, &uuid(&format!("finding {number}")), &id));
     }
-    let controls: Vec<_> = criteria::all()
+    let controls: Vec<_> = criteria::cited_by(&report.findings)
         .map(|(_, criterion)| json!({ "control-id": criterion.id }))
         .collect();
     let mut resources = vec![json!({
@@ -67,15 +67,17 @@ pub fn results(report: &Report) -> Value {
         "title": "Assessment plan",
         "description": "The checks of `souverain audit`, with the limits in audit.toml and the places in places.toml.",
     })];
-    resources.extend(criteria::all().map(|(law, criterion)| {
-        json!({
-            "uuid": uuid(&criterion.id),
-            "title": criteria::cite(std::slice::from_ref(&criterion.id), Language::English),
-            "description": criterion.summary.of(Language::English),
-            "props": [property("criterion", &criterion.id)],
-            "citation": { "text": law.source },
-        })
-    }));
+    resources.extend(
+        criteria::cited_by(&report.findings).map(|(law, criterion)| {
+            json!({
+                "uuid": uuid(&criterion.id),
+                "title": criteria::cite(std::slice::from_ref(&criterion.id), Language::English),
+                "description": criterion.summary.of(Language::English),
+                "props": [property("criterion", &criterion.id)],
+                "citation": { "text": law.source },
+            })
+        }),
+    );
     let (title, scope) = (super::page::title(report, Language::English), &report.scope);
     json!({ "assessment-results": {
         "uuid": uuid("document"),

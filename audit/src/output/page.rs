@@ -347,7 +347,7 @@ impl Layout<'_> {
                 },
             ))]
         };
-        let rows = criteria::all().map(|(_, criterion)| {
+        let rows = criteria::cited_by(&self.report.findings).map(|(_, criterion)| {
             let cites = |finding: &Finding| finding.criteria.contains(&criterion.id);
             let count = |status| {
                 cell(

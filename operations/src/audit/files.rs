@@ -1,8 +1,7 @@
 //! Writes the files of an audit. They replace only files of earlier audits.
 
 use std::{
-    fs::File,
-    io::{Read, Write},
+    io::Write,
     path::{Path, PathBuf},
 };
 
@@ -86,15 +85,5 @@ fn create(path: &Path, start: &str) -> Result<OutputFile, Error> {
         return Err(Error::usage("cannot write a report to standard output")
             .with_hint("pass the path of a file, or use `--json`"));
     }
-    let mut found = vec![0; start.len()];
-    let is_file = path.symlink_metadata().is_ok_and(|file| file.is_file());
-    match is_file
-        && File::open(path)
-            .and_then(|mut file| file.read_exact(&mut found))
-            .is_ok()
-        && found == start.as_bytes()
-    {
-        true => OutputFile::replacing(path),
-        false => OutputFile::create(path),
-    }
+    OutputFile::replacing_own(path, start)
 }

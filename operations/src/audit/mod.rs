@@ -204,6 +204,8 @@ fn read_plans(home: &std::path::Path) -> Result<Vec<audit::Plan>, Error> {
         Ok(audit::Plan {
             max_age: plan.max_age.map(|age| age.0.into()),
             error: LastRun::read(home, &plan.name)?.and_then(|run| run.error),
+            delivers: plan.delivers(),
+            tables: crate::register::delivered_tables(home, &plan.name)?,
             name: plan.name,
         })
     });

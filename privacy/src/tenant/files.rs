@@ -49,6 +49,11 @@ impl FromStr for FilePattern {
 }
 
 impl FilePattern {
+    #[must_use]
+    pub fn as_str(&self) -> &str {
+        &self.0
+    }
+
     /// Returns the directory before the first special character.
     #[must_use]
     pub fn directory(&self) -> PathBuf {
