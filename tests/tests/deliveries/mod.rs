@@ -1,1 +1,4 @@
 //! Deliveries: one plan for all tenants, tickets, subscriptions, and the promise.
+
+mod erasures;
+mod register;
