@@ -5,6 +5,7 @@ mod declared;
 pub(crate) mod decode;
 mod edit;
 pub(crate) mod json_string;
+pub(crate) mod lookup;
 pub mod memory;
 mod row;
 pub mod sql;
@@ -18,6 +19,7 @@ use snapshot::source::SourceError;
 
 pub use array::{Array, read_quoted, write_quoted};
 pub use edit::{Edit, EditableDatabase, Location};
+pub use lookup::{Term, Test};
 pub use row::{Frame, MalformedRow, RowCodec, Value, ValueKind};
 pub use syntax::{Evaluator, Features, Input, RowSyntax, SchemaObjects, Syntax, TextVector};
 pub use types::ColumnType;
@@ -40,6 +42,22 @@ pub trait Database: Send {
     /// Passes the rows of a table to `visit`, in the syntax of its stream.
     fn read_rows(&mut self, scan: Scan<'_>, visit: &mut LineVisitor<'_>)
     -> Result<(), SourceError>;
+
+    /// Returns the size of the tables in bytes, if a running engine can answer [`Database::read_matching`].
+    fn size_for_lookups(&mut self) -> Option<u64> {
+        None
+    }
+
+    /// Passes the rows that match any term to `visit`, in the same order as [`Database::read_rows`]. Returns `None` if the
+    /// engine cannot select the rows of this table.
+    fn read_matching(
+        &mut self,
+        _scan: Scan<'_>,
+        _terms: &[Term],
+        _visit: &mut LineVisitor<'_>,
+    ) -> Option<Result<(), SourceError>> {
+        None
+    }
 
     /// Says that the caller needs only these large objects. Later passes may leave out the others.
     fn limit_large_objects(&mut self, _ids: &BTreeSet<u32>) {}
@@ -76,6 +94,19 @@ impl<D: Database + ?Sized> Database for &mut D {
         visit: &mut LineVisitor<'_>,
     ) -> Result<(), SourceError> {
         (**self).read_rows(scan, visit)
+    }
+
+    fn size_for_lookups(&mut self) -> Option<u64> {
+        (**self).size_for_lookups()
+    }
+
+    fn read_matching(
+        &mut self,
+        scan: Scan<'_>,
+        terms: &[Term],
+        visit: &mut LineVisitor<'_>,
+    ) -> Option<Result<(), SourceError>> {
+        (**self).read_matching(scan, terms, visit)
     }
 
     fn limit_large_objects(&mut self, ids: &BTreeSet<u32>) {

@@ -43,10 +43,7 @@ impl Table {
             }
         }
         let is_key = matches!(keys.as_slice(), [only] if only.eq_ignore_ascii_case("INTEGER"));
-        let free = ROWID_NAMES
-            .into_iter()
-            .find(|alias| !names.iter().any(|name| name.eq_ignore_ascii_case(alias)));
-        if let Some(alias) = free
+        if let Some(alias) = free_rowid_name(&names)
             && (!is_key || has_key_index(connection, name)?)
             && has_rowid(connection, name, alias)
         {
@@ -192,6 +189,22 @@ impl Table {
         let names: Vec<String> = self.columns.iter().map(|c| quoted(&c.name)).collect();
         names.join(",")
     }
+}
+
+/// Returns a name of the rowid of a table, or `None` if it has no rowid, or its columns hide all names.
+pub(super) fn rowid_name(
+    connection: &Connection,
+    table: &str,
+) -> rusqlite::Result<Option<&'static str>> {
+    let mut info = connection.prepare(&format!("PRAGMA main.table_xinfo({})", quoted(table)))?;
+    let names = info.query_map([], |row| row.get("name"))?;
+    let names: Vec<String> = names.collect::<Result<_, _>>()?;
+    Ok(free_rowid_name(&names).filter(|alias| has_rowid(connection, table, alias)))
+}
+
+fn free_rowid_name(columns: &[String]) -> Option<&'static str> {
+    (ROWID_NAMES.into_iter())
+        .find(|alias| !columns.iter().any(|name| name.eq_ignore_ascii_case(alias)))
 }
 
 /// Returns true if the primary key has its own index. A normal `INTEGER PRIMARY KEY` is the rowid and has

@@ -1,6 +1,6 @@
 //! Reads the tables of PostgreSQL several times in one transaction. Its locks keep other sessions from changing the schema.
 
-use std::ops::ControlFlow;
+use std::{collections::BTreeSet, ops::ControlFlow};
 
 use snapshot::source::{Source, SourceError};
 
@@ -15,17 +15,22 @@ use crate::{
         name::quote,
         script,
     },
-    rows::{Database, Description, LineVisitor, Scan, TableDescription},
+    rows::{Database, Description, LineVisitor, Scan, TableDescription, Term, Test, lookup},
 };
 
 /// Makes each query return the rows of a table in their order on disk, whichever columns it needs.
 pub(super) const STABLE_ORDER: &str = "SET LOCAL enable_seqscan = on; SET LOCAL enable_indexonlyscan = off; SET LOCAL max_parallel_workers_per_gather = 0";
+
+/// First version that hashes a long list of values. Older ones compare each row with each value.
+const LOOKUPS_VERSION_MIN: u32 = 14;
 
 pub(super) struct PostgresDatabase {
     pub(super) client: Client,
     pub(super) tables: Vec<Table>,
     encoding: StreamEncoding,
     description: Description,
+    /// Large objects that the caller needs, or `None` for all.
+    large_objects: Option<BTreeSet<u32>>,
 }
 
 impl PostgresSource {
@@ -71,7 +76,21 @@ impl PostgresDatabase {
             tables: catalog.tables,
             encoding,
             description,
+            large_objects: None,
         })
+    }
+
+    /// Returns the values of a row for a query. Those that a pass does not need are NULL.
+    fn values(&self, scan: Scan<'_>) -> String {
+        let value = |(position, name): (usize, &String)| match scan
+            .columns
+            .is_none_or(|needed| needed.contains(&position))
+        {
+            true => quote(name),
+            false => "NULL".to_owned(),
+        };
+        let columns = self.tables[scan.table].head.columns.iter();
+        Vec::from_iter(columns.enumerate().map(value)).join(", ")
     }
 
     pub(super) fn select(&self, table: usize, values: &str, limit: Option<u64>) -> String {
@@ -116,18 +135,49 @@ impl Database for PostgresDatabase {
         scan: Scan<'_>,
         visit: &mut LineVisitor<'_>,
     ) -> Result<(), SourceError> {
-        let table = &self.tables[scan.table];
-        let value = |(position, name): (usize, &String)| match scan
-            .columns
-            .is_none_or(|needed| needed.contains(&position))
-        {
-            true => quote(name),
-            false => "NULL".to_owned(),
-        };
-        let values: Vec<String> = table.head.columns.iter().enumerate().map(value).collect();
-        let failed = failed(format!("cannot read table {}", table.name));
-        let sql = self.select(scan.table, &values.join(", "), scan.limit);
+        let failed = failed(format!(
+            "cannot read table {}",
+            self.tables[scan.table].name
+        ));
+        let sql = self.select(scan.table, &self.values(scan), scan.limit);
         self.copy(&sql, scan.limit.is_some(), visit).map_err(failed)
+    }
+
+    fn size_for_lookups(&mut self) -> Option<u64> {
+        (self.client.major_version() >= LOOKUPS_VERSION_MIN)
+            .then(|| self.tables.iter().map(|table| table.size_bytes).sum())
+    }
+
+    fn read_matching(
+        &mut self,
+        scan: Scan<'_>,
+        terms: &[Term],
+        visit: &mut LineVisitor<'_>,
+    ) -> Option<Result<(), SourceError>> {
+        let table = &self.tables[scan.table];
+        if table.condition.as_ref().is_some_and(|own| !own.is_empty()) {
+            return None;
+        }
+        let condition = lookup::condition(terms, |column, test| {
+            let name = quote(&table.head.columns[column]);
+            match test {
+                Test::IsNull => format!("{name} IS NULL"),
+                _ => format!("{name} = ANY ('{{{}}}')", test.list('"')),
+            }
+        });
+        // Compiling a query with long lists takes longer than running it.
+        let sql = format!(
+            "SET LOCAL jit = off; COPY (SELECT {} FROM ONLY {} WHERE {condition} ORDER BY ctid) TO STDOUT",
+            self.values(scan),
+            table.name.quoted()
+        );
+        let failed = failed(format!("cannot read table {}", table.name));
+        let read = self.copy(&sql, scan.limit.is_some(), visit);
+        Some(read.map_err(Failure::without_value).map_err(failed))
+    }
+
+    fn limit_large_objects(&mut self, ids: &BTreeSet<u32>) {
+        self.large_objects = Some(ids.clone());
     }
 
     fn read_large_objects(&mut self, visit: &mut LineVisitor<'_>) -> Result<(), SourceError> {
@@ -136,7 +186,8 @@ impl Database for PostgresDatabase {
                 .continue_value()
                 .ok_or(snapshot::writing::Stopped)
         };
-        match large_objects::statements(&mut self.client, &self.encoding, &mut write) {
+        let wanted = self.large_objects.as_ref();
+        match large_objects::statements(&mut self.client, &self.encoding, wanted, &mut write) {
             Err(SourceError::Stopped(_)) => Ok(()),
             read => read,
         }

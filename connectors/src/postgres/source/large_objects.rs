@@ -1,5 +1,7 @@
 //! Exports large objects as single-line statements that create them with the same ids.
 
+use std::collections::BTreeSet;
+
 use protocol::manifest::{SourceWarning, WarningKind};
 use snapshot::{
     source::SourceError,
@@ -36,14 +38,17 @@ pub(super) fn read(
         return Ok(());
     }
     let mut writer = output.stream(decl);
-    statements(client, encoding, &mut |statement| writer.write(statement))?;
+    statements(client, encoding, None, &mut |statement| {
+        writer.write(statement)
+    })?;
     Ok(writer.finish(b"")?)
 }
 
-/// Passes the statements that create the large objects to `write`.
+/// Passes the statements that create the large objects to `write`: all of them, or the `wanted` ones.
 pub(super) fn statements(
     client: &mut Client,
     encoding: &StreamEncoding,
+    wanted: Option<&BTreeSet<u32>>,
     write: &mut dyn FnMut(&[u8]) -> Result<(), Stopped>,
 ) -> Result<(), SourceError> {
     let cannot = || failed("cannot read the large objects");
@@ -56,6 +61,10 @@ pub(super) fn statements(
         let objects = objects.map_err(cannot())?;
         for row in &objects {
             let oid: u32 = row.get(0).map_err(cannot())?;
+            last = oid;
+            if wanted.is_some_and(|wanted| !wanted.contains(&oid)) {
+                continue;
+            }
             write(format!("SELECT pg_catalog.lo_create({oid});\n").as_bytes())?;
             for offset in (0u64..).step_by(CHUNK_SIZE) {
                 let sql = format!("SELECT encode(lo_get('{oid}', {offset}, {CHUNK_SIZE}), 'hex')");
@@ -73,7 +82,6 @@ pub(super) fn statements(
                 let line = format!("COMMENT ON LARGE OBJECT {oid} IS {};\n", literal(&comment));
                 write(&encoding.text(&line).map_err(cannot())?)?;
             }
-            last = oid;
         }
         if objects.len() < BATCH {
             return Ok(());

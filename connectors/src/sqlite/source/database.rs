@@ -6,8 +6,8 @@ use snapshot::source::SourceError;
 
 use super::{SqliteSource, database, reader::Reader, rows};
 use crate::{
-    rows::{Database, Description, LineVisitor, Scan},
-    sqlite::{Encoding, quoted},
+    rows::{Database, Description, LineVisitor, Scan, Term, Test, lookup},
+    sqlite::{Encoding, quoted, table::rowid_name},
 };
 
 pub(super) struct SqliteDatabase {
@@ -33,6 +33,28 @@ impl SqliteDatabase {
             description,
         })
     }
+
+    fn read(
+        &self,
+        scan: Scan<'_>,
+        clause: &str,
+        visit: &mut LineVisitor<'_>,
+    ) -> Result<(), SourceError> {
+        let (connection, table) = (
+            &self.reader.connection,
+            self.description.tables[scan.table].in_sqlite(),
+        );
+        let read = rows::visit(
+            connection,
+            &table,
+            self.encoding,
+            scan.columns,
+            clause,
+            visit,
+        )
+        .map_err(|error| error.of(&self.reader.source.path, &table.name));
+        self.reader.checked(read)
+    }
 }
 
 impl Database for SqliteDatabase {
@@ -57,16 +79,44 @@ impl Database for SqliteDatabase {
         scan: Scan<'_>,
         visit: &mut LineVisitor<'_>,
     ) -> Result<(), SourceError> {
+        self.read(scan, "", visit)
+    }
+
+    fn size_for_lookups(&mut self) -> Option<u64> {
+        let pragma = |name| {
+            let connection = &self.reader.connection;
+            (connection.query_row(&format!("PRAGMA main.{name}"), [], |row| {
+                row.get::<_, u32>(0)
+            }))
+            .ok()
+        };
+        Some(u64::from(pragma("page_count")?) * u64::from(pragma("page_size")?))
+    }
+
+    fn read_matching(
+        &mut self,
+        scan: Scan<'_>,
+        terms: &[Term],
+        visit: &mut LineVisitor<'_>,
+    ) -> Option<Result<(), SourceError>> {
         let table = self.description.tables[scan.table].in_sqlite();
-        let read = rows::visit(
-            &self.reader.connection,
-            &table,
-            self.encoding,
-            scan.columns,
-            visit,
-        )
-        .map_err(|error| error.of(&self.reader.source.path, &table.name));
-        self.reader.checked(read)
+        let condition = lookup::condition(terms, |column, test| {
+            let name = quoted(&table.columns[column].name);
+            match test {
+                Test::IsNull => format!("{name} IS NULL"),
+                // The column can have a collation that only the application knows.
+                _ => format!("{name} COLLATE BINARY IN ({})", test.list('\'')),
+            }
+        });
+        let clause = match rowid_name(&self.reader.connection, &table.name).ok()? {
+            Some(rowid) => format!(
+                " WHERE {rowid} IN (SELECT {rowid} FROM main.{} WHERE {condition}) ORDER BY {rowid}",
+                quoted(&table.name)
+            ),
+            // SQLite uses no index for this form, so the rows keep their order.
+            None => format!(" WHERE ({condition}) IS TRUE"),
+        };
+        Some(self.read(scan, &clause, visit))
     }
 
     fn evaluate(

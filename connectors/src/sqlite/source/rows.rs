@@ -147,17 +147,18 @@ pub(super) fn write(
     Ok(lines.stream.finish(table.tail().as_bytes())?)
 }
 
-/// Passes each row of `table` to `visit`. With `needed`, the other columns are NULL.
+/// Passes each row of `table` to `visit` that `clause` leaves, which follows the name of the table. With `needed`, the other columns are NULL.
 pub(super) fn visit(
     connection: &Connection,
     table: &Table,
     encoding: Encoding,
     needed: Option<&[usize]>,
+    clause: &str,
     visit: &mut LineVisitor<'_>,
 ) -> Result<(), RowsError> {
     let mut line = Line(table.prefix().into_bytes());
     let prefix_len = line.0.len();
-    let mut select = connection.prepare(&table.select(encoding))?;
+    let mut select = connection.prepare(&(table.select(encoding) + clause))?;
     let mut rows = select.query([])?;
     while let Some(row) = rows.next()? {
         line.0.truncate(prefix_len);
