@@ -28,6 +28,8 @@ use crate::{
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Extent {
     Whole,
+    /// An excerpt that the indexes have found. It also has the rows whose tenant or parents are NULL.
+    Lookup,
     /// An excerpt of a division, which gives the warnings about the whole database itself.
     Share,
 }

@@ -4,7 +4,10 @@ pub(crate) mod conceal;
 mod division;
 mod draft;
 mod files;
+mod lookup;
 mod secrets;
+#[cfg(test)]
+mod tests;
 
 use std::collections::BTreeSet;
 
@@ -35,10 +38,7 @@ use crate::{
     output::Output,
     schema::{Column, Schema, Table},
     subject::TenantName,
-    subset::{
-        Request, Subset, TableCount, Tenant,
-        settled::{Extent, Settled},
-    },
+    subset::{Request, Subset, TableCount, Tenant, settled::Extent},
 };
 
 /// Selected rows of a tenant, in an open database. It must be the first source of its export.
@@ -68,7 +68,7 @@ pub struct TableShare {
 }
 
 impl<'a> TenantSource<'a> {
-    /// Reads the keys of all rows, and selects those of a tenant.
+    /// Selects the rows of a tenant: by the indexes of a large live database, or else from the keys of all rows.
     pub fn select(
         database: Box<dyn Database + 'a>,
         request: Request,
@@ -76,9 +76,8 @@ impl<'a> TenantSource<'a> {
     ) -> Result<Self, PrivacyError> {
         assert!(request.has_tenant(), "the caller has checked its options");
         let schema = Schema::read(database.description())?;
-        let mut input = Input::new(database, progress);
-        let settled = Settled::new(&mut input, &schema, &request)?;
-        let subset = settled.select(&mut input, &schema, &request, Extent::Whole)?;
+        let input = Input::new(database, progress);
+        let (input, subset) = lookup::select(input, &schema, &request, lookup::SIZE_MIN)?;
         Self::new(input, schema, subset, &request, false)
     }
 

@@ -1,0 +1,53 @@
+//! A database that shows only the rows that match the terms of their table.
+
+use std::{collections::BTreeSet, path::PathBuf};
+
+use connectors::database::{Database, Description, LineVisitor, Scan, Term};
+use snapshot::source::SourceError;
+
+/// Rows of one table.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Part {
+    pub(super) terms: Vec<Term>,
+    /// The rows, if one query has returned all of them and they fit the memory.
+    pub(super) lines: Option<Vec<Vec<u8>>>,
+}
+
+pub(super) struct Excerpt<'a> {
+    pub(super) database: Box<dyn Database + 'a>,
+    /// `None` for a table that is complete.
+    pub(super) parts: Vec<Option<Part>>,
+}
+
+impl Database for Excerpt<'_> {
+    fn description(&self) -> &Description {
+        self.database.description()
+    }
+
+    fn files(&self) -> Vec<PathBuf> {
+        self.database.files()
+    }
+
+    fn read_rows(
+        &mut self,
+        scan: Scan<'_>,
+        visit: &mut LineVisitor<'_>,
+    ) -> Result<(), SourceError> {
+        let Some(Part { terms, lines }) = &self.parts[scan.table] else {
+            return self.database.read_rows(scan, visit);
+        };
+        if lines.is_some() || terms.is_empty() {
+            let _ = lines.iter().flatten().try_for_each(|line| visit(line));
+            return Ok(());
+        }
+        (self.database.read_matching(scan, terms, visit)).expect("each term was read before")
+    }
+
+    fn limit_large_objects(&mut self, ids: &BTreeSet<u32>) {
+        self.database.limit_large_objects(ids);
+    }
+
+    fn read_large_objects(&mut self, visit: &mut LineVisitor<'_>) -> Result<(), SourceError> {
+        self.database.read_large_objects(visit)
+    }
+}
