@@ -2,6 +2,7 @@
 
 mod doubts;
 mod draft;
+mod indexes;
 mod keys;
 mod others;
 
