@@ -121,6 +121,7 @@ const PAGES: &[&str] = &[
     "tenant set",
     "tenant suspend",
     "tenant resume",
+    "tenant register",
     "tenant leave",
     "tenant remove",
     "token",

@@ -7,6 +7,7 @@ mod jobs;
 mod log;
 mod page;
 mod plans;
+mod register;
 mod snapshots;
 mod subscribers;
 mod tenants;
@@ -57,6 +58,7 @@ fn operations() -> OpenApiRouter {
         jobs::routes(),
         log::routes(),
         plans::routes(),
+        register::routes(),
         snapshots::routes(),
         subscribers::routes(),
         tenants::routes(),

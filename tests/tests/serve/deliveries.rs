@@ -129,6 +129,20 @@ fn only_the_operator_delivers_and_the_database_counts_as_shared() {
 }
 
 #[test]
+fn each_tenant_can_read_the_last_register() {
+    let mut host = Host::delivering("");
+    host.cli("tenant add acme --id 1");
+    host.restart();
+    let token = host.token("acme", "read");
+    host.call_as(&token, "GET register")
+        .refused(404, "no register");
+    let printed = host.cli("tenant register");
+    let register = host.call_as(&token, "GET register").ok();
+    assert_eq!(text(&register["markdown"]).trim_end(), printed);
+    assert!(printed.contains("orders") && !register.to_string().contains("acme"));
+}
+
+#[test]
 fn missed_delivery_is_an_incident_until_the_next_one() {
     let mut host = Host::delivering("");
     host.cli("tenant add acme --id 1 --to home/recipients.txt");

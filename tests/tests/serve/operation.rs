@@ -64,6 +64,9 @@ fn check_names_the_mistake() {
         ("\nlistn = '1'", "line 2: unknown field `listn`"),
         ("tls-key = 'x'", "tls-cert"),
         (&webhook, "private"),
+        ("p2p = ['4001']", "not a multiaddr"),
+        ("announce = ['data.invalid']", "address for tickets"),
+        ("bucket-endpoints = ['s3.invalid']", "not a URL"),
     ] {
         host.write("home/serve.toml", config);
         host.run("serve check").failed(2, error);
@@ -76,7 +79,11 @@ fn unit_is_hardened_and_edits_are_kept() {
     let host = Host::stopped(&["a"], "");
     let install = "serve install --unit souverain.service";
     host.cli(install);
-    host.cli(&format!("{install} --jobs 2"));
+    host.cli(&format!("{install} --jobs 2 --p2p /ip4/127.0.0.1/tcp/0"));
+    assert!(
+        host.shell("cat souverain.service")
+            .contains("--p2p=/ip4/127.0.0.1/tcp/0")
+    );
     // PostgreSQL would lose its shared memory if it runs as the same user.
     assert!(!host.shell("cat souverain.service").contains("RemoveIPC"));
     // The tests can run as root, which costs points.

@@ -1,6 +1,6 @@
-//! `souverain tenant invite`, `confirm`, `revoke` and `leave`.
+//! `souverain tenant invite`, `confirm`, `revoke`, `register` and `leave`.
 
-use operations::{Error, input::TimeLimit};
+use operations::{Error, input::TimeLimit, register};
 use secrecy::ExposeSecret;
 use serde_json::json;
 use serve::{
@@ -49,6 +49,17 @@ pub(crate) struct RevokeArgs {
     /// Print what would be revoked, and change nothing
     #[arg(long)]
     dry_run: bool,
+}
+
+/// Write the public description of the tables, files and formats that tenants get
+///
+/// Reads the structure of the database of each plan with --each-tenant, and records the register in the log, where `souverain audit`
+/// checks it. It names no tenant. See docs/register.md.
+#[derive(Debug, clap::Args)]
+#[command(after_help = "Example:\n  souverain tenant register register.html")]
+pub(crate) struct RegisterArgs {
+    #[command(flatten)]
+    options: register::Options,
 }
 
 /// End the deliveries of a tenant with a last one, and print a signed statement
@@ -127,6 +138,21 @@ impl RevokeArgs {
             ));
         }
         Ok(())
+    }
+}
+
+impl RegisterArgs {
+    pub(super) fn run(&self, context: &Context) -> Result<(), Error> {
+        let report = register::run(context, &self.options)?;
+        match &report.path {
+            Some(path) => context.ui.print_result("register", &report, path.display()),
+            None if context.ui.is_json() => {
+                let mut object = json!(report);
+                object["text"] = json!(report.text);
+                context.ui.print_object("register", &object)
+            }
+            None => context.ui.print_raw(report.text.as_bytes()),
+        }
     }
 }
 

@@ -15,7 +15,7 @@ use serve::{
     tenants::Tenant,
 };
 
-use super::deliveries::{ConfirmArgs, InviteArgs, LeaveArgs, RevokeArgs};
+use super::deliveries::{ConfirmArgs, InviteArgs, LeaveArgs, RegisterArgs, RevokeArgs};
 use crate::{context::Context, output::is_confirmed};
 
 /// Manage the tenants of `souverain serve`, with or without a running server
@@ -32,6 +32,7 @@ pub(crate) enum Command {
     Suspend(Named),
     /// Let a suspended tenant run jobs again
     Resume(Named),
+    Register(RegisterArgs),
     Leave(LeaveArgs),
     Remove(RemoveArgs),
 }
@@ -123,6 +124,7 @@ impl Command {
             Self::Invite(args) => return args.run(context),
             Self::Confirm(args) => return args.run(context),
             Self::Revoke(args) => return args.run(context),
+            Self::Register(args) => return args.run(context),
             Self::Leave(args) => return args.run(context),
             Self::List(location) => {
                 let all = open(location)?.tenants.all()?;
