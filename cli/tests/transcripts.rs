@@ -145,6 +145,10 @@ pub(crate) fn without_keys(word: &str) -> String {
             return format!("{}{name}{}", without_keys(before), without_keys(after));
         }
     }
+    let bare = word.trim_matches(|c: char| !c.is_ascii_alphanumeric());
+    if bare.len() == 19 && bare.split('-').all(|group| group.len() == 4) {
+        return word.replace(bare, "FINGERPRINT");
+    }
     let is_session = |c: char| c.is_ascii_hexdigit() || c == '-';
     if word.len() == 36 && word.chars().all(is_session) {
         return "SESSION".to_owned();

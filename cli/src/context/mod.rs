@@ -21,6 +21,9 @@ impl Context {
     /// Creates the context of a command, and installs the signal handlers that interrupt it.
     pub(crate) fn new(options: GlobalOptions, ui: Ui) -> Result<Self, Error> {
         let is_default_home = options.home.is_none() && env::var_os("SOUVERAIN_HOME").is_none();
+        if let Some(days) = options.days_ahead {
+            snapshot::clock::set_lead(Duration::from_secs(86_400 * u64::from(days)));
+        }
         let mut settings = SessionOptions::default();
         settings.home = options.home.or_else(default_home);
         settings.id = options.output.job;

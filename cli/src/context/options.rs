@@ -25,6 +25,9 @@ pub(crate) struct GlobalOptions {
     /// Read sources only below this directory; can be repeated
     #[arg(long, value_name = "DIR", hide = true)]
     pub(crate) within: Vec<PathBuf>,
+    /// Put the clock ahead, for `souverain quickstart`
+    #[arg(long, value_name = "DAYS", hide = true)]
+    pub(crate) days_ahead: Option<u8>,
     #[command(flatten)]
     pub(crate) output: OutputOptions,
 }

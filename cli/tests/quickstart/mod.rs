@@ -88,7 +88,7 @@ fn long_demo_prints_committed_text() {
 #[test]
 fn keeps_its_directory_on_request_and_prints_steps_as_json() {
     let sandbox = Sandbox::empty();
-    for (directory, more, steps) in [("short", None, 9), ("long", Some("--all"), 31)] {
+    for (directory, more, steps) in [("short", None, 15), ("long", Some("--all"), 31)] {
         let args = ["quickstart", "--json", "--keep", directory];
         let args: Vec<_> = args.into_iter().chain(more).collect();
         let objects = sandbox.run(&args).succeeded().objects();

@@ -4,6 +4,7 @@
 
 mod burn;
 mod compare;
+mod deliveries;
 mod full;
 mod running_agent;
 mod sample;
@@ -17,7 +18,7 @@ use operations::Error;
 use crate::context::Context;
 use stage::Stage;
 
-/// Run a demo with sample data: encrypt, verify, copy, restore, prove, recover, audit
+/// Run a demo with sample data: deliver to tenants, encrypt, copy, restore, prove, audit
 ///
 /// The demo uses its own directory and its own homes, and deletes them at the end.
 #[derive(Debug, clap::Args)]
@@ -58,8 +59,8 @@ impl Args {
         stage.print_text(&format!("Working in {place} ({retention})."))?;
         std::fs::create_dir(stage.path("data"))?;
         sample::write(&stage.path("data"))?;
-        stage.print_text("Sample data is in data/: a SQLite shop and a folder of files.")?;
         if self.all {
+            stage.print_text("Sample data is in data/: a SQLite shop and a folder of files.")?;
             full::run(&mut stage)?;
         } else {
             short::run(&mut stage)?;

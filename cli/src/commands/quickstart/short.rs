@@ -1,4 +1,4 @@
-//! Short demo: encrypts, verifies, copies, restores, proves, recovers and audits one snapshot. Then it loses a home.
+//! Short demo: delivers to tenants. Then it encrypts, verifies, copies, restores, proves, recovers and audits one snapshot, and loses a home.
 
 use operations::{Error, text::Size};
 use serde_json::Value;
@@ -6,6 +6,7 @@ use serde_json::Value;
 use super::{
     burn,
     compare::compare_restored,
+    deliveries,
     stage::{Stage, shown},
 };
 
@@ -18,13 +19,16 @@ Now use your own data:
    $ souverain export DIR sqlite:FILE       # encrypts it, and prints the CID of the snapshot
    $ souverain import CID --into NEW_DIR    # restores it (`souverain verify CID` only checks it)
 
+docs/deliveries.md sets up deliveries for your own tenants.
 `souverain quickstart --all` shows more: three nodes, signed statements and audit logs.";
 
 const NAMES: &str =
-    "SNAPSHOT stands for the CID that `export` prints, ADDRESS for the address of an agent,
+    "\nDeliveries are snapshots, which you can also make of data/: a SQLite shop and a folder of files.
+SNAPSHOT stands for the CID that `export` prints, ADDRESS for the address of an agent,
 and LOG_KEY for the public key of the log.";
 
 pub(super) fn run(stage: &mut Stage<'_>) -> Result<(), Error> {
+    deliveries::run(stage)?;
     stage.print_text(NAMES)?;
     let created = json(stage, &["--home", "here", "init"])?;
     let log_key = text(&created, "log");
@@ -165,7 +169,7 @@ pub(super) fn json(stage: &mut Stage<'_>, args: &[&str]) -> Result<Vec<Value>, E
     objects(&stage.run(&shown(args), command)?)
 }
 
-fn objects(output: &str) -> Result<Vec<Value>, Error> {
+pub(super) fn objects(output: &str) -> Result<Vec<Value>, Error> {
     let objects: Result<_, _> = output.lines().map(serde_json::from_str).collect();
     objects.map_err(|cause| Error::failed("cannot read the output of a command").with_cause(&cause))
 }

@@ -2,6 +2,7 @@
 
 use std::{
     env,
+    ffi::OsString,
     path::{Path, PathBuf},
     process::{Command, Output, Stdio},
     time::{Duration, Instant},
@@ -27,6 +28,8 @@ pub(super) struct Stage<'a> {
     commands: Vec<String>,
     time: Duration,
     names: Vec<(String, &'static str)>,
+    /// Number of days by which the clock of the commands is ahead.
+    pub(super) days_ahead: u8,
 }
 
 /// Step of the demo, as printed by `--json`.
@@ -50,6 +53,7 @@ impl<'a> Stage<'a> {
             commands: Vec::new(),
             time: Duration::ZERO,
             names: Vec::new(),
+            days_ahead: 0,
         })
     }
 
@@ -124,17 +128,23 @@ impl<'a> Stage<'a> {
     /// Returns a command that runs this program in the directory of the demo, without the user's home.
     pub(super) fn command(&self, args: &[&str]) -> Command {
         let mut command = Command::new(&self.program);
+        if self.days_ahead > 0 {
+            command.arg(format!("--days-ahead={}", self.days_ahead));
+        }
         command.args(args);
         self.isolate(&mut command);
         command
     }
 
     fn isolate(&self, command: &mut Command) {
-        command
-            .current_dir(&self.directory)
-            .env_remove("SOUVERAIN_HOME")
-            .env_remove(operations::input::passphrase::VARIABLE)
-            .stdin(Stdio::null());
+        // With the user's settings, the demo would write into real homes, or listen on real ports.
+        let is_setting = |name: &OsString| {
+            name.as_encoded_bytes().starts_with(b"SOUVERAIN_") && name != "SOUVERAIN_LOG"
+        };
+        for name in env::vars_os().map(|(name, _)| name).filter(is_setting) {
+            command.env_remove(name);
+        }
+        command.current_dir(&self.directory).stdin(Stdio::null());
     }
 
     /// Runs a command that must succeed, and returns its standard output.
@@ -191,14 +201,16 @@ impl<'a> Stage<'a> {
 
     /// Starts the agent of a home, and waits until it is ready.
     pub(super) fn start_agent(&mut self, home: &str, more: &[&str]) -> Result<RunningAgent, Error> {
+        self.start(&[&["--home", home, "agent", "run"], more].concat())
+    }
+
+    /// Starts an agent or a server, and waits until it is ready.
+    pub(super) fn start(&mut self, args: &[&str]) -> Result<RunningAgent, Error> {
         let started = Instant::now();
-        let args = [&["--home", home, "agent", "run"], more].concat();
-        let running = RunningAgent::start(self.command(&args))?;
-        self.record(&shown(&args), started);
+        let running = RunningAgent::start(self.command(args))?;
+        self.record(&shown(args), started);
         if running.address().is_none() {
-            return Err(Error::failed(format!(
-                "the agent of the home `{home}` did not start"
-            )));
+            return Err(Error::failed(format!("did not start: {}", shown(args))));
         }
         Ok(running)
     }
