@@ -28,6 +28,7 @@ targets! {
     cluster
     csv
     database
+    delivery
     drill
     elements
     erasures

@@ -38,6 +38,7 @@ tests! {
     cluster
     csv
     database
+    delivery
     drill
     elements
     erasures

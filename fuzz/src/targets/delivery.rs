@@ -1,0 +1,59 @@
+//! Tickets, messages and log entries of deliveries: what is decoded survives a round trip, and any promise can be judged.
+
+use cid::{Cid, multihash::Multihash};
+use delivery::{
+    Address, Contents, Fingerprint, History, Promise, Ticket,
+    format::{
+        entries::Receipt,
+        wire::{Answer, Request},
+    },
+    history::Promised,
+    periods::{self, Horizon},
+};
+use protocol::block::{CODEC_RAW, HASH_IDENTITY};
+use secrecy::ExposeSecret;
+
+pub(crate) fn run(bytes: &[u8]) {
+    let text = String::from_utf8_lossy(bytes);
+    if let Ok(ticket) = Ticket::parse(&text) {
+        let encoded = ticket.encode();
+        let again = Ticket::parse(encoded.expose_secret()).expect("an encoded ticket parses");
+        assert_eq!(again.encode().expose_secret(), encoded.expose_secret());
+    }
+    if let Ok(address) = text.parse::<Address>() {
+        assert!(address.to_string().parse::<Address>().is_ok());
+    }
+    if let Ok(fingerprint) = text.parse::<Fingerprint>() {
+        assert_eq!(fingerprint.to_string().parse().ok(), Some(fingerprint));
+    }
+    if let Some(answer) = Answer::parse(bytes) {
+        assert_eq!(Answer::parse(&answer.encode()), Some(answer));
+    }
+    if let Some(request) = Request::verify(bytes) {
+        assert!(request.node.parse::<libp2p_identity::PeerId>().is_ok());
+    }
+    if let Some(contents) = Contents::parse(bytes) {
+        assert_eq!(Contents::default().losses(&contents).len(), contents.tables.len());
+    }
+    judge_entry(bytes);
+}
+
+fn judge_entry(bytes: &[u8]) {
+    let hashes = bytes.chunks(64).flat_map(|part| Multihash::wrap(HASH_IDENTITY, part));
+    let subjects = Vec::from_iter(hashes.map(|hash| Cid::new_v1(CODEC_RAW, hash)));
+    let node = "12D3KooWCpcPdVheikUiNARg2rvfK9f3GZ9vbT7hnRyUNA2nigNU";
+    assert_eq!(Receipt::verify(node, &subjects), None);
+    let mut history = History::default();
+    let promised = Promise::parse(&subjects).map(|(plan, promise)| Promised {
+        seq: 0,
+        time_ms: 0,
+        plan,
+        promise,
+    });
+    history.promises.extend(promised);
+    let horizon = Horizon {
+        complete_ms: u64::MAX,
+        witnessed_ms: None,
+    };
+    assert!(periods::judge(&history, horizon).periods.len() <= 1);
+}
