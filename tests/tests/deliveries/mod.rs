@@ -1,4 +1,7 @@
 //! Deliveries: one plan for all tenants, tickets, subscriptions, and the promise.
 
 mod erasures;
+mod faults;
 mod register;
+mod service;
+mod subscribers;

@@ -1,5 +1,6 @@
 //! The program continues with the homes of earlier releases, which `tests/homes/make` has archived.
 
+mod deliveries;
 mod format1;
 mod format1_keys;
 mod interface;

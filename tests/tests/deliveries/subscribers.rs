@@ -1,0 +1,175 @@
+//! The tenant's node gets its deliveries, keeps them, and judges the promise.
+
+use souverain_tests::{
+    federation::wait_until,
+    program::{Sandbox, of_type, tree},
+    running::RunningAgent,
+};
+
+use super::service::{Service, notes, run, states, sync};
+
+#[test]
+fn each_tenant_gets_only_its_own_data_over_libp2p_or_the_listener() {
+    let (service, acme, birch) = (Service::start(), Sandbox::empty(), Sandbox::empty());
+    let (node, url) = (service.server().tcp(), service.server().url(""));
+    let fingerprints = [
+        service.subscribe(&acme, &format!("acme --id 1 --address {node}")),
+        service.subscribe(&birch, &format!("birch --id 2 --address {url}")),
+    ];
+    let listed = service.operator.ok(&["tenant", "list"]);
+    assert!(
+        fingerprints.iter().all(|one| listed.contains(one)),
+        "{listed}"
+    );
+    service.deliver();
+    for (tenant, id, expected) in [(&acme, 1, "anvil axe"), (&birch, 2, "barrel")] {
+        assert_eq!(sync(tenant).len(), 1);
+        assert_eq!(sync(tenant).len(), 0);
+        assert_eq!(notes(tenant, "latest"), expected);
+        tenant.ok(&["import", "latest", "--into", "back"]);
+        let restored = Vec::from_iter(tree(&tenant.path("back")).into_values());
+        let has = |id| {
+            let mut files = tree(&service.operator.path(&format!("uploads/{id}"))).into_values();
+            files.any(|hash| restored.contains(&hash) && hash != "directory")
+        };
+        assert!(has(id) && !has(3 - id), "{restored:?}");
+        let logged = tenant.ok(&["log", "show"]);
+        assert!(logged.contains("subscribe") && logged.contains("receive"));
+    }
+    assert_eq!(service.periods(), ["confirmed"]);
+}
+
+#[test]
+fn deliveries_work_with_the_service_gone() {
+    let service = Service::start();
+    let acme = service.acme();
+    service.deliver();
+    service.add_note("awl");
+    service.deliver();
+    let arrived = sync(&acme);
+    let bytes = |night: usize| arrived[night]["bytes"].as_u64().expect("a number");
+    assert!(bytes(0) > 3 << 20 && bytes(1) < 100 << 10, "{arrived:?}");
+    drop(service);
+
+    assert_eq!(acme.snapshot_cids().len(), 2);
+    assert_eq!(notes(&acme, "latest~1"), "anvil axe");
+    assert_eq!(notes(&acme, "latest"), "anvil axe awl");
+    for (line, expected) in [
+        ("ls latest", "notes"),
+        ("find scan.bin", "scan.bin"),
+        ("diff latest~1 latest", "notes"),
+        ("verify latest", "verified"),
+        ("drill latest", ""),
+        ("copy add disk ./disk", "disk"),
+        ("copy latest --to disk", "copied to disk"),
+        (
+            "recover --from ./disk -i home/identity.txt --into back",
+            "restored",
+        ),
+        ("log verify", "valid"),
+        ("status", "acme"),
+    ] {
+        let output = run(&acme, line).succeeded();
+        assert!(output.stdout.contains(expected), "{line}: {output:?}");
+    }
+    let findings = run(&acme, "audit --json").objects();
+    assert!(findings.iter().any(|one| one["status"] == "pass"));
+    run(&acme, "sync").failed(1, "cannot get the deliveries for acme");
+    assert_eq!(acme.snapshot_cids().len(), 2);
+}
+
+#[test]
+fn agent_confirms_each_delivery_and_follows_a_new_subscription() {
+    let (service, acme) = (Service::start(), Sandbox::new());
+    let agent = RunningAgent::start(&acme, &[]);
+    service.subscribe(&acme, "acme --id 1");
+    for (night, note) in [(1, "awl"), (2, "adze")] {
+        service.add_note(note);
+        service.deliver();
+        wait_until("the receipt", || {
+            (service.periods() == vec!["confirmed"; night]).then_some(())
+        });
+        assert!(notes(&acme, "latest").ends_with(note));
+    }
+    agent.stop();
+}
+
+#[test]
+fn only_the_rules_of_the_tenant_remove_its_deliveries() {
+    let service = Service::start();
+    let acme = service.acme();
+    acme.write("own/file", "not a delivery");
+    let own = acme.ok(&["export", "own", "--quiet"]);
+    run(&service.operator, "plan set nightly keep-last=1").succeeded();
+    for note in ["awl", "adze", "auger"] {
+        service.add_note(note);
+        service.deliver();
+        assert_eq!(sync(&acme).len(), 1);
+    }
+    assert_eq!(acme.snapshot_cids().len(), 4);
+
+    run(&acme, "subscribe --keep-last 2").succeeded();
+    for note in ["gone", "ax"] {
+        service.add_note(note);
+        service.deliver();
+    }
+    run(&acme, "sync").exited(0, "no longer has: 1");
+    let kept = acme.snapshot_cids();
+    assert!(kept.len() == 3 && kept.contains(&own), "{kept:?}");
+    assert!(notes(&acme, "latest").ends_with("auger gone ax"));
+}
+
+#[test]
+fn tenant_is_warned_of_a_table_that_shrinks_and_keeps_the_delivery_before() {
+    let service = Service::start();
+    let acme = service.acme();
+    run(&acme, "subscribe --keep-last 1").succeeded();
+    service.deliver();
+    sync(&acme);
+    (service.operator).sqlite("app.db", "DELETE FROM notes WHERE text = 'axe'");
+    service.deliver();
+    for command in ["sync", "status"] {
+        run(&acme, command).exited(0, "the table notes has shrunk from 2 rows to 1");
+    }
+    assert_eq!(notes(&acme, "latest~1"), "anvil axe");
+}
+
+#[test]
+fn tenant_and_auditor_notice_a_missed_night_but_an_old_copy_accuses_nobody() {
+    let mut service = Service::start();
+    let acme = service.acme();
+    service.deliver();
+    sync(&acme);
+    acme.run_at("+25h", &["status"]).succeeded();
+    // The tenant has not asked since, so the operator may have delivered.
+    (acme.run_at("+27h", &["status"])).failed(1, "and has not arrived");
+    let judge = ["log", "deliveries", "--json"];
+    assert_eq!(
+        states(&acme.run_at("+99h", &judge).objects()),
+        ["confirmed"]
+    );
+    acme.run_at("+27h", &["sync"]).succeeded();
+    (acme.run_at("+27h", &["status"])).failed(1, "the operator's log has none");
+
+    service.server = None;
+    let operator = &service.operator;
+    for time in ["+48h", "+78h"] {
+        operator.run_at(time, &["run", "nightly"]).succeeded();
+    }
+    let key = run(operator, "--home tenants/acme log vkey").succeeded();
+    let (auditor, key) = (Sandbox::empty(), key.stdout.trim_end());
+    let file = auditor.path("acme.car").display().to_string();
+    let bundle = ["--home", "tenants/acme", "log", "bundle", &file];
+    operator.run_at("+78h", &bundle).succeeded();
+    let line = format!("log deliveries acme.car --vkey {key} --html page.html --json");
+    let judged = run(&auditor, &line).succeeded().objects();
+    let expected = ["confirmed", "missing", "unconfirmed", "late"];
+    assert_eq!(states(&judged), expected);
+    let sources = of_type(&judged, "period");
+    assert_eq!(sources[0]["time_by"], "receipt");
+    assert_eq!(sources[2]["time_by"], "operator");
+    assert!(auditor.read("page.html").contains("missing"));
+    let other = acme.ok(&["log", "vkey"]);
+    let wrong = run(&auditor, &format!("log deliveries acme.car --vkey {other}"));
+    assert_eq!(wrong.code, Some(3), "{wrong:?}");
+}

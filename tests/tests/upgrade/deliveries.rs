@@ -1,0 +1,25 @@
+//! The homes, the ticket and the bundle that `tests/homes/make-deliveries` has archived.
+
+use super::OldHome;
+
+#[test]
+fn continues_the_deliveries_of_an_earlier_release() {
+    let home = OldHome::unpack("deliveries-1");
+    home.assert_same_json("--home nowhere log deliveries acme.car", "periods.jsonl");
+    let dumped = home.shell(
+        r#"/proc/self/fd/9 serve --tenants tenants --listen 127.0.0.1:0 --p2p /ip4/127.0.0.1/tcp/0 > started &
+        trap 'kill $! && wait' EXIT
+        until grep -qs ready started; do kill -0 $!; sleep 0.1; done
+        address=$(sed -n 's/^listening //p' started)
+        souverain --home acme subscribe --address "$address" >&2
+        souverain --home birch subscribe birch.ticket --address "$address" >&2
+        sqlite3 app.sqlite "INSERT INTO notes VALUES (1, 'axe')"
+        souverain run nightly >&2
+        for tenant in acme birch; do souverain --home $tenant sync >&2; done
+        souverain --home acme dump latest~1 notes --format csv
+        for tenant in acme birch; do souverain --home $tenant dump latest notes --format csv; done"#,
+    );
+    let rows = dumped.stdout.lines().filter(|row| *row != "tenant_id,text");
+    let expected = ["1,anvil", "1,anvil", "1,axe", "2,barrel"];
+    assert_eq!(Vec::from_iter(rows), expected);
+}
