@@ -6,7 +6,6 @@
 //! ```
 
 pub mod account;
-pub mod bucket;
 pub mod client;
 mod error;
 pub mod fetch;
@@ -20,7 +19,7 @@ pub mod server;
 pub mod subscription;
 
 pub use self::{
-    account::Account,
+    account::{Account, bucket},
     error::DeliveryError,
     format::{
         contents::{Contents, Table},

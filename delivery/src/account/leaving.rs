@@ -7,8 +7,8 @@ use protocol::log::entry::Action;
 use snapshot::clock::now_ms;
 use tlog::statement::migration::sign_text;
 
-use super::{Account, Leaving, Left};
-use crate::{DeliveryError, History, bucket, files, history::Delivery, periods::time};
+use super::{Account, Leaving, Left, bucket};
+use crate::{DeliveryError, History, files, history::Delivery, periods::time};
 
 /// Progress of a tenant that leaves.
 #[derive(Clone, Debug)]

@@ -1,5 +1,6 @@
 //! The operator's side of one tenant, in its hosted home. Each change gets its log entry first.
 
+pub mod bucket;
 mod leaving;
 mod state;
 mod subscribers;
