@@ -18,6 +18,7 @@ use crate::{
     client::{Client, unexpected},
     files,
     format::wire::{Answer, Ask, BLOCKS_MAX},
+    subscription::kept_contents,
 };
 
 /// Maximum size of a file in bytes.
@@ -55,11 +56,6 @@ pub fn snapshot(
 pub fn contents(client: &Client, home: &Path, digest: &Cid) -> Result<Contents, DeliveryError> {
     file(client, home, digest)?;
     kept_contents(home, digest)?.ok_or(DeliveryError::Invalid("a malformed list of tables"))
-}
-
-/// Returns the list of the tables of a delivery, if the home has it.
-pub fn kept_contents(home: &Path, digest: &Cid) -> Result<Option<Contents>, DeliveryError> {
-    Ok(files::kept(home, digest)?.and_then(|bytes| Contents::parse(&bytes)))
 }
 
 /// Adds a list of erasures to that of the home. Returns the number of new erasures.

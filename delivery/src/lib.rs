@@ -1,11 +1,12 @@
 //! The way of a delivery from the server to its tenant. `docs/delivery-protocol.md` specifies the messages and the log entries.
 //!
 //! ```text
-//! operator: homes -> account -> server  <== format ==  client <- follow, fetch <- subscription :tenant
+//! operator: homes -> account -> server  <== format ==  client <- application, follow, fetch :tenant
 //!                       '-> log -> history -> periods: anybody
 //! ```
 
 pub mod account;
+pub mod application;
 pub mod client;
 mod error;
 pub mod fetch;

@@ -10,23 +10,12 @@ use cid::Cid;
 use jiff::Timestamp;
 use protocol::log::keys::ORIGIN_PREFIX;
 use serde::{Deserialize, Serialize};
-use snapshot::{
-    clock::now_ms,
-    home::Home,
-    keys::{Identities, RecipientSet},
-};
+use snapshot::{clock::now_ms, home::Home, keys::RecipientSet};
 use store::log::LogReader;
 
 use crate::{
-    Address, DeliveryError, Fingerprint, History, Ticket,
-    client::{Client, unexpected},
-    fetch::kept_contents,
-    files,
-    format::{
-        contents::Loss,
-        fingerprint,
-        wire::{Answer, Application, Ask, solve},
-    },
+    Address, Contents, DeliveryError, Fingerprint, History, Ticket, files,
+    format::{contents::Loss, fingerprint},
     history::Delivery,
     periods::{self, Horizon, OpenPromise, time},
 };
@@ -293,34 +282,12 @@ impl Subscription {
     }
 }
 
-/// Sends a ticket with the recipients of a home. Returns false if the request must be confirmed first.
-///
-/// `identities` is called only if the tenant has a key already, which one of them may be.
-pub fn apply<E: From<DeliveryError>>(
-    client: &Client,
-    (home, ticket, recipients): (&Home, &Ticket, &RecipientSet),
-    identities: impl FnOnce() -> Result<Option<Identities>, E>,
-) -> Result<bool, E> {
-    let (digest, recipients) = digest(home, ticket.log.name(), recipients);
-    let mut application = Application {
-        ticket: ticket.id(),
-        proof: ticket.prove(&digest).into(),
-        recipients,
-        solution: None,
-    };
-    let challenge = match client.ask(Ask::Subscribe(application.clone()))? {
-        Answer::Done => return Ok(true),
-        Answer::Challenge(challenge) => challenge,
-        _ => return Err(unexpected().into()),
-    };
-    let Some(secret) = identities()?.and_then(|all| all.decrypt(&challenge).ok()) else {
-        return Ok(false);
-    };
-    application.solution = Some(solve(&secret, &digest).to_vec().into());
-    Ok(client.ask(Ask::Subscribe(application))? == Answer::Done)
+/// Returns the list of the tables of a delivery, if the home has it.
+pub fn kept_contents(home: &Path, digest: &Cid) -> Result<Option<Contents>, DeliveryError> {
+    Ok(files::kept(home, digest)?.and_then(|bytes| Contents::parse(&bytes)))
 }
 
-fn digest(home: &Home, origin: &str, recipients: &RecipientSet) -> (Cid, Vec<String>) {
+pub(crate) fn digest(home: &Home, origin: &str, recipients: &RecipientSet) -> (Cid, Vec<String>) {
     let recipients = Vec::from_iter(recipients.strings().map(str::to_owned));
     let node = home.peer_id().to_string();
     let digest = fingerprint::digest(origin, &node, &recipients);

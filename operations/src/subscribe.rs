@@ -4,7 +4,7 @@ use std::{io::Read, path::PathBuf};
 
 pub use delivery::{Address, Fingerprint, Ticket};
 use delivery::{
-    DeliveryError,
+    DeliveryError, application,
     client::Client,
     follow,
     format::{ticket::TICKET_SIZE_MAX, wire::Ask},
@@ -81,7 +81,7 @@ pub fn run(
             true => keys.load(Some(&home), &session.reporter).map(Some),
             false => Ok(None),
         };
-        let is_accepted = subscription::apply(&client, (&home, ticket, &recipients), identities)?;
+        let is_accepted = application::apply(&client, (&home, ticket, &recipients), identities)?;
         if is_accepted {
             check_log(&home, &subscription, &client)?;
             subscription.is_pending = false;
