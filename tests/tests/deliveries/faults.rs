@@ -124,7 +124,7 @@ fn hundred_kills_lose_nothing_and_deliver_nothing_twice() {
             thread::sleep(Duration::from_millis(random.below(200)));
             if kill == night % 5 {
                 service.restart();
-                wait_for_exit(node);
+                let _ = wait_for_exit(node);
                 service.redirect(&acme);
             } else {
                 node.kill().expect("kills");
