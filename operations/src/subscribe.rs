@@ -1,6 +1,6 @@
 //! Subscribes a home to the deliveries of a tenant, with a ticket of the operator.
 
-use std::{io::Read, path::PathBuf};
+use std::{fs::File, io::Read, path::PathBuf};
 
 pub use delivery::{Address, Fingerprint, Ticket};
 use delivery::{
@@ -16,7 +16,7 @@ use serde_json::json;
 use snapshot::home::Home;
 
 use crate::{
-    Error, Session, forget::RuleOptions, init, input::KeyOptions, settings::Settings, sync,
+    Error, Session, forget::RuleOptions, init, input::KeyOptions, settings::Settings,
     text::Printable,
 };
 
@@ -70,7 +70,7 @@ pub fn run(
         on_new_home(&init::run(session, &init::Options::default())?)?;
     }
     let home = session.open_home()?;
-    let (recipients, _lock) = (home.default_recipients()?, sync::lock(session, &home)?);
+    let (recipients, _lock) = (home.default_recipients()?, lock(session, &home)?);
     let mut subscription = Subscription::new(&home, ticket, &recipients)?;
     options.apply_to(&mut subscription);
     session.logged(|| {
@@ -105,7 +105,7 @@ pub fn run(
 pub fn change(session: &Session, name: Option<&str>, options: &Options) -> Result<Report, Error> {
     options.rules.check()?;
     let home = session.open_home()?;
-    let _lock = sync::lock(session, &home)?;
+    let _lock = lock(session, &home)?;
     let mut subscription = find(&home, name)?;
     options.apply_to(&mut subscription);
     subscription.save(home.path())?;
@@ -131,7 +131,7 @@ pub fn confirm(session: &Session, name: Option<&str>, other: Fingerprint) -> Res
 /// Ends a subscription in this home. Its deliveries and the copy of the operator's log stay.
 pub fn cancel(session: &Session, name: Option<&str>) -> Result<Report, Error> {
     let home = session.open_home()?;
-    let _lock = sync::lock(session, &home)?;
+    let _lock = lock(session, &home)?;
     let subscription = find(&home, name)?;
     session.logged(|| {
         session.log_entry.begin(&home, Action::UNSUBSCRIBE)?;
@@ -140,6 +140,12 @@ pub fn cancel(session: &Session, name: Option<&str>) -> Result<Report, Error> {
         session.log_entry.record_success()?;
         Ok(Report::of(&subscription))
     })
+}
+
+/// Waits until no other command changes the subscriptions of a home.
+pub(crate) fn lock(session: &Session, home: &Home) -> Result<File, Error> {
+    let path = subscription::lock_path(home.path())?;
+    session.lock(&path, "another command that gets deliveries")
 }
 
 /// Returns the subscriptions with a name, a fingerprint or an origin, or all. Fails if there is none.

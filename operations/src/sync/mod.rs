@@ -3,18 +3,13 @@
 mod receive;
 
 use std::{
-    fs::File,
     path::Path,
     thread,
     time::{Duration, Instant},
 };
 
 use cid::Cid;
-use delivery::{
-    client::Client,
-    follow,
-    subscription::{self, Subscription},
-};
+use delivery::{client::Client, follow, subscription::Subscription};
 use jiff::Timestamp;
 use serde::Serialize;
 use snapshot::home::Home;
@@ -129,12 +124,6 @@ pub fn keep_up(session: &Session, origin: &str, on_event: OnEvent<'_>) -> Result
     Ok(())
 }
 
-/// Waits until no other command changes the subscriptions of a home.
-pub(crate) fn lock(session: &Session, home: &Home) -> Result<File, Error> {
-    let path = subscription::lock_path(home.path())?;
-    session.lock(&path, "another command that gets deliveries")
-}
-
 /// Catches up with one subscription, and records the outcome for `status`.
 fn once(
     session: &Session,
@@ -143,7 +132,7 @@ fn once(
     client: &Client,
     on_event: OnEvent<'_>,
 ) -> Result<(), Error> {
-    let _lock = lock(session, home)?;
+    let _lock = subscribe::lock(session, home)?;
     if !subscription.reload(home.path())? {
         return Ok(());
     }
