@@ -19,12 +19,15 @@ enum Family {
     Integer,
     Uuid,
     Text,
+    /// Text of a fixed length, whose spaces at the end do not count.
+    Padded,
 }
 
 fn family(domain: &Domain) -> Option<Family> {
     match domain.kind {
         ColumnType::Integer { .. } => Some(Family::Integer),
         ColumnType::Uuid if domain.is_strict => Some(Family::Uuid),
+        ColumnType::Text if domain.is_strict && domain.ignores_padding => Some(Family::Padded),
         _ if domain.ignores_case || domain.ignores_padding => None,
         _ => domain.is_text().then_some(Family::Text),
     }
