@@ -1,5 +1,6 @@
 //! Deliveries: one plan for all tenants, tickets, subscriptions, and the promise.
 
+mod each_tenant;
 mod erasures;
 mod faults;
 mod register;

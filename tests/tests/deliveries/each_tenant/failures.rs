@@ -1,0 +1,177 @@
+//! A tenant that fails or is skipped stops no other.
+
+use std::fs;
+
+use super::{EACH, Service, TENANTS, assert_names_no_other};
+
+#[test]
+fn rows_of_another_tenant_fail_one_tenant_and_stay_out_of_its_log() {
+    let service = Service::new();
+    let sandbox = &service.sandbox;
+    sandbox.sqlite(
+        "saas.sqlite",
+        "UPDATE users SET boss = 'cora-user' WHERE tenant_id = 1",
+    );
+    service.plan(&[]);
+    let ran = service
+        .run(&[])
+        .ended(1, &["failed", "delivered", "delivered"]);
+    ran.output
+        .assert_stderr_has("cannot deliver to 1 of 3 tenants: acme");
+    assert!(ran.tenants["acme"]["error"].to_string().contains("users"));
+    let log = service.log("acme");
+    assert!(log.contains("the operator knows the cause"), "{log}");
+    assert_names_no_other(&log, "acme");
+    assert_eq!(
+        ["promise", "deliver"].map(|action| service.entries("acme", action)),
+        [1, 0]
+    );
+    sandbox.run(&["status"]).exited(1, "acme");
+
+    sandbox.ok(&["plan", "set", "nightly", "export.foreign-rows=unlink"]);
+    service.run(&[]).delivered_to_all();
+    assert_names_no_other(&service.content("tenants/acme"), "acme");
+}
+
+#[test]
+fn quota_and_damaged_home_stop_no_other_tenant() {
+    let service = Service::new();
+    store::quota::set(&service.sandbox.path("tenants/acme"), Some(1000)).expect("sets");
+    service.sandbox.write("tenants/bolt/node.key", "damaged");
+    service.plan(&[]);
+    let ran = service
+        .run(&[])
+        .ended(1, &["failed", "failed", "delivered"]);
+    ran.output
+        .assert_stderr_has("cannot deliver to 2 of 3 tenants: acme, bolt");
+    assert!(ran.tenants["acme"]["error"].to_string().contains("quota"));
+    assert!(service.content("tenants/cora").contains("cora-user"));
+}
+
+#[test]
+fn tenants_without_a_key_and_suspended_ones_are_counted() {
+    let service = Service::new();
+    let sandbox = &service.sandbox;
+    let tenant =
+        |args: &[&str]| sandbox.ok(&[&["tenant"], args, &["--tenants", "tenants"]].concat());
+    tenant(&["add", "dora", "--id", "4"]);
+    // A tenant without an id has no rows in this database.
+    tenant(&["add", "emil", "--to", &service.recipient]);
+    sandbox.write("tenants/bolt/tenant.toml", "suspended = true");
+    service.plan(&[]);
+    let printed = sandbox.ok(&["run", "nightly"]);
+    for line in [
+        "bolt  skipped: it is suspended",
+        "dora  skipped: it has no key yet",
+        "delivered to 2 of 4 tenants, 1 without a key, 1 suspended",
+    ] {
+        assert!(printed.lines().any(|found| found == line), "{printed}");
+    }
+    assert_eq!(service.snapshots("bolt"), 0);
+}
+
+#[test]
+fn two_homes_with_one_id_get_nothing() {
+    let service = Service::new();
+    let state = service.sandbox.read("tenants/acme/delivery/account.json");
+    service
+        .sandbox
+        .write("tenants/bolt/delivery/account.json", state);
+    service.plan(&[]);
+    let ran = service
+        .run(&[])
+        .ended(1, &["failed", "failed", "delivered"]);
+    ran.output
+        .assert_stderr_has("the tenant bolt has the same id");
+}
+
+#[test]
+fn tenants_get_the_promise_although_the_database_is_gone() {
+    let service = Service::new();
+    service.plan(&[]);
+    fs::remove_file(service.sandbox.path("saas.sqlite")).expect("removes");
+    service.run(&[]).ended(1, &[]);
+    for name in TENANTS {
+        assert_eq!(service.entries(name, "promise"), 1, "{name}");
+    }
+}
+
+#[test]
+fn failing_holder_of_a_tenant_fails_no_run() {
+    let service = Service::new();
+    service.as_tenant(
+        "acme",
+        &["copy", "add", "own", "./disk", "--exports", "all"],
+    );
+    service.plan(&["--keep-last", "1"]);
+    service.run(&[]).delivered_to_all();
+    fs::remove_dir_all(service.sandbox.path("disk")).expect("removes");
+    let ran = service.run(&[]).delivered_to_all();
+    ran.output.assert_stderr_has("tenant acme: cannot copy");
+    assert_eq!(service.snapshots("acme"), 1);
+}
+
+#[test]
+fn warning_keeps_the_old_snapshots_of_its_tenant_only() {
+    let service = Service::new();
+    let sandbox = &service.sandbox;
+    sandbox.sqlite(
+        "saas.sqlite",
+        "ALTER TABLE users ADD photo TEXT; UPDATE users SET photo = id",
+    );
+    for name in TENANTS {
+        sandbox.write(&format!("photos/{name}-user"), name);
+    }
+    service.plan(&["--files", "photos/{users.photo}", "--keep-last", "1"]);
+    service.run(&[]).delivered_to_all();
+    sandbox.sqlite(
+        "saas.sqlite",
+        "INSERT INTO users VALUES ('bolt-new', 2, NULL, 'missing')",
+    );
+    let ran = service.run(&[]).ended(1, &["delivered"; 3]);
+    ran.output.assert_stderr_has("tenant bolt: paths in rows");
+    assert_eq!(TENANTS.map(|name| service.snapshots(name)), [1, 2, 1]);
+}
+
+#[test]
+fn pattern_without_any_file_warns_once() {
+    let service = Service::new();
+    service.sandbox.write("uploads/9/logo", "x");
+    service.plan(&["--files", "uploads/{id}/**"]);
+    let ran = service.run(&[]).ended(1, &["delivered"; 3]);
+    assert_eq!(
+        ran.output.stderr.matches("pattern matches a file").count(),
+        1
+    );
+}
+
+#[test]
+fn server_without_tenants_has_a_good_run() {
+    let service = Service::without_tenants();
+    service.sandbox.sqlite("saas.sqlite", super::DATABASE);
+    service.plan(&[]);
+    service
+        .sandbox
+        .run(&["run", "nightly"])
+        .exited(0, "no tenant has an id");
+    service.sandbox.ok(&["status"]);
+}
+
+#[test]
+fn refuses_options_for_a_single_snapshot() {
+    let sandbox = Service::without_tenants().sandbox;
+    for (options, text) in [
+        (&["--car", "x.car"][..], "'--car'"),
+        (&["--to", "reader/recipients.txt"], "'--to'"),
+        (&["--passphrase"], "'--passphrase'"),
+        (&["--mode", "erasable"], "'--mode erasable'"),
+        (&["--tenant", "tenants.id=1"], "'--tenant'"),
+    ] {
+        let export = [&["export", "sqlite:saas.sqlite"][..], &EACH, options].concat();
+        sandbox.run(&export).exited(2, text);
+    }
+    sandbox.ok(&["plan", "add", "files", "reader"]);
+    sandbox
+        .run(&["run", "files", "--only", "acme"])
+        .failed(2, "has no `each-tenant`");
+}
