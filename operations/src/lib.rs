@@ -42,7 +42,6 @@ pub mod audit;
 pub mod car;
 pub mod compare;
 pub mod copy;
-pub mod deliver;
 pub mod diff;
 pub mod drill;
 pub mod dump;

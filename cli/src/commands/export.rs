@@ -2,15 +2,14 @@
 
 use operations::{
     Error,
-    deliver::{Outcome, Summary, TenantReport},
     export::{self, DetectedDialect, Event, ExportReport, Options, describe_dialect, table_counts},
-    subject::rows,
+    run::deliver,
     text::{Printable, Size},
 };
 use serde::Serialize;
 use serde_json::json;
 
-use super::pin;
+use super::{each_tenant, pin};
 use crate::context::Context;
 
 /// Export data into an encrypted snapshot, and print its CID
@@ -65,6 +64,11 @@ impl Args {
                 .ui
                 .print_result("draft", &json!({ "map": map }), map.trim_end());
         }
+        if options.tenant.each_tenant.is_some() {
+            return deliver::export(context, options, &mut |event| {
+                each_tenant::print(context, event)
+            });
+        }
         let is_streaming = options
             .car
             .as_ref()
@@ -97,38 +101,8 @@ pub(super) fn print(context: &Context, event: Event<'_>) -> Result<(), Error> {
         Event::Streaming => ui.require_binary_stdout(),
         Event::Exported { report, seconds } => print_report(context, report, seconds),
         Event::Pin(event) => pin::print(context, event, None),
-        Event::Tenant(report) => print_tenant(context, report),
-        Event::Tenants(summary) => print_summary(context, summary),
         _ => Ok(()),
     }
-}
-
-fn print_tenant(context: &Context, report: &TenantReport) -> Result<(), Error> {
-    let cid = report.cid.as_deref().unwrap_or_default();
-    let (rows, written) = (rows(report.rows), Size(report.bytes_written));
-    let outcome = match report.outcome {
-        Outcome::Delivered => format!("delivered {cid}  {rows}, written {written}"),
-        Outcome::WouldDeliver => format!("would get {rows}, and write {written}"),
-        Outcome::DeliveredBefore => format!("delivered {cid} before the interruption"),
-        Outcome::NoKey => "skipped: it has no key yet".to_owned(),
-        Outcome::Suspended => "skipped: it is suspended".to_owned(),
-        Outcome::Left => "skipped: it has left".to_owned(),
-        _ => {
-            let error = Printable(report.error.as_deref().unwrap_or_default());
-            match report.cid {
-                Some(_) => format!("FAILED after delivering {cid}: {error}"),
-                None => format!("FAILED: {error}"),
-            }
-        }
-    };
-    let text = format!("{}  {outcome}", Printable(&report.tenant));
-    context.ui.print_result("tenant_delivery", report, text)
-}
-
-fn print_summary(context: &Context, summary: &Summary) -> Result<(), Error> {
-    context
-        .ui
-        .print_result("tenant_deliveries", summary, summary)
 }
 
 pub(super) fn print_dialect(

@@ -9,6 +9,7 @@ mod copy;
 mod diff;
 mod drill;
 mod dump;
+mod each_tenant;
 mod erased_keys;
 mod export;
 mod find;

@@ -6,7 +6,7 @@ use operations::{
     text::Printable,
 };
 
-use super::{car, copy, drill, export, forget, pin, verify};
+use super::{car, copy, drill, each_tenant, export, forget, pin, verify};
 use crate::context::Context;
 
 /// Run a plan: export, verify, copy the snapshot, drill, and forget old ones
@@ -33,7 +33,7 @@ impl Args {
             Event::Drill(event) => drill::print(context, event),
             Event::Forget(event) => forget::print(context, event),
             Event::Finished(report) => print(context, report),
-            _ => Ok(()),
+            event => each_tenant::print(context, event),
         })
     }
 }

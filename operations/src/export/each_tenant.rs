@@ -2,7 +2,7 @@
 
 use cid::Cid;
 use connectors::SourceOptions;
-use delivery::{Contents, Table, account::Selection};
+use delivery::{Contents, Table, account::Selection, homes};
 use privacy::{
     map::Map,
     tenant::{self, Division, EachTenant, ExportableTable, Tree},
@@ -15,7 +15,7 @@ use super::{
     ExportReport, KeyMode, Options, RowOptions, TenantOptions, report, tenant::OpenSources,
 };
 use crate::{
-    Error, Session, deliver,
+    Error, Session,
     pin::KuboOptions,
     settings::{InvalidOption, conflict},
     text::Printable,
@@ -72,7 +72,7 @@ impl Options {
         home: &Home,
     ) -> Result<Vec<ExportableTable>, Error> {
         let (tenant, options) = (&self.tenant, self.source_options(Some(home))?);
-        let first_id = deliver::first_id(home, tenant)?;
+        let first_id = tenant.first_id(home)?;
         tenant.with_database_and_trees(session, &self.sources, &options, |database, _| {
             let (request, _) = tenant.request(session, &*database, &options)?;
             let (each, progress) = (tenant.each(), &session.progress);
@@ -137,12 +137,20 @@ impl TenantOptions {
         (self.each_tenant.as_ref()).expect("the caller has checked the options")
     }
 
+    /// Returns the id of any hosted tenant.
+    fn first_id(&self, home: &Home) -> Result<Option<String>, Error> {
+        let Some(directory) = homes::directory(home.path(), self.tenants.as_deref())? else {
+            return Ok(None);
+        };
+        Ok((homes::list(&directory)?.into_iter()).find_map(|hosted| hosted.state.ok()?.id))
+    }
+
     /// Returns the options with the first hosted tenant in place of `each-tenant`.
     pub(super) fn of_first_tenant(&self, session: &Session) -> Result<Self, Error> {
         if self.each_tenant.is_none() {
             return Ok(self.clone());
         }
-        let id = deliver::first_id(&session.open_home()?, self)?.ok_or_else(|| {
+        let id = self.first_id(&session.open_home()?)?.ok_or_else(|| {
             Error::usage("cannot draft a map: no tenant has an id")
                 .with_hint("add one with `souverain tenant add NAME --id VALUE`, or name one with `--tenant COLUMN=VALUE`")
         })?;

@@ -30,9 +30,7 @@ use snapshot::{
 use store::Store;
 
 use self::tenant::OpenSources;
-use crate::{
-    Error, Session, deliver, erasures::last_erasures, input::KeyOptions, pin, text::Printable,
-};
+use crate::{Error, Session, erasures::last_erasures, input::KeyOptions, pin, text::Printable};
 
 pub(crate) use self::each_tenant::{Divided, TenantExport};
 pub use self::{
@@ -64,17 +62,13 @@ pub enum Event<'a> {
         seconds: f64,
     },
     Pin(pin::Event<'a>),
-    /// One tenant of `each-tenant` is done.
-    Tenant(&'a deliver::TenantReport),
-    /// All tenants are done. This comes before the error that names those that failed.
-    Tenants(&'a deliver::Summary),
 }
 
 type OnEvent<'a> = &'a mut dyn FnMut(Event<'_>) -> Result<(), Error>;
 
 /// Exports the sources to the home or to a CAR file, and adds an entry to the log.
 ///
-/// With `each-tenant`, the snapshots go to the homes of the tenants. The report then has their sums, and no root.
+/// Refuses `each-tenant`, which makes many snapshots: see [`deliver::export`](crate::run::deliver::export).
 pub fn run(
     session: &Session,
     options: &Options,
@@ -84,10 +78,15 @@ pub fn run(
     if options.tenant.draft {
         return Err(Error::usage("cannot export and draft a map at once"));
     }
+    if options.tenant.each_tenant.is_some() {
+        return Err(
+            Error::usage("cannot make a single snapshot with `each-tenant`")
+                .with_hint("call `run::deliver::export`"),
+        );
+    }
     options.warn_of_passwords(session)?;
     session.logged(|| match &options.car {
         Some(file) => options.to_car(session, file, on_event),
-        None if options.tenant.each_tenant.is_some() => deliver::export(session, options, on_event),
         None => options.run_to_store(session, SizeUpdate::Now, on_event),
     })
 }
@@ -119,7 +118,7 @@ impl Options {
             && !self.sources.iter().any(|source| source == "-")
     }
 
-    fn warn_of_passwords(&self, session: &Session) -> Result<(), Error> {
+    pub(crate) fn warn_of_passwords(&self, session: &Session) -> Result<(), Error> {
         (self.sources.iter())
             .try_for_each(|source| session.warn_of_password(&source.to_string_lossy()))
     }

@@ -7,6 +7,7 @@ mod edit;
 mod entry;
 mod file;
 mod lines;
+pub(crate) mod promised;
 mod removal;
 mod schedule;
 mod secret;

@@ -12,7 +12,7 @@ use super::{
     file, lines, state,
     timer::{self, Units},
 };
-use crate::{Error, Session, deliver};
+use crate::{Error, Session};
 
 /// Removal of a plan that is not carried out yet.
 #[derive(Debug)]
@@ -77,7 +77,7 @@ impl Removal {
                 .with_cause(&cause)
         })?;
         let ended = match is_tag(name) {
-            true => deliver::end_promises(home.path(), name, session.id.into_bytes()),
+            true => super::promised::end_promises(home.path(), name, session.id.into_bytes()),
             false => Ok(()),
         };
         let ended = ended.map_err(|error| error.within("the plan is removed, but not its promise"));

@@ -3,10 +3,11 @@
 //! Each stage calls its use case, which has its own entry in the log. After a stage that fails, or a warning that the plan does
 //! not accept, the run keeps all old snapshots and the old CAR file.
 
+pub mod deliver;
 mod dialects;
 mod hook;
 mod report;
-pub(crate) mod stages;
+mod stages;
 
 use std::{path::PathBuf, time::Instant};
 
@@ -15,13 +16,12 @@ use protocol::log::entry::Action;
 use snapshot::home::Home;
 
 use self::{
+    deliver::Round,
     hook::Hook,
     stages::{Stages, assess},
 };
 use crate::{
-    Error, Session, car, copy,
-    deliver::Round,
-    drill,
+    Error, Session, car, copy, drill,
     export::{self, ExportReport, OneTimeOptions, SizeUpdate},
     forget,
     input::{SnapshotRef, TimeLimit},
@@ -116,11 +116,13 @@ fn dry_run(
     on_event: OnEvent<'_>,
 ) -> Result<(), Error> {
     plan.export.dry_run = true;
+    if plan.delivers() {
+        return deliver::at_once(session, &plan, on_event);
+    }
     export::run(session, &plan.export, &mut |event| {
         on_event(Event::Export(event))
     })?;
-    // The rules of a plan that delivers apply in the homes of the tenants.
-    let Some(mut rules) = plan.forget.clone().filter(|_| !plan.delivers()) else {
+    let Some(mut rules) = plan.forget else {
         return Ok(());
     };
     (rules.dry_run, rules.skips_estimate) = (true, skips_estimate);
@@ -188,9 +190,8 @@ impl Run<'_> {
             }
         };
         if self.before() {
-            self.stages.run("deliver", |on_event| {
-                round.deliver(&mut |event| on_event(Event::Export(event)))
-            });
+            self.stages
+                .run("deliver", |on_event| round.deliver(on_event));
         }
         self.has_delivered = round.has_delivered();
     }

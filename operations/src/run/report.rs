@@ -4,6 +4,7 @@ use std::fmt;
 
 use serde::Serialize;
 
+use super::deliver;
 use crate::{car, copy, drill, export, forget, pin, verify};
 
 /// Result of a stage, or of the whole run.
@@ -17,6 +18,10 @@ pub enum Event<'a> {
     Car(&'a car::Written),
     Drill(drill::Event<'a>),
     Forget(forget::Event<'a>),
+    /// One tenant of `each-tenant` is done.
+    Tenant(&'a deliver::TenantReport),
+    /// All tenants are done. This comes before the error that names those that failed.
+    Tenants(&'a deliver::Summary),
     /// The run has ended. This comes before its error, and not in a dry run.
     Finished(&'a Report),
 }

@@ -16,18 +16,18 @@ use crate::{
 };
 
 /// Results of the stages that have run.
-pub(crate) struct Stages<'a> {
+pub(super) struct Stages<'a> {
     session: &'a Session,
     home: &'a Home,
     plan: &'a Plan,
     pub(super) on_event: OnEvent<'a>,
     pub(super) finished: Vec<FinishedStage>,
     /// First error.
-    pub(crate) error: Option<Error>,
+    pub(super) error: Option<Error>,
 }
 
 impl<'a> Stages<'a> {
-    pub(crate) fn new(
+    pub(super) fn new(
         session: &'a Session,
         home: &'a Home,
         plan: &'a Plan,
@@ -44,7 +44,7 @@ impl<'a> Stages<'a> {
     }
 
     /// Verifies the snapshot, if the plan does so. Returns false if that fails.
-    pub(crate) fn verify(&mut self, root: &Cid) -> bool {
+    pub(super) fn verify(&mut self, root: &Cid) -> bool {
         let session = self.session;
         let Some(mut options) = self.plan.verify.clone() else {
             return true;
@@ -58,7 +58,7 @@ impl<'a> Stages<'a> {
     }
 
     /// Applies the rules of the plan, unless a stage has failed or warned.
-    pub(crate) fn forget(&mut self) {
+    pub(super) fn forget(&mut self) {
         let (session, plan) = (self.session, self.plan);
         if let Some(options) = plan.forget.as_ref().filter(|_| self.is_clean()) {
             self.run("forget", |on_event| {
@@ -70,7 +70,7 @@ impl<'a> Stages<'a> {
     }
 
     /// Copies the snapshot to the holders that the plan names, and to the `automatic` ones.
-    pub(crate) fn copy(&mut self, root: &Cid, automatic: Result<Vec<Settings>, Error>) {
+    pub(super) fn copy(&mut self, root: &Cid, automatic: Result<Vec<Settings>, Error>) {
         let (session, home, plan) = (self.session, self.home, self.plan);
         if plan.copy.is_none() && automatic.as_ref().is_ok_and(Vec::is_empty) {
             return;
@@ -107,7 +107,7 @@ impl<'a> Stages<'a> {
     }
 
     /// Runs one stage. Returns true if it succeeded.
-    pub(crate) fn run(
+    pub(super) fn run(
         &mut self,
         stage: &'static str,
         work: impl FnOnce(OnEvent<'_>) -> Result<(), Error>,
@@ -135,7 +135,7 @@ impl<'a> Stages<'a> {
     }
 
     /// Keeps the first error, and reports others as warnings.
-    pub(crate) fn add_error(&mut self, error: Error) {
+    pub(super) fn add_error(&mut self, error: Error) {
         match self.error {
             None => self.error = Some(error),
             // The run fails anyway, also if the warning cannot be shown.
@@ -150,7 +150,7 @@ impl<'a> Stages<'a> {
 
 /// Records whether the new snapshot of a plan can take the place of older ones. After a warning that the plan does not accept,
 /// the sizes to compare with stay, so that every run fails until the user accepts that a source is much smaller.
-pub(crate) fn assess(
+pub(super) fn assess(
     session: &Session,
     store: &Store,
     plan: &Plan,

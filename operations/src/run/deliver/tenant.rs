@@ -14,7 +14,7 @@ use uuid::Uuid;
 use super::{Attempts, Outcome, TenantReport, copies};
 use crate::{
     Error, Session, Silent, Warning,
-    export::{Divided, ExportReport, TenantExport},
+    export::{Divided, TenantExport},
     plan::Plan,
     run::stages::{Stages, assess},
     session::TenantSessions,
@@ -44,7 +44,7 @@ pub(super) enum Task {
 /// Everything that the operator learns about one tenant.
 pub(super) struct Finished {
     pub(super) report: TenantReport,
-    pub(super) exported: ExportReport,
+    pub(super) bytes_read: u64,
     pub(super) has_files: bool,
     pub(super) warnings: Vec<Warning>,
     pub(super) error: Option<Error>,
@@ -93,7 +93,7 @@ impl Shared {
         (session.reporter).expect_warnings(self.plan.expected_warnings().chain(["no-key"]));
         let mut finished = Finished {
             report: TenantReport::new(&hosted.name, Outcome::Failed),
-            exported: ExportReport::default(),
+            bytes_read: 0,
             has_files: false,
             warnings: Vec::new(),
             error: None,
@@ -117,8 +117,6 @@ impl Shared {
             }
         };
         let report = &mut finished.report;
-        (report.rows, report.bytes_written) =
-            (finished.exported.rows, finished.exported.bytes_written);
         report.seconds = began.elapsed().as_secs_f64();
         match outcome {
             Ok(outcome) => report.outcome = outcome,
@@ -228,6 +226,8 @@ impl Shared {
 
 impl Finished {
     fn add(&mut self, export: &TenantExport) {
-        (self.exported, self.has_files) = (export.report.clone(), export.has_files);
+        let report = &export.report;
+        (self.report.rows, self.report.bytes_written) = (report.rows, report.bytes_written);
+        (self.bytes_read, self.has_files) = (report.bytes_read, export.has_files);
     }
 }

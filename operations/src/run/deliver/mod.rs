@@ -1,6 +1,6 @@
 //! Delivers to each hosted tenant its own rows and files, from one state of the database.
 //!
-//! [`export`](crate::export) and [`run`](crate::run) do this if their options have `each-tenant`. A round has two passes over the
+//! [`run`](super::run) does this for a plan with `each-tenant`. A round has two passes over the
 //! homes of the tenants. The first states the promise, and finds those that need a delivery. After the database was read, the
 //! second runs the stages of the plan in each home. Errors and warnings can name any tenant, so only the operator gets them.
 
@@ -16,42 +16,46 @@ use std::sync::atomic::Ordering;
 use delivery::homes::Hosted;
 use snapshot::home::Home;
 
-pub(crate) use self::homes::first_id;
+pub use self::report::{Outcome, Summary, TenantReport};
 use self::{
     attempts::Attempts,
     tenant::{Finished, Shared, Task},
 };
-pub use self::{
-    homes::end_promises,
-    report::{Outcome, Summary, TenantReport},
-};
+use super::{Event, OnEvent};
 use crate::{
     Error, Session,
-    export::{self, Divided, Event, ExportReport},
+    export::{self, Divided},
     input::KeyOptions,
-    plan::{Plan, state},
+    plan::{Plan, promised, state},
+    settings::required,
     text::Printable,
 };
 
 /// Maximum number of tenants that an error names.
 const NAMES_MAX: usize = 10;
 
-type OnEvent<'a> = &'a mut dyn FnMut(Event<'_>) -> Result<(), Error>;
-
-/// Delivers without a plan, and so without a promise. Returns the sums of the exports.
-pub(crate) fn export(
+/// Delivers without a plan, and so without a promise. The events are [`Event::Tenant`] and [`Event::Tenants`].
+pub fn export(
     session: &Session,
     options: &export::Options,
     on_event: OnEvent<'_>,
-) -> Result<ExportReport, Error> {
-    let (home, plan) = (session.open_home()?, Plan::of_export("", options.clone()));
-    let mut round = Round::prepare(session, &home, &plan)?;
-    round.deliver(on_event)?;
-    Ok(round.tally.sums)
+) -> Result<(), Error> {
+    options.check()?;
+    required("'--each-tenant'", options.tenant.each_tenant.is_some())?;
+    if options.tenant.draft {
+        return Err(Error::usage("cannot export and draft a map at once"));
+    }
+    options.warn_of_passwords(session)?;
+    session.logged(|| at_once(session, &Plan::of_export("", options.clone()), on_event))
+}
+
+/// Makes both passes, with nothing between them.
+pub(super) fn at_once(session: &Session, plan: &Plan, on_event: OnEvent<'_>) -> Result<(), Error> {
+    Round::prepare(session, &session.open_home()?, plan)?.deliver(on_event)
 }
 
 /// One delivery to all tenants, or to the chosen ones.
-pub(crate) struct Round<'a> {
+pub(super) struct Round<'a> {
     session: &'a Session,
     home: &'a Home,
     plan: &'a Plan,
@@ -65,7 +69,6 @@ pub(crate) struct Round<'a> {
 #[derive(Default)]
 struct Tally {
     summary: Summary,
-    sums: ExportReport,
     has_files: bool,
     failures: Vec<(String, Error)>,
     /// True if each tenant had its turn.
@@ -74,7 +77,7 @@ struct Tally {
 
 impl<'a> Round<'a> {
     /// Finds the tenants, and states the promise of the plan in their logs. Does not open the database.
-    pub(crate) fn prepare(
+    pub(super) fn prepare(
         session: &'a Session,
         home: &'a Home,
         plan: &'a Plan,
@@ -84,7 +87,7 @@ impl<'a> Round<'a> {
         let hosted = homes::choose(&directory, &options.only)?;
         let promise = plan.promise().filter(|_| is_run(plan));
         if promise.is_some() {
-            homes::remember(home.path(), &plan.name, &directory)?;
+            promised::remember(home.path(), &plan.name, &directory)?;
         }
         let file = state::path(home.path(), &plan.name, "round");
         let resumable = promise.filter(|_| options.only.is_empty());
@@ -129,7 +132,7 @@ impl<'a> Round<'a> {
     }
 
     /// Reads the database, and runs the stages for each tenant. Fails at the end if any tenant has failed.
-    pub(crate) fn deliver(&mut self, on_event: OnEvent<'_>) -> Result<(), Error> {
+    pub(super) fn deliver(&mut self, on_event: OnEvent<'_>) -> Result<(), Error> {
         let (session, plan) = (self.session, self.plan);
         if self.tenants.is_empty() {
             session.note(
@@ -161,7 +164,7 @@ impl<'a> Round<'a> {
     }
 
     /// Returns true if each tenant had its turn, and not all that needed a delivery have failed.
-    pub(crate) fn has_delivered(&self) -> bool {
+    pub(super) fn has_delivered(&self) -> bool {
         let summary = &self.tally.summary;
         self.tally.is_complete && (summary.delivered > 0 || summary.failed == 0)
     }
@@ -239,7 +242,7 @@ impl Tally {
     ) -> Result<(), Error> {
         let Finished {
             report,
-            exported,
+            bytes_read,
             has_files,
             warnings,
             error,
@@ -251,20 +254,11 @@ impl Tally {
                 false => session.caution(warning.code, text)?,
             }
         }
-        let (sums, progress) = (&mut self.sums, &session.progress);
-        sums.bytes += exported.bytes;
-        sums.bytes_read += exported.bytes_read;
-        sums.bytes_written += exported.bytes_written;
-        sums.segments += exported.segments;
-        sums.segments_reused += exported.segments_reused;
-        sums.streams += exported.streams;
-        sums.rows += exported.rows;
-        progress
-            .bytes_read
-            .store(sums.bytes_read, Ordering::Relaxed);
+        let progress = &session.progress;
+        progress.bytes_read.fetch_add(bytes_read, Ordering::Relaxed);
         progress
             .bytes_written
-            .store(sums.bytes_written, Ordering::Relaxed);
+            .fetch_add(report.bytes_written, Ordering::Relaxed);
         self.has_files |= has_files;
         self.summary.count(report.outcome);
         self.failures

@@ -1,0 +1,43 @@
+//! Remembers which tenants have the promise of a plan, and ends it.
+
+use std::{
+    ffi::OsString,
+    fs, io,
+    os::unix::ffi::{OsStrExt, OsStringExt},
+    path::{self, Path},
+};
+
+use delivery::{Account, homes};
+use snapshot::home::Home;
+
+use super::state;
+use crate::Error;
+
+/// Extension of the file of a plan that names the directory in which its promise was stated.
+const PROMISED: &str = "tenants";
+
+/// Tells the tenants of a removed plan that its promise has ended. Goes on after a tenant has failed, and returns the first error.
+///
+/// `home` is that of the plan, and `session` the id for the log entries. Does nothing if the plan has promised nothing.
+pub(super) fn end_promises(home: &Path, plan: &str, session: [u8; 16]) -> Result<(), Error> {
+    let file = state::path(home, plan, PROMISED);
+    let directory = match fs::read(&file) {
+        Err(cause) if cause.kind() == io::ErrorKind::NotFound => return Ok(()),
+        read => read.map_err(|cause| Error::cannot_read(&file, &cause))?,
+    };
+    let mut outcome = Ok(());
+    for hosted in homes::list(Path::new(&OsString::from_vec(directory)))? {
+        let end = || Ok(Account::new(&Home::open(&hosted.path)?, session).end_promise(plan)?);
+        let within =
+            |error: Error| error.within(format!("cannot end the promise to {}", hosted.name));
+        outcome = outcome.and(end().map_err(within));
+    }
+    outcome?;
+    Ok(fs::remove_file(file)?)
+}
+
+/// Keeps the directory for [`end_promises`], because only the command line of a run may name it.
+pub(crate) fn remember(home: &Path, plan: &str, directory: &Path) -> Result<(), Error> {
+    let directory = path::absolute(directory)?;
+    state::keep(home, plan, PROMISED, directory.as_os_str().as_bytes())
+}
