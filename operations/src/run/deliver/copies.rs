@@ -23,10 +23,9 @@ pub(super) fn share_holders(
             continue;
         };
         let own = find(home.path(), name)?;
-        let folder = own.as_ref().map(|own| own.options.folder.clone());
         shared.options = Options {
             gets_every_export: false,
-            folder: folder.unwrap_or_else(|| Some(home.peer_id().to_string())),
+            folder: own.as_ref().and_then(|own| own.options.folder.clone()),
             ..shared.options
         };
         match own {

@@ -210,7 +210,12 @@ fn each_delivery_equals_the_export_of_its_tenant() {
 fn second_night_reuses_data_and_applies_the_rules_in_each_home() {
     let service = Service::new();
     let sandbox = &service.sandbox;
-    sandbox.write("uploads/1/video", noise(1, 1 << 20));
+    sandbox.write("uploads/1/video", noise(1, 4 << 20));
+    sandbox.sqlite(
+        "saas.sqlite",
+        "INSERT INTO notes (user_id, body)
+        SELECT 'bolt-user', hex(randomblob(100)) FROM notes a, notes b LIMIT 30000",
+    );
     sandbox.ok(&["copy", "add", "disk", "./disk"]);
     service.plan(&[
         "--files",
@@ -233,8 +238,10 @@ fn second_night_reuses_data_and_applies_the_rules_in_each_home() {
     );
     let second = service.run(&[]).delivered_to_all();
     second.output.assert_stderr_has("tenant cora: ");
-    assert!(written(&second, "acme") * 10 < written(&first, "acme"));
-    assert!(written(&second, "bolt") * 2 < written(&first, "bolt"));
+    // The end of each stream, less than 320 KiB, can be written again.
+    for name in ["acme", "bolt"] {
+        assert!(written(&second, name) * 5 < written(&first, name), "{name}");
+    }
     for name in TENANTS {
         assert_eq!(service.snapshots(name), 1, "{name}");
         let entries = ["promise", "deliver"].map(|action| service.entries(name, action));
@@ -340,15 +347,18 @@ fn each_schema_of_postgresql_goes_to_its_tenant() {
         .env("SOUVERAIN_TENANTS", "tenants");
     Ran::of(CommandOutput::run(&mut command)).delivered_to_all();
     for name in TENANTS {
-        let dump = [
-            "dump",
-            "latest",
-            "--format",
-            "sql",
-            "-i",
-            "reader/identity.txt",
-        ];
-        let seen = service.as_tenant(name, &dump) + &service.log(name);
+        service.as_tenant(
+            name,
+            &[
+                "import",
+                "latest",
+                "--into",
+                name,
+                "-i",
+                "reader/identity.txt",
+            ],
+        );
+        let seen = service.sandbox.read(&format!("{name}/saas.sql")) + &service.log(name);
         for other in TENANTS {
             let found = [format!("{other}-user"), format!("{other}_schema")]
                 .map(|text| seen.contains(&text));
