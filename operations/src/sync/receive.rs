@@ -60,6 +60,10 @@ impl Receiver<'_, '_> {
             (self.on_event)(Event::Left { tenant, statement })?;
         }
         self.subscription.handled = log.head().size;
+        if deliveries > 0 {
+            // This adds the receipts to the copy of the log. The next attempt reports a lasting error.
+            let _ = follow::update(home, self.subscription, self.client);
+        }
         if deliveries > 0 && !self.subscription.keep.is_empty() {
             self.forget()?;
         }

@@ -100,7 +100,7 @@ fn only_the_rules_of_the_tenant_remove_its_deliveries() {
     let acme = service.acme();
     acme.write("own/file", "not a delivery");
     let own = acme.ok(&["export", "own", "--quiet"]);
-    run(&service.operator, "plan set nightly keep-last=1").succeeded();
+    run(&service.operator, "plan set nightly forget.keep-last=1").succeeded();
     for note in ["awl", "adze", "auger"] {
         service.add_note(note);
         service.deliver();

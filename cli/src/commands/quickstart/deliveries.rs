@@ -83,7 +83,7 @@ fn subscribe(stage: &mut Stage<'_>) -> Result<(), Error> {
     }
     stage.print_summary(
         "Invite three tenants, which subscribe from their own nodes",
-        "each tenant has made its own key; the operator cannot read what it delivers",
+        "each tenant has made its own key, and nothing else opens its deliveries",
     )
 }
 
