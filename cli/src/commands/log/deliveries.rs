@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 use operations::{
     Error,
-    log::deliveries::{self, Options, Period, describe_state, describe_time},
+    log::deliveries::{self, Options, Period, State, describe_state, describe_time},
     text::Printable,
 };
 
@@ -26,15 +26,13 @@ pub(super) fn run(context: &Context, options: &Options) -> Result<(), Error> {
 
 fn line(period: &Period) -> String {
     let minute = |time: Timestamp| time.strftime("%FT%RZ").to_string();
-    let due = period.due.map_or("no promise".to_owned(), |due| {
-        format!("due {}", minute(due))
-    });
-    let mut parts = vec![
-        Printable(&period.plan).to_string(),
-        due,
-        describe_state(period),
-    ];
-    let delivered = |time| format!("at {}, {}", minute(time), describe_time(period));
-    parts.extend(period.delivered.map(delivered));
-    parts.join("  ")
+    let (plan, state) = (Printable(&period.plan), describe_state(period));
+    let (due, source) = (period.due.map(minute), describe_time(period));
+    match (period.delivered.map(minute), due) {
+        (None, due) => format!("{plan}  {}  {state}", due.unwrap_or_default()),
+        (Some(time), Some(due)) if period.state == State::Late => {
+            format!("{plan}  {time}  {state}, due {due}  time: {source}")
+        }
+        (Some(time), _) => format!("{plan}  {time}  {state}  time: {source}"),
+    }
 }
