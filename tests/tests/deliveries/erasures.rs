@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 use snapshot::keys::{Identities, NoPrompt};
 use souverain_tests::program::{CommandOutput, Sandbox, of_type};
 
+use super::service::{self, run, sync};
 use crate::postgres::SERVER;
 
 /// Alice has an account that two tenants share, and is also a customer of `globex`.
@@ -141,6 +142,28 @@ fn each_tenant_of_the_person_gets_an_entry_about_its_own_rows() {
     let restored = node.objects(&["import", "latest", "--into", "restored", "--json"]);
     let erased = restored.iter().filter_map(|one| one["erased"].as_u64());
     assert_eq!(erased.sum::<u64>(), 3);
+}
+
+#[test]
+fn erasure_arrives_with_the_next_sync_and_applies_without_the_server() {
+    let mut service = service::Service::start();
+    let sql = "CREATE TABLE users (id INTEGER PRIMARY KEY, tenant_id INT NOT NULL REFERENCES tenants, email TEXT);
+        INSERT INTO users VALUES (7, 1, 'alice@example.org'), (8, 1, 'bob@example.org')";
+    service.operator.sqlite("app.db", sql);
+    let map = "subject map sqlite:app.db --not-personal notes";
+    run(&service.operator, map).succeeded();
+    let acme = service.acme();
+    service.deliver();
+    assert_eq!(sync(&acme).len(), 1);
+    assert!(dump(&acme, "users", &[]).stdout.contains(ALICE));
+
+    let erased = service.operator.ok(&["subject", "erase", ALICE, "--yes"]);
+    assert!(erased.contains("passed on to: acme"), "{erased}");
+    assert!(sync(&acme).is_empty());
+    service.server = None;
+    let users = dump(&acme, "users", &[]);
+    assert_eq!(users.stdout, "id,tenant_id,email\n8,1,bob@example.org\n");
+    users.assert_stderr_has("erasures leave out or overwrite 1 row");
 }
 
 #[test]
