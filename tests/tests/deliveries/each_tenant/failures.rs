@@ -16,8 +16,7 @@ fn rows_of_another_tenant_fail_one_tenant_and_stay_out_of_its_log() {
     let ran = service
         .run(&[])
         .ended(1, &["failed", "delivered", "delivered"]);
-    ran.output
-        .assert_stderr_has("cannot deliver to 1 of 3 tenants: acme");
+    ran.assert_says("cannot deliver to 1 of 3 tenants: acme");
     assert!(ran.tenants["acme"]["error"].to_string().contains("users"));
     let log = service.log("acme");
     assert!(log.contains("the operator knows the cause"), "{log}");
@@ -42,8 +41,7 @@ fn quota_and_damaged_home_stop_no_other_tenant() {
     let ran = service
         .run(&[])
         .ended(1, &["failed", "failed", "delivered"]);
-    ran.output
-        .assert_stderr_has("cannot deliver to 2 of 3 tenants: acme, bolt");
+    ran.assert_says("cannot deliver to 2 of 3 tenants: acme, bolt");
     assert!(ran.tenants["acme"]["error"].to_string().contains("quota"));
     assert!(service.content("tenants/cora").contains("cora-user"));
 }
@@ -81,8 +79,7 @@ fn two_homes_with_one_id_get_nothing() {
     let ran = service
         .run(&[])
         .ended(1, &["failed", "failed", "delivered"]);
-    ran.output
-        .assert_stderr_has("the tenant bolt has the same id");
+    ran.assert_says("the tenant bolt has the same id");
 }
 
 #[test]
@@ -107,7 +104,7 @@ fn failing_holder_of_a_tenant_fails_no_run() {
     service.run(&[]).delivered_to_all();
     fs::remove_dir_all(service.sandbox.path("disk")).expect("removes");
     let ran = service.run(&[]).delivered_to_all();
-    ran.output.assert_stderr_has("tenant acme: cannot copy");
+    ran.assert_says("tenant acme: cannot copy");
     assert_eq!(service.snapshots("acme"), 1);
 }
 
@@ -129,7 +126,7 @@ fn warning_keeps_the_old_snapshots_of_its_tenant_only() {
         "INSERT INTO users VALUES ('bolt-new', 2, NULL, 'missing')",
     );
     let ran = service.run(&[]).ended(1, &["delivered"; 3]);
-    ran.output.assert_stderr_has("tenant bolt: paths in rows");
+    ran.assert_says("tenant bolt: paths in rows");
     assert_eq!(TENANTS.map(|name| service.snapshots(name)), [1, 2, 1]);
 }
 
@@ -140,7 +137,7 @@ fn pattern_without_any_file_warns_once() {
     service.plan(&["--files", "uploads/{id}/**"]);
     let ran = service.run(&[]).ended(1, &["delivered"; 3]);
     assert_eq!(
-        ran.output.stderr.matches("pattern matches a file").count(),
+        ran.output.stdout.matches("pattern matches a file").count(),
         1
     );
 }

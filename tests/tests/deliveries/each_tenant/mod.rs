@@ -116,7 +116,7 @@ impl Service {
 
     /// Restores the newest snapshot of a home, and returns its database as SQL, and the list of its files.
     fn content(&self, home: &str) -> String {
-        let import = ["--home", home, "import", "latest", "--into", "out"];
+        let import = ["--home", home, "import", "latest", "--into", "out/"];
         self.sandbox
             .ok(&[&import[..], &["-i", "reader/identity.txt"]].concat());
         let mut content = String::new();
@@ -157,6 +157,17 @@ impl Ran {
             output.stderr
         );
         self
+    }
+
+    /// Asserts that a warning or the error contains a text.
+    #[track_caller]
+    fn assert_says(&self, text: &str) {
+        let objects = self.output.objects();
+        let said = [of_type(&objects, "warning"), of_type(&objects, "error")].concat();
+        assert!(
+            said.iter().any(|one| one.to_string().contains(text)),
+            "{said:?}"
+        );
     }
 
     #[track_caller]
@@ -237,7 +248,7 @@ fn second_night_reuses_data_and_applies_the_rules_in_each_home() {
         "DELETE FROM notes WHERE user_id = 'cora-user'",
     );
     let second = service.run(&[]).delivered_to_all();
-    second.output.assert_stderr_has("tenant cora: ");
+    second.assert_says("tenant cora: ");
     // The end of each stream, less than 320 KiB, can be written again.
     for name in ["acme", "bolt"] {
         assert!(written(&second, name) * 5 < written(&first, name), "{name}");
@@ -358,7 +369,14 @@ fn each_schema_of_postgresql_goes_to_its_tenant() {
                 "reader/identity.txt",
             ],
         );
-        let seen = service.sandbox.read(&format!("{name}/saas.sql")) + &service.log(name);
+        let (out, mut seen) = (service.sandbox.path(name), service.log(name));
+        for path in tree(&out)
+            .into_keys()
+            .map(|path| out.join(path))
+            .filter(|path| path.is_file())
+        {
+            seen += &fs::read_to_string(path).expect("is text");
+        }
         for other in TENANTS {
             let found = [format!("{other}-user"), format!("{other}_schema")]
                 .map(|text| seen.contains(&text));
