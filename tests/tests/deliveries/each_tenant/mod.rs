@@ -116,12 +116,21 @@ impl Service {
 
     /// Restores the newest snapshot of a home, and returns its database as SQL, and the list of its files.
     fn content(&self, home: &str) -> String {
-        let import = ["--home", home, "import", "latest", "--into", "out/"];
+        fs::create_dir(self.sandbox.path("out")).expect("creates");
+        let import = [
+            "--home",
+            home,
+            "import",
+            "latest",
+            "--into",
+            "out/saas.sqlite",
+        ];
+        // Several sources make this path a directory.
         self.sandbox
             .ok(&[&import[..], &["-i", "reader/identity.txt"]].concat());
         let mut content = String::new();
         for (path, hash) in tree(&self.sandbox.path("out")) {
-            content += &match path.extension().is_some_and(|end| end == "sqlite") {
+            content += &match path.ends_with("saas.sqlite") && hash != "directory" {
                 true => self
                     .sandbox
                     .sqlite(&format!("out/{}", path.display()), ".dump"),
