@@ -1,5 +1,6 @@
 //! Schemas and partitions for each tenant, and counters.
 
+mod divided;
 mod unusual;
 
 use std::fs;
