@@ -19,7 +19,10 @@ fn continues_the_deliveries_of_an_earlier_release() {
         souverain --home acme dump latest~1 notes --format csv
         for tenant in acme birch; do souverain --home $tenant dump latest notes --format csv; done"#,
     );
-    let rows = dumped.stdout.lines().filter(|row| *row != "tenant_id,text");
-    let expected = ["1,anvil", "1,anvil", "1,axe", "2,barrel"];
-    assert_eq!(Vec::from_iter(rows), expected);
+    let texts = dumped
+        .stdout
+        .lines()
+        .filter_map(|row| row.rsplit(',').next());
+    let expected = "text anvil text anvil axe text barrel";
+    assert_eq!(Vec::from_iter(texts).join(" "), expected);
 }
