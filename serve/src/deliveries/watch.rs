@@ -18,8 +18,8 @@ use crate::{
     tenants::{OWN_TENANT, Stamp, Tenant, stamps},
 };
 
-/// Interval for checking a home with subscriptions. The server has at most one.
-const SUBSCRIBER_INTERVAL: Duration = Duration::from_secs(15);
+/// Interval for checking a home with subscriptions, and that of a tenant that leaves. The server has few of them.
+const SHORT_INTERVAL: Duration = Duration::from_secs(15);
 
 /// Promises of the plans in the home of the server, at one time.
 #[derive(Default)]
@@ -93,9 +93,8 @@ pub(super) fn promises(service: &Service) -> Result<BTreeMap<String, Promise>> {
 pub(crate) fn interval(tenant: &Tenant) -> Option<Duration> {
     let promises = tenant.account.promises.values();
     let halves = promises.map(|(promise, _)| Duration::from_secs(promise.max_age_s / 2));
-    halves
-        .chain(tenant.has_subscriptions.then_some(SUBSCRIBER_INTERVAL))
-        .min()
+    let is_waiting = tenant.has_subscriptions || is_leaving(tenant);
+    halves.chain(is_waiting.then_some(SHORT_INTERVAL)).min()
 }
 
 /// Returns the finding for a ticket that a second node has tried.
@@ -150,11 +149,16 @@ pub(crate) fn missed_deliveries(service: &Service, tenant: &Tenant) -> Result<Ve
 
 /// Signs the statement for a tenant that leaves, once its last deliveries are confirmed.
 pub(crate) fn end_departure(service: &Service, tenant: &Arc<Tenant>) -> Result<()> {
-    let is_leaving = tenant.account.leaving.is_some() && tenant.account.left().is_none();
-    if is_leaving && let Departure::Left(_) = leaving::finish(service, None, tenant, false)? {
+    if is_leaving(tenant)
+        && let Departure::Left(_) = leaving::finish(service, None, tenant, false)?
+    {
         send_statement(service, tenant.clone());
     }
     Ok(())
+}
+
+fn is_leaving(tenant: &Tenant) -> bool {
+    tenant.account.leaving.is_some() && tenant.account.left().is_none()
 }
 
 /// Writes the statement of a departure to the bucket of the tenant. A slow bucket delays nobody.
