@@ -69,13 +69,13 @@ struct TenantStatus {
 struct NewTenant {
     /// Up to 64 characters of a-z, 0-9, `-`, `_` and `.`. Metrics show it, so it should not name a person.
     name: String,
-    /// Value that names the tenant in the database, or the name of its schema.
-    id: Option<String>,
-    /// Public keys of age or SSH. A tenant with an id can send them later, with a ticket.
-    #[serde(default)]
+    /// Public keys of age or SSH. With `tenant_id`, the list can be empty: the tenant sends them with its ticket.
     recipients: Vec<String>,
     #[serde(default)]
     settings: TenantSettings,
+    /// Value that names the tenant in the database, or the name of its schema.
+    // Generated clients take the members by position, in the order of the alphabet, so a new one must come last.
+    tenant_id: Option<String>,
 }
 
 /// Result of removing a tenant.
@@ -153,7 +153,7 @@ async fn add_tenant(
         caller.token.require_operator()?;
         // The parser also takes the names of files.
         let is_key = |text: &String| text.starts_with("age1") || text.starts_with("ssh-");
-        let keys = if new.recipients.is_empty() && new.id.is_some() {
+        let keys = if new.recipients.is_empty() && new.tenant_id.is_some() {
             Keys::Later
         } else if new.recipients.iter().all(is_key) && RecipientSet::parse(&new.recipients).is_ok()
         {
@@ -169,7 +169,7 @@ async fn add_tenant(
                 service,
                 Some(&caller.token.id),
                 &new.name,
-                new.id.as_deref(),
+                new.tenant_id.as_deref(),
                 keys,
                 new.settings,
             )?;

@@ -30,12 +30,14 @@ fn wait_for_promises(host: &Host, tenant: &str, plans: &[&str]) {
 fn api_invites_tenants_and_each_token_sees_only_its_own_deliveries() {
     let mut host = Host::delivering("");
     host.restart();
-    host.call("POST tenants {'name':'acme'}")
+    host.call("POST tenants {'name':'acme','recipients':[]}")
         .refused(422, "recipients");
-    host.call("POST tenants {'name':'acme','id':'1'}").ok();
-    host.call("POST tenants {'name':'birch','id':'1'}")
+    host.call("POST tenants {'name':'acme','recipients':[],'tenant_id':'1'}")
+        .ok();
+    host.call("POST tenants {'name':'birch','recipients':[],'tenant_id':'1'}")
         .refused(409, "belongs to");
-    host.call("POST tenants {'name':'birch','id':'3'}").ok();
+    host.call("POST tenants {'name':'birch','recipients':[],'tenant_id':'3'}")
+        .ok();
     host.call("PUT tenants/birch/id {'id':'2'}").ok();
     assert_eq!(host.call("PUT tenants/birch {}").ok()["id"], "2");
     for name in ["acme", "birch"] {
@@ -102,7 +104,7 @@ fn only_the_operator_delivers_and_the_database_counts_as_shared() {
     host.restart();
     host.write("acme/file", "");
     host.cli("tenant add acme --id 1 --to home/recipients.txt --root acme");
-    host.call("PUT tenants/acme/plans/all {'sources':['sqlite:~/shop.db']}")
+    host.call("PUT tenants/acme/plans/whole {'sources':['sqlite:~/shop.db']}")
         .refused(422, "the whole database");
     host.call_as(
         &host.token("acme", "admin"),

@@ -50,10 +50,11 @@ fn invitation_changes_nothing_without_an_id_and_an_address() {
             .failed(code, reason);
         assert!(!host.sandbox.path("tenants/acme").exists());
     }
-    let invite = format!("--json tenant invite acme --address {port} --id");
-    let ticket = &host.run(&format!("{invite} 1")).succeeded().objects()[0];
+    let invite = format!("--json tenant invite acme --address {port} --id 1");
+    let ticket = &host.run(&invite).succeeded().objects()[0];
     assert!(text(&ticket["addresses"][0]).starts_with(&format!("{port}/p2p/12D3")));
-    host.run(&format!("{invite} 2")).failed(1, "another id");
+    host.run(&format!("tenant invite acme --address {port} --id 2"))
+        .failed(1, "another id");
 }
 
 #[test]
