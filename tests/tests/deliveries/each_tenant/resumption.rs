@@ -13,7 +13,9 @@ fn stop_run(service: &Service, reported: usize, signal: Signal) {
     let _turn = store.keep_turn().expect("has the turn");
     let mut child = service.sandbox.spawn(&["run", "nightly", "--json"]);
     let mut lines = BufReader::new(child.stdout.take().expect("is captured")).lines();
-    assert_eq!(lines.by_ref().take(reported).count(), reported);
+    let is_tenant = |line: &String| line.contains("tenant_delivery");
+    let tenants = lines.by_ref().map_while(Result::ok).filter(is_tenant);
+    assert_eq!(tenants.take(reported).count(), reported);
     kill_process(Pid::from_child(&child), signal).expect("signals");
     assert!(!child.wait().expect("waits").success());
 }
