@@ -40,25 +40,34 @@ pub(crate) fn record_verifications(session: &Session, verified: &[Verified]) {
         };
         // Keep the blocks of a killed pull, which the next pull continues.
         let (store, _) = Store::open_salvaging(home.path(), "status", &limit)?;
-        let turn = store.keep_turn()?;
-        for result in verified {
-            if catalog::snapshot(&store, &result.root)?.is_none() {
-                continue;
-            }
-            let mut history = history::history(&store, &result.root)?;
-            let was_damaged = (history.verified.as_ref()).is_some_and(|before| before.is_damaged);
-            if !result.is_damaged && !result.is_sample {
-                history.fully_verified = Some(session.now());
-            }
-            history.verified = Some(Verification {
-                time: session.now(),
-                is_damaged: result.is_damaged || (was_damaged && !result.is_complete),
-            });
-            history::set_history(&store, &result.root, &history)?;
-        }
-        drop(turn);
-        Ok(store.commit()?)
+        record_verifications_in(session, &store, verified)
     });
+}
+
+/// Records verifications in a store that is open for writing. Durable on return.
+pub(crate) fn record_verifications_in(
+    session: &Session,
+    store: &Store,
+    verified: &[Verified],
+) -> Result<(), Error> {
+    let turn = store.keep_turn()?;
+    for result in verified {
+        if catalog::snapshot(store, &result.root)?.is_none() {
+            continue;
+        }
+        let mut history = history::history(store, &result.root)?;
+        let was_damaged = (history.verified.as_ref()).is_some_and(|before| before.is_damaged);
+        if !result.is_damaged && !result.is_sample {
+            history.fully_verified = Some(session.now());
+        }
+        history.verified = Some(Verification {
+            time: session.now(),
+            is_damaged: result.is_damaged || (was_damaged && !result.is_complete),
+        });
+        history::set_history(store, &result.root, &history)?;
+    }
+    drop(turn);
+    Ok(store.commit()?)
 }
 
 /// Records that a snapshot was copied to a place that is no holder of the home.

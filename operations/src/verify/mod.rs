@@ -10,6 +10,7 @@ use std::{cell::RefCell, collections::HashSet, path::Path};
 
 use cid::Cid;
 use snapshot::{blocks::folder::SnapshotFolder, catalog, verify::Sample};
+use store::Store;
 use tlog::{LogFolder, statement::drill::Drill};
 
 use self::file_kind::FileKind;
@@ -96,6 +97,31 @@ pub fn run(
         true => verifier.verify_and_repair(),
         false => verifier.verify(),
     }
+}
+
+/// Verifies a new snapshot in the store that has written it, which saves opening the store twice more.
+///
+/// Records only success. After an error, [`run`] finds the same damage, records it, and can repair it.
+pub(crate) fn run_in_store(
+    session: &Session,
+    options: &Options,
+    store: &Store,
+    root: Cid,
+) -> Result<(), Error> {
+    let on_event: &mut OnEvent<'_> = &mut |_| Ok(());
+    let verifier = Verifier {
+        session,
+        options,
+        on_event: RefCell::new(on_event),
+    };
+    verifier.verify_snapshot(store, root, &mut verifier.sample(), &mut Vec::new())?;
+    let result = history::Verified {
+        root,
+        is_damaged: false,
+        is_complete: verifier.is_complete(),
+        is_sample: options.sample.is_some(),
+    };
+    history::record_verifications_in(session, store, &[result])
 }
 
 impl Options {

@@ -18,6 +18,7 @@ use crate::{
     plan::Plan,
     run::stages::{Stages, assess},
     session::TenantSessions,
+    verify,
 };
 
 /// Settings that are the same for all tenants of a round.
@@ -165,15 +166,20 @@ impl Shared {
             return Ok(Outcome::WouldDeliver);
         }
         self.in_stages(session, |stages, home| {
-            let mut exported = None;
+            let (mut exported, mut is_verified) = (None, false);
             stages.run("export", |_| {
                 let (store, export) = divided.export(position, session, home)?;
                 finished.add(&export);
                 assess(session, &store, plan, &export.report)?;
+                if let (Some(options), Some(root)) = (&plan.verify, export.report.root) {
+                    is_verified = verify::run_in_store(session, options, &store, root).is_ok();
+                }
                 exported = export.report.root.map(|root| (root, export));
                 Ok(())
             });
-            let Some((root, export)) = exported.filter(|(root, _)| stages.verify(root)) else {
+            let Some((root, export)) =
+                exported.filter(|(root, _)| is_verified || stages.verify(root))
+            else {
                 return;
             };
             let deliver = |account: Account<'_>| {

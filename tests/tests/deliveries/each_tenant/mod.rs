@@ -294,6 +294,11 @@ fn status_follows_the_last_run_for_all_tenants() {
             .read("home/plans/nightly.tables")
             .contains("\"notes\"")
     );
+    assert!(
+        !service
+            .as_tenant("acme", &["status"])
+            .contains("never verified")
+    );
     sandbox.ok(&["plan", "check"]);
     sandbox.ok(&["plan", "remove", "nightly", "--yes"]);
     assert!(!sandbox.path("home/plans/nightly.tables").exists());
