@@ -9,6 +9,8 @@ import { announce, refresh } from './view.js';
 /**
  * Opens a dialog. `accept` and `dismiss` label its buttons. `run` gets the fields; if it fails, the dialog stays and shows the error.
  * With `confirmation`, the reader must first type that word.
+ * @param {{title: string, content: unknown, accept?: string, dismiss?: string, run?: (fields: FormData) => unknown, look?: string,
+ *   confirmation?: string, extra?: unknown}} options
  */
 export function openDialog({ title, content, accept, dismiss = t('Close'), run, look = 'main', confirmation, extra }) {
   const dialog = document.body.appendChild(document.createElement('dialog'));

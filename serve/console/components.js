@@ -13,6 +13,7 @@ export const icon = (kind) => h('svg', { 'aria-hidden': 'true' }, h('use', { hre
 export const status = (kind, word) => h(`span.status.${kind}`, icon(kind), h('span', word));
 export const hidden = (text) => h('span.hide', text);
 export const empty = (text) => h('p.empty', withCode(text));
+/** @param {string} label @param {Function} onclick @param {Record<string, unknown>} [options] */
 export const button = (label, onclick, { look = '', ...attributes } = {}) =>
   h(`button.${look}`, { type: 'button', key: label, onclick, ...attributes }, label);
 export const field = (label, control, note) => h('label', h('span', label), control, note && h('span.sub', withCode(note)));
@@ -45,7 +46,11 @@ function timeElement(time, relative) {
   return h('time', attributes, h('span.age', relative), h('span.exact', shortTime(time)));
 }
 
-/** Shows a section with its heading in the margin. */
+/**
+ * Shows a section with its heading in the margin.
+ * @param {{title: string, count?: number, note?: string, tools?: unknown}} header
+ * @param {...unknown} content
+ */
 export function part({ title, count, note, tools }, ...content) {
   const heading = h('h2', title, count !== undefined && [' ', h('span.count', number(count))]);
   return h('section.part', { key: title, 'aria-label': title },
@@ -74,7 +79,13 @@ export function table(items, columns, { label, key, below, indent = 0, look = 'f
 /** Returns the number of rows that the reader wants to see in the table with this label. */
 export const rowsWanted = (label) => view.local[label] ?? ROWS_PER_STEP;
 
-/** Shows the first rows of a table, and a button for more. */
+/**
+ * Shows the first rows of a table, and a button for more.
+ * @template Item
+ * @param {Item[]} items
+ * @param {[unknown, string, (item: Item) => unknown][]} columns
+ * @param {{label: string, key: (item: Item) => string, [option: string]: unknown}} options
+ */
 export function longTable(items, columns, options) {
   const count = rowsWanted(options.label);
   function showMore() {

@@ -2,7 +2,10 @@
 
 import { query, session } from './api.js';
 
-/** `local` holds the choices on the current screen, and is dropped when the reader leaves the screen. */
+/**
+ * `local` holds the choices on the current screen, and is dropped when the reader leaves the screen.
+ * @type {{screen: string, parameters: Record<string, string>, tenants: any[], local: Record<string, any>}}
+ */
 export const view = { screen: '', parameters: {}, tenants: [], local: {} };
 
 export const redraw = () => dispatchEvent(new Event('redraw'));

@@ -9,6 +9,16 @@ import { h } from '../dom.js';
 import { fullTime, shortCid, t } from '../text.js';
 import { choose, chosenTenant, view } from '../view.js';
 
+/**
+ * Parts of the answers of the API.
+ * @typedef {{fingerprint: string, state: string, since: string}} Subscriber
+ * @typedef {{keep_until: string?, statement: string?}} Leaving
+ * @typedef {{name: string, id: string?, has_key: boolean, subscribers: Subscriber[], open_tickets: number, leaving: Leaving?}} Tenant
+ * @typedef {'confirmed' | 'unconfirmed' | 'late' | 'missing'} State
+ * @typedef {{id: string, plan: string, state: State, time: string, received: string?, snapshot: string?}} Period
+ * @typedef {{bucket: string}} Bucket
+ */
+
 const PERIODS_MAX = 500;
 
 export const scope = 'read';
@@ -23,6 +33,7 @@ export async function load() {
   return { tenant, periods, bucket, isBusy: tenant.leaving && !tenant.leaving.statement };
 }
 
+/** @param {{tenant: Tenant?, periods: Period[], bucket?: Bucket}} loaded */
 export function draw({ tenant, periods, bucket }) {
   if (!tenant) return { verdict: t('Choose a tenant.'), summary: t('Each tenant has its own deliveries.'), content: tenantChoice('deliveries') };
   return {
@@ -39,8 +50,10 @@ export function draw({ tenant, periods, bucket }) {
   };
 }
 
+/** @param {Subscriber} subscriber */
 const isPending = (subscriber) => subscriber.state === 'pending';
 
+/** @param {Tenant} tenant @param {Period[]} periods */
 function verdict(tenant, periods) {
   const [pending, missed] = [tenant.subscribers.filter(isPending).length, periods.filter(({ state }) => ['late', 'missing'].includes(state)).length];
   if (tenant.leaving) return tenant.leaving.statement ? t('{name} has left.', tenant) : t('{name} is leaving.', tenant);
@@ -50,6 +63,7 @@ function verdict(tenant, periods) {
   ) || (periods.length > 0 ? t('All deliveries were on time.') : t('{name} has no delivery yet.', tenant));
 }
 
+/** @param {{ticket: string, expires: string}} issued */
 function ticketPart({ ticket, expires }) {
   return part({ title: t('New ticket') }, h('div.stack', { key: expires },
     h('h3', { tabindex: -1, 'data-focus': true }, t('Copy this ticket now. It is not shown again.')),
@@ -58,15 +72,19 @@ function ticketPart({ ticket, expires }) {
     button(t('Hide ticket'), () => choose({ ticket: null }))));
 }
 
+/** @param {Leaving} leaving */
 function leavingPart({ keep_until: until, statement }) {
   return part({ title: t('Leaving') }, statement
     ? h('div.stack', h('p', t('The last delivery stays until {time}.', { time: fullTime(until) })), command([statement]))
     : empty(t('Waiting for the last delivery and its receipt.')));
 }
 
+/** @param {Tenant} tenant @param {Bucket} [bucket] */
 function subscriberPart(tenant, bucket) {
   const { name, subscribers, open_tickets: tickets, leaving } = tenant;
+  /** @param {string} label @param {() => void} onclick @param {string} described */
   const plain = (label, onclick, described) => button(label, onclick, { look: 'plain', 'aria-label': described });
+  /** @param {Subscriber} subscriber */
   const actions = (subscriber) => isOperator() && [
     isPending(subscriber) && plain(t('Confirm'), () => confirm(name, subscriber), t('Confirm {fingerprint}', subscriber)),
     plain(t('Revoke'), () => revoke(name, subscriber), t('Revoke {name}', { name: subscriber.fingerprint })),
@@ -85,6 +103,7 @@ function subscriberPart(tenant, bucket) {
       tenant.id && tenant.has_key && !leaving?.statement && button(t('Leave…'), () => leave(name))));
 }
 
+/** @param {Period[]} periods */
 function periodPart(periods) {
   const states = {
     confirmed: status('ok', t('Confirmed')), unconfirmed: status('none', t('No receipt')), late: status('warn', t('Late')),
@@ -100,6 +119,7 @@ function periodPart(periods) {
     ], { label: t('Deliveries'), key: ({ id }) => id }));
 }
 
+/** @param {Tenant} tenant */
 function invite({ name, id }) {
   openDialog({
     title: t('Invite {name}', { name }),
@@ -112,6 +132,7 @@ function invite({ name, id }) {
   });
 }
 
+/** @param {string} name @param {Subscriber} subscriber */
 function confirm(name, { fingerprint }) {
   openDialog({
     title: t('Confirm {fingerprint}', { fingerprint }),
@@ -121,6 +142,7 @@ function confirm(name, { fingerprint }) {
   });
 }
 
+/** @param {string} name @param {Subscriber} subscriber */
 function revoke(name, { fingerprint }) {
   openDialog({
     title: t('Revoke {name}?', { name: fingerprint }),
@@ -131,6 +153,7 @@ function revoke(name, { fingerprint }) {
   });
 }
 
+/** @param {string} name */
 function revokeTickets(name) {
   openDialog({
     title: t('Revoke tickets'),
@@ -141,6 +164,7 @@ function revokeTickets(name) {
   });
 }
 
+/** @param {string} name */
 function leave(name) {
   openDialog({
     title: t('End the deliveries of {name}?', { name }),
