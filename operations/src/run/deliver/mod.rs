@@ -23,7 +23,7 @@ use self::{
 };
 use super::{Event, OnEvent};
 use crate::{
-    Error, Session,
+    Error, Session, Warning,
     export::{self, Divided},
     input::KeyOptions,
     plan::{Plan, promised, state},
@@ -247,11 +247,16 @@ impl Tally {
             warnings,
             error,
         } = finished;
-        for warning in warnings {
-            let text = format!("tenant {}: {}", Printable(&report.tenant), warning.text);
-            match warning.is_serious {
-                true => session.warn(warning.code, text)?,
-                false => session.caution(warning.code, text)?,
+        for Warning {
+            code,
+            text,
+            is_serious,
+        } in warnings
+        {
+            let text = format!("tenant {}: {text}", Printable(&report.tenant));
+            match is_serious {
+                true => session.warn(code, text)?,
+                false => session.caution(code, text)?,
             }
         }
         let progress = &session.progress;
