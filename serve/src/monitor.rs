@@ -42,6 +42,8 @@ struct Checked {
     promises: Vec<Stamp>,
     agent: Option<Result<(), Failure>>,
     time: Instant,
+    /// Time after which the home is checked again in any case.
+    interval: Duration,
 }
 
 /// Watches until the sender of `stop` is dropped. Then stops the agents.
@@ -93,22 +95,25 @@ fn scan(
             &copies::stamps(tenant),
         ]
         .concat();
-        let now = Checked {
+        let mut now = Checked {
             stamps,
             promises: promises.stamps.clone(),
             agent: agents::outcome(service, tenant),
             time: Instant::now(),
+            interval: TENANT_INTERVAL,
         };
-        let interval =
-            watch::interval(tenant).map_or(TENANT_INTERVAL, |own| own.min(TENANT_INTERVAL));
         let last = checked.get(&tenant.name);
         let are_new = last.is_none_or(|last| last.promises != now.promises);
         let is_unchanged = |last: &Checked| {
-            last.stamps == now.stamps && last.agent == now.agent && last.time.elapsed() < interval
+            last.stamps == now.stamps
+                && last.agent == now.agent
+                && last.time.elapsed() < last.interval
         };
         if !are_new && last.is_some_and(is_unchanged) {
             continue;
         }
+        // Before the checks, so that no promise can pass unnoticed in between.
+        now.interval = watch::interval(service, tenant, TENANT_INTERVAL);
         // If one of these fails, the log has its incident, and the next check or run repeats the step.
         service.report("state a promise", promises.state(service, tenant, are_new));
         service.report("end a departure", watch::end_departure(service, tenant));

@@ -20,6 +20,8 @@ use crate::{
 
 /// Interval for checking a home with subscriptions, and that of a tenant that leaves. The server has few of them.
 const SHORT_INTERVAL: Duration = Duration::from_secs(15);
+/// Interval for checking a home that only gets deliveries. The server can have thousands.
+const LONG_INTERVAL: Duration = Duration::from_secs(60 * 60);
 
 /// Promises of the plans in the home of the server, at one time.
 #[derive(Default)]
@@ -90,11 +92,29 @@ pub(super) fn promises(service: &Service) -> Result<BTreeMap<String, Promise>> {
 }
 
 /// Returns the time after which a home needs another check, although none of its files has changed.
-pub(crate) fn interval(tenant: &Tenant) -> Option<Duration> {
-    let promises = tenant.account.promises.values();
-    let halves = promises.map(|(promise, _)| Duration::from_secs(promise.max_age_s / 2));
-    let is_waiting = tenant.has_subscriptions || is_leaving(tenant);
-    halves.chain(is_waiting.then_some(SHORT_INTERVAL)).min()
+pub(crate) fn interval(service: &Service, tenant: &Tenant, usual: Duration) -> Duration {
+    if tenant.has_subscriptions || is_leaving(tenant) {
+        return SHORT_INTERVAL;
+    }
+    if tenant.account.promises.is_empty() {
+        return usual;
+    }
+    let until_a_promise_passes = with_account(service, None, tenant, |account| {
+        let mut interval = if tenant.plans.is_empty() {
+            LONG_INTERVAL
+        } else {
+            usual
+        };
+        for (plan, (promise, since_ms)) in &tenant.account.promises {
+            let newest_ms = account.newest(plan)?.map_or(0, |newest| newest.time_ms);
+            let age_s = tlog::now_ms().saturating_sub(newest_ms.max(*since_ms)) / 1000;
+            if let Some(rest_s) = promise.max_age_s.checked_sub(age_s) {
+                interval = interval.min(Duration::from_secs(rest_s));
+            }
+        }
+        Ok(interval)
+    });
+    until_a_promise_passes.unwrap_or(usual)
 }
 
 /// Returns the finding for a ticket that a second node has tried.

@@ -166,6 +166,15 @@ fn missed_delivery_is_an_incident_until_the_next_one() {
 }
 
 #[test]
+fn running_server_notices_when_a_promise_passes() {
+    let mut host = Host::delivering("");
+    host.cli("plan set nightly max-age=5s");
+    host.cli("tenant add acme --id 1 --to home/recipients.txt");
+    host.restart();
+    host.incident("acme", "delivery_missed");
+}
+
+#[test]
 fn server_of_a_subscriber_fetches_deliveries_and_alerts_when_they_stop() {
     // The host ends the agents of the homes in this directory, but serves none whose name begins with a dot.
     const NODE: &str = "tenants/.node";
