@@ -168,9 +168,12 @@ fn missed_delivery_is_an_incident_until_the_next_one() {
 #[test]
 fn running_server_notices_when_a_promise_passes() {
     let mut host = Host::delivering("");
-    host.cli("plan set nightly max-age=5s");
+    host.cli("plan set nightly max-age=1h");
     host.cli("tenant add acme --id 1 --to home/recipients.txt");
-    host.restart();
+    host.cli("run nightly");
+    // The promise has at most eight seconds left, in which no file changes.
+    let mut serve = host.sandbox.command_at("+3592", &["serve"]);
+    host.server = Some(RunningAgent::run(&mut serve));
     host.incident("acme", "delivery_missed");
 }
 
