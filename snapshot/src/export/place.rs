@@ -37,6 +37,9 @@ const CHUNKS_PER_SEGMENT_MAX: usize = 1 << 12;
 /// Size in bytes at which a segment with path indexes is complete. It is smaller than others, because a reader who looks for one
 /// file opens about ten of them.
 const INDEX_SEGMENT_SIZE: usize = 256 << 10;
+/// Size in bytes from which a chunk gets a segment of its own, if only whole segments are used again. In a common segment, the
+/// end of each table would be written again by every export.
+const ALONE_SIZE_MIN: usize = 4 << 10;
 /// Number of new chunks that are remembered, because the store may not know them yet.
 const RECENT_CHUNKS_MAX: usize = 1 << 10;
 
@@ -339,7 +342,11 @@ impl<'a> Placer<'a> {
         small_chunks: &[SmallChunk],
     ) -> Result<Place, Disconnected> {
         let len = u32::try_from(bytes.len()).expect("a chunk is smaller than 4 GiB");
-        if bytes.len() >= CHUNK_SIZE_MIN {
+        let alone_from = match self.known.allows_parts() {
+            true => CHUNK_SIZE_MIN,
+            false => ALONE_SIZE_MIN,
+        };
+        if bytes.len() >= alone_from {
             let segment = self.next_number();
             self.seal(segment, bytes, hash, small_chunks.to_vec())?;
             let offset = 0;

@@ -43,12 +43,15 @@ fn each_tenant_gets_only_its_own_data_over_libp2p_or_the_listener() {
 fn deliveries_work_with_the_service_gone() {
     let service = Service::start();
     let acme = service.acme();
+    let scans = "CREATE TABLE scans (tenant_id INT REFERENCES tenants, scan BLOB);
+        INSERT INTO scans VALUES (1, randomblob(100000))";
+    service.operator.sqlite("app.db", scans);
     service.deliver();
     service.add_note("awl");
     service.deliver();
     let arrived = sync(&acme);
     let bytes = |night: usize| arrived[night]["bytes"].as_u64().expect("a number");
-    assert!(bytes(0) > 3 << 20 && bytes(1) < 100 << 10, "{arrived:?}");
+    assert!(bytes(0) > 3 << 20 && bytes(1) < 50 << 10, "{arrived:?}");
     drop(service);
 
     assert_eq!(acme.snapshot_cids().len(), 2);
