@@ -206,7 +206,11 @@ fn with_targets<'a>(
         .into());
     }
     match into {
-        Targets::Common(directory) if planned.len() > 1 => assign_paths(&mut planned, directory)?,
+        Targets::Common(directory)
+            if planned.len() > 1 || planned.iter().any(is_file_in_directory) =>
+        {
+            assign_paths(&mut planned, directory)?;
+        }
         Targets::Common(_) => {}
         Targets::BySource(named) => {
             let is_planned = |name: &String| planned.iter().any(|part| part.source.name == *name);
@@ -289,6 +293,14 @@ fn is_selectable(kind: StreamKind) -> bool {
 
 fn join<'a>(names: impl Iterator<Item = &'a str>) -> String {
     names.collect::<Vec<_>>().join(", ")
+}
+
+/// Returns true if a source becomes one file, and its target is written as a directory.
+fn is_file_in_directory(part: &PlannedSource<'_>) -> bool {
+    part.format.is_none()
+        && !part.placement().suffix.is_empty()
+        && part.target.as_encoded_bytes().ends_with(b"/")
+        && !part.target.to_str().is_some_and(is_address)
 }
 
 /// Gives each of several sources its own target below a directory.
