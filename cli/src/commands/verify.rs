@@ -49,6 +49,16 @@ pub(super) fn print(context: &Context, event: Event<'_>) -> Result<(), Error> {
         Event::Fork(fork) => log::fork::print(context, fork),
         Event::Migration(statement) => print_migration(context, statement),
         Event::Drill(statement, note) => drill::print_statement(context, statement, note),
+        Event::Departure(statement) => {
+            let lines = statement.text.lines().skip(1);
+            let text = format!(
+                "{}signed by {}; the entry `leave` of that log must have the digest {}",
+                String::from_iter(lines.map(|line| format!("{}\n", Printable(line)))),
+                statement.signer,
+                statement.digest
+            );
+            context.ui.print_result("departure", statement, text)
+        }
         Event::AuditResults(results) => print_audit(context, results),
         Event::Statement(signed) => print_statement(context, signed),
         _ => Ok(()),

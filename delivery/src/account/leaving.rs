@@ -3,12 +3,30 @@
 use std::{collections::BTreeMap, fmt::Write, time::Duration};
 
 use cid::Cid;
-use protocol::log::entry::Action;
+use protocol::{log::entry::Action, note::UnverifiedNote};
 use snapshot::clock::now_ms;
-use tlog::statement::migration::sign_text;
+use tlog::statement::migration::{sign_text, verifier};
 
 use super::{Account, Leaving, Left, bucket};
 use crate::{DeliveryError, History, files, history::Delivery, periods::time};
+
+/// First line of the statement.
+pub const DEPARTURE_HEADER: &str = "souverain departure 1";
+
+/// Returns the peer id that has signed a statement, and its text. Returns `None` unless the signature is valid.
+#[must_use]
+pub fn verify_departure(statement: &[u8]) -> Option<(String, String)> {
+    let note = UnverifiedNote::parse(statement).ok()?;
+    let signer = str::from_utf8(statement)
+        .ok()?
+        .lines()
+        .last()?
+        .split(' ')
+        .nth(1)?;
+    let text = note.text_unverified().to_owned();
+    note.verify(&verifier(signer).ok()?).ok()?;
+    (text.lines().next() == Some(DEPARTURE_HEADER)).then(|| (signer.to_owned(), text))
+}
 
 /// Progress of a tenant that leaves.
 #[derive(Clone, Debug)]
@@ -96,7 +114,7 @@ impl Account<'_> {
         kept_until_ms: u64,
     ) -> Result<String, DeliveryError> {
         let text = format!(
-            "souverain departure 1\nlog {}\ntime {}\n{deliveries}kept-until {}\n",
+            "{DEPARTURE_HEADER}\nlog {}\ntime {}\n{deliveries}kept-until {}\n",
             tlog::key_history(&self.log()?)?.origin(),
             time(now_ms()),
             time(kept_until_ms),

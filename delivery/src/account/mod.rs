@@ -14,7 +14,7 @@ use store::log::LogReader;
 use tlog::{Event, LogError, OwnLog, statement::stored::digest};
 
 pub use self::{
-    leaving::Departure,
+    leaving::{DEPARTURE_HEADER, Departure, verify_departure},
     state::{IssuedTicket, Leaving, Left, Pending, Selection, State, Subscriber},
     tickets::Revoked,
 };

@@ -35,6 +35,9 @@ pub(crate) fn run(bytes: &[u8]) {
     if let Some(contents) = Contents::parse(bytes) {
         assert_eq!(Contents::default().losses(&contents).len(), contents.tables.len());
     }
+    if let Some((_, signed)) = delivery::account::verify_departure(bytes) {
+        assert!(text.starts_with(&signed));
+    }
     judge_entry(bytes);
 }
 

@@ -48,6 +48,8 @@ pub(super) enum FileKind {
     Envelope,
     /// The statement of a drill.
     Drill,
+    /// The statement that a tenant has left.
+    Departure,
     /// A file without anything to check.
     Unverifiable(Unverifiable),
 }
@@ -153,6 +155,7 @@ impl FileKind {
             FORK_HEADER => Self::Fork,
             STATEMENT_HEADER => Self::Statement,
             DRILL_HEADER => Self::Drill,
+            delivery::account::DEPARTURE_HEADER => Self::Departure,
             _ if words.parse::<VerifierKey>().is_ok() => Self::Unverifiable(Unverifiable::LogKey),
             _ if words.parse::<Invite>().is_ok() => Self::Unverifiable(Unverifiable::Invite),
             // The first line of a checkpoint is the name of its log.

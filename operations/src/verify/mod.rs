@@ -30,7 +30,7 @@ use crate::{
 pub use self::{
     audit_results::{AuditResults, SignedStatement},
     blocks::{Decrypted, Problem, Verified},
-    statement::MigrationStatement,
+    statement::{DepartureStatement, MigrationStatement},
 };
 pub use audit::statement::{Claim, Statement};
 
@@ -75,6 +75,7 @@ pub enum Event<'a> {
     Migration(&'a MigrationStatement),
     /// The statement of a drill, and its signed text.
     Drill(&'a Drill, &'a str),
+    Departure(&'a DepartureStatement),
     AuditResults(&'a AuditResults<'a>),
     Statement(&'a SignedStatement<'a>),
 }
@@ -268,6 +269,7 @@ impl Verifier<'_> {
             FileKind::AuditResults => audit_results::verify_results(self, path),
             FileKind::Envelope => audit_results::verify_envelope(self, path),
             FileKind::Drill => statement::verify_drill(self, path),
+            FileKind::Departure => statement::verify_departure(self, path),
             FileKind::Unverifiable(kind) => Err(kind.error(path)),
         }
     }

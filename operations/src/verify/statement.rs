@@ -1,4 +1,4 @@
-//! Verifies the statements that `souverain migrate` and `souverain drill` signed.
+//! Verifies the statements that `souverain migrate`, `souverain drill` and `souverain tenant leave` signed.
 
 use std::path::Path;
 
@@ -28,6 +28,30 @@ pub struct MigrationStatement {
     pub differing: Vec<String>,
     #[serde(skip)]
     pub has_other_schema: bool,
+}
+
+/// Statement that a tenant has left, with a valid signature.
+#[derive(Debug, Serialize)]
+#[non_exhaustive]
+pub struct DepartureStatement {
+    /// Peer id of the tenant's home at the server.
+    pub signer: String,
+    /// The entry `leave` in the operator's log has this digest.
+    pub digest: String,
+    pub text: String,
+}
+
+pub(super) fn verify_departure(verifier: &Verifier<'_>, path: &Path) -> Result<(), Error> {
+    let note = read_signed(path, NOTE_SIZE_MAX)?;
+    let (signer, text) = delivery::account::verify_departure(&note).ok_or_else(|| {
+        Error::unverified(format!("cannot verify the statement {}", path.display()))
+            .with_hint("get the original statement, as `souverain tenant leave` wrote it")
+    })?;
+    verifier.emit(Event::Departure(&DepartureStatement {
+        signer,
+        digest: tlog::statement::stored::digest(&note).to_string(),
+        text,
+    }))
 }
 
 pub(super) fn verify_migration(verifier: &Verifier<'_>, path: &Path) -> Result<(), Error> {
