@@ -1,6 +1,11 @@
 //! Subscribes a home to the deliveries of a tenant, with a ticket of the operator.
 
-use std::{fs::File, io::Read, path::PathBuf};
+use std::{
+    fs::{self, DirBuilder, File},
+    io::Read,
+    os::unix::fs::DirBuilderExt,
+    path::{Path, PathBuf},
+};
 
 pub use delivery::{Address, Fingerprint, Ticket};
 use delivery::{
@@ -10,15 +15,18 @@ use delivery::{
     format::{ticket::TICKET_SIZE_MAX, wire::Ask},
     subscription::{self, Subscription},
 };
-use protocol::log::entry::Action;
+use protocol::{keys::ClassIdentity, log::entry::Action};
 use serde::Serialize;
 use serde_json::json;
-use snapshot::home::Home;
+use snapshot::home::{Home, write_private};
+use zeroize::Zeroizing;
 
 use crate::{
     Error, Session, forget::RuleOptions, init, input::KeyOptions, settings::Settings,
     text::Printable,
 };
+
+const IDENTITY_SIZE_MAX: usize = 64 << 10;
 
 #[derive(Clone, Debug, Default, clap::Args)]
 #[non_exhaustive]
@@ -26,7 +34,7 @@ pub struct Options {
     /// Reach the server at this URL or multiaddr, instead of the addresses in the ticket; can be repeated
     #[arg(long, value_name = "ADDRESS")]
     pub address: Vec<Address>,
-    /// Show with the identities in this file that you have a key of the tenant already; can be repeated
+    /// Show with the identities in this file that you have a key of the tenant already; a new home takes it as its own; can be repeated
     #[arg(long = "identity", short = 'i', value_name = "FILE")]
     pub identities: Vec<PathBuf>,
     /// Rules that forget old deliveries. Without any, all stay.
@@ -67,6 +75,9 @@ pub fn run(
 ) -> Result<Report, Error> {
     options.rules.check()?;
     if session.open_home_if_any()?.is_none() {
+        if let [identity] = &options.identities[..] {
+            adopt(identity, &session.home()?)?;
+        }
         on_new_home(&init::run(session, &init::Options::default())?)?;
     }
     let home = session.open_home()?;
@@ -94,6 +105,14 @@ pub fn run(
         session.log_entry.add_detail("log", &subscription.log);
         session.log_entry.add_detail("fingerprint", &fingerprint);
         session.log_entry.record_success()?;
+        for other in matching(&home, Some(&subscription.tenant))? {
+            if other.log != subscription.log {
+                session.note(format!(
+                    "this home has another subscription with this name; if the new one replaces it, run `souverain subscribe --cancel --name {}`",
+                    other.fingerprint
+                ));
+            }
+        }
         Ok(Report {
             pending: !is_accepted,
             ..Report::of(&subscription)
@@ -180,6 +199,23 @@ pub(crate) fn find(home: &Home, name: Option<&str>) -> Result<Subscription, Erro
             )
         }
     }
+}
+
+/// Puts a plain age identity where a new home takes it as its own, so that the home can open earlier deliveries.
+fn adopt(identity: &Path, home: &Path) -> Result<(), Error> {
+    let is_occupied = fs::read_dir(home).is_ok_and(|mut entries| entries.next().is_some());
+    if is_occupied || !identity.is_file() {
+        return Ok(());
+    }
+    let file = File::open(identity).map_err(|cause| Error::cannot_read(identity, &cause))?;
+    let text = Zeroizing::new(protocol::text::read(file, IDENTITY_SIZE_MAX).unwrap_or_default());
+    let mut lines = text.lines().map(str::trim);
+    let first = lines.find(|line| !line.is_empty() && !line.starts_with('#'));
+    if first.is_some_and(|line| line.parse::<ClassIdentity>().is_ok()) {
+        DirBuilder::new().recursive(true).mode(0o700).create(home)?;
+        write_private(&home.join("identity.txt"), text.as_bytes())?;
+    }
+    Ok(())
 }
 
 /// Fails unless the log with the key in the ticket has the subscription. So only the real server can accept it.
