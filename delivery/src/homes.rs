@@ -61,10 +61,14 @@ pub fn list(directory: &Path) -> Result<Vec<Hosted>, DeliveryError> {
     Ok(homes)
 }
 
-/// Returns true if two ids are equal in any database, like `42` and `042`.
+/// Returns true if two ids are equal in any database, like `42`, `042` and `42.0`.
 #[must_use]
 pub fn is_same_id(a: &str, b: &str) -> bool {
-    let number = |id: &str| id.trim().parse::<i128>().ok();
+    let number = |id: &str| {
+        let (whole, fraction) = id.trim().split_once('.').unwrap_or((id.trim(), ""));
+        let is_whole = fraction.bytes().all(|digit| digit == b'0');
+        whole.parse::<i128>().ok().filter(|_| is_whole)
+    };
     let is_uuid = |id: &str| id.len() == 36 && id.matches('-').count() == 4;
     a == b
         || number(a).is_some_and(|a| Some(a) == number(b))
