@@ -199,8 +199,8 @@ impl Erasures {
         // The owner of the home did not make these erasures, and may not know of them.
         if rows > 0 && !is_own {
             session.note(format!(
-                "erasures leave out or overwrite {} of this snapshot; `--ignore-erasures` restores it unchanged",
-                crate::subject::rows(rows)
+                "erasures leave out or overwrite {rows} {} of this snapshot; `--ignore-erasures` restores it unchanged",
+                if rows == 1 { "row" } else { "rows" }
             ));
         }
         warnings

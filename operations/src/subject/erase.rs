@@ -150,7 +150,8 @@ impl<'a> Planned<'a> {
             drop(step);
             log_requests(session, &done.requests);
             let report = Report::new(&done, told);
-            let reported = (tenants.warn(session)).and(report.send(session, &done, on_event));
+            let reported =
+                (tenants.report_failures(session)).and(report.send(session, &done, on_event));
             session.log_entry.record_printed(reported)?;
             Ok(report)
         })

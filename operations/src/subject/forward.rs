@@ -63,7 +63,7 @@ impl Tenants {
         names
     }
 
-    pub(super) fn warn(&self, session: &Session) -> Result<(), Error> {
+    pub(super) fn report_failures(&self, session: &Session) -> Result<(), Error> {
         (self.failures.iter()).try_for_each(|(whom, error)| warn(session, whom, error))
     }
 }
