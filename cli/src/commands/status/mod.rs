@@ -159,7 +159,8 @@ fn print_subject(
     for problem in problems {
         text.push_str(&match problem {
             Problem::RunFailed(error) => {
-                format!("  {}: {}", event("FAILED", status.ran), Printable(error))
+                let error = error.replace('\n', "; ");
+                format!("  {}: {}", event("FAILED", status.ran), Printable(&error))
             }
             Problem::Damaged => "  DAMAGED".to_owned(),
             Problem::WrongClock(doubt) => format!("  WRONG CLOCK: {doubt}"),
