@@ -44,6 +44,9 @@ pub struct Subscription {
     pub error: Option<String>,
     /// Newest delivery of each plan that has arrived.
     pub received: BTreeMap<String, Received>,
+    /// Index of the entry of the last delivery of each plan that has lost no data, or that the tenant has accepted.
+    #[serde(default)]
+    pub good: BTreeMap<String, u64>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -99,19 +102,6 @@ pub fn problem(home: &Path) -> Result<Option<Problem>, DeliveryError> {
     problems.filter_map(Result::transpose).next().transpose()
 }
 
-/// Compares the tables of a delivery with those of the last one of its plan that has arrived.
-pub fn losses(
-    home: &Path,
-    history: &History,
-    delivery: &Delivery,
-) -> Result<Vec<Loss>, DeliveryError> {
-    let earlier = history.deliveries.iter().rev();
-    let earlier = earlier.filter(|one| one.seq < delivery.seq && one.plan == delivery.plan);
-    let mut earlier = earlier.filter_map(|one| kept_contents(home, &one.contents).transpose());
-    let both = kept_contents(home, &delivery.contents)?.zip(earlier.next().transpose()?);
-    Ok(both.map_or_else(Vec::new, |(new, old)| new.losses(&old)))
-}
-
 /// Returns the file to lock while subscriptions change or get deliveries.
 pub fn lock_path(home: &Path) -> Result<PathBuf, DeliveryError> {
     let path = files::path(home, "subscriptions.lock");
@@ -138,6 +128,7 @@ impl Subscription {
             checked_ms: None,
             error: None,
             received: BTreeMap::new(),
+            good: BTreeMap::new(),
         };
         Ok(match files::read_state::<Self>(&new.path(home.path()))? {
             Some(old) => Self {
@@ -188,13 +179,29 @@ impl Subscription {
         log.map_or(Ok(History::default()), |log| History::read(&log))
     }
 
+    /// Compares the tables of a delivery with those of the last good one of its plan.
+    pub fn losses(
+        &self,
+        home: &Path,
+        history: &History,
+        delivery: &Delivery,
+    ) -> Result<Vec<Loss>, DeliveryError> {
+        let seq = (self.good.get(&delivery.plan)).filter(|seq| **seq < delivery.seq);
+        let Some(good) = history.deliveries.iter().find(|one| Some(&one.seq) == seq) else {
+            return Ok(Vec::new());
+        };
+        let both =
+            kept_contents(home, &delivery.contents)?.zip(kept_contents(home, &good.contents)?);
+        Ok(both.map_or_else(Vec::new, |(new, old)| new.losses(&old)))
+    }
+
     pub fn health(&self, home: &Path) -> Result<Health, DeliveryError> {
         let mut history = self.history(home)?;
         let (has_left, logged) = (history.left.is_some(), history.deliveries.clone());
         let mut lost = Vec::new();
         for delivery in &logged {
             if (self.received.get(&delivery.plan)).is_some_and(|one| one.seq == delivery.seq) {
-                lost.extend(losses(home, &history, delivery)?);
+                lost.extend(self.losses(home, &history, delivery)?);
             }
         }
         // Only a delivery that is here keeps the promise, and no date of the operator makes it newer than its arrival.

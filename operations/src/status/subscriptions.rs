@@ -56,7 +56,10 @@ pub(super) fn report(
             problem: health.problem.as_ref().map(|one| one.what.clone()),
         }))?;
         for loss in health.losses {
-            let text = format!("in the newest delivery for {}, {loss}", subscription.tenant);
+            let text = format!(
+                "in the newest delivery for {}, {loss}; `souverain sync --accept-smaller` accepts that",
+                subscription.tenant
+            );
             session.warn("delivery-smaller", Printable(&text))?;
         }
         first = first.or(health.problem);

@@ -12,7 +12,7 @@ use cid::Cid;
 use delivery::{client::Client, follow, subscription::Subscription};
 use jiff::Timestamp;
 use serde::Serialize;
-use snapshot::home::Home;
+use snapshot::{catalog, home::Home};
 
 use self::receive::Receiver;
 use crate::{Error, Session, forget, subscribe, text::as_text};
@@ -30,6 +30,9 @@ pub struct Options {
     /// Name or fingerprint of the subscription [default: all]
     #[arg(value_name = "NAME")]
     pub name: Option<String>,
+    /// Accept that the newest deliveries have fewer tables, rows or files, so that they can replace older ones
+    #[arg(long)]
+    pub accept_smaller: bool,
 }
 
 #[derive(Clone, Copy)]
@@ -83,6 +86,9 @@ pub fn run(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Resul
             Err(error) if first.is_some() => session.warn("sync-failed", error)?,
             done => first = first.or(done.err()),
         }
+        if options.accept_smaller {
+            accept_newest(session, &home, &mut subscription)?;
+        }
     }
     first.map_or(Ok(()), Err)
 }
@@ -122,6 +128,27 @@ pub fn keep_up(session: &Session, origin: &str, on_event: OnEvent<'_>) -> Result
         }
     }
     Ok(())
+}
+
+/// Makes the newest delivery of each plan the one with which later ones are compared.
+fn accept_newest(
+    session: &Session,
+    home: &Home,
+    subscription: &mut Subscription,
+) -> Result<(), Error> {
+    let _lock = subscribe::lock(session, home)?;
+    if !subscription.reload(home.path())? {
+        return Ok(());
+    }
+    let store = session.open_store_to_write("sync")?;
+    for (plan, newest) in &subscription.received {
+        if let Ok(root) = newest.root.parse() {
+            catalog::circumstances::set_lacks_data(&store, &root, false)?;
+        }
+        subscription.good.insert(plan.clone(), newest.seq);
+    }
+    store.commit()?;
+    Ok(subscription.save(home.path())?)
 }
 
 /// Catches up with one subscription, and records the outcome for `status`.

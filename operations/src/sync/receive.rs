@@ -132,15 +132,28 @@ impl Receiver<'_, '_> {
     ) -> Result<bool, Error> {
         let (session, home, root) = (self.session, self.home, &delivery.root);
         let is_readable = self.describe(&store, root)?;
-        let losses = subscription::losses(home.path(), history, delivery)?;
+        let losses = self.subscription.losses(home.path(), history, delivery)?;
         let series = format!("{}\0{}", self.subscription.origin(), delivery.plan);
         let lacks_data = !is_readable || !losses.is_empty();
-        catalog::delivered::join_series(&store, root, (&series, self.tag()), lacks_data)?;
+        let is_smaller =
+            catalog::delivered::join_series(&store, root, (&series, self.tag()), lacks_data)?;
         store.commit()?;
         drop(store);
-        for loss in losses {
+        for loss in &losses {
             let text = format!("in the delivery {root}, {loss}");
             session.warn("delivery-smaller", Printable(&text))?;
+        }
+        if is_smaller && losses.is_empty() {
+            let text =
+                format!("the delivery {root} has less than half the size of the last good one");
+            session.warn("delivery-smaller", text)?;
+        }
+        if is_smaller || !losses.is_empty() {
+            session.note(
+                "the last good delivery stays until you run `souverain sync --accept-smaller`",
+            );
+        } else if is_readable {
+            (self.subscription.good).insert(delivery.plan.clone(), delivery.seq);
         }
         if !is_readable {
             let text = format!(
@@ -232,7 +245,8 @@ impl Receiver<'_, '_> {
     /// Returns the tag that the deliveries get in this home, so that the rules of the subscription touch nothing else.
     fn tag(&self) -> String {
         format!(
-            "delivery-{:.55}",
+            "{}{:.55}",
+            catalog::delivered::TAG_PREFIX,
             self.subscription.tenant.replace('.', "-")
         )
     }

@@ -200,7 +200,12 @@ pub fn describe_imported(
     record.bytes = bytes.fold(0, u64::saturating_add);
     let sources = manifest.sources.iter();
     record.sources = sources.map(|source| source.name.clone()).collect();
-    record.tags = meta.tags.clone();
+    record
+        .tags
+        .retain(|tag| tag.starts_with(delivered::TAG_PREFIX));
+    record.tags.extend_from_slice(&meta.tags);
+    record.tags.sort();
+    record.tags.dedup();
     recorded.circumstances.began_ms = circumstances::began_ms(meta);
     Ok(set_recorded(store, root, &recorded)?)
 }

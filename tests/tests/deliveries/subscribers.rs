@@ -130,11 +130,79 @@ fn tenant_is_warned_of_a_table_that_shrinks_and_keeps_the_delivery_before() {
     service.deliver();
     sync(&acme);
     (service.operator).sqlite("app.db", "DELETE FROM notes WHERE text = 'axe'");
-    service.deliver();
-    for command in ["sync", "status"] {
-        run(&acme, command).exited(0, "the table notes has shrunk from 2 rows to 1");
+    for _night in 0..2 {
+        service.deliver();
+        for command in ["sync", "status"] {
+            run(&acme, command).exited(0, "the table notes has shrunk from 2 rows to 1");
+        }
     }
-    assert_eq!(notes(&acme, "latest~1"), "anvil axe");
+    let kept = acme.snapshot_cids();
+    assert!(kept.iter().any(|cid| notes(&acme, cid) == "anvil axe"));
+
+    run(&acme, "sync --accept-smaller").succeeded();
+    assert!(!run(&acme, "status").stderr.contains("shrunk"));
+    service.deliver();
+    sync(&acme);
+    assert_eq!(acme.snapshot_cids().len(), 1);
+
+    service.operator.write("uploads/1/scan.bin", "emptied");
+    service.deliver();
+    run(&acme, "sync").exited(0, "less than half the size");
+    assert_eq!(acme.snapshot_cids().len(), 2);
+}
+
+#[test]
+fn new_home_with_the_old_identity_gets_the_earlier_deliveries() {
+    let (service, new) = (Service::start(), Sandbox::empty());
+    let lost = service.acme();
+    service.deliver();
+    new.write("old.key", lost.read("home/identity.txt"));
+    let invite = run(&service.operator, "tenant invite acme").succeeded();
+    new.write("ticket", invite.stdout);
+    run(&new, "subscribe ticket --identity old.key").succeeded();
+    assert_eq!(sync(&new).len(), 1);
+    assert_eq!(notes(&new, "latest"), "anvil axe");
+    run(&service.operator, "tenant invite twin --id 1.0").failed(1, "belongs to the tenant acme");
+}
+
+#[test]
+fn home_without_its_identity_keeps_tags_and_rules_after_a_restore() {
+    let (service, owner, acme) = (Service::start(), Sandbox::new(), Sandbox::empty());
+    acme.write("recipients", owner.read("home/recipients.txt"));
+    run(&acme, "init --recipient-only --to recipients").succeeded();
+    service.subscribe(&acme, "acme --id 1");
+    run(&acme, "subscribe --keep-last 1").succeeded();
+    let key = owner.path("home/identity.txt").display().to_string();
+    for night in ["first", "second", "third"] {
+        service.deliver();
+        sync(&acme);
+        assert_eq!(acme.snapshot_cids().len(), 1, "{night}");
+        acme.ok(&["import", "delivery-acme", "-i", &key, "--into", night]);
+    }
+}
+
+#[test]
+fn delivery_of_only_a_database_goes_into_a_directory_and_the_departure_verifies() {
+    let service = Service::start();
+    let cedar = Sandbox::empty();
+    (service.operator).sqlite("app.db", "INSERT INTO tenants VALUES (3)");
+    service.subscribe(&cedar, "cedar --id 3");
+    service.deliver();
+    sync(&cedar);
+    run(&cedar, "import latest --into cedar/").succeeded();
+    let ids = cedar.sqlite("cedar/app.sqlite", "SELECT id FROM tenants");
+    assert_eq!(ids.trim_end(), "3");
+
+    let _agent = RunningAgent::start(&cedar, &[]);
+    let statement = run(&service.operator, "tenant leave cedar")
+        .succeeded()
+        .stdout;
+    cedar.write("statement", &statement);
+    let verified = &cedar.objects(&["verify", "statement", "--json"])[0];
+    let logged = run(&service.operator, "--home tenants/cedar log show --json").stdout;
+    assert!(logged.contains(verified["digest"].as_str().expect("text")));
+    cedar.write("forged", statement.replace("kept-until 2", "kept-until 1"));
+    run(&cedar, "verify forged").failed(3, "cannot verify the statement");
 }
 
 #[test]
