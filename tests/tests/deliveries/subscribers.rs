@@ -173,10 +173,11 @@ fn home_without_its_identity_keeps_tags_and_rules_after_a_restore() {
     service.subscribe(&acme, "acme --id 1");
     run(&acme, "subscribe --keep-last 1").succeeded();
     let key = owner.path("home/identity.txt").display().to_string();
-    for night in ["first", "second", "third"] {
+    // The last opened delivery stays too, because nothing shows that a later one has its sources.
+    for (night, kept) in [("first", 1), ("second", 2), ("third", 2), ("fourth", 2)] {
         service.deliver();
         sync(&acme);
-        assert_eq!(acme.snapshot_cids().len(), 1, "{night}");
+        assert_eq!(acme.snapshot_cids().len(), kept, "{night}");
         acme.ok(&["import", "delivery-acme", "-i", &key, "--into", night]);
     }
 }
@@ -184,7 +185,7 @@ fn home_without_its_identity_keeps_tags_and_rules_after_a_restore() {
 #[test]
 fn delivery_of_only_a_database_goes_into_a_directory_and_the_departure_verifies() {
     let service = Service::start();
-    let cedar = Sandbox::empty();
+    let (_with_files, cedar) = (service.acme(), Sandbox::empty());
     (service.operator).sqlite("app.db", "INSERT INTO tenants VALUES (3)");
     service.subscribe(&cedar, "cedar --id 3");
     service.deliver();
