@@ -91,16 +91,9 @@ pub fn update(
     }
 }
 
-/// Waits some seconds for a new entry. Returns true if the server's log differs in length from the copy.
-pub fn wait(
-    home: &Path,
-    subscription: &Subscription,
-    client: &Client,
-) -> Result<bool, DeliveryError> {
-    let Some(log) = LogReader::open(&subscription.log_directory(home))? else {
-        return Ok(true);
-    };
-    let (from, waits) = (log.head().size.saturating_sub(1), true);
+/// Waits some seconds for a new entry. Returns true if the server's log has entries that the subscription has not handled, or is shorter.
+pub fn wait(subscription: &Subscription, client: &Client) -> Result<bool, DeliveryError> {
+    let (from, waits) = (subscription.handled.saturating_sub(1), true);
     match client.ask(Ask::Log { from, waits })? {
         Answer::Log { first, entries, .. } => Ok((first, entries.len()) != (from, 1)),
         _ => Err(unexpected()),
