@@ -195,6 +195,13 @@ impl Subscription {
         Ok(both.map_or_else(Vec::new, |(new, old)| new.losses(&old)))
     }
 
+    /// Returns true if a plan has a newer delivery than its last good one.
+    #[must_use]
+    pub fn is_smaller(&self) -> bool {
+        let mut good = self.good.iter();
+        good.any(|(plan, seq)| (self.received.get(plan)).is_some_and(|newest| newest.seq > *seq))
+    }
+
     pub fn health(&self, home: &Path) -> Result<Health, DeliveryError> {
         let mut history = self.history(home)?;
         let (has_left, logged) = (history.left.is_some(), history.deliveries.clone());

@@ -55,7 +55,11 @@ pub(super) fn report(
             error: subscription.error.clone(),
             problem: health.problem.as_ref().map(|one| one.what.clone()),
         }))?;
-        for loss in health.losses {
+        let mut losses = Vec::from_iter(health.losses.iter().map(ToString::to_string));
+        if losses.is_empty() && subscription.is_smaller() {
+            losses.push("a source is gone or much smaller".to_owned());
+        }
+        for loss in losses {
             let text = format!(
                 "in the newest delivery for {}, {loss}; `souverain sync --accept-smaller` accepts that",
                 subscription.tenant

@@ -121,7 +121,7 @@ pub fn keep_up(session: &Session, origin: &str, on_event: OnEvent<'_>) -> Result
         pause(session, delay)?;
         while last_error.is_none()
             && began.elapsed() < RECORD_INTERVAL
-            && matches!(follow::wait(home.path(), &subscription, &client), Ok(false))
+            && matches!(follow::wait(&subscription, &client), Ok(false))
             && subscription.reload(home.path())?
         {
             pause(session, RETRY_DELAY_MIN)?;
@@ -140,7 +140,10 @@ fn accept_newest(
     if !subscription.reload(home.path())? {
         return Ok(());
     }
-    let store = session.open_store_to_write("sync")?;
+    let (was_smaller, store) = (
+        subscription.is_smaller(),
+        session.open_store_to_write("sync")?,
+    );
     for (plan, newest) in &subscription.received {
         if let Ok(root) = newest.root.parse() {
             catalog::circumstances::set_lacks_data(&store, &root, false)?;
@@ -148,7 +151,14 @@ fn accept_newest(
         subscription.good.insert(plan.clone(), newest.seq);
     }
     store.commit()?;
-    Ok(subscription.save(home.path())?)
+    subscription.save(home.path())?;
+    if was_smaller {
+        session.note(format!(
+            "accepted the smaller delivery for {}",
+            subscription.tenant
+        ));
+    }
+    Ok(())
 }
 
 /// Catches up with one subscription, and records the outcome for `status`.

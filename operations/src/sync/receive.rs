@@ -135,7 +135,7 @@ impl Receiver<'_, '_> {
         let losses = self.subscription.losses(home.path(), history, delivery)?;
         let series = format!("{}\0{}", self.subscription.origin(), delivery.plan);
         let lacks_data = !is_readable || !losses.is_empty();
-        let is_smaller =
+        let smaller =
             catalog::delivered::join_series(&store, root, (&series, self.tag()), lacks_data)?;
         store.commit()?;
         drop(store);
@@ -143,12 +143,13 @@ impl Receiver<'_, '_> {
             let text = format!("in the delivery {root}, {loss}");
             session.warn("delivery-smaller", Printable(&text))?;
         }
-        if is_smaller && losses.is_empty() {
-            let text =
-                format!("the delivery {root} has less than half the size of the last good one");
-            session.warn("delivery-smaller", text)?;
+        for name in smaller.iter().filter(|_| losses.is_empty()) {
+            let text = format!(
+                "in the delivery {root}, the source {name} is gone, or has less than half the size"
+            );
+            session.warn("delivery-smaller", Printable(&text))?;
         }
-        if is_smaller || !losses.is_empty() {
+        if !smaller.is_empty() || !losses.is_empty() {
             session.note(
                 "the last good delivery stays until you run `souverain sync --accept-smaller`",
             );
@@ -192,7 +193,9 @@ impl Receiver<'_, '_> {
             return Ok(true);
         };
         match snapshot::open::open(store, root, &identities, None) {
-            Ok(open) => Ok(catalog::describe_imported(store, root, &open.manifest).map(|()| true)?),
+            Ok(open) => {
+                Ok(catalog::delivered::describe(store, root, &open.manifest).map(|()| true)?)
+            }
             Err(_) => {
                 let recipients = self.home.default_recipients()?;
                 Ok(!recipients.includes_any_of(&identities).unwrap_or(false))

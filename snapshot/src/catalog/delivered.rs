@@ -1,10 +1,12 @@
 //! Deliveries: snapshots of another node to which the retention rules of this home apply, because their origin is known.
 
 use cid::Cid;
+use protocol::manifest::Manifest;
 use store::{Store, Table};
 
 use super::{
-    CatalogError, SourceId, circumstances::is_much_smaller, decode_snapshot, listed, set_recorded,
+    CatalogError, ListedSnapshot, SourceId, change_circumstances, circumstances::is_much_smaller,
+    decode_snapshot, describe_imported, listed, set_recorded, sizes::data_sizes,
 };
 
 /// Start of the tag that a subscriber gives its deliveries.
@@ -12,22 +14,22 @@ pub const TAG_PREFIX: &str = "delivery-";
 
 /// Stages that a listed snapshot continues a series of deliveries, and gives it a tag. If it `lacks_data`, it replaces no earlier one.
 ///
-/// Returns true if it is much smaller than the last good delivery. Then it lacks data too.
+/// Returns the sources of the last good delivery that it lacks, or that have lost half of their size. Then it lacks data too.
 pub fn join_series(
     store: &Store,
     root: &Cid,
     (series, tag): (&str, String),
     lacks_data: bool,
-) -> Result<bool, CatalogError> {
+) -> Result<Vec<String>, CatalogError> {
     let _turn = store.keep_turn()?;
     let Some(value) = store.value(Table::Snapshots, &root.to_bytes())? else {
-        return Ok(false);
+        return Ok(Vec::new());
     };
     let mut recorded = decode_snapshot(&value)?;
     let record = &mut recorded.record;
     // A server must not move a snapshot that this home has exported into its series.
     if record.epoch > 0 {
-        return Ok(false);
+        return Ok(Vec::new());
     }
     let id = |name: &str| SourceId::new(format!("delivery\0{series}\0{name}").as_bytes());
     record.source_ids = match record.sources.is_empty() {
@@ -38,14 +40,31 @@ pub fn join_series(
     if let Err(place) = record.tags.binary_search(&tag) {
         record.tags.insert(place, tag);
     }
+    let (ids, circumstances) = (&record.source_ids, &mut recorded.circumstances);
+    let is_related = |one: &ListedSnapshot| one.record.source_ids.iter().any(|id| ids.contains(id));
     let mut earlier = listed(store)?.into_iter().rev();
-    let last_good = earlier.find(|one| {
-        one.root != *root && one.is_good() && one.record.source_ids == record.source_ids
-    });
-    let is_smaller = !record.sources.is_empty()
-        && last_good.is_some_and(|good| is_much_smaller(record.bytes, good.record.bytes));
-    recorded.circumstances.is_compared = true;
-    recorded.circumstances.lacks_data = lacks_data || is_smaller;
+    let mut smaller = Vec::new();
+    if let Some(good) = earlier.find(|one| one.root != *root && one.is_good() && is_related(one))
+        && !circumstances.sizes.is_empty()
+    {
+        for (name, before) in good.record.sources.iter().zip(good.circumstances.sizes) {
+            let place = record.sources.iter().position(|own| own == name);
+            let size = place.and_then(|place| circumstances.sizes.get(place));
+            if is_much_smaller(size.copied().unwrap_or(0), before) {
+                smaller.push(name.clone());
+            }
+        }
+    }
+    circumstances.is_compared = true;
+    circumstances.lacks_data = lacks_data || !smaller.is_empty();
     set_recorded(store, root, &recorded)?;
-    Ok(is_smaller)
+    Ok(smaller)
+}
+
+/// Stages what the manifest of a delivery says, with the sizes that [`join_series`] compares.
+pub fn describe(store: &Store, root: &Cid, manifest: &Manifest) -> Result<(), CatalogError> {
+    describe_imported(store, root, manifest)?;
+    change_circumstances(store, root, |circumstances| {
+        circumstances.sizes = data_sizes(&manifest.sources, &manifest.streams);
+    })
 }

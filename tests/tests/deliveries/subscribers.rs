@@ -1,5 +1,7 @@
 //! The tenant's node gets its deliveries, keeps them, and judges the promise.
 
+use std::fs;
+
 use souverain_tests::{
     federation::wait_until,
     program::{Sandbox, of_type, tree},
@@ -144,11 +146,40 @@ fn tenant_is_warned_of_a_table_that_shrinks_and_keeps_the_delivery_before() {
     service.deliver();
     sync(&acme);
     assert_eq!(acme.snapshot_cids().len(), 1);
+}
 
-    service.operator.write("uploads/1/scan.bin", "emptied");
+#[test]
+fn lost_files_replace_no_delivery_even_beside_a_larger_database() {
+    let service = Service::start();
+    let acme = service.acme();
+    service.subscribe(&Sandbox::empty(), "birch --id 2");
+    run(&acme, "subscribe --keep-last 1").succeeded();
+    service.add_note(&"long".repeat(20_000));
+    service.operator.write("uploads/1/scan.bin", [7; 30_000]);
     service.deliver();
-    run(&acme, "sync").exited(0, "less than half the size");
-    assert_eq!(acme.snapshot_cids().len(), 2);
+    let full = sync(&acme)[0]["cid"].clone();
+    service.operator.write("uploads/1/scan.bin", "emptied");
+    for _night in 0..2 {
+        service.deliver();
+        run(&acme, "sync").exited(0, "the source uploads is gone, or has less than half");
+        run(&acme, "status").exited(0, "--accept-smaller");
+        assert!(acme.snapshot_cids().iter().any(|cid| full == *cid));
+        fs::remove_dir_all(service.operator.path("uploads/1")).ok();
+    }
+}
+
+#[test]
+fn agent_gets_a_delivery_that_is_made_while_it_catches_up() {
+    let service = Service::start();
+    let acme = service.acme();
+    for _night in 0..6 {
+        service.deliver();
+    }
+    let _agent = RunningAgent::start(&acme, &[]);
+    service.deliver();
+    wait_until("all receipts", || {
+        (service.periods() == ["confirmed"; 7]).then_some(())
+    });
 }
 
 #[test]
