@@ -108,7 +108,7 @@ mod tests {
             let page = with_groups(page.to_string());
             let words = page.split_whitespace().collect::<Vec<_>>().join(" ");
             let first =
-                "Everyday commands: quickstart Run a demo with sample data: encrypt, verify,";
+                "Everyday commands: quickstart Run a demo with sample data: deliver to tenants,";
             assert!(words.contains(first), "{page}");
             assert!(!words.contains("pinning service"), "{page}");
         }
