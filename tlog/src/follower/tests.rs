@@ -363,7 +363,8 @@ fn writes(fixture: &Fixture) -> u64 {
 
 fn survives(kind: FaultKind) {
     let fixture = Fixture::new();
-    let writes = writes(&fixture);
+    // A run stores a cosignature once more if a new second begins while it is made.
+    let writes = (0..4).map(|_| writes(&fixture)).min().expect("four runs");
     assert!(writes > 60, "{writes}");
     for nth in 0..writes {
         let context = format!("{kind:?} {nth}");
