@@ -64,7 +64,7 @@ pub struct Application {
     /// Signature of the ticket under the digest of the subscription.
     pub proof: ByteBuf,
     pub recipients: Vec<String>,
-    /// Result of [`solve`], which shows that the node has a key of the tenant.
+    /// Answer to the challenge, which shows that the node has a key of the tenant.
     pub solution: Option<ByteBuf>,
 }
 
