@@ -347,7 +347,13 @@ impl<'a> Node<'a> {
     }
 }
 
+/// Returns the number of writes that each run has. One has more if a new second begins while it makes a cosignature.
 fn writes(fixture: &Fixture) -> u64 {
+    let counts = (0..4).map(|_| count_writes(fixture));
+    counts.min().expect("four runs")
+}
+
+fn count_writes(fixture: &Fixture) -> u64 {
     let home = fixture.home();
     let faults = Arc::new(Faults::none());
     let disk = Disk::faulty(faults.clone());
@@ -363,8 +369,7 @@ fn writes(fixture: &Fixture) -> u64 {
 
 fn survives(kind: FaultKind) {
     let fixture = Fixture::new();
-    // A run stores a cosignature once more if a new second begins while it is made.
-    let writes = (0..4).map(|_| writes(&fixture)).min().expect("four runs");
+    let writes = writes(&fixture);
     assert!(writes > 60, "{writes}");
     for nth in 0..writes {
         let context = format!("{kind:?} {nth}");
