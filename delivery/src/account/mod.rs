@@ -194,6 +194,7 @@ impl<'a> Account<'a> {
     /// Adds a receipt to the log, unless it has one of that node. Returns false if it confirms no delivery.
     pub(crate) fn add_receipt(&self, seq: u64, receipt: &Receipt) -> Result<bool, DeliveryError> {
         self.change(|_| {
+            self.settle_log()?;
             let history = History::read_from(&self.log()?, seq)?;
             let delivery = history.deliveries.first();
             let Some(delivery) = delivery.filter(|one| receipt.confirms(&one.entry)) else {
@@ -206,6 +207,13 @@ impl<'a> Account<'a> {
             }
             Ok(true)
         })
+    }
+
+    /// Publishes entries that a killed process has written. Until then, readers miss them, and would log the same step again.
+    pub fn settle_log(&self) -> Result<(), DeliveryError> {
+        tlog::confirm_log(self.home)?;
+        OwnLog::new(self.home, self.session).record(now_ms(), &[])?;
+        Ok(())
     }
 
     /// Changes the state while no other process does. After an error, it stays as it was.

@@ -162,6 +162,7 @@ impl Receiver<'_, '_> {
             );
             return session.warn("delivery-unreadable", text).map(|()| false);
         }
+        session.account(home).settle_log()?;
         let is_it = |subject: &[Cid]| subject.contains(&delivery.entry);
         let logged = tlog::pick_newest(home, &Action::RECEIVE, |entry| {
             is_it(&entry.subject).then_some(entry.time_ms)

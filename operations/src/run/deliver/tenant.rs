@@ -138,7 +138,7 @@ impl Shared {
             .attempts
             .as_ref()
             .filter(|attempts| !attempts.is_empty())
-            && let Some(newest) = account.newest(plan)?
+            && let Some(newest) = account.settle_log().and_then(|()| account.newest(plan))?
             && attempts.contains(Uuid::from_bytes(newest.session))
         {
             return Ok(Task::Copy(newest.root, Outcome::DeliveredBefore));
