@@ -44,7 +44,7 @@ pub struct Client {
     /// Position of the route that answered last.
     preferred: Cell<usize>,
     stop: Arc<AtomicBool>,
-    /// It has a key of its own, because requests are signed. So it also works while the agent of the home runs.
+    /// The node has a key of its own, so it works beside the agent of the home. Signatures authenticate the requests.
     node: OnceCell<Handle>,
     web: OnceCell<reqwest::Client>,
     runtime: Runtime,

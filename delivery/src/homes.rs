@@ -15,7 +15,7 @@ use crate::{DeliveryError, account::State, files};
 pub struct Hosted {
     pub name: String,
     pub path: PathBuf,
-    /// Its `id` is set. An error concerns only this tenant.
+    /// State with an `id`, or an error that concerns only this tenant.
     pub state: Result<State, DeliveryError>,
     pub has_key: bool,
     pub is_suspended: bool,

@@ -20,7 +20,7 @@ use operations::{
 /// Interval for looking for new subscriptions.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
-/// One thread for each subscription, by the origin of its log. Dropping this interrupts them, and waits for their end.
+/// Threads of the subscriptions, by the origins of their logs. Dropping this interrupts them, and waits for their end.
 #[derive(Default)]
 pub(super) struct Subscriptions {
     threads: HashMap<String, Running>,

@@ -47,7 +47,7 @@ pub struct Subscriber {
     pub fingerprint: Fingerprint,
     pub node: String,
     pub recipients: Vec<String>,
-    /// Those of the recipients that the operator has not named. They go with the last subscriber that has them.
+    /// Recipients that the operator has not named. Each is removed with the last subscriber that has it.
     pub brought: Vec<String>,
     /// Index in the log from which deliveries are encrypted to one of the recipients.
     pub since: u64,

@@ -96,7 +96,7 @@ pub enum Answer {
 pub enum Refusal {
     #[error("the server does not understand the request")]
     Malformed,
-    /// One answer for an unknown tenant, ticket and node, so that strangers cannot find the names of tenants.
+    /// Covers an unknown tenant, ticket and node alike, so that strangers cannot find the names of tenants.
     #[error("the server does not know this ticket or subscription")]
     Unknown,
     #[error("the ticket has expired")]

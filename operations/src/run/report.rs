@@ -18,7 +18,7 @@ pub enum Event<'a> {
     Car(&'a car::Written),
     Drill(drill::Event<'a>),
     Forget(forget::Event<'a>),
-    /// One tenant of `each-tenant` is done.
+    /// Result for one tenant of `each-tenant`.
     Tenant(&'a deliver::TenantReport),
     /// All tenants are done. This comes before the error that names those that failed.
     Tenants(&'a deliver::Summary),

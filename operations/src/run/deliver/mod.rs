@@ -54,7 +54,7 @@ pub(super) fn at_once(session: &Session, plan: &Plan, on_event: OnEvent<'_>) -> 
     Round::prepare(session, &session.open_home()?, plan)?.deliver(on_event)
 }
 
-/// One delivery to all tenants, or to the chosen ones.
+/// Delivers once to all tenants, or to the chosen ones.
 pub(super) struct Round<'a> {
     session: &'a Session,
     home: &'a Home,

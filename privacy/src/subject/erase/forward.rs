@@ -55,7 +55,7 @@ struct Parcel {
     entries: Vec<Entry>,
 }
 
-/// One database before the erasure changes it.
+/// State of a database before the erasure changes it.
 pub(super) struct Before<'a> {
     pub(super) stored: &'a StoredMap,
     pub(super) database: &'a mut dyn EditableDatabase,

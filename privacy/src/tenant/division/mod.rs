@@ -45,7 +45,7 @@ const ANY_ID: &str = "ID";
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EachTenant(String);
 
-/// One state of a database, from which each tenant can be exported, also by several threads.
+/// Holds one state of a database, from which several threads can export the tenants.
 pub struct Division<'a> {
     cache: Cache<'a>,
     request: Request,

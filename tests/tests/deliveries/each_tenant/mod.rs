@@ -1,4 +1,4 @@
-//! One plan delivers to all hosted tenants: `--each-tenant`.
+//! Tests `--each-tenant`, with which one plan delivers to all hosted tenants.
 
 mod failures;
 mod resumption;

@@ -17,7 +17,7 @@ const LARGE: &str = "
     UPDATE events SET order_id = id;
     ANALYZE";
 
-/// It has no reference in JSON, which no index serves, and one that no row has.
+/// The map has no reference in JSON, which no index serves, and one that no row has.
 const MAP: &str = r#"
 shared = ["migrations"]
 reference = [
