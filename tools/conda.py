@@ -26,7 +26,8 @@ def main(package: str, folder: str) -> None:
         os.environ["SSL_CERT_FILE"] = certificates
     for scheme, proxy in (settings.get("proxy_servers") or {}).items():
         os.environ.setdefault(f"{scheme}_proxy", proxy)
-    asyncio.run(create(package, folder, channel(settings)))
+    # The loop stays open, because the threads of the library may still call it.
+    asyncio.new_event_loop().run_until_complete(create(package, folder, channel(settings)))
 
 
 def conda_settings() -> dict[str, Any]:
@@ -61,3 +62,5 @@ if __name__ == "__main__":
     if len(sys.argv) != 3:
         sys.exit(__doc__)
     main(*sys.argv[1:])
+    # The threads of the library outlive the installation, and can crash Python while it shuts down.
+    os._exit(0)
