@@ -129,9 +129,11 @@ impl Token {
     }
 
     pub(crate) fn require(&self, scope: Scope) -> Result<()> {
-        match self.scopes.contains(&scope)
-            || (scope != Scope::Metrics && self.scopes.contains(&Scope::Admin))
-        {
+        let is_implied = match scope.comes_from_operator() {
+            true => self.is_operator(),
+            false => scope != Scope::Metrics && self.scopes.contains(&Scope::Admin),
+        };
+        match is_implied || self.scopes.contains(&scope) {
             true => Ok(()),
             false => Err(Refusal::Forbidden.with(
                 format!("the token lacks the scope `{scope}`"),
@@ -158,11 +160,10 @@ impl Token {
 
     /// Makes this token a child of `parent`. Fails if it has more rights.
     fn narrow(&mut self, parent: &Self) -> Result<()> {
-        if !parent.scopes.contains(&Scope::Admin) {
-            self.scopes
-                .iter()
-                .try_for_each(|scope| parent.require(*scope))?;
-        }
+        self.scopes
+            .iter()
+            .filter(|scope| scope.comes_from_operator() || !parent.scopes.contains(&Scope::Admin))
+            .try_for_each(|scope| parent.require(*scope))?;
         if self
             .tenant
             .as_ref()

@@ -5,7 +5,7 @@ use std::{fmt, str::FromStr};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// Right to an operation. `admin` includes all others but `metrics`.
+/// Right to an operation. `admin` includes all others but `metrics`, and for a tenant neither `subject` nor `portal`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Scope {
@@ -24,6 +24,15 @@ pub enum Scope {
     Plans,
     Metrics,
     Admin,
+    Subject,
+    Portal,
+}
+
+impl Scope {
+    /// Returns true if the `admin` of a tenant neither has this scope nor can pass it on.
+    pub(super) fn comes_from_operator(self) -> bool {
+        matches!(self, Self::Subject | Self::Portal)
+    }
 }
 
 impl FromStr for Scope {

@@ -35,7 +35,7 @@ pub(crate) enum Command {
     after_help = "Examples:\n  souverain token create --scope admin\n  souverain token create --scope read run download --tenant acme"
 )]
 pub(crate) struct CreateArgs {
-    /// Allow these operations: read, download, export, run, verify, pull, share, pin, forget, prune, anonymize, log, plans, metrics, or admin for all but metrics
+    /// Allow these operations: read, download, export, run, verify, pull, share, pin, forget, prune, anonymize, log, plans, metrics, subject, portal, or admin. With a tenant, admin lacks subject and portal; it always lacks metrics
     #[arg(long, value_name = "SCOPE", required = true, num_args = 1.., value_delimiter = ',')]
     scope: Vec<Scope>,
     /// Limit the token to this tenant
