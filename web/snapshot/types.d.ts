@@ -1,0 +1,240 @@
+// The types of web/snapshot and web/save. All values that are not functions survive `postMessage`.
+
+export type Bytes = Uint8Array<ArrayBuffer>;
+
+/** The `code` of a `ReadError`. Its `message` is a detail in English, and its `subject` names the block or the part. */
+export type ErrorCode =
+  | 'not-a-snapshot' // The file or folder is something else.
+  | 'truncated' // The file ends too early.
+  | 'changed' // A block differs from its CID.
+  | 'missing' // The place lacks a block.
+  | 'malformed' // The blocks are intact, but break a rule of the format.
+  | 'unknown-version'
+  | 'unsupported' // The engine or the encoding is unknown, or a limit of this reader is exceeded.
+  | 'unreadable' // The browser cannot read the file any more.
+  | 'needs-capsule' // The snapshot is erasable.
+  | 'needs-passphrase' // The snapshot or the key file has a passphrase.
+  | 'wrong-passphrase'
+  | 'wrong-key'
+  | 'not-a-key'
+  | 'public-key' // The key file has only a recipient.
+  | 'mistyped-key' // The checksum of the key is wrong.
+  | 'plugin-key' // The key needs a program, such as that of a hardware key.
+  | 'unsupported-key';
+
+/** Blocks by the text of their CID. */
+export interface Place {
+  kind: 'car' | 'folder' | 'copy' | 'gateway';
+  /** Newest first. Only a copy has dates. The root of a folder is computed from its files. */
+  snapshots: { root: string; since?: string }[];
+  /** Returns a block that matches its CID. */
+  block(cid: string): Promise<Bytes>;
+}
+
+/** A file of a folder. `path` has `/` between names, and can begin with any folders. */
+export interface FolderFile {
+  path: string;
+  file: Blob;
+}
+
+export interface Stanza {
+  args: string[];
+  body: Uint8Array;
+}
+
+export interface Identity {
+  unwrapFileKey(stanzas: Stanza[]): Promise<Uint8Array | null> | Uint8Array | null;
+}
+
+/** The secrets of a user: from `readKeyFile`, `passphraseKeys` or `joinKeys`. */
+export interface Keys {
+  identities: Identity[];
+  /** The text of a capsule, if the key file was one. */
+  capsule?: Bytes;
+}
+
+export interface Column {
+  name: string;
+  type: string;
+  required?: true;
+  default?: string;
+  generated?: string;
+  identity?: 'always' | 'by default';
+  collation?: string;
+  labels?: string[];
+}
+
+export interface TableKeys {
+  primary?: string[];
+  unique?: string[][];
+  foreign?: { columns: string[]; table: string; references: string[] }[];
+}
+
+export interface Source {
+  engine: string;
+  name: string;
+  version?: string;
+  selection?: { only?: string[]; without?: string[] };
+  warnings?: string[];
+  grants?: string[];
+  dialect?: Record<string, unknown>;
+}
+
+/** A `list` or `index` line of the manifest. */
+export interface ListRef {
+  cid: string;
+  length: number;
+  extents: number;
+  bytes: number;
+}
+
+export interface Stream {
+  /** The position in `Manifest.streams`. */
+  number: number;
+  file: string;
+  source: number;
+  kind: 'tree' | 'before' | 'table' | 'after';
+  name: string;
+  head: number;
+  tail: number;
+  bytes: number;
+  rows?: number;
+  columns?: Column[];
+  keys?: TableKeys;
+  content: string;
+  lists: ListRef[];
+  index: ListRef[];
+}
+
+export interface Manifest {
+  version: 1 | 2;
+  created: string;
+  mode: 'portable' | 'erasable';
+  node: string;
+  program: string;
+  session: string;
+  key?: string;
+  tags?: string[];
+  sources: Source[];
+  streams: Stream[];
+}
+
+/**
+ * A value as the snapshot has it. `valueText` in values.js gives its text.
+ * - PostgreSQL: NULL, or the text of COPY without its escapes, whatever the type. Text that is not in the encoding stays bytes.
+ * - SQLite: NULL, text, the literal of a number, or bytes for a blob and for malformed text.
+ * - Plain files: null, text, the literal of a number, or `json` for true, false, arrays and objects. An absent member is null.
+ */
+export type Value = null | string | Bytes | { number: string } | { json: string };
+
+/** One value for each of `Table.columns`. */
+export type Row = Value[];
+
+export interface Options {
+  /** Makes the call throw the reason of the signal. Long calls return to the event loop often, so a worker can get the message to stop. */
+  signal?: AbortSignal;
+  onProgress?: (done: number, total: number) => void;
+}
+
+/** A part that could not be read. `part` is the name of a table, a path or a CID. */
+export interface Damage {
+  code: ErrorCode;
+  part: string;
+  message: string;
+}
+
+/** The position of a row in its stream. */
+export type Cursor = number;
+
+export interface Page {
+  rows: Row[];
+  /** The start of the next page, or null at the end. */
+  next: Cursor | null;
+  /** The damaged parts that were skipped for this page. */
+  damage: Damage[];
+}
+
+export interface Table {
+  /** `stream.rows` counts the rows before any changes. */
+  stream: Stream;
+  source: Source;
+  name: string;
+  /** The columns that have a value in a row. */
+  columns: Column[];
+  /** Returns up to `limit` (100) rows, or fewer if they are large. With `search`, only those that contain it in a value, in any letter case. */
+  page(options?: Options & { cursor?: Cursor; limit?: number; search?: string }): Promise<Page>;
+  /** Yields all rows in batches. Throws at damage, unless `onDamage` is given. `unchanged` ignores `Snapshot.changes`. */
+  rows(options?: Options & { unchanged?: boolean; onDamage?: (damage: Damage) => void }): AsyncGenerator<Row[]>;
+}
+
+export interface Entry {
+  kind: 'directory' | 'file' | 'hardlink' | 'symlink' | 'fifo';
+  /** Without `./` and a final `/`. A byte that is not UTF-8 appears as `%XX`. */
+  path: string;
+  /** The exact bytes of `path`. */
+  pathBytes: Bytes;
+  mode: number;
+  /** 0 for all but files. */
+  size: number;
+  /** Seconds since 1970. */
+  mtime: number;
+  /** The range of the entry in the archive. */
+  offset: number;
+  length: number;
+  hash?: string;
+}
+
+export interface Tree {
+  stream: Stream;
+  source: Source;
+  name: string;
+  /** Yields all entries but the top folder, in batches. */
+  entries(options?: Options & { unchanged?: boolean; onDamage?: (damage: Damage) => void }): AsyncGenerator<Entry[]>;
+  /** Returns up to `limit` (100) entries. With `search`, those whose path contains it; with `folder` ('' is the top), those directly in it. */
+  page(options?: Options & { cursor?: Cursor; limit?: number; search?: string; folder?: string }): Promise<{ entries: Entry[]; next: Cursor | null; damage: Damage[] }>;
+  /** Opens a file, or the file behind a hard link. */
+  open(entry: Entry, options?: Options): Promise<{ size: number; chunks: AsyncGenerator<Bytes> }>;
+  /** Returns the target of a link. */
+  target(entry: Entry): Promise<string>;
+}
+
+/** The effect of erasures. It applies to all that is shown or saved. */
+export interface Changes {
+  /** Returns nothing for a table without changes. The function returns null to leave a row out, the row itself, or a changed copy. */
+  rows?(table: Table): ((row: Row) => Row | null) | undefined;
+  /** Returns true to leave an entry out. */
+  omits?(tree: Tree, entry: Entry): boolean;
+}
+
+export interface Verification {
+  blocks: number;
+  bytes: number;
+  /** The first 100 of `damaged` parts. */
+  damage: Damage[];
+  damaged: number;
+}
+
+export interface Snapshot {
+  root: string;
+  manifest: Manifest;
+  tables: Table[];
+  trees: Tree[];
+  /** Set by the caller. */
+  changes: Changes;
+  /** Yields the bytes of a stream, without changes. */
+  read(stream: Stream, options?: Options): AsyncGenerator<Bytes>;
+  /** Reads and checks everything. Progress counts bytes. */
+  verify(options?: Options): Promise<Verification>;
+}
+
+/** A download. Nothing is read before the first chunk is asked for. A chunk can share its buffer: copy it, never transfer it. */
+export interface Download {
+  name: string;
+  type: string;
+  chunks: AsyncGenerator<Bytes>;
+}
+
+/** With `onDamage`, a download leaves damaged rows and files out. Otherwise it throws. */
+export interface SaveOptions extends Options {
+  onDamage?: (damage: Damage) => void;
+}
