@@ -143,8 +143,11 @@ export interface Damage {
   message: string;
 }
 
-/** The position of a row in its stream. */
-export type Cursor = number;
+/** The start of a page. The first page has none. */
+export interface Cursor {
+  offset: number;
+  row: number;
+}
 
 export interface Page {
   rows: Row[];
@@ -163,8 +166,8 @@ export interface Table {
   columns: Column[];
   /** Returns up to `limit` (100) rows, or fewer if they are large. With `search`, only those that contain it in a value, in any letter case. */
   page(options?: Options & { cursor?: Cursor; limit?: number; search?: string }): Promise<Page>;
-  /** Yields all rows in batches. Throws at damage, unless `onDamage` is given. `unchanged` ignores `Snapshot.changes`. */
-  rows(options?: Options & { unchanged?: boolean; onDamage?: (damage: Damage) => void }): AsyncGenerator<Row[]>;
+  /** Yields all rows in batches. Throws at damage, unless `onDamage` is given. */
+  rows(options?: Options & { onDamage?: (damage: Damage) => void }): AsyncGenerator<Row[]>;
 }
 
 export interface Entry {
@@ -189,7 +192,7 @@ export interface Tree {
   source: Source;
   name: string;
   /** Yields all entries but the top folder, in batches. */
-  entries(options?: Options & { unchanged?: boolean; onDamage?: (damage: Damage) => void }): AsyncGenerator<Entry[]>;
+  entries(options?: Options & { onDamage?: (damage: Damage) => void }): AsyncGenerator<Entry[]>;
   /** Returns up to `limit` (100) entries. With `search`, those whose path contains it; with `folder` ('' is the top), those directly in it. */
   page(options?: Options & { cursor?: Cursor; limit?: number; search?: string; folder?: string }): Promise<{ entries: Entry[]; next: Cursor | null; damage: Damage[] }>;
   /** Opens a file, or the file behind a hard link. */
@@ -198,13 +201,8 @@ export interface Tree {
   target(entry: Entry): Promise<string>;
 }
 
-/** The effect of erasures. It applies to all that is shown or saved. */
-export interface Changes {
-  /** Returns nothing for a table without changes. The function returns null to leave a row out, the row itself, or a changed copy. */
-  rows?(table: Table): ((row: Row) => Row | null) | undefined;
-  /** Returns true to leave an entry out. */
-  omits?(tree: Tree, entry: Entry): boolean;
-}
+/** The effect of erasures: by the number of a stream and the position of a row, its new line, or null to leave it out. */
+export type Changes = Map<number, Map<number, Uint8Array | null>>;
 
 export interface Verification {
   blocks: number;
@@ -219,8 +217,10 @@ export interface Snapshot {
   manifest: Manifest;
   tables: Table[];
   trees: Tree[];
-  /** Set by the caller. */
+  /** Set by the caller. They apply to all rows that are shown or saved. */
   changes: Changes;
+  /** Set by the caller: the numbers of the sources that `saveEverything` leaves out. */
+  withheld: Set<number>;
   /** Yields the bytes of a stream, without changes. */
   read(stream: Stream, options?: Options): AsyncGenerator<Bytes>;
   /** Reads and checks everything. Progress counts bytes. */
