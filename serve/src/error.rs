@@ -59,6 +59,7 @@ pub enum Refusal {
     Conflict = 409,
     LengthRequired = 411,
     TooLarge = 413,
+    OutOfRange = 416,
     WrongHost = 421,
     /// A value has the right type, but cannot be used.
     Invalid = 422,

@@ -8,3 +8,5 @@ pub(crate) mod input;
 mod limits;
 pub(crate) mod listener;
 pub(crate) mod problem;
+#[allow(dead_code)]
+pub(crate) mod range;

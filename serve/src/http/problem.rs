@@ -53,12 +53,10 @@ pub(super) fn explain(response: Response) -> Response {
         return response;
     };
     let mut problem = render(response.status(), error.failure());
-    problem.headers_mut().extend(
-        response
-            .headers()
-            .get(header::ALLOW)
-            .map(|methods| (header::ALLOW, methods.clone())),
-    );
+    for name in [header::ALLOW, header::CONTENT_RANGE] {
+        let value = response.headers().get(&name).cloned();
+        (problem.headers_mut()).extend(value.map(|value| (name, value)));
+    }
     problem
 }
 
