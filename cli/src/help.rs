@@ -14,7 +14,10 @@ const GROUPS: [(&str, &str); 9] = [
         "Commands to deliver data to tenants",
         "serve tenant token alert subscribe sync",
     ),
-    ("Commands to look into snapshots", "show ls find dump diff"),
+    (
+        "Commands to look into snapshots",
+        "show ls find dump diff reader",
+    ),
     (
         "Commands to move and recover data",
         "pull migrate recover car get recipients",

@@ -46,6 +46,7 @@ const PAGES: &[&str] = &[
     "find",
     "dump",
     "diff",
+    "reader",
     "get",
     "verify",
     "import",

@@ -25,6 +25,7 @@ mod plan;
 mod plan_options;
 mod pull;
 mod quickstart;
+mod reader;
 mod recipients;
 mod recover;
 mod run;

@@ -21,6 +21,7 @@ mod logs;
 mod metrics;
 mod monitor;
 mod options;
+pub mod pages;
 pub mod plans;
 mod process;
 mod runner;

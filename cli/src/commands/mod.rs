@@ -33,6 +33,7 @@ mod prune;
 mod pseudonyms;
 mod pull;
 mod quickstart;
+mod reader;
 mod recipients;
 mod recover;
 mod run;
@@ -92,6 +93,7 @@ pub(crate) enum Command {
     Find(find::Args),
     Dump(dump::Args),
     Diff(diff::Args),
+    Reader(reader::Args),
     Get(get::Args),
     Verify(verify::Args),
     Import(import::Args),
@@ -169,6 +171,7 @@ impl Command {
             Self::Find(args) => args.run(context),
             Self::Dump(args) => args.run(context),
             Self::Diff(args) => args.run(context),
+            Self::Reader(args) => args.run(context),
             Self::Get(args) => args.run(context),
             Self::Verify(args) => args.run(context),
             Self::Import(args) => args.run(context),

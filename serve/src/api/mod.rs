@@ -89,6 +89,7 @@ pub(crate) fn router() -> Router {
         )
         .route("/metrics", get(scrape))
         .merge(console::routes())
+        .merge(crate::http::pages::routes())
         .fallback(unknown(Refusal::NotFound))
         .method_not_allowed_fallback(unknown(Refusal::WrongMethod))
         .with_state(())

@@ -44,6 +44,7 @@ const REQUESTS_MAX: usize = 32;
 const OPERATOR_REQUESTS_MAX: usize = 256;
 /// Maximum number of connections that subscribers can keep open. Further ones make room, so that the API stays reachable.
 const BUSY_SUBSCRIBERS_MAX: usize = 128;
+/// Headers of each response that does not set them itself.
 const RESPONSE_HEADERS: [(&str, &str); 5] = [
     (
         "content-security-policy",
@@ -90,9 +91,7 @@ impl Guard {
         let mut response =
             problem::explain(self.admit(request, client, network).await.into_response());
         for (name, value) in RESPONSE_HEADERS {
-            response
-                .headers_mut()
-                .insert(name, HeaderValue::from_static(value));
+            (response.headers_mut().entry(name)).or_insert(HeaderValue::from_static(value));
         }
         response
     }

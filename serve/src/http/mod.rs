@@ -7,6 +7,7 @@ mod idempotency;
 pub(crate) mod input;
 mod limits;
 pub(crate) mod listener;
+pub(crate) mod pages;
 pub(crate) mod problem;
 #[allow(dead_code)]
 pub(crate) mod range;

@@ -12,6 +12,7 @@ mod jobs;
 mod leaving;
 mod mail;
 mod operation;
+mod pages;
 mod subscribers;
 mod tickets;
 mod variables;
