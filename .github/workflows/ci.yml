@@ -95,6 +95,8 @@ jobs:
     steps:
       - uses: actions/checkout@v4
         with: { persist-credentials: false }
+      - uses: actions/setup-node@v4
+        with: { node-version: 20 }
       - name: Install the tools for the test
         run: |
           git config --global --add safe.directory '*'

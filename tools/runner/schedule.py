@@ -32,8 +32,17 @@ class Run:
         self.suites: list[Job] = []
 
     def all(self) -> None:
+        if {"lints", "tests", "site", "packages"} & set(self.parts):
+            self.build_pages()
         self.together(self.build, self.install_and_check_files)
         self.together(self.test_waiting, self.check_products, self.use_idle_time)
+
+    def build_pages(self) -> None:
+        """Runs first, because the program contains the pages."""
+        if self.may_install and not has_node() and not has_pip():
+            self.results.prepare(Job("Debian packages", [DEBIAN, "install"]))
+        self.provide_node()
+        self.results.prepare(Job("pages", ["web/build"]))
 
     def build(self) -> None:
         if not {"tests", "site", "packages"} & set(self.parts):
@@ -46,8 +55,6 @@ class Run:
     def install_and_check_files(self) -> None:
         if self.may_install:
             self.results.prepare(Job("Debian packages", [DEBIAN, "install"]))
-        if {"lints", "tests"} & set(self.parts):
-            self.provide_node()
         if "tests" in self.parts:
             self.results.prepare(Job("Go programs", ["tests/go/build"]))
         self.check("format", Job("formatting", ["cargo", "fmt", "--all", "--check"]))
@@ -59,9 +66,8 @@ class Run:
 
     def provide_node(self) -> None:
         """Puts Node 20 into PATH if the system has none or, like Debian 12, an older one."""
-        version = re.match(r"v(\d+)", subprocess.getoutput("command -v npm >/dev/null && node --version"))
         job = Job("Node", ["tools/run", "--path", "node"])
-        if (not version or int(version[1]) < 20) and self.results.prepare(job):
+        if not has_node() and self.results.prepare(job):
             os.environ["PATH"] = f"{Path(job.run()[1].strip()).parent}:{os.environ['PATH']}"
 
     def test_waiting(self) -> None:
@@ -111,6 +117,15 @@ class Run:
             thread.start()
         for thread in threads:
             thread.join()
+
+
+def has_node() -> bool:
+    version = re.match(r"v(\d+)", subprocess.getoutput("command -v npm >/dev/null && node --version"))
+    return version is not None and int(version[1]) >= 20
+
+
+def has_pip() -> bool:
+    return subprocess.getstatusoutput("python3 -m pip --version")[0] == 0
 
 
 def test_programs(build: list[str]) -> list[Job]:
