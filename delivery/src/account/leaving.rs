@@ -5,7 +5,10 @@ use std::{collections::BTreeMap, fmt::Write, time::Duration};
 use cid::Cid;
 use protocol::{log::entry::Action, note::UnverifiedNote};
 use snapshot::clock::now_ms;
-use tlog::statement::migration::{sign_text, verifier};
+use tlog::{
+    Event,
+    statement::migration::{sign_text, verifier},
+};
 
 use super::{Account, Leaving, Left, bucket};
 use crate::{DeliveryError, History, files, history::Delivery, periods::time};
@@ -52,6 +55,7 @@ impl Account<'_> {
             let new = Leaving {
                 since,
                 keep_s,
+                saved: BTreeMap::new(),
                 left,
             };
             state.leaving.get_or_insert(new).keep_s = keep_s;
@@ -82,7 +86,7 @@ impl Account<'_> {
             }
             let (mut lines, mut unconfirmed) = (String::new(), Vec::new());
             for delivery in last.values() {
-                let confirmation = self.confirmation(delivery)?;
+                let confirmation = self.confirmation(leaving, delivery)?;
                 unconfirmed.extend(confirmation.is_none().then_some(delivery.root));
                 let confirmation = confirmation.as_deref().unwrap_or("unconfirmed");
                 let _ = writeln!(lines, "delivery {} {confirmation}", delivery.root);
@@ -100,11 +104,47 @@ impl Account<'_> {
         })
     }
 
-    fn confirmation(&self, delivery: &Delivery) -> Result<Option<String>, DeliveryError> {
+    /// Returns the last deliveries of a tenant that leaves, as far as nothing confirms them yet.
+    pub fn unconfirmed(&self) -> Result<Vec<Cid>, DeliveryError> {
+        let Some(leaving) = self.state()?.leaving.filter(|one| one.left.is_none()) else {
+            return Ok(Vec::new());
+        };
+        let mut roots = Vec::new();
+        for delivery in History::read_from(&self.log()?, leaving.since)?.deliveries {
+            let confirmation = self.confirmation(&leaving, &delivery)?;
+            roots.extend(confirmation.is_none().then_some(delivery.root));
+        }
+        Ok(roots)
+    }
+
+    /// Records that the tenant says in the portal that it has these last deliveries. Ignores other CIDs.
+    pub fn confirm_saved(&self, roots: &[String]) -> Result<(), DeliveryError> {
+        self.change(|state| {
+            let open = self.unconfirmed()?.into_iter().map(|root| root.to_string());
+            for root in open.filter(|root| roots.contains(root)) {
+                self.record(vec![Event {
+                    details: vec![("saved", root.clone())],
+                    ..self.event(Action::CONFIG, Vec::new())
+                }])?;
+                if let Some(leaving) = &mut state.leaving {
+                    leaving.saved.insert(root, now_ms());
+                }
+            }
+            Ok(())
+        })
+    }
+
+    fn confirmation(
+        &self,
+        leaving: &Leaving,
+        delivery: &Delivery,
+    ) -> Result<Option<String>, DeliveryError> {
+        let saved = leaving.saved.get(&delivery.root.to_string());
         Ok(match delivery.receipts.first() {
             Some(one) => Some(format!("received {} by {}", time(one.time_ms), one.node)),
             None => bucket::has_copy(self.home.path(), &delivery.root)?
-                .then(|| "copied to the tenant's bucket".to_owned()),
+                .then(|| "copied to the tenant's bucket".to_owned())
+                .or(saved.map(|at| format!("saved {} according to the portal", time(*at)))),
         })
     }
 

@@ -1,6 +1,7 @@
 //! The operator's side of one tenant, in its hosted home. Each change gets its log entry first.
 
 pub mod bucket;
+mod keys;
 mod leaving;
 mod state;
 mod subscribers;
@@ -14,6 +15,7 @@ use store::log::LogReader;
 use tlog::{Event, LogError, OwnLog, statement::stored::digest};
 
 pub use self::{
+    keys::{AddedKey, Challenge, is_node},
     leaving::{DEPARTURE_HEADER, Departure, verify_departure},
     state::{IssuedTicket, Leaving, Left, Pending, Selection, State, Subscriber},
     tickets::Revoked,

@@ -45,6 +45,7 @@ pub struct IssuedTicket {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Subscriber {
     pub fingerprint: Fingerprint,
+    /// Peer id, or the name of a key from the portal: see [`is_node`](super::is_node).
     pub node: String,
     pub recipients: Vec<String>,
     /// Recipients that the operator has not named. Each is removed with the last subscriber that has it.
@@ -77,6 +78,9 @@ pub struct Leaving {
     pub since: u64,
     /// Length of the retrieval period in seconds.
     pub keep_s: u64,
+    /// Time at which the tenant said in the portal that it has a last delivery, by the CID of that.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub saved: BTreeMap<String, u64>,
     /// `None` until the last deliveries are confirmed.
     pub left: Option<Left>,
 }

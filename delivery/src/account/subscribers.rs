@@ -142,7 +142,7 @@ impl Account<'_> {
     }
 
     /// Turns a pending request into a subscriber, in place of an earlier subscription of its node.
-    fn admit(
+    pub(super) fn admit(
         &self,
         state: &mut State,
         origin: &str,
@@ -215,7 +215,7 @@ impl Account<'_> {
         Ok((self.home).set_default_recipients(kept.transpose()?.as_ref())?)
     }
 
-    fn recipients(&self) -> Result<Vec<String>, DeliveryError> {
+    pub(super) fn recipients(&self) -> Result<Vec<String>, DeliveryError> {
         Ok(match self.home.lacks_recipients() {
             true => Vec::new(),
             false => Vec::from_iter(self.home.default_recipients()?.strings().map(str::to_owned)),
@@ -223,7 +223,7 @@ impl Account<'_> {
     }
 
     /// Returns the recipients of the home with those of a request, which must be public keys in their canonical form and order.
-    fn union(&self, sent: &[String]) -> Result<RecipientSet, DeliveryError> {
+    pub(super) fn union(&self, sent: &[String]) -> Result<RecipientSet, DeliveryError> {
         let parsed = (sent.len() <= RECIPIENTS_MAX).then(|| RecipientSet::parse_untrusted(sent));
         let parsed = (parsed.and_then(Result::ok)).filter(|set| set.strings().eq(sent));
         let parsed = parsed.ok_or(Refusal::Recipients)?;
@@ -236,7 +236,7 @@ impl Account<'_> {
 }
 
 /// Returns the pending request with a fingerprint, and adds it if it is new.
-fn pending(
+pub(super) fn pending(
     state: &mut State,
     fingerprint: Fingerprint,
     node: &str,

@@ -14,6 +14,8 @@ use crate::{Address, DeliveryError, Ticket, error::random, format::ticket::ADDRE
 
 /// Maximum number of tickets that a tenant's state remembers, and of open ones.
 const TICKETS_MAX: usize = 64;
+/// Number of open tickets from which the tenant gets no more in the portal.
+const PORTAL_TICKETS_MAX: usize = 16;
 
 /// Numbers of what a revocation ends.
 #[derive(Clone, Copy, Debug, Serialize)]
@@ -39,8 +41,38 @@ impl Account<'_> {
     pub fn issue_ticket(
         &self,
         tenant: Name,
+        addresses: Vec<Address>,
+        lifetime: Duration,
+    ) -> Result<Ticket, DeliveryError> {
+        self.issue(tenant, addresses, lifetime, |state| {
+            state.misuse = None;
+            Ok(())
+        })
+    }
+
+    /// Returns a ticket that the tenant has asked for. Only the operator ends the incident of a reused ticket.
+    pub fn issue_ticket_in_portal(
+        &self,
+        tenant: Name,
+        addresses: Vec<Address>,
+        lifetime: Duration,
+    ) -> Result<Ticket, DeliveryError> {
+        self.issue(tenant, addresses, lifetime, |state| {
+            if state.revocable().tickets < PORTAL_TICKETS_MAX {
+                return Ok(());
+            }
+            let what = format!("the tenant has {PORTAL_TICKETS_MAX} open tickets");
+            let hint = "use one of them, or ask the operator to revoke them";
+            Err(DeliveryError::not_allowed(what, hint))
+        })
+    }
+
+    fn issue(
+        &self,
+        tenant: Name,
         mut addresses: Vec<Address>,
         lifetime: Duration,
+        prepare: impl FnOnce(&mut State) -> Result<(), DeliveryError>,
     ) -> Result<Ticket, DeliveryError> {
         addresses.truncate(ADDRESSES_MAX);
         let now = now_ms();
@@ -52,6 +84,7 @@ impl Account<'_> {
             secret: SigningKey::from_bytes(&random()?),
         };
         self.change(|state| {
+            prepare(state)?;
             if state.tickets.len() >= TICKETS_MAX {
                 let closed = state.tickets.iter().position(|one| !one.is_open(now));
                 state.tickets.remove(closed.ok_or_else(|| {
@@ -60,7 +93,6 @@ impl Account<'_> {
                 })?);
             }
             self.record(vec![self.event(Action::TICKET, Vec::new())])?;
-            state.misuse = None;
             state.tickets.push(IssuedTicket {
                 id: HEXLOWER.encode(&ticket.id()),
                 expires_ms: ticket.expires_ms,
