@@ -2,7 +2,7 @@
 //!
 //! Homes stay the only source of truth for plans, snapshots and logs. Everything else is in one SQLite database, so that a
 //! killed server loses nothing. Modules depend only on those to their left: `options`, `plans`, `tenants`, `service`, `tokens`, `snapshots`,
-//! `jobs`, `tasks`, `alerts`, `deliveries`, `http`, `api`, `server`, `admin`.
+//! `jobs`, `tasks`, `alerts`, `deliveries`, `portal`, `http`, `api`, `server`, `admin`.
 
 pub mod admin;
 mod agents;
@@ -23,6 +23,7 @@ mod monitor;
 mod options;
 pub mod pages;
 pub mod plans;
+mod portal;
 mod process;
 mod runner;
 mod server;

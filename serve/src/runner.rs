@@ -134,7 +134,8 @@ fn start(service: &Service, job: &Job) -> Result<()> {
             "start the job again with another token",
         ));
     }
-    let is_operator = token.is_some_and(|token| token.is_operator());
+    // The server itself chooses the options of an order.
+    let is_operator = token.map_or(job.is_order(), |token| token.is_operator());
     let is_confined = jobs::authorize(service, &tenant, &job.request, is_operator)?;
     let (process, mut command) = (job.process(service), service.command(&tenant));
     let (arguments, message) = (

@@ -108,12 +108,12 @@ fn wait_for_statement(
                 return Err(Error::failed("a plan has not made its last delivery")
                     .with_hint("`souverain status` shows the plans; then run this command again"));
             }
-            Departure::NeedsReceipt(_) if tenant.account.subscribers.is_empty() => {
+            Departure::NeedsReceipt(_) if !tenant.account.has_node() => {
                 return Err(unconfirmed(
                     "the last delivery is made, but the tenant has no node that could confirm it"
                         .to_owned(),
                     &format!(
-                        "let it subscribe with a ticket from `souverain tenant invite {}`",
+                        "let it save and confirm the delivery in the portal, or subscribe with a ticket from `souverain tenant invite {}`",
                         tenant.name
                     ),
                 ));

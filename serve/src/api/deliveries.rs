@@ -77,7 +77,7 @@ enum PeriodState {
 /// Bucket of S3, with its key.
 #[derive(Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-struct NewBucket {
+pub(super) struct NewBucket {
     /// `s3://BUCKET` or `s3://BUCKET/PREFIX`.
     bucket: String,
     /// URL of the S3 server, which must be one that the operator allows.
@@ -92,7 +92,7 @@ struct NewBucket {
 /// Bucket that gets each delivery of a tenant, and its log.
 #[derive(Serialize, ToSchema)]
 #[schema(as = Bucket)]
-struct BucketStatus {
+pub(super) struct BucketStatus {
     bucket: String,
     endpoint: Option<String>,
     region: Option<String>,
@@ -202,7 +202,7 @@ async fn read_bucket(caller: Caller, Path(name): Path<String>) -> Result<Json<Bu
     request_body = NewBucket,
     responses((status = 200, description = "New bucket", body = BucketStatus)),
 )]
-async fn set_bucket(
+pub(super) async fn set_bucket(
     caller: Caller,
     Path(name): Path<String>,
     Input(new): Input<NewBucket>,
@@ -231,7 +231,7 @@ async fn set_bucket(
     params(("tenant" = String, Path)),
     responses((status = 204, description = "The bucket gets no more deliveries")),
 )]
-async fn remove_bucket(caller: Caller, Path(name): Path<String>) -> Result<StatusCode> {
+pub(super) async fn remove_bucket(caller: Caller, Path(name): Path<String>) -> Result<StatusCode> {
     let removed = caller.run(move |caller, service| {
         let tenant = caller.tenant(&name, Scope::Admin)?;
         bucket::remove(service, Some(&caller.token.id), &tenant)

@@ -7,6 +7,7 @@ mod jobs;
 mod log;
 mod page;
 mod plans;
+mod portal;
 mod register;
 mod snapshots;
 mod subscribers;
@@ -58,6 +59,7 @@ fn operations() -> OpenApiRouter {
         jobs::routes(),
         log::routes(),
         plans::routes(),
+        portal::routes(),
         register::routes(),
         snapshots::routes(),
         subscribers::routes(),
@@ -89,6 +91,7 @@ pub(crate) fn router() -> Router {
         )
         .route("/metrics", get(scrape))
         .merge(console::routes())
+        .merge(portal::page_routes())
         .merge(crate::http::pages::routes())
         .fallback(unknown(Refusal::NotFound))
         .method_not_allowed_fallback(unknown(Refusal::WrongMethod))

@@ -129,7 +129,7 @@ async fn read_snapshot(
     params(("tenant" = String, Path), ("cid" = String, Path)),
     responses((status = 200, description = "CAR file", body = CarFile, content_type = "application/octet-stream")),
 )]
-async fn download_snapshot(
+pub(super) async fn download_snapshot(
     caller: Caller,
     Path((tenant, cid)): Path<(String, String)>,
 ) -> Result<impl IntoResponse> {

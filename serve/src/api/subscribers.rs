@@ -64,7 +64,7 @@ pub(super) fn for_operator(caller: &Caller, name: &str) -> Result<Arc<Tenant>> {
     caller.token.require_operator().map(|()| tenant)
 }
 
-fn parse(text: &str) -> Result<Fingerprint> {
+pub(super) fn parse(text: &str) -> Result<Fingerprint> {
     text.parse().map_err(|error| {
         Refusal::NotFound.with(error, "GET /api/v1/tenants/NAME/subscribers lists them")
     })

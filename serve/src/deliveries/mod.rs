@@ -15,7 +15,7 @@ pub use delivery::Fingerprint;
 use delivery::{Account, DeliveryError, account::Revoked, homes};
 use snapshot::home::Home;
 
-pub use self::status::{LeavingStatus, SubscriberState, SubscriberStatus};
+pub use self::status::{LeavingStatus, SubscriberState, SubscriberStatus, Via};
 use crate::{
     Service,
     error::{Refusal, Result},

@@ -2,26 +2,46 @@
 
 use delivery::{
     DeliveryError, Fingerprint,
-    account::{Pending, Subscriber},
+    account::{Pending, Subscriber, is_node},
 };
 use serde::Serialize;
 use utoipa::ToSchema;
 
 use crate::{Time, error::Result, tenants::Tenant};
 
-/// Node that fetches the deliveries of a tenant, or has asked to.
+/// Node or key that gets the deliveries of a tenant, or has asked to.
 #[derive(Clone, Debug, Serialize, ToSchema)]
 #[schema(as = Subscriber)]
 pub struct SubscriberStatus {
     /// Digest of the node and its keys, which `souverain subscribe` shows too.
     pub fingerprint: String,
     pub state: SubscriberState,
-    /// Peer id.
+    /// Peer id, or a name that begins with `portal`.
     pub node: String,
     /// Public keys of age or SSH.
     pub recipients: Vec<String>,
     /// Time of the subscription, or of the request.
     pub since: Time,
+    pub via: Via,
+}
+
+/// Origin of a subscriber. One from the `portal` is only a key: it fetches nothing, and signs no receipts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+#[schema(as = SubscriberVia)]
+pub enum Via {
+    Node,
+    Portal,
+}
+
+impl Via {
+    fn of(node: &str) -> Self {
+        if is_node(node) {
+            Self::Node
+        } else {
+            Self::Portal
+        }
+    }
 }
 
 /// A `pending` node gets nothing until the operator or a subscriber confirms it.
@@ -79,6 +99,7 @@ impl From<&Subscriber> for SubscriberStatus {
             node: subscriber.node.clone(),
             recipients: subscriber.recipients.clone(),
             since: Time::from_ms(subscriber.time_ms),
+            via: Via::of(&subscriber.node),
         }
     }
 }
@@ -91,6 +112,7 @@ impl From<&Pending> for SubscriberStatus {
             node: request.node.clone(),
             recipients: request.recipients.clone(),
             since: Time::from_ms(request.time_ms),
+            via: Via::of(&request.node),
         }
     }
 }

@@ -66,6 +66,19 @@ impl NewTicket {
 }
 
 impl Invitation<'_> {
+    /// Issues a ticket for the tenant of a session of the portal.
+    pub(crate) fn issue_in_portal(
+        self,
+        service: &Service,
+        session: &str,
+        tenant: &Tenant,
+    ) -> Result<Ticket> {
+        let name = tenant.name.parse().expect("only names are tenants");
+        with_account(service, Some(session), tenant, |account| {
+            account.issue_ticket_in_portal(name, self.addresses, self.lifetime)
+        })
+    }
+
     pub(crate) fn issue(
         self,
         service: &Service,

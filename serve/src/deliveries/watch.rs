@@ -77,7 +77,7 @@ impl Promises {
 }
 
 /// Returns the promise of each plan of the server that delivers to its tenants.
-pub(super) fn promises(service: &Service) -> Result<BTreeMap<String, Promise>> {
+pub(crate) fn promises(service: &Service) -> Result<BTreeMap<String, Promise>> {
     let Some(directory) = service.tenants_directory() else {
         return Ok(BTreeMap::new());
     };

@@ -28,8 +28,9 @@ use super::{
 use crate::{
     ServeError, Service,
     error::{Refusal, Result},
+    portal,
     time::new_id,
-    tokens::{self, Token},
+    tokens::{self, Token, portal::Stage},
 };
 
 /// Path of the only part of the API that needs no token.
@@ -106,13 +107,18 @@ impl Guard {
                 .deliver(server.clone(), request.into_body(), client)
                 .await;
         }
-        check_site(request.headers(), &self.service.config.hosts)?;
-        if path == DESCRIPTION_PATH || !(path.starts_with("/api/") || path == "/metrics") {
+        check_site(
+            request.headers(),
+            &portal::hosts(&self.service.config, &path),
+        )?;
+        let stage = portal::stage(&path);
+        let needs_token = stage.is_some() || path.starts_with("/api/") || path == "/metrics";
+        if path == DESCRIPTION_PATH || !needs_token {
             return Ok(self.route(request).await);
         }
         let (mut head, body) = request.into_parts();
         let secret = bearer(&head.headers);
-        let token = self.authenticate(secret.clone(), network).await?;
+        let token = self.authenticate(secret.clone(), stage, network).await?;
         let is_logged = !head.method.is_safe() || path.ends_with("/car");
         let held = (self.reserve(&token, is_logged)?, client.busy());
         let body = read(body).await?;
@@ -166,13 +172,22 @@ impl Guard {
     }
 
     /// Accepts a valid token even from an address over its limit: behind a proxy, attackers and honest clients share one.
-    async fn authenticate(&self, secret: SecretString, network: Network) -> Result<Token> {
+    async fn authenticate(
+        &self,
+        secret: SecretString,
+        stage: Option<Stage>,
+        network: Network,
+    ) -> Result<Token> {
         // Such a request is no guess.
         if !secret.expose_secret().starts_with(tokens::PREFIX) {
             return Err(tokens::unauthenticated());
         }
         let service = self.service.clone();
-        match blocking(move || tokens::authenticate(&service, &secret)).await {
+        let found = blocking(move || match stage {
+            Some(stage) => tokens::portal::authenticate(&service, &secret, stage),
+            None => tokens::authenticate(&service, &secret),
+        });
+        match found.await {
             Err(ServeError::Refused(..)) if !self.failures.admit(network) => Err(Refusal::TooMany
                 .with(
                     "the token is wrong, like too many others from this address",

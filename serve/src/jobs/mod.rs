@@ -132,6 +132,13 @@ impl Job {
             .ok_or_else(|| not_found("job"))
     }
 
+    /// Returns true for a delivery that a tenant has asked for in the portal.
+    pub(crate) fn is_order(&self) -> bool {
+        self.token.is_none()
+            && self.task.is_none()
+            && matches!(self.request, JobRequest::Run { .. })
+    }
+
     pub(crate) fn process(&self, service: &Service) -> Process {
         Process(service.path("jobs").join(&self.id))
     }

@@ -83,7 +83,7 @@ pub(crate) struct PlanStatus {
     pub(crate) max_age_seconds: Option<i64>,
     /// Expected time between runs at this point of the schedule.
     pub(crate) interval_seconds: Option<i64>,
-    next_run: Option<Time>,
+    pub(crate) next_run: Option<Time>,
     /// Id of a waiting or running job.
     job: Option<String>,
 }

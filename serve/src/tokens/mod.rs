@@ -1,5 +1,6 @@
 //! Creates, checks and revokes the tokens of the API.
 
+pub(crate) mod portal;
 mod scope;
 
 use std::collections::BTreeSet;
@@ -383,11 +384,17 @@ fn record(service: &Service, action: Action, caller: Option<&Token>, token: &Tok
     )
 }
 
-fn store(tables: Tables<'_>, token: Token) -> Result<NewToken> {
+fn new_secret() -> Result<SecretString> {
     let mut random = Zeroizing::new([0; 32]);
     getrandom::fill(&mut *random)
         .map_err(|_| std::io::Error::other("the system provides no random numbers"))?;
-    let secret = SecretString::from([PREFIX, &Zeroizing::new(HEXLOWER.encode(&*random))].concat());
+    Ok([PREFIX, &Zeroizing::new(HEXLOWER.encode(&*random))]
+        .concat()
+        .into())
+}
+
+fn store(tables: Tables<'_>, token: Token) -> Result<NewToken> {
+    let secret = new_secret()?;
     tables.put(&StoredToken {
         hash: hash(secret.expose_secret()),
         token: token.clone(),

@@ -10,7 +10,7 @@ use serve::{
         Location,
         tenants::{self, Changes},
     },
-    deliveries::SubscriberState,
+    deliveries::{SubscriberState, Via},
     hosting::{self, Keys},
     tenants::Tenant,
 };
@@ -242,6 +242,7 @@ fn print(context: &Context, tenant: &Tenant) -> Result<(), Error> {
 fn describe_deliveries(tenant: &Tenant) -> Vec<String> {
     let mut parts = Vec::from_iter(tenant.account.id.iter().map(|id| format!("id: {id}")));
     parts.extend(tenant.subscribers().iter().map(|one| match one.state {
+        SubscriberState::Active if one.via == Via::Portal => format!("key: {}", one.fingerprint),
         SubscriberState::Active => format!("subscriber: {}", one.fingerprint),
         SubscriberState::Pending => format!("pending: {}", one.fingerprint),
     }));
