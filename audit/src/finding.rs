@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::text::{Message, message, rfc_3339};
+use crate::text::{Message, is_known, message, rfc_3339};
 
 /// Maximum number of examples in a finding. A last sentence counts the others.
 const EXAMPLES_MAX: usize = 10;
@@ -96,6 +96,25 @@ impl Finding {
     #[must_use]
     pub fn consequence(&self) -> Message {
         message!(format!("consequence.{}", self.check))
+    }
+
+    /// Returns the failure in words for somebody who does not run the program.
+    pub(crate) fn problem(&self) -> Message {
+        self.for_officer("problem")
+    }
+
+    /// Returns what an officer should ask the administrator for after a failure.
+    pub(crate) fn request(&self) -> Message {
+        self.for_officer("request")
+    }
+
+    /// Prefers the sentence for this very result to that for the whole check.
+    fn for_officer(&self, area: &str) -> Message {
+        let own = format!("{area}.{}", self.title.key);
+        match is_known(&own) {
+            true => message!(own),
+            false => message!(format!("{area}.{}", self.check)),
+        }
     }
 
     pub(crate) fn about(mut self, subject: &str) -> Self {

@@ -98,6 +98,10 @@ impl Translations {
     }
 }
 
+pub(crate) fn is_known(key: &str) -> bool {
+    CATALOGUE.contains_key(key)
+}
+
 impl Message {
     /// Returns the sentence. For a key that only another version of the program knows, returns the key.
     ///
@@ -301,14 +305,10 @@ fn with_unbreakable_spaces(text: &str) -> String {
 }
 
 #[cfg(test)]
-pub(crate) mod tests {
+mod tests {
     use std::{collections::BTreeSet, fs, path::Path};
 
     use super::*;
-
-    pub(crate) fn is_known(key: &str) -> bool {
-        CATALOGUE.contains_key(key)
-    }
 
     fn sources(directory: &Path) -> String {
         let paths = fs::read_dir(directory)
@@ -354,8 +354,8 @@ pub(crate) mod tests {
         let used: BTreeSet<&str> = code.split('"').filter(is_key).collect();
         // Other tests check the keys that the code builds.
         let is_built = |key: &&str| {
-            ["check.", "consequence.", "question.", "status."]
-                .iter()
+            "check. consequence. problem. question. request. status."
+                .split(' ')
                 .any(|start| key.starts_with(start))
         };
         let known: BTreeSet<&str> = CATALOGUE

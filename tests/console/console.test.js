@@ -403,7 +403,7 @@ test('the audit of a tenant is shown in both languages, and its HTML file is acc
   await page.goto(file);
   const headings = () => page.getByRole('heading', { level: 2 }).allTextContents();
   assert.deepEqual((await headings()).map((text) => text.replace(/ \d+$/, '')),
-    ['About', 'Changes', 'Failures', 'Statements', 'Not checked', 'Passed', 'Index by law']);
+    ['About', 'Changes', 'Failures', 'Statements', 'Not checked', 'Passed', 'Index by law', 'Appendix for the administrator']);
   assert.equal(await page.getByRole('table', { name: 'Passed' }).count(), 0);
   await page.getByText('Show passed checks').click();
   await checkAccessibility();

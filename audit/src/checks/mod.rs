@@ -25,7 +25,7 @@ mod subject_requests;
 use crate::{Finding, evidence::Evidence};
 
 pub(crate) struct Check {
-    /// The catalogue has `check.ID` and `consequence.ID`.
+    /// The catalogue has `check.ID` and `consequence.ID`; for a check that can fail, also `problem.ID` and `request.ID`.
     pub(crate) id: &'static str,
     /// Ids in `criteria.toml`.
     pub(crate) criteria: &'static [&'static str],
@@ -68,7 +68,7 @@ mod tests {
     use std::collections::BTreeSet;
 
     use super::*;
-    use crate::{Status, criteria, statement::QUESTIONS, text::tests::is_known};
+    use crate::{Status, criteria, statement::QUESTIONS, text::is_known};
 
     #[test]
     fn every_check_cites_known_criteria_and_every_criterion_is_cited() {
@@ -96,6 +96,16 @@ mod tests {
             .chain(Status::ALL.map(|status| status.name().key))
         {
             assert!(is_known(&key), "{key}");
+        }
+    }
+
+    #[test]
+    fn every_check_that_can_fail_has_words_for_an_officer() {
+        let can_fail = |id: &&str| !id.starts_with("statement-") && *id != "portability-formats";
+        for id in CHECKS.iter().map(|check| check.id).filter(can_fail) {
+            for area in ["problem", "request"] {
+                assert!(is_known(&format!("{area}.{id}")), "{area} of {id}");
+            }
         }
     }
 

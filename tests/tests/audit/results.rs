@@ -233,6 +233,6 @@ fn report_of_the_quickstart_has_no_empty_section() {
         .run(&["--home", "demo/here", "audit", "--html", "audit.html"])
         .failed(1, "checks fail");
     let report = sandbox.read("audit.html");
-    assert_eq!(report.matches("<section ").count(), 14);
+    assert_eq!(report.matches("<section ").count(), 16);
     assert!(!report.contains("class=\"empty\""));
 }

@@ -1,14 +1,14 @@
 //! Layout of a report for people, in one language. The HTML file and the console draw the same page.
 
+mod failures;
+
 use serde::Serialize;
 
+pub use self::failures::explain;
 use crate::{
-    Change, Finding, RecordedAudit, Report, Status, criteria, quote,
+    Change, Finding, RecordedAudit, Report, Status, criteria,
     text::{Language, Message, Text, Value, message},
 };
-
-/// Maximum number of commands that a page shows for one finding.
-const COMMANDS_MAX: usize = 12;
 
 #[derive(Debug, Serialize)]
 pub struct Page {
@@ -93,13 +93,14 @@ impl Page {
             title: title(report, language),
             verdict: report.verdict(language),
             sections: vec![
-                layout.about(audit, oscal_file),
+                layout.about(),
                 layout.changes(),
                 layout.failures(),
                 layout.statements(),
                 layout.not_checked(),
                 layout.passed(),
                 layout.index(),
+                layout.appendix(audit, oscal_file),
             ],
         }
     }
@@ -114,30 +115,8 @@ pub(super) fn title(report: &Report, language: Language) -> String {
     title.text(language).to_string()
 }
 
-/// Returns the facts that explain a failure.
-#[must_use]
-pub fn explain(report: &Report, finding: &Finding, language: Language) -> Vec<Fact> {
-    let layout = Layout { report, language };
-    vec![
-        layout.fact(
-            "report.evidence",
-            finding.evidence.iter().map(|line| layout.block(line)),
-        ),
-        layout.fact("report.consequence", [layout.block(&finding.consequence())]),
-        layout.fact("report.fix", layout.fix(finding)),
-        layout.fact(
-            "report.criteria",
-            [Block::Text(Text::plain(&criteria::cite(
-                &finding.criteria,
-                language,
-            )))],
-        ),
-        layout.fact("report.valid-until", [layout.expiry(finding)]),
-    ]
-}
-
 impl Layout<'_> {
-    fn about(&self, audit: &RecordedAudit, oscal_file: Option<&str>) -> Section {
+    fn about(&self) -> Section {
         let (report, scope) = (self.report, &self.report.scope);
         let counts = [
             ("report.plans", scope.plans),
@@ -156,18 +135,7 @@ impl Layout<'_> {
             .text(self.language)
             .to_string()
         });
-        let write = oscal_file.is_none().then(|| {
-            format!(
-                "{} audit show {} --oscal audit.json",
-                report.program, audit.digests[0]
-            )
-        });
-        let commands = write.into_iter().chain([format!(
-            "souverain verify {}",
-            quote(oscal_file.unwrap_or("audit.json"))
-        )]);
-        let digest =
-            Block::Detail(self.text(&message!("report.digest", digest = audit.digests[0])));
+        let verify = message!("report.verify.item", number = self.verification_number());
         let facts = vec![
             self.fact(
                 "report.scope",
@@ -188,11 +156,8 @@ impl Layout<'_> {
                     time = Value::Time(report.expires().to_owned())
                 ))],
             ),
-            self.fact("report.signer", [Block::Text(Text::code(&report.signer))]),
-            self.fact(
-                "report.verify",
-                commands.map(Block::Command).chain([digest]),
-            ),
+            self.signer(),
+            self.fact("report.verify", [self.block(&verify)]),
         ];
         self.section("report.about", None, Body::Facts(facts))
     }
@@ -243,23 +208,6 @@ impl Layout<'_> {
         ChangeLine { look, label, text }
     }
 
-    fn failures(&self) -> Section {
-        let failure = |finding: &Finding| Failure {
-            title: self.titled(&finding.title, finding.subject.as_deref()),
-            facts: explain(self.report, finding, self.language),
-        };
-        let failures: Vec<_> = self.report.with_status(Status::Fail).map(failure).collect();
-        Section {
-            note: Some(self.text(&message!("report.failures.note"))),
-            ..self.list(
-                "report.failures",
-                failures.len(),
-                "report.failures.none",
-                Body::Failures(failures),
-            )
-        }
-    }
-
     fn statements(&self) -> Section {
         let rows = self.report.with_status(Status::Stated).map(|finding| {
             let mut lines = finding.evidence.iter().map(|line| vec![self.block(line)]);
@@ -294,7 +242,7 @@ impl Layout<'_> {
             .flat_map(|status| self.report.with_status(status));
         let rows = findings.map(|finding| {
             let mut reason = self.result(finding);
-            reason.extend(self.fix(finding));
+            reason.extend(self.reference(finding));
             vec![
                 vec![
                     self.block(&finding.check_name()),
@@ -417,27 +365,6 @@ impl Layout<'_> {
             .into_iter()
             .chain(details)
             .collect()
-    }
-
-    fn fix(&self, finding: &Finding) -> Vec<Block> {
-        let commands = &finding.fix.commands;
-        let mut blocks: Vec<_> = finding
-            .fix
-            .note
-            .iter()
-            .map(|note| self.block(note))
-            .collect();
-        blocks.extend(
-            commands
-                .iter()
-                .take(COMMANDS_MAX)
-                .map(|command| Block::Command(Text::plain(command).to_string())),
-        );
-        let n = commands.len().saturating_sub(COMMANDS_MAX);
-        blocks.extend(
-            (n > 0).then(|| Block::Detail(self.text(&message!("report.more-commands", n = n)))),
-        );
-        blocks
     }
 
     fn table(
