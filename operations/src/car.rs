@@ -18,7 +18,7 @@ use snapshot::{
 use store::Store;
 
 use crate::{
-    Error, Session, history,
+    Error, Session, car_part, history,
     input::{KeyOptions, SnapshotRef},
     output_file::OutputFile,
     session::{refuse_log, resolve_and_hold},
@@ -44,6 +44,9 @@ pub struct ExportOptions {
     /// Add no log entry for standard output, because `souverain serve` has added one for the download
     #[arg(long = "logged", hide = true)]
     pub is_logged: bool,
+    /// Write only the bytes from START to before END to standard output, for a download of `souverain serve`
+    #[arg(long, hide = true, num_args = 2, value_names = ["START", "END"], requires = "is_logged")]
+    pub part: Vec<u64>,
 }
 
 impl ExportOptions {
@@ -52,6 +55,7 @@ impl ExportOptions {
             snapshot,
             file: file.into(),
             is_logged: false,
+            part: Vec::new(),
         }
     }
 }
@@ -98,7 +102,11 @@ pub fn export_to(session: &Session, options: &ExportOptions, out: impl Write) ->
     let (root, _held) = resolve_and_hold(&options.snapshot, &store)?;
     refuse_log(&store, &root)?;
     let (step, out) = (session.step("writing"), BufWriter::new(out));
-    let bytes = transfer::export_car(&store, &root, out, &options.file, &session.progress)?;
+    let (name, progress) = (&options.file, &session.progress);
+    let bytes = match options.part[..] {
+        [start, end] => car_part::write(&store, &root, start..end, out, name, progress)?,
+        _ => transfer::export_car(&store, &root, out, name, progress)?,
+    };
     drop(step);
     session.note(format!("{root}  {}", Size(bytes)));
     if options.is_logged {

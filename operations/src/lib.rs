@@ -40,6 +40,7 @@ pub mod agent_status;
 pub mod anonymize;
 pub mod audit;
 pub mod car;
+pub mod car_part;
 pub mod compare;
 pub mod copy;
 pub mod diff;

@@ -7,6 +7,7 @@ mod each_tenant;
 mod encryption;
 mod one_time;
 mod options;
+pub mod preview;
 mod report;
 mod reread;
 mod rows;

@@ -8,6 +8,7 @@ use std::{
 use privacy::subject::ErasureList;
 use protocol::log::entry::Action;
 use serde::Serialize;
+use snapshot::home::Home;
 
 use crate::{
     Error, Session,
@@ -64,6 +65,11 @@ pub fn run(session: &Session, options: &Options) -> Result<Report, Error> {
             erasures: list.count(),
         })
     })
+}
+
+/// Returns the list of a home as its file has it, or `None` if the home has no list.
+pub fn text(home: &Home) -> Result<Option<String>, Error> {
+    Ok(ErasureList::of_home(home)?.map(|list| list.encode()))
 }
 
 /// Returns true if replacing a file with the list loses nothing.

@@ -21,7 +21,7 @@ pub struct Summary {
     pub streams: Vec<StreamSummary>,
 }
 
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct StreamSummary {
     pub name: String,
     /// `None` for a file tree.
@@ -44,17 +44,21 @@ pub(crate) fn set_summary(
     root: &Cid,
     manifest: &Manifest,
 ) -> Result<(), StoreError> {
-    let streams = manifest.streams.iter().map(|stream| &stream.meta);
-    let streams = streams.filter(|meta| matches!(meta.kind, StreamKind::Tree | StreamKind::Table));
-    let streams = streams.take(STREAMS_MAX).map(|meta| StreamSummary {
-        name: meta.name.chars().take(NAME_LEN_MAX).collect(),
-        rows: meta.rows,
-        bytes: meta.bytes,
-    });
     let summary = Summary {
         session: manifest.snapshot.session.clone(),
-        streams: streams.collect(),
+        streams: streams(manifest).take(STREAMS_MAX).collect(),
     };
     let value = serde_json::to_vec(&summary).expect("plain structures serialize");
     store.set(Table::Config, &[KEY, &root.to_bytes()].concat(), &value)
+}
+
+/// Returns the tables and file trees of a manifest.
+pub(crate) fn streams(manifest: &Manifest) -> impl Iterator<Item = StreamSummary> {
+    let streams = manifest.streams.iter().map(|stream| &stream.meta);
+    let streams = streams.filter(|meta| matches!(meta.kind, StreamKind::Tree | StreamKind::Table));
+    streams.map(|meta| StreamSummary {
+        name: meta.name.chars().take(NAME_LEN_MAX).collect(),
+        rows: meta.rows,
+        bytes: meta.bytes,
+    })
 }

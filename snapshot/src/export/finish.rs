@@ -68,6 +68,7 @@ pub(super) fn finish(
         sources,
         streams,
     };
+    report.contents = catalog::summary::streams(&manifest).collect();
     let store = destination.reusable_store();
     let listed = store.map(catalog::listed).transpose()?.unwrap_or_default();
     (report.shrinkage, report.sizes) = shrinkage::compare(&manifest, recorded, store, &listed)?;

@@ -170,6 +170,8 @@ pub struct ExportReport {
     pub segments_reused: u64,
     pub streams: u64,
     pub rows: u64,
+    /// Tables and file trees.
+    pub contents: Vec<crate::catalog::summary::StreamSummary>,
     /// Parts of the sources that could not be exported unchanged.
     pub warnings: Vec<SourceWarning>,
     pub coverage: Coverage,
