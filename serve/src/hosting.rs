@@ -1,4 +1,4 @@
-//! Adds, changes and removes tenants and their plans. Each change gets its log entry first.
+//! Adds, changes and removes tenants. Each change gets its log entry first.
 
 use std::{
     fs::{self, File},
@@ -6,11 +6,9 @@ use std::{
 };
 
 use delivery::Account;
-use operations::plan::{self, Schedule};
 use protocol::log::entry::Action;
 use rustix::fs::{FlockOperation, flock};
 use snapshot::{
-    disk::durable_file,
     home::{Home, InitOptions},
     name::Name,
 };
@@ -18,25 +16,14 @@ use store::Disk;
 
 use crate::{
     ServeError, Service, Time,
-    config::{FILE_SIZE_MAX, read_text},
     database::Tables,
     deliveries::{self, leaving},
-    error::{Refusal, Result, at, not_found},
+    error::{Refusal, Result, at},
     jobs::{Job, UNFINISHED},
-    plans::{self, Plan, PlanSettings},
     service::event,
     stores,
-    tenants::{
-        OWN_TENANT, REMOVED, Tenant, TenantSettings,
-        access::Resources,
-        databases::{Databases, Export},
-        lock_file,
-    },
-    tokens::{Scope, Token},
+    tenants::{OWN_TENANT, REMOVED, Tenant, TenantSettings, lock_file},
 };
-
-/// Maximum number of plans of a tenant. This also limits the labels of metrics.
-pub(crate) const PLANS_MAX: usize = 100;
 
 /// Keys of a new tenant.
 #[derive(Clone, Debug)]
@@ -188,150 +175,6 @@ pub fn remove_tenant(service: &Service, token: Option<&str>, tenant: &Tenant) ->
     Ok(target)
 }
 
-/// Adds, replaces or removes a plan.
-pub(crate) fn set_plan(
-    service: &Service,
-    caller: &Token,
-    tenant: &Tenant,
-    name: &str,
-    settings: Option<PlanSettings>,
-) -> Result<()> {
-    tenant.require_active()?;
-    // Before the lock, because some schedules take long to check.
-    settings
-        .iter()
-        .try_for_each(|new| check_scopes(caller, new).and_then(|()| check_schedule(caller, new)))?;
-    let (path, _lock) = (
-        tenant.home.join(plans::FILE),
-        lock_file(&tenant.home.join("plans.lock"))?,
-    );
-    let text = read_text(&path)?;
-    let all = plans::parse(&text)?;
-    match all.get(name) {
-        None if settings.is_none() => return Err(not_found("plan")),
-        None if all.len() >= PLANS_MAX => {
-            return Err(Refusal::Conflict.with(
-                format!("the tenant has {PLANS_MAX} plans"),
-                "a plan can have several sources",
-            ));
-        }
-        None => check_name(name)?,
-        Some(old) if old.is_restricted => check_scopes(caller, &old.settings)?,
-        // Such a plan can select the tenant's rows from a shared database, so even a small change could disclose others.
-        Some(_) => caller.require_operator()?,
-    }
-    let action = if settings.is_some() {
-        Action::PLAN_SET
-    } else {
-        Action::PLAN_REMOVE
-    };
-    let entry = event(
-        action,
-        Some(&caller.id),
-        "plan",
-        &(name, settings.clone().map(without_commands)),
-    );
-    let plan = settings
-        .map(|settings| authorize(service, caller, tenant, all.get(name), settings))
-        .transpose()?;
-    let text = plans::edit(&text, name, plan.as_ref(), tenant.has_identity)?;
-    if text.len() > FILE_SIZE_MAX {
-        return Err(Refusal::Conflict.with(
-            "the plans of the tenant are larger than 1 MiB",
-            "use fewer patterns",
-        ));
-    }
-    if plan.is_some() {
-        plan::parse(&text).map_err(|error| ServeError::Refused(Refusal::Invalid, error.into()))?;
-    }
-    service.record(&tenant.home, &[entry])?;
-    // The file can be a link into a repository of settings.
-    durable_file::replace(
-        path.canonicalize().as_ref().unwrap_or(&path),
-        text.as_bytes(),
-    )
-    .map_err(at(&path))
-}
-
-fn authorize(
-    service: &Service,
-    caller: &Token,
-    tenant: &Tenant,
-    old: Option<&Plan>,
-    mut settings: PlanSettings,
-) -> Result<Plan> {
-    if settings.sources.is_empty() {
-        return Err(Refusal::Invalid.with(
-            "the plan has no sources",
-            "name a directory or a database in `sources`",
-        ));
-    }
-    let resources = Resources::of_plan(&settings);
-    resources.check_syntax()?;
-    let access = service.tenants.check_access(tenant, &resources);
-    let is_restricted = access.is_ok() && old.is_none_or(|old| old.is_restricted);
-    if !caller.is_operator() {
-        access?;
-        for (_, options) in settings.stages() {
-            options.require_all_for_tenants()?;
-            // An empty value would remove a setting of the operator.
-            options.retain_common();
-        }
-    }
-    let (new, old) = (
-        Export::of_plan(&settings),
-        old.map(|old| Export::of_plan(&old.settings)),
-    );
-    Databases::of(&service.tenants)?.admit(caller.asker(), tenant, &new, old.as_ref())?;
-    Ok(Plan {
-        settings,
-        is_restricted,
-    })
-}
-
-/// Fails if a plan does more than the caller may.
-fn check_scopes(caller: &Token, plan: &PlanSettings) -> Result<()> {
-    let needs = [
-        (Scope::Run, plan.schedule.is_some()),
-        (Scope::Share, plan.agent),
-        (Scope::Pin, plan.pin.has_one_for_tenants()),
-        // A tag puts snapshots under the rules of the plan with that name.
-        (
-            Scope::Forget,
-            plan.forget.has_one_for_tenants() || plan.export.is_set("tag"),
-        ),
-    ];
-    needs
-        .into_iter()
-        .filter(|(_, is_needed)| *is_needed)
-        .try_for_each(|(scope, _)| caller.require(scope))
-}
-
-fn check_schedule(caller: &Token, plan: &PlanSettings) -> Result<()> {
-    match &plan.schedule {
-        Some(cron)
-            if Schedule::new(cron, plan.time_zone.as_deref())?.has_seconds
-                && !caller.is_operator() =>
-        {
-            Err(Refusal::Forbidden.with(
-                "only the operator may schedule by the second",
-                "write five fields, such as `15 3 * * *`",
-            ))
-        }
-        _ => Ok(()),
-    }
-}
-
-/// Replaces the operator's commands by their hashes, because the tenant can read its log.
-fn without_commands(plan: PlanSettings) -> PlanSettings {
-    let hash = |command: String| format!("blake3:{}", blake3::hash(command.as_bytes()));
-    PlanSettings {
-        before: plan.before.map(hash),
-        after: plan.after.map(hash),
-        ..plan
-    }
-}
-
 fn directory(service: &Service) -> Result<&Path> {
     service.tenants_directory().ok_or_else(|| {
         Refusal::Conflict.with(
@@ -341,7 +184,7 @@ fn directory(service: &Service) -> Result<&Path> {
     })
 }
 
-fn check_name(name: &str) -> Result<()> {
+pub(crate) fn check_name(name: &str) -> Result<()> {
     name.parse::<Name>()
         .map(drop)
         .map_err(|error| Refusal::Invalid.with("the name is invalid", error))

@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, fs};
 
+use cid::Cid;
 use holders::copies::{CopyState, Records, UnnamedCopies};
 use serde::{Deserialize, Serialize};
 use snapshot::{
@@ -14,7 +15,7 @@ use utoipa::ToSchema;
 use crate::{
     Service, Time, copies,
     database::{Record, Tables},
-    error::Result,
+    error::{Result, not_found},
     stores,
     tenants::{Stamp, Tenant},
 };
@@ -156,6 +157,13 @@ pub(crate) fn refresh(service: &Service, tenant: &Tenant) -> Result<()> {
             .try_for_each(|snapshot| tables.put(snapshot))?;
         tables.put(&summary)
     })
+}
+
+/// Returns a snapshot that the store of a tenant has now, with its root.
+pub(crate) fn find(service: &Service, tenant: &Tenant, cid: &str) -> Result<(Cid, Snapshot)> {
+    refresh(service, tenant)?;
+    let found = (service.database.read()).first("tenant = ? AND cid = ?", &[&tenant.name, &cid])?;
+    (cid.parse().ok().zip(found)).ok_or_else(|| not_found("snapshot"))
 }
 
 /// Returns the snapshot that a job made. Asks the store itself, whose counter can lag after a kill.

@@ -1,6 +1,7 @@
 //! `souverain job`: runs a job of `souverain serve`.
 
-use operations::Error;
+use operations::{Error, export::preview};
+use serde_json::json;
 use serve::Work;
 
 use super::{Command, anonymize, export, forget, log, pin, prune, pull, run, share, verify};
@@ -8,9 +9,8 @@ use crate::{context::Context, output::print_job_event};
 
 pub(super) fn run(context: &Context) -> Result<(), Error> {
     let (work, _locks) = Work::read(std::io::stdin())?;
-    let command = command(work);
-    let is_resumable = command.is_resumable();
-    let Err(error) = context.logged(|| command.run(context)) else {
+    let mut is_resumable = false;
+    let Err(error) = perform(context, work, &mut is_resumable) else {
         return Ok(());
     };
     let error = error.interrupted_if(context.interrupted(), is_resumable);
@@ -23,8 +23,13 @@ pub(super) fn run(context: &Context) -> Result<(), Error> {
     Err(error)
 }
 
-fn command(work: Work) -> Command {
-    match work {
+fn perform(context: &Context, work: Work, is_resumable: &mut bool) -> Result<(), Error> {
+    let command = match work {
+        Work::Audit => return audit(context),
+        Work::Preview(options) => {
+            let found = serve::preview_result(&preview::run(context, &options)?);
+            return context.ui.print_object("preview", &found);
+        }
         Work::Export(options) => Command::Export(Box::new(export::Args { options: *options })),
         Work::Run(options) => Command::Run(run::Args { options }),
         Work::Verify(options) => Command::Verify(verify::Args { options }),
@@ -36,5 +41,28 @@ fn command(work: Work) -> Command {
         Work::Anonymize(options) => Command::Anonymize(anonymize::Args { options }),
         Work::Prove(options) => Command::Log(log::Command::Prove(options)),
         Work::ArchiveLog(options) => Command::Log(log::Command::Archive(options)),
+    };
+    *is_resumable = command.is_resumable();
+    context.logged(|| command.run(context))
+}
+
+/// Prints only a summary: reading jobs needs another scope than reading audits.
+fn audit(context: &Context) -> Result<(), Error> {
+    let mut summary = None;
+    let options = operations::audit::Options::default();
+    let audited = operations::audit::run(context, &options, &mut |event| {
+        if let operations::audit::Event::Recorded(audit) = event {
+            summary = Some(json!({
+                "date": audit.report.date,
+                "digest": audit.digests[0].to_string(),
+                "failures": audit.report.with_status(audit::Status::Fail).count(),
+            }));
+        }
+        Ok(())
+    });
+    match summary {
+        // The error of a recorded audit only counts its failed checks.
+        Some(summary) => context.ui.print_object("audit", &summary),
+        None => audited,
     }
 }

@@ -91,7 +91,8 @@ async fn list_jobs(
 
 /// Starts a job.
 ///
-/// Needs the scope with the name of the command; `prove` and `archive_log` need the scope `log`.
+/// Needs the scope with the name of the command; `prove`, `archive_log` and `audit` need the scope `log`, and `preview` needs
+/// `plans` and `run`.
 #[utoipa::path(
     post, path = "/tenants/{tenant}/jobs", tag = "jobs",
     params(("tenant" = String, Path)),
@@ -104,13 +105,12 @@ async fn start_job(
     Input(request): Input<JobRequest>,
 ) -> Result<(StatusCode, Json<Job>)> {
     let job = caller.run(move |caller, service| {
-        jobs::submit(
-            service,
-            &caller.token,
-            &*caller.tenant(&tenant, request.scope())?,
-            &caller.request_id,
-            request,
-        )
+        let tenant = match request {
+            JobRequest::Preview { .. } => caller.tenant_to_set_up(&tenant, request.scope())?,
+            _ => caller.tenant(&tenant, request.scope())?,
+        };
+        let job = jobs::submit(service, &caller.token, &tenant, &caller.request_id, request)?;
+        Ok(job.seen_by(&caller.token))
     });
     Ok((StatusCode::ACCEPTED, job.await?))
 }

@@ -1,23 +1,30 @@
 //! Reads the log of a tenant. Clients decode the entries from their proofs, so that they show only what they have verified.
 
-use axum::Json;
+use axum::{Json, response::Response};
 use serde::Serialize;
 use tlog::LogError;
 use utoipa::ToSchema;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
-use super::page::{Page, Paging};
+use super::{
+    page::{Page, Paging},
+    snapshots::CarFile,
+};
 use crate::{
+    downloads,
     error::{Refusal, Result},
     http::{
-        caller::Caller,
+        caller::{Caller, blocking},
         input::{Path, Query},
     },
     tokens::Scope,
 };
 
 pub(super) fn routes() -> OpenApiRouter {
-    OpenApiRouter::new().routes(routes!(read_log))
+    OpenApiRouter::new()
+        .routes(routes!(read_log))
+        .routes(routes!(download_log_bundle))
+        .routes(routes!(read_log_key))
 }
 
 /// Entries of a log. All proofs have the same checkpoint.
@@ -85,6 +92,45 @@ async fn read_log(
                 items,
                 next,
             })
+        })
+        .await
+}
+
+/// Downloads a log as one file, which anyone can verify offline.
+///
+/// Needs the scope `log`. The file is that of `souverain log bundle`, and discloses no details of entries.
+#[utoipa::path(
+    get, path = "/tenants/{tenant}/log/bundle", tag = "log",
+    params(("tenant" = String, Path)),
+    responses((
+        status = 200, description = "Bundle", body = CarFile, content_type = "application/octet-stream",
+        headers(("Souverain-Log-Key" = String, description = "Key of the log according to the server.")),
+    )),
+)]
+async fn download_log_bundle(caller: Caller, Path(tenant): Path<String>) -> Result<Response> {
+    blocking(move || downloads::log_bundle(&*caller.tenant(&tenant, Scope::Log)?)).await
+}
+
+/// Public key that verifies a log.
+#[derive(Serialize, ToSchema)]
+struct LogKey {
+    /// Key of the log according to the server. Keep it from the start: a later copy proves nothing.
+    vkey: String,
+}
+
+/// Returns the key of a log.
+///
+/// Needs the scope `log`.
+#[utoipa::path(
+    get, path = "/tenants/{tenant}/log/key", tag = "log",
+    params(("tenant" = String, Path)),
+    responses((status = 200, description = "Key", body = LogKey)),
+)]
+async fn read_log_key(caller: Caller, Path(tenant): Path<String>) -> Result<Json<LogKey>> {
+    caller
+        .run(move |caller, _| {
+            let vkey = downloads::log_key(&*caller.tenant(&tenant, Scope::Log)?)?;
+            Ok(LogKey { vkey })
         })
         .await
 }

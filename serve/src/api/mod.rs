@@ -3,6 +3,7 @@
 mod alerts;
 mod audit;
 mod deliveries;
+mod holders;
 mod jobs;
 mod log;
 mod page;
@@ -37,12 +38,13 @@ use crate::{
     tokens::Scope,
 };
 
-const TAGS: [(&str, &str); 8] = [
+const TAGS: [(&str, &str); 9] = [
     ("alerts", "Incidents, and the channels that report them."),
     (
         "deliveries",
         "Tickets, subscribers, buckets and departures of tenants.",
     ),
+    ("holders", "Places that keep copies of snapshots."),
     ("jobs", "Commands that run in the background."),
     ("log", "Signed entries with their proofs, and audits."),
     ("plans", "Named exports with schedules."),
@@ -56,6 +58,7 @@ fn operations() -> OpenApiRouter {
         alerts::routes(),
         audit::routes(),
         deliveries::routes(),
+        holders::routes(),
         jobs::routes(),
         log::routes(),
         plans::routes(),

@@ -7,12 +7,11 @@ use super::page::{OfTenant, Page, Paging};
 use crate::{
     Service, Time,
     error::{Result, not_found},
-    hosting,
     http::{
         caller::Caller,
         input::{Input, Path, Query},
     },
-    monitor,
+    monitor, plan_changes,
     plans::PlanSettings,
     tasks::{PlanStatus, plan_statuses},
     tenants::{Tenant, databases::Databases},
@@ -107,7 +106,7 @@ async fn set_plan(
             change(
                 caller,
                 service,
-                &*caller.tenant(&tenant, Scope::Plans)?,
+                &*caller.tenant_to_set_up(&tenant, Scope::Plans)?,
                 &plan,
                 Some(settings),
             )?;
@@ -151,7 +150,7 @@ fn change(
     plan: &str,
     settings: Option<PlanSettings>,
 ) -> Result<()> {
-    hosting::set_plan(service, &caller.token, tenant, plan, settings)?;
+    plan_changes::set(service, &caller.token, tenant, plan, settings)?;
     monitor::apply_change(service, &tenant.name);
     Ok(())
 }
@@ -198,6 +197,7 @@ fn visible(
     plan.warnings = databases.warnings(tenant, &plan.name);
     if !caller.token.is_operator() {
         (plan.settings.before, plan.settings.after) = (None, None);
+        (plan.settings.car, plan.settings.hook_timeout) = (None, None);
         for (_, options) in plan.settings.stages() {
             options.retain_common();
         }

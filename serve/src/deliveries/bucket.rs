@@ -21,14 +21,7 @@ pub(crate) fn set(
     tenant: &Tenant,
     new: &Bucket,
 ) -> Result<Vec<String>> {
-    let allowed = &service.config.bucket_endpoints;
-    if !allowed.contains(&new.endpoint) {
-        let hint = match allowed.is_empty() {
-            true => "the operator can allow it with `bucket-endpoints` in serve.toml".to_owned(),
-            false => format!("use one of these, letter by letter: {}", allowed.join(" ")),
-        };
-        return Err(Refusal::Forbidden.with("the operator does not allow this endpoint", hint));
-    }
+    require_allowed(&service.config, &new.endpoint)?;
     tenant.require_active()?;
     tenant.require_id()?;
     let set = with_caller(service.session(), token, tenant, |caller| {
@@ -45,6 +38,19 @@ pub(crate) fn set(
         }
         _ => error,
     })
+}
+
+/// Fails unless tenants may name buckets at this endpoint.
+pub(crate) fn require_allowed(config: &Config, endpoint: &str) -> Result<()> {
+    let allowed = &config.bucket_endpoints;
+    if allowed.iter().any(|one| one == endpoint) {
+        return Ok(());
+    }
+    let hint = match allowed.is_empty() {
+        true => "the operator can allow it with `bucket-endpoints` in serve.toml".to_owned(),
+        false => format!("use one of these, letter by letter: {}", allowed.join(" ")),
+    };
+    Err(Refusal::Forbidden.with("the operator does not allow this endpoint", hint))
 }
 
 /// Forgets the bucket of a tenant, and its secret. Deletes nothing in the bucket.

@@ -8,7 +8,7 @@ use super::limits::Slots;
 use crate::{
     ServeError, Service,
     error::{Result, not_found},
-    tenants::Tenant,
+    tenants::{OWN_TENANT, Tenant},
     tokens::{self, Scope, Token},
 };
 
@@ -41,6 +41,14 @@ impl Caller {
         }
         self.token.require(scope)?;
         self.service.tenants.find(name)
+    }
+
+    /// Returns a tenant like [`Caller::tenant`]. The operator also gets the home of the server before it has its first plan.
+    pub(crate) fn tenant_to_set_up(&self, name: &str, scope: Scope) -> Result<Arc<Tenant>> {
+        if name == OWN_TENANT && self.token.is_operator() {
+            self.service.tenants.include_own()?;
+        }
+        self.tenant(name, scope)
     }
 
     /// Returns the tenant to which a list is limited, by the request or by the token.

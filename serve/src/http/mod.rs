@@ -5,9 +5,8 @@ pub(crate) mod console;
 pub(crate) mod guard;
 mod idempotency;
 pub(crate) mod input;
-mod limits;
+pub(crate) mod limits;
 pub(crate) mod listener;
 pub(crate) mod pages;
 pub(crate) mod problem;
-#[allow(dead_code)]
 pub(crate) mod range;

@@ -1,6 +1,8 @@
 //! Jobs, and the queue in which they wait.
 
 pub(crate) mod confine;
+mod message;
+pub(crate) mod preview;
 mod request;
 pub(crate) mod usage;
 pub(crate) mod work;
@@ -10,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use utoipa::ToSchema;
 
-pub(crate) use self::request::{JobRequest, parse_cid};
+pub(crate) use self::request::JobRequest;
 use crate::{
     Failure, Service, Time,
     database::{Record, Tables},
@@ -147,6 +149,14 @@ impl Job {
     pub(crate) fn seen_by(mut self, token: &Token) -> Self {
         if !token.is_operator() {
             self.request.retain_common();
+            // The operator may have tried settings that select the rows of others.
+            if matches!(self.request, JobRequest::Preview { .. })
+                && self.token.as_ref() != Some(&token.id)
+            {
+                self.results = None;
+                self.failure = (self.failure)
+                    .map(|_| Failure::new("the preview failed", "only its author sees the cause"));
+            }
         }
         self
     }
@@ -191,12 +201,15 @@ pub(crate) fn submit(
     caller: &Token,
     tenant: &Tenant,
     id: &str,
-    request: JobRequest,
+    mut request: JobRequest,
 ) -> Result<Job> {
     if let Some(job) = service.database.read().first("id = ?", &[&id])? {
         return Ok(job);
     }
     request.check_syntax()?;
+    if let JobRequest::Preview { plan, settings } = &mut request {
+        **settings = preview::admit(service, caller, tenant, plan, (**settings).clone())?;
+    }
     if matches!(&request, JobRequest::Forget { options, .. } if options.is_set("prune")) {
         caller.require(Scope::Prune)?;
     }
@@ -206,10 +219,10 @@ pub(crate) fn submit(
     }
     let message = request.message(tenant, caller.is_operator());
     message.work().map_err(|error| {
-        let command = if request.scope() == Scope::Log {
-            "log"
-        } else {
-            &message.command
+        let command = match request.scope() {
+            Scope::Log => "log",
+            Scope::Plans => "export",
+            _ => &message.command,
         };
         Refusal::Invalid.with(
             error,
@@ -262,6 +275,9 @@ pub(crate) fn authorize(
     resources.check_syntax()?;
     let is_restricted = match request {
         JobRequest::Run { plan, .. } => tenant.plans[plan].is_restricted,
+        JobRequest::Preview { plan, .. } if is_operator => {
+            preview::is_restricted(service, tenant, plan, &resources)
+        }
         // Such snapshots would count as runs of the plan, and make it forget the real ones.
         _ if request
             .tags()

@@ -1,13 +1,11 @@
 //! Requests for jobs, as the API has them.
 
 use cid::Cid;
-use network::fetch::GatewayUrl;
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use serde_json::json;
 use snapshot::name::Name;
 use utoipa::ToSchema;
 
-use super::work::Message;
 use crate::{
     error::{Refusal, Result, not_found},
     options::{
@@ -17,6 +15,7 @@ use crate::{
             ProveOptions, PruneOptions, PullOptions, RunOptions, ShareOptions, VerifyOptions,
         },
     },
+    plans::PlanSettings,
     tenants::{
         Tenant,
         access::{self, Resources},
@@ -107,6 +106,14 @@ pub(crate) enum JobRequest {
         #[schema(inline)]
         options: ArchiveOptions,
     },
+    /// Makes an audit. The job is done also if checks fail.
+    Audit {},
+    /// Describes what a plan with these settings would export, and saves nothing. docs/api.md describes the result.
+    Preview {
+        /// Name under which the plan would be saved.
+        plan: String,
+        settings: Box<PlanSettings>,
+    },
 }
 
 impl JobRequest {
@@ -121,7 +128,8 @@ impl JobRequest {
             Self::Forget { .. } => Scope::Forget,
             Self::Prune { .. } => Scope::Prune,
             Self::Anonymize { .. } => Scope::Anonymize,
-            Self::Prove { .. } | Self::ArchiveLog { .. } => Scope::Log,
+            Self::Prove { .. } | Self::ArchiveLog { .. } | Self::Audit {} => Scope::Log,
+            Self::Preview { .. } => Scope::Plans,
         }
     }
 
@@ -166,7 +174,10 @@ impl JobRequest {
 
     /// Returns true if the command adds an entry to the log.
     pub(crate) fn is_change(&self) -> bool {
-        !matches!(self, Self::Verify { .. } | Self::Prove { .. })
+        !matches!(
+            self,
+            Self::Verify { .. } | Self::Prove { .. } | Self::Preview { .. }
+        )
     }
 
     /// Fails if the request sets an option that is not marked as allowed for tenants.
@@ -185,6 +196,8 @@ impl JobRequest {
             Self::Anonymize { options, .. } => options,
             Self::Prove { options, .. } => options,
             Self::ArchiveLog { options } => options,
+            // A preview was checked like a change of its plan, which keeps the options of the operator.
+            Self::Audit {} | Self::Preview { .. } => return Ok(()),
         };
         options.require_all_for_tenants()
     }
@@ -206,6 +219,8 @@ impl JobRequest {
             Self::Anonymize { options, .. } => options.retain_common(),
             Self::Prove { options, .. } => options.retain_common(),
             Self::ArchiveLog { options } => options.retain_common(),
+            Self::Preview { settings, .. } => settings.export.retain_common(),
+            Self::Audit {} => {}
         }
     }
 
@@ -230,6 +245,7 @@ impl JobRequest {
                     .ok_or_else(|| not_found("plan"))?
                     .settings,
             ),
+            Self::Preview { settings, .. } => Resources::of_plan(settings),
             Self::Pin { options, .. } => Resources::of_pin(options),
             Self::Pull { options, .. } => {
                 let mut urls = options.texts("peer");
@@ -324,52 +340,11 @@ impl JobRequest {
             _ => Ok(()),
         }
     }
-
-    /// Returns the options that the use case gets: those of the request, and those that the server chooses.
-    pub(crate) fn message(&self, tenant: &Tenant, is_operator: bool) -> Message {
-        let mut message: Message = serde_json::from_value(json!(self)).expect("it has a command");
-        let settings = &mut message.settings;
-        // Only the server uses this.
-        settings.remove("whole_database");
-        for group in ["options", "rules"] {
-            if let Some(Value::Object(members)) = settings.remove(group) {
-                settings.extend(members);
-            }
-        }
-        let mut operand = |name| settings.remove(name).unwrap_or_default();
-        let chosen = match self {
-            Self::Verify { snapshot, .. } => {
-                json!({ "input": operand("snapshot"), "all": snapshot.is_none(), "keyless": !tenant.has_identity })
-            }
-            Self::Run { .. } => json!({ "name": operand("plan") }),
-            Self::Forget { .. } => json!({ "snapshots": operand("snapshot") }),
-            Self::Anonymize { rules, .. } => {
-                let rules = format!("{}/rules/{rules}.toml", tenant.home.display());
-                json!({ "input": operand("source"), "rules": rules })
-            }
-            Self::Pull { .. } => pull_limits(tenant, is_operator),
-            _ => return message,
-        };
-        settings.extend(chosen.as_object().cloned().into_iter().flatten());
-        message
-    }
 }
 
 /// Parses the canonical form of a CID. The parser of the library also accepts paths that end with one.
-pub(crate) fn parse_cid(text: &str) -> Option<Cid> {
+fn parse_cid(text: &str) -> Option<Cid> {
     text.parse()
         .ok()
         .filter(|cid: &Cid| cid.to_string() == text)
-}
-
-fn pull_limits(tenant: &Tenant, is_operator: bool) -> Value {
-    // The gateways of a tenant's job are among these, so the list is empty only if it has none.
-    let urls = tenant.settings.urls.iter().filter(|_| !is_operator);
-    let gateways: Vec<_> = urls
-        .filter(|url| url.parse::<GatewayUrl>().is_ok())
-        .collect();
-    // An agent has its own limit.
-    let rate = tenant.settings.quota.bandwidth;
-    let rate = rate.filter(|_| network::control::Client::connect(&tenant.home).is_none());
-    json!({ "redirect_within": gateways, "limit_download": rate })
 }

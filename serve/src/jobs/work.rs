@@ -34,6 +34,8 @@ pub enum Work {
     Anonymize(anonymize::Options),
     Prove(prove::Options),
     ArchiveLog(archive::Options),
+    Audit,
+    Preview(Box<export::Options>),
 }
 
 /// Standard input of a job, in JSON.
@@ -59,7 +61,7 @@ impl Work {
 
     fn check(&self) -> Result<(), InvalidOption> {
         match self {
-            Self::Export(options) => options.check(),
+            Self::Export(options) | Self::Preview(options) => options.check(),
             Self::Verify(options) => options.check(),
             Self::Forget(options) => options.check(),
             Self::Anonymize(options) => options.check(),
@@ -103,6 +105,8 @@ impl Message {
             "anonymize" => Work::Anonymize(read(settings)?),
             "prove" => Work::Prove(read(settings)?),
             "archive_log" => Work::ArchiveLog(read(settings)?),
+            "audit" => Work::Audit,
+            "preview" => Work::Preview(read(settings)?),
             _ => return Err(Error::usage("the command of the job is unknown")),
         };
         work.check()?;

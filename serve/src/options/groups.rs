@@ -6,7 +6,7 @@ use std::{
 };
 
 use operations::{
-    anonymize, copy, export, forget,
+    anonymize, copy, drill, export, forget,
     log::{archive, prove},
     pin,
     plan::Stage,
@@ -92,6 +92,8 @@ groups! {
     CopyOptions = Table::new::<copy::Options>(Stage::Copy.keys(), &[]).for_tenants(&["to"]);
     /// Options of `souverain pin add`.
     PinOptions = Table::new::<pin::Options>(Stage::Pin.keys(), &[]).for_tenants(&["backend", "pin_service"]);
+    /// Options of `souverain drill`. A plan has a drill if any is set.
+    DrillOptions = Table::new::<drill::Options>(Stage::Drill.keys(), &[]);
     /// Rules of `souverain forget`. Without any, all snapshots stay.
     KeepRules = all::<forget::RuleOptions>(&[]).for_tenants(&[
         "keep_last", "keep_hourly", "keep_daily", "keep_weekly", "keep_monthly", "keep_yearly", "keep_within",
@@ -146,6 +148,7 @@ mod tests {
             "VerifyOptions: sample",
             "CopyOptions: to",
             "PinOptions: backend pin_service",
+            "DrillOptions: ",
             "KeepRules: keep_daily keep_hourly keep_last keep_monthly keep_weekly keep_within keep_yearly",
             "RunOptions: accept_gap accept_smaller",
             "PullOptions: gateway peer",

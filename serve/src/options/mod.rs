@@ -54,6 +54,21 @@ impl Options {
         self.set_names().next().is_none()
     }
 
+    /// Returns true if no option is named, not even to remove it.
+    pub(crate) fn is_unnamed(&self) -> bool {
+        self.values.is_empty()
+    }
+
+    /// Replaces each text of a list.
+    pub(crate) fn map_texts(&mut self, name: &str, change: impl Fn(String) -> String) {
+        let items = self.values.get_mut(name).and_then(Value::as_array_mut);
+        for item in items.into_iter().flatten() {
+            if let Value::String(text) = item {
+                *text = change(std::mem::take(text));
+            }
+        }
+    }
+
     /// Returns true if an option is set that tenants may use.
     pub(crate) fn has_one_for_tenants(&self) -> bool {
         self.set_names().any(|name| self.table.is_for_tenants(name))

@@ -73,6 +73,11 @@ fn read_settings(table: &Value) -> Result<PlanSettings, String> {
         other => other.clone(),
     };
     let mut keys = json!(PlanSettings::default());
+    for name in ["car", "hook_timeout"] {
+        if !member(table, name).is_null() {
+            keys[name] = Value::Null;
+        }
+    }
     for (name, value) in keys.as_object_mut().into_iter().flatten() {
         *value = match (&*value, member(table, name)) {
             (Value::Object(_), _) | (_, Value::Null) => continue,

@@ -17,6 +17,7 @@ use rustix::fs::{FlockOperation, flock};
 use snapshot::name::Name;
 use store::private_file;
 
+pub(crate) use self::settings::refuse_password;
 pub use self::settings::{Maintenance, Quota, TenantSettings};
 use crate::{
     Failure, ServeError,
@@ -130,6 +131,14 @@ impl Tenants {
             _ => return Err(not_found("tenant")),
         };
         self.load(name, home)
+    }
+
+    /// Makes the home of the server a tenant, by an empty file of plans.
+    pub(crate) fn include_own(&self) -> Result<()> {
+        match self.find(OWN_TENANT) {
+            Ok(_) => Ok(()),
+            Err(_) => lock_file(&self.own_home.join(plans::FILE)).map(drop),
+        }
     }
 
     /// Returns the tenants whose homes were moved out of the way. Each has the name of its new directory.
