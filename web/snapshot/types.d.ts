@@ -1,5 +1,7 @@
 // The types of web/snapshot and web/save. All values that are not functions survive `postMessage`.
 
+import type { Cells } from './cells.js';
+
 export type Bytes = Uint8Array<ArrayBuffer>;
 
 /** The `code` of a `ReadError`. Its `message` is a detail in English, and its `subject` names the block or the part. */
@@ -29,6 +31,18 @@ export interface Place {
   snapshots: { root: string; since?: string }[];
   /** Returns a block that matches its CID. */
   block(cid: string): Promise<Bytes>;
+  /** True for a CAR file that ends within a block. Its other blocks can be read. */
+  truncated?: boolean;
+  /** Takes a hint for finding blocks. */
+  useOrder?(order: SegmentOrder): void;
+}
+
+/** The order in which an export writes its segments. */
+export interface SegmentOrder {
+  /** Knows the segments of the lists that were read. */
+  rank(cid: string): number | undefined;
+  /** Reads the lists of all large streams. */
+  complete(): Promise<unknown>;
 }
 
 /** A file of a folder. `path` has `/` between names, and can begin with any folders. */
@@ -49,8 +63,9 @@ export interface Identity {
 /** The secrets of a user: from `readKeyFile`, `passphraseKeys` or `joinKeys`. */
 export interface Keys {
   identities: Identity[];
-  /** The text of a capsule, if the key file was one. */
+  /** A capsule, encrypted or not, if the key file was one. */
   capsule?: Bytes;
+  hasPassphrase?: boolean;
 }
 
 export interface Column {
@@ -121,7 +136,7 @@ export interface Manifest {
 
 /**
  * A value as the snapshot has it. `valueText` in values.js gives its text.
- * - PostgreSQL: NULL, or the text of COPY without its escapes, whatever the type. Text that is not in the encoding stays bytes.
+ * - PostgreSQL: NULL, a number, `json` for booleans and JSON, or text for all other types. Text that is not in the encoding stays bytes.
  * - SQLite: NULL, text, the literal of a number, or bytes for a blob and for malformed text.
  * - Plain files: null, text, the literal of a number, or `json` for true, false, arrays and objects. An absent member is null.
  */
@@ -147,6 +162,7 @@ export interface Damage {
 export interface Cursor {
   offset: number;
   row: number;
+  skipTo?: number;
 }
 
 export interface Page {
@@ -168,6 +184,15 @@ export interface Table {
   page(options?: Options & { cursor?: Cursor; limit?: number; search?: string }): Promise<Page>;
   /** Yields all rows in batches. Throws at damage, unless `onDamage` is given. */
   rows(options?: Options & { onDamage?: (damage: Damage) => void }): AsyncGenerator<Row[]>;
+  /** Returns a parser for the lines of `scan`. */
+  cells(options?: TableScan): Promise<Cells>;
+  /** Passes each line and the position of its LF to `visit`, and yields after each extent. Returns the line for which `visit` returns false. */
+  scan(options: TableScan, visit: (bytes: Bytes, start: number, end: number) => boolean): AsyncGenerator<void, Cursor | null>;
+}
+
+export interface TableScan extends SaveOptions {
+  cursor?: Cursor;
+  readAhead?: boolean;
 }
 
 export interface Entry {
@@ -195,8 +220,8 @@ export interface Tree {
   entries(options?: Options & { onDamage?: (damage: Damage) => void }): AsyncGenerator<Entry[]>;
   /** Returns up to `limit` (100) entries. With `search`, those whose path contains it; with `folder` ('' is the top), those directly in it. */
   page(options?: Options & { cursor?: Cursor; limit?: number; search?: string; folder?: string }): Promise<{ entries: Entry[]; next: Cursor | null; damage: Damage[] }>;
-  /** Opens a file, or the file behind a hard link. */
-  open(entry: Entry, options?: Options): Promise<{ size: number; chunks: AsyncGenerator<Bytes> }>;
+  /** Opens a file, or the file behind a hard link. With `onDamage`, zeros replace its damaged parts. */
+  open(entry: Entry, options?: SaveOptions & { readAhead?: boolean }): Promise<{ size: number; chunks: AsyncGenerator<Bytes> }>;
   /** Returns the target of a link. */
   target(entry: Entry): Promise<string>;
 }
@@ -222,7 +247,7 @@ export interface Snapshot {
   /** Set by the caller: the numbers of the sources that `saveEverything` leaves out. */
   withheld: Set<number>;
   /** Yields the bytes of a stream, without changes. */
-  read(stream: Stream, options?: Options): AsyncGenerator<Bytes>;
+  read(stream: Stream, options?: Options & { start?: number; end?: number }): AsyncGenerator<Bytes>;
   /** Reads and checks everything. Progress counts bytes. */
   verify(options?: Options): Promise<Verification>;
 }
@@ -234,7 +259,14 @@ export interface Download {
   chunks: AsyncGenerator<Bytes>;
 }
 
-/** With `onDamage`, a download leaves damaged rows and files out. Otherwise it throws. */
+/** With `onDamage`, a download leaves damaged rows and small files out, and fills the gaps of large files with zeros. Otherwise it throws. */
 export interface SaveOptions extends Options {
   onDamage?: (damage: Damage) => void;
+}
+
+export interface ZipOptions extends SaveOptions {
+  /** Adds each source of tables as the exact file that `recover.sh` writes, such as a script for `psql`. */
+  exact?: boolean;
+  /** The language of the notes on renamed and omitted files. */
+  language?: 'en' | 'fr';
 }
