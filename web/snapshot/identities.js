@@ -1,0 +1,58 @@
+// The native identities of age. The package exports neither their classes nor the switch for WebCrypto.
+
+/** @import { Identity, Stanza } from './types.js' */
+import { HybridIdentity, ScryptIdentity, X25519Identity } from '../node_modules/age-encryption/dist/recipients.js';
+import { forceWebCryptoOff } from '../node_modules/age-encryption/dist/x25519.js';
+import { ReadError } from './errors.js';
+
+export { generateHybridIdentity, generateX25519Identity, identityToRecipient } from '../node_modules/age-encryption/dist/recipients.js';
+
+/** 2^20 takes 1 GiB of memory. */
+const SCRYPT_WORK_FACTOR_MAX = 20;
+
+// Pages from plain HTTP have no WebCrypto, and the package would not notice.
+forceWebCryptoOff(!crypto.subtle);
+
+/**
+ * @param {string} text
+ * @returns {Identity}
+ */
+export function nativeIdentity(text) {
+  try {
+    return text.startsWith('AGE-SECRET-KEY-PQ-') ? new HybridIdentity(text) : new X25519Identity(text);
+  } catch {
+    // The error of the package would contain the key.
+    throw new ReadError('mistyped-key', 'a key has a wrong checksum');
+  }
+}
+
+/**
+ * @param {string} passphrase
+ * @returns {Identity}
+ */
+export function passphraseIdentity(passphrase) {
+  return {
+    unwrapFileKey(/** @type {Stanza[]} */ stanzas) {
+      if (stanzas.some(({ args }) => args[0] === 'scrypt' && Number(args[2]) > SCRYPT_WORK_FACTOR_MAX)) throw tooMuchMemory();
+      try {
+        return new ScryptIdentity(passphrase).unwrapFileKey(stanzas);
+      } catch (error) {
+        throw error instanceof RangeError ? tooMuchMemory() : error;
+      }
+    },
+  };
+}
+
+/**
+ * Returns the native identities in a text, wherever they stand: people paste them into letters and documents.
+ * @param {string} text
+ */
+export function findIdentities(text) {
+  const found = (text.match(/AGE-SECRET-KEY-(?:PQ-)?[0-9A-Z]*/gi) ?? []).map((key) => key.toUpperCase());
+  if (found.length) return found;
+  if (/AGE-PLUGIN-/i.test(text)) throw new ReadError('plugin-key', 'the key needs an age plugin, which a browser cannot run');
+  if (/^\s*(age1[a-z0-9]{50}|ssh-(ed25519|rsa) )/m.test(text)) throw new ReadError('public-key', 'the file has only a public key');
+  throw new ReadError('not-a-key', 'the file has no key');
+}
+
+const tooMuchMemory = () => new ReadError('unsupported', 'the passphrase needs more memory than this browser has');
