@@ -1,0 +1,133 @@
+// Decrypts, checks and caches the lists and segments of a snapshot.
+
+/** @import { Bytes, Identity, ListRef, Manifest, Place } from './types.js' */
+/** @import { Extent, Segment } from './list.js' */
+import { blake3 } from '@noble/hashes/blake3.js';
+import { decrypt } from './age.js';
+import { hex } from './bytes.js';
+import { ReadError, ensure } from './errors.js';
+import { parseList } from './list.js';
+import { unpack } from './zstd.js';
+
+/** At most 45 MiB. A stream of a later export jumps between the segments of earlier ones. */
+const CACHED_SEGMENTS = 48;
+const CACHED_LISTS = 8;
+/** Shorter lists say little about where a segment is in a CAR file. */
+const RANKED_LIST_BYTES_MIN = 1 << 20;
+const PARALLEL_LISTS = 8;
+
+export class Objects {
+  #place;
+  #identities;
+  #version;
+  /** @type {Cache<Bytes>} */
+  #segments = new Cache(CACHED_SEGMENTS);
+  /** @type {Cache<Extent[]>} */
+  #lists = new Cache(CACHED_LISTS);
+  /**
+   * The position of each list in all streams together.
+   * @type {Map<ListRef, number>}
+   */
+  #positions = new Map();
+  /** @type {Map<string, number>} */
+  #ranks = new Map();
+  /** @type {Promise<unknown> | undefined} */
+  #ranking;
+
+  /**
+   * @param {Place} place
+   * @param {Identity[]} identities those of the capsule
+   * @param {Manifest} manifest
+   */
+  constructor(place, identities, manifest) {
+    this.#place = place;
+    this.#identities = identities;
+    this.#version = manifest.version;
+    let position = 0;
+    for (const list of manifest.streams.flatMap((stream) => [...stream.lists, ...stream.index])) {
+      this.#positions.set(list, position);
+      position += list.bytes;
+    }
+    place.useOrder?.({ rank: (cid) => this.#ranks.get(cid), complete: () => (this.#ranking ??= this.#rankAll()) });
+  }
+
+  /** @param {ListRef} list */
+  list(list) {
+    return this.#lists.load(list, async () => {
+      const extents = parseList(await this.#open(list), this.#version);
+      const { start, length } = extents[extents.length - 1];
+      ensure(extents.length === list.extents && start + length === list.bytes, 'a list is not what the manifest says');
+      if (this.#place.useOrder) this.#rank(list, extents);
+      return extents;
+    });
+  }
+
+  /** @param {Segment} segment */
+  segment(segment) {
+    return this.#segments.load(`${segment.cid} ${segment.length} ${segment.hash}`, async () => {
+      const content = await this.#open(segment);
+      ensure(hex(blake3(content)) === segment.hash, 'a segment has a wrong hash');
+      return content;
+    });
+  }
+
+  /** @param {{ cid: string, length: number }} object */
+  async #open({ cid, length }) {
+    const block = await this.#place.block(cid);
+    try {
+      return unpack(await decrypt(block, this.#identities), { exactly: length });
+    } catch (error) {
+      // The block matches its CID, so its writer is at fault, and not the user's key.
+      throw error instanceof ReadError ? new ReadError('malformed', `cannot open the object ${cid}: ${error.message}`, cid) : error;
+    }
+  }
+
+  /**
+   * @param {ListRef} list
+   * @param {Extent[]} extents
+   */
+  #rank(list, extents) {
+    const position = this.#positions.get(list) ?? 0;
+    for (const { segment, start } of extents) if (!this.#ranks.has(segment.cid)) this.#ranks.set(segment.cid, position + start);
+  }
+
+  #rankAll() {
+    const queue = [...this.#positions.keys()].filter(({ bytes }) => bytes >= RANKED_LIST_BYTES_MIN);
+    const work = async () => {
+      // Whoever needs a damaged list gets its error.
+      for (let list; (list = queue.pop()); ) await this.list(list).catch(() => {});
+    };
+    return Promise.all(Array.from({ length: PARALLEL_LISTS }, work));
+  }
+}
+
+/**
+ * Keeps the results that were used last. Keeps errors only if another attempt would fail too.
+ * @template T
+ */
+class Cache {
+  /** @type {Map<unknown, Promise<T>>} */
+  #results = new Map();
+  #capacity;
+
+  /** @param {number} capacity */
+  constructor(capacity) {
+    this.#capacity = capacity;
+  }
+
+  /**
+   * @param {unknown} key
+   * @param {() => Promise<T>} compute
+   */
+  load(key, compute) {
+    let result = this.#results.get(key);
+    if (!result) {
+      result = compute();
+      result.catch((error) => error instanceof ReadError && error.code === 'malformed' ? undefined : this.#results.delete(key));
+    }
+    this.#results.delete(key);
+    this.#results.set(key, result);
+    if (this.#results.size > this.#capacity) this.#results.delete(this.#results.keys().next().value);
+    return result;
+  }
+}
