@@ -1,0 +1,702 @@
+# python/generate.py writes this file from docs/openapi.json. Do not edit it.
+"""The schemas of the API, as types of dictionaries. docs/openapi.json describes their members."""
+
+from typing import Any, Literal, NotRequired, TypeAlias, TypedDict
+
+
+class Audit(TypedDict):
+    """Last result of `souverain audit`."""
+
+    date: str
+    digest: str
+    expires: str
+    failures: int
+    page: dict[str, Any]
+
+
+class Bucket(TypedDict):
+    """Bucket that gets each delivery of a tenant, and its log."""
+
+    bucket: str
+    endpoint: NotRequired[str | None]
+    region: NotRequired[str | None]
+    warnings: list[str]
+
+
+CarFile: TypeAlias = bytes
+
+
+class Failure(TypedDict):
+    """Error with its causes, and the next step."""
+
+    error: str
+    hint: NotRequired[str | None]
+
+
+Time: TypeAlias = str
+
+
+Severity: TypeAlias = Literal["warning", "error", "critical"]
+
+
+class Channel(TypedDict):
+    """Channel for alerts, with the result of its last delivery."""
+
+    failure: NotRequired[Failure | None]
+    last_attempt: NotRequired[Time | None]
+    name: str
+    pending: int
+    severity: Severity
+    tenant: NotRequired[str | None]
+    transport: str
+
+
+class CopyOptions(TypedDict):
+    """Options of `souverain copy`."""
+
+    to: NotRequired[list[str]]
+
+
+class Work(TypedDict):
+    """Sums of finished jobs."""
+
+    failed: int
+    jobs: int
+    rows: int
+    seconds: int
+    written: int
+
+
+class DayOfWork(TypedDict):
+    """Work of one day in UTC."""
+
+    start: Time
+    work: Work
+
+
+DeliveryState: TypeAlias = Literal["confirmed", "unconfirmed", "late", "missing"]
+
+
+class Delivery(TypedDict):
+    """Delivery of a plan, or the time at which one was due and did not come."""
+
+    count: int
+    due: NotRequired[Time | None]
+    id: str
+    plan: str
+    received: NotRequired[Time | None]
+    received_by: NotRequired[str | None]
+    snapshot: NotRequired[str | None]
+    state: DeliveryState
+    time: Time
+
+
+class Leaving(TypedDict):
+    """Departure of a tenant. All members are empty until its last deliveries are confirmed."""
+
+    keep_until: NotRequired[Time | None]
+    snapshots: list[str]
+    statement: NotRequired[str | None]
+
+
+class Departure(TypedDict):
+    """Progress of a departure."""
+
+    jobs: list[str]
+    leaving: NotRequired[Leaving | None]
+
+
+ExportOptions = TypedDict(
+    "ExportOptions",
+    {
+        "accept_gap": NotRequired[bool],
+        "accept_smaller": NotRequired[bool],
+        "each_tenant": NotRequired[str | None],
+        "encoding": NotRequired[str | None],
+        "exclude": NotRequired[list[str]],
+        "exclude_caches": NotRequired[bool],
+        "exclude_from": NotRequired[list[str]],
+        "exclude_larger_than": NotRequired[str | None],
+        "exclude_table": NotRequired[list[str]],
+        "files": NotRequired[list[str]],
+        "files_from": NotRequired[str | None],
+        "fill_short_rows": NotRequired[bool],
+        "foreign_rows": NotRequired[str | None],
+        "from": NotRequired[str | None],
+        "header": NotRequired[bool],
+        "level": NotRequired[int | None],
+        "map": NotRequired[str | None],
+        "mode": NotRequired[str | None],
+        "new_keys": NotRequired[bool],
+        "no_header": NotRequired[bool],
+        "one_file_system": NotRequired[bool],
+        "pad": NotRequired[bool],
+        "post_quantum": NotRequired[bool],
+        "purge_deleted": NotRequired[str | None],
+        "reread": NotRequired[bool],
+        "reread_every": NotRequired[str | None],
+        "separator": NotRequired[str | None],
+        "shared": NotRequired[list[str]],
+        "skip_empty_rows": NotRequired[bool],
+        "skip_lines": NotRequired[int | None],
+        "skip_unreadable": NotRequired[bool],
+        "source": NotRequired[list[str]],
+        "table": NotRequired[list[str]],
+        "tag": NotRequired[list[str]],
+        "tenant": NotRequired[str | None],
+        "tenant_schema": NotRequired[str | None],
+        "tenants": NotRequired[str | None],
+        "to": NotRequired[list[str]],
+        "trim": NotRequired[bool],
+        "trust_times": NotRequired[bool],
+    },
+)
+
+
+IncidentKind: TypeAlias = (
+    Literal["run_failed", "run_missed", "damage", "low_disk_space", "log_conflict", "token_expires", "invalid_settings", "agent_failed",
+    "copy_failed", "delivery_missed", "ticket_reused", "test"]
+)
+
+
+class Incident(TypedDict):
+    """Problem from its beginning to its end."""
+
+    began: Time
+    ended: NotRequired[Time | None]
+    failure: Failure
+    id: str
+    kind: IncidentKind
+    severity: Severity
+    subject: NotRequired[str | None]
+    tenant: NotRequired[str | None]
+
+
+class IssuedTicket(TypedDict):
+    """Ticket for `souverain subscribe`."""
+
+    addresses: list[str]
+    expires: Time
+    ticket: str
+
+
+class JobProgress(TypedDict):
+    """Progress of the present step of a job."""
+
+    bytes: int
+    seconds: int
+    step: str
+    total: NotRequired[int | None]
+
+
+Reason: TypeAlias = Literal["error", "usage", "damage", "bug", "quota", "killed", "refused"]
+
+
+class ExportJob(TypedDict):
+    command: Literal["export"]
+    dry_run: NotRequired[bool]
+    options: NotRequired[ExportOptions]
+    sources: list[str]
+    whole_database: NotRequired[bool]
+
+
+class RunJob(TypedDict):
+    accept_gap: NotRequired[bool]
+    accept_smaller: NotRequired[bool]
+    command: Literal["run"]
+    new_keys: NotRequired[bool]
+    only: NotRequired[list[str]]
+    plan: str
+    purge_deleted: NotRequired[str | None]
+    reread: NotRequired[bool]
+
+
+class VerifyJob(TypedDict):
+    """Verifies one snapshot, or all. A home without an identity verifies the encrypted blocks."""
+
+    command: Literal["verify"]
+    repair: NotRequired[bool]
+    sample: NotRequired[str | None]
+    snapshot: NotRequired[str | None]
+
+
+class PullJob(TypedDict):
+    backend: NotRequired[str | None]
+    command: Literal["pull"]
+    gateway: NotRequired[list[str]]
+    kubo_auth: NotRequired[str | None]
+    peer: NotRequired[list[str]]
+    snapshot: str
+    stream: NotRequired[list[str]]
+    swarm_key: NotRequired[str | None]
+
+
+ShareJob = TypedDict(
+    "ShareJob",
+    {
+        "command": Literal["share"],
+        "snapshot": str,
+        "with": NotRequired[list[str]],
+        "without": NotRequired[list[str]],
+    },
+)
+
+
+class PinOptions(TypedDict):
+    """Options of `souverain pin add`."""
+
+    backend: NotRequired[str | None]
+    kubo_auth: NotRequired[str | None]
+    pin_service: NotRequired[str | None]
+    wait: NotRequired[str | None]
+
+
+class PinJob(TypedDict):
+    command: Literal["pin"]
+    options: PinOptions
+    snapshot: str
+
+
+class KeepRules(TypedDict):
+    """Rules of `souverain forget`. Without any, all snapshots stay."""
+
+    keep_daily: NotRequired[int | None]
+    keep_hourly: NotRequired[int | None]
+    keep_last: NotRequired[int | None]
+    keep_monthly: NotRequired[int | None]
+    keep_tag: NotRequired[list[str]]
+    keep_weekly: NotRequired[int | None]
+    keep_within: NotRequired[str | None]
+    keep_yearly: NotRequired[int | None]
+
+
+class ForgetJob(TypedDict):
+    """Forgets one snapshot, or those that the rules do not keep."""
+
+    accept_gap: NotRequired[bool]
+    all: NotRequired[bool]
+    backend: NotRequired[str | None]
+    command: Literal["forget"]
+    dry_run: NotRequired[bool]
+    erase: NotRequired[bool]
+    kubo_auth: NotRequired[str | None]
+    leftovers: NotRequired[bool]
+    prune: NotRequired[bool]
+    rules: NotRequired[KeepRules]
+    snapshot: NotRequired[str | None]
+    tag: NotRequired[str | None]
+    unpin: NotRequired[bool]
+
+
+class PruneJob(TypedDict):
+    command: Literal["prune"]
+    dry_run: NotRequired[bool]
+    leftovers: NotRequired[bool]
+    max_unused: NotRequired[str | None]
+
+
+class AnonymizeJob(TypedDict):
+    """Masks a live database."""
+
+    command: Literal["anonymize"]
+    domain: NotRequired[str | None]
+    dry_run: NotRequired[bool]
+    encoding: NotRequired[str | None]
+    ephemeral: NotRequired[bool]
+    exclude_table: NotRequired[list[str]]
+    fill_short_rows: NotRequired[bool]
+    foreign_rows: NotRequired[str | None]
+    header: NotRequired[bool]
+    map: NotRequired[str | None]
+    mode: NotRequired[str | None]
+    no_header: NotRequired[bool]
+    post_quantum: NotRequired[bool]
+    report: NotRequired[list[str]]
+    rules: str
+    separator: NotRequired[str | None]
+    shared: NotRequired[list[str]]
+    skip_empty_rows: NotRequired[bool]
+    skip_lines: NotRequired[int | None]
+    source: str
+    tag: NotRequired[list[str]]
+    tenant: NotRequired[str | None]
+    tenant_schema: NotRequired[str | None]
+    to: NotRequired[list[str]]
+    trim: NotRequired[bool]
+    where: NotRequired[list[str]]
+    whole_database: NotRequired[bool]
+
+
+class ProveJob(TypedDict):
+    """Proves that an entry is in the log."""
+
+    action: NotRequired[str | None]
+    command: Literal["prove"]
+    entry: str
+    origin: NotRequired[str | None]
+    output: NotRequired[str | None]
+
+
+class ArchiveLogJob(TypedDict):
+    command: Literal["archive_log"]
+    dry_run: NotRequired[bool]
+    older_than: NotRequired[str | None]
+    origin: NotRequired[str | None]
+
+
+JobRequest: TypeAlias = (
+    ExportJob | RunJob | VerifyJob | PullJob | ShareJob | PinJob | ForgetJob | PruneJob | AnonymizeJob | ProveJob | ArchiveLogJob
+)
+
+
+JobState: TypeAlias = Literal["waiting", "running", "done", "failed", "cancelled"]
+
+
+class Job(TypedDict):
+    """Run of a command."""
+
+    attempts: int
+    cancelling: bool
+    created: Time
+    failure: NotRequired[Failure | None]
+    finished: NotRequired[Time | None]
+    id: str
+    progress: NotRequired[JobProgress | None]
+    reason: NotRequired[Reason | None]
+    request: JobRequest
+    results: NotRequired[list[dict[str, Any]] | None]
+    results_omitted: int
+    snapshot: NotRequired[str | None]
+    started: NotRequired[Time | None]
+    state: JobState
+    task: NotRequired[str | None]
+    tenant: str
+    token: NotRequired[str | None]
+    warnings: int
+
+
+class LastRun(TypedDict):
+    """Last run that succeeded or failed."""
+
+    failure: NotRequired[Failure | None]
+    finished: Time
+    job: NotRequired[str | None]
+    reason: NotRequired[Reason | None]
+    seconds: NotRequired[int | None]
+
+
+class LeavingTerms(TypedDict):
+    """Terms of a departure."""
+
+    keep: NotRequired[str | None]
+    without_receipt: NotRequired[bool]
+
+
+class ProvenEntry(TypedDict):
+    """Entry of a log."""
+
+    proof: str
+    seq: int
+
+
+class LogPage(TypedDict):
+    """Entries of a log. All proofs have the same checkpoint."""
+
+    controls: list[ProvenEntry]
+    items: list[ProvenEntry]
+    next: NotRequired[str | None]
+    size: int
+    vkey: str
+
+
+class Maintenance(TypedDict):
+    """Cron expressions for commands that concern the whole home."""
+
+    archive_log: NotRequired[str | None]
+    prune: NotRequired[str | None]
+    time_zone: NotRequired[str | None]
+    verify: NotRequired[str | None]
+
+
+class MissedRun(TypedDict):
+    """Scheduled run that did not start in time. The next successful run clears it."""
+
+    failure: Failure
+    time: Time
+
+
+class NewBucket(TypedDict):
+    """Bucket of S3, with its key."""
+
+    bucket: str
+    endpoint: str
+    key_id: str
+    region: NotRequired[str | None]
+    secret: str
+
+
+class NewPortalLink(TypedDict):
+    """Request for a link. It needs `tenant` or `tenant_id`, unless the token has a tenant."""
+
+    language: NotRequired[str | None]
+    name: NotRequired[str | None]
+    tenant: NotRequired[str | None]
+    tenant_id: NotRequired[str | None]
+
+
+class Quota(TypedDict):
+    """Limits of a tenant."""
+
+    bandwidth: NotRequired[int | None]
+    bytes: NotRequired[int | None]
+    job_seconds: NotRequired[int | None]
+    jobs: NotRequired[int | None]
+
+
+class TenantSettings(TypedDict):
+    """Rights and limits of a tenant."""
+
+    listen: NotRequired[list[str]]
+    maintenance: NotRequired[Maintenance]
+    quota: NotRequired[Quota]
+    roots: NotRequired[list[str]]
+    suspended: NotRequired[bool]
+    urls: NotRequired[list[str]]
+
+
+class NewTenant(TypedDict):
+    """Name and keys of a new tenant."""
+
+    name: str
+    recipients: list[str]
+    settings: NotRequired[TenantSettings]
+    tenant_id: NotRequired[str | None]
+
+
+class NewTicket(TypedDict):
+    """Request for a ticket."""
+
+    addresses: NotRequired[list[str]]
+    expires_in: NotRequired[str | None]
+    id: NotRequired[str | None]
+
+
+Scope: TypeAlias = (
+    Literal["read", "download", "export", "run", "verify", "pull", "share", "pin", "forget", "prune", "anonymize", "log", "plans",
+    "metrics", "admin", "subject", "portal"]
+)
+
+
+class Token(TypedDict):
+    """Token without its secret."""
+
+    created: Time
+    expires: Time
+    id: str
+    last_used: NotRequired[Time | None]
+    name: str
+    parent: NotRequired[str | None]
+    scopes: list[Scope]
+    session: bool
+    tenant: NotRequired[str | None]
+
+
+class NewToken(TypedDict):
+    """Token with its secret, which the server does not store."""
+
+    secret: str
+    token: Token
+
+
+class SnapshotCopy(TypedDict):
+    """Copy at another holder."""
+
+    checked: NotRequired[Time | None]
+    holder: str
+    time: Time
+
+
+class Snapshot(TypedDict):
+    """Finished export."""
+
+    bytes: NotRequired[int | None]
+    cid: str
+    copies: list[SnapshotCopy]
+    created: Time
+    damaged: bool
+    erasable: bool
+    job: NotRequired[str | None]
+    lacks_data: NotRequired[bool]
+    rows: NotRequired[int | None]
+    sources: list[str]
+    tags: list[str]
+    tenant: str
+    verified: NotRequired[Time | None]
+    written: NotRequired[int | None]
+
+
+class VerifyOptions(TypedDict):
+    """Options of `souverain verify`."""
+
+    repair: NotRequired[bool]
+    sample: NotRequired[str | None]
+
+
+class PlanSettings(TypedDict):
+    """Settings of a plan. Other keys in `plans.toml` stay as they are."""
+
+    accept_warnings: NotRequired[list[str]]
+    after: NotRequired[str | None]
+    agent: NotRequired[bool]
+    before: NotRequired[str | None]
+    copy: NotRequired[CopyOptions]
+    export: NotRequired[ExportOptions]
+    forget: NotRequired[KeepRules]
+    max_age: NotRequired[str | None]
+    pin: NotRequired[PinOptions]
+    schedule: NotRequired[str | None]
+    sources: list[str]
+    time_zone: NotRequired[str | None]
+    verify: NotRequired[VerifyOptions]
+    whole_database: NotRequired[bool]
+
+
+class Plan(TypedDict):
+    """Plan with its state."""
+
+    delivered: NotRequired[Time | None]
+    interval_seconds: NotRequired[int | None]
+    job: NotRequired[str | None]
+    last_good: NotRequired[Snapshot | None]
+    last_run: NotRequired[LastRun | None]
+    max_age_seconds: NotRequired[int | None]
+    missed: NotRequired[MissedRun | None]
+    name: str
+    next_run: NotRequired[Time | None]
+    overdue: bool
+    restricted: bool
+    settings: PlanSettings
+    tenant: str
+    warnings: list[Failure]
+
+
+class PortalLink(TypedDict):
+    """Link that opens the portal of one tenant, once."""
+
+    expires: Time
+    tenant: str
+    url: str
+
+
+class Problem(TypedDict):
+    """Error as in RFC 9457."""
+
+    detail: str
+    hint: NotRequired[str | None]
+    status: int
+    title: str
+    type: str
+
+
+class Register(TypedDict):
+    """Description of the tables, files and formats that tenants get, in three forms. It names no tenant."""
+
+    html: str
+    json: str
+    markdown: str
+
+
+class RemovedTenant(TypedDict):
+    """Result of removing a tenant."""
+
+    moved_to: str
+
+
+class RevokedTickets(TypedDict):
+    """Result of revoking tickets."""
+
+    requests: int
+    tickets: int
+
+
+class Session(TypedDict):
+    """Server and caller of a request."""
+
+    hosted: bool
+    now: Time
+    token: Token
+    version: str
+
+
+class Stream(TypedDict):
+    """Table or file tree."""
+
+    bytes: int
+    name: str
+    rows: NotRequired[int | None]
+
+
+class SnapshotDetails(TypedDict):
+    """Snapshot with its contents."""
+
+    snapshot: Snapshot
+    streams: NotRequired[list[Stream] | None]
+
+
+SubscriberState: TypeAlias = Literal["active", "pending"]
+
+
+SubscriberVia: TypeAlias = Literal["node", "portal"]
+
+
+class Subscriber(TypedDict):
+    """Node or key that gets the deliveries of a tenant, or has asked to."""
+
+    fingerprint: str
+    node: str
+    recipients: list[str]
+    since: Time
+    state: SubscriberState
+    via: SubscriberVia
+
+
+class Tenant(TypedDict):
+    """Home of a tenant."""
+
+    addresses: list[str]
+    has_key: bool
+    home: NotRequired[str | None]
+    id: NotRequired[str | None]
+    leaving: NotRequired[Leaving | None]
+    name: str
+    open_tickets: int
+    problem: NotRequired[Failure | None]
+    settings: TenantSettings
+    snapshots: int
+    stored_bytes: int
+    subscribers: list[Subscriber]
+    write_only: bool
+
+
+class TenantId(TypedDict):
+    """Tie of a tenant to its rows."""
+
+    id: str
+
+
+class TokenRequest(TypedDict):
+    """Rights of a new token. It cannot have more than the token that creates it."""
+
+    expires_in: NotRequired[str | None]
+    name: NotRequired[str | None]
+    scopes: list[Scope]
+    tenant: NotRequired[str | None]
+
+
+class Usage(TypedDict):
+    """Work of the jobs of a tenant."""
+
+    days: list[DayOfWork]
+    failures: dict[str, int]
+    tenant: str
+    total: Work
