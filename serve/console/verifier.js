@@ -9,6 +9,8 @@ import {
 } from './verifier/formats.js';
 
 export { VerifyError, parseEntry, parseProof, verifySignature };
+// Parts for the verifier of bundles in `web/log`.
+export { KeyHistory, checkWitnesses, isSignedBy };
 
 const KEYS_MAX = 4096;
 const TILE_WIDTH = 256;

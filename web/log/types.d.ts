@@ -35,6 +35,8 @@ export interface Entry {
   subjects: Uint8Array[];
   epoch: number;
   revoked: boolean;
+  /** Receipt that the actor has signed, with the CID of the entry `deliver`. */
+  receipt?: { entry: string; time: number };
 }
 
 /** Verified bundle. It has plain data only, so it can pass between a worker and its page. */
@@ -42,7 +44,7 @@ export interface Log {
   origin: string;
   /** Verifier key of each epoch, from epoch 1. */
   keys: string[];
-  /** Current verifier key. */
+  /** Verifier key that signed the checkpoint. */
   vkey: string;
   /** False if no key was given: then nothing shows whose log this is. */
   trusted: boolean;
@@ -53,7 +55,7 @@ export interface Log {
   entries: Entry[];
   /** Time by which the witnesses of the policy had seen the log. */
   witnessed?: number;
-  /** Number of fork proofs that accuse a witness or an earlier key, and not the log. */
+  /** Number of fork proofs that accuse an earlier key, and not the log. */
   forks: number;
   disclosed: { seq: number; name: string; value: Uint8Array }[];
 }
@@ -98,5 +100,12 @@ export interface Report {
   periods: Period[];
 }
 
-/** `none`: the log names no list. `missing`: it names one, and none was given. `older`: the list is not the newest that it names. */
+/**
+ * Result of `erasureListStatus`.
+ *
+ * - `none`: the entries of the bundle name no list.
+ * - `missing`: they name one, and none was given.
+ * - `newest`, `older`: the list is the last one that they name, or an earlier one.
+ * - `unknown`: they name only other lists. The list can be newer than the bundle.
+ */
 export type ListStatus = 'none' | 'missing' | 'newest' | 'older' | 'unknown';

@@ -26,7 +26,10 @@ const littleEndian = (bytes) => bigEndian(bytes.toReversed());
 
 /** Joins lists of bytes, and texts in UTF-8. */
 export function join(...parts) {
-  return Uint8Array.from(parts.flatMap((part) => [...(typeof part === 'string' ? new TextEncoder().encode(part) : part)]));
+  const lists = parts.map((part) => (typeof part === 'string' ? new TextEncoder().encode(part) : part));
+  const joined = new Uint8Array(lists.reduce((length, list) => length + list.length, 0));
+  for (let index = 0, offset = 0; index < lists.length; offset += lists[index++].length) joined.set(lists[index], offset);
+  return joined;
 }
 
 export function toText(bytes) {
@@ -101,12 +104,16 @@ function isCid(bytes) {
   return parts !== null && parseInt(parts[1], 16) * 2 === parts[2].length;
 }
 
+/** Replacements for WebCrypto, which a page can set: `sha256(bytes)`, and `verify(key, message, signature)` without the cofactor. */
+export const fallbacks = {};
+
 function webCrypto() {
   ensure(globalThis.crypto?.subtle, 'this page has no WebCrypto', 'unsupported');
   return crypto.subtle;
 }
 
 export async function sha256(...parts) {
+  if (fallbacks.sha256 && !globalThis.crypto?.subtle) return fallbacks.sha256(join(...parts));
   return new Uint8Array(await webCrypto().digest('SHA-256', join(...parts)));
 }
 
@@ -124,6 +131,7 @@ export async function verifySignature(key, message, signature) {
     const imported = await webCrypto().importKey('raw', key, 'Ed25519', false, ['verify']);
     return await webCrypto().verify('Ed25519', imported, signature, message);
   } catch (error) {
+    if (fallbacks.verify) return fallbacks.verify(key, message, signature);
     ensure(error.name === 'DataError', 'this browser cannot check Ed25519 signatures', 'unsupported');
     return false;
   }
