@@ -1,5 +1,8 @@
 // Types of `parseErasures`, `mayApply` and `applyErasures`, which index.js exports.
 
+/** `code` of an `ErasureError`. `parseErasures` throws the first three; `unsupported` means a list that is too large. */
+export type ErrorCode = 'bad-list' | 'later-version' | 'unsupported' | 'undecryptable';
+
 /** Line of a list of erasures. */
 export interface Entry {
   timeMs: number;
@@ -49,9 +52,9 @@ export interface Input {
   /** JSON of the `source` lines. */
   sources: { engine: string; name: string; selection?: { only?: string[]; without?: string[] } }[];
   streams: StreamMeta[];
-  /** Yields all bytes of a stream, with its head and tail, in pieces of any size. Throws if a part is damaged. */
+  /** Yields all bytes of a stream, with its head and tail, in pieces of any size. Throws a `ReadError` if a part is damaged. */
   read(stream: number): AsyncIterable<Uint8Array>;
-  /** Decrypts an age file with the identities of the user. Throws if none fits. */
+  /** Decrypts an age file with the identities of the user. Throws a `ReadError` if none fits. */
   decrypt(file: Uint8Array): Promise<Uint8Array>;
   /** Receives the number of bytes of each piece that the search has read. It can throw to stop the search. */
   onProgress?(bytes: number): void;
@@ -61,21 +64,23 @@ export interface Input {
 export type RowChanges = Map<number, Uint8Array | null>;
 
 /**
- * The rows can be shown, but some of them may be an erased person's. `souverain import` gives the same warnings.
+ * The rows can be shown, but some of them may be an erased person's. `souverain import` gives all but the last two too.
  *
  * - `doubt-similar`: `rows` rows of `table` have the key or an identifier of an erased person, but too little else agrees.
  * - `doubt-tenant`: they may be the person's, but the snapshot does not show their tenant.
  * - `doubt-orphans`: they refer to rows that the snapshot leaves out.
  * - `doubt-database`: the person was erased from a database with the same tables, but perhaps not from this one.
- * - `kept-key`, `kept-value`, `kept-check`: `column` keeps its value: it is a key, has no replacement, or has a CHECK constraint.
+ * - `kept-key`, `kept-value`: `column` keeps its value, because it is a key, or has no replacement.
  * - `kept-undated`: `rows` rows of `table` are kept, because their date is unclear.
  * - `other-undecryptable`, `other-unsearched`: erasures that seem to be from other databases could not be checked.
  * - `future`: an erasure is dated in the future.
+ * - `unclassified`: `table` seems to refer to erased rows, but the map does not classify it.
+ * - `check-ignored`: `column` was overwritten. It has a CHECK constraint, so `souverain import` may write another value. No data is at risk.
  */
 export type WarningCode =
   | 'doubt-similar' | 'doubt-tenant' | 'doubt-orphans' | 'doubt-database'
-  | 'kept-key' | 'kept-value' | 'kept-check' | 'kept-undated'
-  | 'other-undecryptable' | 'other-unsearched' | 'future';
+  | 'kept-key' | 'kept-value' | 'kept-undated'
+  | 'other-undecryptable' | 'other-unsearched' | 'future' | 'unclassified' | 'check-ignored';
 
 export interface Warning {
   code: WarningCode;
@@ -100,6 +105,8 @@ export interface Warning {
 export interface Refusal {
   code: 'undecryptable' | 'later-version' | 'unsupported' | 'unreadable';
   source: number;
+  /** Numbers of the only streams that are affected. Without them, all tables of the source are. */
+  tables?: number[];
   text: string;
   cause?: unknown;
 }

@@ -1,0 +1,165 @@
+// Finds the constraints and the types that the manifest lacks, in the statements of `pg_dump` and of SQLite.
+
+import { entry } from './collections.js';
+import { Cursor, asciiLower, is, statements } from './sql.js';
+
+/**
+ * @import { Token } from './sql.js'
+ * @typedef {'check' | 'unique' | 'full-match' | 'partitioning'} ConstraintKind
+ */
+
+const TABLE_CONSTRAINTS = ['CONSTRAINT', 'CHECK', 'PRIMARY', 'UNIQUE', 'FOREIGN'];
+/** Tokens that end the base type of a domain. */
+const CLAUSES = ['NOT', 'NULL', 'DEFAULT', 'CONSTRAINT', 'CHECK', 'COLLATE', ';'];
+
+/** Declarations by the name of their table or type. */
+export class Declarations {
+  /** @type {Map<string, Map<string, Token[]>>} tokens after the name of each column */
+  columns = new Map();
+  /** @type {Map<string, { kind: ConstraintKind, expression: Token[] }[]>} */
+  constraints = new Map();
+  /** @type {Map<string, string[]>} */
+  enums = new Map();
+  /** @type {Map<string, { base: string, isRequired: boolean }>} */
+  domains = new Map();
+  /** @type {Set<string>} */
+  virtualTables = new Set();
+  /** @type {Set<string>} */
+  schemas = new Set();
+  /** @type {{ schema: string, sql: string }[]} functions that triggers call */
+  triggerFunctions = [];
+  /** @type {Map<string, string[]>} */
+  #inherits = new Map();
+  /** @type {Map<string, string>} */
+  #partitionOf = new Map();
+  /** @type {Map<string, string>} name of each table of SQLite as it is declared, by its name in lower case */
+  #spellings = new Map();
+
+  /**
+   * @param {string} sql
+   * @param {boolean} isPostgres
+   */
+  constructor(sql, isPostgres) {
+    for (const statement of statements(sql, isPostgres)) {
+      const cursor = new Cursor(statement);
+      if (cursor.take('CREATE TABLE') || cursor.take('CREATE UNLOGGED TABLE')) this.#createTable(cursor, isPostgres);
+      else if (cursor.take('ALTER TABLE')) this.#alterTable(cursor);
+      else if (cursor.take('CREATE UNIQUE INDEX')) this.#uniqueIndex(cursor);
+      else if (cursor.take('CREATE DOMAIN')) this.#domain(cursor, sql);
+      else if (cursor.take('CREATE TYPE')) this.#enum(cursor);
+      else if (cursor.take('CREATE SCHEMA')) this.schemas.add(cursor.name());
+      else if (cursor.take('CREATE FUNCTION')) this.#function(cursor, sql);
+      else if (cursor.take('INSERT INTO') && cursor.name().includes('sqlite_') && cursor.find('VALUES')) {
+        this.virtualTables.add(cursor.group()[2]?.text);
+      }
+    }
+  }
+
+  /**
+   * Returns a name, followed by those of the partitioned tables above it.
+   * @param {string} name
+   */
+  withPartitioned(name) {
+    const names = new Set([name]);
+    for (const known of names) names.add(this.#partitionOf.get(known) ?? known);
+    return [...names];
+  }
+
+  /**
+   * Returns the constraints of a table, with the inherited ones.
+   * @param {string} table
+   */
+  constraintsOf(table) {
+    const names = new Set(this.withPartitioned(table));
+    for (const known of names) this.#inherits.get(known)?.forEach((parent) => names.add(parent));
+    return [...names].flatMap((name) => this.constraints.get(name) ?? []);
+  }
+
+  /**
+   * @param {Cursor} cursor
+   * @param {boolean} isPostgres
+   */
+  #createTable(cursor, isPostgres) {
+    const table = cursor.name();
+    if (!isPostgres) this.#spellings.set(asciiLower(table), table);
+    for (const item of new Cursor(cursor.group()).items().filter(({ length }) => length > 0)) {
+      const isColumn = !TABLE_CONSTRAINTS.some((word) => is(item[0], word));
+      if (isColumn) entry(this.columns, table, () => new Map()).set(item[0].text, item.slice(1));
+      this.#checks(table, new Cursor(item.slice(Number(isColumn))));
+    }
+    if (cursor.take('INHERITS')) {
+      this.#inherits.set(table, new Cursor(cursor.group()).items().map((item) => new Cursor(item).name()));
+    } else if (cursor.take('PARTITION BY') && !is(cursor.next(), 'HASH')) {
+      this.#add(table, 'partitioning', cursor.group());
+    }
+  }
+
+  /** @param {Cursor} cursor */
+  #alterTable(cursor) {
+    cursor.take('ONLY');
+    const table = cursor.name();
+    if (cursor.take('ATTACH PARTITION')) this.#partitionOf.set(cursor.name(), table);
+    if (!cursor.take('ADD')) return;
+    this.#checks(table, new Cursor(cursor.rest));
+    const columns = cursor.find('FOREIGN KEY') ? cursor.group() : [];
+    if (columns.length > 1 && cursor.find('MATCH FULL')) this.#add(table, 'full-match', columns);
+  }
+
+  /** @param {Cursor} cursor */
+  #uniqueIndex(cursor) {
+    cursor.name();
+    if (!cursor.take('ON')) return;
+    cursor.take('ONLY');
+    const table = cursor.name();
+    if (cursor.take('USING')) cursor.next();
+    this.#add(this.#spellings.get(asciiLower(table)) ?? table, 'unique', cursor.group());
+  }
+
+  /**
+   * @param {Cursor} cursor
+   * @param {string} sql
+   */
+  #domain(cursor, sql) {
+    const name = cursor.name();
+    cursor.take('AS');
+    const type = cursor.skip();
+    while (!cursor.isEmpty && !CLAUSES.some((word) => is(cursor.list[cursor.at], word))) type.push(...cursor.skip());
+    this.#checks(name, new Cursor(cursor.rest));
+    this.domains.set(name, { base: sql.slice(type[0]?.start ?? 0, type.at(-1)?.end ?? 0), isRequired: cursor.find('NOT NULL') });
+  }
+
+  /** @param {Cursor} cursor */
+  #enum(cursor) {
+    const name = cursor.name();
+    if (cursor.take('AS ENUM')) this.enums.set(name, cursor.group().filter(({ kind }) => kind === 'literal').map(({ text }) => text));
+  }
+
+  /**
+   * @param {Cursor} cursor
+   * @param {string} sql
+   */
+  #function(cursor, sql) {
+    const first = cursor.next();
+    if (first && cursor.find('RETURNS trigger')) this.triggerFunctions.push({ schema: first.text, sql: sql.slice(first.start, cursor.list.at(-1)?.end) });
+  }
+
+  /**
+   * @param {string} owner
+   * @param {Cursor} cursor
+   */
+  #checks(owner, cursor) {
+    while (cursor.find('CHECK')) {
+      const expression = cursor.group();
+      if (!cursor.take('NOT VALID')) this.#add(owner, 'check', expression);
+    }
+  }
+
+  /**
+   * @param {string} owner
+   * @param {ConstraintKind} kind
+   * @param {Token[]} expression
+   */
+  #add(owner, kind, expression) {
+    entry(this.constraints, owner, () => []).push({ kind, expression });
+  }
+}
