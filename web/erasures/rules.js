@@ -1,0 +1,103 @@
+// The meaning of a map for the schema of a snapshot, which can be older than the map.
+
+import { ensureFits } from './errors.js';
+import { resolveReferences, tablesOf } from './references.js';
+
+/**
+ * @import { Guesses } from './guesses.js'
+ * @import { DatabaseMap, PersonalTable } from './map.js'
+ * @import { Reference } from './references.js'
+ * @import { Schema, Table } from './schema.js'
+ * @typedef {object} Rule
+ * @property {number[]} identifiers
+ * @property {number[]} via
+ * @property {boolean} isShared
+ * @property {PersonalTable['erase']} treatment absent if an erasure leaves the rows of a shared table alone
+ * @property {number[]} overwrite
+ * @property {Map<number, string>} replacements
+ * @property {{ until: string } | { years: number, since: number }} [retention]
+ */
+
+export const LAST_DAY = '9999-12-31';
+
+export class Rules {
+  /** @type {Map<Table, Rule>} */
+  byTable = new Map();
+  /** @type {Table[]} tables that are not searched, because the export left out the table that says whose their rows are */
+  detached = [];
+  /** @type {Table[]} tables whose rule can find no row in this schema */
+  lost = [];
+
+  /**
+   * @param {DatabaseMap} map
+   * @param {Schema} schema
+   * @param {boolean} isPartial true if the snapshot has only a part of the database
+   */
+  constructor(map, schema, isPartial) {
+    this.allReferences = resolveReferences(schema, map.references);
+    for (const [name, declared] of map.personal) {
+      for (const table of schema.named(name)) {
+        const rule = adapt(declared, table, this.allReferences);
+        const [hadVia, hadIdentifiers] = [declared.via?.length, declared.identifiers?.length];
+        if (isPartial && hadVia && rule.via.length === 0) this.detached.push(table);
+        else if ((hadVia || hadIdentifiers) && rule.via.length + rule.identifiers.length === 0) this.lost.push(table);
+        else this.byTable.set(table, rule);
+      }
+    }
+    this.references = this.allReferences.filter((reference) => tablesOf(reference).some((table) => this.byTable.has(table)));
+    const linked = new Set(this.references.flatMap(tablesOf));
+    /** Tables with personal data, and their neighbours. */
+    this.tables = schema.tables.filter((table) => this.byTable.has(table) || linked.has(table));
+    const classified = new Set([
+      ...map.personal.flatMap(([name]) => schema.named(name)),
+      ...[...map.notPersonal, ...map.framework].flatMap((pattern) => schema.matching(pattern)),
+    ]);
+    this.unclassified = schema.userTables.filter((table) => !classified.has(table) && !table.isShadow);
+  }
+
+  /**
+   * Returns true if a row belongs to the person of the row that it refers to in this way.
+   * @param {Reference} reference
+   */
+  isVia({ isOwned, child }) {
+    return isOwned && child.columns.some((column) => this.byTable.get(child.table)?.via.includes(column));
+  }
+
+  /**
+   * Returns the tables with rows for which the program would propose a rule of its own, which this reader cannot do.
+   * @param {string[]} laterTables the tables that the database had at the erasure
+   * @param {Guesses} guesses
+   */
+  needingProposals(laterTables, { clear, open }) {
+    const linked = new Set([...this.allReferences, ...clear].flatMap(tablesOf).concat(open.map(({ table }) => table)));
+    const mayHavePersons = (/** @type {Table} */ table) => linked.has(table) || table.columns.some(({ name, isTelling }) => isTelling || /mail/i.test(name));
+    const dropped = this.unclassified.filter((table) => !laterTables.includes(table.name) && mayHavePersons(table));
+    return [...this.lost, ...dropped].filter(({ stream }) => stream.rows);
+  }
+}
+
+/**
+ * Finds the columns of a rule, and leaves out those that the table does not have.
+ * @param {PersonalTable} declared
+ * @param {Table} table
+ * @param {Reference[]} references
+ * @returns {Rule}
+ */
+function adapt({ identifiers, via, shared = false, erase, overwrite, replacements = {}, until, years, since }, table, references) {
+  const positions = (/** @type {string[]} */ names = []) => names.map((name) => table.position(name)).filter((column) => column >= 0);
+  const refers = (/** @type {number} */ column) => references.some(({ child }) => child.table === table && child.columns.includes(column));
+  ensureFits(!table.isShadow, `cannot search the rows of the virtual table ${table.name}`);
+  const hasEnd = until === undefined ? years !== undefined && since !== undefined : /^\d{4}-\d\d-\d\d$/.test(until);
+  ensureFits(hasEnd === (erase === 'keep'), `the map does not say until which day the rows of ${table.name} are kept`);
+  const [start] = positions(since === undefined ? [] : [since]);
+  const retention = start === undefined ? { until: until ?? LAST_DAY } : { years: Number(years), since: start };
+  return {
+    identifiers: positions(identifiers),
+    via: positions(via).filter(refers),
+    isShared: shared,
+    treatment: erase ?? (shared ? undefined : 'delete'),
+    overwrite: positions(overwrite),
+    replacements: new Map(Object.entries(replacements).flatMap(([name, text]) => positions([name]).map((column) => [column, text]))),
+    retention: hasEnd ? retention : undefined,
+  };
+}
