@@ -1,0 +1,179 @@
+// Searches one source of a snapshot for erased persons, and collects the changes and the doubts.
+
+import { entry } from './collections.js';
+import { Mismatch } from './errors.js';
+import { Guesses } from './guesses.js';
+import { parseMap } from './map.js';
+import { Plan } from './plan.js';
+import { recognise } from './recognise.js';
+import { Rules } from './rules.js';
+import { find } from './search.js';
+import { Tenants } from './tenants.js';
+import { WARNINGS } from './warnings.js';
+
+/**
+ * @import { Value } from './codec.js'
+ * @import { Database, Row } from './database.js'
+ * @import { Erasure } from './list.js'
+ * @import { Table } from './schema.js'
+ * @import { Found } from './search.js'
+ * @import { Located } from './tenants.js'
+ * @import { Input, RowChanges, Warning, WarningCode } from './types.js'
+ * @import { Facts } from './warnings.js'
+ * @typedef {Pick<Erasure, 'map' | 'tables' | 'tenant' | 'person'> & { timeMs: number }} Group persons who were erased with the same rules
+ * @typedef {{ row: Row, values: Map<number, Value | null> | null }} Edit new values by column, or null if the row is left out
+ */
+
+/** Table in which SQLite keeps samples of the values in indexes. */
+const SAMPLES = 'sqlite_stat4';
+
+export class Outcome {
+  /** @type {Map<Table, Map<number, Edit>>} */
+  edits = new Map();
+  /** @type {Set<Table>} tables that this reader cannot search as the program would */
+  refused = new Set();
+  /** @type {Map<Table, Set<number>>} rows that the searches have attributed to erased persons, or found to name them */
+  #settled = new Map();
+  /** @type {Map<WarningCode, Map<Table, Set<number>>>} rows that may be those of erased persons */
+  #doubts = new Map();
+  /** @type {Map<string, Warning>} */
+  #warnings = new Map();
+
+  /**
+   * @param {number} index
+   * @param {Input['sources'][number]} source
+   */
+  constructor(index, { name, selection }) {
+    this.index = index;
+    this.name = name;
+    this.isPartial = Boolean(selection?.only?.length || selection?.without?.length);
+  }
+
+  /**
+   * Plans the erasure of persons from their own database.
+   * @param {Database} database
+   * @param {Group} group
+   */
+  async erase(database, { map: text, tables, tenant, person, timeMs }) {
+    const map = parseMap(text);
+    const rules = new Rules(map, database.schema, this.isPartial);
+    const guesses = new Guesses(database.schema, map, rules.allReferences);
+    const search = { database, rules, tenants: new Tenants() };
+    rules.needingProposals(tables, guesses).forEach((table) => this.refused.add(table));
+    try {
+      if (tenant) search.tenants = await Tenants.read(database, tenant, { map, rules, guesses });
+    } catch (error) {
+      if (!(error instanceof Mismatch)) throw error;
+      return this.#doubt('doubt-tenant', (await recognise(search, person)).similar);
+    }
+    const { confirmed, similar } = await recognise(search, person);
+    this.#doubt('doubt-similar', similar);
+    const found = await find(search, confirmed);
+    for (const row of [...found.own, ...found.spared, ...found.naming.keys()]) addRow(this.#settled, found.graph.locate(row));
+    if (this.isPartial) this.#doubt('doubt-orphans', orphans(found));
+    await new Plan(found, this).apply(timeMs);
+    // The program cuts such a reference if it would propose a rule for the table.
+    for (const { child: { table }, parents } of guesses.clear) {
+      const isOpen = rules.unclassified.includes(table) && table.stream.rows && !this.refused.has(table);
+      if (isOpen && parents.some((key) => this.edits.has(key.table))) this.warn('unclassified', { table: table.name });
+    }
+  }
+
+  /**
+   * Looks for persons who were erased from another database, which can be the same one with a new name or address.
+   * @param {Database} database
+   * @param {Group} group
+   */
+  async compare(database, { map, tables, person }) {
+    const names = new Set(database.schema.userTables.map(({ name }) => name));
+    if (2 * tables.filter((table) => names.has(table)).length < names.size) return;
+    const rules = new Rules(parseMap(map), database.schema, this.isPartial);
+    this.#doubt('doubt-database', (await recognise({ database, rules, tenants: new Tenants() }, person)).similar);
+  }
+
+  /**
+   * Adds a change. A deletion overrides new values.
+   * @param {Row} row
+   * @param {Edit['values']} values
+   */
+  edit(row, values) {
+    const edit = entry(entry(this.edits, row.table, () => new Map()), row.position, () => ({ row: row.copy(), values: new Map() }));
+    edit.values = edit.values && values && new Map([...edit.values, ...values]);
+  }
+
+  /**
+   * Returns true for a row that an earlier erasure has left out, or that nobody will see.
+   * @param {Located} row
+   */
+  isGone({ table, position }) {
+    return this.refused.has(table) || this.edits.get(table)?.get(position)?.values === null;
+  }
+
+  /**
+   * @param {WarningCode} code
+   * @param {Facts} [facts]
+   */
+  warn(code, { detail, ...facts } = {}) {
+    const text = `${this.name}: ${WARNINGS[code]({ detail, ...facts })}`;
+    this.#warnings.set(text, { code, source: this.index, ...facts, text });
+  }
+
+  /** Returns all warnings, with one for each table with rows in doubt. */
+  warnings() {
+    for (const [code, tables] of this.#doubts) {
+      /** @type {Map<string, number>} */
+      const counts = new Map();
+      for (const [table, positions] of tables) {
+        const count = [...positions].filter((position) => !this.#settled.get(table)?.has(position)).length;
+        if (count > 0) counts.set(table.name, count + (counts.get(table.name) ?? 0));
+      }
+      counts.forEach((rows, table) => this.warn(code, { table, rows }));
+    }
+    return [...this.#warnings.values()].sort((left, right) => (left.text < right.text ? -1 : 1));
+  }
+
+  /**
+   * Returns the changed lines of each table, by the number of its stream.
+   * @param {Table[]} tables
+   * @returns {[number, RowChanges][]}
+   */
+  changes(tables) {
+    return tables.flatMap((table) => {
+      const { number, rows = 0 } = table.stream;
+      const edits = this.edits.get(table);
+      if (edits) return [[number, new Map([...edits].map(([position, { row, values }]) => [position, values && row.with(values)]))]];
+      const hasSamples = table.isInternal && table.name === SAMPLES && this.edits.size > 0;
+      return hasSamples ? [[number, new Map(Array.from({ length: rows }, (_, position) => [position, null]))]] : [];
+    });
+  }
+
+  /**
+   * @param {WarningCode} code
+   * @param {Iterable<Located>} rows
+   */
+  #doubt(code, rows) {
+    for (const row of rows) addRow(entry(this.#doubts, code, () => new Map()), row);
+  }
+}
+
+/**
+ * Yields the rows that belong to rows which are not in the snapshot.
+ * @param {Found} found
+ */
+function* orphans({ graph, rules }) {
+  const withVia = [...rules.byTable].filter(([, { via }]) => via.length > 0).map(([table]) => table);
+  for (const table of [...rules.detached, ...withVia]) {
+    for (let position = 0; position < (table.stream.rows ?? 0); position++) {
+      const row = { table, position };
+      if (!rules.byTable.has(table) || graph.dangling(graph.number(row)).some((reference) => rules.isVia(reference))) yield row;
+    }
+  }
+}
+
+/**
+ * @param {Map<Table, Set<number>>} rows
+ * @param {Located} row
+ */
+function addRow(rows, { table, position }) {
+  entry(rows, table, () => new Set()).add(position);
+}
