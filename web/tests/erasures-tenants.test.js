@@ -1,0 +1,103 @@
+// Erasures in the deliveries of tenants, and for one tenant of a whole database.
+
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+import { ALICE, Service, summary } from './erasing.js';
+import { Postgres } from './postgres.js';
+
+const postgres = new Postgres();
+after(() => postgres.stop());
+
+/** Alice has an account that two tenants share, and is also a customer of the second. */
+const SHOP = `
+  CREATE TABLE tenants (id INTEGER PRIMARY KEY, name TEXT);
+  CREATE TABLE users (id INTEGER PRIMARY KEY, email TEXT NOT NULL, last_name TEXT);
+  CREATE TABLE orders (id INTEGER PRIMARY KEY, tenant_id INTEGER NOT NULL REFERENCES tenants, user_id INTEGER NOT NULL REFERENCES users);
+  CREATE TABLE lines (id INTEGER PRIMARY KEY, order_id INTEGER NOT NULL REFERENCES orders);
+  CREATE TABLE customers (id INTEGER PRIMARY KEY, tenant_id INTEGER NOT NULL REFERENCES tenants, email TEXT, last_name TEXT);
+  INSERT INTO tenants VALUES (1, 'acme'), (2, 'globex');
+  INSERT INTO users VALUES (7, '${ALICE}', 'Archer'), (8, 'bob@example.org', 'Baker');
+  INSERT INTO orders VALUES (1, 1, 7), (2, 2, 7), (3, 1, 8);
+  INSERT INTO lines VALUES (1, 1), (2, 2), (3, 3);
+  INSERT INTO customers VALUES (1, 2, '${ALICE}', 'Archer'), (2, 1, 'carol@example.org', 'Cook');`;
+
+async function compareAll(service, deliveries) {
+  const results = [];
+  for (const { car, list } of deliveries) results.push(summary(await service.compare(car, list)));
+  return results;
+}
+
+for (const [engine, server, column] of [['SQLite', undefined, 'tenant_id'], ['PostgreSQL', postgres, 'tenants.id']]) {
+  test(`applies the list of each tenant to its delivery from ${engine}`, async () => {
+    const service = new Service(SHOP, { postgres: server });
+    const deliveries = service.deliver(['1', '2'], '--each-tenant', column);
+    service.erase(ALICE, '--all-tenants');
+    assert.deepEqual(await compareAll(service, deliveries), [[3, 0], [4, 0]]);
+  });
+}
+
+test('leaves a shared account to the other tenant, until that erases it too', async () => {
+  const service = new Service(SHOP);
+  const [delivery] = service.deliver(['1', '2'], '--each-tenant', 'tenants.id');
+  const whole = service.snapshot();
+  service.erase(ALICE, '--tenant', 'tenants.id=1');
+  assert.deepEqual(await compareAll(service, [{ car: whole }, delivery]), [[2, 0], [3, 0]]);
+  service.erase(ALICE, '--tenant', 'tenant_id=2');
+  assert.deepEqual(await compareAll(service, [{ car: whole }]), [[6, 0]]);
+});
+
+test('finds the tenants of rows in a schema without foreign keys', async () => {
+  const service = new Service(SHOP.replace(/ REFERENCES \w+/g, ''));
+  const car = service.snapshot();
+  service.erase(ALICE, '--tenant', 'tenants.id=2');
+  assert.deepEqual(summary(await service.compare(car)), [3, 0]);
+});
+
+test('warns if the snapshot does not show the tenant', async () => {
+  const service = new Service(`CREATE TABLE users (id INTEGER PRIMARY KEY, email TEXT); INSERT INTO users VALUES (7, '${ALICE}')`);
+  const car = service.snapshot();
+  service.sql('ALTER TABLE users ADD tenant_id INT DEFAULT 1');
+  service.erase(ALICE, '--tenant', 'tenant_id=1');
+  assert.deepEqual(summary(await service.compare(car)), [0, 0, 'doubt-tenant']);
+});
+
+test('limits an erasure to the schema of its tenant', async () => {
+  const schema = (name, id) => `CREATE SCHEMA ${name};
+    CREATE TABLE ${name}.customers (id INT PRIMARY KEY, email TEXT, last_name TEXT);
+    CREATE TABLE ${name}.orders (id INT PRIMARY KEY, customer_id INT NOT NULL REFERENCES ${name}.customers);
+    INSERT INTO ${name}.customers VALUES (1, '${ALICE}', 'Archer'), (2, 'bob@example.org', 'Baker');
+    INSERT INTO ${name}.orders VALUES (1, 1), (2, 2);
+    INSERT INTO tenants VALUES (${id}, '${name}'); INSERT INTO members VALUES (${id}, ${id}, '${ALICE}');`;
+  const shared = `CREATE TABLE tenants (id INT PRIMARY KEY, schema_name TEXT);
+    CREATE TABLE members (id INT PRIMARY KEY, tenant_id INT REFERENCES tenants, email TEXT);`;
+  const service = new Service(shared + schema('north', 1) + schema('south', 2), { postgres });
+  const [delivery] = service.deliver(['north', 'south'], '--each-tenant', 'schema');
+  const whole = service.snapshot();
+  service.erase(ALICE, '--tenant-schema', 'north');
+  assert.deepEqual(await compareAll(service, [{ car: whole }, delivery]), [[3, 0], [3, 0]]);
+});
+
+test('overwrites the types of PostgreSQL, in partitions and with domains', async () => {
+  const script = `
+    CREATE TYPE mood AS ENUM ('calm', 'glad'); CREATE DOMAIN label AS varchar(9) NOT NULL; CREATE TYPE pair AS (x int, y int);
+    CREATE FUNCTION noop() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RETURN 'it''s; CREATE TABLE x'; END $$;
+    CREATE TABLE "Users" (id uuid PRIMARY KEY, email varchar(60) NOT NULL, name label, code char(30) NOT NULL, initials char(8) NOT NULL,
+      birth date NOT NULL, born timestamptz NOT NULL, created_at timestamp NOT NULL, salary numeric(8,2) NOT NULL, ssn bigint NOT NULL,
+      gender mood NOT NULL, health boolean NOT NULL, token uuid NOT NULL UNIQUE, ip inet NOT NULL, net cidr NOT NULL, tags text[] NOT NULL,
+      facts jsonb NOT NULL, photo bytea NOT NULL, wakes time NOT NULL, place pair NOT NULL, note text, bio text,
+      loud text GENERATED ALWAYS AS (upper(name)) STORED);
+    CREATE UNIQUE INDEX ON "Users" ((ssn + 0));
+    CREATE TABLE visits (id int, day date, user_id uuid REFERENCES "Users", page text NOT NULL) PARTITION BY RANGE (day);
+    CREATE TABLE visits_old PARTITION OF visits FOR VALUES FROM (MINVALUE) TO ('2020-01-01');
+    CREATE TABLE visits_new PARTITION OF visits DEFAULT;
+    INSERT INTO "Users" SELECT md5(name)::uuid, name || '@example.org', name, 'c', 'AB', '1990-01-31', '1990-01-31', '2020-01-01', 1.5, length(name),
+      'glad', true, md5(name || 't')::uuid, '10.0.0.1', '10.0.0.0/8', '{a}', '{"a": 1}', '\\x00ff', '07:00', '(1,2)', E'a\\tb\\\\c\\n', 'x'
+      FROM unnest(ARRAY['alice', 'bob']) AS name;
+    INSERT INTO visits SELECT 1, day, id, 'home' FROM "Users", unnest(ARRAY['2019-01-01', '2021-01-01']::date[]) AS day;`;
+  const map = `[personal.Users]\nidentifiers = ["email"]\nerase = "overwrite"\nreplacements.bio = "a\\tb\\\\"
+    [personal.visits]\nvia = ["user_id"]\nerase = "overwrite"`;
+  const service = new Service(script, { map, postgres });
+  const car = service.snapshot();
+  service.erase(ALICE);
+  assert.deepEqual(summary(await service.compare(car)), [0, 3, 'kept-value']);
+});
