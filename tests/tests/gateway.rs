@@ -227,6 +227,9 @@ fn formats_are_negotiated() {
                 "{rest} {accept} {method:?} {answer:?}"
             );
             assert_eq!(answer.header("x-content-type-options"), "nosniff");
+            if *status == 200 {
+                assert_eq!(answer.header("access-control-allow-origin"), "*");
+            }
             assert!(
                 answer.header("content-type").starts_with(media),
                 "{answer:?}"

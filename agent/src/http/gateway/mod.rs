@@ -83,7 +83,7 @@ impl Gateway {
         busy: Busy,
     ) -> Response<Body> {
         let answer = self.respond(asked, busy).await;
-        answer.unwrap_or_else(|refusal| {
+        let mut answer = answer.unwrap_or_else(|refusal| {
             let only_cached = asked
                 .headers()
                 .get_all(header::CACHE_CONTROL)
@@ -96,7 +96,10 @@ impl Gateway {
                 },
                 _ => refusal,
             })
-        })
+        });
+        // The reader is a page of another origin. These blocks are public anyway.
+        set(&mut answer, header::ACCESS_CONTROL_ALLOW_ORIGIN, "*");
+        answer
     }
 
     async fn respond(
