@@ -83,7 +83,7 @@ function writeText(output, bytes, start, end) {
     for (at = start; at < end; at++) {
       const byte = (target[length++] = bytes[at]);
       if (byte === QUOTE) target[length++] = QUOTE;
-      else if (BEGINS_CELL[byte] && isFormula(bytes, at + 1, end)) target[length++] = APOSTROPHE;
+      else if (BEGINS_CELL[byte] && bytes[at + 1] !== 0x20 && isFormula(bytes, at + 1, end)) target[length++] = APOSTROPHE;
     }
     target[length++] = QUOTE;
   }

@@ -80,7 +80,9 @@ export class CarSearch {
   async block(cid) {
     // Its header looks like a link in a directory.
     if (cid === EMPTY_BLOCK) return new Uint8Array(0);
-    let [tried, center, distance] = [0, -1, 0];
+    let [tried, distance] = [0, 0];
+    /** @type {number[] | undefined} */
+    let centers;
     for (;;) {
       const scannedAll = this.#scannedAll;
       const candidates = this.#candidates.get(cid) ?? [];
@@ -89,8 +91,8 @@ export class CarSearch {
         if (block) return block;
       }
       if (scannedAll) throw this.#absence(cid, candidates);
-      if (center < 0) center = await this.#guess(cid);
-      else distance = await this.#spread(center, distance);
+      if (centers) distance = await this.#spread(centers, distance);
+      else centers = await this.#guess(cid);
     }
   }
 
@@ -105,37 +107,52 @@ export class CarSearch {
   }
 
   /**
-   * Scans the next windows around `center`, and returns the distance at which to continue.
-   * @param {number} center
+   * Scans the next windows around each center, and returns the distance at which to continue.
+   * @param {number[]} centers
    * @param {number} distance
    */
-  async #spread(center, distance) {
+  async #spread(centers, distance) {
     const next = distance + (distance < PARALLEL_READS ? 1 : PARALLEL_READS / 2);
     const scans = [];
-    for (let step = distance; step < next; step++) scans.push(this.#scan(center + step), this.#scan(center - step - 1));
+    for (const center of centers) {
+      for (let step = distance; step < next; step++) scans.push(this.#scan(center + step), this.#scan(center - step - 1));
+    }
     await Promise.all(scans);
-    if (center + next >= this.#count && center - next <= 0) this.#scannedAll = true;
+    if (centers.some((center) => center + next >= this.#count && center - next <= 0)) this.#scannedAll = true;
     return next;
   }
 
   /**
-   * Bisects the file, and returns the window in which the block should be.
+   * Returns the windows near which the block should be.
    * @param {string} cid
    */
   async #guess(cid) {
-    const rank = this.#sortedByPath ? pathOf : this.order?.rank;
-    const wanted = rank?.(cid);
-    if (!rank || wanted === undefined) return this.#sortedByPath ? 0 : this.#count;
-    if (!this.#sortedByPath) await this.order?.complete();
+    const { order } = this;
+    const path = pathOf(cid);
+    if (this.#sortedByPath) return [path ? await this.#bisect(cid, pathOf, path) : 0];
+    const centers = [];
+    for (const rank of (await order?.expectedRanks(cid)) ?? []) centers.push(await this.#bisect(cid, (other) => order?.rank(other), rank));
+    return centers.length ? centers : [this.#count];
+  }
+
+  /**
+   * Returns the first window whose blocks come after `wanted`, or any window once the block is found.
+   * @template Rank
+   * @param {string} cid
+   * @param {(cid: string) => Rank | undefined} rankOf
+   * @param {Rank} wanted
+   */
+  async #bisect(cid, rankOf, wanted) {
     let [low, high] = [0, this.#count];
     while (high - low > 1 && !this.#candidates.has(cid)) {
       const middle = (low + high) >>> 1;
-      let found;
-      for (let window = middle; found === undefined && window < middle + PROBE_WINDOWS; window++) {
-        found = (await this.#scan(window)).map((candidate) => rank(candidate.cid)).findLast((other) => other !== undefined);
+      /** @type {Rank[]} */
+      let ranks = [];
+      for (let window = middle; !ranks.length && window < middle + PROBE_WINDOWS; window++) {
+        ranks = (await this.#scan(window)).flatMap((candidate) => rankOf(candidate.cid) ?? []);
       }
-      if (found !== undefined && found <= wanted) low = middle;
-      else high = middle;
+      if (ranks.some((rank) => rank > wanted)) high = middle;
+      else low = middle;
     }
     return high;
   }

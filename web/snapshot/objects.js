@@ -7,14 +7,12 @@ import { decrypt } from './age.js';
 import { hex } from './bytes.js';
 import { ReadError, ensure } from './errors.js';
 import { parseList } from './list.js';
+import { ExportOrder } from './order.js';
 import { unpack } from './zstd.js';
 
 /** At most 45 MiB. A stream of a later export jumps between the segments of earlier ones. */
 const CACHED_SEGMENTS = 48;
 const CACHED_LISTS = 8;
-/** Shorter lists say little about where a segment is in a CAR file. */
-const RANKED_LIST_BYTES_MIN = 1 << 20;
-const PARALLEL_LISTS = 8;
 
 export class Objects {
   #place;
@@ -24,15 +22,8 @@ export class Objects {
   #segments = new Cache(CACHED_SEGMENTS);
   /** @type {Cache<Extent[]>} */
   #lists = new Cache(CACHED_LISTS);
-  /**
-   * The position of each list in all streams together.
-   * @type {Map<ListRef, number>}
-   */
-  #positions = new Map();
-  /** @type {Map<string, number>} */
-  #ranks = new Map();
-  /** @type {Promise<unknown> | undefined} */
-  #ranking;
+  /** @type {ExportOrder | undefined} */
+  #order;
 
   /**
    * @param {Place} place
@@ -43,12 +34,7 @@ export class Objects {
     this.#place = place;
     this.#identities = identities;
     this.#version = manifest.version;
-    let position = 0;
-    for (const list of manifest.streams.flatMap((stream) => [...stream.lists, ...stream.index])) {
-      this.#positions.set(list, position);
-      position += list.bytes;
-    }
-    place.useOrder?.({ rank: (cid) => this.#ranks.get(cid), complete: () => (this.#ranking ??= this.#rankAll()) });
+    place.useOrder?.((this.#order = new ExportOrder(manifest, (list) => this.list(list))));
   }
 
   /** @param {ListRef} list */
@@ -57,7 +43,7 @@ export class Objects {
       const extents = parseList(await this.#open(list), this.#version);
       const { start, length } = extents[extents.length - 1];
       ensure(extents.length === list.extents && start + length === list.bytes, 'a list is not what the manifest says');
-      if (this.#place.useOrder) this.#rank(list, extents);
+      this.#order?.add(list, extents);
       return extents;
     });
   }
@@ -80,24 +66,6 @@ export class Objects {
       // The block matches its CID, so its writer is at fault, and not the user's key.
       throw error instanceof ReadError ? new ReadError('malformed', `cannot open the object ${cid}: ${error.message}`, cid) : error;
     }
-  }
-
-  /**
-   * @param {ListRef} list
-   * @param {Extent[]} extents
-   */
-  #rank(list, extents) {
-    const position = this.#positions.get(list) ?? 0;
-    for (const { segment, start } of extents) if (!this.#ranks.has(segment.cid)) this.#ranks.set(segment.cid, position + start);
-  }
-
-  #rankAll() {
-    const queue = [...this.#positions.keys()].filter(({ bytes }) => bytes >= RANKED_LIST_BYTES_MIN);
-    const work = async () => {
-      // Whoever needs a damaged list gets its error.
-      for (let list; (list = queue.pop()); ) await this.list(list).catch(() => {});
-    };
-    return Promise.all(Array.from({ length: PARALLEL_LISTS }, work));
   }
 }
 

@@ -39,10 +39,10 @@ export interface Place {
 
 /** The order in which an export writes its segments. */
 export interface SegmentOrder {
-  /** Knows the segments of the lists that were read. */
+  /** Knows all lists, and the segments of the lists that were read. */
   rank(cid: string): number | undefined;
-  /** Reads the lists of all large streams. */
-  complete(): Promise<unknown>;
+  /** Returns the ranks near which a block can be. Afterwards, large blocks without a rank come before these. */
+  expectedRanks(cid: string): Promise<number[]>;
 }
 
 /** A file of a folder. `path` has `/` between names, and can begin with any folders. */
