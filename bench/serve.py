@@ -3,7 +3,7 @@
 
     apt-get install wrk
     cargo build --profile dist --locked -p souverain
-    python3 bench/serve.py [idle] [reads] [floods] [kills]
+    python3 bench/serve.py [idle] [reads] [lists] [floods] [kills]
 
 All traffic stays on 127.0.0.1. The clients run on the same cores as the server.
 """
@@ -102,12 +102,40 @@ def idle(server, args):
     print(f"idle: {memory:.0f} MiB, {100 * (after - before) / args.idle_seconds:.2f} % of a core")
 
 
+def measure(server, path, remark=""):
+    before, _ = server.usage()
+    rounds = [server.wrk(path, server.token, 2) for _ in range(3)]
+    assert not any(failed for _, failed in rounds)
+    counts = [count for count, _ in rounds]
+    microseconds = 1e6 * (server.usage()[0] - before) / sum(counts)
+    print(f"{path}{remark}: {statistics.median(counts) / 2:,.0f} reads per second, {microseconds:,.0f} µs of processor time each")
+
+
+def lists(server, _):
+    """Reads pages of up to 100 items: first while nothing changes, and then while a job runs each second."""
+    paths = ["jobs", "snapshots", "incidents", "plans", "tenants", "usage", "snapshots?tenant=t7", "plans?tenant=t7"]
+    for path in paths:
+        measure(server, path)
+    stop = threading.Event()
+
+    def start_jobs():
+        while not stop.wait(1):
+            server.call("tenants/t8/jobs", {"command": "run", "plan": "p0"})
+
+    client = threading.Thread(target=start_jobs)
+    client.start()
+    try:
+        for path in paths:
+            measure(server, path, " beside jobs")
+    finally:
+        stop.set()
+        client.join()
+
+
 def reads(server, _):
     job = server.call("jobs?limit=1")["items"][0]["id"]
-    for path in f"jobs/{job}", "tenants/t7", "tenants/t7/plans/p0", "snapshots?tenant=t7", "plans?tenant=t7", "jobs?limit=100":
-        rounds = [server.wrk(path, server.token, 2) for _ in range(3)]
-        assert not any(failed for _, failed in rounds)
-        print(f"{path}: {statistics.median(count for count, _ in rounds) / 2:,.0f} reads per second")
+    for path in f"jobs/{job}", "tenants/t7", "tenants/t7/plans/p0":
+        measure(server, path)
     print(f"/metrics: {statistics.median(timed(lambda: server.call('/metrics')) for _ in range(3)):.2f} s")
 
 
@@ -191,7 +219,7 @@ def kills(server, args):
 
 def main():
     clear_server_variables()
-    scenarios = {function.__name__: function for function in (idle, reads, floods, kills)}
+    scenarios = {function.__name__: function for function in (idle, reads, lists, floods, kills)}
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("scenarios", nargs="*", metavar="|".join(scenarios))
     parser.add_argument("--binary", default=f"{BIN}/souverain")

@@ -46,6 +46,13 @@ pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
+/// Parses the JSON of a row.
+pub(crate) fn parse<T: DeserializeOwned>(text: &str) -> Result<T> {
+    let malformed =
+        |error| rusqlite::Error::FromSqlConversionFailure(0, Type::Text, Box::new(error));
+    Ok(serde_json::from_str(text).map_err(malformed)?)
+}
+
 impl Database {
     pub(crate) fn open(path: &Path) -> Result<Self> {
         // SQLite does not wait for another process that creates the database.
@@ -83,6 +90,21 @@ impl Database {
 
     pub(crate) fn read(&self) -> Tables<'_> {
         Tables::Committed(self)
+    }
+
+    /// Runs a query with two columns: the number of a row, and its JSON, which is not parsed.
+    pub(crate) fn rows(&self, sql: &str, parameters: Parameters<'_>) -> Result<Vec<(i64, String)>> {
+        Ok(lock(&self.reader)
+            .prepare_cached(sql)?
+            .query_map(parameters, |row| Ok((row.get(0)?, row.get(1)?)))?
+            .collect::<Result<_, _>>()?)
+    }
+
+    /// Returns a number that changes with each transaction, also with those of other processes.
+    pub(crate) fn version(&self) -> Result<u64> {
+        Ok(lock(&self.reader)
+            .prepare_cached("PRAGMA data_version")?
+            .query_row([], |row| row.get(0))?)
     }
 
     /// Makes changes in one transaction. They are durable on return.
@@ -174,13 +196,8 @@ impl Tables<'_> {
         sql: &str,
         parameters: Parameters<'_>,
     ) -> Result<Vec<T>> {
-        let malformed =
-            |error| rusqlite::Error::FromSqlConversionFailure(0, Type::Text, Box::new(error));
         let texts = self.texts(sql, parameters)?;
-        texts
-            .iter()
-            .map(|text| Ok(serde_json::from_str(text).map_err(malformed)?))
-            .collect()
+        texts.iter().map(|text| parse(text)).collect()
     }
 
     fn texts(self, sql: &str, parameters: Parameters<'_>) -> Result<Vec<String>> {

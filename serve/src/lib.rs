@@ -19,6 +19,7 @@ mod holder_settings;
 pub mod hosting;
 mod http;
 mod jobs;
+mod lists;
 mod logs;
 mod metrics;
 mod monitor;

@@ -17,6 +17,7 @@ use crate::{
     config::{Config, parse_toml, read_text},
     database::Database,
     error::{Refusal, Result, at},
+    lists::{Answers, ShownRows},
     tenants::{OWN_TENANT, Tenant, Tenants},
 };
 
@@ -39,6 +40,8 @@ pub struct Service {
     pub(crate) program: PathBuf,
     session: Uuid,
     pub(crate) database: Database,
+    pub(crate) shown_rows: ShownRows,
+    pub(crate) answers: Answers,
     /// Tells the runner that a job may be ready to start.
     pub(crate) wake: (Sender<()>, Receiver<()>),
 }
@@ -93,6 +96,8 @@ impl Service {
             program: std::env::current_exe()?,
             session,
             database,
+            shown_rows: ShownRows::default(),
+            answers: Answers::default(),
             wake: bounded(1),
         })
     }

@@ -5,12 +5,12 @@ use serde::Deserialize;
 use utoipa::{IntoParams, OpenApi};
 use utoipa_axum::{router::OpenApiRouter, routes};
 
-use super::page::{OfTenant, Page, Paging, of_tenant};
+use super::page::{OfTenant, Page, Paging, Written, of_tenant};
 use crate::{
     alerts::{self, Incident, outbox::ChannelStatus},
     error::Result,
     http::{
-        caller::Caller,
+        caller::{Caller, blocking},
         input::{Path, Query},
     },
 };
@@ -45,21 +45,20 @@ async fn list_incidents(
     Query(of): Query<OfTenant>,
     Query(filter): Query<IncidentFilter>,
     Query(paging): Query<Paging>,
-) -> Result<Json<Page<Incident>>> {
-    caller
-        .run(move |caller, service| {
+) -> Result<Written> {
+    blocking(move || {
+ let (caller, service) = (&caller, &caller.service);
             let tenant = caller.list_of(of.tenant)?;
-            let condition = format!(
-                "{} AND (?2 IS NULL OR ?2 = (ended IS NULL)) AND id < ?3 ORDER BY id DESC LIMIT ?4",
+            let sql = format!(
+                "SELECT rowid, json FROM incidents WHERE {} AND (?2 IS NULL OR ?2 = (ended IS NULL)) AND id < ?3 ORDER BY id DESC LIMIT ?4",
                 of_tenant(tenant.as_ref())
             );
-            let incidents: Vec<Incident> = service.database.read().all(
-                &condition,
+            let rows = service.database.rows(
+ &sql,
                 &[&tenant, &filter.open, &paging.before(), &paging.wanted()?],
             )?;
-            paging.page(incidents.into_iter().map(Ok), |incident| {
-                incident.id.clone()
-            })
+            let show = |incident: Incident| (incident, true);
+            paging.of_rows(caller, rows, show, |incident| incident.id.clone())
         })
         .await
 }

@@ -12,11 +12,11 @@ use serde::Deserialize;
 use utoipa::IntoParams;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
-use super::page::{OfTenant, Page, Paging, of_tenant};
+use super::page::{OfTenant, Page, Paging, Written, of_tenant};
 use crate::{
     error::{Result, not_found},
     http::{
-        caller::Caller,
+        caller::{Caller, blocking},
         input::{Input, Path, Query},
     },
     jobs::{self, Job, JobRequest, JobState},
@@ -24,6 +24,8 @@ use crate::{
     tokens::{self, Scope},
 };
 
+/// Size of a job in bytes above which SQLite removes its results for a list. A smaller job is faster to compare whole.
+const ROW_SIZE_MAX: usize = 8 << 10;
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// Number of intervals without news after which a comment keeps proxies from closing a stream.
 const POLLS_PER_COMMENT: usize = 50;
@@ -58,19 +60,20 @@ async fn list_jobs(
     Query(of): Query<OfTenant>,
     Query(filter): Query<JobFilter>,
     Query(paging): Query<Paging>,
-) -> Result<Json<Page<Job>>> {
-    caller
-        .run(move |caller, service| {
+) -> Result<Written> {
+    blocking(move || {
+ let (caller, service) = (&caller, &caller.service);
             let tenant = caller.list_of(of.tenant)?;
             let (owner, state) = (
                 of_tenant(tenant.as_ref()),
                 filter.state.map_or("?2 IS NULL", |_| "state = ?2"),
             );
             let sql = format!(
-                "SELECT json_remove(json, '$.results') FROM jobs WHERE {owner} AND {state}
+                "SELECT rowid, iif(octet_length(json) > {ROW_SIZE_MAX}, json_remove(json, '$.results'), json)
+             FROM jobs WHERE {owner} AND {state}
              AND (?3 IS NULL OR task = ?3) AND id < ?4 ORDER BY id DESC LIMIT ?5"
             );
-            let jobs: Vec<Job> = service.database.read().select(
+            let jobs = service.database.rows(
                 &sql,
                 &[
                     &tenant,
@@ -80,11 +83,12 @@ async fn list_jobs(
                     &paging.wanted()?,
                 ],
             )?;
-            paging.page(
-                jobs.into_iter()
-                    .map(|job| Ok(job.with_progress(service).seen_by(&caller.token))),
-                |job| job.id.clone(),
-            )
+            let show = |job: Job| {
+                let has_progress = job.state == JobState::Running;
+                let job = Job { results: None, ..job };
+                (job.with_progress(service).seen_by(&caller.token), !has_progress)
+            };
+            paging.of_rows(caller, jobs, show, |job| job.id.clone())
         })
         .await
 }

@@ -1,9 +1,22 @@
 //! Lists in pages. A cursor is the key of the last item, so new items never shift a page.
 
+use axum::{
+    body::Bytes,
+    http::{Uri, header},
+    response::{IntoResponse, Response},
+};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
-use crate::{error::Result, http::input::malformed};
+use crate::{
+    Service,
+    database::Record,
+    error::Result,
+    http::{
+        caller::{Caller, blocking},
+        input::malformed,
+    },
+};
 
 const DEFAULT_LIMIT: usize = 100;
 const LIMIT_MAX: usize = 500;
@@ -50,6 +63,34 @@ impl<T: ToSchema> utoipa::IntoResponses for Page<T> {
     }
 }
 
+/// Page that is JSON already.
+pub(super) struct Written(Bytes);
+
+impl IntoResponse for Written {
+    fn into_response(self) -> Response {
+        ([(header::CONTENT_TYPE, "application/json")], self.0).into_response()
+    }
+}
+
+/// Runs a list that reads the files of homes, unless the caller has asked for it since the last change.
+pub(super) async fn of_homes<T: Serialize>(
+    caller: Caller,
+    address: Uri,
+    list: impl FnOnce(&Caller, &Service) -> Result<Page<T>> + Send + 'static,
+) -> Result<Written> {
+    blocking(move || {
+        let (service, address) = (&caller.service, address.to_string());
+        let answer = service
+            .answers
+            .answer(service, &caller.token.id, &address, || {
+                let json = serde_json::to_vec(&list(&caller, service)?);
+                Ok(json.expect("plain structures serialize").into())
+            });
+        answer.map(Written)
+    })
+    .await
+}
+
 impl Paging {
     /// Returns the number of items to read: one more than the limit shows that there is a next page.
     pub(super) fn wanted(&self) -> Result<usize> {
@@ -67,6 +108,22 @@ impl Paging {
     /// Returns a text that is greater than all keys of this page, in a descending list.
     pub(super) fn before(&self) -> &str {
         self.cursor.as_deref().unwrap_or("~")
+    }
+
+    /// Makes a page from rows of the database. [`ShownRows::show`](crate::lists::ShownRows::show) describes the functions.
+    pub(super) fn of_rows<R: Record, T: Serialize>(
+        &self,
+        caller: &Caller,
+        rows: Vec<(i64, String)>,
+        show: impl Fn(R) -> (T, bool),
+        key: impl Fn(&T) -> String,
+    ) -> Result<Written> {
+        let rows = (caller.service.shown_rows).show(&caller.token.id, rows, show, key)?;
+        let page = self.page(rows.into_iter().map(Ok), |row| row.cursor.clone())?;
+        let items: Vec<_> = page.items.iter().map(|row| row.json.as_str()).collect();
+        let next = serde_json::json!(page.next).to_string();
+        let parts = ["{\"items\":[", &items.join(","), "],\"next\":", &next, "}"];
+        Ok(Written(parts.concat().into()))
     }
 
     /// Makes a page from the first items after the cursor.

@@ -1,9 +1,12 @@
 //! Operations on plans.
 
-use axum::{Json, http::StatusCode};
+use axum::{
+    Json,
+    http::{StatusCode, Uri},
+};
 use utoipa_axum::{router::OpenApiRouter, routes};
 
-use super::page::{OfTenant, Page, Paging};
+use super::page::{OfTenant, Page, Paging, Written, of_homes};
 use crate::{
     Service, Time,
     error::{Result, not_found},
@@ -34,37 +37,37 @@ pub(super) fn routes() -> OpenApiRouter {
 )]
 async fn list_plans(
     caller: Caller,
+    address: Uri,
     Query(of): Query<OfTenant>,
     Query(paging): Query<Paging>,
-) -> Result<Json<Page<PlanStatus>>> {
-    caller
-        .run(move |caller, service| {
-            let (only, after) = (
-                caller.list_of(of.tenant)?,
-                paging.after().split_once('/').unwrap_or_default(),
+) -> Result<Written> {
+    of_homes(caller, address, move |caller, service| {
+        let (only, after) = (
+            caller.list_of(of.tenant)?,
+            paging.after().split_once('/').unwrap_or_default(),
+        );
+        let (mut plans, databases) = (Vec::new(), databases(caller)?);
+        for tenant in service
+            .tenants
+            .matching(only.as_deref(), |name| name >= after.0)?
+        {
+            let found = plan_statuses(service.database.read(), &tenant, Time::now(), |name| {
+                (tenant.name.as_str(), name) > after
+            })?;
+            plans.extend(
+                found
+                    .into_iter()
+                    .map(|plan| visible(caller, &databases, &tenant, plan)),
             );
-            let (mut plans, databases) = (Vec::new(), databases(caller)?);
-            for tenant in service
-                .tenants
-                .matching(only.as_deref(), |name| name >= after.0)?
-            {
-                let found = plan_statuses(service.database.read(), &tenant, Time::now(), |name| {
-                    (tenant.name.as_str(), name) > after
-                })?;
-                plans.extend(
-                    found
-                        .into_iter()
-                        .map(|plan| visible(caller, &databases, &tenant, plan)),
-                );
-                if plans.len() >= paging.wanted()? {
-                    break;
-                }
+            if plans.len() >= paging.wanted()? {
+                break;
             }
-            paging.page(plans.into_iter().map(Ok), |plan| {
-                format!("{}/{}", plan.tenant, plan.name)
-            })
+        }
+        paging.page(plans.into_iter().map(Ok), |plan| {
+            format!("{}/{}", plan.tenant, plan.name)
         })
-        .await
+    })
+    .await
 }
 
 /// Returns a plan.

@@ -10,7 +10,7 @@ use snapshot::catalog::summary::summary;
 use utoipa::ToSchema;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
-use super::page::{OfTenant, Page, Paging, of_tenant};
+use super::page::{OfTenant, Page, Paging, Written};
 use crate::{
     downloads,
     error::Result,
@@ -65,12 +65,19 @@ async fn list_snapshots(
     caller: Caller,
     Query(of): Query<OfTenant>,
     Query(paging): Query<Paging>,
-) -> Result<Json<Page<Snapshot>>> {
-    caller.run(move |caller, service| {
+) -> Result<Written> {
+    blocking(move || {
+ let (caller, service) = (&caller, &caller.service);
         let tenant = caller.list_of(of.tenant)?;
-        let condition = format!("{} AND created || tenant || cid < ?2 ORDER BY created || tenant || cid DESC LIMIT ?3", of_tenant(tenant.as_ref()));
-        let snapshots: Vec<Snapshot> = service.database.read().all(&condition, &[&tenant, &paging.before(), &paging.wanted()?])?;
-        paging.page(snapshots.into_iter().map(Ok), |last| format!("{}{}{}", last.created, last.tenant, last.cid))
+        // Each order has its index.
+        let (owner, order) = match tenant {
+            Some(_) => ("tenant = ?1", "created DESC, cid DESC"),
+            None => ("?1 IS NULL", "created || tenant || cid DESC"),
+        };
+        let sql = format!("SELECT rowid, json FROM snapshots WHERE {owner} AND created || tenant || cid < ?2 ORDER BY {order} LIMIT ?3");
+        let rows = service.database.rows(&sql, &[&tenant, &paging.before(), &paging.wanted()?])?;
+        let key = |one: &Snapshot| format!("{}{}{}", one.created, one.tenant, one.cid);
+        paging.of_rows(caller, rows, |snapshot: Snapshot| (snapshot, true), key)
     }).await
 }
 

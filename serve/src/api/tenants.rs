@@ -1,12 +1,15 @@
 //! Operations on tenants.
 
-use axum::{Json, http::StatusCode};
+use axum::{
+    Json,
+    http::{StatusCode, Uri},
+};
 use serde::{Deserialize, Serialize};
 use snapshot::keys::RecipientSet;
 use utoipa::{OpenApi, ToSchema};
 use utoipa_axum::{router::OpenApiRouter, routes};
 
-use super::page::{OfTenant, Page, Paging};
+use super::page::{OfTenant, Page, Paging, Written, of_homes};
 use crate::{
     Failure, Service, agents,
     deliveries::{LeavingStatus, SubscriberStatus},
@@ -122,19 +125,19 @@ fn status_after_change(caller: &Caller, service: &Service, name: &str) -> Result
 )]
 async fn list_tenants(
     caller: Caller,
+    address: Uri,
     Query(paging): Query<Paging>,
-) -> Result<Json<Page<TenantStatus>>> {
-    caller
-        .run(move |caller, service| {
-            caller.token.require(Scope::Read)?;
-            let tenants = service
-                .tenants
-                .matching(caller.token.tenant.as_deref(), |name| name > paging.after())?;
-            paging.page(tenants.map(|tenant| status(caller, &tenant)), |tenant| {
-                tenant.name.clone()
-            })
+) -> Result<Written> {
+    of_homes(caller, address, move |caller, service| {
+        caller.token.require(Scope::Read)?;
+        let tenants = service
+            .tenants
+            .matching(caller.token.tenant.as_deref(), |name| name > paging.after())?;
+        paging.page(tenants.map(|tenant| status(caller, &tenant)), |tenant| {
+            tenant.name.clone()
         })
-        .await
+    })
+    .await
 }
 
 /// Adds a tenant with a write-only home.
@@ -293,19 +296,19 @@ async fn remove_tenant(caller: Caller, Path(name): Path<String>) -> Result<Json<
 )]
 async fn list_usage(
     caller: Caller,
+    address: Uri,
     Query(of): Query<OfTenant>,
     Query(paging): Query<Paging>,
-) -> Result<Json<Page<Usage>>> {
-    caller
-        .run(move |caller, service| {
-            let only = caller.list_of(of.tenant)?;
-            let tenants = service
-                .tenants
-                .matching(only.as_deref(), |name| name > paging.after())?;
-            paging.page(
-                tenants.map(|tenant| Usage::of(service.database.read(), &tenant.name)),
-                |usage| usage.tenant.clone(),
-            )
-        })
-        .await
+) -> Result<Written> {
+    of_homes(caller, address, move |caller, service| {
+        let only = caller.list_of(of.tenant)?;
+        let tenants = service
+            .tenants
+            .matching(only.as_deref(), |name| name > paging.after())?;
+        paging.page(
+            tenants.map(|tenant| Usage::of(service.database.read(), &tenant.name)),
+            |usage| usage.tenant.clone(),
+        )
+    })
+    .await
 }
