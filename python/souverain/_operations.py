@@ -2,7 +2,7 @@
 """The operations of the API."""
 
 from collections.abc import Iterator
-from typing import cast
+from typing import Any, cast
 
 from . import schemas
 from ._download import Download
@@ -134,6 +134,25 @@ class Operations:
         target = with_query(target, {"language": language})
         return cast("schemas.Audit", self._transport.call("GET", target))
 
+    def download_audit_results(self, tenant: str) -> dict[str, Any]:
+        """Downloads the last audit as OSCAL assessment results. Needs the scope `log`. Save the file as `audit.json`, beside its
+        signature."""
+        target = path("/api/v1/tenants/{}/audit/oscal", tenant)
+        return cast("dict[str, Any]", self._transport.call("GET", target))
+
+    def download_audit_report(self, tenant: str, *, language: str | None = None) -> Download:
+        """Downloads the last audit as a report for people. Needs the scope `log`. The file has both languages, and begins with the
+        wanted one."""
+        target = path("/api/v1/tenants/{}/audit/report", tenant)
+        target = with_query(target, {"language": language})
+        return Download(self._transport, target)
+
+    def download_audit_signature(self, tenant: str) -> dict[str, Any]:
+        """Downloads the signature of the OSCAL results of the last audit. Needs the scope `log`. Save the file as `audit.json.dsse`;
+        `souverain verify audit.json` then checks both."""
+        target = path("/api/v1/tenants/{}/audit/signature", tenant)
+        return cast("dict[str, Any]", self._transport.call("GET", target))
+
     def remove_bucket(self, tenant: str) -> None:
         """Forgets the bucket of a tenant, and its key. Needs the scope `admin`. Deletes nothing in the bucket."""
         target = path("/api/v1/tenants/{}/bucket", tenant)
@@ -157,13 +176,43 @@ class Operations:
         target = with_query(target, {"limit": limit})
         return Page(lambda cursor: self._transport.call("GET", with_query(target, {"cursor": cursor})), cursor)
 
+    def download_erasures(self, tenant: str) -> Download:
+        """Downloads the list of erasures that applies to the snapshots of a tenant. Needs the scope `download`. The list is encrypted.
+        If nobody was erased, the status is 404."""
+        target = path("/api/v1/tenants/{}/erasures", tenant)
+        return Download(self._transport, target)
+
+    def list_holders(self, tenant: str, *, cursor: str | None = None, limit: int | None = None) -> Page[schemas.Holder]:
+        """Lists the holders of a tenant by name, with the state of their copies. Needs the scope `read`."""
+        target = path("/api/v1/tenants/{}/holders", tenant)
+        target = with_query(target, {"limit": limit})
+        return Page(lambda cursor: self._transport.call("GET", with_query(target, {"cursor": cursor})), cursor)
+
+    def remove_holder(self, tenant: str, holder: str) -> None:
+        """Removes a holder. Needs the scope `admin`. The copies stay where they are. Plans that name the holder fail until they are
+        changed."""
+        target = path("/api/v1/tenants/{}/holders/{}", tenant, holder)
+        self._transport.call("DELETE", target)
+
+    def read_holder(self, tenant: str, holder: str) -> schemas.Holder:
+        """Returns a holder. Needs the scope `read`."""
+        target = path("/api/v1/tenants/{}/holders/{}", tenant, holder)
+        return cast("schemas.Holder", self._transport.call("GET", target))
+
+    def set_holder(self, tenant: str, holder: str, body: schemas.NewHolder) -> schemas.Holder:
+        """Tests a holder, and adds it or changes its options. Needs the scope `admin`. Only the operator may name places beyond the
+        settings of the tenant: see docs/api.md."""
+        target = path("/api/v1/tenants/{}/holders/{}", tenant, holder)
+        return cast("schemas.Holder", self._transport.call("PUT", target, body))
+
     def set_tenant_id(self, tenant: str, body: schemas.TenantId) -> schemas.TenantId:
         """Ties a tenant to its rows. Only for the operator. An id belongs to one tenant, and cannot change after the first delivery."""
         target = path("/api/v1/tenants/{}/id", tenant)
         return cast("schemas.TenantId", self._transport.call("PUT", target, body))
 
     def start_job(self, tenant: str, body: schemas.JobRequest, *, idempotency_key: str | None = None) -> schemas.Job:
-        """Starts a job. Needs the scope with the name of the command; `prove` and `archive_log` need the scope `log`."""
+        """Starts a job. Needs the scope with the name of the command; `prove`, `archive_log` and `audit` need the scope `log`, and
+        `preview` needs `plans` and `run`."""
         target = path("/api/v1/tenants/{}/jobs", tenant)
         return cast("schemas.Job", self._transport.call("POST", target, body, key=new_key(idempotency_key)))
 
@@ -179,6 +228,17 @@ class Operations:
         target = path("/api/v1/tenants/{}/log", tenant)
         target = with_query(target, {"limit": limit})
         return cast("schemas.LogPage", self._transport.call("GET", with_query(target, {"cursor": cursor})))
+
+    def download_log_bundle(self, tenant: str) -> Download:
+        """Downloads a log as one file, which anyone can verify offline. Needs the scope `log`. The file is that of `souverain log
+        bundle`, and discloses no details of entries."""
+        target = path("/api/v1/tenants/{}/log/bundle", tenant)
+        return Download(self._transport, target)
+
+    def read_log_key(self, tenant: str) -> schemas.LogKey:
+        """Returns the key of a log. Needs the scope `log`."""
+        target = path("/api/v1/tenants/{}/log/key", tenant)
+        return cast("schemas.LogKey", self._transport.call("GET", target))
 
     def remove_plan(self, tenant: str, plan: str) -> None:
         """Removes a plan. Needs the scope `plans`. The snapshots of the plan stay."""
@@ -208,7 +268,7 @@ class Operations:
 
     def download_snapshot(self, tenant: str, cid: str) -> Download:
         """Downloads a snapshot as an encrypted CAR file. Needs the scope `download`, and adds an entry to the log. If it finds damage,
-        the transfer ends with an error."""
+        the transfer ends with an error. The file is the same each time, so a download can resume with `Range`."""
         target = path("/api/v1/tenants/{}/snapshots/{}/car", tenant, cid)
         return Download(self._transport, target)
 

@@ -51,6 +51,16 @@ class Channel(TypedDict):
     transport: str
 
 
+class CopyCounts(TypedDict):
+    """Numbers of the copies at a holder, by their states."""
+
+    copied: int
+    failed: int
+    pending: int
+    released: int
+    unconfirmed: int
+
+
 class CopyOptions(TypedDict):
     """Options of `souverain copy`."""
 
@@ -106,6 +116,27 @@ class Departure(TypedDict):
     leaving: NotRequired[Leaving | None]
 
 
+DrillOptions = TypedDict(
+    "DrillOptions",
+    {
+        "against": NotRequired[list[str]],
+        "as_node": NotRequired[bool],
+        "block": NotRequired[list[str]],
+        "capsule": NotRequired[str | None],
+        "check": NotRequired[list[str]],
+        "check_sql": NotRequired[list[str]],
+        "check_timeout": NotRequired[str | None],
+        "erasures": NotRequired[list[str]],
+        "every": NotRequired[str | None],
+        "from": NotRequired[list[str]],
+        "ignore_erasures": NotRequired[bool],
+        "scratch": NotRequired[str | None],
+        "swarm_key": NotRequired[str | None],
+        "trust_snapshot": NotRequired[bool],
+    },
+)
+
+
 ExportOptions = TypedDict(
     "ExportOptions",
     {
@@ -151,6 +182,32 @@ ExportOptions = TypedDict(
         "trust_times": NotRequired[bool],
     },
 )
+
+
+HolderExports: TypeAlias = Literal["all", "named"]
+
+
+HolderKind: TypeAlias = Literal["directory", "s3", "gs", "az", "peer", "kubo", "pin", "cluster"]
+
+
+class Holder(TypedDict):
+    """Place that keeps copies of the snapshots of a tenant."""
+
+    address: NotRequired[str | None]
+    copies: CopyCounts
+    endpoint: NotRequired[str | None]
+    exports: HolderExports
+    keep_at_least: NotRequired[str | None]
+    kind: NotRequired[HolderKind | None]
+    last_check: NotRequired[Time | None]
+    last_copy: NotRequired[Time | None]
+    limit: NotRequired[str | None]
+    name: str
+    of_tenant: bool
+    plans: list[str]
+    problem: NotRequired[str | None]
+    region: NotRequired[str | None]
+    warnings: list[str]
 
 
 IncidentKind: TypeAlias = (
@@ -344,8 +401,52 @@ class ArchiveLogJob(TypedDict):
     origin: NotRequired[str | None]
 
 
+class AuditJob(TypedDict):
+    """Makes an audit. The job is done also if checks fail."""
+
+    command: Literal["audit"]
+
+
+class VerifyOptions(TypedDict):
+    """Options of `souverain verify`."""
+
+    repair: NotRequired[bool]
+    sample: NotRequired[str | None]
+
+
+class PlanSettings(TypedDict):
+    """Settings of a plan. Other keys in `plans.toml` stay as they are."""
+
+    accept_warnings: NotRequired[list[str]]
+    after: NotRequired[str | None]
+    agent: NotRequired[bool]
+    before: NotRequired[str | None]
+    car: NotRequired[str | None]
+    copy: NotRequired[CopyOptions]
+    drill: NotRequired[DrillOptions]
+    export: NotRequired[ExportOptions]
+    forget: NotRequired[KeepRules]
+    hook_timeout: NotRequired[str | None]
+    max_age: NotRequired[str | None]
+    pin: NotRequired[PinOptions]
+    schedule: NotRequired[str | None]
+    sources: list[str]
+    time_zone: NotRequired[str | None]
+    verify: NotRequired[VerifyOptions]
+    whole_database: NotRequired[bool]
+
+
+class PreviewJob(TypedDict):
+    """Describes what a plan with these settings would export, and saves nothing. docs/api.md describes the result."""
+
+    command: Literal["preview"]
+    plan: str
+    settings: PlanSettings
+
+
 JobRequest: TypeAlias = (
-    ExportJob | RunJob | VerifyJob | PullJob | ShareJob | PinJob | ForgetJob | PruneJob | AnonymizeJob | ProveJob | ArchiveLogJob
+    ExportJob | RunJob | VerifyJob | PullJob | ShareJob | PinJob | ForgetJob | PruneJob | AnonymizeJob | ProveJob | ArchiveLogJob |
+    AuditJob | PreviewJob
 )
 
 
@@ -392,6 +493,12 @@ class LeavingTerms(TypedDict):
     without_receipt: NotRequired[bool]
 
 
+class LogKey(TypedDict):
+    """Public key that verifies a log."""
+
+    vkey: str
+
+
 class ProvenEntry(TypedDict):
     """Entry of a log."""
 
@@ -433,6 +540,21 @@ class NewBucket(TypedDict):
     key_id: str
     region: NotRequired[str | None]
     secret: str
+
+
+class NewHolder(TypedDict):
+    """Holder with the options of `souverain copy add`. If the holder exists, those that are left out keep their values."""
+
+    address: str
+    credentials: NotRequired[str | None]
+    credentials_file: NotRequired[str | None]
+    endpoint: NotRequired[str | None]
+    exports: NotRequired[HolderExports | None]
+    keep_at_least: NotRequired[str | None]
+    key_id: NotRequired[str | None]
+    limit: NotRequired[str | None]
+    region: NotRequired[str | None]
+    secret: NotRequired[str | None]
 
 
 class NewPortalLink(TypedDict):
@@ -533,32 +655,6 @@ class Snapshot(TypedDict):
     tenant: str
     verified: NotRequired[Time | None]
     written: NotRequired[int | None]
-
-
-class VerifyOptions(TypedDict):
-    """Options of `souverain verify`."""
-
-    repair: NotRequired[bool]
-    sample: NotRequired[str | None]
-
-
-class PlanSettings(TypedDict):
-    """Settings of a plan. Other keys in `plans.toml` stay as they are."""
-
-    accept_warnings: NotRequired[list[str]]
-    after: NotRequired[str | None]
-    agent: NotRequired[bool]
-    before: NotRequired[str | None]
-    copy: NotRequired[CopyOptions]
-    export: NotRequired[ExportOptions]
-    forget: NotRequired[KeepRules]
-    max_age: NotRequired[str | None]
-    pin: NotRequired[PinOptions]
-    schedule: NotRequired[str | None]
-    sources: list[str]
-    time_zone: NotRequired[str | None]
-    verify: NotRequired[VerifyOptions]
-    whole_database: NotRequired[bool]
 
 
 class Plan(TypedDict):
