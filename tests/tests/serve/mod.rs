@@ -2,17 +2,22 @@
 
 mod access;
 mod alerts;
+mod audits;
 mod bucket;
 mod contract;
 mod copies;
 mod databases;
 mod deliveries;
+mod downloads;
 mod faults;
+mod holders;
 mod jobs;
 mod leaving;
+mod lists;
 mod mail;
 mod operation;
 mod pages;
+mod previews;
 mod subscribers;
 mod tickets;
 mod variables;
