@@ -1,0 +1,56 @@
+// The facts of the manifest: warnings, sources, and what they leave out.
+
+import { element, fill } from '../../common/dom.js';
+import { currentLanguage, lasting, say, size } from '../text.js';
+import { button, note, notesView, part, watch } from './parts.js';
+
+/** @import { Child } from '../../common/dom.js' */
+/** @import { Source } from '../../snapshot/types.js' */
+/** @import { Session } from '../session.js' */
+/** @import { Word } from '../text.js' */
+/** @import { Saves } from './saves.js' */
+
+const SOURCES_MAX = 100;
+
+/**
+ * @param {Session} session
+ * @param {Saves} saves
+ */
+export function aboutView(session, saves) {
+  const [lines, facts] = [element('div'), element('dl', { class: 'facts' })];
+  const warnings = part('warnings', note('warningsNote'), lines);
+  watch(session, () => {
+    if (!session.unlock.result) return;
+    const { root, bytes, tags, program, sources } = session.unlock.result;
+    const texts = sources.flatMap(({ name, warnings = [] }) => warnings.map((text) => `${name}: ${text}`));
+    warnings.hidden = !texts.length;
+    fill(lines, notesView(texts));
+    fill(
+      facts,
+      fact('cidShort', element('code', {}, root)),
+      fact('size', size(bytes)),
+      tags && fact('tags', tags.join(', ')),
+      fact('program', program),
+      sources.slice(0, SOURCES_MAX).flatMap(sourceFact),
+      sources.length > SOURCES_MAX && element('dd', {}, say('more', { count: sources.length - SOURCES_MAX })),
+    );
+  }, () => [session.unlock.result]);
+  const save = button(lasting('saveExact'), () => saves.start({ what: 'everything', exact: true, language: currentLanguage() }));
+  const scripts = element('p', { class: 'row' }, save, element('span', { class: 'quiet' }, lasting('saveExactNote')));
+  watch(session, () => {
+    scripts.hidden = !session.maySaveTables || !session.unlock.result?.sources.some(({ engine }) => engine === 'sqlite' || engine === 'postgres');
+  });
+  return element('div', {}, warnings, part('about', null, facts, scripts));
+}
+
+/**
+ * @param {Word} term
+ * @param {Child[]} value
+ */
+const fact = (term, ...value) => [element('dt', {}, say(term)), element('dd', {}, value)];
+
+/** @param {Source} source */
+function sourceFact({ name, engine, version, selection }) {
+  const parts = /** @type {const} */ (['only', 'without']).map((word) => selection?.[word] && element('p', {}, say(word, { list: selection[word].join(', ') })));
+  return fact('source', element('bdi', {}, name), ' ', element('span', { class: 'quiet' }, [engine, version].join(' ')), ...parts);
+}

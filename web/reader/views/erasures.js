@@ -1,0 +1,50 @@
+// The list of erasures, and its effect.
+
+import { element, fill, status } from '../../common/dom.js';
+import { say } from '../text.js';
+import { fileField, jump, note, notesView, part, watch } from './parts.js';
+
+/** @import { Warning } from '../../erasures/types.js' */
+/** @import { Session } from '../session.js' */
+
+/** @param {Session} session */
+export function erasuresView(session) {
+  const file = fileField(session, {
+    label: 'erasuresFile',
+    hint: 'erasuresHint',
+    chosen: () => session.inputs.erasures?.name,
+    take: ([erasures]) => session.give({ erasures }),
+  });
+  const doubts = element('div');
+  watch(session, () => {
+    const warnings = session.erasures.result?.warnings ?? [];
+    fill(doubts, warnings.length > 0 && notesView(warnings.map(describe)));
+  }, () => [session.erasures.result]);
+  return part('erasures', note('erasuresNote'), doubts, file);
+}
+
+/**
+ * Returns the lines about erasures for the top of the page.
+ * @param {Session} session
+ */
+export function erasureNotes({ inputs, erasures: { result }, proof }) {
+  if (!result || result.refusal) return [];
+  if (inputs.ignoreErasures) return [element('p', {}, status('warn', say('erasuresIgnored')))];
+  const list = proof.result?.list;
+  const effect = inputs.erasures
+    ? [status('ok', result.changed ? say('erasedRows', { count: result.changed }) : say('erasedNothing'))]
+    : [status('none', say('noErasures')), ' ', jump('addErasures', 'erasures')];
+  return [
+    element('p', {}, effect),
+    result.warnings.length > 0 && element('p', {}, status('warn', say('erasureDoubts')), ' ', jump('seeWhy', 'erasures')),
+    (list === 'missing' || list === 'older' || list === 'unknown') && element('p', {}, status('warn', say(`list-${list}`))),
+  ];
+}
+
+/** @param {Warning} warning */
+function describe({ code, table, column, rows }) {
+  if (column) return say('doubtColumn', { column });
+  if (table && rows) return say('doubtRows', { table, count: rows });
+  if (table) return say('doubtTable', { table });
+  return say(code === 'future' ? 'doubtFuture' : 'doubtOther');
+}

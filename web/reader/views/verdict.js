@@ -1,0 +1,123 @@
+// The top of the page: what to do next, or what is proven.
+
+import { element, fill, status } from '../../common/dom.js';
+import { currentLanguage, lasting, longTime, say, time } from '../text.js';
+import { erasureNotes } from './erasures.js';
+import { button, jump, notesView, problemView, Progress, watch } from './parts.js';
+
+/** @import { Session } from '../session.js' */
+/** @import { Word } from '../text.js' */
+/** @import { Summary } from '../types.js' */
+/** @import { Saves } from './saves.js' */
+
+/**
+ * @param {Session} session
+ * @param {Saves} saves
+ */
+export function verdictView(session, saves) {
+  const [title, sentence] = [element('h1', { tabindex: -1 }), element('p', { class: 'proven', role: 'status' })];
+  const [alert, notes] = [element('div', { class: 'stack', role: 'alert' }), element('div', { class: 'stack remarks' })];
+  const check = button(lasting('checkAll'), () => session.checkAll());
+  const save = button(lasting('saveAll'), () => saves.start({ what: 'everything', language: currentLanguage() }), { class: 'main' });
+  const progress = new Progress();
+  const showProgress = () => {
+    const step = [...session.opening, session.check].find(({ running }) => running);
+    if (step) progress.show(say(step.label), () => step.cancel(), step.progress);
+    else progress.hide();
+  };
+  session.addEventListener('progress', showProgress);
+  watch(session, () => {
+    const summary = session.unlock.result;
+    const [heading, line] = summary ? openWords(session, summary) : [say(nextStep(session)), say('startNote')];
+    title.textContent = heading;
+    if (sentence.textContent !== line) sentence.textContent = line;
+    check.hidden = !summary || session.check.running || session.check.result !== undefined;
+    save.hidden = !summary;
+    save.disabled = !session.maySaveTables;
+    showProgress();
+  });
+  watch(session, () => fill(alert, alertView(session)), () => [problemOf(session), session.check.result?.damaged || 0, session.erasures.result?.refusal]);
+  watch(session, () => fill(notes, remarks(session)), () => [session.unlock.result, session.erasures.result, session.proof.result, session.proof.problem]);
+  watch(session, () => session.unlock.result && title.focus(), () => [session.unlock.result]);
+  const top = element('div', { class: 'top' }, element('div', {}, title, sentence), element('div', { class: 'row' }, check, save));
+  return element('div', { class: 'verdict stack' }, top, snapshotChoice(session), alert, notes, progress.node);
+}
+
+/**
+ * @param {Session} session
+ * @returns {Word}
+ */
+function nextStep(session) {
+  const { source, keyFile, passphrase } = session.inputs;
+  if (problemOf(session)) return 'notOpen';
+  const need = (session.keys.problem ?? session.unlock.problem)?.code;
+  if (need === 'needs-key' || need === 'needs-passphrase' || need === 'needs-capsule') return need;
+  if (source) return 'opening';
+  return keyFile || passphrase ? 'needs-snapshot' : 'start';
+}
+
+/**
+ * Returns the heading, and the one sentence that says what is proven.
+ * @param {Session} session
+ * @param {Summary} summary
+ */
+function openWords({ check, damage, proof }, { created }) {
+  const values = { time: longTime(created), count: check.result?.blocks ?? 0 };
+  const signed = proof.result?.signer.status === 'signed';
+  if (damage) return [say('isDamaged', values), say('provenDamaged')];
+  if (check.result) return [say('isIntact', values), say(signed ? 'provenAllSigned' : 'provenAll', values)];
+  return [say('isOpen', values), say(signed ? 'provenShownSigned' : 'provenShown')];
+}
+
+/**
+ * Returns the first problem that is more than a missing input.
+ * @param {Session} session
+ */
+function problemOf({ refusal, opening, check, damage }) {
+  const problems = [refusal, ...opening.map((step) => step.problem), check.problem?.code === 'cancelled' ? undefined : check.problem];
+  return [...problems, damage].find((problem) => problem && !problem.code.startsWith('needs-'));
+}
+
+/** @param {Session} session */
+function alertView(session) {
+  const [problem, refusal, verification] = [problemOf(session), session.erasures.result?.refusal, session.check.result];
+  const ignore = () => button(say('ignoreErasures'), () => session.give({ ignoreErasures: true }));
+  const retry = () => button(say('retry'), () => session.give({ ignoreErasures: false }));
+  const parts = verification?.damaged ? notesView(verification.damage.map(({ part }) => part), verification.damaged) : undefined;
+  return [
+    problem && (session.erasures.problem ? problemView(problem, retry(), ignore()) : problemView(problem)),
+    parts && element('details', {}, element('summary', {}, say('damagedParts', { count: verification?.damaged ?? 0 })), parts),
+    refusal && problemView(refusal, ignore()),
+  ];
+}
+
+/** @param {Session} session */
+function remarks(session) {
+  const { unlock: { result: summary }, proof } = session;
+  if (!summary) return [];
+  const count = summary.sources.reduce((sum, { warnings }) => sum + (warnings?.length ?? 0), 0);
+  const unsigned = proof.problem || (proof.result && proof.result.signer.status !== 'signed');
+  return [
+    unsigned && element('p', {}, status('bad', say('notSigned')), ' ', jump('seeWhy', 'signature')),
+    count > 0 && element('p', {}, status('warn', say('hasWarnings', { count })), ' ', jump('showWarnings', 'warnings')),
+    ...erasureNotes(session),
+  ];
+}
+
+/**
+ * Returns the choice among the snapshots of a copy.
+ * @param {Session} session
+ */
+function snapshotChoice(session) {
+  const select = element('select', { id: 'whichSnapshot', onchange: () => session.give({ root: select.value }) });
+  const field = element('div', { class: 'field' }, element('label', { for: select.id }, lasting('whichSnapshot')), select);
+  watch(session, () => {
+    const snapshots = session.place.result?.snapshots ?? [];
+    field.hidden = snapshots.length < 2;
+    fill(select, snapshots.map(({ root, since }) => {
+      const name = root.slice('bafybei'.length).slice(0, 8);
+      return element('option', { value: root, selected: root === session.root }, since ? `${time(since)} · ${name}` : name);
+    }));
+  }, () => [session.place.result]);
+  return field;
+}
