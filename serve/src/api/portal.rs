@@ -5,6 +5,7 @@ use std::sync::Arc;
 use axum::{
     Json, Router,
     http::StatusCode,
+    response::Response,
     routing::{delete, get, post, put},
 };
 use data_encoding::BASE64;
@@ -22,6 +23,7 @@ use super::{deliveries, snapshots, subscribers::parse};
 use crate::{
     ServeError, Time,
     deliveries::{leaving, tickets::NewTicket, watch, with_account},
+    downloads,
     error::{Refusal, Result, not_found},
     http::{
         caller::Caller,
@@ -47,6 +49,8 @@ pub(super) fn page_routes() -> Router {
     let routes = [
         ("overview", get(read_overview)),
         ("session", delete(log_out)),
+        ("log", get(download_log)),
+        ("erasures", get(download_erasures)),
         ("keys", post(add_key)),
         ("requests/{fingerprint}", delete(refuse_request)),
         ("requests/{fingerprint}/challenge", get(read_challenge)),
@@ -141,6 +145,16 @@ async fn read_overview(caller: Caller) -> Result<Json<Overview>> {
     caller
         .run(|caller, service| Overview::of(service, &*own_tenant(caller)?))
         .await
+}
+
+async fn download_log(caller: Caller) -> Result<Response> {
+    let bundle = caller.run(|caller, _| downloads::log_bundle(&*own_tenant(caller)?));
+    Ok(bundle.await?.0)
+}
+
+async fn download_erasures(caller: Caller) -> Result<Response> {
+    let list = caller.run(|caller, _| downloads::erasures(&*own_tenant(caller)?));
+    Ok(list.await?.0)
 }
 
 async fn add_key(caller: Caller, Input(new): Input<NewKey>) -> Result<Json<Value>> {
