@@ -1,0 +1,39 @@
+// Answers of the routes below /portal/api/. Times are texts as in RFC 3339.
+
+export interface Subscriber {
+  fingerprint: string;
+  state: 'active' | 'pending';
+  via: 'node' | 'portal';
+  recipients: string[];
+  since: string;
+}
+
+export interface Period {
+  plan: string;
+  state: 'confirmed' | 'unconfirmed' | 'late' | 'missing';
+  time: string;
+  count: number;
+  snapshot: string | null;
+  available: boolean;
+  rows: number | null;
+  bytes: number | null;
+  /** Fingerprints of the subscribers whose keys are newer than the delivery. */
+  closed_to: string[];
+}
+
+export interface Overview {
+  tenant: string;
+  now: string;
+  suspended: boolean;
+  recipients: string[];
+  subscribers: Subscriber[];
+  promises: { plan: string; max_age_seconds: number; due: string | null; next_run: string | null }[];
+  periods: Period[];
+  orders: { running: boolean; failed: boolean; again: string | null };
+  log_key: string;
+  has_erasures: boolean;
+  bucket: { bucket: string; endpoint: string | null } | null;
+  bucket_endpoints: string[];
+  leaving: { keep_until: string | null; statement: string | null } | null;
+  unconfirmed: string[];
+}

@@ -1,0 +1,35 @@
+// Chooses the sentence at the top of the page.
+
+import { age, t, time } from './text.js';
+
+/** @import { Overview } from './types.js' */
+/** @typedef {{title: string, text: string, kind?: 'bad' | 'warn'}} Verdict */
+
+/** @param {(string | null)[]} times */
+const earliest = (times) => times.filter((one) => one !== null).sort()[0];
+
+/**
+ * Returns the worst fact first.
+ * @param {Overview} overview
+ * @returns {Verdict}
+ */
+export function verdict({ now, suspended, recipients, leaving, unconfirmed, promises, periods, orders }) {
+  if (leaving?.keep_until) return { title: t('left'), text: t('leftText', { time: time(leaving.keep_until) }) };
+  if (suspended) return { title: t('suspended'), text: t('suspendedText'), kind: 'warn' };
+  if (leaving && unconfirmed.length) return { title: t('lastReady'), text: t('lastReadyText') };
+  if (leaving) return { title: t('lastComing'), text: t('lastComingText') };
+  if (!recipients.length) return { title: t('noKey'), text: t('noKeyText') };
+  const due = earliest(promises.map((promise) => promise.due));
+  if (due && due < now) return { title: t('overdue'), text: t('overdueText', { time: time(due) }), kind: 'bad' };
+  if (orders.running) return { title: t('running'), text: t('runningText') };
+  const planned = earliest(promises.map((promise) => promise.next_run));
+  const newest = periods.find((period) => period.snapshot);
+  if (!newest) {
+    const promised = due ? t('firstDue', { time: time(due) }) : t(promises.length ? 'firstSoon' : 'noPlan');
+    return { title: t('keyReady'), text: planned ? t('firstPlanned', { time: time(planned) }) : promised };
+  }
+  const count = periods.reduce((sum, period) => sum + (['late', 'missing'].includes(period.state) ? period.count : 0), 0);
+  const promised = due ? t('nextDue', { time: time(due) }) : t('noPlan');
+  const text = [count ? t('someMissed', { count }) : t('noneMissed'), planned ? t('nextPlanned', { time: time(planned) }) : promised];
+  return { title: t('delivered', { age: age(newest.time, now) }), text: text.join(' ') };
+}
