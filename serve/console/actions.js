@@ -4,15 +4,18 @@ import { call, may, path } from './api.js';
 import { button, errorWithHint, field, input, submitted } from './components.js';
 import { h, patch } from './dom.js';
 import { t } from './text.js';
-import { announce, refresh } from './view.js';
+import { address, announce, refresh } from './view.js';
+
+/** Scopes of the jobs that have no scope of their own name. */
+const JOB_SCOPES = { prove: 'log', archive_log: 'log', audit: 'log', preview: 'plans', subject_export: 'subject', subject_erase: 'subject' };
 
 /**
  * Opens a dialog. `accept` and `dismiss` label its buttons. `run` gets the fields; if it fails, the dialog stays and shows the error.
- * With `confirmation`, the reader must first type that word.
+ * With `confirmation`, the user must first type that word. A `content` that is a function is called again for each `redraw`.
  * @param {{title: string, content: unknown, accept?: string, dismiss?: string, run?: (fields: FormData) => unknown, look?: string,
- *   confirmation?: string, extra?: unknown}} options
+ *   confirmation?: string, extra?: unknown, isWide?: boolean, onclose?: () => void}} options
  */
-export function openDialog({ title, content, accept, dismiss = t('Close'), run, look = 'main', confirmation, extra }) {
+export function openDialog({ title, content, accept, dismiss = t('Close'), run, look = 'main', confirmation, extra, isWide, onclose }) {
   const dialog = document.body.appendChild(document.createElement('dialog'));
   const state = { isBusy: false, error: null, typed: '' };
   async function submit(fields) {
@@ -31,16 +34,22 @@ export function openDialog({ title, content, accept, dismiss = t('Close'), run, 
     const { isBusy, error, typed } = Object.assign(state, changes);
     const oninput = ({ target }) => draw({ typed: target.value });
     patch(dialog, h('form', { onsubmit: submitted(submit) },
-      h('h2', title), content,
+      h('h2', title), typeof content === 'function' ? content() : content,
       confirmation && field(t('Type {name} to confirm', { name: confirmation }), input('confirmation', '', { oninput })),
-      h('div', { role: 'alert' }, error && errorWithHint(error), isBusy && h('p.quiet', t('Waiting for the server…'))),
-      h('div.row', extra, button(isBusy ? t('Close') : dismiss, () => dialog.close()),
-        accept && h(`button.${look}`, { disabled: typed !== (confirmation ?? '') }, accept))));
+      h('div.foot', { key: 'foot' },
+        h('div', { role: 'alert' }, error && errorWithHint(error), isBusy && h('p.quiet', t('Waiting for the server…'))),
+        h('div.row', extra, button(isBusy ? t('Close') : dismiss, () => dialog.close()),
+          accept && h(`button.${look}`, { disabled: typed !== (confirmation ?? '') }, accept)))));
   }
   dialog.setAttribute('aria-label', title);
-  dialog.onclose = () => dialog.remove();
+  dialog.classList.toggle('large', Boolean(isWide));
+  dialog.onclose = () => {
+    dialog.remove();
+    onclose?.();
+  };
   draw();
   dialog.showModal();
+  return { redraw: () => draw(), close: () => dialog.close() };
 }
 
 export function closeDialogs() {
@@ -61,7 +70,7 @@ export function actionButton(label, run, attributes) {
   }, attributes);
 }
 
-export const mayStart = ({ command }) => may(['prove', 'archive_log'].includes(command) ? 'log' : command);
+export const mayStart = ({ command }) => may(JOB_SCOPES[command] ?? command);
 
 export async function startJob(tenant, request) {
   const job = await call('POST', path`/tenants/${tenant}/jobs`, request);
@@ -72,6 +81,8 @@ export async function startJob(tenant, request) {
 /** Shows the buttons that repeat a failed request. */
 export function retryButtons({ tenant, request, failure }) {
   if (!mayStart(request)) return [];
+  // A job does not record the person, so it cannot be repeated.
+  if (JOB_SCOPES[request.command] === 'subject') return [h('a.button', { href: address('requests') }, t('Requests'))];
   const isPlan = request.command === 'run';
   const ask = (title, text, changes) => () => openDialog({
     title, content: h('p', text), accept: title, look: 'danger', run: () => startJob(tenant, { ...request, ...changes }),

@@ -4,15 +4,21 @@ import { t } from './text.js';
 
 const PAGE_SIZE_MAX = 500;
 const TIMEOUT_MS = 60_000;
+/** Scopes that `admin` implies only for the operator. */
+const OPERATOR_SCOPES = ['subject', 'portal'];
 /** Idempotency keys of requests without an answer. A second attempt uses the same key, and so takes effect only once. */
 const unanswered = new Map();
 
-/** Token of the reader, and the difference between the clocks of the server and the browser. */
+/**
+ * Token of the user, and the difference between the clocks of the server and the browser.
+ * @type {{token: any, hosted: boolean, clockOffsetMs: number}}
+ */
 export const session = { token: null, hosted: false, clockOffsetMs: 0 };
 
 export const hasSecret = () => sessionStorage.getItem('token') !== null;
-export const may = (scope) => session.token.scopes.some((own) => own === scope || own === 'admin');
-export const isOperator = () => may('admin') && !session.token.tenant;
+const has = (scope) => session.token.scopes.includes(scope);
+export const isOperator = () => has('admin') && !session.token.tenant;
+export const may = (scope) => has(scope) || (OPERATOR_SCOPES.includes(scope) ? isOperator() : has('admin'));
 export const secondsSince = (time) => (Date.now() + session.clockOffsetMs - new Date(time)) / 1000;
 
 /** Builds a path from a template, and escapes its values. */
@@ -21,24 +27,33 @@ export const path = (parts, ...values) => String.raw(parts, ...values.map(encode
 export const query = (values) => String(new URLSearchParams(Object.entries(values).filter(([, value]) => value))).replace(/^./, '?$&');
 export const read = (target, values = {}) => call('GET', target + query(values));
 
+/** Sends a request with the token, and returns the response. */
+export const send = (target, { headers, ...options }, secret = sessionStorage.getItem('token')) =>
+  fetch(`/api/v1${target}`, { headers: { Authorization: `Bearer ${encodeURIComponent(secret)}`, ...headers }, ...options });
+
+export const noAnswer = () => Object.assign(new Error(t('the server does not answer')), { hint: t('check that `souverain serve` is running') });
+const problem = (status, { detail, hint }) => Object.assign(new Error(detail), { hint, status });
+/** Returns the error for a response that is not a success. */
+export const refusal = (response) => response.json().then((answer) => problem(response.status, answer), noAnswer);
+
 /** Returns the JSON of an answer. An error has the `status` and the `hint` of the server. */
-export async function call(method, target, content, secret = sessionStorage.getItem('token')) {
+export async function call(method, target, content, secret) {
   const body = JSON.stringify(content);
   const request = `${method} ${target} ${body}`;
-  const headers = { Authorization: `Bearer ${encodeURIComponent(secret)}`, ...(body && { 'Content-Type': 'application/json' }) };
+  const headers = body ? { 'Content-Type': 'application/json' } : {};
   if (method === 'POST') {
     headers['Idempotency-Key'] = unanswered.get(request) ?? crypto.getRandomValues(new Uint32Array(4)).join('-');
     unanswered.set(request, headers['Idempotency-Key']);
   }
   let response, answer;
   try {
-    response = await fetch(`/api/v1${target}`, { method, headers, body, signal: AbortSignal.timeout(TIMEOUT_MS) });
+    response = await send(target, { method, headers, body, signal: AbortSignal.timeout(TIMEOUT_MS) }, secret);
     answer = response.status === 204 ? null : await response.json();
   } catch {
-    throw Object.assign(new Error(t('the server does not answer')), { hint: t('check that `souverain serve` is running') });
+    throw noAnswer();
   }
   unanswered.delete(request);
-  if (!response.ok) throw Object.assign(new Error(answer.detail), { hint: answer.hint, status: response.status });
+  if (!response.ok) throw problem(response.status, answer);
   return answer;
 }
 

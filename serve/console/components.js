@@ -12,6 +12,7 @@ export const icon = (kind) => h('svg', { 'aria-hidden': 'true' }, h('use', { hre
 /** Shows a shape and a word. The kinds are `ok`, `bad`, `warn`, `busy` and `none`. */
 export const status = (kind, word) => h(`span.status.${kind}`, icon(kind), h('span', word));
 export const hidden = (text) => h('span.hide', text);
+export const warning = (text) => text && h('p', h('b.warn', t('Warning:')), ' ', withCode(text));
 export const empty = (text) => h('p.empty', withCode(text));
 /** @param {string} label @param {Function} onclick @param {Record<string, unknown>} [options] */
 export const button = (label, onclick, { look = '', ...attributes } = {}) =>
@@ -60,6 +61,11 @@ export function part({ title, count, note, tools }, ...content) {
 /**
  * Shows a table. A column is `[heading, classes, cell]`, and the class `name` marks the heading of a row.
  * `below` returns the content under a row, which begins after `indent` columns.
+ * @template Item
+ * @param {Item[]} items
+ * @param {[unknown, string, (item: Item) => unknown][]} columns
+ * @param {{label: string, key: (item: Item) => string, below?: (item: Item) => unknown, indent?: number, look?: string,
+ *   isCurrent?: (item: Item) => boolean}} options
  */
 export function table(items, columns, { label, key, below, indent = 0, look = 'fixed', isCurrent }) {
   const heading = ([text, classes]) => h(`th.${classes}`, { scope: 'col' }, text);
@@ -104,7 +110,11 @@ export function tenantChoice(screen) {
   return part({ title: t('Tenant') }, links.length > 0 ? h('ul.row.pad', links) : form);
 }
 
-/** Shows a failure from the API or an exception, in the words of the command line. */
+/**
+ * Shows a failure from the API or an exception, in the words of the command line.
+ * @param {{error?: string, message?: string, hint?: string?}} failure
+ * @param {{note?: unknown, actions?: unknown, isWarning?: boolean, label?: string}} [options]
+ */
 export function errorWithHint({ error, message, hint }, { note, actions, isWarning, label } = {}) {
   return h('div.problem',
     h('div.error',
@@ -114,10 +124,20 @@ export function errorWithHint({ error, message, hint }, { note, actions, isWarni
     actions && h('div.row', actions));
 }
 
+/** Lists what a deletion removes, and what stays. */
+export function consequences(deleted, kept) {
+  const group = (title, items) => items.length > 0 && [h('h3', title), h('ul.items', items.filter(Boolean).map((item) => h('li', item)))];
+  return [group(t('Deleted'), deleted), group(t('Stays'), kept)];
+}
+
 /** Quotes a word for a POSIX shell. */
 export const quote = (word) => (/^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`);
 
-/** Shows a command with a button that copies it. Lines break between the pieces. */
+/**
+ * Shows a command with a button that copies it. Lines break between the pieces.
+ * @param {unknown[]} pieces
+ * @param {string} [look]
+ */
 export function command(pieces, look) {
   const words = pieces.filter(Boolean);
   const text = words.join(' ');

@@ -11,12 +11,14 @@ import * as audit from './screens/audit.js';
 import * as deliveries from './screens/deliveries.js';
 import * as log from './screens/log.js';
 import * as overview from './screens/overview.js';
+import * as requests from './screens/requests.js';
 import * as runs from './screens/runs.js';
 import * as snapshots from './screens/snapshots.js';
+import * as tenants from './screens/tenants.js';
 import { duration, language, t } from './text.js';
 import { address, view } from './view.js';
 
-const SCREENS = { overview, runs, snapshots, deliveries, log, audit, access };
+const SCREENS = { overview, runs, snapshots, deliveries, requests, tenants, log, audit, access };
 /** Pauses between updates: while a job runs, and otherwise. */
 const [BUSY_PAUSE_MS, IDLE_PAUSE_MS] = [1000, 10_000];
 const root = document.documentElement;
@@ -83,9 +85,9 @@ async function update() {
   try {
     if (!session.token) await readSession();
     readAddress();
-    const [tenants, loaded] = await Promise.all([may('read') ? list('/tenants') : [], SCREENS[view.screen].load()]);
+    const [known, loaded] = await Promise.all([may('read') ? list('/tenants') : [], SCREENS[view.screen].load()]);
     if (turn !== state.turn) return;
-    view.tenants = tenants;
+    view.tenants = known;
     Object.assign(state, { loaded, loadedAt: Date.now(), error: null });
   } catch (error) {
     if (turn !== state.turn) return;
@@ -145,9 +147,9 @@ function preferences() {
   };
   const [lang, languageName] = language() === 'fr' ? ['en', 'English'] : ['fr', 'Français'];
   const onchange = ({ target }) => location.assign(address(view.screen, { tenant: target.value }));
-  const tenants = [['', t('All tenants')], ...view.tenants.map(({ name }) => [name])];
+  const choices = [['', t('All tenants')], ...view.tenants.map(({ name }) => [name])];
   return [
-    view.tenants.length > 1 && select({ 'aria-label': t('Tenant'), value: view.parameters.tenant ?? '', onchange }, tenants),
+    view.tenants.length > 1 && select({ 'aria-label': t('Tenant'), value: view.parameters.tenant ?? '', onchange }, choices),
     h('div.preferences',
       session.token && toggle(t('Exact times'), 'times', 'exact', 'ages'),
       toggle(t('Dark'), 'theme', 'dark', 'light'),

@@ -35,6 +35,8 @@ export function durationParts(seconds) {
 export const duration = (seconds) => durationParts(seconds).join('\u00a0');
 export const fullTime = (time) => format('DateTimeFormat', { dateStyle: 'medium', timeStyle: 'long' }).format(new Date(time));
 export const shortTime = (time) => format('DateTimeFormat', { dateStyle: 'short', timeStyle: 'short' }).format(new Date(time));
+/** Returns the day in UTC, in which the server counts the time for a request. */
+export const day = (time) => format('DateTimeFormat', { dateStyle: 'medium', timeZone: 'UTC' }).format(new Date(time));
 export const shortCid = (cid) => String(cid).slice(7, 15);
 
 /** Returns a formatter of `Intl`. Creating one for each cell would make long tables slow. */

@@ -7,15 +7,16 @@ import { test } from 'node:test';
 
 const folder = join(process.env.PROJECT, 'serve/console');
 const source = (name) => readFileSync(join(folder, name), 'utf8');
-const { FRENCH } = await import(`data:text/javascript,${encodeURIComponent(source('catalogue.js'))}`);
+const load = async (name) => (await import(`data:text/javascript,${encodeURIComponent(source(`catalogue/${name}`))}`)).default;
+const entries = (await Promise.all(readdirSync(join(folder, 'catalogue')).map(load))).flatMap(Object.entries);
 
 test('the catalogue has exactly the texts that the code uses', () => {
   const code = readdirSync(folder, { recursive: true }).filter((name) => name.endsWith('.js')).map(source).join('');
   assert.equal(code.match(/(?<!function )\bt\([^'].*/g), null, 'each text must be a literal');
-  assert.deepEqual(Object.keys(FRENCH).sort(), [...new Set(code.match(/(?<=\bt\(')[^']+/g))].sort());
+  assert.deepEqual(entries.map(([english]) => english).sort(), [...new Set(code.match(/(?<=\bt\(')[^']+/g))].sort());
 });
 
 test('translations keep the plural forms, values and commands', () => {
   const shape = (text) => text.split('|').map((form) => form && form.match(/\{\w+\}|`.+?`/g)?.sort());
-  for (const [english, french] of Object.entries(FRENCH)) assert.deepEqual(shape(french), shape(english), english);
+  for (const [english, french] of entries) assert.deepEqual(shape(french), shape(english), english);
 });

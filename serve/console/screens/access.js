@@ -1,4 +1,4 @@
-// Shows alert channels, open incidents and tokens.
+// Shows alert channels and tokens.
 
 import { actionButton, openDialog } from '../actions.js';
 import { call, isOperator, list, may, path, secondsSince, session } from '../api.js';
@@ -9,38 +9,33 @@ import { h } from '../dom.js';
 import { fullTime, t } from '../text.js';
 import { announce, choose, chosenTenant, view } from '../view.js';
 
-const SCOPES = 'read download export run verify pull share pin forget prune anonymize log plans metrics admin'.split(' ');
+const SCOPES = 'read download export run verify pull share pin forget prune anonymize log plans subject portal metrics admin'.split(' ');
 const SOON_SECONDS = 7 * 86400;
 
 export const title = () => t('Access');
 
 export async function load() {
   const { tenant } = view.parameters;
-  const [tokens, channels, incidents] = await Promise.all([
-    list('/tokens'), isOperator() ? list('/channels') : null, may('read') ? list('/incidents', { tenant, open: true }) : [],
-  ]);
+  const [tokens, channels] = await Promise.all([list('/tokens'), isOperator() ? list('/channels') : null]);
   const applies = (item) => !tenant || !item.tenant || item.tenant === tenant;
   return {
     tokens: tokens.filter(applies).sort((a, b) => hasExpired(a) - hasExpired(b) || a.expires.localeCompare(b.expires)),
     channels: channels?.filter(applies).sort((a, b) => Boolean(b.failure) - Boolean(a.failure)),
-    incidents,
   };
 }
 
-export function draw({ tokens, channels, incidents }) {
+export function draw({ tokens, channels }) {
   const [silent, expiring] = [channels?.filter((channel) => channel.failure).length, tokens.filter(expiresSoon).length];
   return {
     verdict: sentences(
       channels?.length === 0 && t('No channel receives alerts.'),
       silent && t('{n} alert channel does not deliver.|{n} alert channels do not deliver.', { n: silent }),
-      incidents.length && t('{n} open incident.|{n} open incidents.', { n: incidents.length }),
       expiring && t('{n} token expires soon.|{n} tokens expire soon.', { n: expiring }),
     ) || t('No token needs attention.'),
     summary: t('You are logged in as {name}, with these scopes: {scopes}.', describe(session.token)),
     content: [
       view.local.created && newToken(view.local.created),
       channels && channelPart(channels),
-      incidents.length > 0 && incidentPart(incidents),
       tokenPart(tokens),
     ],
   };
@@ -78,21 +73,6 @@ function channelPart(channels) {
       [t('Tenant'), 'wide.c-tenant', tenantOf],
       [hidden(t('Actions')), 'actions', test],
     ], { label: t('Alerts'), key: (channel) => channel.name, below }));
-}
-
-function incidentPart(incidents) {
-  const kinds = {
-    run_failed: t('Run failed'), run_missed: t('Run missed'), damage: t('Damaged'), low_disk_space: t('Low disk space'),
-    log_conflict: t('Log conflict'), token_expires: t('Token expires'), invalid_settings: t('Unreadable settings'),
-    agent_failed: t('Agent failed'), copy_failed: t('Copy failed'), delivery_missed: t('Delivery missed'),
-    ticket_reused: t('Ticket used again'),
-  };
-  const below = ({ failure, severity }) => errorWithHint(failure, { isWarning: severity === 'warning' });
-  return part({ title: t('Open incidents'), count: incidents.length }, longTable(incidents, [
-    [t('Started'), 'num.c-age', (incident) => age(incident.began)],
-    [t('Kind'), 'c-long', ({ kind, severity }) => status(severity === 'warning' ? 'warn' : 'bad', kinds[kind] ?? kind)],
-    [t('Subject'), 'name', ({ tenant, subject }) => [tenant, subject].filter(Boolean).join('/') || t('this server')],
-  ], { label: t('Open incidents'), key: (incident) => incident.id, below, indent: 1 }));
 }
 
 function tokenPart(tokens) {
@@ -133,6 +113,7 @@ function create() {
         hasChoice && field(t('Tenant'), select({ name: 'tenant', value: chosenTenant() ?? '' }, tenants)),
         field(t('Lifetime'), input('expires_in', '90d', { required: true }))),
       h('fieldset', h('legend', t('Scopes')), h('div.choice', SCOPES.filter(may).map(checkbox))),
+      may('subject') && h('p.quiet', t('An application needs only subject, for requests of persons, and portal, for links to the portal.')),
       isOperator() && h('p.quiet', t('A token with the scope admin for all tenants can run any program on the server.')),
     ],
     accept: t('Create token'),

@@ -1,11 +1,13 @@
-// Shows the age of the last good snapshot of each plan, worst first.
+// Shows the age of the last good snapshot of each plan, worst first, and the open incidents.
 
 import { actionButton, retryButtons, startJob } from '../actions.js';
 import { list, may, secondsSince } from '../api.js';
-import { age, chart, command, errorWithHint, hidden, longTable, part, sentences, status, timeUntil } from '../components.js';
+import { age, chart, errorWithHint, hidden, longTable, part, sentences, status, timeUntil } from '../components.js';
 import { h } from '../dom.js';
 import { duration, size, t } from '../text.js';
 import { address, chosenTenant, shownTenants, view } from '../view.js';
+import { addTenantButton } from '../tenants/dialogs.js';
+import { incidentPart } from './incidents.js';
 import { createButton, editButton, showWarning } from './plan.js';
 
 /** Position of the limit in its column. The style sheet draws the line there. */
@@ -31,25 +33,28 @@ export function draw({ plans, usage, incidents }) {
   const urgent = plans.filter((plan) => plan.overdue || failureOf(plan));
   const disclosing = plans.filter((plan) => plan.warnings.length > 0);
   const others = (group) => group.filter((plan) => plan.warnings.length === 0);
+  const isExplained = ({ tenant, subject, failure }) =>
+    urgent.some((plan) => plan.tenant === tenant && plan.name === subject && failureOf(plan)?.error === failure.error);
+  const further = incidents.every(isExplained) ? 0 : incidents.length;
   return {
     verdict: sentences(
       disclosing.length && t('{n} plan gives its tenant a whole shared database.|{n} plans give their tenants a whole shared database.',
         { n: disclosing.length }),
-      verdict(groups, broken)),
-    summary: [
-      sentences(t('{n} tenant.|{n} tenants.', { n: tenants.length }), t('{n} plan.|{n} plans.', { n: plans.length })), ' ',
-      incidents.length > 0 && h('a', { href: address('access') }, t('{n} open incident.|{n} open incidents.', { n: incidents.length })),
-    ],
+      verdict(groups, broken),
+      further && t('{n} open incident.|{n} open incidents.', { n: further })),
+    summary: sentences(t('{n} tenant.|{n} tenants.', { n: tenants.length }), t('{n} plan.|{n} plans.', { n: plans.length })),
     content: [
       broken.length > 0 && part({ title: t('Unreadable settings') },
         broken.map(({ name, problem }) => h('div.empty', h('h3', name), errorWithHint(problem)))),
       planPart(disclosing, t('Shared database'), t('Snapshots of these plans can contain the rows of other tenants.')),
       planPart(others(urgent), t('Needs attention'), t('Age above its limit, or the last run failed or did not start.')),
+      incidentPart(incidents, isExplained),
       planPart(others(groups.unused), t('No snapshot yet')),
       planPart(others(groups.good), t('On time'), t('Closest to its limit first.')),
       planPart(others(groups.suspended), t('Suspended')),
-      h('p.create', { key: 'create' }, createButton(plans.length === 0 ? 'main' : '')),
-      tenants.length > 0 ? trends(tenants, usage) : command(['souverain tenant add --help']),
+      h('p.row.create', { key: 'create' },
+        tenants.length === 0 && addTenantButton('main'), createButton(plans.length === 0 && tenants.length > 0 ? 'main' : '')),
+      tenants.length > 0 && trends(tenants, usage),
     ],
   };
 }

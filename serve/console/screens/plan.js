@@ -4,53 +4,105 @@ import { actionButton, closeDialogs, openDialog } from '../actions.js';
 import { call, find, isOperator, may, path, read, session } from '../api.js';
 import { button, errorWithHint, field, input, select } from '../components.js';
 import { h } from '../dom.js';
+import { control, controls, folded, withChanges } from '../forms.js';
+import { planOptions } from '../plans/options.js';
+import { Preview } from '../plans/preview.js';
 import { t } from '../text.js';
-import { announce, shownTenants } from '../view.js';
+import { announce, chosenTenant, shownTenants } from '../view.js';
 
+/**
+ * @typedef {import('../forms.js').Settings} Settings
+ * @typedef {{tenant: string, name: string, settings: Settings}} Plan
+ */
+
+/** Name of the server's own home, to which the plans that deliver belong. */
+const OWN_TENANT = 'default';
+
+/** @param {{tenant: string, name: string}} plan */
 const planPath = ({ tenant, name }) => path`/tenants/${tenant}/plans/${name}`;
-const lines = (text) => text.split(/\r?\n/).filter((line) => line.trim());
-const keepRules = () => Object.entries({
-  keep_last: t('Latest'), keep_daily: t('Daily'), keep_weekly: t('Weekly'), keep_monthly: t('Monthly'),
-});
 
+/** @param {string} look */
 export const createButton = (look) => may('plans') && shownTenants().length > 0 && button(t('Create plan'), create, { look });
 
+/** @param {Plan & {restricted: boolean}} plan @param {string} label @param {Record<string, unknown>} [attributes] */
 export function editButton(plan, label, attributes) {
   const isAllowed = isOperator() || (may('plans') && plan.restricted);
   return isAllowed && actionButton(label, async () => edit(await read(planPath(plan))), attributes);
 }
 
 function create() {
-  const defaults = { sources: [], schedule: '15 3 * * *', time_zone: Intl.DateTimeFormat().resolvedOptions().timeZone, max_age: '26h' };
-  openDialog({
+  // `souverain plan add` verifies the same share.
+  const defaults = {
+    sources: [], schedule: may('run') ? '15 3 * * *' : null, time_zone: Intl.DateTimeFormat().resolvedOptions().timeZone, max_age: '26h',
+    verify: { sample: '5%' },
+  };
+  const offersOwn = session.hosted && isOperator() && (chosenTenant() ?? OWN_TENANT) === OWN_TENANT;
+  const tenants = shownTenants().map(({ name }) => [name]).filter(([name]) => !offersOwn || name !== OWN_TENANT);
+  if (offersOwn) tenants.push([OWN_TENANT, t('default (delivers to all)')]);
+  openForm({
     title: t('Create plan'),
-    content: [
-      h('div.columns',
-        field(t('Name'), input('name', '', { required: true })),
-        field(t('Tenant'), select({ name: 'tenant' }, shownTenants().map(({ name }) => [name])))),
-      settingsFields(defaults),
-    ],
-    accept: t('Save plan'),
-    async run(fields) {
-      const target = planPath({ tenant: fields.get('tenant'), name: fields.get('name').trim() });
-      if (await find(target)) throw new Error(t('a plan with this name exists'));
-      // `souverain plan add` has the same default.
-      await save(target, { verify: { sample: '5%' }, ...defaults }, formValues(defaults), fields);
+    first: h('div.fields', field(t('Name'), input('name', '', { required: true })), field(t('Tenant'), select({ name: 'tenant' }, tenants))),
+    shown: defaults,
+    async current(fields) {
+      const plan = { tenant: String(fields.get('tenant')), name: String(fields.get('name')).trim(), settings: defaults };
+      if (await find(planPath(plan))) throw new Error(t('a plan with this name exists'));
+      return plan;
     },
   });
 }
 
+/** @param {Plan} plan */
 function edit(plan) {
-  openDialog({
+  openForm({
     title: t('Edit {name} of {tenant}', plan),
-    content: [settingsFields(plan.settings), h('p.quiet', t('Other settings of the plan stay as they are.'))],
-    accept: t('Save plan'),
-    extra: button(t('Remove…'), () => remove(plan), { look: 'apart' }),
+    shown: plan.settings,
     // PUT replaces all settings, and they may have changed while the dialog was open.
-    run: async (fields) => save(planPath(plan), (await read(planPath(plan))).settings, formValues(plan.settings), fields),
+    current: () => read(planPath(plan)),
+    extra: button(t('Remove…'), () => remove(plan)),
   });
 }
 
+/**
+ * Opens the form with the `shown` settings. `current` returns the plan to which the changed fields apply.
+ * @param {{title: string, first?: unknown, shown: Settings, current: (fields: FormData) => Promise<Plan>, extra?: unknown}} form
+ */
+function openForm({ title, first, shown, current, extra }) {
+  const { common, groups, all } = planOptions();
+  const form = { opened: new Set(), redraw: () => dialog.redraw() };
+  /** @param {FormData} fields */
+  async function changed(fields) {
+    const plan = await current(fields);
+    return { ...plan, settings: withChanges(all, fields, shown, plan.settings) };
+  }
+  const preview = new Preview(changed, form.redraw);
+  const content = () => h('div', { oninput: () => preview.discard() },
+    first,
+    common.sources.map((option) => control(option, shown)), controls(common.rows, shown), controls(common.times, shown),
+    common.keep.length > 0 && h('fieldset', h('legend', t('Snapshots to keep')),
+      h('p.sub', t('Each run forgets the snapshots that no rule keeps. Without rules, all stay.')),
+      h('div.columns', common.keep.map((option) => control(option, shown)))),
+    groups.map((group) => folded(group, shown, form)),
+    preview.draw());
+  const dialog = openDialog({
+    title,
+    content,
+    accept: t('Save plan'),
+    extra: h('span.row.apart', may('run') && preview.button(), extra),
+    isWide: true,
+    onclose: () => preview.discard(),
+    run: async (fields) => save(await changed(fields)),
+  });
+}
+
+/** @param {Plan} plan */
+async function save(plan) {
+  const { warnings } = await call('PUT', planPath(plan), plan.settings);
+  announce(t('The plan is saved.'));
+  // The overview may show only this tenant, and a warning can concern another.
+  if (warnings.length > 0) openDialog({ title: t('The plan is saved.'), content: warnings.map((/** @type {Error} */ one) => showWarning(one)) });
+}
+
+/** @param {Plan} plan */
 function remove(plan) {
   openDialog({
     title: t('Remove {name} of {tenant}?', plan),
@@ -62,60 +114,5 @@ function remove(plan) {
   });
 }
 
-/** Returns the texts of the fields, by their names. */
-function formValues({ sources, schedule, time_zone, max_age, whole_database, accept_warnings, forget, export: options }) {
-  const values = {
-    sources, schedule, time_zone, max_age, accept_warnings, row_filter: options?.tenant, shared: options?.shared,
-    whole_database: whole_database ? 'on' : '', ...Object.fromEntries(keepRules().map(([name]) => [name, forget?.[name]])),
-  };
-  return Object.fromEntries(Object.entries(values).map(([name, value]) => [name, [value ?? ''].flat().join('\n')]));
-}
-
-const offersWholeDatabase = () => session.hosted && isOperator();
-
-function settingsFields(settings) {
-  const values = formValues(settings);
-  const text = (name, attributes) => input(name, values[name], attributes);
-  return [
-    field(t('Sources'), h('textarea.mono', { name: 'sources', rows: 3, required: true, spellcheck: 'false' }, values.sources),
-      t('One on each line: `/srv/files`, `sqlite:/srv/shop.db` or `postgres://…`')),
-    h('div.columns',
-      field(t('Row filter'), text('row_filter', { class: 'mono' }), t('Such as `tenant_id=42`. Without it, the tenant gets all rows.')),
-      field(t('Shared tables'), h('textarea.mono', { name: 'shared', rows: 1, spellcheck: 'false' }, values.shared),
-        t('One on each line. The row filter leaves them whole.'))),
-    offersWholeDatabase() && h('div.choice', h('label',
-      input('whole_database', 'on', { type: 'checkbox', checked: Boolean(values.whole_database) }),
-      t('Export the whole database, even if other tenants use it'))),
-    h('div.columns',
-      field(t('Schedule'), text('schedule'), t('Cron expression')),
-      field(t('Time zone'), text('time_zone', { placeholder: 'UTC' })),
-      field(t('Age limit'), text('max_age'), t('Such as `26h`'))),
-    field(t('Accepted warnings'), h('textarea', { name: 'accept_warnings', rows: 2 }, values.accept_warnings),
-      t('One part of a warning on each line. Other warnings make a run fail.')),
-    may('forget') && h('fieldset', h('legend', t('Snapshots to keep')),
-      h('p.sub', t('Each run forgets the snapshots that no rule keeps. Without rules, all stay.')),
-      h('div.columns', keepRules().map(([name, label]) => field(label, text(name, { type: 'number', min: 0 }))))),
-  ];
-}
-
-/** Saves `old` with the fields that differ from the `shown` values. Everything else stays exactly as it is. */
-async function save(target, old, shown, fields) {
-  const settings = { ...old, export: { ...old.export }, forget: { ...old.forget } };
-  // A form leaves out a checkbox that is not checked.
-  const typed = { ...(offersWholeDatabase() && { whole_database: '' }), ...Object.fromEntries(fields) };
-  for (const [name, text] of Object.entries(typed)) {
-    if (!(name in shown) || text.replaceAll('\r\n', '\n') === shown[name]) continue;
-    if (name === 'row_filter') settings.export.tenant = text.trim() || null;
-    else if (name === 'shared') settings.export.shared = lines(text);
-    else if (name === 'whole_database') settings[name] = Boolean(text);
-    else if (name.startsWith('keep_')) settings.forget[name] = text ? Number(text) : null;
-    else if (['sources', 'accept_warnings'].includes(name)) settings[name] = lines(text);
-    else settings[name] = text.trim() || null;
-  }
-  const { warnings } = await call('PUT', target, settings);
-  announce(t('The plan is saved.'));
-  // The overview may show only this tenant, and a warning can concern another.
-  if (warnings.length > 0) openDialog({ title: t('The plan is saved.'), content: warnings.map((warning) => showWarning(warning)) });
-}
-
+/** @param {Parameters<typeof errorWithHint>[0]} warning @param {unknown} [actions] */
 export const showWarning = (warning, actions) => errorWithHint(warning, { isWarning: true, label: t('Warning:'), actions });

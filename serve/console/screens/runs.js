@@ -4,7 +4,8 @@ import { actionButton, mayStart, openDialog, retryButtons } from '../actions.js'
 import { call, list, path, read, secondsSince } from '../api.js';
 import { age, empty, errorWithHint, facts, hidden, longTable, part, rowsWanted, select, sentences, status } from '../components.js';
 import { h } from '../dom.js';
-import { duration, fullTime, shortCid, size, t } from '../text.js';
+import { jobProgress, jobWarnings } from '../jobs.js';
+import { duration, fullTime, shortCid, t } from '../text.js';
 import { address, chosenTenant, navigate, view } from '../view.js';
 import { editButton } from './plan.js';
 
@@ -56,10 +57,11 @@ function lastRunAsJob({ tenant, name, last_run: { job, finished, seconds, failur
   return { id: job, tenant, task: name, request: { command: 'run', plan: name }, state: 'failed', started, finished, failure };
 }
 
-/** Returns the failed jobs without a plan that nobody has repeated. */
+/** Returns the failed jobs without a plan that nobody has repeated. A failed trial has shown its error to the user who started it. */
 function otherFailures(recent) {
   const latest = new Map(recent.toReversed().map((job) => [JSON.stringify([job.tenant, job.request]), job]));
-  return [...latest.values()].filter((job) => job.failure && !job.request.plan && secondsSince(job.finished) < RECENT_SECONDS);
+  const isTrial = ({ command, dry_run }) => command === 'subject_erase' && dry_run;
+  return [...latest.values()].filter((job) => job.failure && !job.request.plan && !isTrial(job.request) && secondsSince(job.finished) < RECENT_SECONDS);
 }
 
 function nextRun(plans) {
@@ -84,7 +86,7 @@ function jobTable(label, jobs, below) {
   return longTable(jobs, [
     [t('Started'), 'num.c-age', (job) => age(job.started ?? job.created)],
     [t('Result'), 'c-status', (job) => [result(job), warnings(job)]],
-    [t('Plan or command'), 'name', (job) => [job.request.plan ?? h('code', job.request.command), h('span.sub.compact', job.tenant)]],
+    [t('Plan or command'), 'name', (job) => [job.request.command === 'run' ? job.request.plan : h('code', job.request.command), h('span.sub.compact', job.tenant)]],
     [t('Tenant'), 'wide.c-tenant', (job) => job.tenant],
     [t('Duration'), 'num.medium.c-size', (job) => job.started && duration(seconds(job))],
     [t('Snapshot'), 'medium.c-status', link],
@@ -115,7 +117,7 @@ function showDetails(job) {
     title: t('{name} of {tenant}', { name: job.request.plan ?? job.request.command, tenant: job.tenant }),
     content: [
       job.failure && errorWithHint(job.failure),
-      job.results?.map(({ warning }) => warning && h('p', h('b.warn', t('Warning:')), ' ', warning)),
+      jobWarnings(job),
       facts([[t('Run id'), job.id], [t('Token'), job.token], [t('Ended'), fullTime(job.finished)], [t('Request'), lines([job.request])]]),
       h('details', h('summary', t('Output')), lines(job.results)),
     ],
@@ -130,20 +132,7 @@ function problem(job, plan) {
 }
 
 function progress(job, plan) {
-  const { step, bytes, total, seconds } = job.progress ?? {};
-  const steps = {
-    exporting: t('Exporting'), verifying: t('Verifying'), copying: t('Copying'), pulling: t('Pulling'), pruning: t('Pruning'),
-    masking: t('Masking'), archiving: t('Archiving'), reading: t('Reading'), writing: t('Writing'), checking: t('Checking'),
-  };
-  const name = steps[step] ?? step ?? t('No progress reported yet');
-  const rate = seconds > 0 ? bytes / seconds : 0;
   const last = plan?.last_run;
-  return h('div.progress',
-    h('div.row',
-      h('span', { role: 'status' }, name),
-      h('span.apart', total ? t('{done} of {total}', { done: size(bytes), total: size(total) }) : size(bytes)),
-      rate > 0 && total > bytes && h('span.quiet',
-        t('{n} %, {time} left at {rate}/s', { n: 100 * bytes / total, time: duration((total - bytes) / rate), rate: size(rate) }))),
-    total > 0 && h('progress', { max: total, value: bytes, 'aria-label': name }),
+  return h('div.progress', jobProgress(job),
     last?.seconds > 0 && !last.failure && h('p.quiet', t('The last run took {time}.', { time: duration(last.seconds) })));
 }

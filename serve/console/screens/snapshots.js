@@ -1,17 +1,18 @@
-// Lists snapshots, and shows the restore commands, copies and contents of one.
+// Lists snapshots, and shows how to open and restore one, with its copies and contents.
 
 import { actionButton, openDialog, startJob } from '../actions.js';
-import { find, list, may, path, read, secondsSince } from '../api.js';
+import { find, list, may, path, secondsSince } from '../api.js';
 import {
   age, button, command, empty, input, longTable, quote, rowsWanted, select, sentences, status, submitted, table, withCode,
 } from '../components.js';
 import { h } from '../dom.js';
+import { download, fileName, openInReader } from '../download.js';
+import { finish } from '../jobs.js';
 import { duration, number, shortCid, size, t } from '../text.js';
 import { address, choose, chosenTenant, navigate, shownTenants, view } from '../view.js';
 
 /** Numbers of newest snapshots that the screen reads, without and with a search. */
 const [READ_MIN, SEARCHED_MAX] = [500, 5000];
-const JOB_POLL_MS = 300;
 
 export const scope = 'read';
 export const title = () => t('Snapshots');
@@ -87,6 +88,7 @@ function detail({ snapshot, streams }, plans, isChosen) {
       h('div.row',
         may('verify') && actionButton(t('Verify'), verify),
         may('forget') && button(t('Forget…'), () => forget(snapshot, plan)))),
+    may('download') && !snapshot.erasable && h('section', h('h3', t('Read')), readButtons(snapshot)),
     h('section', h('h3', t('Restore')), restore(snapshot, streams ?? [])),
     h('section', h('h3', t('Copies')), table([home, ...copies], [
       [t('Holder'), 'name', (copy) => copy.holder],
@@ -99,6 +101,13 @@ function detail({ snapshot, streams }, plans, isChosen) {
       [t('Rows'), 'num', (stream) => stream.rows !== null && number(stream.rows)],
       [t('Size'), 'num', (stream) => size(stream.bytes)],
     ], { label: t('Contents'), key: (stream) => streams.indexOf(stream) }) : empty(t('Encrypted. No run has recorded the contents.'))),
+  ];
+}
+
+function readButtons(snapshot) {
+  return [
+    h('div.row', button(t('Open in reader'), () => openInReader(snapshot), { look: 'main' }), button(t('Download'), () => download(snapshot))),
+    h('p.sub.note', t('The reader asks for the key, and decrypts in this browser. The download stays encrypted.')),
   ];
 }
 
@@ -118,14 +127,16 @@ function restore(snapshot, streams) {
       h('p.sub', sentences(t('Run this on the server.'), erasable && t('The snapshot is erasable, so its keys stay in the home.'))),
     ];
   }
-  const [url, file] = [location.origin + path`/api/v1/tenants/${snapshot.tenant}/snapshots/${cid}/car`, quote(`${shortCid(cid)}.car`)];
+  const [url, file] = [location.origin + path`/api/v1/tenants/${snapshot.tenant}/snapshots/${cid}/car`, quote(fileName(snapshot))];
   return [
+    h('details', h('summary', t('Download with a command')),
+      command(['echo "Authorization: Bearer $TOKEN" |', 'curl --fail -H @-', `-o ${file}`, quote(url)]),
+      h('p.sub', withCode(t('Set `TOKEN` to a token with the scope `download`.')))),
     chooser,
-    command(['echo "Authorization: Bearer $TOKEN" |', 'curl --fail -H @-', `-o ${file}`, quote(url)]),
     command(['souverain import', file, '-i identity.txt', ...target]),
-    h('p.sub', withCode(sentences(
-      t('Run this where the tenant’s identity is. Set `TOKEN` to a token with the scope `download`.'),
-      isWriteOnly && t('This server has no identity and cannot read the snapshot.')))),
+    h('p.sub', sentences(
+      t('Download the snapshot, and run this where the tenant’s identity is.'),
+      isWriteOnly && t('This server has no identity and cannot read the snapshot.'))),
   ];
 }
 
@@ -146,12 +157,7 @@ function forget(snapshot, plan) {
     dismiss: t('Keep snapshot'),
     look: 'danger',
     async run(fields) {
-      let job = await startJob(tenant, { command: 'forget', snapshot: cid, all: Boolean(plan) || fields.has('all') });
-      while (!job.finished) {
-        await new Promise((resolve) => setTimeout(resolve, JOB_POLL_MS));
-        job = await read(path`/jobs/${job.id}`);
-      }
-      if (job.state !== 'done') throw Object.assign(new Error(t('Cancelled')), job.failure);
+      await finish(await startJob(tenant, { command: 'forget', snapshot: cid, all: Boolean(plan) || fields.has('all') }));
       if (view.parameters.cid === cid) navigate({ owner: null, cid: null });
     },
   });

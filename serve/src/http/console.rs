@@ -8,9 +8,14 @@ macro_rules! files {
 
 const FILES: &[(&str, &str)] = files! {
     "console.css" "icon.svg" "index.html"
-    "actions.js" "api.js" "catalogue.js" "components.js" "dom.js" "main.js" "text.js" "verifier.js" "view.js"
-    "screens/access.js" "screens/audit.js" "screens/deliveries.js" "screens/log.js" "screens/overview.js" "screens/plan.js"
-    "screens/runs.js" "screens/snapshots.js"
+    "actions.js" "api.js" "catalogue.js" "components.js" "dom.js" "download.js" "forms.js" "jobs.js" "main.js" "text.js"
+    "verifier.js" "view.js"
+    "catalogue/frame.js" "catalogue/plans.js" "catalogue/requests.js" "catalogue/runs.js" "catalogue/tenants.js"
+    "plans/options.js" "plans/preview.js"
+    "requests/erasure.js" "requests/export.js" "requests/person.js"
+    "screens/access.js" "screens/audit.js" "screens/deliveries.js" "screens/incidents.js" "screens/log.js" "screens/overview.js"
+    "screens/plan.js" "screens/requests.js" "screens/runs.js" "screens/snapshots.js" "screens/tenants.js"
+    "tenants/dialogs.js" "tenants/holders.js"
     "verifier/bytes.js" "verifier/formats.js"
 };
 
