@@ -168,7 +168,7 @@ function group(erasures) {
  */
 function refusedTables({ index, refused }) {
   const [tables, names] = [[...refused].map(({ stream }) => stream.number), [...new Set([...refused].map(({ name }) => name))]];
-  const text = `the map of an erasure has no rule that fits these tables: ${names.join(', ')}`;
+  const text = `the map of an erasure has no rule for these tables, which the database no longer had: ${names.join(', ')}`;
   return refused.size > 0 ? [{ code: 'unsupported', source: index, tables, text }] : [];
 }
 

@@ -55,11 +55,9 @@ export class Outcome {
    * @param {Group} group
    */
   async erase(database, { map: text, tables, tenant, person, timeMs }) {
-    const map = parseMap(text);
-    const rules = new Rules(map, database.schema, this.isPartial);
-    const guesses = new Guesses(database.schema, map, rules.allReferences);
+    const { map, rules, guesses } = this.#resolve(database, text);
     const search = { database, rules, tenants: new Tenants() };
-    rules.needingProposals(tables, guesses).forEach((table) => this.refused.add(table));
+    rules.dropped(tables, guesses).forEach((table) => this.refused.add(table));
     try {
       if (tenant) search.tenants = await Tenants.read(database, tenant, { map, rules, guesses });
     } catch (error) {
@@ -87,7 +85,7 @@ export class Outcome {
   async compare(database, { map, tables, person }) {
     const names = new Set(database.schema.userTables.map(({ name }) => name));
     if (2 * tables.filter((table) => names.has(table)).length < names.size) return;
-    const rules = new Rules(parseMap(map), database.schema, this.isPartial);
+    const { rules } = this.#resolve(database, map);
     this.#doubt('doubt-database', (await recognise({ database, rules, tenants: new Tenants() }, person)).similar);
   }
 
@@ -145,6 +143,18 @@ export class Outcome {
       const hasSamples = table.isInternal && table.name === SAMPLES && this.edits.size > 0;
       return hasSamples ? [[number, new Map(Array.from({ length: rows }, (_, position) => [position, null]))]] : [];
     });
+  }
+
+  /**
+   * @param {Database} database
+   * @param {string} text
+   */
+  #resolve({ schema }, text) {
+    const map = parseMap(text);
+    const rules = new Rules(map, schema, this.isPartial);
+    const guesses = new Guesses(schema, map, rules.allReferences);
+    rules.checkLost(guesses);
+    return { map, rules, guesses };
   }
 
   /**

@@ -1,6 +1,6 @@
 // The meaning of a map for the schema of a snapshot, which can be older than the map.
 
-import { ensureFits } from './errors.js';
+import { ensureFits, ensureSupported } from './errors.js';
 import { resolveReferences, tablesOf } from './references.js';
 
 /**
@@ -26,7 +26,7 @@ export class Rules {
   /** @type {Table[]} tables that are not searched, because the export left out the table that says whose their rows are */
   detached = [];
   /** @type {Table[]} tables whose rule can find no row in this schema */
-  lost = [];
+  #lost = [];
 
   /**
    * @param {DatabaseMap} map
@@ -39,9 +39,10 @@ export class Rules {
       for (const table of schema.named(name)) {
         const rule = adapt(declared, table, this.allReferences);
         const [hadVia, hadIdentifiers] = [declared.via?.length, declared.identifiers?.length];
+        const isLost = (hadVia || hadIdentifiers) && rule.via.length + rule.identifiers.length === 0;
+        if (isLost && table.stream.rows) this.#lost.push(table);
         if (isPartial && hadVia && rule.via.length === 0) this.detached.push(table);
-        else if ((hadVia || hadIdentifiers) && rule.via.length + rule.identifiers.length === 0) this.lost.push(table);
-        else this.byTable.set(table, rule);
+        else if (!isLost) this.byTable.set(table, rule);
       }
     }
     this.references = this.allReferences.filter((reference) => tablesOf(reference).some((table) => this.byTable.has(table)));
@@ -64,15 +65,24 @@ export class Rules {
   }
 
   /**
-   * Returns the tables with rows for which the program would propose a rule of its own, which this reader cannot do.
+   * Throws if the program would replace a rule that does not fit by one of its own. The rows of other tables can depend on it.
+   * @param {Guesses} guesses
+   */
+  checkLost({ clear }) {
+    const links = [...this.allReferences, ...clear].filter(({ parents }) => parents.some(({ table }) => this.byTable.has(table)));
+    const lost = this.#lost.filter((table) => !this.detached.includes(table) || links.some(({ child }) => child.table === table));
+    ensureSupported(lost.length === 0, `the map of an erasure does not fit the older columns of ${lost[0]?.name}`);
+  }
+
+  /**
+   * Returns the tables that the database no longer had, and that may have personal data. The program proposes rules for them.
    * @param {string[]} laterTables the tables that the database had at the erasure
    * @param {Guesses} guesses
    */
-  needingProposals(laterTables, { clear, open }) {
+  dropped(laterTables, { clear, open }) {
     const linked = new Set([...this.allReferences, ...clear].flatMap(tablesOf).concat(open.map(({ table }) => table)));
     const mayHavePersons = (/** @type {Table} */ table) => linked.has(table) || table.columns.some(({ name, isTelling }) => isTelling || /mail/i.test(name));
-    const dropped = this.unclassified.filter((table) => !laterTables.includes(table.name) && mayHavePersons(table));
-    return [...this.lost, ...dropped].filter(({ stream }) => stream.rows);
+    return this.unclassified.filter((table) => table.stream.rows && !laterTables.includes(table.name) && mayHavePersons(table));
   }
 }
 

@@ -38,7 +38,7 @@ export async function verifyBundle(file, { key, policy } = {}) {
   const history = await verifyKeys(root, checkpoint, controls, range);
   const entries = await verifyRange(root, history, range, blocks.slice(controls.length));
   await verifyTree(root, checkpoint, controls, range);
-  const epoch = await history.signerOf(checkpoint);
+  const epoch = Number(await history.signerOf(checkpoint));
   const changes = /** @type {Required<Fields>[]} */ (history.changes);
   const keys = await Promise.all(changes.map((change) => keyText(checkpoint.origin, change.control.key)));
   if (trusted) {
@@ -184,6 +184,7 @@ async function verifyDisclosures({ first, disclosures }, range) {
  * @param {Uint8Array} tenant
  */
 async function checkFork(text, keys, tenant) {
+  /** @type {{ kind: string, signers: string[], statements: Uint8Array[] }} */
   const { kind, signers, statements } = parseFork(text);
   ensure(signers.every((signer) => keys.includes(signer)), 'a fork proof has a signer that the bundle does not show', 'unsupported');
   await verifyFork(text, keys);
