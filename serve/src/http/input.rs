@@ -112,6 +112,8 @@ fn has_same_types(given: &Value, decoded: &Value) -> bool {
     match (given, decoded) {
         (Value::Object(members), Value::Object(_)) => members
             .iter()
+            // An empty group of options can be left out when it is written again.
+            .filter(|(name, member)| decoded.get(name).is_some() || **member != json!({}))
             .all(|(name, member)| has_same_types(member, &decoded[name])),
         (Value::Array(given), Value::Array(decoded)) => given
             .iter()

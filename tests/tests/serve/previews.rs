@@ -158,7 +158,7 @@ fn car_drill_and_hook_timeout_stay_until_the_operator_names_them() {
     host.cli("verify copy.car");
 
     put(",'drill':{'every':'30d','check':['notify s3cret']}").ok();
-    let kept = &put("").ok()["settings"];
+    let kept = &put(",'drill':{}").ok()["settings"];
     assert_eq!(
         [&kept["hook_timeout"], &kept["drill"]["every"]],
         ["5m", "30d"]
