@@ -1,6 +1,6 @@
 //! Turns the name of a person into references to rows, in all databases.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, path::PathBuf};
 
 use snapshot::progress::Progress;
 
@@ -79,6 +79,14 @@ impl Inquiry<'_> {
         Ok((searches, coverage))
     }
 
+    /// Returns the directories of the files that the maps name. A path below them can name a person.
+    #[must_use]
+    pub fn file_roots(&self) -> Vec<PathBuf> {
+        let texts = self.maps.iter().flat_map(|stored| &stored.map.files);
+        let patterns = texts.chain(self.files).flat_map(|text| Pattern::new(text));
+        patterns.map(|pattern| pattern.root().to_owned()).collect()
+    }
+
     /// Fails if no database has the tenant of the request.
     pub(super) fn check_tenant(&self, searches: &[Search<'_>]) -> Result<(), PrivacyError> {
         match self.tenants.limit() {
@@ -106,15 +114,13 @@ impl Search<'_> {
     /// Returns the rows that a name leads to.
     pub(super) fn roots(&mut self, who: &Who) -> Result<Positions, PrivacyError> {
         let roots = match who.column() {
-            Some(column) if self.has_personal_column(column) => {
-                self.row_with(column, who.value())?
-            }
+            Some(column) if self.has_personal_column(column) => self.row_with(column, who)?,
             Some(_) => Positions::new(),
             None => {
                 self.warn_of_other_accents(who.value())?;
                 let mut matches = self.matches(&Person::named(who))?;
                 self.add_owners(&mut matches)?;
-                matches.roots
+                self.without_hidden(who, matches.roots)?
             }
         };
         for (table, rows) in roots.iter().filter(|(_, rows)| rows.len() > 1) {
@@ -182,8 +188,29 @@ impl Search<'_> {
         Ok(())
     }
 
-    /// Returns the only row that has a value in the column `TABLE.COLUMN`, if there is one.
-    fn row_with(&mut self, name: &str, wanted: &str) -> Result<Positions, PrivacyError> {
+    /// Leaves out the rows that the tenant of the request lacks, such as the account of a member of others, if it chose the name.
+    fn without_hidden(
+        &mut self,
+        who: &Who,
+        mut rows: Positions,
+    ) -> Result<Positions, PrivacyError> {
+        if !who.is_from_tenant() || !self.tenants.is_limited() || rows.is_empty() {
+            return Ok(rows);
+        }
+        let person = self.describe(&rows)?;
+        let found = self.find(person)?;
+        let visible = found.visible();
+        for (table, positions) in &mut rows {
+            let start = found.graph.rows[*table].start;
+            positions.retain(|position| visible.contains(start + position));
+        }
+        rows.retain(|_, positions| !positions.is_empty());
+        Ok(rows)
+    }
+
+    /// Returns the only row that has the value of `who` in the column `TABLE.COLUMN`, if there is one.
+    fn row_with(&mut self, name: &str, who: &Who) -> Result<Positions, PrivacyError> {
+        let wanted = who.value();
         let (mut found, mut equivalent) = (Positions::new(), Positions::new());
         let mut is_foreign = false;
         for (table, column) in self.schema.find_column(name)? {
@@ -210,8 +237,9 @@ impl Search<'_> {
         }
         // Two keys can differ only in the composition of their accents.
         let found = if found.is_empty() { equivalent } else { found };
+        let found = self.without_hidden(who, found)?;
         match found.values().map(BTreeSet::len).sum() {
-            0 if is_foreign => Err(failure(
+            0 if is_foreign && !who.is_from_tenant() => Err(failure(
                 format!("the row with this value in the column {name} belongs to another tenant"),
                 "check the key of the person, and the tenant",
             )),

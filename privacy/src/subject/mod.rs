@@ -24,7 +24,7 @@ mod search;
 mod tenants;
 mod traces;
 
-pub use access::{Language, PersonalData, Scope, text_without_secrets};
+pub use access::{ExportedFile, Language, PersonalData, Scope, text_without_secrets};
 pub use erase::{
     Action, Addressee, CompletedErasure, DatabasePlan, ErasureList, FileAction, Forwarded,
     PlannedErasure, Step,
@@ -32,7 +32,9 @@ pub use erase::{
 pub use identify::Inquiry;
 pub use map::{Classification, Decisions, MapUpdate, PersonalTable, StoredMap, classification};
 pub use person::Who;
-pub use requests::{Register, Request, RequestKind, lost_erasures, requests, requests_unchecked};
+pub use requests::{
+    Register, Request, RequestKind, lost_erasures, open_request, requests, requests_unchecked,
+};
 pub use tenants::{TenantName, TenantScope};
 
 use crate::{PrivacyError, Problem};

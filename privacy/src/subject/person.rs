@@ -12,18 +12,24 @@ use super::traces::Traces;
 use crate::{PrivacyError, input::Row, schema::Table, spelling::letters::equivalents};
 
 /// A person, as the value of an identity column (`alice@example.org`) or as a row (`users.id=7`).
-#[derive(Clone)]
-pub struct Who(String);
+#[derive(Clone, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Who {
+    /// `TABLE.COLUMN` of a row.
+    column: Option<String>,
+    value: String,
+    is_from_tenant: bool,
+}
 
 impl FromStr for Who {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let who = Self(text.trim().to_owned());
-        match who.value().is_empty() {
-            true => Err("not a person, such as alice@example.org or users.id=7"),
-            false => Ok(who),
-        }
+        let who = match row_parts(text.trim()) {
+            Some((column, value)) => Self::new(Some(column.to_owned()), value),
+            None => Self::identifier(text),
+        };
+        who.ok_or("not a person, such as alice@example.org or users.id=7")
     }
 }
 
@@ -34,24 +40,64 @@ impl fmt::Debug for Who {
 }
 
 impl Who {
-    pub(super) fn text(&self) -> &str {
-        &self.0
+    /// Names a person by the value of an identity column, even if it looks like a row. Returns `None` for blank text.
+    #[must_use]
+    pub fn identifier(text: &str) -> Option<Self> {
+        Self::new(None, text.trim())
+    }
+
+    /// Names a person by a row. Returns `None` if a part is empty.
+    #[must_use]
+    pub fn row(table: &str, column: &str, value: &str) -> Option<Self> {
+        let is_named = !table.is_empty() && !column.is_empty();
+        Self::new(Some(format!("{table}.{column}")), value).filter(|_| is_named)
+    }
+
+    /// Marks the name as chosen by the tenant of the request. For this name, rows that the tenant lacks seem not to exist.
+    #[must_use]
+    pub fn chosen_by_tenant(self) -> Self {
+        Self {
+            is_from_tenant: true,
+            ..self
+        }
+    }
+
+    /// Returns the identifier, or the value in the row.
+    #[must_use]
+    pub fn value(&self) -> &str {
+        &self.value
+    }
+
+    fn new(column: Option<String>, value: &str) -> Option<Self> {
+        (!value.is_empty()).then(|| Self {
+            column,
+            value: value.to_owned(),
+            is_from_tenant: false,
+        })
+    }
+
+    /// Returns the name for the register. An identifier that looks like a row has quotes, so that it is another name.
+    pub(super) fn text(&self) -> String {
+        match &self.column {
+            Some(column) => format!("{column}={}", self.value),
+            None if row_parts(&self.value).is_some() => format!("\"{}\"", self.value),
+            None => self.value.clone(),
+        }
     }
 
     /// Returns `TABLE.COLUMN`, or `None` for the value of an identity column.
     pub(super) fn column(&self) -> Option<&str> {
-        self.parts().map(|(column, _)| column)
+        self.column.as_deref()
     }
 
-    pub(super) fn value(&self) -> &str {
-        self.parts().map_or(&self.0, |(_, value)| value)
+    pub(super) fn is_from_tenant(&self) -> bool {
+        self.is_from_tenant
     }
+}
 
-    fn parts(&self) -> Option<(&str, &str)> {
-        self.0
-            .split_once('=')
-            .filter(|(name, _)| name.contains('.') && !name.contains('@'))
-    }
+fn row_parts(text: &str) -> Option<(&str, &str)> {
+    text.split_once('=')
+        .filter(|(name, _)| name.contains('.') && !name.contains('@'))
 }
 
 /// First 128 bits of a hash.
@@ -114,6 +160,13 @@ impl Person {
             identifiers: identifier.into_iter().collect(),
             ..Self::default()
         }
+    }
+
+    /// Returns the hashes of the identifiers, and those of the rows in a database.
+    pub(super) fn digests<'a>(&'a self, database: &'a str) -> impl Iterator<Item = Digest> + 'a {
+        let keys = self.rows.values().flat_map(BTreeMap::keys);
+        let rows = keys.map(move |key| digest([database, &key.to_string()]));
+        self.identifiers.iter().copied().chain(rows)
     }
 
     pub(super) fn is_empty(&self) -> bool {

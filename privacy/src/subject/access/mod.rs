@@ -18,11 +18,12 @@ use snapshot::{progress::Progress, target::TableFormat};
 
 pub use in_text::without_secrets as text_without_secrets;
 pub use page::Language;
+pub use write::ExportedFile;
 
 use self::{files::Attachment, secrets::Secrets};
 use super::{
     Inquiry, RequestKind, StoredMap, found::Found, identify::share_identifiers, map::TableRule,
-    search::Search, tenants::Coverage,
+    person::Digest, search::Search, tenants::Coverage,
 };
 use crate::{
     PrivacyError, Problem,
@@ -54,6 +55,8 @@ pub struct PersonalData {
     /// Reasons for which the request stays open.
     pub gaps: Vec<Problem>,
     pub(super) coverage: Coverage,
+    /// References to the person: see [`PersonalData::marks`].
+    digests: BTreeSet<Digest>,
     scope: Scope,
     tables: Vec<TableData>,
     attachments: Vec<Attachment>,
@@ -122,6 +125,7 @@ impl PersonalData {
             data.coverage
                 .found
                 .extend(found.tenants(&mut search.tenants)?);
+            data.digests.extend(found.person.digests(&stored.database));
             let mut wanted = found.visible();
             data.is_known |= wanted.first_from(0).is_some() || !found.naming.is_empty();
             wanted.extend(found.unshared.iter());

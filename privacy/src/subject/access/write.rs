@@ -1,6 +1,7 @@
 //! Writes the export of a person as a directory, or as an encrypted archive.
 
 use std::{
+    collections::BTreeSet,
     fs::{DirBuilder, File, OpenOptions},
     io::{self, Read},
     os::unix::fs::{DirBuilderExt, OpenOptionsExt},
@@ -8,16 +9,56 @@ use std::{
 };
 
 use connectors::database::memory;
-use snapshot::{clock, disk::staging::StagingDirectory, keys::RecipientSet};
+use snapshot::{clock, disk::staging::StagingDirectory, home::Home, keys::RecipientSet};
 use zeroize::Zeroizing;
 
 use super::{Language, PersonalData};
 use crate::{
     PrivacyError,
-    subject::{failure, folder::cannot},
+    subject::{failure, folder::cannot, requests::tag},
 };
 
+/// File of an export.
+pub struct ExportedFile<'a> {
+    pub name: &'a Path,
+    /// Size in bytes.
+    pub size: u64,
+    pub content: &'a mut dyn Read,
+}
+
 impl PersonalData {
+    /// Gives each file to `write`, without holding the person's own files in memory.
+    pub fn for_each_file<E: From<PrivacyError>>(
+        &self,
+        language: Language,
+        mut write: impl FnMut(ExportedFile<'_>) -> Result<(), E>,
+    ) -> Result<(), E> {
+        for (name, content) in self.files(language) {
+            write(ExportedFile {
+                name: name.as_ref(),
+                size: content.len() as u64,
+                content: &mut &content[..],
+            })?;
+        }
+        self.attachments.iter().try_for_each(|attachment| {
+            let (mut content, size) = attachment.open()?;
+            write(ExportedFile {
+                name: &attachment.name,
+                size,
+                content: &mut content,
+            })
+        })
+    }
+
+    /// Returns keyed hashes, of which an erasure of the same person has at least one too.
+    #[must_use]
+    pub fn marks(&self, home: &Home) -> BTreeSet<String> {
+        let digests = self.digests.iter();
+        digests
+            .map(|digest| tag(home, &digest.to_string()))
+            .collect()
+    }
+
     /// Writes the files to a new directory, which appears complete or not at all. Only its owner can read it.
     pub fn write_directory(&self, language: Language, path: &Path) -> Result<(), PrivacyError> {
         let absolute = std::path::absolute(path).map_err(cannot("write", path))?;

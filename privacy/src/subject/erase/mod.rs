@@ -35,7 +35,7 @@ use super::{
     files::{Files, Kind},
     identify::share_identifiers,
     person::Person,
-    requests::open_requests,
+    requests::{open_requests, tag},
     search::Search,
     tenants::Coverage,
 };
@@ -133,6 +133,16 @@ impl<'a> PlannedErasure<'a> {
     #[must_use]
     pub fn knows_person(&self) -> bool {
         !self.parts.iter().all(Part::is_empty)
+    }
+
+    /// Returns hashes like those of [`super::PersonalData::marks`].
+    #[must_use]
+    pub fn marks(&self, home: &Home) -> BTreeSet<String> {
+        let parts = self.parts.iter().zip(self.inquiry.maps);
+        let digests = parts.flat_map(|(part, stored)| part.person.digests(&stored.database));
+        digests
+            .map(|digest| tag(home, &digest.to_string()))
+            .collect()
     }
 
     /// Returns true if the home has erasures from these databases that no identity decrypts.

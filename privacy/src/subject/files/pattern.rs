@@ -95,7 +95,7 @@ impl Pattern {
         })
     }
 
-    pub(super) fn root(&self) -> &Path {
+    pub(in crate::subject) fn root(&self) -> &Path {
         Path::new(&self.root)
     }
 

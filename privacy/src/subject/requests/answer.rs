@@ -7,7 +7,7 @@ use super::{Register, Request, RequestKind, Requester, requests_unchecked, tag};
 use crate::{
     PrivacyError,
     spelling::letters::equivalents,
-    subject::{PersonalData, TenantScope, Who, tenants::Coverage},
+    subject::{PersonalData, TenantName, TenantScope, Who, tenants::Coverage},
 };
 
 /// Progress of an erasure.
@@ -93,6 +93,21 @@ impl Register<'_> {
     }
 }
 
+/// Returns the id of an open request of a person that is for exactly this tenant, or for none.
+pub fn open_request(
+    home: &Home,
+    kind: RequestKind,
+    who: &Who,
+    tenant: Option<&TenantName>,
+) -> Result<Option<u64>, PrivacyError> {
+    let coverage = Coverage {
+        scope: tenant.cloned().map(TenantScope::One).unwrap_or_default(),
+        ..Coverage::default()
+    };
+    let open = open_requests(home, kind, who, &coverage)?;
+    Ok(open.first().map(|request| request.id))
+}
+
 /// Returns the open requests of a person that a command for some tenants answers.
 pub(in crate::subject) fn open_requests(
     home: &Home,
@@ -100,7 +115,8 @@ pub(in crate::subject) fn open_requests(
     who: &Who,
     coverage: &Coverage,
 ) -> Result<Vec<Request>, PrivacyError> {
-    let forms = equivalents(who.text());
+    let text = who.text();
+    let forms = equivalents(&text);
     let tags: Vec<String> = forms.iter().map(|form| tag(home, form)).collect();
     let mut requests = requests_unchecked(home)?;
     requests.retain(|request| {

@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use snapshot::{clock, home::Home, keys::Identities};
 use zeroize::Zeroizing;
 
+pub use self::answer::open_request;
 pub(super) use self::answer::{ErasureState, open_requests};
 use super::{
     ErasureList, TenantName, Who, failure,
@@ -177,8 +178,8 @@ impl<'a> Register<'a> {
         received: Timestamp,
     ) -> Result<Request, PrivacyError> {
         let person = Requester {
-            tag: tag(self.home, who.text()),
-            encrypted: self.encrypt(who.text())?,
+            tag: tag(self.home, &who.text()),
+            encrypted: self.encrypt(&who.text())?,
         };
         let request = Request {
             id: self.next_id(),
@@ -258,7 +259,8 @@ impl<'a> Register<'a> {
     }
 }
 
-fn tag(home: &Home, who: &str) -> String {
+/// Returns a keyed hash of the name of a person.
+pub(super) fn tag(home: &Home, who: &str) -> String {
     let key = home.node_key().derive_secret(b"souverain 1 data subjects");
     let key = Zeroizing::new(key.expect("the key of a node is an Ed25519 key"));
     blake3::keyed_hash(&key, who.to_lowercase().as_bytes()).to_string()
