@@ -77,6 +77,8 @@ impl<F: Fn(&Warning) + Send + Sync> Observer for F {
 pub struct Reporter {
     observer: Arc<dyn Observer>,
     tally: Arc<Mutex<Tally>>,
+    /// Warnings that the observer does not get: see [`Reporter::holding_warnings`].
+    held: Arc<Mutex<Option<Vec<Warning>>>>,
 }
 
 #[derive(Default)]
@@ -96,6 +98,7 @@ impl Reporter {
         Self {
             observer: Arc::new(observer),
             tally: Arc::default(),
+            held: Arc::default(),
         }
     }
 
@@ -149,6 +152,13 @@ impl Reporter {
         result
     }
 
+    /// Calls `work`, and returns its warnings instead of showing them.
+    pub(crate) fn holding_warnings<T>(&self, work: impl FnOnce() -> T) -> (T, Vec<Warning>) {
+        *self.held() = Some(Vec::new());
+        let result = work();
+        (result, self.held().take().unwrap_or_default())
+    }
+
     /// Returns the number of serious warnings that were not accepted.
     pub fn unaccepted_warnings(&self) -> u64 {
         self.tally().others
@@ -159,11 +169,20 @@ impl Reporter {
     }
 
     fn report(&self, code: &'static str, text: String, is_serious: bool) -> Result<(), Error> {
-        self.observer.warning(&Warning {
+        let warning = Warning {
             code,
             text,
             is_serious,
-        })
+        };
+        if let Some(held) = &mut *self.held() {
+            held.push(warning);
+            return Ok(());
+        }
+        self.observer.warning(&warning)
+    }
+
+    fn held(&self) -> MutexGuard<'_, Option<Vec<Warning>>> {
+        self.held.lock().expect("no panic while it is held")
     }
 
     fn accepts(&self, code: &'static str, text: &str) -> bool {

@@ -8,7 +8,8 @@ use protocol::log::entry;
 use serde::Serialize;
 
 use super::{
-    PersonOptions, Search, Who, forward::Tenants, log_requests, rows, warn_of_all, warn_of_gaps,
+    PersonOptions, Search, Who, download, forward::Tenants, log_requests, rows, warn_of_all,
+    warn_of_gaps,
 };
 use crate::{Error, Session, input::KeyOptions};
 
@@ -73,11 +74,20 @@ pub fn run(
     on_event: OnEvent<'_>,
 ) -> Result<Option<Report>, Error> {
     let search = Search::new(session, &options.person)?;
-    let planned = Planned::new(&search, &options.keys, on_event)?;
-    if options.dry_run {
-        warn_of_gaps(session, &[], &planned.erasure.gaps)?;
+    run_in(&search, &options.keys, options.dry_run, on_event)
+}
+
+pub(super) fn run_in(
+    search: &Search<'_>,
+    keys: &KeyOptions,
+    dry_run: bool,
+    on_event: OnEvent<'_>,
+) -> Result<Option<Report>, Error> {
+    let planned = Planned::new(search, keys, on_event)?;
+    if dry_run {
+        warn_of_gaps(search.session, &[], &planned.erasure.gaps)?;
     }
-    match options.dry_run || !planned.erasure.knows_person() {
+    match dry_run || !planned.erasure.knows_person() {
         true => Ok(None),
         false => planned.erase(false, on_event).map(Some),
     }
@@ -144,18 +154,26 @@ impl<'a> Planned<'a> {
                 .begin(home, entry::Action::SUBJECT_ERASE)?;
             let step = session.step("erasing");
             let mut tenants = Tenants::read(home);
-            let progress = &session.progress;
-            let mut done = (self.erasure).run(home, &tenants.addressees, is_exact, progress)?;
+            let (progress, marks) = (&session.progress, self.erasure.marks(home));
+            let done = (self.erasure).run(home, &tenants.addressees, is_exact, progress);
+            let mut done = done.map_err(|error| self.search.censor(error.into()))?;
+            let deleted = download::delete_marked(home, &marks, self.search.tenants.limit());
             let told = tenants.publish(session, std::mem::take(&mut done.forwarded));
             drop(step);
             log_requests(session, &done.requests);
             let report = Report::new(&done, told);
-            let reported =
-                (tenants.report_failures(session)).and(report.send(session, &done, on_event));
+            let reported = (tenants.report_failures(session))
+                .and(deleted.or_else(|error| warn_of_download(session, &error)))
+                .and(report.send(session, &done, on_event));
             session.log_entry.record_printed(reported)?;
             Ok(report)
         })
     }
+}
+
+fn warn_of_download(session: &Session, error: &Error) -> Result<(), Error> {
+    let text = format!("a download of the person may stay until its link expires: {error}");
+    warn_of_all(session, &[text])
 }
 
 impl Report {

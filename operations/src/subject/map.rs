@@ -1,10 +1,11 @@
 //! Proposes the map of a database's personal data.
 
+use connectors::database::Location;
 pub use privacy::subject::MapUpdate;
 use privacy::subject::{Decisions, StoredMap};
 use protocol::log::entry::Action;
 use serde::Serialize;
-use snapshot::location;
+use snapshot::{home::Home, location};
 
 use crate::{Error, Session, text::Printable};
 
@@ -81,4 +82,31 @@ fn reference(text: &str) -> Result<(String, String), &'static str> {
         .split_once('=')
         .ok_or("not two columns, such as visits.who=users.id")?;
     Ok((from.to_owned(), to.to_owned()))
+}
+
+/// Database of which a home has a map.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Mapped {
+    /// URL without a password.
+    pub database: String,
+    /// Column that names the tenants. It is empty if the map says that there are none.
+    pub tenant: Option<String>,
+}
+
+impl Mapped {
+    /// Returns true if a source of a plan is this database.
+    pub fn is_source(&self, source: &str) -> bool {
+        let identity = |url| Location::parse(url).ok().map(|own| own.identity);
+        identity(source).is_some_and(|other| identity(&self.database) == Some(other))
+    }
+}
+
+/// Returns the databases of which a home has a map, without opening them.
+pub fn list(home: &Home) -> Result<Vec<Mapped>, Error> {
+    let mapped = |stored: StoredMap| Mapped {
+        database: stored.database,
+        tenant: stored.map.tenant,
+    };
+    Ok(StoredMap::all(home)?.into_iter().map(mapped).collect())
 }

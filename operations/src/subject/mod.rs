@@ -2,21 +2,28 @@
 //!
 //! Each database first needs a [`map`] of its personal data.
 
+mod discretion;
+pub mod download;
 pub mod erase;
 pub mod erasures;
 pub mod export;
 mod forward;
 pub mod map;
+pub mod relayed;
 pub mod requests;
 
 use connectors::database::Location;
 use privacy::{
     Problem,
-    subject::{Inquiry, StoredMap, TenantName, TenantScope},
+    subject::{Inquiry, StoredMap, TenantScope},
 };
-pub use privacy::{subject::Who, subset::Tenant};
+pub use privacy::{
+    subject::{TenantName, Who},
+    subset::Tenant,
+};
 use snapshot::{home::Home, location};
 
+use self::discretion::Censor;
 use crate::{Error, Session, text::Printable};
 
 #[derive(Clone, Debug, clap::Args)]
@@ -49,6 +56,20 @@ pub struct TenantOptions {
     pub tenant_schema: Option<String>,
 }
 
+impl From<Option<TenantName>> for TenantOptions {
+    fn from(name: Option<TenantName>) -> Self {
+        let (tenant, tenant_schema) = match name {
+            Some(TenantName::Key { column, value }) => (Some(Tenant { column, value }), None),
+            Some(TenantName::Schema(name)) => (None, Some(name)),
+            None => (None, None),
+        };
+        Self {
+            tenant,
+            tenant_schema,
+        }
+    }
+}
+
 impl TenantOptions {
     fn name(&self) -> Option<TenantName> {
         let schema = self.tenant_schema.clone().map(TenantName::Schema);
@@ -63,6 +84,8 @@ pub struct Search<'a> {
     home: Home,
     maps: Vec<StoredMap>,
     tenants: TenantScope,
+    /// Filter for errors, before the log gets them.
+    censor: Option<Censor>,
 }
 
 impl<'a> Search<'a> {
@@ -75,7 +98,15 @@ impl<'a> Search<'a> {
             maps: person.maps(&home)?,
             home,
             tenants: person.tenants(),
+            censor: None,
         })
+    }
+
+    fn censor(&self, error: Error) -> Error {
+        match &self.censor {
+            Some(censor) => censor.error(&error),
+            None => error,
+        }
     }
 
     fn inquiry(&self) -> Inquiry<'_> {

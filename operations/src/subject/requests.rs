@@ -5,7 +5,7 @@ pub use privacy::subject::RequestKind;
 use privacy::subject::{self, ErasureList, Register, Request, TenantName};
 use protocol::log::entry::Action;
 use serde::{Serialize, Serializer};
-use snapshot::{clock, keys::Identities};
+use snapshot::{clock, home::Home, keys::Identities};
 
 use super::{TenantOptions, Who, log_requests};
 use crate::{Error, Session, erasures::warn_of_lost_erasures, input::KeyOptions, text::in_seconds};
@@ -82,6 +82,9 @@ pub struct Report {
     /// The value of `--tenant`.
     pub tenant: Option<String>,
     pub tenant_schema: Option<String>,
+    /// The tenant of either kind.
+    #[serde(skip)]
+    pub limit: Option<TenantName>,
 }
 
 /// Returns all requests, with the names if an identity decrypts them.
@@ -101,6 +104,24 @@ pub fn list(session: &Session, keys: &KeyOptions) -> Result<Vec<Report>, Error> 
     };
     let report = |request| Report::new(request, identities.as_ref());
     Ok(requests.iter().map(report).collect())
+}
+
+/// Returns all requests without names, even if the home has an identity.
+pub fn list_without_names(home: &Home) -> Result<Vec<Report>, Error> {
+    let requests = subject::requests_unchecked(home)?;
+    let report = |request| Report::new(request, None);
+    Ok(requests.iter().map(report).collect())
+}
+
+/// Returns the id of an open request with the kind, the person and the tenant of a new one.
+pub fn find_open(home: &Home, new: &AddOptions) -> Result<Option<u64>, Error> {
+    let (kind, tenant) = (new.kind.into(), new.tenant.name());
+    Ok(subject::open_request(
+        home,
+        kind,
+        &new.who,
+        tenant.as_ref(),
+    )?)
 }
 
 /// Adds or changes a request. `on_changed` gets the result before the log does.
@@ -151,6 +172,7 @@ impl Report {
             reason: identities.and_then(|identities| request.reason(identities)),
             tenant,
             tenant_schema,
+            limit: request.tenant.clone(),
         }
     }
 }

@@ -1,0 +1,409 @@
+//! Answers a request that an application has sent to a server.
+//!
+//! The server stores all that this use case says. So no result, warning or error names the person or a file, and a tenant learns
+//! nothing about other tenants.
+
+use std::collections::BTreeMap;
+
+use privacy::subject::{Language, PersonalData, Register, Scope};
+use protocol::log::entry;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+pub use super::discretion::Cause;
+use super::{
+    PersonOptions, Search, TenantName, Who,
+    discretion::Censor,
+    download::Writer,
+    erase::{self, Action, DatabasePlan, FileAction},
+    export::Count,
+    log_requests,
+    requests::{self, Change},
+    warn_of_all, warn_of_gaps,
+};
+use crate::{Error, Session, Warning, input::KeyOptions, restore::warn_of_cautions};
+
+const STAYS_OPEN: &str = "request-stays-open";
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Options {
+    pub who: Who,
+    pub task: Task,
+    /// URLs of the databases to search. By default, these are all that have a map.
+    pub databases: Vec<String>,
+    pub tenant: Option<TenantName>,
+    pub all_tenants: bool,
+    /// True if a tenant has sent the request, and reads the results.
+    pub is_from_tenant: bool,
+    /// Text before the number in the id of each request.
+    pub id_prefix: String,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum Task {
+    /// Writes a [download](super::download) with the id of the session.
+    Export(Download),
+    Erase {
+        dry_run: bool,
+        /// Request that was registered only for this task. It is closed if no row has the person.
+        request: Option<u64>,
+    },
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Download {
+    /// Public part of the key in the link.
+    pub recipient: String,
+    pub portable: bool,
+    pub xlsx: bool,
+    pub language: Option<String>,
+}
+
+/// Rows of one table that an erasure treats alike.
+#[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
+pub struct Step {
+    /// Name of the map.
+    pub database: String,
+    pub table: String,
+    pub action: String,
+    pub rows: u64,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ground: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub until: Option<String>,
+}
+
+#[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
+pub struct Exported {
+    pub requests: Vec<String>,
+    pub closed: bool,
+    pub files: usize,
+    pub secrets: Vec<String>,
+}
+
+#[derive(Clone, Debug, Default, Serialize)]
+#[non_exhaustive]
+pub struct Erased {
+    pub found: bool,
+    /// Rows that are deleted or overwritten. For a tenant, also those that it no longer has, and others keep.
+    pub erased: u64,
+    pub kept: u64,
+    pub unlinked: u64,
+    pub files: usize,
+    pub requests: Vec<String>,
+    pub closed: bool,
+    pub tenants: Vec<String>,
+}
+
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub enum Event<'a> {
+    Table(Count<'a>),
+    Exported(&'a Exported),
+    Step(&'a Step),
+    Erased(&'a Erased),
+    /// The result of a dry run.
+    WouldErase(&'a Erased),
+    /// The cause of the error that follows.
+    Refused(Cause),
+    /// An error or a warning that the tenant does not get.
+    ForOperator(&'a str),
+}
+
+type OnEvent<'a> = &'a mut dyn FnMut(Event<'_>) -> Result<(), Error>;
+
+pub fn run(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Result<(), Error> {
+    let person = options.person();
+    let mut censor = Censor::new(&options.who, &[]);
+    let (result, warnings) = session.reporter.holding_warnings(|| {
+        let mut search = Search::new(session, &person)?;
+        censor = Censor::new(&options.who, &search.inquiry().file_roots());
+        search.censor = Some(censor.clone());
+        match &options.task {
+            Task::Erase { dry_run, request } => options.erase(&search, *dry_run, *request),
+            Task::Export(download) => session
+                .logged(|| {
+                    (options.export(&search, download, on_event))
+                        .map_err(|error| censor.error(&error))
+                })
+                .map(|()| None),
+        }
+    });
+    options.pass_on(session, &warnings, &censor, on_event)?;
+    match result {
+        Ok(Some(outcome)) => outcome.report(&warnings, on_event),
+        Ok(None) => Ok(()),
+        Err(error) => Err(options.explain(&error, &censor, on_event)),
+    }
+}
+
+/// Result of an erasure or of its dry run.
+struct Outcome {
+    steps: Vec<Step>,
+    erased: Erased,
+    dry_run: bool,
+}
+
+impl Options {
+    pub fn new(who: Who, task: Task) -> Self {
+        Self {
+            who,
+            task,
+            databases: Vec::new(),
+            tenant: None,
+            all_tenants: false,
+            is_from_tenant: false,
+            id_prefix: String::new(),
+        }
+    }
+
+    fn person(&self) -> PersonOptions {
+        let who = match self.is_from_tenant {
+            true => self.who.clone().chosen_by_tenant(),
+            false => self.who.clone(),
+        };
+        PersonOptions {
+            databases: self.databases.clone(),
+            tenant: self.tenant.clone().into(),
+            all_tenants: self.all_tenants,
+            ..PersonOptions::new(who)
+        }
+    }
+
+    fn export(
+        &self,
+        search: &Search<'_>,
+        download: &Download,
+        on_event: OnEvent<'_>,
+    ) -> Result<(), Error> {
+        let Download {
+            recipient,
+            portable,
+            xlsx,
+            language,
+        } = download;
+        let Search { session, home, .. } = search;
+        session
+            .log_entry
+            .begin(home, entry::Action::SUBJECT_EXPORT)?;
+        let writer = Writer::new(home, session.id)?;
+        let scope = if *portable {
+            Scope::Provided
+        } else {
+            Scope::All
+        };
+        let step = session.step("searching");
+        let mut data = PersonalData::collect(search.inquiry(), scope, &session.progress)?;
+        drop(step);
+        warn_of_all(session, &data.warnings)?;
+        if !data.is_known {
+            return Err(Cause::PersonNotFound.error());
+        }
+        if *xlsx {
+            warn_of_cautions(session, &data.make_workbooks()?);
+        }
+        let language = language.as_deref().and_then(Language::of).or(data.language);
+        let requests = writer
+            .write(
+                &data,
+                language.unwrap_or_default(),
+                self.tenant.as_ref(),
+                recipient,
+            )
+            .and_then(|()| Ok(Register::open(home)?.answer(&self.who, &data)?))
+            .inspect_err(|_| writer.discard())?;
+        log_requests(session, &requests);
+        warn_of_gaps(session, &requests, &data.gaps)?;
+        let exported = Exported {
+            requests: self.ids(&requests),
+            closed: data.gaps.is_empty(),
+            files: data.file_count(),
+            secrets: data.secrets(),
+        };
+        let count = |(database, table, rows)| {
+            Event::Table(Count {
+                database,
+                table,
+                rows,
+            })
+        };
+        let mut events = data.counts().map(count).chain([Event::Exported(&exported)]);
+        session
+            .log_entry
+            .record_printed(events.try_for_each(on_event))
+    }
+
+    fn erase(
+        &self,
+        search: &Search<'_>,
+        dry_run: bool,
+        request: Option<u64>,
+    ) -> Result<Option<Outcome>, Error> {
+        let mut plans = Vec::new();
+        let result = erase::run_in(search, &KeyOptions::default(), dry_run, &mut |event| {
+            if let erase::Event::Plan(plan) = event {
+                plans.push(plan.clone());
+            }
+            Ok(())
+        });
+        let report = match result {
+            Err(error)
+                if self.cause(&error) == Some(Cause::PersonNotFound) && self.is_from_tenant =>
+            {
+                None
+            }
+            result => result?,
+        };
+        let mut outcome = Outcome {
+            steps: Vec::new(),
+            erased: Erased::default(),
+            dry_run,
+        };
+        for (plan, stored) in plans.iter().zip(&search.maps) {
+            let name = stored.path.file_stem().unwrap_or_default();
+            outcome.add(&name.to_string_lossy(), plan, self.is_from_tenant);
+        }
+        let erased = &mut outcome.erased;
+        if let Some(report) = report {
+            (erased.requests, erased.closed) = (self.ids(&report.requests), report.closed);
+            (erased.files, erased.tenants) = (report.files, report.tenants);
+        } else if let Some(id) = request {
+            close_unless_closed(search, id)?;
+            (erased.requests, erased.closed) = (self.ids(&[id]), true);
+        }
+        Ok(Some(outcome))
+    }
+
+    /// Shows the warnings without the person. A tenant learns only that the request stays open.
+    fn pass_on(
+        &self,
+        session: &Session,
+        warnings: &[Warning],
+        censor: &Censor,
+        on_event: OnEvent<'_>,
+    ) -> Result<(), Error> {
+        // The result says that.
+        for warning in warnings.iter().filter(|one| one.code != "person-not-found") {
+            let text = censor.text(&warning.text);
+            match self.is_from_tenant {
+                true => on_event(Event::ForOperator(&text))?,
+                false => session.warn(warning.code, text)?,
+            }
+        }
+        match self.is_from_tenant && stays_open(warnings) {
+            true => session.warn(
+                STAYS_OPEN,
+                "the answer is not complete, so the request stays open; the operator knows the cause",
+            ),
+            false => Ok(()),
+        }
+    }
+
+    fn cause(&self, error: &Error) -> Option<Cause> {
+        match Cause::of(error)? {
+            // The name of a table can contain the schema of another tenant.
+            Cause::UnknownColumn if self.is_from_tenant => Some(Cause::PersonNotFound),
+            cause => Some(cause),
+        }
+    }
+
+    /// Returns the error that the sender of the request may see.
+    fn explain(&self, error: &Error, censor: &Censor, on_event: OnEvent<'_>) -> Error {
+        // If the disk is full, the error says more than a failure to print these events.
+        if let Some(cause) = self.cause(error) {
+            let _ = on_event(Event::Refused(cause));
+            return cause.error();
+        }
+        let error = censor.error(error);
+        if !self.is_from_tenant {
+            return error;
+        }
+        let _ = on_event(Event::ForOperator(&error.to_string()));
+        Error::failed("the server cannot answer the request")
+            .with_hint("give the id of this job to the operator, who finds the cause in the output of the server")
+    }
+
+    fn ids(&self, numbers: &[u64]) -> Vec<String> {
+        let id = |number| format!("{}{number}", self.id_prefix);
+        numbers.iter().map(id).collect()
+    }
+}
+
+impl Outcome {
+    fn add(&mut self, database: &str, plan: &DatabasePlan, is_for_tenant: bool) {
+        let (erased, mut positions) = (&mut self.erased, BTreeMap::new());
+        for step in &plan.steps {
+            let (count, plain) = match step.action {
+                Action::Delete | Action::Overwrite | Action::OverwriteNeeded => {
+                    (Some(&mut erased.erased), "erase")
+                }
+                // A tenant must not learn that others have the person too.
+                Action::KeepForTenants if is_for_tenant => (Some(&mut erased.erased), "erase"),
+                Action::Keep | Action::KeepOverwritten | Action::KeepForTenants => {
+                    (Some(&mut erased.kept), "keep")
+                }
+                Action::Unlink => (Some(&mut erased.unlinked), "unlink"),
+                Action::Leave | Action::LeaveOwn | Action::LeaveOutside if is_for_tenant => {
+                    continue;
+                }
+                Action::Leave | Action::LeaveOwn | Action::LeaveOutside => (None, ""),
+            };
+            erased.found |= count.is_some();
+            count.into_iter().for_each(|count| *count += step.rows);
+            let exact = json!(step.action);
+            let action = (exact.as_str().filter(|_| !is_for_tenant)).unwrap_or(plain);
+            let key = (&step.table, action.to_owned(), &step.until);
+            let position = *positions.entry(key).or_insert(self.steps.len());
+            match self.steps.get_mut(position) {
+                Some(known) => known.rows += step.rows,
+                None => self.steps.push(Step {
+                    database: database.to_owned(),
+                    table: step.table.clone(),
+                    action: action.to_owned(),
+                    rows: step.rows,
+                    ground: step.ground.clone(),
+                    until: step.until.clone(),
+                }),
+            }
+        }
+        let is_deleted = |(_, action): &&(_, FileAction)| *action == FileAction::Delete;
+        erased.files += plan.files.iter().filter(is_deleted).count();
+    }
+
+    fn report(mut self, warnings: &[Warning], on_event: OnEvent<'_>) -> Result<(), Error> {
+        // The order of the changes depends on the rows of others.
+        self.steps.sort_by(|a, b| {
+            (&a.database, &a.table, &a.action).cmp(&(&b.database, &b.table, &b.action))
+        });
+        (self.steps.iter()).try_for_each(|step| on_event(Event::Step(step)))?;
+        if !self.dry_run {
+            return on_event(Event::Erased(&self.erased));
+        }
+        self.erased.closed = !stays_open(warnings);
+        on_event(Event::WouldErase(&self.erased))
+    }
+}
+
+fn stays_open(warnings: &[Warning]) -> bool {
+    warnings.iter().any(|warning| warning.code == STAYS_OPEN)
+}
+
+/// Closes the request of an unknown person. An earlier erasure of the person can have done so.
+fn close_unless_closed(search: &Search<'_>, id: u64) -> Result<(), Error> {
+    let all = requests::list_without_names(&search.home)?;
+    if all.iter().any(|one| one.id == id && one.closed.is_none()) {
+        let reason = Some(Cause::PersonNotFound.error().to_string());
+        requests::change(search.session, &Change::Close { id, reason }, &mut |_| {
+            Ok(())
+        })?;
+    }
+    Ok(())
+}
