@@ -18,6 +18,7 @@ use crate::{
     jobs::{Job, Reason},
     logs,
     snapshots::{self, StoreSummary},
+    subjects,
     tasks::{self, Task},
     tenants::{Stamp, Tenant, stamps},
     time::DAY,
@@ -68,6 +69,10 @@ pub(crate) fn run(service: &Service, stop: &Receiver<()>) {
                 {
                     (next_server_check, was_low) = (Instant::now() + SERVER_INTERVAL, is_low);
                 }
+                service.report(
+                    "delete expired downloads",
+                    subjects::case::clean_up(service),
+                );
                 service.report("reserve disk space", service.database.reserve_space());
             }
             promises.refresh(service);

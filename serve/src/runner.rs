@@ -17,7 +17,7 @@ use crate::{
     jobs::{self, Job, JobRequest, JobState, Reason, confine, usage::Usage},
     monitor,
     process::{self, Process},
-    snapshots,
+    snapshots, subjects,
     tasks::{self, Task},
     tenants::Tenant,
     tokens::Token,
@@ -36,8 +36,11 @@ const ATTEMPTS_MAX: u32 = 5;
 /// Maximum size of the results of a job, in bytes.
 const RESULTS_SIZE_MAX: usize = 128 << 10;
 /// Condition for the next job, with a limit in total and one for each tenant. Tenants with fewer running jobs come first.
+/// Jobs for persons run one at a time: they lock the same databases.
 const NEXT: &str = "state = 'waiting' AND (SELECT count(*) FROM jobs WHERE state = 'running') < ?1
     AND (SELECT count(*) < ?2 AND NOT total(other.task = jobs.task) FROM jobs other WHERE state = 'running' AND tenant = jobs.tenant)
+    AND NOT (json ->> '$.request.command' GLOB 'subject_*'
+        AND EXISTS (SELECT 1 FROM jobs other WHERE state = 'running' AND other.json ->> '$.request.command' GLOB 'subject_*'))
     ORDER BY (SELECT count(*) FROM jobs other WHERE state = 'running' AND tenant = jobs.tenant), id";
 
 /// Takes over the jobs of the last server, and starts new ones until the process ends.
@@ -123,7 +126,6 @@ fn start_waiting(service: &Arc<Service>) -> Result<()> {
 
 /// Checks the rights again, because they can have changed while the job waited, and starts the command.
 fn start(service: &Service, job: &Job) -> Result<()> {
-    let tenant = service.tenants.find(&job.tenant)?;
     let token: Option<Token> = service
         .database
         .read()
@@ -134,6 +136,10 @@ fn start(service: &Service, job: &Job) -> Result<()> {
             "start the job again with another token",
         ));
     }
+    if let (Some(token), Some(_)) = (&token, job.request.coverage()) {
+        return subjects::start(service, job, token);
+    }
+    let tenant = service.tenants.find(&job.tenant)?;
     // The server itself chooses the options of an order.
     let is_operator = token.map_or(job.is_order(), |token| token.is_operator());
     let is_confined = jobs::authorize(service, &tenant, &job.request, is_operator)?;
@@ -227,7 +233,8 @@ fn follow(service: &Service, mut job: Job) {
     } else if job.state != JobState::Done && (stopped.is_some() || is_cancelled(service, &job)) {
         (job.state, job.failure, job.reason) = (JobState::Cancelled, None, None);
     } else if job.state == JobState::Running
-        && let Err(error) = tenant.and_then(|tenant| resume(&tenant, &mut job))
+        && let Err(error) = (subjects::home_of(service, &job).unwrap_or(tenant))
+            .and_then(|tenant| resume(&tenant, &mut job))
     {
         job.fail(Reason::Killed, error.failure());
     }
@@ -325,6 +332,10 @@ fn finish(service: &Service, mut job: Job) {
     );
     tracing::info!(tenant = job.tenant, job = job.id, state = ?job.state, error, stderr = Some(stderr.trim()).filter(|text| !text.is_empty()), "a job has ended");
     job.finished = (job.state != JobState::Waiting).then(Time::now);
+    service.report(
+        "forget the person of a job",
+        subjects::case::settle(service, &job),
+    );
     let mut store = || {
         service.database.write(|tables| {
             let Some(stored) = tables.first::<Job>("id = ?", &[&job.id])? else {

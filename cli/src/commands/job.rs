@@ -39,6 +39,7 @@ fn perform(context: &Context, work: Work, is_resumable: &mut bool) -> Result<(),
         Work::Forget(options) => Command::Forget(forget::Args { options, yes: true }),
         Work::Prune(options) => Command::Prune(prune::Args { options }),
         Work::Anonymize(options) => Command::Anonymize(anonymize::Args { options }),
+        Work::Subject(options) => return super::subject::relayed::run(context, &options),
         Work::Prove(options) => Command::Log(log::Command::Prove(options)),
         Work::ArchiveLog(options) => Command::Log(log::Command::Archive(options)),
     };

@@ -2,6 +2,7 @@
 
 pub(crate) mod confine;
 mod message;
+pub(crate) mod person;
 pub(crate) mod preview;
 mod request;
 pub(crate) mod usage;
@@ -31,7 +32,7 @@ pub(crate) const UNFINISHED: &str = "state IN ('waiting', 'running')";
 /// Number of finished jobs that are kept for each tenant.
 const KEPT_MAX: usize = 1000;
 /// Default number of unfinished jobs of a tenant.
-const DEFAULT_QUOTA: u32 = 16;
+pub(crate) const DEFAULT_QUOTA: u32 = 16;
 
 /// Run of a command.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
@@ -239,9 +240,9 @@ pub(crate) fn submit(
     };
     let quota = tenant.settings.quota.jobs.unwrap_or(DEFAULT_QUOTA);
     service.database.write(|tables| {
-        match tables.count::<Job>(&format!("tenant = ? AND {UNFINISHED}"), &[&tenant.name])?
-            < quota as usize
-        {
+        // The requests of persons have a limit of their own.
+        let unfinished = format!("tenant = ? AND {UNFINISHED} AND NOT {}", person::OF_PERSON);
+        match tables.count::<Job>(&unfinished, &[&tenant.name])? < quota as usize {
             true => job.enqueue(tables),
             false => Err(Refusal::TooMany.with(
                 format!("the tenant has reached its quota of {quota} unfinished jobs"),
@@ -316,7 +317,7 @@ pub(crate) fn cancel(service: &Service, caller: &Token, job: Job) -> Result<Job>
     if job.finished.is_some() {
         return Err(Refusal::Conflict.with("the job has ended", "nothing was changed"));
     }
-    let tenant = service.tenants.find(&job.tenant)?;
+    let tenant = service.tenants.find_or_own(&job.tenant)?;
     let is_own_plan = job
         .task
         .as_ref()

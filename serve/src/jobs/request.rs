@@ -6,6 +6,7 @@ use serde_json::json;
 use snapshot::name::Name;
 use utoipa::ToSchema;
 
+use super::person::{Coverage, PersonLanguage, TableFormat};
 use crate::{
     error::{Refusal, Result, not_found},
     options::{
@@ -93,6 +94,24 @@ pub(crate) enum JobRequest {
         #[schema(inline)]
         options: AnonymizeOptions,
     },
+    /// Exports the data of a person. Only `POST /requests/exports` starts it.
+    SubjectExport {
+        #[serde(flatten)]
+        #[schema(inline)]
+        coverage: Coverage,
+        portable: bool,
+        format: TableFormat,
+        language: Option<PersonLanguage>,
+    },
+    /// Erases a person. Only `POST /requests/erasures` starts it.
+    SubjectErase {
+        #[serde(flatten)]
+        #[schema(inline)]
+        coverage: Coverage,
+        dry_run: bool,
+        /// Id of the request that the job answers.
+        request: Option<String>,
+    },
     /// Proves that an entry is in the log.
     Prove {
         /// Number of the entry, or the CID of a snapshot.
@@ -125,6 +144,7 @@ impl JobRequest {
             Self::Pull { .. } => Scope::Pull,
             Self::Share { .. } => Scope::Share,
             Self::Pin { .. } => Scope::Pin,
+            Self::SubjectExport { .. } | Self::SubjectErase { .. } => Scope::Subject,
             Self::Forget { .. } => Scope::Forget,
             Self::Prune { .. } => Scope::Prune,
             Self::Anonymize { .. } => Scope::Anonymize,
@@ -189,6 +209,7 @@ impl JobRequest {
             Self::Pull { options, .. } => options,
             Self::Share { options, .. } => options,
             Self::Pin { options, .. } => options,
+            Self::SubjectExport { .. } | Self::SubjectErase { .. } => return Ok(()),
             Self::Forget { options, rules, .. } => {
                 rules.require_all_for_tenants().map(|()| options)?
             }
@@ -211,6 +232,7 @@ impl JobRequest {
             Self::Pull { options, .. } => options.retain_common(),
             Self::Share { options, .. } => options.retain_common(),
             Self::Pin { options, .. } => options.retain_common(),
+            Self::SubjectExport { .. } | Self::SubjectErase { .. } => {}
             Self::Forget { options, rules, .. } => {
                 options.retain_common();
                 rules.retain_common();
@@ -320,6 +342,10 @@ impl JobRequest {
                     "use the whole CID from the list of snapshots",
                 )
             }
+            Self::SubjectExport { .. } | Self::SubjectErase { .. } => invalid(
+                "this job needs a person",
+                "use POST /api/v1/requests/exports or POST /api/v1/requests/erasures",
+            ),
             Self::Anonymize { source, .. } if !connectors::has_prefix(source.as_ref()) => invalid(
                 "`source` is not a live database",
                 "begin it with postgres:// or sqlite:; masking a snapshot needs an identity",

@@ -8,7 +8,9 @@ use operations::{
     log::{archive, prove},
     pin, prune, pull, run,
     settings::{InvalidOption, Settings, read},
-    share, verify,
+    share,
+    subject::relayed,
+    verify,
 };
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -32,6 +34,7 @@ pub enum Work {
     Forget(forget::Options),
     Prune(prune::Options),
     Anonymize(anonymize::Options),
+    Subject(Box<relayed::Options>),
     Prove(prove::Options),
     ArchiveLog(archive::Options),
     Audit,
@@ -103,6 +106,11 @@ impl Message {
             "forget" => Work::Forget(read(settings)?),
             "prune" => Work::Prune(read(settings)?),
             "anonymize" => Work::Anonymize(read(settings)?),
+            // The error of the decoder could quote the person.
+            "subject" => (settings.get("options"))
+                .and_then(|options| Deserialize::deserialize(options).ok())
+                .map(Work::Subject)
+                .ok_or_else(|| Error::usage("cannot read the request of the person"))?,
             "prove" => Work::Prove(read(settings)?),
             "archive_log" => Work::ArchiveLog(read(settings)?),
             "audit" => Work::Audit,

@@ -141,6 +141,14 @@ impl Tenants {
         }
     }
 
+    /// Returns a tenant like [`Tenants::find`], or the home of the server even if it is no tenant.
+    pub(crate) fn find_or_own(&self, name: &str) -> Result<Arc<Tenant>> {
+        match name {
+            OWN_TENANT => self.load(name, self.own_home.clone()),
+            _ => self.find(name),
+        }
+    }
+
     /// Returns the tenants whose homes were moved out of the way. Each has the name of its new directory.
     fn removed(&self) -> Vec<Arc<Tenant>> {
         let directory = self.directory.iter().map(|all| all.join(REMOVED));

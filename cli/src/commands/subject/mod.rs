@@ -1,6 +1,7 @@
 //! `souverain subject`: answers the requests of data subjects.
 
 mod erase;
+pub(super) mod relayed;
 mod requests;
 
 use std::path::Path;
