@@ -57,6 +57,7 @@ pub enum Refusal {
     WrongMethod = 405,
     TooSlow = 408,
     Conflict = 409,
+    Gone = 410,
     LengthRequired = 411,
     TooLarge = 413,
     OutOfRange = 416,

@@ -2,7 +2,7 @@
 //!
 //! Homes stay the only source of truth for plans, snapshots and logs. Everything else is in one SQLite database, so that a
 //! killed server loses nothing. Modules depend only on those to their left: `options`, `plans`, `tenants`, `service`, `tokens`, `snapshots`,
-//! `jobs`, `tasks`, `alerts`, `deliveries`, `portal`, `http`, `api`, `server`, `admin`.
+//! `jobs`, `subjects`, `tasks`, `alerts`, `deliveries`, `portal`, `http`, `api`, `server`, `admin`.
 
 pub mod admin;
 mod agents;
@@ -34,6 +34,7 @@ mod server;
 mod service;
 mod snapshots;
 mod stores;
+mod subjects;
 mod tasks;
 pub mod tenants;
 mod time;
@@ -53,6 +54,7 @@ pub use time::Time;
 #[must_use]
 pub fn job_input(body: &[u8]) -> Option<String> {
     let _ = jobs::work::Message::read(body).and_then(|message| message.work());
+    api::requests::decode_all(body);
     let request: jobs::JobRequest = http::input::decode(body).ok()?;
     request.check_syntax().ok()?;
     let message = request.message(&tenants::Tenant::default(), false);

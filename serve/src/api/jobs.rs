@@ -21,6 +21,7 @@ use crate::{
     },
     jobs::{self, Job, JobRequest, JobState},
     metrics::word,
+    subjects::case,
     tokens::{self, Scope},
 };
 
@@ -147,7 +148,9 @@ async fn cancel_job(caller: Caller, Path(id): Path<String>) -> Result<Json<Job>>
         .run(move |caller, service| {
             let job = find(caller, &id)?;
             caller.token.require(job.request.scope())?;
-            Ok(jobs::cancel(service, &caller.token, job)?.seen_by(&caller.token))
+            let job = jobs::cancel(service, &caller.token, job)?;
+            service.report("forget the person of a job", case::settle(service, &job));
+            Ok(job.seen_by(&caller.token))
         })
         .await
 }

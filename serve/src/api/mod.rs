@@ -3,6 +3,7 @@
 mod alerts;
 mod audit;
 mod deliveries;
+mod downloads;
 mod holders;
 mod jobs;
 mod log;
@@ -10,6 +11,7 @@ mod page;
 mod plans;
 mod portal;
 mod register;
+pub(crate) mod requests;
 mod snapshots;
 mod subscribers;
 mod tenants;
@@ -38,7 +40,7 @@ use crate::{
     tokens::Scope,
 };
 
-const TAGS: [(&str, &str); 9] = [
+const TAGS: [(&str, &str); 10] = [
     ("alerts", "Incidents, and the channels that report them."),
     (
         "deliveries",
@@ -48,6 +50,10 @@ const TAGS: [(&str, &str); 9] = [
     ("jobs", "Commands that run in the background."),
     ("log", "Signed entries with their proofs, and audits."),
     ("plans", "Named exports with schedules."),
+    (
+        "requests",
+        "Requests of persons for their data or its erasure.",
+    ),
     ("snapshots", "Finished exports."),
     ("tenants", "Homes with their rights and limits."),
     ("tokens", "Access to the API."),
@@ -64,6 +70,7 @@ fn operations() -> OpenApiRouter {
         plans::routes(),
         portal::routes(),
         register::routes(),
+        requests::routes(),
         snapshots::routes(),
         subscribers::routes(),
         tenants::routes(),
@@ -95,6 +102,7 @@ pub(crate) fn router() -> Router {
         .route("/metrics", get(scrape))
         .merge(console::routes())
         .merge(portal::page_routes())
+        .merge(downloads::routes())
         .merge(crate::http::pages::routes())
         .fallback(unknown(Refusal::NotFound))
         .method_not_allowed_fallback(unknown(Refusal::WrongMethod))

@@ -97,7 +97,12 @@ impl Guard {
         response
     }
 
-    async fn admit(&self, request: Request, client: Client, network: Network) -> Result<Response> {
+    async fn admit(
+        &self,
+        mut request: Request,
+        client: Client,
+        network: Network,
+    ) -> Result<Response> {
         check_framing(request.headers())?;
         let path = request.uri().path().to_owned();
         if let Some(server) = &self.deliveries
@@ -114,6 +119,7 @@ impl Guard {
         let stage = portal::stage(&path);
         let needs_token = stage.is_some() || path.starts_with("/api/") || path == "/metrics";
         if path == DESCRIPTION_PATH || !needs_token {
+            request.extensions_mut().insert(self.service.clone());
             return Ok(self.route(request).await);
         }
         let (mut head, body) = request.into_parts();

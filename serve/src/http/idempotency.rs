@@ -11,6 +11,7 @@ use axum::{
 use data_encoding::BASE64;
 use secrecy::{ExposeSecret, SecretString};
 use serde::{Deserialize, Serialize};
+use zeroize::Zeroizing;
 
 use super::caller::Caller;
 use crate::{
@@ -54,9 +55,14 @@ impl Keyed {
         let hash = |first: &str, second: &[u8]| {
             blake3::hash(&[first.as_bytes(), b" ", second].concat()).to_string()
         };
+        // A plain hash would let a reader of the database test guesses of the person.
+        let salted = match self.path.starts_with("/api/v1/requests") {
+            true => Zeroizing::new([self.secret.expose_secret(), &self.path].concat()),
+            false => Zeroizing::new(self.path.clone()),
+        };
         let new = StoredRequest {
             key: hash(&caller.token.id, &self.key),
-            content: hash(&self.path, &self.body),
+            content: hash(&salted, &self.body),
             id: caller.request_id.clone(),
             created: Time::now(),
             response: None,

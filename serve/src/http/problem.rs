@@ -53,7 +53,7 @@ pub(super) fn explain(response: Response) -> Response {
         return response;
     };
     let mut problem = render(response.status(), error.failure());
-    for name in [header::ALLOW, header::CONTENT_RANGE] {
+    for name in [header::ALLOW, header::CONTENT_RANGE, header::RETRY_AFTER] {
         let value = response.headers().get(&name).cloned();
         (problem.headers_mut()).extend(value.map(|value| (name, value)));
     }
