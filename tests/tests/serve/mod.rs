@@ -18,6 +18,7 @@ mod mail;
 mod operation;
 mod pages;
 mod previews;
+mod requests;
 mod subscribers;
 mod tickets;
 mod variables;
