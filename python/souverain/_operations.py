@@ -85,6 +85,47 @@ class Operations:
         target = path("/api/v1/register")
         return cast("schemas.Register", self._transport.call("GET", target))
 
+    def list_requests(
+        self,
+        *,
+        tenant: str | None = None,
+        open: bool | None = None,
+        cursor: str | None = None,
+        limit: int | None = None,
+    ) -> Page[schemas.SubjectRequest]:
+        """Lists the requests of persons, newest first. Needs the scope `subject`."""
+        target = path("/api/v1/requests")
+        target = with_query(target, {"tenant": tenant, "open": open, "limit": limit})
+        return Page(lambda cursor: self._transport.call("GET", with_query(target, {"cursor": cursor})), cursor)
+
+    def add_request(self, body: schemas.NewSubjectRequest, *, idempotency_key: str | None = None) -> schemas.SubjectRequest:
+        """Registers the request of a person. Needs the scope `subject`. An export or an erasure with the same `who` and tenant closes
+        it."""
+        target = path("/api/v1/requests")
+        return cast("schemas.SubjectRequest", self._transport.call("POST", target, body, key=new_key(idempotency_key)))
+
+    def erase_person(self, body: schemas.PersonErasureRequest, *, idempotency_key: str | None = None) -> schemas.Job:
+        """Erases a person, also from restores of older snapshots. Needs the scope `subject`, and does not ask for confirmation. The
+        request stays open in the register unless the job erases everything."""
+        target = path("/api/v1/requests/erasures")
+        return cast("schemas.Job", self._transport.call("POST", target, body, key=new_key(idempotency_key)))
+
+    def export_person(self, body: schemas.PersonExportRequest, *, idempotency_key: str | None = None) -> schemas.PersonExport:
+        """Exports the data of a person. Needs the scope `subject`. The link gives a ZIP file when the job is done, the status 409
+        before, and 410 after its end."""
+        target = path("/api/v1/requests/exports")
+        return cast("schemas.PersonExport", self._transport.call("POST", target, body, key=new_key(idempotency_key)))
+
+    def close_request(self, id: str, body: schemas.Closing, *, idempotency_key: str | None = None) -> schemas.SubjectRequest:
+        """Closes a request without an export or an erasure. Needs the scope `subject`."""
+        target = path("/api/v1/requests/{}/close", id)
+        return cast("schemas.SubjectRequest", self._transport.call("POST", target, body, key=new_key(idempotency_key)))
+
+    def extend_request(self, id: str, *, idempotency_key: str | None = None) -> schemas.SubjectRequest:
+        """Adds two months to the time for a request. Needs the scope `subject`. The law allows this only during the first month."""
+        target = path("/api/v1/requests/{}/extend", id)
+        return cast("schemas.SubjectRequest", self._transport.call("POST", target, key=new_key(idempotency_key)))
+
     def read_session(self) -> schemas.Session:
         """Returns the time of the server, and the token of the request. Needs no scope."""
         target = path("/api/v1/session")

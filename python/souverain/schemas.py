@@ -51,6 +51,12 @@ class Channel(TypedDict):
     transport: str
 
 
+class Closing(TypedDict):
+    """End of a request that is refused, withdrawn or answered in another way."""
+
+    reason: NotRequired[str | None]
+
+
 class CopyCounts(TypedDict):
     """Numbers of the copies at a holder, by their states."""
 
@@ -384,6 +390,35 @@ class AnonymizeJob(TypedDict):
     whole_database: NotRequired[bool]
 
 
+TableFormat: TypeAlias = Literal["csv", "xlsx"]
+
+
+PersonLanguage: TypeAlias = Literal["en", "fr"]
+
+
+class SubjectExportJob(TypedDict):
+    """Exports the data of a person. Only `POST /requests/exports` starts it."""
+
+    all_tenants: NotRequired[bool]
+    command: Literal["subject_export"]
+    format: TableFormat
+    language: NotRequired[PersonLanguage | None]
+    portable: bool
+    tenant: NotRequired[str | None]
+    tenant_id: NotRequired[str | None]
+
+
+class SubjectEraseJob(TypedDict):
+    """Erases a person. Only `POST /requests/erasures` starts it."""
+
+    all_tenants: NotRequired[bool]
+    command: Literal["subject_erase"]
+    dry_run: bool
+    request: NotRequired[str | None]
+    tenant: NotRequired[str | None]
+    tenant_id: NotRequired[str | None]
+
+
 class ProveJob(TypedDict):
     """Proves that an entry is in the log."""
 
@@ -445,8 +480,8 @@ class PreviewJob(TypedDict):
 
 
 JobRequest: TypeAlias = (
-    ExportJob | RunJob | VerifyJob | PullJob | ShareJob | PinJob | ForgetJob | PruneJob | AnonymizeJob | ProveJob | ArchiveLogJob |
-    AuditJob | PreviewJob
+    ExportJob | RunJob | VerifyJob | PullJob | ShareJob | PinJob | ForgetJob | PruneJob | AnonymizeJob | SubjectExportJob |
+    SubjectEraseJob | ProveJob | ArchiveLogJob | AuditJob | PreviewJob
 )
 
 
@@ -566,6 +601,36 @@ class NewPortalLink(TypedDict):
     tenant_id: NotRequired[str | None]
 
 
+SubjectRight: TypeAlias = Literal["access", "portability", "erasure"]
+
+
+class PersonIdentifier(TypedDict):
+    """Value of an identity column, such as an e-mail address. It never selects a row by its key."""
+
+    identifier: str
+
+
+class PersonRow(TypedDict):
+    """The only row that has a value in a column."""
+
+    column: str
+    table: str
+    value: str
+
+
+Person: TypeAlias = PersonIdentifier | PersonRow | str
+
+
+class NewSubjectRequest(TypedDict):
+    """Request that is answered later."""
+
+    kind: SubjectRight
+    received: NotRequired[str | None]
+    tenant: NotRequired[str | None]
+    tenant_id: NotRequired[str | None]
+    who: Person
+
+
 class Quota(TypedDict):
     """Limits of a tenant."""
 
@@ -628,6 +693,37 @@ class NewToken(TypedDict):
 
     secret: str
     token: Token
+
+
+class PersonErasureRequest(TypedDict):
+    """Request to erase a person."""
+
+    all_tenants: NotRequired[bool]
+    dry_run: NotRequired[bool]
+    tenant: NotRequired[str | None]
+    tenant_id: NotRequired[str | None]
+    who: Person
+
+
+class PersonExport(TypedDict):
+    """Job of an export, with the link to its result."""
+
+    expires: Time
+    job: Job
+    url: str
+
+
+class PersonExportRequest(TypedDict):
+    """Request for the data of a person."""
+
+    all_tenants: NotRequired[bool]
+    expires_in: NotRequired[str | None]
+    format: NotRequired[TableFormat]
+    language: NotRequired[PersonLanguage | None]
+    portable: NotRequired[bool]
+    tenant: NotRequired[str | None]
+    tenant_id: NotRequired[str | None]
+    who: Person
 
 
 class SnapshotCopy(TypedDict):
@@ -737,6 +833,19 @@ class SnapshotDetails(TypedDict):
 
     snapshot: Snapshot
     streams: NotRequired[list[Stream] | None]
+
+
+class SubjectRequest(TypedDict):
+    """Request of a person. It never names the person."""
+
+    closed: NotRequired[Time | None]
+    due: Time
+    id: str
+    kind: SubjectRight
+    overdue: bool
+    received: Time
+    tenant: NotRequired[str | None]
+    tenant_id: NotRequired[str | None]
 
 
 SubscriberState: TypeAlias = Literal["active", "pending"]
