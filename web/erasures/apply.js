@@ -40,14 +40,14 @@ export function mayApply(entries, snapshot) {
 export async function applyErasures(entries, input) {
   const later = laterEntries(entries, input.snapshot);
   /** @type {Applied} */
-  const applied = { later: later.length, changes: new Map(), deleted: 0, overwritten: 0, warnings: [], refusals: [] };
+  const applied = { later: later.length, changes: new Map(), deleted: 0, overwritten: 0, warnings: [], notes: [], refusals: [] };
   const sources = [...input.sources.keys()].filter((source) => later.length > 0 && !FILE_ENGINES.includes(input.sources[source].engine));
   const opened = sources.length > 0 ? await openAll(later, input) : [];
   for (const source of sources) {
     const outcome = new Outcome(source, input.sources[source]);
     try {
       for (const [stream, rows] of outcome.changes(await search(input, outcome, opened))) applied.changes.set(stream, rows);
-      applied.warnings.push(...outcome.warnings());
+      for (const warning of outcome.warnings()) applied[warning.code === 'check-ignored' ? 'notes' : 'warnings'].push(warning);
       applied.refusals.push(...refusedTables(outcome));
     } catch (error) {
       applied.refusals.push({ source, ...explain(error) });
@@ -138,7 +138,8 @@ function sortOut({ root, sources }, outcome, opened) {
   }
   const times = new Set(own.map(({ timeMs }) => timeMs));
   const last = own.reduce((time, { timeMs }) => Math.max(time, timeMs), 0);
-  if (last > Date.now() + CLOCK_SKEW_MAX_MS) outcome.warn('future', { detail: `${new Date(Math.min(last, TIME_MAX_MS)).toISOString().slice(0, 19)}Z` });
+  const detail = `${new Date(Math.min(last, TIME_MAX_MS)).toISOString().slice(0, 19)}Z`;
+  if (last > Date.now() + CLOCK_SKEW_MAX_MS) outcome.warn('future', { detail });
   // The entries of one command have the same time, and are about the same person.
   const groups = [group(own), group(others.filter(({ timeMs }) => !times.has(timeMs)))];
   const everybody = new Person();

@@ -31,7 +31,8 @@ export class Columns {
    */
   isFixed(column) {
     const { table } = this;
-    return table.primary.includes(column) || table.columns[column].isRowid || this.referred.has(column) || table.isConstrained(column, 'partitioning');
+    return table.primary.includes(column) || table.columns[column].isRowid || this.referred.has(column)
+      || table.isConstrained(column, 'partitioning');
   }
 
   /**
@@ -73,7 +74,8 @@ export class Columns {
     const [digits, replacement] = [key.toString(16).padStart(32, '0'), rule.replacements.get(position)];
     if (replacement !== undefined) return typed(domain, replacement.replaceAll('{key}', digits.slice(0, 16)));
     if (!domain.isRequired) return null;
-    const isUnique = rule.identifiers.includes(position) || table.keys.unique.some((one) => one.includes(name)) || table.isConstrained(position, 'unique');
+    const isUnique = rule.identifiers.includes(position) || table.keys.unique.some((one) => one.includes(name))
+      || table.isConstrained(position, 'unique');
     if (domain.isText) {
       const text = `erased${isUnique ? `-${digits.slice(0, 16)}` : ''}${name.toLowerCase().includes('mail') ? '@example.invalid' : ''}`;
       return typed(domain, text.length <= (domain.lengthMax ?? Infinity) ? text : digits.slice(0, domain.lengthMax));

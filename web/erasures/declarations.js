@@ -140,7 +140,8 @@ export class Declarations {
    */
   #function(cursor, sql) {
     const first = cursor.next();
-    if (first && cursor.find('RETURNS trigger')) this.triggerFunctions.push({ schema: first.text, sql: sql.slice(first.start, cursor.list.at(-1)?.end) });
+    if (!first || !cursor.find('RETURNS trigger')) return;
+    this.triggerFunctions.push({ schema: first.text, sql: sql.slice(first.start, cursor.list.at(-1)?.end) });
   }
 
   /**

@@ -125,10 +125,13 @@ export class Graph {
   async #readParents(database) {
     /** @type {Map<string, { reference: Reference, rows: RowsByKey }>} */
     const targets = new Map();
-    const byReference = this.references.map((reference) => entry(targets, String(reference.parents.map(keyText)), () => ({ reference, rows: new Map() })).rows);
+    const byReference = this.references.map((reference) => {
+      return entry(targets, String(reference.parents.map(keyText)), () => ({ reference, rows: new Map() })).rows;
+    });
     let count = 0;
     for (const table of this.tables) {
-      const uses = [...targets.values()].flatMap((target) => target.reference.parents.filter((key) => key.table === table).map((key) => ({ ...target, key })));
+      const uses = [...targets.values()]
+        .flatMap((target) => target.reference.parents.filter((key) => key.table === table).map((key) => ({ ...target, key })));
       if (uses.length === 0) continue;
       ensureSupported((count += uses.length * (table.stream.rows ?? 0)) <= KEYS_MAX, TOO_LARGE);
       await database.scan(table, (row) => {

@@ -129,7 +129,8 @@ export class Guesses {
     const keys = [...all.values()].filter((key) => !isExtension(key));
     if (keys.length === 0) return false;
     const [parent] = keys;
-    const isWeak = exact.length + precedents.length === 0 && !hasPrefix(parent.table) && !this.#hasPersons(parent.table) && !this.hasTenants(parent.table);
+    const isWeak = exact.length + precedents.length === 0 && !hasPrefix(parent.table)
+      && !this.#hasPersons(parent.table) && !this.hasTenants(parent.table);
     const isFitting = fits(table.columns[column].domain, parent.table.columns[parent.column].domain);
     if (isWeak && keys.length === 1 && !isFitting) return false;
     if (keys.length > 1 || isWeak || !isFitting) this.open.push(place);
@@ -211,5 +212,6 @@ function keyColumn(table, name) {
  * @param {Domain[]} ends
  */
 function fits(...ends) {
-  return ends.some(({ kind }) => kind === 'any') || ends.every(({ kind }) => kind === 'text' || kind === 'uuid') || ends.every(({ isNumber }) => isNumber);
+  return ends.some(({ kind }) => kind === 'any') || ends.every(({ kind }) => kind === 'text' || kind === 'uuid')
+    || ends.every(({ isNumber }) => isNumber);
 }

@@ -52,7 +52,8 @@ export function isTelling(name, { sql, kind, isText, isNumber }) {
  * @param {string} name
  */
 export function words(name) {
-  const fold = (/** @type {string} */ word) => word.normalize('NFKD').replace(/[\u0300-\u036f]/g, '').replace(/./g, (letter) => BASE_LETTERS[letter] ?? letter);
+  const fold = (/** @type {string} */ word) => word.normalize('NFKD').replace(/[\u0300-\u036f]/g, '')
+    .replace(/./g, (letter) => BASE_LETTERS[letter] ?? letter);
   return splitName(name.normalize('NFC')).filter(Boolean).map(fold);
 }
 

@@ -81,7 +81,8 @@ export class Rules {
    */
   dropped(laterTables, { clear, open }) {
     const linked = new Set([...this.allReferences, ...clear].flatMap(tablesOf).concat(open.map(({ table }) => table)));
-    const mayHavePersons = (/** @type {Table} */ table) => linked.has(table) || table.columns.some(({ name, isTelling }) => isTelling || /mail/i.test(name));
+    const mayHavePersons = (/** @type {Table} */ table) => linked.has(table)
+      || table.columns.some(({ name, isTelling }) => isTelling || /mail/i.test(name));
     return this.unclassified.filter((table) => table.stream.rows && !laterTables.includes(table.name) && mayHavePersons(table));
   }
 }

@@ -30,7 +30,8 @@ export function findTenantColumns(layout, name) {
   const denied = new Set(layout.map.notTenant.flatMap((label) => layout.schema.columnsNamed(label)).map(([table, column]) => table.label(column)));
   const { named, key } = findNamed(layout, name, { groups, references, denied });
   const first = follow(named, references);
-  const explained = new Set(references.flatMap((reference) => placesOf(reference.child).filter((place) => !isPlain(reference) || groups.keyOf(place)).map(labelOf)));
+  const explained = new Set(references.flatMap((reference) => placesOf(reference.child)
+    .filter((place) => !isPlain(reference) || groups.keyOf(place)).map(labelOf)));
   const unexplained = namesakes(layout, name, first, key).filter((place) => !explained.has(labelOf(place)) && !denied.has(labelOf(place)));
   for (const place of unexplained.filter(({ table, column }) => first.get(table) !== column && layout.matters(table))) {
     ensureSupported(false, `cannot tell if ${labelOf(place)} names the tenant`);
@@ -85,7 +86,9 @@ class Groups {
  */
 function findNamed({ schema, map, isInTenantSchema }, name, { groups, references, denied }) {
   const findColumn = (/** @type {string} */ label) => schema.findColumn(label).map(([table, column]) => ({ table, column }));
-  let named = name.includes('.') ? findColumn(name) : schema.userTables.map((table) => ({ table, column: table.position(name) })).filter(({ column }) => column >= 0);
+  let named = name.includes('.')
+    ? findColumn(name)
+    : schema.userTables.map((table) => ({ table, column: table.position(name) })).filter(({ column }) => column >= 0);
   if (named.some(({ table }) => !isInTenantSchema(table))) named = named.filter(({ table }) => !isInTenantSchema(table));
   const [first] = named;
   ensureFits(first && (asciiLower(name) !== 'id' || named.every(({ table }) => table.name === first.table.name)), `no clear column is named ${name}`);
@@ -146,7 +149,8 @@ function follow(named, references) {
   const columns = new Map(named.map(({ table, column }) => [table, column]));
   const links = references.filter((reference) => isPlain(reference) && reference.isOwned).flatMap(pairs);
   const isKnown = (/** @type {Place} */ { table, column }) => columns.get(table) === column;
-  const hasRival = (/** @type {Place} */ child) => links.some(([other, key]) => other.table === child.table && other.column !== child.column && isKnown(key));
+  const hasRival = (/** @type {Place} */ child) => links
+    .some(([other, key]) => other.table === child.table && other.column !== child.column && isKnown(key));
   for (let size = -1; size < columns.size;) {
     size = columns.size;
     const found = links.flatMap(([child, parent]) => {

@@ -44,7 +44,8 @@ export class TenantSchemas {
     const known = this.#tables.get(own) ?? new Set();
     const stem = (/** @type {string} */ name) => (/\d$/.test(name) ? name.replace(/\d+$/, '') : undefined);
     // A table with a key to the tenants serves all of them, if its namesake does without one.
-    const servesAll = (/** @type {string} */ name) => [...this.#linked.get(name) ?? []].some((table) => known.has(table) && !this.#linked.get(own)?.has(table));
+    const servesAll = (/** @type {string} */ name) => [...this.#linked.get(name) ?? []]
+      .some((table) => known.has(table) && !this.#linked.get(own)?.has(table));
     const twins = new Set([...this.#tables].filter(([name, tables]) => {
       const common = [...tables].filter((table) => known.has(table)).length;
       const isAlike = common > 0 && 2 * common >= Math.max(tables.size, known.size) && !servesAll(name);
@@ -100,7 +101,8 @@ export class TenantSchemas {
   async #registry(table, own, twins) {
     const hasTenants = this.guesses.hasTenants(table);
     const isExplicit = (/** @type {number} */ column) => /schema/i.test(table.columns[column].name);
-    const canName = (/** @type {number} */ column) => ['text', 'uuid'].includes(table.columns[column].domain.kind) || table.columns[column].domain.sql === 'name';
+    const canName = (/** @type {number} */ column) => ['text', 'uuid'].includes(table.columns[column].domain.kind)
+      || table.columns[column].domain.sql === 'name';
     const columns = [...table.columns.keys()].filter((column) => canName(column) && (hasTenants || twins.size > 0 || isExplicit(column)));
     const found = columns.map((column) => ({ table, column, keys: new Map(), isRepeated: false }));
     if (found.length === 0) return [];

@@ -52,7 +52,8 @@ export class Tenants {
     if (!key) return tenants;
     const references = [...rules.allReferences, ...guesses.clear].filter(({ child }) => !others.has(child.table.schemaName));
     const isInTenantSchema = (/** @type {Table} */ table) => tenants.#ofSchemas.has(table.schemaName);
-    const owning = await tenants.#readKeys(database, { schema, map, references, isInTenantSchema, matters: (table) => rules.byTable.has(table) }, key);
+    const matters = (/** @type {Table} */ table) => rules.byTable.has(table);
+    const owning = await tenants.#readKeys(database, { schema, map, references, isInTenantSchema, matters }, key);
     const twins = 'key' in name ? schemas.allTwins() : new Set();
     ensureFits(twins.size === 0 || owning.some(({ schemaName }) => twins.has(schemaName)), 'the tenants of this database have schemas');
     return tenants;

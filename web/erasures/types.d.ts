@@ -75,7 +75,7 @@ export type RowChanges = Map<number, Uint8Array | null>;
  * - `other-undecryptable`, `other-unsearched`: erasures that seem to be from other databases could not be checked.
  * - `future`: an erasure is dated in the future.
  * - `unclassified`: `table` seems to refer to erased rows, but the map does not classify it.
- * - `check-ignored`: `column` was overwritten. It has a CHECK constraint, so `souverain import` may write another value. No data is at risk.
+ * - `check-ignored`: only in `notes`. `column` was overwritten, but has a CHECK constraint, so `souverain import` may write another value.
  */
 export type WarningCode =
   | 'doubt-similar' | 'doubt-tenant' | 'doubt-orphans' | 'doubt-database'
@@ -120,5 +120,7 @@ export interface Applied {
   deleted: number;
   overwritten: number;
   warnings: Warning[];
+  /** Differences from the program that put no data at risk: those with the code `check-ignored`. */
+  notes: Warning[];
   refusals: Refusal[];
 }

@@ -12,8 +12,6 @@ import { Scratch, bytesOf, openBytes } from './support.js';
 process.setMaxListeners(100);
 
 export const ALICE = 'alice@example.org';
-/** Warnings that only the reader gives. */
-const OWN_CODES = ['check-ignored', 'unclassified'];
 
 /** A service with one database, which is SQLite unless `postgres` is a server. */
 export class Service extends Scratch {
@@ -92,7 +90,7 @@ export class Service extends Scratch {
   async apply(car, list) {
     const { snapshot, entries, input } = await this.open(car, list);
     const applied = await applyErasures(entries, input);
-    return { ...applied, lines: await linesOf(snapshot, applied.changes), codes: applied.warnings.map(({ code }) => code) };
+    return { ...applied, lines: await linesOf(snapshot, applied.changes), codes: [...applied.warnings, ...applied.notes].map(({ code }) => code) };
   }
 
   /** Returns the lines and the warnings that `import` gives in a home that knows nothing about the database. */
@@ -115,7 +113,8 @@ export class Service extends Scratch {
     const adjusted = ({ lines }) => Object.fromEntries(Object.entries(lines).map(([table, rows]) => [table, rows.map(adjust)]));
     assert.deepEqual(applied.refusals, []);
     assert.deepEqual(adjusted(applied), adjusted(restored));
-    assert.deepEqual(applied.warnings.filter(({ code }) => !OWN_CODES.includes(code)).map(({ text }) => text), restored.warnings);
+    // Only the reader warns of unclassified tables.
+    assert.deepEqual(applied.warnings.filter(({ code }) => code !== 'unclassified').map(({ text }) => text), restored.warnings);
     return applied;
   }
 }
