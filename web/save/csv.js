@@ -3,7 +3,7 @@
 /** @import { Cells } from '../snapshot/cells.js' */
 /** @import { Output } from './output.js' */
 import { LF, utf8 } from '../snapshot/bytes.js';
-import { HEX, NULL, NUMBER, TEXT, byteSet } from '../snapshot/cells.js';
+import { BOOLEAN, HEX, NULL, NUMBER, TEXT, TIME, byteSet } from '../snapshot/cells.js';
 import { valueText } from '../snapshot/values.js';
 
 const QUOTE = 0x22;
@@ -13,11 +13,15 @@ const NEEDS_QUOTES = byteSet(',;"\t\r\n');
 /** A spreadsheet that splits at semicolons or tabs ignores the quotes, and begins a cell after these bytes. */
 const BEGINS_CELL = byteSet(';\t\r\n');
 const ENDS_CELL = byteSet(';\t\r\n"');
+const DIGITS = byteSet('0123456789');
 const SIGNS = byteSet('=+-@');
 const IGNORED_BEFORE_SIGN = byteSet(' "');
 const NEGATIVE_NUMBER = /^-(?:[\d., \u00a0\u202f]*\d(?:[eE][+-]?\d+)?)?$/;
 const NUMBER_SIZE_MAX = 1 << 18;
+const ZERO_MINUTES = utf8(':00');
 const decoder = new TextDecoder();
+/** A call of `TextEncoder` costs as much as copying hundreds of characters to this buffer. */
+const shortText = new Uint8Array(256);
 
 /**
  * @param {Output} output
@@ -44,6 +48,8 @@ export function writeCsvRow(output, cells) {
     if (column > 0) output.byte(COMMA);
     if (kind === TEXT || kind === NUMBER) writeText(output, bytes, start, end);
     else if (kind === HEX) writeHex(output, bytes, start, end);
+    else if (kind === TIME) writeTime(output, bytes, start, end);
+    else if (kind === BOOLEAN) writeString(output, String(bytes[start] === 0x74));
     else if (kind !== NULL) writeString(output, valueText(cells.value(column)) ?? '');
   }
   output.byte(LF);
@@ -51,8 +57,21 @@ export function writeCsvRow(output, cells) {
 
 /** @type {(output: Output, text: string) => void} */
 function writeString(output, text) {
-  const bytes = utf8(text);
-  writeText(output, bytes, 0, bytes.length);
+  let at = 0;
+  if (text.length <= shortText.length) for (; at < text.length && text.charCodeAt(at) < 128; at++) shortText[at] = text.charCodeAt(at);
+  const bytes = at === text.length ? shortText : utf8(text);
+  writeText(output, bytes, 0, at === text.length ? at : bytes.length);
+}
+
+/**
+ * Writes a timestamp of PostgreSQL as ISO 8601.
+ * @type {(output: Output, bytes: Uint8Array, start: number, end: number) => void}
+ */
+function writeTime(output, bytes, start, end) {
+  let length = 0;
+  for (let at = start; at < end && length < shortText.length - 3; at++) shortText[length++] = bytes[at] === 0x20 ? 0x54 : bytes[at];
+  if (length > 3 && SIGNS[shortText[length - 3]]) for (const byte of ZERO_MINUTES) shortText[length++] = byte;
+  writeText(output, shortText, 0, length);
 }
 
 /** @type {(output: Output, bytes: Uint8Array, start: number, end: number) => void} */
@@ -95,8 +114,9 @@ function isFormula(bytes, start, end) {
   while (start < end && IGNORED_BEFORE_SIGN[bytes[start]]) start++;
   if (start === end || !SIGNS[bytes[start]]) return false;
   if (bytes[start] !== 0x2d) return true;
-  let [at, isInteger] = [start + 1, true];
-  for (; at < end && !ENDS_CELL[bytes[at]]; at++) isInteger &&= bytes[at] >= 0x30 && bytes[at] <= 0x39;
+  let at = start + 1;
+  let isPlain = true;
+  for (; at < end && !ENDS_CELL[bytes[at]]; at++) isPlain &&= DIGITS[bytes[at]] === 1 || (bytes[at] === 0x2e && at + 1 < end && DIGITS[bytes[at + 1]] === 1);
   if (at < end && bytes[at] === QUOTE) return true;
-  return !isInteger && (at - start > NUMBER_SIZE_MAX || !NEGATIVE_NUMBER.test(decoder.decode(bytes.subarray(start, at))));
+  return !isPlain && (at - start > NUMBER_SIZE_MAX || !NEGATIVE_NUMBER.test(decoder.decode(bytes.subarray(start, at))));
 }

@@ -144,8 +144,9 @@ class Archive {
    */
   async *#tree(tree, top) {
     yield* this.#zip.add({ path: top.path, mtime: this.#mtime });
+    const cache = {};
     for await (const entries of tree.entries({ ...this.#reading(top.path), onProgress: undefined })) {
-      for (const entry of entries) yield* this.#entry(tree, entry, top);
+      for (const entry of entries) yield* this.#entry(tree, entry, top, cache);
     }
     this.#finished(tree.stream);
   }
@@ -154,8 +155,9 @@ class Archive {
    * @param {Tree} tree
    * @param {Entry} entry
    * @param {Folder} top
+   * @param {object} cache
    */
-  async *#entry(tree, entry, top) {
+  async *#entry(tree, entry, top, cache) {
     const { kind, mtime } = entry;
     const { signal, onDamage, onProgress } = this.#reading(top.path + entry.path);
     try {
@@ -169,7 +171,7 @@ class Archive {
       const file = { path, mtime, executable: Boolean(entry.mode & 0o100) };
       const { size, chunks } = await tree.open(entry, {
         signal,
-        readAhead: true,
+        cache,
         onDamage: entry.size > SMALL_FILE_SIZE || kind === 'hardlink' ? onDamage : undefined,
         onProgress: (done, total) => onProgress?.(entry.offset + Math.floor((entry.length * done) / total), 0),
       });

@@ -6,10 +6,13 @@ import { crc32 } from './crc32.js';
 import { Output } from './output.js';
 
 export const PATH_SIZE_MAX = 0xffff;
+/** A copy of such a chunk costs more than another write. */
+const UNBUFFERED_SIZE_MIN = 1 << 20;
 const U16_MAX = 0xffff;
 const U32_MAX = 0xffffffff;
 const UTF8_FLAG = 0x800;
 const DESCRIPTOR_FLAG = 8;
+const [DOS_TIME_MIN, DOS_TIME_MAX] = [+new Date(1980, 0, 1), +new Date(2107, 11, 31)];
 const MADE_ON_UNIX = 0x300;
 const [VERSION, VERSION_ZIP64] = [20, 45];
 
@@ -53,8 +56,14 @@ export class ZipWriter {
     for await (const chunk of chunks) {
       stored.crc = crc32(chunk, stored.crc);
       stored.size += chunk.length;
-      this.#write(chunk);
-      if (this.#output.isFull) yield this.#output.take();
+      if (chunk.length < UNBUFFERED_SIZE_MIN) {
+        this.#write(chunk);
+        if (this.#output.isFull) yield this.#output.take();
+        continue;
+      }
+      if (this.#output.length) yield this.#output.take();
+      this.#offset += chunk.length;
+      yield chunk;
     }
     const width = Math.max(sizeMax, stored.size) >= U32_MAX ? 8 : 4;
     this.#write(pack([4, 0x08074b50], [4, stored.crc], [width, stored.size], [width, stored.size]));
@@ -134,7 +143,7 @@ function extraFields({ mtime }, large) {
  * @param {number} seconds
  */
 function dosTime(seconds) {
-  const time = new Date(Math.min(Math.max(1000 * seconds, +new Date(1980, 0, 1)), +new Date(2107, 11, 31)));
+  const time = new Date(Math.min(Math.max(1000 * seconds, DOS_TIME_MIN), DOS_TIME_MAX));
   const day = ((time.getFullYear() - 1980) << 9) | ((time.getMonth() + 1) << 5) | time.getDate();
   return day * 0x10000 + ((time.getHours() << 11) | (time.getMinutes() << 5) | (time.getSeconds() >> 1));
 }
@@ -144,7 +153,11 @@ function dosTime(seconds) {
  * @param {[number, number][]} fields the size and the value of each
  */
 function pack(...fields) {
-  const bytes = [];
-  for (const [size, value] of fields) for (let i = 0, rest = value; i < size; i++, rest = Math.floor(rest / 256)) bytes.push(rest % 256);
-  return new Uint8Array(bytes);
+  const bytes = new Uint8Array(fields.reduce((sum, field) => sum + field[0], 0));
+  let at = 0;
+  for (const field of fields) {
+    for (let i = 0, rest = field[1]; rest > 0 && i < field[0]; i++, rest = Math.floor(rest / 256)) bytes[at + i] = rest;
+    at += field[0];
+  }
+  return bytes;
 }

@@ -67,9 +67,9 @@ export class CarSearch {
     }
   }
 
-  /** Returns the CID of the last dag-pb block. */
+  /** Returns the CID of the last intact dag-pb block. */
   async lastNode() {
-    for await (const { cid } of this.#backwards()) if (cid.startsWith('bafybei')) return cid;
+    for await (const candidate of this.#backwards()) if (candidate.cid.startsWith('bafybei') && (await this.#read(candidate))) return candidate.cid;
     return undefined;
   }
 

@@ -1,15 +1,17 @@
 // The positions of the values in a row. Saving copies most values as bytes, which is several times as fast as making strings.
 
 /** @import { Bytes, Value } from './types.js' */
-import { hexToBytes } from '@noble/hashes/utils.js';
 import { fromUtf8, latin1 } from './bytes.js';
 
-/** The kinds of cells. Only `ENCODED` needs the engine to decode it. */
+/** The kinds of cells. The engine decodes `ENCODED` and the kinds after it. */
 export const NULL = 0;
 export const TEXT = 1;
 export const NUMBER = 2;
 export const HEX = 3;
 export const ENCODED = 4;
+/** A timestamp of PostgreSQL in the common era, and its `t` or `f`. */
+export const TIME = 5;
+export const BOOLEAN = 6;
 
 /**
  * @typedef {object} Codec The syntax of the rows of one table.
@@ -83,8 +85,16 @@ export function setCell(cells, column, kind, start, end) {
  */
 export const textOf = (bytes) => fromUtf8(bytes) ?? bytes.slice();
 
-/** @param {Uint8Array} digits */
-export const fromHex = (digits) => /** @type {Bytes} */ (hexToBytes(fromUtf8(digits) ?? ''));
+/** @param {Uint8Array} digits valid ones, in any letter case */
+export function fromHex(digits) {
+  const bytes = new Uint8Array(digits.length >> 1);
+  for (let i = 0; i < bytes.length; i++) {
+    const high = digits[2 * i];
+    const low = digits[2 * i + 1];
+    bytes[i] = (((high & 15) + 9 * (high >> 6)) << 4) | ((low & 15) + 9 * (low >> 6));
+  }
+  return bytes;
+}
 
 /**
  * Returns a table with 1 for each of the characters.

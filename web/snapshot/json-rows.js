@@ -82,7 +82,8 @@ function stringEnd(bytes, start, end) {
  * @param {number} column
  */
 function splitValue(bytes, start, end, cells, column) {
-  let [at, kind] = [start, ENCODED];
+  let at = start;
+  let kind = ENCODED;
   if (bytes[start] === QUOTE) {
     for (at++; at < end && bytes[at] !== QUOTE && bytes[at] !== BACKSLASH; ) at++;
     if (bytes[at] === QUOTE) {

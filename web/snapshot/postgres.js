@@ -3,7 +3,7 @@
 /** @import { Bytes, Column, Value } from './types.js' */
 /** @import { Codec } from './cells.js' */
 import { latin1 } from './bytes.js';
-import { ENCODED, NULL, NUMBER, TEXT, setCell, textOf } from './cells.js';
+import { BOOLEAN, ENCODED, NULL, NUMBER, TEXT, TIME, setCell, textOf } from './cells.js';
 import { ensure } from './errors.js';
 
 const TAB = 9;
@@ -35,7 +35,7 @@ export function postgresCodec(before, columns) {
   const converted = /^SET souverain\.source_encoding/m.test(before);
   const toText = decoderOf(encoding);
   const converters = columns.map(({ type }) => converterOf(type));
-  const kinds = converters.map((convert) => (convert === toNumber ? NUMBER : convert || encoding !== 'UTF8' ? ENCODED : TEXT));
+  const kinds = converters.map((convert) => KINDS.get(convert) ?? (convert || encoding !== 'UTF8' ? ENCODED : TEXT));
   return {
     split(bytes, start, end, cells) {
       let at = start;
@@ -44,6 +44,7 @@ export function postgresCodec(before, columns) {
         const from = at;
         let kind = kinds[column];
         for (; at < end && bytes[at] !== TAB; at++) if (bytes[at] === BACKSLASH) kind = ENCODED;
+        if (kind === TIME && bytes[at - 1] > 0x39) kind = ENCODED;
         const isNull = at - from === 2 && bytes[from] === BACKSLASH && bytes[from + 1] === 0x4e;
         setCell(cells, column, isNull ? NULL : kind, from, at);
       }
@@ -59,6 +60,12 @@ export function postgresCodec(before, columns) {
 /** @param {string} number */
 const toNumber = (number) => ({ number });
 
+/** @param {string} text */
+const toBoolean = (text) => ({ json: String(text === 't') });
+
+/** @type {Map<unknown, number>} */
+const KINDS = new Map().set(toNumber, NUMBER).set(toIsoTime, TIME).set(toBoolean, BOOLEAN);
+
 /**
  * @param {string} type
  * @returns {((text: string) => Value) | undefined}
@@ -66,7 +73,7 @@ const toNumber = (number) => ({ number });
 function converterOf(type) {
   const base = type.replace(/\(.*?\)/, '');
   if (['smallint', 'integer', 'bigint', 'numeric', 'real', 'double precision', 'oid'].includes(base)) return toNumber;
-  if (base === 'boolean') return (text) => ({ json: String(text === 't') });
+  if (base === 'boolean') return toBoolean;
   if (base === 'json' || base === 'jsonb') return (json) => ({ json });
   if (/^timestamp with(out)? time zone$/.test(base)) return toIsoTime;
   return undefined;

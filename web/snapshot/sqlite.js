@@ -71,12 +71,8 @@ function splitLiteral(bytes, start, end, cells, column) {
   let at = start;
   if (first === QUOTE) {
     let escaped = false;
-    for (at++; at < end && (bytes[at] !== QUOTE || bytes[at + 1] === QUOTE); at++) {
-      if (bytes[at] !== QUOTE) continue;
-      escaped = true;
-      at++;
-    }
-    ensure(at < end, INVALID);
+    for (at = bytes.indexOf(QUOTE, at + 1); at >= 0 && bytes[at + 1] === QUOTE; at = bytes.indexOf(QUOTE, at + 2)) escaped = true;
+    ensure(at >= 0 && at < end, INVALID);
     setCell(cells, column, escaped ? ENCODED : TEXT, escaped ? start : start + 1, at);
     return at + 1;
   }
@@ -106,7 +102,10 @@ function splitLiteral(bytes, start, end, cells, column) {
  * @returns {Value}
  */
 function decodeLiteral(cell) {
-  if (cell[0] !== QUOTE) return { number: String(Number(latin1(cell))).replace('e+', 'e').replace(/^-?\d+$/, '$&.0') };
+  if (cell[0] !== QUOTE) {
+    const value = Number(latin1(cell));
+    return { number: Math.abs(value) >= 1e21 ? String(value).replace('e+', 'e') : `${value}${Number.isInteger(value) ? '.0' : ''}` };
+  }
   const text = textOf(cell.subarray(1));
   return typeof text === 'string' ? text.replaceAll("''", "'") : text;
 }

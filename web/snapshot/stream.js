@@ -84,6 +84,8 @@ export class StreamReader {
    * @returns {Promise<Bytes>}
    */
   async bytes(start, length) {
+    const inCurrent = start - this.#current.start;
+    if (inCurrent >= 0 && inCurrent + length <= this.#current.bytes.length) return this.#current.bytes.subarray(inCurrent, inCurrent + length);
     const parts = [];
     for (let at = start; at < start + length; at += parts[parts.length - 1].length) {
       parts.push((await this.piece(at)).subarray(0, start + length - at));

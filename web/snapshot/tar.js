@@ -30,7 +30,7 @@ const KINDS = new Map([['0', 'file'], ['\0', 'file'], ['S', 'file'], ['1', 'hard
  * @returns {Promise<Member | null>}
  */
 export async function readMember(archive, offset) {
-  /** @type {Record<string, string | undefined>} */
+  /** @type {Record<string, Uint8Array | undefined>} */
   const records = {};
   for (let at = offset, count = 0; ; count++) {
     const header = await archive.bytes(at, BLOCK);
@@ -41,7 +41,7 @@ export async function readMember(archive, offset) {
     at += BLOCK;
     if ('LKx'.includes(type)) {
       ensure(count < RECORDS_MAX && stored <= (type === 'x' ? PAX_SIZE_MAX : LONG_NAME_SIZE_MAX), 'a tar header is too long');
-      records[type] = latin1(await archive.bytes(at, stored));
+      records[type] = await archive.bytes(at, stored);
       at += padded(stored);
       continue;
     }
@@ -52,27 +52,31 @@ export async function readMember(archive, offset) {
     ensure(regions.reduce((sum, { length }) => sum + length, 0) === stored, 'the regions of a sparse file have a wrong size');
     const entry = {
       kind,
-      ...pathOf(untilNul(records.L ?? latin1(header.subarray(0, 100)))),
+      ...pathOf(nameOf(records.L ?? header.subarray(0, 100))),
       mode: numberAt(header, 100, 8) & 0o7777,
       size,
-      mtime: paxTime(records.x ?? '') ?? numberAt(header, 136, 12),
+      mtime: (records.x && paxTime(latin1(records.x))) ?? numberAt(header, 136, 12),
       offset,
       length: dataOffset + padded(stored) - offset,
     };
-    return { entry, link: untilNul(records.K ?? latin1(header.subarray(157, 257))), dataOffset, regions };
+    return { entry, link: nameOf(records.K ?? header.subarray(157, 257)), dataOffset, regions };
   }
 }
 
 /** @param {number} size */
 const padded = (size) => Math.ceil(size / BLOCK) * BLOCK;
 
-/** @param {string} text */
-const untilNul = (text) => text.split('\0', 1)[0];
+/** @param {Uint8Array} field */
+function nameOf(field) {
+  const end = field.indexOf(0);
+  return latin1(end < 0 ? field : field.subarray(0, end));
+}
 
 /** @param {Uint8Array} header */
 function checkSum(header) {
   let sum = 0;
-  for (let at = 0; at < BLOCK; at++) sum += at >= 148 && at < 156 ? 0x20 : header[at];
+  for (let at = 0; at < BLOCK; at++) sum += header[at];
+  for (let at = 148; at < 156; at++) sum += 0x20 - header[at];
   ensure(sum === numberAt(header, 148, 8), 'a tar header has a wrong checksum');
 }
 

@@ -61,7 +61,8 @@ export class TreeReader {
 
   /** @type {Tree['open']} */
   async open(entry, options = {}) {
-    const archive = this.#archive({ signal: options.signal, readAhead: options.readAhead ?? entry.length > ZEROS.length });
+    const archive = options.cache?.archive ?? this.#archive({ signal: options.signal, readAhead: Boolean(options.cache) || entry.length > ZEROS.length });
+    if (options.cache) options.cache.archive = archive;
     let member = await this.#member(archive, entry);
     if (entry.kind === 'hardlink') {
       const target = (await this.#filesByPath(options.signal)).get(latin1(pathOf(member.link).pathBytes));

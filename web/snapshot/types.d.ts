@@ -1,6 +1,7 @@
 // The types of web/snapshot and web/save. All values that are not functions survive `postMessage`.
 
 import type { Cells } from './cells.js';
+import type { StreamReader } from './stream.js';
 
 export type Bytes = Uint8Array<ArrayBuffer>;
 
@@ -220,8 +221,8 @@ export interface Tree {
   entries(options?: Options & { onDamage?: (damage: Damage) => void }): AsyncGenerator<Entry[]>;
   /** Returns up to `limit` (100) entries. With `search`, those whose path contains it; with `folder` ('' is the top), those directly in it. */
   page(options?: Options & { cursor?: Cursor; limit?: number; search?: string; folder?: string }): Promise<{ entries: Entry[]; next: Cursor | null; damage: Damage[] }>;
-  /** Opens a file, or the file behind a hard link. With `onDamage`, zeros replace its damaged parts. */
-  open(entry: Entry, options?: SaveOptions & { readAhead?: boolean }): Promise<{ size: number; chunks: AsyncGenerator<Bytes> }>;
+  /** Opens a file, or the file behind a hard link. With `onDamage`, zeros replace its damaged parts. Share an empty `cache` to open many files in order. */
+  open(entry: Entry, options?: SaveOptions & { cache?: { archive?: StreamReader } }): Promise<{ size: number; chunks: AsyncGenerator<Bytes> }>;
   /** Returns the target of a link. */
   target(entry: Entry): Promise<string>;
 }

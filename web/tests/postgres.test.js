@@ -1,20 +1,21 @@
 import assert from 'node:assert/strict';
-import { chmodSync, chownSync, mkdirSync, readdirSync } from 'node:fs';
+import { chownSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { after, test } from 'node:test';
 import { saveTable } from '../save/downloads.js';
 import { Scratch, tableOf, textOf } from './support.js';
 
 const scratch = new Scratch();
 const version = Math.max(...readdirSync('/usr/lib/postgresql').map(Number));
-const folder = scratch.path('pg');
+// The user of the server may have no access to TMPDIR, and the path of a socket must be short.
+const folder = mkdtempSync('/tmp/souverain-web-');
 // The server refuses to run as root.
 const owner = process.getuid() === 0 ? { uid: 65534, gid: 65534 } : {};
-const server = (program, ...args) => scratch.run(`/usr/lib/postgresql/${version}/bin/${program}`, ['-D', `${folder}/data`, ...args], owner);
+const server = (program, ...args) =>
+  scratch.run(`/usr/lib/postgresql/${version}/bin/${program}`, ['-D', `${folder}/data`, ...args], { ...owner, cwd: folder });
 const url = (database) => `postgres://postgres@/${database}?host=${folder}`;
 const psql = (database, input) => scratch.run('psql', ['-X', '-v', 'ON_ERROR_STOP=1', `${url(database)}&client_encoding=UTF8`], { input });
 
-mkdirSync(folder);
-chmodSync(scratch.folder, 0o711);
+process.on('exit', () => rmSync(folder, { recursive: true, force: true }));
 if (owner.uid) chownSync(folder, owner.uid, owner.gid);
 server('initdb', '--no-sync', '--auth=trust', '--username=postgres', '--encoding=UTF8', '--locale=C');
 server('pg_ctl', 'start', '--timeout=300', '--log', `${folder}/log`, '-o', `-k ${folder} -c listen_addresses= -c fsync=off`);
