@@ -9,8 +9,8 @@ import { setLanguage } from './text.js';
 
 const HEAD_BYTES = 4096;
 const FILES_MAX = 16;
-/** The start of a CAR file whose root is not a directory, as that of a snapshot is. */
-const BUNDLE = /^.{1,4}eroots.{5}.[^p]/s;
+/** The start of a CAR file with one root whose codec is not dag-pb (`p`), the codec of a snapshot. */
+const BUNDLE = /^.{1,4}eroots\x81.{6}[^p]/s;
 const KEY = /AGE-SECRET-KEY-|AGE-PLUGIN-|^age-encryption\.org\/|-----BEGIN |^age1/m;
 const LOG_KEY = /^[^\s+]+\+[0-9a-f]{8}\+\S+$/;
 
@@ -61,7 +61,7 @@ export function acceptHandOver(session) {
 async function recognise(file, wantsCapsule) {
   const bytes = new Uint8Array(await file.slice(0, HEAD_BYTES).arrayBuffer());
   const head = String.fromCharCode(...bytes);
-  if (head.slice(0, 32).includes('roots')) return BUNDLE.test(head) && head.includes('roots\x81') ? { bundle: file } : { source: { file } };
+  if (head.slice(0, 32).includes('roots')) return BUNDLE.test(head) ? { bundle: file } : { source: { file } };
   // Editors on Windows add a byte order mark, or write UTF-16.
   const text = head.replace(/[^\n -~]/g, '').trim();
   if (text.startsWith('souverain erasures ')) return { erasures: file };

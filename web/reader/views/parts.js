@@ -140,7 +140,8 @@ export function form(submit, layout, ...content) {
 export function showDialog(title, ...content) {
   const close = element('p', { class: 'row end' }, button(say('close'), () => dialog.close()));
   const body = element('div', { class: 'stack' }, element('h2', { id: 'dialog-title' }, title), content, close);
-  const dialog = element('dialog', { 'aria-labelledby': 'dialog-title', onclose: () => dialog.remove() }, body);
+  const dialog = element('dialog', { 'aria-labelledby': 'dialog-title' }, body);
+  dialog.addEventListener('close', () => dialog.remove());
   document.body.append(dialog);
   dialog.showModal();
 }

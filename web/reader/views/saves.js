@@ -62,12 +62,12 @@ export class Saves {
       const onProgress = (...amounts) => progress.show(say('saving', { name }), () => controller.abort(), amounts);
       onProgress(0, 0);
       const bytes = await this.#copy(id, sink, { signal: controller.signal, onProgress });
-      const count = await worker.call('endSave', id);
+      const damaged = await worker.call('endSave', id);
       await sink.close();
       this.#show(() => [
         status('ok', say(picked ? 'saved' : 'downloaded', { name, size: size(bytes) })),
-        count > 0 && element('p', {}, status('warn', say('savedPart', { count }))),
-        !picked && element('p', { class: 'quiet' }, say('downloadNote')),
+        damaged > 0 && element('p', {}, status('warn', say('savedPart'))),
+        !picked && element('p', { class: 'quiet small' }, say('downloadNote')),
       ]);
     } catch (error) {
       if (id !== undefined) worker.call('endSave', id);
@@ -89,6 +89,7 @@ export class Saves {
     const next = () => this.#session.worker.call('nextChunk', id, context);
     let bytes = 0;
     for (let chunk = await next(); chunk;) {
+      context.signal.throwIfAborted();
       bytes += chunk.byteLength;
       [chunk] = await Promise.all([next(), sink.write(chunk)]);
     }

@@ -44,7 +44,8 @@ function signerView({ proof: { result, problem, running } }) {
   if (!result) return running ? status('running', say('checkingSignature')) : status('none', say('noSignature'));
   const { signer, origin } = result;
   if (signer.status !== 'signed') return problemView({ code: `log-${signer.status}` });
-  return [status('ok', say('signed', { origin, time: time(signer.time), entry: signer.entry })), element('p', { class: 'quiet' }, say('signedNote'))];
+  const sentence = say('signed', { time: time(signer.time), entry: signer.entry });
+  return [status('ok', sentence), element('p', { class: 'mono' }, origin), element('p', { class: 'quiet' }, say('signedNote'))];
 }
 
 /** @param {Report} report */

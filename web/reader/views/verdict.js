@@ -109,7 +109,8 @@ function remarks(session) {
  * @param {Session} session
  */
 function snapshotChoice(session) {
-  const select = element('select', { id: 'whichSnapshot', onchange: () => session.give({ root: select.value }) });
+  const select = element('select', { id: 'whichSnapshot' });
+  select.addEventListener('change', () => session.give({ root: select.value }));
   const field = element('div', { class: 'field' }, element('label', { for: select.id }, lasting('whichSnapshot')), select);
   watch(session, () => {
     const snapshots = session.place.result?.snapshots ?? [];

@@ -13,7 +13,7 @@ import { current, readSmall } from './opening.js';
 /** @import { Erased, Proof } from '../types.js' */
 
 const LIST_BYTES_MAX = 256 << 20;
-const BUNDLE_BYTES_MAX = 512 << 20;
+const BUNDLE_BYTES_MAX = 256 << 20;
 
 /**
  * Applies a list of erasures in place of any earlier one.
@@ -34,7 +34,7 @@ export async function erase(file, context) {
     if (refusal) return { ...unchanged, refusal: { code: `erasures-${refusal.code}`, message: refusal.text } };
     snapshot.changes = changes;
     const counts = snapshot.tables.map(({ stream }) => [...changes.get(stream.number)?.values() ?? []].filter((line) => line === null).length);
-    return { changed: deleted + overwritten, deleted: new Map(counts.entries()), warnings: warnings.filter(({ code }) => code !== 'check-ignored') };
+    return { changed: deleted + overwritten, deleted: new Map(counts.entries()), warnings };
   } catch (error) {
     const { code, message } = toProblem(error);
     if (!['bad-list', 'later-version', 'unsupported'].includes(code)) throw error;

@@ -54,7 +54,7 @@ export async function nextChunk(id, { onProgress }) {
 }
 
 /**
- * Stops a save if it still runs, and returns the number of damaged parts that it left out.
+ * Stops a save if it still runs, and returns the number of damaged parts that it met.
  * @param {number} id
  */
 export function endSave(id) {
