@@ -24,7 +24,6 @@ export default {
   'Confirm': 'Confirmer',
   'Confirm {fingerprint}': 'Confirmer {fingerprint}',
   'Subscribers': 'Abonnés',
-  'Nodes that fetch the deliveries, each with its keys.': 'Nœuds qui récupèrent les livraisons, chacun avec ses clés.',
   'No node has subscribed.': 'Aucun nœud n’est abonné.',
   'Fingerprint': 'Empreinte',
   'State': 'État',
@@ -40,7 +39,6 @@ export default {
   'Missing': 'Manquante',
   'Newest first. Only a receipt confirms the operator’s word.':
     'La plus récente d’abord. Seul un reçu confirme la parole de l’opérateur.',
-  'A plan with `--each-tenant` makes the deliveries.': 'Un plan avec `--each-tenant` fait les livraisons.',
   'Receipt': 'Reçu',
   'Invite {name}': 'Inviter {name}',
   'Id in the database': 'Identifiant dans la base',
@@ -60,6 +58,14 @@ export default {
   'End deliveries': 'Mettre fin aux livraisons',
   'Delivery missed': 'Livraison manquée',
   'Ticket used again': 'Ticket réutilisé',
+  'Nodes that fetch the deliveries, and keys from the portal.': 'Nœuds qui récupèrent les livraisons, et clés du portail.',
+  'Key from the portal; signs no receipts': 'Clé du portail ; ne signe pas de reçus',
+  'No delivery yet. Create a plan of `default` that delivers to each tenant.':
+    'Pas encore de livraison. Créez un plan de `default` qui livre chaque client.',
+  'This key will read all later deliveries. Ask the tenant if the portal showed this fingerprint.':
+    'Cette clé lira toutes les livraisons suivantes. Demandez au client si le portail a affiché cette empreinte.',
+  'Later deliveries are not encrypted to this key. It still opens the earlier ones.':
+    'Les livraisons suivantes ne sont plus chiffrées pour cette clé. Elle ouvre encore les précédentes.',
 
   // Tenants
   'Holders': 'Détenteurs',

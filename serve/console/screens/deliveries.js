@@ -11,7 +11,7 @@ import { choose, chosenTenant, view } from '../view.js';
 
 /**
  * Parts of the answers of the API.
- * @typedef {{fingerprint: string, state: string, since: string}} Subscriber
+ * @typedef {{fingerprint: string, state: string, since: string, via: 'node' | 'portal'}} Subscriber
  * @typedef {{keep_until: string?, statement: string?}} Leaving
  * @typedef {{name: string, id: string?, has_key: boolean, subscribers: Subscriber[], open_tickets: number, leaving: Leaving?}} Tenant
  * @typedef {'confirmed' | 'unconfirmed' | 'late' | 'missing'} State
@@ -89,9 +89,9 @@ function subscriberPart(tenant, bucket) {
     isPending(subscriber) && plain(t('Confirm'), () => confirm(name, subscriber), t('Confirm {fingerprint}', subscriber)),
     plain(t('Revoke'), () => revoke(name, subscriber), t('Revoke {name}', { name: subscriber.fingerprint })),
   ];
-  return part({ title: t('Subscribers'), count: subscribers.length, note: t('Nodes that fetch the deliveries, each with its keys.') },
+  return part({ title: t('Subscribers'), count: subscribers.length, note: t('Nodes that fetch the deliveries, and keys from the portal.') },
     subscribers.length === 0 ? empty(t('No node has subscribed.')) : longTable(subscribers, [
-      [t('Fingerprint'), 'name', ({ fingerprint }) => h('code', fingerprint)],
+      [t('Fingerprint'), 'name', ({ fingerprint, via }) => [h('code', fingerprint), via === 'portal' && h('span.sub', t('Key from the portal; signs no receipts'))]],
       [t('State'), 'c-tenant', (one) => (isPending(one) ? status('warn', t('Not confirmed')) : status('ok', t('Subscribed')))],
       [t('Started'), 'num.light.medium.c-status', ({ since }) => age(since)],
       [hidden(t('Actions')), 'actions.c-long', actions],
@@ -110,7 +110,7 @@ function periodPart(periods) {
     missing: status('bad', t('Missing')),
   };
   return part({ title: t('Deliveries'), count: periods.length, note: t('Newest first. Only a receipt confirms the operator’s word.') },
-    periods.length === 0 ? empty(t('A plan with `--each-tenant` makes the deliveries.')) : longTable(periods, [
+    periods.length === 0 ? empty(t('No delivery yet. Create a plan of `default` that delivers to each tenant.')) : longTable(periods, [
       [t('Created'), 'num.c-age', ({ time }) => age(time)],
       [t('State'), 'c-tenant', ({ state }) => states[state]],
       [t('Plan'), 'name', ({ plan }) => plan],
@@ -133,20 +133,24 @@ function invite({ name, id }) {
 }
 
 /** @param {string} name @param {Subscriber} subscriber */
-function confirm(name, { fingerprint }) {
+function confirm(name, { fingerprint, via }) {
   openDialog({
     title: t('Confirm {fingerprint}', { fingerprint }),
-    content: h('p', t('This node will read all later deliveries. Ask the tenant if `souverain subscribe` showed this fingerprint.')),
+    content: h('p', via === 'portal'
+      ? t('This key will read all later deliveries. Ask the tenant if the portal showed this fingerprint.')
+      : t('This node will read all later deliveries. Ask the tenant if `souverain subscribe` showed this fingerprint.')),
     accept: t('Confirm'),
     run: () => call('POST', path`/tenants/${name}/subscribers/${fingerprint}/confirm`),
   });
 }
 
 /** @param {string} name @param {Subscriber} subscriber */
-function revoke(name, { fingerprint }) {
+function revoke(name, { fingerprint, via }) {
   openDialog({
     title: t('Revoke {name}?', { name: fingerprint }),
-    content: h('p', t('The node gets no more deliveries, and later ones are not encrypted to its keys. It keeps what it has.')),
+    content: h('p', via === 'portal'
+      ? t('Later deliveries are not encrypted to this key. It still opens the earlier ones.')
+      : t('The node gets no more deliveries, and later ones are not encrypted to its keys. It keeps what it has.')),
     accept: t('Revoke'),
     look: 'danger',
     run: () => call('DELETE', path`/tenants/${name}/subscribers/${fingerprint}`),
