@@ -15,14 +15,14 @@ export default {
   'Erase person': 'Effacer la personne',
   'Keep data': 'Garder les données',
   'Overwritten.': 'Les données sont écrasées.',
-  'Overwritten, because remaining rows refer to them.': 'Les données sont écrasées, car d’autres lignes y font référence.',
-  'They belong to others, and lose only the link to the person.':
+  'Overwritten, because remaining rows refer to the data.': 'Les données sont écrasées, car d’autres lignes y font référence.',
+  'Data of others, which loses only the link to the person.':
     'Ces données sont à d’autres, et ne perdent que le lien vers la personne.',
   'Kept until {until}: {ground}': 'Conservation jusqu’au {until} : {ground}',
   'Already overwritten.': 'Les données sont déjà écrasées.',
-  'Other tenants still need them.': 'D’autres clients en ont encore besoin.',
-  'Linked to the person, but they may belong to others.': 'Ces données sont liées à la personne, mais peuvent être à d’autres.',
-  'Only the person uses them, but the map does not erase them.': 'Seule la personne les utilise, mais la carte ne les efface pas.',
+  'Other tenants still need the data.': 'D’autres clients en ont encore besoin.',
+  'Linked to the person, but may belong to others.': 'Ces données sont liées à la personne, mais peuvent être à d’autres.',
+  'Only the person uses the data, but the map does not erase it.': 'Seule la personne les utilise, mais la carte ne les efface pas.',
   'Outside this tenant.': 'En dehors de ce client.',
   '{n} row of {table}|{n} rows of {table}': '{n} ligne de {table}|{n} lignes de {table}',
   'Answer to request {id}': 'Réponse à la demande {id}',
@@ -74,8 +74,6 @@ export default {
   'Received': 'Reçue',
   'No. {id}': 'Nº {id}',
   'Due': 'Échéance',
-  'Closed on {day}': 'Clôturée le {day}',
-  'Past its date': 'Délai dépassé',
   'Due today': 'Pour aujourd’hui',
   'Answer…': 'Répondre…',
   'Extend…': 'Prolonger…',
@@ -98,6 +96,9 @@ export default {
     'Clôturez une demande refusée, retirée ou traitée autrement. Rien n’est exporté ni effacé.',
   'Close request': 'Clôturer la demande',
   'Keep open': 'Laisser ouverte',
+  'Number and kind': 'Numéro et type',
+  'Settled': 'Traitée',
+  'Due in {time}': 'Échéance dans {time}',
 
   // Audit
   'An audit checks where the data is, who can read it, and whether it can be restored.':

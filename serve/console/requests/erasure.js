@@ -55,7 +55,7 @@ function confirm(request, person, dryRun) {
     title: t('Erase {who}?', { who: typeof person.who === 'string' ? person.who : person.who.identifier }),
     content: [
       consequences([...described(true), ...files], [...described(false), t('Older snapshots. Their restores leave the person out.')]),
-      warning(mismatch(request, totals)), jobWarnings(dryRun),
+      jobWarnings(dryRun),
       h('p', t('Nobody can undo an erasure.')),
     ],
     accept: t('Erase person'),
@@ -70,13 +70,13 @@ function describe({ table, rows: n, action, ground, until }) {
   /** @type {Record<string, string | false>} */
   const remarks = {
     overwrite: t('Overwritten.'),
-    overwrite_needed: t('Overwritten, because remaining rows refer to them.'),
-    unlink: t('They belong to others, and lose only the link to the person.'),
+    overwrite_needed: t('Overwritten, because remaining rows refer to the data.'),
+    unlink: t('Data of others, which loses only the link to the person.'),
     keep: Boolean(ground) && t('Kept until {until}: {ground}', { until: until ?? '?', ground }),
     keep_overwritten: t('Already overwritten.'),
-    keep_for_tenants: t('Other tenants still need them.'),
-    leave: t('Linked to the person, but they may belong to others.'),
-    leave_own: t('Only the person uses them, but the map does not erase them.'),
+    keep_for_tenants: t('Other tenants still need the data.'),
+    leave: t('Linked to the person, but may belong to others.'),
+    leave_own: t('Only the person uses the data, but the map does not erase it.'),
     leave_outside: t('Outside this tenant.'),
   };
   return [t('{n} row of {table}|{n} rows of {table}', { n, table }), remarks[action] && h('span.sub', remarks[action])];

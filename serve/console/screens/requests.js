@@ -2,13 +2,13 @@
 
 import { openDialog } from '../actions.js';
 import { call, list, path, secondsSince, session } from '../api.js';
-import { age, button, empty, hidden, longTable, part, rowsWanted, sentences, status, timeUntil } from '../components.js';
+import { age, button, empty, hidden, longTable, part, rowsWanted, sentences, status } from '../components.js';
 import { h } from '../dom.js';
 import { choice, control, controls, text, withChanges } from '../forms.js';
 import { answerByErasure, erasurePart } from '../requests/erasure.js';
 import { answerByExport, exportPart } from '../requests/export.js';
 import { personFields, personOf } from '../requests/person.js';
-import { day, t } from '../text.js';
+import { day, duration, t } from '../text.js';
 import { announce, chosenTenant, view } from '../view.js';
 
 /** @typedef {import('../requests/person.js').Request} Request */
@@ -61,7 +61,7 @@ function requestTable(label, requests) {
   return longTable(requests, [
     [t('Received'), 'num.medium.c-age', ({ received }) => age(received)],
     [t('State'), 'c-long', condition],
-    [t('Request'), 'name', (request) => [
+    [t('Number and kind'), 'name', (request) => [
       t('No. {id}', request), ' · ', kinds()[request.kind], h('span.sub.compact', tenant(request)), h('div.row.narrow.steps', actions(request)),
     ]],
     [session.hosted ? t('Tenant') : hidden(t('Tenant')), 'wide.c-tenant', tenant],
@@ -72,10 +72,11 @@ function requestTable(label, requests) {
 
 /** @param {Request} request */
 function condition({ closed, due, overdue }) {
-  if (closed) return status('ok', t('Closed on {day}', { day: day(closed) }));
-  if (overdue) return [status('bad', t('Past its date')), h('span.sub.narrow', day(due))];
+  if (closed) return [status('ok', t('Settled')), h('span.sub', day(closed))];
+  if (overdue) return [status('bad', t('Late')), h('span.sub.narrow', day(due))];
   if (secondsSince(due) >= 0) return status('warn', t('Due today'));
-  return status(-secondsSince(due) < SOON_SECONDS ? 'warn' : 'none', timeUntil(due));
+  const text = t('Due in {time}', { time: duration(-secondsSince(due)) });
+  return -secondsSince(due) < SOON_SECONDS ? status('warn', text) : text;
 }
 
 /** @param {Request} request */
