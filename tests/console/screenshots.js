@@ -8,6 +8,8 @@ import { logPage, tamper } from './example-log.js';
 const NOW = Date.parse('2026-01-02T09:41:00Z');
 /** Ages of the snapshots in hours. The sizes derive from them. */
 const AGES = { 'lumen-dental/nightly': 30, 'nordwind-cargo/nightly': 9, 'papeterie-huet/nightly': 8, 'lumen-dental/uploads': 3 };
+/** Ages of the first requests of persons in days. */
+const REQUEST_AGES = [45, 33, 27, 2];
 /** Side of the squares of pixels whose averages are compared. Averages hide differences in antialiasing. */
 const CELL = 4;
 export const CHANGED_CELLS_MAX = 6;
@@ -23,18 +25,26 @@ function steady(_, item) {
   if (item?.transport) return { ...item, last_attempt: ago(1) };
   if (item?.scopes) return { ...item, last_used: ago(0.01), expires: ago({ grafana: -125, operator: -2140 }[item.name] ?? -11) };
   if (item?.stored_bytes) return { ...item, stored_bytes: (item.name.charCodeAt(0) - 100) * 2 ** 34 };
+  if (item?.last_copy) return { ...item, last_copy: ago(9) };
+  if (item?.due && item.kind) return steadyRequest(item);
+  if (item?.type === 'preview') return { ...item, bytes: item.rows * 900, tables: item.tables.sort((a, b) => a.name.localeCompare(b.name)) };
   if (item?.days) return { ...item, days: Array.from({ length: 30 }, (_, day) => workOfDay(item, day)) };
   if (item?.cid) {
     const hours = ageOf(item.tenant, item.tags[0]);
     return { ...item, created: ago(hours), verified: item.verified && ago(hours), bytes: hours * 1.5e9 };
   }
-  if (item?.request) {
+  if (item?.request && item.finished) {
     const hours = item.failure ? 1 : ageOf(item.tenant, item.task);
     return { ...item, started: ago(hours * 1.01), finished: ago(hours) };
   }
   if (item?.name && item.bytes) return { ...item, bytes: item.rows ? item.rows * 900 : 2.99e9 };
   if (item?.items?.[0]?.cid) item.items.sort((a, b) => b.created.localeCompare(a.created));
   return item;
+}
+
+function steadyRequest(request) {
+  const days = REQUEST_AGES[request.id - 1];
+  return { ...request, received: ago(24 * days), due: ago(24 * (days - 31)), closed: request.closed && ago(24 * (days - 5)), overdue: !request.closed && days > 31 };
 }
 
 function workOfDay({ tenant, total }, day) {
@@ -50,7 +60,7 @@ export async function normalise(page, server) {
     Object.defineProperty(document, 'hidden', { value: true });
   }, NOW);
   await page.route('**/api/v1/**', async (route) => {
-    const response = await route.fetch();
+    const response = await route.fetch({ postData: route.request().postData()?.replaceAll('/srv', server.folder) });
     await route.fulfill({ response, json: JSON.parse((await response.text()).replaceAll(server.folder, '/srv'), steady) });
   });
   const json = logPage();

@@ -7,9 +7,11 @@ import { mkdtempSync, realpathSync, rmSync, symlinkSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
+import { setTimeout } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { TIMEOUT_MS } from './browser.js';
 
+const POLL_MS = 100;
 const CONFIG = `min-free-space = "1KiB"
 alerts.ops = { type = "command", run = ["/bin/true"] }
 alerts.on-call = { type = "command", run = ["/bin/false"], severity = "critical" }
@@ -18,6 +20,22 @@ alerts.on-call = { type = "command", run = ["/bin/false"], severity = "critical"
 export class Server {
   folder = realpathSync(mkdtempSync(join(tmpdir(), 'console-')));
   env = { PATH: `${this.folder}:${process.env.PATH}`, HOME: this.folder, SOUVERAIN_HOME: join(this.folder, 'home') };
+
+  /** Starts a server with one home, which stops at the end of a test. */
+  static async single(context) {
+    const server = new Server();
+    context.after(() => server.stop());
+    await server.start();
+    return server;
+  }
+
+  /** Starts a server with an empty directory of tenants, which stops at the end of a test. */
+  static async hosted(context) {
+    const server = new Server();
+    context.after(() => server.stop());
+    await server.start('--tenants', `${server.folder}/tenants`);
+    return server;
+  }
 
   async start(...options) {
     symlinkSync(realpathSync(process.env.SOUVERAIN), join(this.folder, 'souverain'));
@@ -72,10 +90,32 @@ export class Server {
     await (await this.send('GET', `/jobs/${job.id}/events`)).text();
   }
 
+  /** Asks again until `isReady` returns true. */
+  async until(isReady) {
+    for (const signal = AbortSignal.timeout(TIMEOUT_MS); !await isReady(); await setTimeout(POLL_MS)) signal.throwIfAborted();
+  }
+
+  /** Writes identity.txt, and returns its public key. */
+  newKey() {
+    return this.shell('age-keygen -o identity.txt; age-keygen -y identity.txt');
+  }
+
   /** Saves a plan, and waits for one run of it. */
   async runPlan(tenant, plan, settings) {
     await this.call('PUT', `/tenants/${tenant}/plans/${plan}`, settings);
     await this.waitFor(await this.call('POST', `/tenants/${tenant}/jobs`, { command: 'run', plan }));
+  }
+
+  /** Creates shop.db with its map. `persons` has the id of the tenant for each address. The law requires keeping invoices. */
+  addShop(persons) {
+    const users = Object.entries(persons).map(([address, tenant]) => `(NULL, ${tenant}, '${address}')`);
+    return this.shell(`sqlite3 shop.db "CREATE TABLE tenants (id INTEGER PRIMARY KEY); INSERT INTO tenants VALUES (1), (2);
+      CREATE TABLE users (id INTEGER PRIMARY KEY, tenant_id NOT NULL REFERENCES tenants, email TEXT); INSERT INTO users VALUES ${users};
+      CREATE TABLE orders (id INTEGER PRIMARY KEY, user_id NOT NULL REFERENCES users); INSERT INTO orders SELECT id, id FROM users;
+      CREATE TABLE invoices (id INTEGER PRIMARY KEY, user_id NOT NULL REFERENCES users); INSERT INTO invoices SELECT id, id FROM users"
+      map=$(souverain subject map sqlite:shop.db)
+      sed -i '/^tenant = /d; 1i tenant = "tenants.id"' "$map"
+      sed -i '/^\\[personal.invoices]/a erase = "keep"\\nground = "Commercial Code, L123-22"\\nuntil = "2099-12-31"' "$map"`);
   }
 
   /** Adds three tenants with five plans. The plan `nightly` of lumen-dental succeeds once, and then gets a wrong path. */
