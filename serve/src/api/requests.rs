@@ -5,7 +5,6 @@ use axum::{
     http::{HeaderMap, StatusCode, header},
 };
 use operations::subject::{
-    Who,
     download::Key,
     requests::{AddOptions, Change},
 };
@@ -30,6 +29,7 @@ use crate::{
     },
     subjects::{
         self, Submission,
+        name::Person,
         register::{self, SubjectRequest, SubjectRight},
         target,
     },
@@ -39,8 +39,8 @@ use crate::{
 
 /// Maximum lifetime of a link, in seconds.
 const LIFETIME_MAX: i64 = 30 * DAY;
-/// Maximum size of a name, and of the reason for closing a request, in bytes.
-const TEXT_SIZE_MAX: usize = 1024;
+/// Maximum size of the reason for closing a request, in bytes.
+const REASON_SIZE_MAX: usize = 1024;
 
 pub(super) fn routes() -> OpenApiRouter {
     #[derive(OpenApi)]
@@ -52,34 +52,6 @@ pub(super) fn routes() -> OpenApiRouter {
         .routes(routes!(list_requests, add_request))
         .routes(routes!(close_request))
         .routes(routes!(extend_request))
-}
-
-/// Name of a person. A text is an identifier, or a row such as `users.id=7`: never pass on the text of a user in that form.
-#[derive(Serialize, Deserialize, ToSchema)]
-#[serde(
-    untagged,
-    expecting = "`who` must be a text, {identifier}, or {table, column, value}, with texts as values"
-)]
-enum Person {
-    Identifier(PersonIdentifier),
-    Row(PersonRow),
-    Text(String),
-}
-
-/// Value of an identity column, such as an e-mail address. It never selects a row by its key.
-#[derive(Serialize, Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-struct PersonIdentifier {
-    identifier: String,
-}
-
-/// The only row that has a value in a column.
-#[derive(Serialize, Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-struct PersonRow {
-    table: String,
-    column: String,
-    value: String,
 }
 
 /// Request for the data of a person.
@@ -310,7 +282,7 @@ async fn close_request(
     caller.token.require(Scope::Subject)?;
     if reason
         .as_ref()
-        .is_some_and(|text| text.len() > TEXT_SIZE_MAX)
+        .is_some_and(|text| text.len() > REASON_SIZE_MAX)
     {
         return Err(Refusal::Invalid.with("the reason is too long", "write at most 1,024 bytes"));
     }
@@ -345,31 +317,6 @@ async fn extend_request(caller: Caller, Path(id): Path<String>) -> Result<Json<S
 pub(crate) fn decode_all(body: &[u8]) {
     let _ = decode::<PersonExportRequest>(body).and_then(|request| request.who.parse());
     let _ = str::from_utf8(body).map(Key::parse);
-}
-
-impl Person {
-    fn parse(&self) -> Result<Who> {
-        let (who, size) = match self {
-            Self::Identifier(PersonIdentifier { identifier }) => {
-                (Who::identifier(identifier), identifier.len())
-            }
-            Self::Row(PersonRow {
-                table,
-                column,
-                value,
-            }) => (
-                Who::row(table, column, value),
-                table.len() + column.len() + value.len(),
-            ),
-            Self::Text(text) => (text.parse().ok(), text.len()),
-        };
-        who.filter(|_| size <= TEXT_SIZE_MAX).ok_or_else(|| {
-            Refusal::Invalid.with(
-                "`who` is empty, or longer than 1,024 bytes",
-                "send an identifier such as an e-mail address, or a table, a column and a value",
-            )
-        })
-    }
 }
 
 /// Checks the scope, and returns the tenants that a request covers. `named` has a name and an id.

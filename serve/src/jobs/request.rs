@@ -109,7 +109,7 @@ pub(crate) enum JobRequest {
         #[schema(inline)]
         coverage: Coverage,
         dry_run: bool,
-        /// Id of the request that the job answers.
+        /// Id of the request that the job answers. A dry run has one only if the person has an open request.
         request: Option<String>,
     },
     /// Proves that an entry is in the log.

@@ -1,6 +1,7 @@
 //! Accepts the requests of persons, and starts the jobs that answer them. `docs/api-requests.md` describes them.
 
 pub(crate) mod case;
+pub(crate) mod name;
 pub(crate) mod register;
 pub(crate) mod target;
 
@@ -93,16 +94,14 @@ pub(crate) fn erase(service: &Service, mut new: Submission<'_>) -> Result<Job> {
     }
     let (target, mut registered) = (new.admit(service)?, None);
     if let JobRequest::SubjectErase {
-        dry_run: false,
-        request,
-        ..
+        dry_run, request, ..
     } = &mut new.request
     {
         let mut options = AddOptions::new(Kind::Erasure, new.who.clone());
         options.tenant = target.filter.clone().into();
         let open = register::find_open(&target.home, &options)
             .map_err(|error| target::conceal(new.token, error))?;
-        if open.is_none() {
+        if open.is_none() && !*dry_run {
             registered = Some(register::change(&target.home, new.token, &Change::Add(options))?.id);
         }
         *request = open

@@ -1,6 +1,7 @@
 //! Requests of persons: exports behind links, erasures, and the register.
 
 mod links;
+mod register;
 mod tenants;
 
 use std::fs;
@@ -223,7 +224,7 @@ fn application_exports_and_erases_a_person_of_whom_the_server_keeps_nothing() {
         "{would}"
     );
     assert!(host.notes().contains("lou") && host.requests(&token, "").len() == 2);
-    let expected = json!({ "type": "subject_erased", "found": true, "erased": 3, "kept": 0, "unlinked": 0, "files": 1,
+    let expected = json!({ "v": 1, "type": "subject_erased", "found": true, "erased": 3, "kept": 0, "unlinked": 0, "files": 1,
         "requests": ["3"], "closed": true, "tenants": ["north"] });
     assert_eq!(
         result(&host.erase(&keyed(2), row, "done"), "subject_erased"),
@@ -276,6 +277,12 @@ fn errors_and_warnings_name_neither_the_person_nor_a_file() {
     );
     host.assert_forgot(&["lou@home"]);
 
+    let planned = host.erase(
+        &token,
+        &format!("{LOU},'tenant':'north','dry_run':true"),
+        "done",
+    );
+    assert_eq!(planned["request"]["request"], "2");
     host.sandbox.sqlite(
         "app/clinics.db",
         "DROP TRIGGER guard; CREATE TABLE later (text)",
@@ -353,56 +360,4 @@ fn refuses_bad_requests_and_never_takes_an_identifier_for_a_row() {
     host.shell("rm home/subjects/clinics.toml");
     host.call_as(&token, "POST requests/exports {'who':'a'}")
         .refused(409, "subject map");
-}
-
-#[test]
-fn register_has_the_requests_of_the_command_line_and_an_answer_closes_them() {
-    let mut host = Host::of_clinics();
-    host.cli(
-        "subject requests add access old@home.test --received 2020-01-05 --tenant clinics.id=2",
-    );
-    let token = host.open_to_application();
-    let call = |call: &str| host.call_as(&token, call);
-    let new = call(&format!(
-        "POST requests {{'kind':'portability',{LOU},'tenant_id':'1'}}"
-    ))
-    .ok();
-    assert!(
-        new["id"] == "2" && new["tenant"] == "north" && new["closed"].is_null(),
-        "{new}"
-    );
-    assert!(text(&call("POST requests/2/extend").ok()["due"]) > text(&new["due"]));
-    call("POST requests/1/extend").refused(409, "first month");
-    call("POST requests {'kind':'access','who':'a','received':'9999-01-01'}")
-        .refused(422, "future");
-    call("POST requests {'kind':'access','who':'a','received':'soon'}").refused(422, "not a date");
-    let page = call("GET requests?limit=1").ok();
-    let rest = host.requests(&token, &format!("?cursor={}", text(&page["next"])));
-    assert!(
-        page["items"][0]["id"] == "2" && rest.len() == 1 && rest[0]["overdue"] == true,
-        "{rest:?}"
-    );
-    assert!(
-        call("POST requests/1/close {'reason':'old@home.test withdrew'}").ok()["closed"]
-            .is_string()
-    );
-    call("POST requests/1/close {}").refused(409, "is closed");
-    call("POST requests/3/close {}").refused(404, "no such request");
-    host.export(
-        &token,
-        &format!("{LOU},'tenant':'north','portable':true"),
-        "done",
-    );
-    assert_eq!(
-        (
-            host.requests(&token, "?open=false").len(),
-            host.requests(&token, "").len()
-        ),
-        (2, 2)
-    );
-    assert!(
-        host.cli("subject requests -i offline.key")
-            .contains("withdrew")
-    );
-    host.assert_forgot(&["old@home", "lou@home"]);
 }
