@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use souverain_tests::{child, loopback::Trap, npm, program::program, python};
+use souverain_tests::{child, loopback::Trap, npm, program::program, python, s3::S3};
 
 use super::{Host, succeed};
 
@@ -112,11 +112,14 @@ fn schemathesis_finds_no_failure() {
 /// `BLESS=1` updates the screenshots in `docs/screens`.
 #[test]
 fn console_and_verifier_pass_their_tests_in_chromium() {
+    let s3 = S3::start();
+    s3.create_bucket("portal", false);
     let output = succeed(
         child::command("node")
             .arg("--test")
             .env("SOUVERAIN", program())
             .env("PROJECT", PROJECT)
+            .env("S3_ENDPOINT", s3.endpoint())
             .current_dir(npm::install("console")),
     );
     assert!(!output.contains("# pass 0"), "{output}");
