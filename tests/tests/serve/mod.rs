@@ -17,6 +17,7 @@ mod lists;
 mod mail;
 mod operation;
 mod pages;
+mod portal;
 mod previews;
 mod requests;
 mod subscribers;
