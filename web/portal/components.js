@@ -117,6 +117,7 @@ export function openDialog({ title, content, action, cancel = 'cancel', submit, 
   const main = action && element('button', { class: 'main' }, t(action));
   const form = element('form', { class: 'stack', onsubmit }, element('h2', { id: 'dialog-title' }, t(title)), content, place,
     element('div', { class: 'row' }, button(cancel, () => dialog.close()), main));
+  /** @type {HTMLDialogElement} */
   const dialog = element('dialog', { 'aria-labelledby': 'dialog-title', onclose: () => dialog.remove() }, form);
   document.body.append(dialog);
   dialog.showModal();

@@ -80,7 +80,7 @@ function row(overview, period, position) {
 async function fetchDelivery({ tenant }, period, cancel = new AbortController()) {
   const bar = element('progress', { 'aria-label': t('downloading') });
   fill(feedback('deliveries'), element('p', {}, t('downloading')), bar, button('cancel', () => cancel.abort()));
-  /** @type {(done: number, total: number) => void} */
+  /** @type {(done: number, total: number) => unknown} */
   const onProgress = (done, total) => total >= done && Object.assign(bar, { max: total, value: done });
   const file = await fetchFile(`tenants/${tenant}/snapshots/${period.snapshot}/car`, { signal: cancel.signal, onProgress });
   return new File([file], `${tenant}-${period.time.slice(0, 10)}-${period.snapshot?.slice(7, 15)}.car`);
