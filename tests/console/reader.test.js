@@ -110,7 +110,7 @@ test('the picture in the docs is current', async () => {
 });
 
 test('the saved script loads the database', async () => {
-  const { file } = await (await Reader.open('shop.car')).save('Save everything with SQL');
+  const { file } = await (await Reader.open('shop.car')).save('Save with SQL scripts');
   const count = await shell(`python3 -m zipfile -e '${file}' exact; sqlite3 -bail loaded.sqlite < exact/shop/0-shop.sql
     sqlite3 loaded.sqlite 'SELECT count(*) FROM orders'`);
   assert.equal(count, '4210');

@@ -214,8 +214,8 @@ export const WORDS = {
   source: ['Source', 'Source'],
   only: ['Contains only: {list}', 'Contient seulement : {list}'],
   without: ['Leaves out: {list}', 'Omet : {list}'],
-  saveExact: ['Save everything with SQL', 'Tout enregistrer avec le SQL'],
-  saveExactNote: ['Adds scripts that load the tables into a new database.', 'Ajoute des scripts qui chargent les tables dans une nouvelle base.'],
+  saveExact: ['Save with SQL scripts', 'Enregistrer avec les scripts SQL'],
+  saveExactNote: ['The whole export, with scripts that load the tables into a new database.', 'Tout l’export, avec des scripts qui chargent les tables dans une nouvelle base.'],
   warnings: ['Warnings', 'Avertissements'],
   warningsNote: ['What could not be exported unchanged', 'Ce qui n’a pas pu être exporté tel quel'],
 };
