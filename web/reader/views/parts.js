@@ -138,9 +138,9 @@ export function form(submit, layout, ...content) {
  * @param {Child[]} content
  */
 export function showDialog(title, ...content) {
+  const dialog = element('dialog', { 'aria-labelledby': 'dialog-title' });
   const close = element('p', { class: 'row end' }, button(say('close'), () => dialog.close()));
-  const body = element('div', { class: 'stack' }, element('h2', { id: 'dialog-title' }, title), content, close);
-  const dialog = element('dialog', { 'aria-labelledby': 'dialog-title' }, body);
+  dialog.append(element('div', { class: 'stack' }, element('h2', { id: 'dialog-title' }, title), content, close));
   dialog.addEventListener('close', () => dialog.remove());
   document.body.append(dialog);
   dialog.showModal();
