@@ -67,6 +67,7 @@ pub mod output_file;
 pub mod peer;
 pub mod pin;
 pub mod plan;
+pub mod preview;
 pub mod prune;
 pub mod pseudonyms;
 pub mod pull;

@@ -8,10 +8,7 @@ use std::{
 use delivery::Account;
 use protocol::log::entry::Action;
 use rustix::fs::{FlockOperation, flock};
-use snapshot::{
-    home::{Home, InitOptions},
-    name::Name,
-};
+use snapshot::home::{Home, InitOptions};
 use store::Disk;
 
 use crate::{
@@ -22,7 +19,7 @@ use crate::{
     jobs::{Job, UNFINISHED},
     service::event,
     stores,
-    tenants::{OWN_TENANT, REMOVED, Tenant, TenantSettings, lock_file},
+    tenants::{OWN_TENANT, REMOVED, Tenant, TenantSettings, check_name, lock_file},
 };
 
 /// Keys of a new tenant.
@@ -182,12 +179,6 @@ fn directory(service: &Service) -> Result<&Path> {
             "pass `--tenants DIR`, or set `tenants` in serve.toml",
         )
     })
-}
-
-pub(crate) fn check_name(name: &str) -> Result<()> {
-    name.parse::<Name>()
-        .map(drop)
-        .map_err(|error| Refusal::Invalid.with("the name is invalid", error))
 }
 
 fn check_settings(service: &Service, settings: &TenantSettings) -> Result<()> {

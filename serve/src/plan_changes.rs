@@ -8,12 +8,12 @@ use crate::{
     ServeError, Service,
     config::{FILE_SIZE_MAX, read_text},
     error::{Refusal, Result, at, not_found},
-    hosting::check_name,
     plans::{self, Plan, PlanSettings},
     service::event,
     tenants::{
         Tenant,
         access::Resources,
+        check_name,
         databases::{Databases, Export},
         lock_file,
     },

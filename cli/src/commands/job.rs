@@ -1,6 +1,6 @@
 //! `souverain job`: runs a job of `souverain serve`.
 
-use operations::{Error, export::preview};
+use operations::{Error, preview};
 use serde_json::json;
 use serve::Work;
 

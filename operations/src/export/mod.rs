@@ -7,7 +7,6 @@ mod each_tenant;
 mod encryption;
 mod one_time;
 mod options;
-pub mod preview;
 mod report;
 mod reread;
 mod rows;

@@ -80,12 +80,16 @@ pub(super) async fn of_homes<T: Serialize>(
 ) -> Result<Written> {
     blocking(move || {
         let (service, address) = (&caller.service, address.to_string());
-        let answer = service
-            .answers
-            .answer(service, &caller.token.id, &address, || {
+        let answer = service.answers.answer(
+            &service.database,
+            &service.tenants,
+            &caller.token.id,
+            &address,
+            || {
                 let json = serde_json::to_vec(&list(&caller, service)?);
                 Ok(json.expect("plain structures serialize").into())
-            });
+            },
+        );
         answer.map(Written)
     })
     .await

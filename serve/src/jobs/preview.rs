@@ -1,6 +1,6 @@
 //! The job `preview`, which describes what a plan would export before it is saved.
 
-use operations::export::preview::Preview;
+use operations::preview::Preview;
 use serde_json::{Value, json};
 
 use crate::{

@@ -8,7 +8,11 @@ use std::{
 use axum::body::Bytes;
 
 use super::changes::Changes;
-use crate::{Service, database::lock, error::Result};
+use crate::{
+    database::{Database, lock},
+    error::Result,
+    tenants::Tenants,
+};
 
 /// Maximum number of kept answers. Further ones are computed for each request.
 const ANSWERS_MAX: usize = 64;
@@ -27,12 +31,13 @@ impl Answers {
     /// Returns the result of `compute`, or an earlier one for the same token and address if nothing has changed since.
     pub(crate) fn answer(
         &self,
-        service: &Service,
+        database: &Database,
+        tenants: &Tenants,
         token_id: &str,
         address: &str,
         compute: impl FnOnce() -> Result<Bytes>,
     ) -> Result<Bytes> {
-        let state = || lock(&self.changes).state(service);
+        let state = || lock(&self.changes).state(database, tenants);
         let at_arrival = state()?;
         let slot = self.slot(at_arrival, format!("{token_id} {address}"));
         // Equal requests wait for one computation.

@@ -10,7 +10,7 @@ use rustix::{
     io::Errno,
 };
 
-use crate::{Service, Time, error::Result, tenants::Tenants};
+use crate::{Time, database::Database, error::Result, tenants::Tenants};
 
 /// Directories of a home with files that lists show: the home itself, the account of deliveries, and the last runs.
 const DIRECTORIES: [&str; 3] = ["", "delivery", "plans"];
@@ -34,12 +34,12 @@ struct Watch {
 
 impl Changes {
     /// Returns a number that grows after each change. It grows with each call if the homes cannot be watched.
-    pub(super) fn state(&mut self, service: &Service) -> Result<u64> {
-        let now = (service.database.version()?, Time::now());
+    pub(super) fn state(&mut self, database: &Database, tenants: &Tenants) -> Result<u64> {
+        let now = (database.version()?, Time::now());
         let are_homes_unchanged = match &mut self.watch {
-            Some(watch) => !watch.take_events(&service.tenants) && watch.is_complete,
+            Some(watch) => !watch.take_events(tenants) && watch.is_complete,
             None => {
-                self.watch = Watch::new(&service.tenants);
+                self.watch = Watch::new(tenants);
                 false
             }
         };

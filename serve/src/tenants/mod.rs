@@ -23,7 +23,7 @@ use crate::{
     Failure, ServeError,
     config::read_text,
     database::lock,
-    error::{Result, at, not_found},
+    error::{Refusal, Result, at, not_found},
     plans::{self, Plan},
 };
 
@@ -236,4 +236,10 @@ impl Tenant {
             None => Ok(()),
         }
     }
+}
+
+pub(crate) fn check_name(name: &str) -> Result<()> {
+    name.parse::<Name>()
+        .map(drop)
+        .map_err(|error| Refusal::Invalid.with("the name is invalid", error))
 }

@@ -2,9 +2,9 @@
 
 use serde::Serialize;
 
-use super::{Event, ExportReport, Options};
 use crate::{
     Error, Session,
+    export::{self, Event, ExportReport, Options},
     run::{
         self,
         deliver::{self, Outcome},
@@ -66,7 +66,7 @@ pub fn run(session: &Session, options: &Options) -> Result<Preview, Error> {
     options.dry_run = true;
     let mut preview = match options.tenant.each_tenant {
         Some(_) => of_deliveries(session, &options)?,
-        None => of_snapshot(super::run(session, &options, &mut |_: Event<'_>| Ok(()))?),
+        None => of_snapshot(export::run(session, &options, &mut |_: Event<'_>| Ok(()))?),
     };
     let tables = options.selection.exclude_tables.iter();
     preview.excluded = options.selection.exclude.clone();
