@@ -19,6 +19,7 @@ mod operation;
 mod pages;
 mod portal;
 mod previews;
+mod python;
 mod requests;
 mod subscribers;
 mod tickets;
