@@ -10,7 +10,7 @@ import { jsonCodec } from './json-rows.js';
 import { postgresCodec } from './postgres.js';
 import { sqliteCodec } from './sqlite.js';
 import { StreamReader } from './stream.js';
-import { fold } from './text.js';
+import { matcher } from './text.js';
 import { valueText } from './values.js';
 
 const ROW_SIZE_MAX = 200 << 20;
@@ -46,14 +46,14 @@ export class TableReader {
     /** @type {Row[]} */
     const rows = [];
     const onDamage = (/** @type {Damage} */ found) => void (damage.some(({ message }) => message === found.message) || damage.push(found));
-    const wanted = fold(search);
+    const matches = matcher(search);
     let size = 0;
     const cells = await this.cells({ ...options, onDamage });
     const scan = this.scan({ ...options, cursor, onDamage, readAhead: Boolean(search) }, (bytes, start, end) => {
       if (rows.length >= limit || size > PAGE_SIZE_MAX) return false;
       cells.load(bytes, start, end);
       const row = cells.row();
-      if (wanted && !row.some((value) => fold(valueText(value) ?? '').includes(wanted))) return true;
+      if (search && !matches(row.map((value) => valueText(value) ?? '').join(' '))) return true;
       rows.push(row);
       size += end - start;
       return true;

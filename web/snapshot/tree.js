@@ -8,7 +8,7 @@ import { ReadError, ensure, report } from './errors.js';
 import { displayName, parsePaths, pathOf } from './paths.js';
 import { StreamReader } from './stream.js';
 import { readMember } from './tar.js';
-import { fold } from './text.js';
+import { matcher } from './text.js';
 
 const ARCHIVE_BATCH = 64;
 const ZEROS = new Uint8Array(1 << 20);
@@ -44,9 +44,9 @@ export class TreeReader {
     /** @type {Damage[]} */
     const damage = [];
     const onDamage = (/** @type {Damage} */ found) => void (damage.some(({ message }) => message === found.message) || damage.push(found));
-    const wanted = fold(search);
+    const matches = matcher(search);
     /** @param {string} path */
-    const fits = (path) => (folder === undefined || path.slice(0, Math.max(0, path.lastIndexOf('/'))) === folder) && (!wanted || fold(path).includes(wanted));
+    const fits = (path) => (folder === undefined || path.slice(0, Math.max(0, path.lastIndexOf('/'))) === folder) && (!search || matches(path));
     const entries = [];
     for await (const batch of this.#batches(cursor || { offset: 0, row: 0 }, { ...options, onDamage })) {
       for (const entry of batch.entries) {

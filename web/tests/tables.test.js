@@ -68,6 +68,16 @@ test('a search looks at values, in any letter case and Unicode form', async () =
   assert.deepEqual((await table.page({ search: 'INSERT' })).rows, []);
 });
 
+test('a search ignores accents, and finds its words in different columns', async () => {
+  scratch.sqlite('names.db', `CREATE TABLE names (id INTEGER PRIMARY KEY, first, last, street);
+    INSERT INTO names VALUES (1, 'Luís', 'Gonçalves', 'Große Straße'), (2, 'Luis', 'Rojas', 'rue de l’Œuvre'), (3, 'İpek', NULL, 'a' || char(10) || 'b')`);
+  const table = tableOf(await scratch.export('names.car', 'sqlite:names.db'), 'names');
+  const expected = {
+    goncalves: [1], 'Luís Gonçalves': [1], ' gonc  luis ': [1], LUÍS: [1, 2], STRASSE: [1], "l'oeuvre": [2], 'b ipek': [3], 'rojas gonçalves': [], 'ojas uis': [],
+  };
+  for (const [search, found] of Object.entries(expected)) assert.deepEqual(ids((await table.page({ search })).rows), found, search);
+});
+
 test('a signal stops a search and a verification', async () => {
   for (const start of [(options) => tableOf(snapshot, 'many').page({ search: 'nobody', ...options }), snapshot.verify]) {
     const controller = new AbortController();
