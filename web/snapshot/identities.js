@@ -52,7 +52,8 @@ export function passphraseIdentity(passphrase) {
  * @param {string} text
  */
 export function findIdentities(text) {
-  const found = (text.match(/AGE-SECRET-KEY-(?:PQ-)?[0-9A-Z]*/gi) ?? []).map((key) => key.toUpperCase());
+  // A text that only mentions the prefix has no key. RECOVER.md, which is in each snapshot, does so.
+  const found = (text.match(/AGE-SECRET-KEY-(?:PQ-)?[0-9A-Z]{3,}/gi) ?? []).map((key) => key.toUpperCase());
   if (found.length) return found;
   if (/AGE-PLUGIN-/i.test(text)) throw new ReadError('plugin-key', 'the key needs an age plugin, which a browser cannot run');
   if (/^\s*(age1[a-z0-9]{50}|ssh-(ed25519|rsa) )/m.test(text)) throw new ReadError('public-key', 'the file has only a public key');

@@ -27,6 +27,7 @@ test('each unusable key file has its reason, which does not contain the key', as
   const { text, recipient } = await newKey();
   const mistyped = identity.replace(/.\n/, (end) => (end[0] === 'Q' ? 'P' : 'Q'));
   const files = [['not-a-key', ''], ['not-a-key', 'hello'], ['public-key', recipient], ['mistyped-key', mistyped], ['plugin-key', 'AGE-PLUGIN-YUBIKEY-1QQ']];
+  files.push(['not-a-key', 'a key (`AGE-SECRET-KEY-PQ-1…`)'], ['not-a-key', 'AGE-SECRET-KEY-1…']);
   for (const [code, file] of files) await assert.rejects(readKeyFile(Buffer.from(file)), (error) => error.code === code && !/KEY-1/.test(error.message));
   await assert.rejects(opensVector(await readKeyFile(Buffer.from(text))), { code: 'wrong-key' });
   await opensVector(await readKeyFile(Buffer.from(text + identity)));
