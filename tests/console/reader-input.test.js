@@ -78,6 +78,13 @@ test('names and values stay text', async () => {
   await reader.checkAccessibility();
 });
 
+test('the name of a file cannot hide its extension', async () => {
+  await shell(`mkdir turned; touch 'turned/photo\u202egpj.exe'; souverain export turned --car turned.car`);
+  const reader = await Reader.open('turned.car');
+  await reader.cell('photo%E2%80%AEgpj.exe');
+  assert.equal((await reader.save('Save photo%E2%80%AEgpj.exe')).name, 'photo%E2%80%AEgpj.exe');
+});
+
 /** Replaces the browser's dialog, which a test cannot answer, by a disk that takes `room` bytes, or that is to `refuse` or to `stall`. */
 function useDisk(page, room) {
   return page.evaluate((room) => {

@@ -116,6 +116,23 @@ test('the saved script loads the database', async () => {
   assert.equal(count, '4210');
 });
 
+test('the ZIP says whether erasures were applied', async () => {
+  await shell(`export SOUVERAIN_HOME=club; souverain init
+    sqlite3 club.sqlite "CREATE TABLE users (id INTEGER PRIMARY KEY, email TEXT); INSERT INTO users VALUES (1, 'alice@example.org'), (2, 'bob@example.org')"
+    souverain export sqlite:club.sqlite --car club.car; souverain subject map sqlite:club.sqlite
+    souverain subject erase alice@example.org --yes; souverain subject erasures erasures.txt`);
+  const reader = await Reader.open('club.car', 'club/identity.txt');
+  const saved = async () => shell(`python3 -m zipfile -e '${(await reader.save('Save everything (ZIP)')).file}' noted; cat noted/NOTES.csv noted/club/users.csv`);
+  assert.match(await saved(), /No list of erasures was applied.*alice/s);
+  await reader.choose('List of erasures', 'erasures.txt');
+  await reader.sees('Erasures leave out or overwrite 1 row');
+  assert.match(await saved(), /A list of erasures was applied to the tables\..*email\n2,bob@example.org$/s);
+
+  await reader.drop('shop.car', KEY);
+  await reader.sees('Some data of erased persons may remain.');
+  assert.match(await saved(), /but some data of erased persons may remain/);
+});
+
 test('a new key opens an export to its public key', async () => {
   const reader = await Reader.start();
   await reader.button('Make a new key').click();
@@ -177,6 +194,18 @@ test('dropped files open the snapshot, and show who signed it', async () => {
   await Promise.all([reader.sees('The log does not say that it made this snapshot.'), reader.sees('The log does not confirm this snapshot.')]);
   await reader.submit('Log key', 'nonsense');
   await reader.sees('This is not the key of a log.');
+});
+
+test('the log key can be chosen as a file, and a secret key there is not shown', async () => {
+  writeFileSync(path('saved-key.txt'), `\uFEFF${await shell('souverain log vkey')}\r\n`, 'utf16le');
+  const reader = await Reader.open('shop.car');
+  await reader.choose('Log bundle', 'log.car');
+  await reader.choose('Saved key of the log', KEY);
+  await reader.alert(/does not contain the key of a log.*Choose the file/);
+  assert.equal(await reader.field('Log key').inputValue(), '');
+  await reader.choose('Saved key of the log', 'saved-key.txt');
+  await Promise.all([reader.sees(/^Signed by /), reader.sees('saved-key.txt')]);
+  assert.equal(await reader.page.getByRole('alert').count(), 0);
 });
 
 test('many tables and files are listed in parts, and can be searched', async () => {

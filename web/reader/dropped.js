@@ -54,16 +54,33 @@ export function acceptHandOver(session) {
 }
 
 /**
+ * Returns the log key in a file, and never another content, which may be a secret key.
+ * @param {File} file
+ */
+export async function readLogKey(file) {
+  const text = asText(await readHead(file));
+  if (!LOG_KEY.test(text)) throw new Problem('log-no-key');
+  return text;
+}
+
+/** @param {File} file */
+const readHead = async (file) => String.fromCharCode(...new Uint8Array(await file.slice(0, HEAD_BYTES).arrayBuffer()));
+
+/**
+ * Removes what editors on Windows add: a byte order mark, and the zeros of UTF-16.
+ * @param {string} head
+ */
+const asText = (head) => head.replace(/[^\n -~]/g, '').trim();
+
+/**
  * @param {File} file
  * @param {boolean} wantsCapsule
  * @returns {Promise<Inputs>}
  */
 async function recognise(file, wantsCapsule) {
-  const bytes = new Uint8Array(await file.slice(0, HEAD_BYTES).arrayBuffer());
-  const head = String.fromCharCode(...bytes);
+  const head = await readHead(file);
   if (head.slice(0, 32).includes('roots')) return BUNDLE.test(head) ? { bundle: file } : { source: { file } };
-  // Editors on Windows add a byte order mark, or write UTF-16.
-  const text = head.replace(/[^\n -~]/g, '').trim();
+  const text = asText(head);
   if (text.startsWith('souverain erasures ')) return { erasures: file };
   if (LOG_KEY.test(text)) return { logKey: text };
   if (text.startsWith('age-encryption.org/') && (wantsCapsule || /capsule/i.test(file.name))) return { capsule: file };

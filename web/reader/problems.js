@@ -83,6 +83,9 @@ export const PROBLEMS = {
   'log-bad-key': ['This is not the key of a log.', 'Ce n’est pas la clé d’un journal.', [
     'Copy the whole line. It has three parts, with “+” between them.', 'Copiez la ligne entière. Elle a trois parties, séparées par « + ».',
   ]],
+  'log-no-key': ['This file does not contain the key of a log.', 'Ce fichier ne contient pas la clé d’un journal.', [
+    'Choose the file that the portal saves with “Save its key”.', 'Choisissez le fichier que le portail enregistre avec « Enregistrer sa clé ».',
+  ]],
   'log-other-log': ['The key belongs to another log than the bundle.', 'La clé appartient à un autre journal que l’extrait.', NEW_BUNDLE],
   'log-other-key': ['This key did not sign the bundle.', 'Cette clé n’a pas signé l’extrait.', NEW_BUNDLE],
   'log-unsupported': ['This reader cannot verify this bundle.', 'Ce lecteur ne sait pas vérifier cet extrait.', NEWER],

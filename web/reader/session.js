@@ -109,6 +109,13 @@ export class Session extends EventTarget {
     return this.erasures.result !== undefined && !this.erasures.result.refusal;
   }
 
+  /** Whether the tables may still have erased persons. */
+  get erasureState() {
+    if (!this.inputs.erasures || this.inputs.ignoreErasures) return 'none';
+    const list = this.proof.result?.list;
+    return this.erasures.result?.warnings.length || list === 'older' || list === 'unknown' ? 'doubtful' : 'applied';
+  }
+
   /** Steps that must end before data is shown. */
   get opening() {
     return [this.place, this.keys, this.unlock, this.erasures];

@@ -76,7 +76,7 @@ export interface RowPage extends Page<Cell[]> {
 
 /** With `partial`, damaged parts are left out. */
 export type SaveRequest = { partial?: boolean } & (
-  | { what: 'everything'; exact?: boolean; language: Language }
+  | { what: 'everything'; exact?: boolean; language: Language; erasures: import('../snapshot/types.js').ZipOptions['erasures'] }
   | { what: 'table'; index: number; format: 'csv' | 'json' }
   | { what: 'file'; index: number; entry: Entry }
 );

@@ -176,6 +176,8 @@ export const WORDS = {
   signatureNote: ['Shows who made the export', 'Montre qui a fait l’export'],
   bundle: ['Log bundle', 'Extrait du journal'],
   bundleHint: ['Your provider’s signed log, in one file', 'Le journal signé de votre fournisseur, en un fichier'],
+  savedLogKey: ['Saved key of the log', 'Clé enregistrée du journal'],
+  savedLogKeyHint: ['Or paste the key below', 'Ou collez la clé ci-dessous'],
   logKey: ['Log key', 'Clé du journal'],
   checkSignature: ['Check the signature', 'Vérifier la signature'],
   noSignature: ['Not checked. This needs the bundle and the key of the log.', 'Non vérifiée. Il faut l’extrait et la clé du journal.'],

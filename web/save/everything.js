@@ -24,6 +24,9 @@ const NOTES = {
     long: 'Its path is too long for a ZIP file, so it is left out.',
     damaged: 'It is damaged in the snapshot, so it is incomplete or left out.',
     withheld: 'It is left out, because the erasures could not be applied to it.',
+    'erasures-none': 'No list of erasures was applied, so the tables may have persons who were erased after the export.',
+    'erasures-doubtful': 'A list of erasures was applied to the tables, but some data of erased persons may remain. Files are unchanged.',
+    'erasures-applied': 'A list of erasures was applied to the tables. Files are unchanged.',
   },
   fr: {
     header: ['nom', 'remarque', 'détail'],
@@ -33,6 +36,9 @@ const NOTES = {
     long: 'Le chemin de cet élément est trop long pour un fichier ZIP ; il est omis.',
     damaged: 'Cet élément est endommagé dans l’instantané ; il est incomplet ou omis.',
     withheld: 'Cet élément est omis, car les effacements n’ont pas pu lui être appliqués.',
+    'erasures-none': 'Aucune liste des effacements n’a été appliquée : les tables peuvent contenir des personnes effacées après l’export.',
+    'erasures-doubtful': 'Une liste des effacements a été appliquée aux tables, mais des données de personnes effacées peuvent subsister. Les fichiers sont inchangés.',
+    'erasures-applied': 'Une liste des effacements a été appliquée aux tables. Les fichiers sont inchangés.',
   },
 };
 
@@ -69,6 +75,7 @@ class Archive {
 
   async *chunks() {
     const top = new Folder();
+    if (this.#options.erasures && this.#tables.size) this.#note('*', `erasures-${this.#options.erasures}`);
     const steps = this.#snapshot.manifest.sources.flatMap((_, source) => this.#plan(source, top));
     this.#total = steps.reduce((sum, { streams }) => sum + sizeOf(streams), 0);
     for (const { write } of steps) yield* write();

@@ -21,6 +21,12 @@ export function safeName(name) {
   return `${stem.slice(0, read)}_${extension}`;
 }
 
+/**
+ * Returns a name for the screen. `%XX` replaces the characters that reorder it, which can make `.exe` look like `.jpg`.
+ * @param {string} name
+ */
+export const shownName = (name) => name.replace(/\p{Bidi_Control}/gu, escape);
+
 /** A folder of a ZIP file. It gives each entry a name that differs from the others in more than letter case and Unicode form. */
 export class Folder {
   /** @type {Map<string, Folder>} */

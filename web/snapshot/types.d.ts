@@ -181,7 +181,7 @@ export interface Table {
   name: string;
   /** The columns that have a value in a row. */
   columns: Column[];
-  /** Returns up to `limit` (100) rows, or fewer if they are large. With `search`, only those that contain it in a value, in any letter case. */
+  /** Returns up to `limit` (100) rows, or fewer if they are large. With `search`, only those whose values match it: see `matcher`. */
   page(options?: Options & { cursor?: Cursor; limit?: number; search?: string }): Promise<Page>;
   /** Yields all rows in batches. Throws at damage, unless `onDamage` is given. */
   rows(options?: Options & { onDamage?: (damage: Damage) => void }): AsyncGenerator<Row[]>;
@@ -219,7 +219,7 @@ export interface Tree {
   name: string;
   /** Yields all entries but the top folder, in batches. */
   entries(options?: Options & { onDamage?: (damage: Damage) => void }): AsyncGenerator<Entry[]>;
-  /** Returns up to `limit` (100) entries. With `search`, those whose path contains it; with `folder` ('' is the top), those directly in it. */
+  /** Returns up to `limit` (100) entries. With `search`, those whose path matches it; with `folder` ('' is the top), those directly in it. */
   page(options?: Options & { cursor?: Cursor; limit?: number; search?: string; folder?: string }): Promise<{ entries: Entry[]; next: Cursor | null; damage: Damage[] }>;
   /** Opens a file, or the file behind a hard link. With `onDamage`, zeros replace its damaged parts. Share an empty `cache` to open many files in order. */
   open(entry: Entry, options?: SaveOptions & { cache?: { archive?: StreamReader } }): Promise<{ size: number; chunks: AsyncGenerator<Bytes> }>;
@@ -268,6 +268,8 @@ export interface SaveOptions extends Options {
 export interface ZipOptions extends SaveOptions {
   /** Adds each source of tables as the exact file that `recover.sh` writes, such as a script for `psql`. */
   exact?: boolean;
+  /** Adds a note that says whether the tables may still have erased persons. */
+  erasures?: 'none' | 'doubtful' | 'applied';
   /** The language of the notes on renamed and omitted files. */
   language?: 'en' | 'fr';
 }

@@ -35,7 +35,7 @@ export function aboutView(session, saves) {
       sources.length > SOURCES_MAX && element('dd', {}, say('more', { count: sources.length - SOURCES_MAX })),
     );
   }, () => [session.unlock.result]);
-  const save = button(lasting('saveExact'), () => saves.start({ what: 'everything', exact: true, language: currentLanguage() }));
+  const save = button(lasting('saveExact'), () => saves.start({ what: 'everything', exact: true, language: currentLanguage(), erasures: session.erasureState }));
   const scripts = element('p', { class: 'row' }, save, element('span', { class: 'quiet' }, lasting('saveExactNote')));
   watch(session, () => {
     scripts.hidden = !session.maySaveTables || !session.unlock.result?.sources.some(({ engine }) => engine === 'sqlite' || engine === 'postgres');

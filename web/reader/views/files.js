@@ -1,6 +1,7 @@
 // The file trees of a snapshot, and the entries of one folder.
 
 import { element, fill } from '../../common/dom.js';
+import { shownName } from '../../save/names.js';
 import { inEachLanguage, say, size, time } from '../text.js';
 import { Chooser } from './chooser.js';
 import { Pager } from './pager.js';
@@ -38,8 +39,8 @@ export function filesView(session, saves) {
   function enter(path) {
     folder = path;
     const names = [chooser.chosen?.name ?? '', ...(path ? path.split('/') : [])];
-    const parents = names.slice(0, -1).map((name, depth) => button(name, () => actions.enter(names.slice(1, depth + 1).join('/')), { class: 'link' }));
-    fill(title, parents.flatMap((parent) => [parent, ' / ']), element('bdi', {}, names.at(-1)));
+    const parents = names.slice(0, -1).map((name, depth) => button(shownName(name), () => actions.enter(names.slice(1, depth + 1).join('/')), { class: 'link' }));
+    fill(title, parents.flatMap((parent) => [parent, ' / ']), element('bdi', {}, shownName(names.at(-1) ?? '')));
     pager.restart();
   }
   const section = part('files', chooser.node, element('div', { class: 'top' }, title, element('div', { class: 'row' }, pager.search)), pager.node);
@@ -71,7 +72,7 @@ function entriesView({ lines, folder }, { enter, save }) {
     element('th', {}, element('span', { class: 'hide' }, say('action'))));
   const rows = lines.map((entry) => {
     const { kind, path } = entry;
-    const name = folder ? path.slice(folder.length + 1) : path;
+    const name = shownName(folder ? path.slice(folder.length + 1) : path);
     const special = kind === 'symlink' || kind === 'fifo';
     const saveable = kind === 'file' || kind === 'hardlink';
     return element('tr', {},

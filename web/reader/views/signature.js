@@ -1,6 +1,8 @@
 // The signer of the snapshot, and the report of deliveries.
 
 import { element, fill, status } from '../../common/dom.js';
+import { toProblem } from '../calls.js';
+import { readLogKey } from '../dropped.js';
 import { lasting, say, time } from '../text.js';
 import { button, fileField, form, note, part, problemView, textField, watch } from './parts.js';
 
@@ -35,7 +37,32 @@ export function signatureView(session) {
     fill(report, found && reportView(found));
   }, () => [proof.result, proof.problem, proof.running]);
   const keyForm = form(submit, 'inline', key.node, element('button', {}, lasting('checkSignature')));
-  return element('div', {}, part('signature', note('signatureNote'), result, bundle, keyForm), deliveries);
+  return element('div', {}, part('signature', note('signatureNote'), result, bundle, savedKeyField(session), keyForm), deliveries);
+}
+
+/**
+ * Returns the input for the file in which the portal saves the log key.
+ * @param {Session} session
+ */
+function savedKeyField(session) {
+  /** @type {{name?: string, logKey?: string, problem?: import('../calls.js').Problem}} */
+  let last = {};
+  const alert = element('div');
+  const field = fileField(session, {
+    label: 'savedLogKey',
+    hint: 'savedLogKeyHint',
+    chosen: () => (last.logKey === session.inputs.logKey ? last.name : undefined),
+    async take([file]) {
+      last = await readLogKey(file).then((logKey) => ({ name: file.name, logKey }), (error) => ({ problem: toProblem(error) }));
+      session.give({ logKey: last.logKey });
+    },
+  });
+  // A key that is typed or dropped later ends the problem with the file.
+  session.addEventListener('change', () => {
+    if (last.problem && last.logKey !== session.inputs.logKey) last = {};
+  });
+  watch(session, () => fill(alert, last.problem && element('div', { role: 'alert' }, problemView(last.problem))), () => [last]);
+  return element('div', { class: 'stack' }, field, alert);
 }
 
 /** @param {Session} session */

@@ -18,7 +18,7 @@ export function verdictView(session, saves) {
   const [title, sentence] = [element('h1', { tabindex: -1 }), element('p', { class: 'proven', role: 'status' })];
   const [alert, notes] = [element('div', { class: 'stack', role: 'alert' }), element('div', { class: 'stack remarks' })];
   const check = button(lasting('checkAll'), () => session.checkAll());
-  const save = button(lasting('saveAll'), () => saves.start({ what: 'everything', language: currentLanguage() }), { class: 'main' });
+  const save = button(lasting('saveAll'), () => saves.start({ what: 'everything', language: currentLanguage(), erasures: session.erasureState }), { class: 'main' });
   const progress = new Progress();
   const showProgress = () => {
     const step = [...session.opening, session.check].find(({ running }) => running);

@@ -75,7 +75,7 @@ function prepare(request, options) {
     const table = snapshot.tables[request.index];
     return { bytes: table.stream.bytes, download: saveTable(table, request.format, options) };
   }
-  const { exact, language } = request;
+  const { exact, language, erasures } = request;
   const bytes = snapshot.manifest.streams.reduce((sum, { bytes, kind }) => sum + (exact && kind === 'table' ? 2 * bytes : bytes), 0);
-  return { bytes, download: saveEverything(snapshot, { ...options, exact, language }) };
+  return { bytes, download: saveEverything(snapshot, { ...options, exact, language, erasures }) };
 }
