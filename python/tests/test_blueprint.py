@@ -92,6 +92,16 @@ def test_ten_lines_of_the_manual_work_with_flask_login_and_flask_wtf(server, add
     assert orders(member) == 0 and browser.get().status_code == 401
 
 
+def test_trial_of_the_manual_finds_a_table_that_would_fail_the_deliveries(server, database, add_member):
+    command = documented("sh", "--dry-run").replace("id=1", f"id={add_member().tenant_id}")
+    server.shell(command)
+    database.execute("CREATE TABLE playlists AS SELECT 'jazz' AS name")
+    try:
+        assert "playlists" in server.shell(f"! {command.strip()} 2>&1")
+    finally:
+        database.execute("DROP TABLE playlists")
+
+
 def test_each_route_needs_a_login_a_tenant_and_a_csrf_token(visit, relay, add_member):
     member = add_member()
     browser, other = visit(member, relay.url), visit(member, relay.url)
@@ -170,6 +180,20 @@ def test_deleting_needs_the_dry_run_and_keeps_what_other_tenants_need(visit, add
     assert orders(member) == 1 and browser.user is None
     assert verdict(visit(elsewhere).delete_account()) == (200, "Your account is deleted.")
     assert verdict(visit(elsewhere).submit("erasure/preview")) == (200, "No data of yours can be removed here.")
+
+
+def test_user_without_rows_in_the_tenant_is_not_told_to_try_again(visit, add_member, caplog):
+    browser = visit(add_member())
+    browser.tenant = add_member().tenant_id
+    page = browser.submit("export")
+    assert verdict(page) == (404, "No data of yours was found here, and nothing has changed.") and "Try again" not in page.text
+    assert verdict(browser.submit("erasure/preview")) == (200, "No data of yours can be removed here.")
+    assert "no database has a row of this person" in caplog.text
+
+
+def test_row_that_the_user_only_refers_to_is_not_called_the_users(visit, add_member):
+    rows = re.findall(r"(?s)<tr>(.*?)</tr>", visit(add_member()).submit("erasure/preview").text)
+    assert ["your data only refers to it" in row for row in rows if ">tenants<" in row.replace("public.", "")] == [True]
 
 
 def test_request_that_stays_open_is_not_called_deleted(visit, operator, database, add_member):

@@ -41,6 +41,8 @@ class Pages:
         log(error)
         if _is_disk_full(error):
             return self.message("full", 507)
+        if _has_code(error, "person-not-found"):
+            return self.message("absent", 404)
         if error.status == 429:
             return self.message("busy", 503)
         return self.message("down", 503) if is_down(error) else self.message(name, 502)
@@ -54,6 +56,10 @@ def is_down(error: Error) -> bool:
     return isinstance(error, Unreachable) or (error.status or 0) >= 500
 
 
-def _is_disk_full(error: Error) -> bool:
+def _has_code(error: Error, code: str) -> bool:
     results = error.job.get("results") or [] if isinstance(error, JobFailed) else []
-    return any(result.get("code") == "disk-full" for result in results) or error.status == 507 or "No space left" in error.detail
+    return any(result["type"] == "subject_refused" and result.get("code") == code for result in results)
+
+
+def _is_disk_full(error: Error) -> bool:
+    return _has_code(error, "disk-full") or error.status == 507 or "No space left" in error.detail
