@@ -147,7 +147,9 @@ function preferences() {
   };
   const [lang, languageName] = language() === 'fr' ? ['en', 'English'] : ['fr', 'Français'];
   const onchange = ({ target }) => location.assign(address(view.screen, { tenant: target.value }));
-  const choices = [['', t('All tenants')], ...view.tenants.map(({ name }) => [name])];
+  // The address can name a new tenant before the list has it. Without its option, the selector would show all tenants.
+  const names = new Set([...view.tenants.map(({ name }) => name), view.parameters.tenant].filter(Boolean));
+  const choices = [['', t('All tenants')], ...[...names].map((name) => [name])];
   return [
     view.tenants.length > 1 && select({ 'aria-label': t('Tenant'), value: view.parameters.tenant ?? '', onchange }, choices),
     h('div.preferences',

@@ -91,6 +91,7 @@ story('the preview shows what a plan exports, and saves nothing', async (user, c
   await user.field('Tenant').selectOption('default');
   await user.choose('Preview');
   await row('acme').getByText(user.say('Gets a delivery')).waitFor();
+  assert.equal(await row(HOSTILE).getByRole('cell').count(), 0, 'a table has no size for all tenants');
   assert.deepEqual([(await server.call('GET', '/plans')).items, (await server.call('GET', '/snapshots')).items], [[], []]);
   await user.confirm('Save plan');
   assert.equal((await server.call('GET', '/tenants/default/plans/nightly')).settings.export.each_tenant, 'tenants.id');

@@ -51,6 +51,18 @@ story('the operator adds, changes, suspends and removes a tenant', async (user, 
   assert.match(readdirSync(`${server.folder}/tenants/.removed`)[0], /^acme-/);
 });
 
+story('the selector shows the new tenant to which the screens are limited', async (user, context) => {
+  const server = await Server.hosted(context);
+  for (const [id, name] of ['acme', 'cedar'].entries()) await server.call('POST', '/tenants', { name, tenant_id: String(id), recipients: [] });
+  await user.logIn(server, 'tenants');
+  await user.verdict('{n} tenant has no key yet.', { n: 2 });
+  await user.press('Add tenant');
+  await user.fill({ Name: 'birch', 'Id in the database': '2' });
+  await user.confirm('Add tenant');
+  await user.verdict('{name} has no key yet.', { name: 'birch' });
+  assert.equal(await user.page.locator('header select').inputValue(), 'birch');
+});
+
 story('a tenant with only an id gets a link to its portal', async (user, context) => {
   const server = await Server.hosted(context);
   await user.logIn(server, 'tenants');

@@ -101,6 +101,8 @@ function contents({ tables, files, tenants, omitted }) {
   };
   /** @param {{rows: number?}} item */
   const rows = (item) => item.rows !== null && number(item.rows);
+  /** Columns that a plan for each tenant leaves empty. @type {[unknown, string, (one: Table) => unknown][]} */
+  const sizes = [[t('Rows'), 'num.c-size', rows], [t('Size'), 'num.c-size', ({ bytes }) => size(bytes)]];
   return [
     tenants?.length ? table(tenants, [
       [t('Tenant'), 'name', (one) => one.tenant],
@@ -109,8 +111,7 @@ function contents({ tables, files, tenants, omitted }) {
     ], { label: t('Tenants'), look: '', key: (one) => one.tenant, below: ({ error }) => error && errorWithHint({ error }) }) : null,
     tables.length > 0 && table(tables, [
       [t('Table'), 'name', ({ name, share }) => [name, share && h('span.sub', shares[share] ?? share)]],
-      [t('Rows'), 'num.c-size', rows],
-      [t('Size'), 'num.c-size', ({ bytes }) => size(bytes)],
+      ...(tenants ? [] : sizes),
     ], { label: t('Tables'), look: '', key: (one) => String(tables.indexOf(one)) }),
     files.length > 0 && table(files, [
       [t('Files'), 'name', ({ name }) => name],
