@@ -47,6 +47,18 @@ fn proposes_no_link_that_would_erase_the_rows_of_others() {
             "employees: rows of persons, via user_id",
         ),
         (
+            "members (id INTEGER PRIMARY KEY, account_id REFERENCES accounts, user_id REFERENCES users, role)",
+            "members: rows of persons, via user_id",
+        ),
+        (
+            "students (class_id, user_id REFERENCES users, PRIMARY KEY (class_id, user_id))",
+            "students: rows of persons, via user_id",
+        ),
+        (
+            "clients (name TEXT, user_id REFERENCES users, UNIQUE (user_id, name))",
+            "clients: persons",
+        ),
+        (
             "team_members (user_id REFERENCES users)",
             "team_members: rows of persons, via user_id",
         ),

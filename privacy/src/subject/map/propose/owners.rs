@@ -11,10 +11,25 @@ use crate::{
     detect::column_name::has_word,
     model::{
         TableKind,
-        names::{PERSONS, RECIPIENTS, is_named, short_name, words},
+        names::{PERSONS, RECIPIENTS, describes_person, is_named, short_name, words},
     },
     schema::{ColumnType, Table},
 };
+
+/// Returns true if each row only says that a user belongs to something, as in `members (team_id, user_id, role)`.
+fn is_membership(link: &Link<'_>) -> bool {
+    let table = link.child;
+    let mut unique = table.description.keys.unique.iter();
+    let is_in_key = table.primary.contains(&link.column)
+        || unique.any(|key| key.iter().any(|name| name == link.name()));
+    let tells_who = |column: usize| {
+        describes_person(table, column)
+            || table.columns[column].name.to_lowercase().contains("name")
+    };
+    link.has_word("user userid")
+        && (is_in_key || is_named(table, "member"))
+        && !(0..table.columns.len()).any(tells_who)
+}
 
 impl<'a, 'm> Proposer<'a, 'm> {
     pub(super) fn is_person_table(&self, table: &Table) -> bool {
@@ -31,6 +46,7 @@ impl<'a, 'm> Proposer<'a, 'm> {
                     && link.names_owner()
                     && (link.is_unique()
                         || link.has_word("person personid")
+                        || is_membership(link)
                         || (!is_plain && link.is_required() && is_named(link)))
             });
         }
