@@ -1,10 +1,13 @@
 //! Each plan or source has a recent export without known damage.
 
+use jiff::Timestamp;
+
 use super::Check;
 use crate::{
     Finding, Status,
-    evidence::Evidence,
-    text::{Value, message},
+    evidence::{Evidence, series::Series},
+    settings::Limit,
+    text::{Message, Value, message},
 };
 
 pub(super) const CHECK: Check = Check {
@@ -16,33 +19,13 @@ pub(super) const CHECK: Check = Check {
 fn run(evidence: &Evidence<'_>) -> Vec<Finding> {
     let (mut fresh, mut stale) = (Vec::new(), Vec::new());
     for series in &evidence.series {
-        let (name, limit) = (
-            Value::code(&series.name),
-            series.max_age.unwrap_or(evidence.settings.limits.export),
-        );
-        let mut snapshots = series.snapshots.iter().map(|at| &evidence.snapshots[*at]);
-        let Some(good) = snapshots.find(|snapshot| !snapshot.listed.is_damaged) else {
+        let limit = series.max_age.unwrap_or(evidence.settings.limits.export);
+        let Some((time, line)) = last_good(evidence, series, limit) else {
+            let name = Value::code(&series.name);
             stale.push((series, message!("export.never", name = name)));
             continue;
         };
-        let line = match good.export {
-            Some(entry) => message!(
-                "export.logged",
-                name = name,
-                cid = good.root(),
-                time = good.created,
-                entry = entry.seq,
-                limit = limit
-            ),
-            None => message!(
-                "export.last",
-                name = name,
-                cid = good.root(),
-                time = good.created,
-                limit = limit
-            ),
-        };
-        match evidence.valid_until(good.created, limit) {
+        match evidence.valid_until(time, limit) {
             Some(until) => fresh.push((until, line)),
             None => stale.push((series, line)),
         }
@@ -74,6 +57,43 @@ fn run(evidence: &Evidence<'_>) -> Vec<Finding> {
             .filter(|_| finding.status == Status::Pass)
             .unwrap_or(finding),
     ]
+}
+
+/// Returns the time of the last good export or delivery, and the sentence about it.
+fn last_good(
+    evidence: &Evidence<'_>,
+    series: &Series,
+    limit: Limit,
+) -> Option<(Timestamp, Message)> {
+    let name = Value::code(&series.name);
+    let mut plans = evidence.inputs.plans.iter();
+    if let Some(plan) = plans.find(|plan| plan.delivers && plan.name == series.name) {
+        let time = plan.delivered?;
+        return Some((
+            time,
+            message!("export.delivered", name = name, time = time, limit = limit),
+        ));
+    }
+    let mut snapshots = series.snapshots.iter().map(|at| &evidence.snapshots[*at]);
+    let good = snapshots.find(|snapshot| !snapshot.listed.is_damaged)?;
+    let line = match good.export {
+        Some(entry) => message!(
+            "export.logged",
+            name = name,
+            cid = good.root(),
+            time = good.created,
+            entry = entry.seq,
+            limit = limit
+        ),
+        None => message!(
+            "export.last",
+            name = name,
+            cid = good.root(),
+            time = good.created,
+            limit = limit
+        ),
+    };
+    Some((good.created, line))
 }
 
 /// A run can export, and then fail to copy. The check of drills reports a run whose drill failed.

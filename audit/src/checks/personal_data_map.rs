@@ -33,6 +33,10 @@ fn run(evidence: &Evidence<'_>) -> Vec<Finding> {
             .map(|map| classified(evidence, map).about(&map.database))
             .collect();
     }
+    let plans = &evidence.inputs.plans;
+    if evidence.inputs.is_hosted && plans.is_empty() {
+        return vec![Finding::new(Status::NotChecked, message!("map.of-server"))];
+    }
     let names = evidence.series.iter().map(|series| &series.name);
     let mut databases: Vec<_> = names
         .filter(|name| {
@@ -50,6 +54,7 @@ fn run(evidence: &Evidence<'_>) -> Vec<Finding> {
     };
     let mut engines = coverages().flatten().flat_map(|coverage| &coverage.engines);
     if databases.is_empty()
+        && !plans.iter().any(|plan| plan.delivers)
         && !engines.any(|engine| {
             connectors::named(engine).is_none_or(|connector| connector.dbms().is_some())
         })

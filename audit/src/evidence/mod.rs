@@ -31,6 +31,8 @@ pub struct Inputs<'a> {
     pub home: &'a Home,
     pub now: Timestamp,
     pub plans: Vec<Plan>,
+    /// True for the home of a tenant to which a server delivers.
+    pub is_hosted: bool,
     /// Directories outside the home in which the user may keep identities.
     pub key_directories: Vec<PathBuf>,
     /// Command that runs this program on the home, quoted for a shell.
@@ -47,6 +49,8 @@ pub struct Plan {
     pub error: Option<String>,
     /// True if the plan delivers to each tenant.
     pub delivers: bool,
+    /// End of the last run of such a plan that delivered. Its snapshots are in the homes of the tenants.
+    pub delivered: Option<Timestamp>,
     /// Tables that the last run of such a plan found.
     pub tables: Option<Vec<register::Table>>,
 }

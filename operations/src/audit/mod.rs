@@ -188,6 +188,8 @@ fn inputs<'a>(
         home,
         now: clock::now(),
         plans: read_plans(home.path())?,
+        is_hosted: delivery::account::State::read(home.path())
+            .is_ok_and(|state| state.id.is_some()),
         key_directories: directories
             .filter(|directory| directory.is_dir() && directory != home.path())
             .collect(),
@@ -201,9 +203,13 @@ fn inputs<'a>(
 
 fn read_plans(home: &std::path::Path) -> Result<Vec<audit::Plan>, Error> {
     let plans = plan::read(home)?.into_iter().map(|plan| {
+        let last_run = LastRun::read(home, &plan.name)?;
         Ok(audit::Plan {
+            delivered: last_run
+                .as_ref()
+                .and_then(|run| run.delivered.as_ref()?.parse().ok()),
             max_age: plan.max_age.map(|age| age.0.into()),
-            error: LastRun::read(home, &plan.name)?.and_then(|run| run.error),
+            error: last_run.and_then(|run| run.error),
             delivers: plan.delivers(),
             tables: crate::register::delivered_tables(home, &plan.name)?,
             name: plan.name,

@@ -115,3 +115,20 @@ fn home_without_deliveries_has_no_register_and_no_finding() {
     run(&server, &["tenant", "register"]).failed(1, "no plan of this home delivers");
     assert_eq!(findings(&server), [] as [Value; 0]);
 }
+
+#[test]
+fn audit_looks_for_deliveries_at_the_tenants_and_for_their_map_at_the_server() {
+    let server = service();
+    let status = |home: &[&str], check: &str| {
+        let findings = run(&server, &[home, &["audit", "--json"]].concat()).objects();
+        let finding = findings.iter().find(|finding| finding["check"] == check);
+        finding.expect("a finding")["status"].clone()
+    };
+    assert_eq!(status(&[], "fresh-export"), "fail");
+    run(&server, &["run", "nightly"]).succeeded();
+    assert_eq!(status(&[], "fresh-export"), "pass");
+    assert_eq!(status(&[], "subjects-map"), "fail");
+    let tenant = ["--home", "tenants/acme"];
+    assert_eq!(status(&tenant, "fresh-export"), "pass");
+    assert_eq!(status(&tenant, "subjects-map"), "not-checked");
+}
