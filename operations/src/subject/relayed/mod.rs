@@ -257,15 +257,15 @@ impl Options {
     ) -> Result<(), Error> {
         // The result says that.
         for warning in warnings.iter().filter(|one| one.code != "person-not-found") {
-            let text = censor.text(&warning.text);
+            let (code, text) = (warning.code, censor.text(&warning.text));
             match self.is_from_tenant {
                 true => on_event(Event::ForOperator(&text))?,
-                false => session.warn(warning.code, text)?,
+                false => session.warn(code, text)?,
             }
         }
         match self.is_from_tenant && stays_open(warnings) {
             true => session.warn(
-                STAYS_OPEN,
+                "request-stays-open",
                 "the answer is not complete, so the request stays open; the operator knows the cause",
             ),
             false => Ok(()),
