@@ -220,11 +220,8 @@ impl Options {
             Ok(())
         });
         let report = match result {
-            Err(error)
-                if self.cause(&error) == Some(Cause::PersonNotFound) && self.is_from_tenant =>
-            {
-                None
-            }
+            // The key of a row in another tenant gets the same answer as an address that only another tenant has.
+            Err(error) if self.cause(&error) == Some(Cause::PersonNotFound) => None,
             result => result?,
         };
         let mut outcome = Outcome {

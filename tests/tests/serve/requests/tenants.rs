@@ -220,3 +220,17 @@ fn tenants_with_schemas_in_postgres_get_only_their_rows() {
     assert_eq!(SERVER.psql(&url, notes).trim(), "");
     host.assert_forgot(&["@home.test", "kim-in"]);
 }
+
+#[test]
+fn key_in_another_tenant_is_answered_like_an_address_in_another_tenant() {
+    let mut host = Host::of_clinics();
+    let application = host.open_to_application();
+    for (dry_run, kind) in [(true, "subject_would_erase"), (false, "subject_erased")] {
+        for who in ["members.id=4", "members.id=99", "nobody@home.test"] {
+            let body = format!("'who':'{who}','tenant_id':'1','dry_run':{dry_run}");
+            let job = host.erase(&application, &body, "done");
+            assert_eq!(result(&job, kind)["found"], false, "{who}");
+        }
+    }
+    assert_eq!(host.notes(), "kim-first kim-second lou-first max-second");
+}
