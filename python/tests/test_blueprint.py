@@ -182,6 +182,15 @@ def test_deleting_needs_the_dry_run_and_keeps_what_other_tenants_need(visit, add
     assert verdict(visit(elsewhere).submit("erasure/preview")) == (200, "No data of yours can be removed here.")
 
 
+def test_manual_erases_a_person_in_all_tenants(server, database, add_member, orders):
+    member, manual = add_member(), {}
+    add_member(user=member)
+    exec(documented("python", "erase_everywhere"), manual)  # noqa: S102
+    result = manual["erase_everywhere"](Client(server.url, server.application_token, timeout=TIMEOUT_S), member.id)
+    assert (result["erased"], result["kept"], result["closed"], orders(member)) == (5, 0, True, 0)
+    assert not database.execute("SELECT FROM users WHERE id = %s", [member.id]).fetchall()
+
+
 def test_user_without_rows_in_the_tenant_is_not_told_to_try_again(visit, add_member, caplog):
     browser = visit(add_member())
     browser.tenant = add_member().tenant_id
