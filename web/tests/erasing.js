@@ -47,8 +47,7 @@ export class Service extends Scratch {
     const recipient = /^age1.*/m.exec(readFileSync(this.path('home/recipients.txt'), 'utf8'))[0];
     this.hasTenants = true;
     for (const id of ids) this.hosting('tenant', 'add', `t-${id}`, '--id', id, '--to', recipient);
-    this.hosting('plan', 'add', 'nightly', this.url, ...options);
-    this.hosting('run', 'nightly');
+    this.hosting('export', this.url, ...options);
     for (const id of ids) this.run(process.env.SOUVERAIN, ['--home', `tenants/t-${id}`, 'car', 'export', 'latest', `${id}.car`]);
     return ids.map((id) => ({ car: `${id}.car`, list: `tenants/t-${id}/subjects/erasures.txt` }));
   }

@@ -101,3 +101,19 @@ test('overwrites the types of PostgreSQL, in partitions and with domains', async
   service.erase(ALICE);
   assert.deepEqual(summary(await service.compare(car)), [0, 3, 'kept-value']);
 });
+
+test('leaves a person out of each delivery that has the person as a row of another tenant', async () => {
+  const service = new Service(`
+    CREATE TABLE stores (id INTEGER PRIMARY KEY);
+    CREATE TABLE customers (id INTEGER PRIMARY KEY, store_id INTEGER NOT NULL REFERENCES stores, email TEXT, last_name TEXT);
+    CREATE TABLE copies (id INTEGER PRIMARY KEY, store_id INTEGER NOT NULL REFERENCES stores);
+    CREATE TABLE rentals (id INTEGER PRIMARY KEY, customer_id INTEGER NOT NULL REFERENCES customers, copy_id INTEGER NOT NULL REFERENCES copies);
+    INSERT INTO stores VALUES (1), (2);
+    INSERT INTO customers VALUES (7, 1, '${ALICE}', 'Archer'), (8, 2, 'bob@example.org', 'Baker');
+    INSERT INTO copies VALUES (1, 1), (2, 2);
+    INSERT INTO rentals VALUES (1, 7, 1), (2, 7, 2), (3, 8, 2);`);
+  service.setMap("tenant = 'stores.id'\nnot-personal = ['stores', 'copies']\npersonal.customers.identifiers = ['email']\npersonal.rentals.via = ['customer_id']");
+  const deliveries = service.deliver(['1', '2'], '--each-tenant', 'stores.id', '--foreign-rows', 'include');
+  service.erase(ALICE, '--all-tenants');
+  assert.deepEqual(await compareAll(service, deliveries), [[3, 0], [2, 0]]);
+});

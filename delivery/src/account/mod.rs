@@ -3,12 +3,13 @@
 pub mod bucket;
 mod keys;
 mod leaving;
+mod reach;
 mod state;
 mod subscribers;
 mod tickets;
 
 use cid::Cid;
-use privacy::subject::ErasureList;
+use privacy::subject::{ErasureList, Reach};
 use protocol::log::entry::{Action, UnverifiedEntry};
 use snapshot::{clock::now_ms, home::Home};
 use store::log::LogReader;
@@ -17,6 +18,7 @@ use tlog::{Event, LogError, OwnLog, statement::stored::digest};
 pub use self::{
     keys::{AddedKey, Challenge, is_node},
     leaving::{DEPARTURE_HEADER, Departure, verify_departure},
+    reach::Reaches,
     state::{IssuedTicket, Leaving, Left, Pending, Selection, State, Subscriber},
     tickets::Revoked,
 };
@@ -131,10 +133,14 @@ impl<'a> Account<'a> {
         root: Cid,
         contents: &Contents,
         selection: Selection,
+        reach: Reach,
     ) -> Result<(), DeliveryError> {
         let contents = files::keep(self.home.path(), &contents.encode(&random::<16>()?))?;
         // Before the entry: an erasure must find each tenant that can have the data.
-        self.change(|state| Ok(state.selections.insert(selection)))?;
+        self.change(|state| {
+            Reaches::add(self.home.path(), &selection.database, reach)?;
+            Ok(state.selections.insert(selection))
+        })?;
         self.change(|state| {
             let subjects = [vec![root, contents], inline(plan.as_bytes())].concat();
             let mut events = vec![self.event(Action::DELIVER, subjects)];

@@ -5,6 +5,7 @@ use connectors::SourceOptions;
 use delivery::{Contents, Table, account::Selection, homes};
 use privacy::{
     map::Map,
+    subject::Reach,
     tenant::{self, Division, EachTenant, ExportableTable, Tree},
 };
 use protocol::log::entry::Action;
@@ -12,7 +13,8 @@ use snapshot::{home::Home, location, source::Source};
 use store::Store;
 
 use super::{
-    ExportReport, KeyMode, Options, RowOptions, TenantOptions, report, tenant::OpenSources,
+    ExportReport, ForeignRowsAction, KeyMode, Options, RowOptions, TenantOptions, report,
+    tenant::OpenSources,
 };
 use crate::{
     Error, Session,
@@ -38,6 +40,7 @@ pub(crate) struct TenantExport {
     pub(crate) report: ExportReport,
     pub(crate) contents: Contents,
     pub(crate) selection: Selection,
+    pub(crate) reach: Reach,
     pub(crate) has_files: bool,
 }
 
@@ -218,6 +221,11 @@ impl Divided<'_> {
             database: source.database_name(),
             tenant: source.name(),
         };
+        let foreign_rows = options.tenant.rows.foreign_rows;
+        let reach = Reach {
+            has_foreign_rows: matches!(foreign_rows, Some(ForeignRowsAction::Include)),
+            shared: source.shared_tables(),
+        };
         let has_files = !files.is_empty();
         let source: Box<dyn Source> = Box::new(source);
         let sources = OpenSources {
@@ -240,6 +248,7 @@ impl Divided<'_> {
                 report,
                 contents,
                 selection,
+                reach,
                 has_files,
             },
         ))

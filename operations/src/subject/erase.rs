@@ -8,8 +8,9 @@ use protocol::log::entry;
 use serde::Serialize;
 
 use super::{
-    PersonOptions, Search, Who, download, forward::Tenants, log_requests, rows, warn_of_all,
-    warn_of_gaps,
+    PersonOptions, Search, Who, download,
+    forward::{Tenants, name_of},
+    log_requests, rows, warn_of_all, warn_of_gaps,
 };
 use crate::{Error, Session, input::KeyOptions};
 
@@ -48,6 +49,9 @@ pub struct Report {
     /// Names of the hosted tenants that get the erasure with their deliveries.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub tenants: Vec<String>,
+    /// Those of `tenants` that only hold rows of the tenant to which the request is limited.
+    #[serde(skip)]
+    pub(super) third_parties: Vec<String>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -210,6 +214,11 @@ impl Report {
             requests: erasure.requests.clone(),
             closed: erasure.gaps.is_empty(),
             tenants,
+            third_parties: erasure
+                .third_parties
+                .iter()
+                .map(|home| name_of(home))
+                .collect(),
         }
     }
 

@@ -2,7 +2,7 @@
 
 use std::{fmt::Display, path::Path};
 
-use delivery::{Account, DeliveryError, homes};
+use delivery::{Account, DeliveryError, account::Reaches, homes};
 use privacy::subject::{Addressee, Forwarded};
 use snapshot::home::Home;
 
@@ -34,8 +34,15 @@ impl Tenants {
         for hosted in all {
             match hosted.state {
                 Ok(state) => {
+                    // The tenant still gets the erasure of its own rows.
+                    let reaches = Reaches::read(&hosted.path).unwrap_or_else(|error| {
+                        let whom = format!("the tenant {}", hosted.name);
+                        tenants.failures.push((whom, error.into()));
+                        Reaches::default()
+                    });
                     let addressees = state.selections.into_iter().map(|selection| Addressee {
                         home: hosted.path.clone(),
+                        reach: reaches.of(&selection.database),
                         database: selection.database,
                         tenant: selection.tenant,
                     });
@@ -54,7 +61,7 @@ impl Tenants {
     pub(super) fn publish(&mut self, session: &Session, forwarded: Forwarded) -> Vec<String> {
         let mut names = Vec::new();
         for (path, recorded) in forwarded {
-            let name = path.file_name().unwrap_or_default().display().to_string();
+            let name = name_of(&path);
             match (recorded.map_err(Error::from)).and_then(|()| publish(session, &path)) {
                 Ok(()) => names.push(name),
                 Err(error) => self.failures.push((format!("the tenant {name}"), error)),
@@ -66,6 +73,11 @@ impl Tenants {
     pub(super) fn report_failures(&self, session: &Session) -> Result<(), Error> {
         (self.failures.iter()).try_for_each(|(whom, error)| warn(session, whom, error))
     }
+}
+
+/// Returns the name of the tenant of a hosted home.
+pub(super) fn name_of(home: &Path) -> String {
+    home.file_name().unwrap_or_default().display().to_string()
 }
 
 fn publish(session: &Session, path: &Path) -> Result<(), Error> {

@@ -10,9 +10,34 @@ use super::{
     map::SubjectMap,
     person,
     search::Search,
-    tenants::{Claims, TenantName, Tenants},
+    tenants::{TenantName, Tenants},
 };
 use crate::{PrivacyError, subset::RowSet};
+
+/// Relation of a row to the tenant of a limited request.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Claims {
+    pub(super) own: bool,
+    pub(super) others: bool,
+}
+
+impl Claims {
+    pub(super) const OWN: Self = Self {
+        own: true,
+        others: false,
+    };
+
+    pub(super) fn is_empty(self) -> bool {
+        self == Self::default()
+    }
+
+    /// Returns true if this changed something.
+    pub(super) fn add(&mut self, other: Self) -> bool {
+        let old = *self;
+        (self.own, self.others) = (old.own || other.own, old.others || other.others);
+        *self != old
+    }
+}
 
 impl Found {
     /// Moves the rows that an erasure for the tenant must not change from `own` to `spared` and `outside`.

@@ -27,7 +27,7 @@ mod traces;
 pub use access::{ExportedFile, Language, PersonalData, Scope, text_without_secrets};
 pub use erase::{
     Action, Addressee, CompletedErasure, DatabasePlan, ErasureList, FileAction, Forwarded,
-    PlannedErasure, Step,
+    PlannedErasure, Reach, Step,
 };
 pub use identify::Inquiry;
 pub use map::{Classification, Decisions, MapUpdate, PersonalTable, StoredMap, classification};

@@ -7,7 +7,7 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 
-use super::{failure, map::TableRule};
+use super::{failure, limit::Claims, map::TableRule};
 use crate::{
     PrivacyError, Problem,
     error::printable,
@@ -127,31 +127,6 @@ impl Coverage {
     }
 }
 
-/// Relation of a row to the tenant of a limited request.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Claims {
-    pub(super) own: bool,
-    pub(super) others: bool,
-}
-
-impl Claims {
-    pub(super) const OWN: Self = Self {
-        own: true,
-        others: false,
-    };
-
-    pub(super) fn is_empty(self) -> bool {
-        self == Self::default()
-    }
-
-    /// Returns true if this changed something.
-    pub(super) fn add(&mut self, other: Self) -> bool {
-        let old = *self;
-        (self.own, self.others) = (old.own || other.own, old.others || other.others);
-        *self != old
-    }
-}
-
 /// The tenants of one database, each with a number. The default knows none.
 #[derive(Default)]
 pub(super) struct Tenants {
@@ -159,6 +134,8 @@ pub(super) struct Tenants {
     /// Tenant of each table, by its schema.
     of_tables: BTreeMap<usize, usize>,
     names: Vec<TenantName>,
+    /// Tenants of the row that names each schema in the table of tenants.
+    keys_of_schemas: BTreeMap<String, BTreeSet<usize>>,
     /// The only tenant of the request.
     limit: Option<usize>,
     /// The database does not have the tenant of the request.
@@ -216,15 +193,19 @@ impl Tenants {
         self.limit.is_some()
     }
 
-    /// Makes a limited search cover all tenants of the same kind. Returns the name that the tenant of the limit has here.
-    pub(super) fn remove_limit(&mut self) -> Option<TenantName> {
-        self.limit.take().map(|limit| self.names[limit].clone())
+    /// Makes a limited search cover all tenants of the same kind. Returns the number of the tenant of the limit.
+    pub(super) fn remove_limit(&mut self) -> Option<usize> {
+        self.limit.take()
     }
 
-    /// Returns the name of a tenant with the spelling that its key has in the database.
-    pub(super) fn as_stored(&self, tenant: &TenantName) -> Option<&TenantName> {
-        let owners = tenant.column().and(self.owners.as_ref())?;
-        self.names.get(owners.find(tenant.value())?)
+    /// Returns the numbers of a tenant, whatever spelling its key has in the database. A tenant with a schema can have a key too.
+    pub(super) fn numbers(&self, tenant: &TenantName) -> Vec<usize> {
+        if let Some(owners) = tenant.column().and(self.owners.as_ref()) {
+            return Vec::from_iter(owners.find(tenant.value()));
+        }
+        let keys = self.keys_of_schemas.get(tenant.value()).into_iter();
+        let own = self.names.iter().position(|name| name == tenant);
+        keys.flatten().copied().chain(own).collect()
     }
 
     /// Returns true if the request is limited, and a table is in the schema of another tenant.
@@ -314,7 +295,7 @@ impl Tenants {
         let mut references = request.map.all_references(schema)?;
         let scope = Scope::find(input, schema, model, &mut references, &request)?;
         if let Some(Tenant { column, value }) = &scope.tenant {
-            let owners = RowTenants::read(input, schema, references, &scope, |table| {
+            let mut owners = RowTenants::read(input, schema, references, &scope, |table| {
                 rules[table].is_some()
             })?;
             let name = |value: &String| TenantName::Key {
@@ -322,6 +303,12 @@ impl Tenants {
                 value: value.clone(),
             };
             (self.names, self.limit) = (owners.keys.iter().map(name).collect(), owners.find(value));
+            if let Some(registry) = &scope.registry {
+                for (name, position) in &registry.rows {
+                    let keys = owners.of(registry.column.0, *position)?;
+                    self.keys_of_schemas.insert(name.clone(), keys);
+                }
+            }
             self.owners = Some(owners);
         }
         if let Some(own) = own_schema {

@@ -251,6 +251,11 @@ impl Subset {
         self.paths[table].has_owners()
     }
 
+    /// Returns true if the tenant gets all rows of a table.
+    pub(crate) fn is_shared(&self, table: usize) -> bool {
+        self.paths[table] == Path::Whole
+    }
+
     /// Returns the tables of other tenants, whose names the copy does not have.
     pub(crate) fn hidden_tables(&self) -> impl Iterator<Item = usize> {
         self.hidden.iter().copied()

@@ -135,6 +135,13 @@ impl<'a> TenantSource<'a> {
         counts.into_iter().map(share).collect()
     }
 
+    /// Returns the names of the tables of which each tenant gets all rows.
+    #[must_use]
+    pub fn shared_tables(&self) -> BTreeSet<String> {
+        let shared = (self.schema.user_tables()).filter(|table| self.subset.is_shared(table.index));
+        shared.map(|table| table.name().to_owned()).collect()
+    }
+
     #[must_use]
     pub fn name(&self) -> TenantName {
         let schema = self.subset.scope.own_schema.clone().map(TenantName::Schema);

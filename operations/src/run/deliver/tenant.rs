@@ -183,7 +183,8 @@ impl Shared {
                 return;
             };
             let deliver = |account: Account<'_>| {
-                Ok(account.deliver(&plan.name, root, &export.contents, export.selection)?)
+                let (selection, reach) = (export.selection, export.reach);
+                Ok(account.deliver(&plan.name, root, &export.contents, selection, reach)?)
             };
             if !stages.run("deliver", |_| deliver(session.account(home))) {
                 return;

@@ -237,6 +237,11 @@ impl Options {
         if let Some(report) = report {
             (erased.requests, erased.closed) = (self.ids(&report.requests), report.closed);
             (erased.files, erased.tenants) = (report.files, report.tenants);
+            if self.is_from_tenant {
+                erased
+                    .tenants
+                    .retain(|name| !report.third_parties.contains(name));
+            }
         } else if let Some(id) = request {
             close_unless_closed(search, id)?;
             (erased.requests, erased.closed) = (self.ids(&[id]), true);

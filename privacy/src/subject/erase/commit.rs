@@ -255,6 +255,7 @@ impl PlannedErasure<'_> {
             plans,
             requests,
             gaps,
+            third_parties: std::mem::take(&mut forwarding.third_parties),
             forwarded: forwarding.finish(),
         })
     }

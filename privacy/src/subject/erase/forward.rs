@@ -1,6 +1,6 @@
 //! Passes an erasure on to the tenants that get deliveries, through the lists of their hosted homes.
 //!
-//! A tenant can decrypt its entry, so the entry describes only that tenant's rows and tables.
+//! A tenant can decrypt its entry, so the entry describes only rows and tables that its deliveries can hold.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -11,6 +11,7 @@ use connectors::database::EditableDatabase;
 use snapshot::{home::Home, progress::Progress};
 
 use super::{
+    held::{Dependents, Reach},
     list::{Entry, Erasure, ErasureList},
     origin::{Exports, History},
     own_map::OwnTables,
@@ -19,11 +20,12 @@ use crate::{
     PrivacyError,
     subject::{
         StoredMap, TenantName, TenantScope, Who,
-        found::Found,
+        found::{Found, neighbours},
         person::{self, Person},
-        search::Search,
+        search::{Positions, Search},
         tenants::Coverage,
     },
+    subset::RowSet,
 };
 
 /// Tenant that has got its rows of a database.
@@ -34,6 +36,7 @@ pub struct Addressee {
     /// Engine and name of the database, with a NUL between them.
     pub database: String,
     pub tenant: TenantName,
+    pub reach: Reach,
 }
 
 /// Homes of the tenants that an erasure concerns, each with the reason if its list did not get the erasure.
@@ -45,6 +48,8 @@ pub(super) struct Forwarding<'a> {
     who: &'a Who,
     parcels: BTreeMap<PathBuf, Parcel>,
     failures: BTreeMap<PathBuf, PrivacyError>,
+    /// Homes of the tenants that a request for another tenant concerns.
+    pub(super) third_parties: BTreeSet<PathBuf>,
 }
 
 /// Entries for one home.
@@ -70,29 +75,34 @@ impl<'a> Forwarding<'a> {
             who,
             parcels: BTreeMap::new(),
             failures: BTreeMap::new(),
+            third_parties: BTreeSet::new(),
         }
     }
 
-    /// Prepares an entry for each tenant that has rows of the person in a database, or to which the request is limited.
+    /// Prepares an entry for each tenant whose deliveries can hold erased rows of a database, or to which the request is limited.
     pub(super) fn add(&mut self, mut before: Before<'_>, coverage: &Coverage) {
         let source = &before.database.description().source;
         let name = format!("{}\0{}", source.engine, source.name);
         let limit = coverage.scope.limit();
         let mut by_column = BTreeMap::<_, Vec<&Addressee>>::new();
         for addressee in self.addressees.iter().filter(|one| one.database == name) {
-            if limit.is_none_or(|limit| coverage.is_same(limit, &addressee.tenant)) {
-                let same_kind = by_column.entry(addressee.tenant.column());
-                same_kind.or_default().push(addressee);
+            match limit {
+                Some(limit) if coverage.is_same(limit, &addressee.tenant) => {
+                    // Earlier deliveries can have rows that the application has deleted since.
+                    let named = Person::named(self.who);
+                    self.add_entry(&mut before, addressee, named, Some(&addressee.tenant));
+                }
+                Some(limit) if !addressee.can_hold_rows_of(limit, coverage) => {}
+                _ => (by_column.entry(addressee.tenant.column()).or_default()).push(addressee),
             }
         }
-        for mut addressees in by_column.into_values() {
+        for addressees in by_column.into_values() {
             // Without a result, each tenant gets a search of its own, and so its own error.
-            if let Some(Ok(found)) = limit.is_none().then(|| before.having_rows(&addressees)) {
-                addressees = found;
-            }
-            for addressee in addressees {
-                if let Err(error) = self.add_entry(&mut before, addressee, limit.is_some()) {
-                    self.failures.insert(addressee.home.clone(), error);
+            if self.add_holders(&mut before, &addressees, limit).is_err() {
+                for addressee in addressees {
+                    if let Err(error) = self.add_holders(&mut before, &[addressee], limit) {
+                        self.failures.insert(addressee.home.clone(), error);
+                    }
                 }
             }
         }
@@ -114,23 +124,45 @@ impl<'a> Forwarding<'a> {
         done.chain(failed).collect()
     }
 
+    /// Gives those of some tenants that hold erased rows an entry with the same limit as that of the operator.
+    fn add_holders(
+        &mut self,
+        before: &mut Before<'_>,
+        addressees: &[&Addressee],
+        limit: Option<&TenantName>,
+    ) -> Result<(), PrivacyError> {
+        for (addressee, held) in before.held_parts(addressees, limit)? {
+            self.add_entry(before, addressee, held, limit);
+            (self.third_parties).extend(limit.map(|_| addressee.home.clone()));
+        }
+        Ok(())
+    }
+
     fn add_entry(
         &mut self,
         before: &mut Before<'_>,
         addressee: &Addressee,
-        is_requested: bool,
-    ) -> Result<(), PrivacyError> {
-        let mut erasure = before.erasure_in(&addressee.tenant)?;
-        if is_requested {
-            // Earlier deliveries can have rows that the application has deleted since.
-            erasure.person.extend(Person::named(self.who));
+        known: Person,
+        limit: Option<&TenantName>,
+    ) {
+        let erasure = before.erasure_for(&addressee.tenant, known, limit);
+        if let Err(error) = erasure.and_then(|erasure| self.pack(before, addressee, &erasure)) {
+            self.failures.insert(addressee.home.clone(), error);
         }
+    }
+
+    fn pack(
+        &mut self,
+        before: &Before<'_>,
+        addressee: &Addressee,
+        erasure: &Erasure,
+    ) -> Result<(), PrivacyError> {
         if erasure.person.is_empty() {
             return Ok(());
         }
         let home = Home::open(&addressee.home)?;
         let recipients = home.default_recipients()?;
-        let entry = Entry::new(before.database.description(), &erasure, &recipients)?;
+        let entry = Entry::new(before.database.description(), erasure, &recipients)?;
         let parcel = self.parcels.entry(addressee.home.clone());
         let parcel = parcel.or_insert_with(|| Parcel {
             // The time matters only if the clock has gone back, so a damaged store is no reason to leave the entry out.
@@ -143,6 +175,18 @@ impl<'a> Forwarding<'a> {
     }
 }
 
+impl Addressee {
+    /// Returns true if the deliveries can have rows of another tenant.
+    fn can_hold_rows_of(&self, other: &TenantName, coverage: &Coverage) -> bool {
+        let twin = |column: &str| TenantName::Key {
+            column: column.to_owned(),
+            value: other.value().to_owned(),
+        };
+        let is_same_kind = |column| coverage.is_same(other, &twin(column));
+        self.reach.has_foreign_rows && self.tenant.column().is_some_and(is_same_kind)
+    }
+}
+
 impl Before<'_> {
     fn search(&mut self, tenant: &TenantName) -> Result<Search<'_>, PrivacyError> {
         let scope = TenantScope::One(tenant.clone());
@@ -150,32 +194,56 @@ impl Before<'_> {
         Search::new(self.stored, database, &scope, self.progress)
     }
 
-    /// Returns those of some tenants that have rows of the person. All have names of the same kind, which need not be the
-    /// kind that the map knows.
-    fn having_rows<'t>(
+    /// Returns those of some tenants that hold erased rows, each with the references that its rows contain. All have names of
+    /// the same kind, which need not be the kind that the map knows.
+    fn held_parts<'t>(
         &mut self,
         addressees: &[&'t Addressee],
-    ) -> Result<Vec<&'t Addressee>, PrivacyError> {
-        let (person, first) = (self.person.clone(), &addressees[0].tenant);
-        let mut search = self.search(first)?;
-        let name_of_first = search.tenants.remove_limit();
-        let found = search.find(person)?.tenants(&mut search.tenants)?;
-        let has_rows = |addressee: &&Addressee| {
-            let name = match addressee.tenant == *first {
-                true => name_of_first.as_ref(),
-                false => search.tenants.as_stored(&addressee.tenant),
+        limit: Option<&TenantName>,
+    ) -> Result<Vec<(&'t Addressee, Person)>, PrivacyError> {
+        let (person, stored, first) = (self.person.clone(), self.stored, &addressees[0].tenant);
+        let mut search = self.search(limit.unwrap_or(first))?;
+        let number_of_first = limit
+            .is_none()
+            .then(|| search.tenants.remove_limit())
+            .flatten();
+        let mut found = search.find(person)?;
+        let mut dependents = Dependents::read(&mut search, &stored.map, &found)?;
+        let mut parts = Vec::new();
+        for &addressee in addressees {
+            let numbers = match number_of_first {
+                Some(number) if addressee.tenant == *first => vec![number],
+                _ => search.tenants.numbers(&addressee.tenant),
             };
-            found.contains(name.unwrap_or(&addressee.tenant))
-        };
-        Ok(addressees.iter().copied().filter(has_rows).collect())
+            let held = dependents.held(&mut search, &numbers, &addressee.reach)?;
+            let mut is_concerned = false;
+            for row in held.iter().filter(|&row| !found.spared.contains(row)) {
+                // An entry names the tenant of its limit, which only a holder of that tenant's rows knows.
+                is_concerned |=
+                    limit.is_none() || search.tenants.claims(found.graph.locate(row))?.own;
+            }
+            if is_concerned {
+                let mut part = references_in(&mut search, &found, &held)?;
+                part.extend(unlinked_part(&mut search, &mut found, &held)?);
+                parts.push((addressee, part));
+            }
+        }
+        Ok(parts)
     }
 
-    /// Returns the erasure as far as one tenant may know it.
-    fn erasure_in(&mut self, tenant: &TenantName) -> Result<Erasure, PrivacyError> {
-        let (person, stored) = (self.person.clone(), self.stored);
+    /// Returns the erasure as far as one tenant may know it. `person` has references that the tenant is known to hold.
+    fn erasure_for(
+        &mut self,
+        tenant: &TenantName,
+        mut person: Person,
+        limit: Option<&TenantName>,
+    ) -> Result<Erasure, PrivacyError> {
+        let (whole, stored) = (self.person.clone(), self.stored);
         let mut search = self.search(tenant)?;
-        let found = search.find(person)?;
-        let mut person = visible_part(&mut search, &found)?;
+        let found = search.find(whole)?;
+        if limit.is_none_or(|limit| limit == tenant) {
+            person.extend(visible_part(&mut search, &found)?);
+        }
         let tables = OwnTables::new(&search, &stored.map, &found, tenant)?;
         for by_table in [&mut person.traces.keys, &mut person.traces.left] {
             by_table.retain(|table, _| tables.has(table));
@@ -185,30 +253,61 @@ impl Before<'_> {
             tables: tables.names(),
             person,
             exports: Exports::default(),
-            tenant: Some(tenant.clone()),
+            tenant: limit.cloned(),
         })
     }
 }
 
 /// Returns the references to a person that the rows of the tenant of a limited search contain.
 fn visible_part(search: &mut Search<'_>, found: &Found) -> Result<Person, PrivacyError> {
-    let (mut part, mut rows) = (Person::default(), found.visible());
-    if found.traced.orphans.iter().any(|row| rows.contains(row)) {
+    let mut rows = found.visible();
+    let has_orphans = found.traced.orphans.iter().any(|row| rows.contains(row));
+    rows.extend(found.naming.keys().copied());
+    let mut part = references_in(search, found, &rows)?;
+    if has_orphans {
         part.traces = found.traced.used.clone();
     }
-    rows.extend(found.naming.keys().copied());
-    let mut identifiers = BTreeSet::new();
+    // The tenant must not learn that others still need a row, and its own copy no longer does.
+    let keys = part.rows.values().flat_map(BTreeMap::keys);
+    part.is_spared = keys.map(|key| (*key, false)).collect();
+    Ok(part)
+}
+
+/// Returns references to those held rows that belong to the person through a row that the holder lacks, as after
+/// `--foreign-rows unlink`. Only their own keys lead to them.
+fn unlinked_part(
+    search: &mut Search<'_>,
+    found: &mut Found,
+    held: &RowSet,
+) -> Result<Person, PrivacyError> {
+    let mut rows = Positions::new();
+    for row in held.iter().filter(|&row| found.own.contains(row)) {
+        let mut owners = neighbours(&mut found.graph.to_parents, row)?;
+        owners.retain(|one| search.map.is_via(one.reference) && found.own.contains(one.row));
+        if !owners.is_empty() && !owners.iter().any(|owner| held.contains(owner.row)) {
+            let (table, position) = found.graph.locate(row);
+            rows.entry(table).or_default().insert(position);
+        }
+    }
+    search.describe(&rows)
+}
+
+/// Returns the references to a person that some rows contain.
+fn references_in(
+    search: &mut Search<'_>,
+    found: &Found,
+    rows: &RowSet,
+) -> Result<Person, PrivacyError> {
+    let (mut part, mut identifiers) = (Person::default(), BTreeSet::new());
     for (table, rule) in search.schema.tables.iter().zip(&search.map.rules) {
         let Some(rule) = rule else { continue };
         let known = found.person.rows.get(table.name());
-        Search::read(&mut search.input, &found.graph, table, &rows, |_, row| {
+        Search::read(&mut search.input, &found.graph, table, rows, |_, row| {
             identifiers.extend(person::matching_identifiers(row, &rule.identifiers)?);
             let key = person::key(row)?;
             if let Some(known) = known.and_then(|known| known.get(&key)) {
                 let own = part.rows.entry(table.name().to_owned()).or_default();
                 own.insert(key, known.clone());
-                // The tenant must not learn that others still need the row, and its own copy no longer does.
-                part.is_spared.insert(key, false);
             }
             Ok(())
         })?;

@@ -7,6 +7,7 @@ mod commit;
 mod earlier;
 mod forward;
 mod gaps;
+mod held;
 mod list;
 mod origin;
 mod outcome;
@@ -23,6 +24,7 @@ use std::{collections::BTreeSet, path::PathBuf};
 use snapshot::{home::Home, keys::Identities, progress::Progress};
 
 pub use forward::{Addressee, Forwarded};
+pub use held::Reach;
 pub use list::ErasureList;
 pub use step::{Action, Step};
 
@@ -75,6 +77,8 @@ pub struct CompletedErasure {
     /// Reasons for which these requests stay open. Without any, they are closed.
     pub gaps: Vec<Problem>,
     pub forwarded: Forwarded,
+    /// Those homes in `forwarded` that are not the tenant's to which the request is limited.
+    pub third_parties: BTreeSet<PathBuf>,
 }
 
 /// Result of a dry run.

@@ -389,7 +389,7 @@ pub(super) fn unclassified(map: &Map, schema: &Schema) -> Vec<String> {
 }
 
 /// Returns the references between all tables. The tables that no tenant gets can have personal data too.
-fn all_references(map: &Map, schema: &Schema) -> Result<ResolvedMap, PrivacyError> {
+pub(super) fn all_references(map: &Map, schema: &Schema) -> Result<ResolvedMap, PrivacyError> {
     map.with_roles(schema, map.all_references(schema)?.roles)
 }
 

@@ -234,3 +234,29 @@ fn key_in_another_tenant_is_answered_like_an_address_in_another_tenant() {
     }
     assert_eq!(host.notes(), "kim-first kim-second lou-first max-second");
 }
+
+#[test]
+fn tenant_does_not_learn_who_else_gets_its_erasure() {
+    let mut host = Host::of_clinics();
+    // The second clinic has a referral that needs Lou's membership in the first.
+    let sql = "CREATE TABLE referrals (id integer PRIMARY KEY, clinic_id integer NOT NULL REFERENCES clinics, member_id integer NOT NULL REFERENCES members);
+        INSERT INTO referrals VALUES (1, 2, 3), (2, 2, 4), (3, 2, 4), (4, 1, 1), (5, 1, 1);
+        ALTER TABLE members ADD COLUMN email text; UPDATE members SET email = 'desk@north.test' WHERE id = 3";
+    host.sandbox.sqlite("app/clinics.db", sql);
+    let map = format!(
+        "database = 'sqlite:{}'
+         tenant = 'clinics.id'
+         not-personal = ['clinics', 'referrals', 'users', 'visits']
+         personal.members.identifiers = ['email']",
+        host.path("app/clinics.db")
+    );
+    host.write("home/subjects/clinics.toml", &map);
+    host.cli("export sqlite:app/clinics.db --each-tenant clinics.id --foreign-rows include");
+    host.restart();
+    let north = host.token("north", "subject");
+    let job = host.erase(&north, "'who':'desk@north.test'", "done");
+    assert_eq!(result(&job, "subject_erased")["tenants"], json!(["north"]));
+    assert!(!job.to_string().contains("south"), "{job}");
+    let list = host.sandbox.path("tenants/south/subjects/erasures.txt");
+    assert!(list.exists());
+}

@@ -1,5 +1,7 @@
 //! An erasure in the home of the server reaches the tenants of the person, and tells them nothing about others.
 
+mod foreign_rows;
+
 use std::{fs, sync::Arc};
 
 use data_encoding::BASE64;
@@ -38,6 +40,14 @@ impl Service {
     }
 
     fn new(server: Sandbox, database: &str, each: &str, ids: [&str; 3]) -> Self {
+        let service = Self::without_deliveries(server, ids);
+        service.ok(&["subject", "map", database]);
+        service.ok(&["plan", "add", "nightly", database, "--each-tenant", each]);
+        service.ok(&["run", "nightly"]);
+        service
+    }
+
+    fn without_deliveries(server: Sandbox, ids: [&str; 3]) -> Self {
         let nodes = NAMES.map(|_| Sandbox::new());
         let service = Self { server, nodes };
         for ((name, id), node) in NAMES.iter().zip(ids).zip(&service.nodes) {
@@ -46,9 +56,6 @@ impl Service {
             let recipient = recipient.expect("a recipient");
             service.ok(&["tenant", "add", name, "--id", id, "--to", recipient]);
         }
-        service.ok(&["subject", "map", database]);
-        service.ok(&["plan", "add", "nightly", database, "--each-tenant", each]);
-        service.ok(&["run", "nightly"]);
         service
     }
 

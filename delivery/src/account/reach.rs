@@ -1,0 +1,40 @@
+//! What the deliveries of a hosted tenant hold besides its own rows, in `HOME/delivery/reach.json`. Erasures of these rows must
+//! reach the tenant too.
+
+use std::{collections::BTreeMap, path::Path};
+
+use privacy::subject::Reach;
+use serde::{Deserialize, Serialize};
+
+use crate::{DeliveryError, files};
+
+const FILE: &str = "reach.json";
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Reaches {
+    /// Reach of all deliveries so far, by the [name of their database](super::Selection::database).
+    databases: BTreeMap<String, Reach>,
+}
+
+impl Reaches {
+    pub fn read(home: &Path) -> Result<Self, DeliveryError> {
+        Ok(files::read_state(&files::path(home, FILE))?.unwrap_or_default())
+    }
+
+    #[must_use]
+    pub fn of(&self, database: &str) -> Reach {
+        self.databases.get(database).cloned().unwrap_or_default()
+    }
+
+    /// Records the reach of a delivery. The caller has the lock of the account.
+    pub(super) fn add(home: &Path, database: &str, reach: Reach) -> Result<(), DeliveryError> {
+        let mut all = Self::read(home)?;
+        let before = all.of(database);
+        let known = all.databases.entry(database.to_owned()).or_default();
+        known.extend(reach);
+        match *known == before {
+            true => Ok(()),
+            false => files::write_state(&files::path(home, FILE), &all),
+        }
+    }
+}
