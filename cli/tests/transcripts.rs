@@ -139,11 +139,13 @@ pub(crate) fn without_keys(word: &str) -> String {
     if word.starts_with("souverain/bafy") && word.contains('+') {
         return "VKEY".to_owned();
     }
-    for (start, name) in NAMED {
-        if let Some((before, after)) = word.split_once(start) {
-            let after = after.trim_start_matches(|c: char| c.is_ascii_alphanumeric());
-            return format!("{}{name}{}", without_keys(before), without_keys(after));
-        }
+    // Takes the first, because a key may contain the start of another kind by chance.
+    let found = NAMED
+        .iter()
+        .filter_map(|(start, name)| Some((word.find(start)?, name)));
+    if let Some((at, name)) = found.min() {
+        let after = word[at..].trim_start_matches(|c: char| c.is_ascii_alphanumeric());
+        return format!("{}{name}{}", without_keys(&word[..at]), without_keys(after));
     }
     let bare = word.trim_matches(|c: char| !c.is_ascii_alphanumeric());
     if bare.len() == 19 && bare.split('-').all(|group| group.len() == 4) {
@@ -273,6 +275,10 @@ fn shapes_ignore_only_values_that_vary() {
     assert!(matches(
         &lines("session 01a2077d-14fd-7631-b41d-d56746fdda46"),
         &lines("session 01a2077d-0679-713a-9e13-8bdc7d0ee356")
+    ));
+    assert!(matches(
+        &lines("by 12D3KooWL5W6 for age1qq7"),
+        &lines("by 12D3KooWLvbafyTWage1x for age1qbafkq")
     ));
     assert!(!matches(&lines("cid bafyabc"), &lines("cid none")));
     assert!(!matches(&lines("a"), &lines("a\nb")));
