@@ -24,6 +24,8 @@ from typing import Any
 
 HERE = Path(__file__).resolve().parent
 OPTION = re.compile(r" {2,6}(?:(-\w), )?(--[a-z][a-z0-9-]*)(?:\.\.\.)?( <)?")
+# Key that depends on the day of the run.
+DATE = re.compile(r"\d{4}-\d\d-\d\d")
 SHOP = """
 CREATE TABLE users (id INTEGER PRIMARY KEY, email TEXT NOT NULL DEFAULT '');
 CREATE TABLE orders (id INTEGER PRIMARY KEY, user_id INTEGER REFERENCES users (id));
@@ -56,7 +58,7 @@ def fields(value: Any, path: str) -> Iterator[str]:
     """Names each field, with the type of its value unless that is null."""
     if isinstance(value, dict):
         for key, member in value.items():
-            yield from fields(member, f"{path}.{key}")
+            yield from fields(member, f"{path}.{'DATE' if DATE.fullmatch(key) else key}")
     elif isinstance(value, list):
         yield f"{path} is array"
         for element in value:
