@@ -59,6 +59,8 @@ pub enum TableFormat {
     Json,
     /// A workbook for spreadsheets, with a sheet for each table.
     Xlsx,
+    /// Apache Parquet: typed and compressed columns.
+    Parquet,
 }
 
 impl TableFormat {
@@ -70,7 +72,14 @@ impl TableFormat {
             Self::Jsonl => "jsonl",
             Self::Json => "json",
             Self::Xlsx => "xlsx",
+            Self::Parquet => "parquet",
         }
+    }
+
+    /// Returns true if the files are compressed, and so are not text.
+    #[must_use]
+    pub fn is_binary(self) -> bool {
+        matches!(self, Self::Xlsx | Self::Parquet)
     }
 }
 

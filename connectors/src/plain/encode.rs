@@ -41,7 +41,9 @@ impl RowEncoder {
             TableFormat::Csv => out.push(b'\n'),
             TableFormat::Jsonl => {}
             TableFormat::Json => out.push(b'['),
-            TableFormat::Xlsx => unreachable!("a workbook has its own writer"),
+            TableFormat::Xlsx | TableFormat::Parquet => {
+                unreachable!("a binary format has its own writer")
+            }
         }
         Self {
             format,
