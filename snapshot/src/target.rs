@@ -257,6 +257,11 @@ pub trait Target {
         content: &mut dyn Content,
     ) -> Result<StreamReport, TargetError>;
 
+    /// Returns true if the target has only examined a table, and needs its stream once more, after all others.
+    fn needs_again(&self, _table: &StreamMeta) -> bool {
+        false
+    }
+
     /// Does the work that needs all streams, such as restoring owners and privileges.
     ///
     /// # Errors

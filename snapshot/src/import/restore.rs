@@ -135,7 +135,7 @@ pub fn import(
         .flatten()
         .map(|(_, excerpt)| *excerpt)
         .collect();
-    let restored = reading::read_streams(
+    let mut restored: Vec<Vec<_>> = reading::read_streams(
         blocks,
         &snapshot.identities,
         &excerpts,
@@ -159,9 +159,22 @@ pub fn import(
             Ok::<_, ImportError>(restored)
         },
     )?;
+    for ((excerpts, target), done) in arranged.iter().zip(&mut targets).zip(&mut restored) {
+        for &(position, excerpt) in excerpts {
+            if target.needs_again(&excerpt.stream.meta) {
+                let target = target.as_mut();
+                done[position] = repeat(blocks, snapshot, excerpt, target, options, progress)?;
+            }
+        }
+    }
     let parts = planned.iter().zip(&mut targets).zip(restored);
     let reports = parts.map(|((part, target), streams)| finish(part, target.as_mut(), streams));
     let reports = reports.collect::<Result<_, _>>()?;
+    commit_all(targets)?;
+    Ok(reports)
+}
+
+fn commit_all(targets: Vec<Box<dyn Target>>) -> Result<(), ImportError> {
     let all = targets.len();
     for (done, target) in targets.into_iter().enumerate() {
         match target.commit() {
@@ -170,7 +183,24 @@ pub fn import(
             Err(cause) => return Err(ImportError::PartlyDone { done, all, cause }),
         }
     }
-    Ok(reports)
+    Ok(())
+}
+
+/// Passes a table to its target for the second time.
+fn repeat(
+    blocks: &dyn Blocks,
+    snapshot: &OpenSnapshot,
+    excerpt: Excerpt<'_>,
+    target: &mut dyn Target,
+    options: ImportOptions,
+    progress: &Progress,
+) -> Result<RestoredStream, ImportError> {
+    let bytes = excerpt.stream.meta.bytes;
+    progress.bytes_total.fetch_add(bytes, Ordering::Relaxed);
+    let (identities, all) = (&snapshot.identities, &|_: &_, _| true);
+    reading::read_streams(blocks, identities, &[excerpt], all, progress, |chunks| {
+        restore_stream(target, snapshot, excerpt, chunks, None, options, progress)
+    })
 }
 
 /// Returns the streams of a source in the order in which its target needs them, each with its position in the plan.
