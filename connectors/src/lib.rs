@@ -28,6 +28,7 @@ pub mod files;
 pub mod json;
 mod lines;
 pub mod location;
+pub mod neutral;
 mod origin;
 pub mod plain;
 pub mod postgres;
