@@ -142,6 +142,8 @@ pub struct SnapshotWriter<'a> {
     find_unit: Box<UnitLookup<'a>>,
     opened: OpenedStreams,
     progress: Progress,
+    /// Receives each stream with the length of its head, before the first message of the stream is sent.
+    announcements: Option<Sender<(StreamDecl, u32)>>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -209,7 +211,24 @@ impl<'a> SnapshotWriter<'a> {
             find_unit,
             opened: OpenedStreams::default(),
             progress: Progress::default(),
+            announcements: None,
         }
+    }
+
+    /// Asks for one stream after the other, in the order of a restore. Before the first message of a stream, `announcements`
+    /// gets its description and the length of its head.
+    #[must_use]
+    pub fn in_order(self, announcements: Sender<(StreamDecl, u32)>) -> Self {
+        Self {
+            announcements: Some(announcements),
+            ..self
+        }
+    }
+
+    /// Returns true if each stream must end before the next one begins: see [`SnapshotWriter::in_order`].
+    #[must_use]
+    pub fn needs_order(&self) -> bool {
+        self.announcements.is_some()
     }
 
     /// Counts read bytes in `progress`, and stops when its `stop` flag is set.
@@ -560,6 +579,10 @@ impl StreamWriter<'_> {
     }
 
     fn send(&mut self, body: Body) -> Result<(), Stopped> {
+        if let (Some(announcements), 0) = (&self.output.announcements, self.index) {
+            let announced = announcements.send((self.decl.clone(), self.head));
+            announced.map_err(|_| Stopped)?;
+        }
         let message = Message {
             source: self.decl.source,
             stream: self.stream,

@@ -2,7 +2,7 @@
 
 use std::ffi::OsString;
 
-use protocol::manifest::{Engine, SourceMeta, Stream};
+use protocol::manifest::{Engine, SnapshotMeta, SourceMeta, Stream};
 
 use super::SelectedFiles;
 use crate::{
@@ -14,6 +14,8 @@ use crate::{
 #[derive(Debug)]
 pub struct PlannedSource<'a> {
     pub source: &'a SourceMeta,
+    /// Time and node of the export.
+    pub origin: &'a SnapshotMeta,
     /// Path or URL of the target.
     pub target: OsString,
     /// True if the target is an entry in a directory for several sources.

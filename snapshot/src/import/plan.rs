@@ -157,6 +157,7 @@ impl Planner {
             {
                 planned.push(PlannedSource {
                     source,
+                    origin: &manifest.snapshot,
                     target: OsString::new(),
                     shares_directory: false,
                     format: None,

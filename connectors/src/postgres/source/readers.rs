@@ -52,7 +52,9 @@ impl<'a> Readers<'a> {
             table.position = position;
         }
         // Small tables keep their order, so that a restore finds neighbours in the same segment.
-        tables.sort_by_key(|table| std::cmp::Reverse(table.size_bytes.max(HELPED_SIZE_MIN)));
+        if !output.needs_order() {
+            tables.sort_by_key(|table| std::cmp::Reverse(table.size_bytes.max(HELPED_SIZE_MIN)));
+        }
         let has_failed = Arc::<AtomicBool>::default();
         Self {
             source,
@@ -100,6 +102,7 @@ impl<'a> Readers<'a> {
         let cores = thread::available_parallelism().map_or(1, usize::from);
         match queue.iter().skip(1).map(|t| t.size_bytes).sum::<u64>() {
             ..HELPED_SIZE_MIN => 0,
+            _ if self.output.needs_order() => 0,
             _ => cores.min(CONNECTIONS_MAX).min(queue.len()) - 1,
         }
     }

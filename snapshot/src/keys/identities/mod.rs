@@ -139,6 +139,14 @@ impl Identities {
         ))])
     }
 
+    /// Returns a new identity that exists only in memory, and its recipient.
+    #[must_use]
+    pub fn ephemeral() -> (Self, String) {
+        let identity = age::x25519::Identity::generate();
+        let recipient = identity.to_public().to_string();
+        (Self(vec![Box::new(identity)]), recipient)
+    }
+
     /// Decrypts the result of [`RecipientSet::encrypt`](super::RecipientSet::encrypt).
     pub fn decrypt(&self, encrypted: &[u8]) -> Result<Zeroizing<Vec<u8>>, age::DecryptError> {
         let mut reader = age::Decryptor::new_buffered(encrypted)?.decrypt(self.iter())?;
