@@ -13,6 +13,7 @@ use snapshot::{
 pub use self::server::{Program, ScratchError, ScratchOptions, ScratchServer, Server};
 use crate::{
     SourceOptions,
+    neutral::Converter,
     rows::{Database, EditableDatabase, Location, RowSyntax},
 };
 
@@ -35,6 +36,9 @@ pub trait Connector: Sync {
 
     /// Returns the syntax of the tables, or `None` for a file tree.
     fn syntax(&self) -> Option<RowSyntax>;
+
+    /// Returns the conversion to and from the neutral form, or `None` for a file tree.
+    fn converter(&self) -> Option<&'static dyn Converter>;
 
     /// Returns `None` unless the sources are databases. Only from these are persons erased.
     fn dbms(&self) -> Option<&dyn Dbms>;

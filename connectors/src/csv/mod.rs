@@ -42,6 +42,7 @@ use crate::{
     SourceOptions,
     connector::{About, Connector, Dbms},
     json,
+    neutral::Converter,
     rows::RowSyntax,
     table_file,
 };
@@ -86,6 +87,10 @@ impl Connector for Csv {
 
     fn syntax(&self) -> Option<RowSyntax> {
         Some(json::syntax::SYNTAX)
+    }
+
+    fn converter(&self) -> Option<&'static dyn Converter> {
+        Some(&json::convert::Values)
     }
 
     fn dbms(&self) -> Option<&dyn Dbms> {

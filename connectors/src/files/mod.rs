@@ -11,6 +11,7 @@ use snapshot::{
 use crate::{
     SourceOptions,
     connector::{About, Connector, Dbms},
+    neutral::Converter,
     rows::RowSyntax,
 };
 
@@ -83,6 +84,10 @@ impl Connector for Files {
     }
 
     fn syntax(&self) -> Option<RowSyntax> {
+        None
+    }
+
+    fn converter(&self) -> Option<&'static dyn Converter> {
         None
     }
 

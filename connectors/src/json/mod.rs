@@ -3,6 +3,7 @@
 //! The columns are all names in the objects. The snapshot contains each object in one line, with the exact text of its
 //! values.
 
+pub(crate) mod convert;
 pub mod object;
 mod reader;
 mod source;
@@ -22,6 +23,7 @@ use snapshot::{
 use crate::{
     SourceOptions,
     connector::{About, Connector, Dbms},
+    neutral::Converter,
     rows::RowSyntax,
     table_file,
 };
@@ -72,6 +74,10 @@ impl Connector for Json {
 
     fn syntax(&self) -> Option<RowSyntax> {
         Some(syntax::SYNTAX)
+    }
+
+    fn converter(&self) -> Option<&'static dyn Converter> {
+        Some(&convert::Values)
     }
 
     fn dbms(&self) -> Option<&dyn Dbms> {

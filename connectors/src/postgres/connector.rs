@@ -14,6 +14,7 @@ use crate::{
         About, Connector, Dbms, Program, SchemaCheck, ScratchError, ScratchOptions, ScratchServer,
         Server,
     },
+    neutral::Converter,
     rows::{Database, EditableDatabase, Location, RowSyntax},
 };
 
@@ -77,6 +78,10 @@ impl Connector for Postgres {
 
     fn syntax(&self) -> Option<RowSyntax> {
         Some(syntax::SYNTAX)
+    }
+
+    fn converter(&self) -> Option<&'static dyn Converter> {
+        Some(&super::convert::Values)
     }
 
     fn dbms(&self) -> Option<&dyn Dbms> {

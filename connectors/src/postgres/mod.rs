@@ -8,6 +8,7 @@ pub(crate) mod address;
 pub(crate) mod charset;
 mod client;
 mod connector;
+pub(crate) mod convert;
 pub(crate) mod endpoint;
 pub(crate) mod failure;
 pub(crate) mod name;

@@ -13,6 +13,7 @@ use snapshot::{
 use crate::{
     SourceOptions,
     connector::{About, Connector, Dbms, Program, SchemaCheck, Server},
+    neutral::Converter,
     rows::{Database, EditableDatabase, Location, RowSyntax},
 };
 
@@ -68,6 +69,10 @@ impl Connector for Sqlite {
 
     fn syntax(&self) -> Option<RowSyntax> {
         Some(syntax::of(Encoding::Utf8))
+    }
+
+    fn converter(&self) -> Option<&'static dyn Converter> {
+        Some(&super::convert::Values)
     }
 
     fn dbms(&self) -> Option<&dyn Dbms> {

@@ -7,6 +7,7 @@ pub(crate) mod collation;
 pub mod compare;
 mod connection;
 mod connector;
+pub(crate) mod convert;
 pub mod literal;
 pub(crate) mod locks;
 pub mod real;

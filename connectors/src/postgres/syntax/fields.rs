@@ -10,7 +10,7 @@ use crate::{
 };
 
 /// Characters that COPY escapes, each with the letter after the backslash.
-const COPY_ESCAPES: [(u8, u8); 7] = [
+pub(crate) const COPY_ESCAPES: [(u8, u8); 7] = [
     (b'\\', b'\\'),
     (b'\n', b'n'),
     (b'\t', b't'),
@@ -81,7 +81,7 @@ pub(super) fn encode_copy_text(text: &str, out: &mut Vec<u8>) {
     }
 }
 
-fn encode_copy(text: &[u8], out: &mut Vec<u8>) {
+pub(crate) fn encode_copy(text: &[u8], out: &mut Vec<u8>) {
     if !text.iter().fold(false, |found, &byte| {
         found | (byte < b' ') | (byte == b'\\')
     }) {

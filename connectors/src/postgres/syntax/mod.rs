@@ -2,7 +2,7 @@
 
 mod condition;
 mod decoder;
-mod fields;
+pub(super) mod fields;
 mod functions;
 mod objects;
 

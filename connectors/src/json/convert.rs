@@ -1,0 +1,43 @@
+//! Neutral values of JSON and CSV files, whose rows are JSON objects.
+
+use protocol::manifest::Column;
+
+use crate::{
+    neutral::{Converter, Type, Value, ValueWriter, number::parse_integer},
+    rows::{MalformedRow, RowSyntax, json_string},
+};
+
+pub(crate) struct Values;
+
+impl Converter for Values {
+    fn declared_type(&self, _: &Column) -> Type {
+        Type::Mixed
+    }
+
+    fn read<'a>(
+        &self,
+        _: RowSyntax,
+        field: &'a [u8],
+        kind: &Type,
+        buffer: &'a mut Vec<u8>,
+    ) -> Result<Value<'a>, MalformedRow> {
+        let json = str::from_utf8(field).map_err(|_| MalformedRow)?.trim_end();
+        Ok(match json.as_bytes() {
+            [] | b"null" => Value::Null,
+            _ if *kind == Type::Json => Value::Json(json),
+            [b'{' | b'[', ..] => Value::Json(json),
+            b"true" | b"false" => Value::Boolean(json == "true"),
+            [b'"', text @ .., b'"'] if !text.contains(&b'\\') => Value::Text(&json[1..=text.len()]),
+            [b'"', text @ .., b'"'] => {
+                text.clone_into(buffer);
+                let len = json_string::unescape(buffer).ok_or(MalformedRow)?;
+                Value::from_utf8(&buffer[..len])
+            }
+            _ => parse_integer(json).map_or(Value::Decimal(json), Value::Integer),
+        })
+    }
+
+    fn writer(&self) -> Option<&dyn ValueWriter> {
+        None
+    }
+}

@@ -1,0 +1,43 @@
+//! Questions about types and values that each engine with tables answers.
+
+use protocol::manifest::Column;
+
+use super::{LossKind, Type, Value};
+use crate::rows::{MalformedRow, RowSyntax};
+
+/// Converts between the tables of one engine and the neutral form.
+pub trait Converter: Sync {
+    /// Returns the type that a column declares. Unless the engine is strict, the values can have other types.
+    fn declared_type(&self, column: &Column) -> Type;
+
+    /// Decodes a field of a column of this type. An engine that is not strict returns the value as it is stored.
+    fn read<'a>(
+        &self,
+        syntax: RowSyntax,
+        field: &'a [u8],
+        kind: &Type,
+        buffer: &'a mut Vec<u8>,
+    ) -> Result<Value<'a>, MalformedRow>;
+
+    /// Returns `None` if the engine cannot be the target of a conversion.
+    fn writer(&self) -> Option<&dyn ValueWriter>;
+}
+
+/// Writes neutral values as the fields of an engine.
+pub trait ValueWriter: Sync {
+    /// Returns the type that keeps all values of a neutral type, in the SQL of the engine.
+    fn native_type(&self, kind: &Type) -> String;
+
+    /// Returns false if the native type of a decimal depends on `is_long`.
+    fn has_long_decimals(&self) -> bool;
+
+    /// Returns the loss and the replacement if the engine cannot store a value.
+    fn replace<'a>(
+        &self,
+        value: Value<'_>,
+        buffer: &'a mut String,
+    ) -> Option<(LossKind, Value<'a>)>;
+
+    /// Appends a value that [`ValueWriter::replace`] has passed or returned.
+    fn write(&self, value: Value<'_>, kind: &Type, out: &mut Vec<u8>);
+}

@@ -1,0 +1,137 @@
+//! Decimal numbers of any length.
+
+use std::io::Write;
+
+use super::{DecimalSize, Type};
+
+/// Maximum numbers of digits before and after the decimal point in a column without a size.
+const WHOLE_DIGITS_MAX: i64 = 131_072;
+const SCALE_MAX: i64 = 16_383;
+/// Powers of ten between which a floating-point number has its full precision.
+const DOUBLE_MAGNITUDES: std::ops::Range<i64> = -300..300;
+
+/// Finite number in the syntax of JSON.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Number<'a> {
+    text: &'a str,
+    /// Digits from the first to the last that is not zero. They can include the decimal point.
+    digits: &'a [u8],
+    /// Power of ten by which `0.DIGITS` is multiplied.
+    magnitude: i64,
+    /// Number of digits after the decimal point, with the zeros at the end.
+    written_scale: i64,
+}
+
+impl<'a> Number<'a> {
+    pub(crate) fn parse(text: &'a str) -> Option<Self> {
+        let bytes = text.strip_prefix('-').unwrap_or(text).as_bytes();
+        let digits_at = |at: usize| {
+            bytes[at..]
+                .iter()
+                .take_while(|b| b.is_ascii_digit())
+                .count()
+        };
+        let whole = digits_at(0);
+        let has_point = bytes.get(whole) == Some(&b'.');
+        let scale = if has_point { digits_at(whole + 1) } else { 0 };
+        if whole == 0 || (whole > 1 && bytes[0] == b'0') || (has_point && scale == 0) {
+            return None;
+        }
+        let (mantissa, rest) = bytes.split_at(whole + usize::from(has_point) + scale);
+        let exponent = match rest {
+            [] => 0,
+            [b'e' | b'E', exponent @ ..] => str::from_utf8(exponent).ok()?.parse::<i32>().ok()?,
+            _ => return None,
+        };
+        let is_significant = |byte: &u8| (b'1'..=b'9').contains(byte);
+        let first = mantissa.iter().position(is_significant);
+        let last = mantissa.iter().rposition(is_significant);
+        let (digits, magnitude) = first.zip(last).map_or((&[][..], 0), |(first, last)| {
+            let zeros = first - usize::from(first > whole);
+            let magnitude = whole as i64 - zeros as i64 + i64::from(exponent);
+            (&mantissa[first..=last], magnitude)
+        });
+        Some(Self {
+            text,
+            digits,
+            magnitude,
+            written_scale: scale as i64 - i64::from(exponent),
+        })
+    }
+
+    /// Returns true if a column of this size keeps the number exactly.
+    pub(crate) fn fits(&self, size: Option<DecimalSize>) -> bool {
+        let Some(DecimalSize { precision, scale }) = size else {
+            let scales = -WHOLE_DIGITS_MAX..=SCALE_MAX;
+            return self.magnitude <= WHOLE_DIGITS_MAX && scales.contains(&self.written_scale);
+        };
+        self.magnitude <= i64::from(precision - scale) && self.scale() <= i64::from(scale)
+    }
+
+    /// Returns the number if it is whole, and has 64 bits at most.
+    pub(crate) fn to_integer(self) -> Option<i64> {
+        let zeros = u32::try_from(-self.scale()).ok()?;
+        let push = |sum: i128, digit: u8| sum.checked_mul(10)?.checked_add((digit - b'0').into());
+        let size = self.significant().try_fold(0, push)?;
+        let size = size.checked_mul(10_i128.checked_pow(zeros)?)?;
+        i64::try_from(if self.is_negative() { -size } else { size }).ok()
+    }
+
+    /// Returns true if the shortest text of the nearest floating-point number is this number again.
+    pub(crate) fn fits_double(&self) -> bool {
+        let count = self.significant().count();
+        if count <= Type::DOUBLE_DIGITS.into() && DOUBLE_MAGNITUDES.contains(&self.magnitude) {
+            return true;
+        }
+        let shortest = format!("{:e}", self.to_double());
+        Number::parse(&shortest).is_some_and(|other| {
+            other.magnitude == self.magnitude && other.significant().eq(self.significant())
+        })
+    }
+
+    pub(crate) fn to_double(self) -> f64 {
+        self.text.parse().expect("the syntax was checked")
+    }
+
+    /// Appends the same text for all equal numbers: `-15e-1` for `-1.50`.
+    pub(crate) fn write_canonical(&self, out: &mut Vec<u8>) {
+        if let Some(integer) = self.to_integer() {
+            return write_integer(integer, out);
+        }
+        out.extend(self.is_negative().then_some(b'-'));
+        out.extend(self.significant());
+        write!(out, "e{}", -self.scale()).expect("a vector accepts all writes");
+    }
+
+    fn is_negative(&self) -> bool {
+        self.text.starts_with('-')
+    }
+
+    fn significant(&self) -> impl Iterator<Item = u8> {
+        self.digits.iter().copied().filter(|byte| *byte != b'.')
+    }
+
+    /// Returns the position of the last digit that is not zero, counted from the decimal point.
+    fn scale(&self) -> i64 {
+        self.significant().count() as i64 - self.magnitude
+    }
+}
+
+pub(crate) fn write_integer(integer: i64, out: &mut Vec<u8>) {
+    let (mut digits, mut start, mut rest) = ([0; 20], 20, integer.unsigned_abs());
+    while rest > 0 || start == digits.len() {
+        start -= 1;
+        digits[start] = b'0' + (rest % 10) as u8;
+        rest /= 10;
+    }
+    out.extend((integer < 0).then_some(b'-'));
+    out.extend_from_slice(&digits[start..]);
+}
+
+/// Parses an integer that is written in the only way in which it would be written again: not `007`, `+7` or `-0`.
+pub(crate) fn parse_integer(text: &str) -> Option<i64> {
+    match text.as_bytes() {
+        [b'0'] | [b'1'..=b'9', ..] | [b'-', b'1'..=b'9', ..] => text.parse().ok(),
+        _ => None,
+    }
+}

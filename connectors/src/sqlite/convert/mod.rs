@@ -1,0 +1,6 @@
+//! Converts tables to and from the neutral form.
+
+mod types;
+mod values;
+
+pub(crate) use values::Values;
