@@ -236,18 +236,33 @@ fn copy_entry(
     Ok(())
 }
 
-/// Reads the header of an entry, and the extended header before it if there is one.
+/// Reads the header of an entry, with the extended headers and long names before it and the map of its holes after it.
 fn read_headers(content: &mut dyn Read) -> io::Result<Vec<u8>> {
-    let mut headers = vec![0; BLOCK_SIZE];
-    content.read_exact(&mut headers)?;
-    let header = tar::Header::from_byte_slice(&headers);
-    if header.entry_type().is_pax_local_extensions() {
-        let size = header.entry_size()?;
-        if size > HEADERS_SIZE_MAX {
+    /// Positions of the flags that announce a further block of a map, in a header and in such a block.
+    const IS_EXTENDED: [usize; 2] = [482, 504];
+    let mut headers = Vec::new();
+    let mut append = |len: u64| {
+        let start = headers.len();
+        if len > HEADERS_SIZE_MAX - start as u64 {
             return Err(io::Error::other("the headers of a file are too large"));
         }
-        headers.resize(2 * BLOCK_SIZE + size as usize + padding(size), 0);
-        content.read_exact(&mut headers[BLOCK_SIZE..])?;
+        headers.resize(start + len as usize, 0);
+        content.read_exact(&mut headers[start..])?;
+        Ok(headers[start..].to_vec())
+    };
+    loop {
+        let block = append(BLOCK_SIZE as u64)?;
+        let header = tar::Header::from_byte_slice(&block);
+        let kind = header.entry_type();
+        if kind.is_pax_local_extensions() || kind.is_gnu_longname() || kind.is_gnu_longlink() {
+            let size = header.entry_size()?;
+            append(size.saturating_add(padding(size) as u64))?;
+            continue;
+        }
+        let mut has_more = kind.is_gnu_sparse() && block[IS_EXTENDED[0]] != 0;
+        while has_more {
+            has_more = append(BLOCK_SIZE as u64)?[IS_EXTENDED[1]] != 0;
+        }
+        return Ok(headers);
     }
-    Ok(headers)
 }
