@@ -24,6 +24,7 @@ pub mod keys;
 pub mod listing;
 pub mod location;
 pub mod name;
+pub mod objects;
 pub mod open;
 pub mod places;
 pub mod progress;

@@ -174,7 +174,7 @@ pub struct SpaceNeeded {
 }
 
 /// Target to which one source can be restored. Dropping it without [`Target::commit`] leaves all existing data
-/// unchanged.
+/// unchanged, except in a bucket, which keeps the objects that were written.
 pub trait Target {
     /// Protects files that the import reads, given by their canonical paths. A merge fails instead of replacing one of
     /// them.

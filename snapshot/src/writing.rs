@@ -196,6 +196,12 @@ impl<'a> SnapshotWriter<'a> {
         self.progress.entries.fetch_add(1, Ordering::Relaxed);
     }
 
+    /// Looks up a unit before its turn, for a source that reads ahead.
+    #[must_use]
+    pub fn find_unit(&self, source: u32, key: &[u8; 32]) -> Option<FoundUnit> {
+        (self.find_unit)(source, key)
+    }
+
     /// Creates a writer that sends chunks to `chunks`.
     #[must_use]
     pub fn new(
@@ -413,8 +419,13 @@ impl StreamWriter<'_> {
     ///
     /// Unless there is nothing to write, the caller ends the unit with [`StreamWriter::end_unit`] and the same key.
     pub fn begin_unit(&mut self, key: &[u8; 32]) -> Result<UnitWork, Stopped> {
+        self.begin_found_unit(self.output.find_unit(self.decl.source, key))
+    }
+
+    /// As [`StreamWriter::begin_unit`], with the result of [`SnapshotWriter::find_unit`].
+    pub fn begin_found_unit(&mut self, found: Option<FoundUnit>) -> Result<UnitWork, Stopped> {
         self.end_chunk()?;
-        Ok(match (self.output.find_unit)(self.decl.source, key) {
+        Ok(match found {
             Some(FoundUnit::Complete(unit)) => {
                 self.send(Body::Reused(unit))?;
                 UnitWork::Nothing

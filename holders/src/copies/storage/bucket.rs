@@ -31,11 +31,11 @@ const SKEW_MINUTES_MAX: u64 = 15;
 #[derive(Clone, Copy)]
 pub(super) struct Action(pub(super) &'static str, pub(super) &'static str);
 
-const WRITE: Action = Action("write", "s3:PutObject");
+pub(super) const WRITE: Action = Action("write", "s3:PutObject");
 const WRITE_LOCKED: Action = Action("write", "s3:PutObject and s3:PutObjectRetention");
-const READ: Action = Action("read", "s3:GetObject");
+pub(super) const READ: Action = Action("read", "s3:GetObject");
 const READ_VERSION: Action = Action("read a version of", "s3:GetObjectVersion");
-const LIST: Action = Action("list", "s3:ListBucket");
+pub(super) const LIST: Action = Action("list", "s3:ListBucket");
 pub(super) const DELETE: Action = Action("delete", "s3:DeleteObject");
 
 pub(in crate::copies) struct BucketClient {
@@ -44,7 +44,7 @@ pub(in crate::copies) struct BucketClient {
     pub(super) s3: Option<S3>,
     transport: Transport,
     meter: Meter,
-    runtime: &'static Runtime,
+    pub(super) runtime: &'static Runtime,
 }
 
 /// Leaves out the clients, which contain credentials.

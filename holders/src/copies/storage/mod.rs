@@ -5,6 +5,7 @@ mod client;
 mod credentials;
 mod directory;
 mod error;
+mod objects;
 mod s3;
 mod transport;
 mod versions;
@@ -20,6 +21,7 @@ use self::{bucket::BucketClient, directory::Directory};
 pub use self::{
     credentials::{Assignments, Profiles, endpoint_in, profile_in, region_in},
     error::is_damage,
+    objects::Objects,
 };
 pub(super) use super::StorageError;
 use super::{Address, Environment, Options};

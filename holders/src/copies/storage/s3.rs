@@ -30,7 +30,7 @@ const PAGES_MAX: usize = FILES_MAX / 100;
 
 pub(super) struct S3 {
     /// URL of the bucket, without a slash at the end.
-    url: String,
+    pub(super) url: String,
     pub(super) region: String,
     credentials: AwsCredentialProvider,
     /// Settings of the store, with its credentials.
@@ -42,8 +42,8 @@ pub(super) struct S3 {
 #[derive(Clone, Debug, thiserror::Error)]
 #[error("the server answered {code}{detail}")]
 pub(super) struct Status {
-    code: StatusCode,
-    detail: String,
+    pub(super) code: StatusCode,
+    pub(super) detail: String,
 }
 
 #[derive(Deserialize)]
@@ -76,7 +76,7 @@ struct Retention {
 
 impl Status {
     /// Keeps only the code and the message of an answer, because its other parts can repeat the credentials.
-    fn new(code: StatusCode, body: &str) -> Self {
+    pub(super) fn new(code: StatusCode, body: &str) -> Self {
         let element = |name: &str| {
             let rest = body.split_once(&format!("<{name}>"))?.1;
             Some(format!(": {}", printable(rest.split('<').next()?)))
@@ -276,7 +276,6 @@ impl S3 {
         Err("the listing does not end".into())
     }
 
-    /// Sends a request, and repeats it after errors of the network or the server.
     async fn send(
         &self,
         method: Method,
@@ -291,11 +290,24 @@ impl S3 {
         {
             url.query_pairs_mut().append_pair(name, value);
         }
+        self.send_to(method, url.as_str(), HeaderMap::new(), body)
+            .await
+    }
+
+    /// Sends a request, and repeats it after errors of the network or the server.
+    pub(super) async fn send_to(
+        &self,
+        method: Method,
+        url: &str,
+        headers: HeaderMap,
+        body: Bytes,
+    ) -> Result<Response<Bytes>, Cause> {
         let digest = sha256(&body);
         let mut request = HttpRequest::new(body.clone().into());
-        *request.uri_mut() = url.as_str().parse()?;
+        *request.uri_mut() = url.parse()?;
+        *request.headers_mut() = headers;
         if method == Method::PUT {
-            *request.headers_mut() = checksum(&body)?;
+            request.headers_mut().extend(checksum(&body)?);
         }
         *request.method_mut() = method;
         let mut delay = FIRST_RETRY_DELAY;
