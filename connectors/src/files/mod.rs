@@ -16,6 +16,7 @@ use crate::{
 };
 
 pub mod archive;
+pub mod bucket;
 pub mod compare;
 mod path_list;
 pub mod restore;
