@@ -6,6 +6,7 @@
 
 mod access;
 mod attributes;
+mod bucket;
 mod commit;
 mod header;
 mod journals;
@@ -32,6 +33,10 @@ use snapshot::{
     target::{Conclusion, Content, ImportOptions, SpaceNeeded, StreamReport, Target, TargetError},
 };
 
+pub use self::bucket::{
+    BucketTarget,
+    compare::{compare_with_bucket, read_back},
+};
 use self::{
     commit::TreeLocation, header::Kind, merge::MergeTarget, reader::Reader, staging::Staging,
 };
