@@ -43,10 +43,11 @@ pub mod tables;
 pub mod tree {
     pub use crate::files::{
         compare::{Aspect, compare},
-        restore::read_file,
+        restore::{compare_with_bucket, read_back, read_file},
     };
 }
 
+pub use files::bucket::{Buckets, is_bucket};
 pub use registry::{
     CONNECTORS, PLANNER, RECOVERED_TABLES, UnknownEngine, is_tree, may_have_erasures, named, of,
     server_of,
@@ -77,6 +78,7 @@ pub struct SourceOptions {
     pub csv: csv::CsvOptions,
     /// Receives the dialect of each CSV file that was read.
     pub csv_findings: csv::Findings,
+    pub buckets: Buckets,
 }
 
 impl SourceOptions {
@@ -171,7 +173,8 @@ pub fn source_path(given: &str) -> Option<PathBuf> {
     let connector = by_prefix(given.as_ref());
     let path = connector.and_then(|connector| given.strip_prefix(connector.about().prefix?));
     let path = path.unwrap_or(given);
-    let is_address = connector.is_some_and(|connector| connector.server().is_some());
+    let is_address = connector.is_some_and(|connector| connector.server().is_some())
+        || is_bucket(given.as_ref());
     // The path may no longer exist.
     (!is_address)
         .then(|| parents::resolve(Path::new(path)))?
@@ -268,8 +271,29 @@ fn is_within(path: &Path, target: &Path) -> bool {
 ///
 /// # Errors
 /// A target cannot take data of its engine, or cannot be reached.
-pub fn open_targets(planned: &[PlannedSource<'_>]) -> Result<Vec<Box<dyn Target>>, TargetError> {
-    planned.iter().map(open_target).collect()
+pub fn open_targets(
+    planned: &[PlannedSource<'_>],
+    buckets: &Buckets,
+) -> Result<Vec<Box<dyn Target>>, TargetError> {
+    let open = |part: &PlannedSource<'_>| match is_bucket(&part.target) {
+        true => open_bucket(part, buckets),
+        false => open_target(part),
+    };
+    planned.iter().map(open).collect()
+}
+
+fn open_bucket(
+    part: &PlannedSource<'_>,
+    buckets: &Buckets,
+) -> Result<Box<dyn Target>, TargetError> {
+    if !is_tree(&part.source.engine) {
+        return Err(TargetError::Unsuitable(format!(
+            "cannot restore {} to a bucket, which takes only files",
+            of(&part.source.engine)?.about().noun
+        )));
+    }
+    let opened = files::restore::BucketTarget::open(&part.target, buckets)?;
+    Ok(Box::new(opened))
 }
 
 fn open_target(part: &PlannedSource<'_>) -> Result<Box<dyn Target>, TargetError> {
@@ -310,7 +334,7 @@ fn is_unknown(given: &OsStr) -> bool {
             !given.is_empty() && scheme(text).is_none() && (is_path || !may_hold_password(text))
         }
     };
-    !is_known && !Path::new(given).exists()
+    !is_known && !is_bucket(given) && !Path::new(given).exists()
 }
 
 #[cfg(test)]

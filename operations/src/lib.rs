@@ -39,6 +39,7 @@
 pub mod agent_status;
 pub mod anonymize;
 pub mod audit;
+mod buckets;
 pub mod car;
 pub mod car_part;
 pub mod compare;

@@ -1,4 +1,4 @@
-//! Connector for directories and files, which are stored as a tar.
+//! Connector for directories, files and folders in buckets, which are stored as a tar.
 
 use std::{ffi::OsStr, path::Path};
 
@@ -61,6 +61,9 @@ impl Connector for Files {
         index: u32,
         options: &SourceOptions,
     ) -> Result<Box<dyn Source>, SourceError> {
+        if bucket::is_bucket(given) {
+            return Ok(Box::new(source::BucketSource::open(given, index, options)?));
+        }
         let options = source::TreeOptions {
             home: options.home.clone(),
             skip_unreadable: options.skip_unreadable,

@@ -7,7 +7,7 @@ use snapshot::source::SourceError;
 
 use super::selection::is_windows_path;
 
-const MISSING: &str = "is in the list of files, but does not exist";
+pub(super) const MISSING: &str = "is in the list of files, but does not exist";
 const MISSING_WINDOWS_PATH: &str = "is in the list of files, but does not exist: it looks like a Windows path; write it with `/`, \
                                     relative to the source";
 
@@ -67,6 +67,19 @@ impl PathList {
         }
         resolved.remove(&Vec::new());
         self.paths = resolved;
+    }
+
+    /// Removes the CR of Windows from the end of each line, for a source in which no file can be looked up.
+    pub(super) fn trim_lines(&mut self) {
+        if self.has_lines {
+            let trimmed = |line: &Vec<u8>| normal(line.strip_suffix(b"\r").unwrap_or(line));
+            self.paths = self.paths.iter().map(trimmed).collect();
+            self.paths.remove(&Vec::new());
+        }
+    }
+
+    pub(super) fn paths(&self) -> impl Iterator<Item = &[u8]> {
+        self.paths.iter().map(Vec::as_slice)
     }
 
     /// Returns true if the path or a directory above it is in the list.

@@ -24,8 +24,8 @@ pub use super::path_list::PathList;
 use crate::sqlite::locks::GuardedFile;
 
 /// Name of the file that marks a cache, and its first bytes: <https://bford.info/cachedir/>.
-const CACHE_TAG: &str = "CACHEDIR.TAG";
-const CACHE_SIGNATURE: &[u8] = b"Signature: 8a477f597d28d172789f06886806bc55";
+pub(super) const CACHE_TAG: &str = "CACHEDIR.TAG";
+pub(super) const CACHE_SIGNATURE: &[u8] = b"Signature: 8a477f597d28d172789f06886806bc55";
 
 /// Warning about a folder in [`FileRules::holders`], after its path.
 pub(crate) const HOLDER_WARNING: &str = "holds the copies of this node, and is left out";
@@ -210,15 +210,26 @@ impl FileRules {
     /// # Errors
     /// The list of paths chooses nothing.
     pub(super) fn adapt(&mut self, given: &Path, root: &Path) -> Result<(), SourceError> {
-        let exclude = self.exclude.for_source(given, root);
-        self.exclude = exclude.map_err(|error| SourceError::Unsupported {
-            what: error.to_string(),
-        })?;
+        self.adapt_patterns(given, root)?;
         let Some(list) = &mut self.only else {
             return Ok(());
         };
         list.resolve(root);
         list.check(root)
+    }
+
+    /// Adapts the rules to a folder in a bucket.
+    pub(super) fn adapt_to_address(&mut self, url: &str) -> Result<(), SourceError> {
+        self.only.iter_mut().for_each(PathList::trim_lines);
+        self.adapt_patterns(Path::new(url), Path::new(url))
+    }
+
+    fn adapt_patterns(&mut self, given: &Path, root: &Path) -> Result<(), SourceError> {
+        let exclude = self.exclude.for_source(given, root);
+        self.exclude = exclude.map_err(|error| SourceError::Unsupported {
+            what: error.to_string(),
+        })?;
+        Ok(())
     }
 
     /// Describes the rules for the manifest.

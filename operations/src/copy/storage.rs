@@ -7,7 +7,8 @@ use holders::copies::{Address, Cloud, Options, endpoint_in, profile_in, region_i
 use crate::{Error, Session, input::secrets};
 
 /// Access to a directory, a bucket, Kubo or a cluster.
-#[derive(Clone, Debug, Default, clap::Args)]
+#[derive(Clone, Debug, Default, clap::Args, serde::Deserialize)]
+#[serde(default, rename_all = "kebab-case")]
 #[non_exhaustive]
 pub struct StorageOptions {
     /// Read the credentials from this file of mode 0600; for a bucket, lines such as AWS_ACCESS_KEY_ID=… [default: the environment]

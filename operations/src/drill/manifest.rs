@@ -79,7 +79,8 @@ impl Expected<'_> {
             for part in &mut planned {
                 (part.source, part.target) = (&as_restored, copy.location.clone());
             }
-            let results = read_back(self.blocks, self.snapshot, &planned, self.progress)?;
+            let none = connectors::Buckets::default();
+            let results = read_back(self.blocks, self.snapshot, &planned, &none, self.progress)?;
             let mut counts = Comparison::default();
             let streams = planned.iter().flat_map(|part| part.streams.iter().copied());
             let results: Vec<_> = streams.zip(&results).collect();

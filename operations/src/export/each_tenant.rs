@@ -74,7 +74,7 @@ impl Options {
         session: &Session,
         home: &Home,
     ) -> Result<Vec<ExportableTable>, Error> {
-        let (tenant, options) = (&self.tenant, self.source_options(Some(home))?);
+        let (tenant, options) = (&self.tenant, self.source_options(session, Some(home))?);
         let first_id = tenant.first_id(home)?;
         tenant.with_database_and_trees(session, &self.sources, &options, |database, _| {
             let (request, _) = tenant.request(session, &*database, &options)?;
@@ -98,7 +98,7 @@ impl Options {
         f: impl FnOnce(&Divided<'_>) -> Result<T, Error>,
     ) -> Result<T, Error> {
         self.check_selection()?;
-        let (tenant, source_options) = (&self.tenant, &self.source_options(Some(home))?);
+        let (tenant, source_options) = (&self.tenant, &self.source_options(session, Some(home))?);
         if !self.dry_run {
             let entry = &session.log_entry;
             entry.begin(home, Action::EXPORT_TENANTS)?;

@@ -97,7 +97,11 @@ pub fn draft(session: &Session, options: &Options) -> Result<String, Error> {
     options.warn_of_passwords(session)?;
     options.check_selection()?;
     let tenant = options.tenant.of_first_tenant(session)?;
-    tenant.draft(session, &options.sources, &options.source_options(None)?)
+    tenant.draft(
+        session,
+        &options.sources,
+        &options.source_options(session, None)?,
+    )
 }
 
 /// Time at which the sizes of the sources become those that later exports are compared with.
@@ -312,14 +316,18 @@ impl Options {
         home: Option<&Home>,
         f: impl FnOnce(OpenSources<'_>, &Patterns) -> Result<T, Error>,
     ) -> Result<T, Error> {
-        let options = self.source_options(home)?;
+        let options = self.source_options(session, home)?;
         self.tenant
             .with_sources(session, &self.sources, &options, self.dry_run, |sources| {
                 f(sources, &options.files.exclude)
             })
     }
 
-    fn source_options(&self, home: Option<&Home>) -> Result<SourceOptions, Error> {
+    fn source_options(
+        &self,
+        session: &Session,
+        home: Option<&Home>,
+    ) -> Result<SourceOptions, Error> {
         Ok(SourceOptions {
             // An export of the home into itself would never end, and would give away its keys.
             home: home.map(|home| home.path().to_owned()),
@@ -330,6 +338,7 @@ impl Options {
             tables: self.selection.tables(),
             csv: self.csv.options(),
             csv_findings: self.csv.findings.clone(),
+            buckets: crate::buckets::access(session, &self.storage)?,
         })
     }
 }

@@ -6,6 +6,7 @@ use super::{
     DialectOptions, EncryptionOptions, OneTimeOptions, RereadOptions, Selection, TenantOptions,
 };
 use crate::{
+    copy::StorageOptions,
     input::secrets::has_key,
     pin::{KuboOptions, ServiceOptions},
     settings::{InvalidOption, conflict, in_range, required, text},
@@ -19,7 +20,7 @@ const COMMIT_EVERY_MIB: u64 = 64;
 #[serde(default, rename_all = "kebab-case")]
 #[non_exhaustive]
 pub struct Options {
-    /// Directories, files and databases to export
+    /// Directories, files, buckets and databases to export
     #[arg(value_name = "SOURCE", required_unless_present = "from")]
     #[serde(deserialize_with = "text::list")]
     pub sources: Vec<OsString>,
@@ -55,6 +56,8 @@ pub struct Options {
     #[arg(long, value_name = "MIB", hide = true, default_value_t = COMMIT_EVERY_MIB,
           value_parser = clap::value_parser!(u64).range(1..=1024))]
     pub commit_every: u64,
+    #[command(flatten)]
+    pub storage: StorageOptions,
     // At the end, because its heading also applies to everything after it.
     #[command(flatten)]
     pub selection: Selection,
@@ -87,6 +90,7 @@ impl Options {
             skip_unreadable: false,
             dry_run: false,
             commit_every: COMMIT_EVERY_MIB,
+            storage: StorageOptions::default(),
             selection: Selection::default(),
             csv: DialectOptions::default(),
             tenant: TenantOptions::default(),

@@ -2,7 +2,12 @@
 
 use std::{collections::BTreeSet, ffi::OsString, path::PathBuf};
 
-use connectors::{SourceOptions, database::Database, files::source::StoredTree, has_prefix};
+use connectors::{
+    SourceOptions,
+    database::Database,
+    files::{bucket::BucketTree, source::StoredTree},
+    has_prefix, is_bucket,
+};
 use privacy::{
     map::{DeclaredReference, Map},
     subject::StoredMap,
@@ -157,10 +162,18 @@ impl TenantOptions {
         f: impl for<'a> FnOnce(Box<dyn Database + 'a>, &[Tree<'a>]) -> Result<T, Error>,
     ) -> Result<T, Error> {
         let directories = given.iter().filter(|source| !has_prefix(source));
-        let live = self.live_trees(directories.collect());
+        let live = self.roots(directories.collect());
         self.with_database(session, given, options, |database, stored| {
             let trees = match &self.from {
-                None => live?,
+                None => {
+                    let open = |root: PathBuf| match is_bucket(root.as_os_str()) {
+                        true => {
+                            BucketTree::open(root.as_os_str(), &options.buckets).map(Tree::Bucket)
+                        }
+                        false => Ok(Tree::Live(root)),
+                    };
+                    live?.into_iter().map(open).collect::<Result<Vec<_>, _>>()?
+                }
                 Some(_) if stored.is_empty() && !self.files.is_empty() => {
                     return Err(Error::usage("cannot select files: the snapshot has none")
                         .with_hint("leave out `--files`"));
@@ -229,8 +242,9 @@ impl TenantOptions {
         Ok((self.rows.request(map)?, file))
     }
 
-    /// Returns the directories among the sources or, if there are none, those with which the patterns begin.
-    fn live_trees(&self, directories: Vec<&OsString>) -> Result<Vec<Tree<'static>>, Error> {
+    /// Returns the directories and buckets among the sources or, if there are none, those with which the patterns begin. A
+    /// pattern that begins with a bucket always counts.
+    fn roots(&self, directories: Vec<&OsString>) -> Result<Vec<PathBuf>, Error> {
         if !directories.is_empty() && self.files.is_empty() {
             let name = match (&self.each_tenant, &self.rows.tenant) {
                 (Some(each), _) => each.to_string(),
@@ -243,14 +257,15 @@ impl TenantOptions {
                 )),
             );
         }
-        let roots: BTreeSet<PathBuf> = match directories.is_empty() {
-            true => self.files.iter().map(FilePattern::directory).collect(),
-            false => directories.into_iter().map(PathBuf::from).collect(),
-        };
+        let starts = self.files.iter().map(FilePattern::directory);
+        let starts = starts.filter(|start| directories.is_empty() || is_bucket(start.as_os_str()));
+        let roots: BTreeSet<PathBuf> = starts
+            .chain(directories.iter().map(PathBuf::from))
+            .collect();
         let outermost = roots
             .iter()
             .filter(|root| !root.ancestors().skip(1).any(|above| roots.contains(above)));
-        Ok(outermost.cloned().map(Tree::Live).collect())
+        Ok(outermost.cloned().collect())
     }
 
     fn select<'a>(

@@ -29,7 +29,8 @@ use snapshot::{
 use tlog::statement::migration::{self, StatementError};
 
 use crate::{
-    Error, Session,
+    Error, Session, buckets,
+    copy::StorageOptions,
     erasures::{ErasureOptions, Erasures},
     input::{KeyOptions, SnapshotRef},
     output_file::OutputFile,
@@ -54,7 +55,7 @@ pub struct Options {
     pub snapshot: SnapshotRef,
     #[command(flatten)]
     pub pull_sources: pull::Sources,
-    /// Directory or database to restore to, as for `souverain import`. With SOURCE=, can be repeated
+    /// Directory, bucket or database to restore to, as for `souverain import`. With SOURCE=, can be repeated
     #[arg(long, value_name = "[SOURCE=]TARGET", required = true)]
     pub into: Vec<OsString>,
     /// Migrate only this stream, a table or a file tree; can be repeated
@@ -83,6 +84,8 @@ pub struct Options {
     /// Print what would be restored and deleted; only the description of the snapshot is fetched
     #[arg(long)]
     pub dry_run: bool,
+    #[command(flatten)]
+    pub storage: StorageOptions,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -165,6 +168,7 @@ impl Options {
             erasures: ErasureOptions::default(),
             statement: None,
             dry_run: false,
+            storage: StorageOptions::default(),
         }
     }
 
@@ -177,7 +181,7 @@ impl Options {
         into: &Targets,
         on_event: &mut OnEvent<'_>,
     ) -> Result<Option<Finished>, Error> {
-        let (began, settings) = (session.now(), self.settings());
+        let (began, settings) = (session.now(), self.settings(session)?);
         if !self.dry_run {
             session.log_entry.begin(home, Action::MIGRATE)?;
             session.log_entry.add_subject(&root);
@@ -214,14 +218,15 @@ impl Options {
         let (created, step) = (session.now(), session.step("migrating"));
         let (sources, mut pulled) = transfer::pull_and_import(
             &puller, store, &sequence, &checked, erased, &created, progress,
-        )?;
+        )
+        .map_err(|error| checked.explain(session, error.into()))?;
         drop(step);
         self.pull_rest(session, &puller, &created, &mut pulled)?;
         add_holders(session, &pulled);
         pulled.add(early);
         let observer = session.reporter.observer();
         let step = observer.step("reading back", &Default::default());
-        let streams = read_back(store, snapshot, planned, progress)?;
+        let streams = read_back(store, snapshot, planned, &settings.buckets, progress)?;
         drop(step);
         let migration = Migration {
             root: root.to_string(),
@@ -240,8 +245,9 @@ impl Options {
         }))
     }
 
-    fn settings(&self) -> Settings {
-        Settings {
+    fn settings(&self, session: &Session) -> Result<Settings, Error> {
+        Ok(Settings {
+            buckets: buckets::access(session, &self.storage)?,
             streams: self.streams.clone(),
             sources: self.sources.clone(),
             keys: self.keys.clone(),
@@ -251,7 +257,7 @@ impl Options {
             trust: self.trust.clone(),
             dry_run: self.dry_run,
             ..Settings::default()
-        }
+        })
     }
 
     /// Reads the lists of erasures, after fetching those that have a CID.

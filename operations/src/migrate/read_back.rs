@@ -8,6 +8,10 @@ use std::{
     thread,
 };
 
+use connectors::{
+    Buckets,
+    files::{bucket::BucketTree, source::StoredTree},
+};
 use crossbeam_channel::bounded;
 use protocol::{
     chunker::Chunker,
@@ -38,6 +42,7 @@ pub(crate) fn read_back(
     blocks: &dyn Blocks,
     snapshot: &OpenSnapshot,
     planned: &[PlannedSource<'_>],
+    buckets: &Buckets,
     progress: &Progress,
 ) -> Result<Vec<Migrated>, MigrateError> {
     let mut migrated = Vec::new();
@@ -49,7 +54,10 @@ pub(crate) fn read_back(
         let expected = expected.collect::<Result<Vec<_>, _>>()?;
         let mut found = HashMap::new();
         for target in candidate_paths(part) {
-            found = contents(snapshot, part, &target, progress)?;
+            found = match connectors::is_bucket(&target) {
+                true => objects(blocks, snapshot, part, buckets, progress)?,
+                false => contents(snapshot, part, &target, progress)?,
+            };
             if all_same(part, &expected, &found) {
                 break;
             }
@@ -177,6 +185,26 @@ fn contents(
         ((kind, name), found)
     };
     Ok(found.into_iter().map(content).collect())
+}
+
+/// Reads back a file tree that was restored to a bucket.
+fn objects(
+    blocks: &dyn Blocks,
+    snapshot: &OpenSnapshot,
+    part: &PlannedSource<'_>,
+    buckets: &Buckets,
+    progress: &Progress,
+) -> Result<HashMap<Key, Content>, MigrateError> {
+    let (tree, mut found) = (BucketTree::open(&part.target, buckets)?, HashMap::new());
+    let content_key = snapshot.manifest.content_key();
+    for stream in &part.streams {
+        let stored = StoredTree::new(blocks, snapshot, stream, progress);
+        let (bytes, hash) = connectors::tree::read_back(&stored, &tree, &content_key)?;
+        let (rows, hash) = (None, hash.to_string());
+        let key = key(&part.source.engine, stream.meta.kind, &stream.meta.name);
+        found.insert(key, Content { bytes, rows, hash });
+    }
+    Ok(found)
 }
 
 #[derive(Default)]

@@ -21,7 +21,7 @@ use super::{Found, OTHER_HOLDER, OnEvent, Options, list};
 use crate::{
     Error, Session,
     input::SnapshotRef,
-    restore::{Planned, parse_targets},
+    restore::{Planned, Settings, parse_targets},
     session::HeldBlocks,
     text::Printable,
 };
@@ -79,7 +79,10 @@ impl Options {
                 input,
                 open,
                 into,
-                &self.restore,
+                &Settings {
+                    buckets: crate::buckets::access(session, &self.from.storage)?,
+                    ..self.restore.clone()
+                },
                 &inputs,
             )?)
         };

@@ -30,7 +30,7 @@ use snapshot::{blocks::Blocks, import::Targets, open::OpenSnapshot};
 
 use self::output::Output;
 use crate::{
-    Error, Session,
+    Error, Session, buckets,
     erasures::Erased,
     session::{HeldBlocks, PendingEntry},
     text::Printable,
@@ -64,7 +64,11 @@ pub fn prepare<'a>(session: &'a Session, options: &Options) -> Result<Planned<'a
     );
     let input = session.hold_blocks(&options.input, keys, "import")?;
     let open = |blocks: &dyn Blocks, root: &Cid| session.open_snapshot(blocks, root, keys);
-    Planned::new(session, input, open, into, &options.settings, &[])
+    let settings = Settings {
+        buckets: buckets::access(session, &options.storage)?,
+        ..options.settings.clone()
+    };
+    Planned::new(session, input, open, into, &settings, &[])
 }
 
 /// A restore that is checked, and has not begun. Dropping it leaves no trace.
@@ -154,7 +158,8 @@ impl<'a> Planned<'a> {
     /// the option `yes`, which only adds a warning of the deletions.
     ///
     /// If parts are left out, the rest is restored, the observer gets a warning for each part, and the result is an error for
-    /// which [`Error::is_unverified`] is true. After other errors, the targets are unchanged, unless the error says otherwise.
+    /// which [`Error::is_unverified`] is true. After other errors, the targets are unchanged, unless the error says otherwise:
+    /// a bucket keeps the objects that were written.
     pub fn apply(self) -> Result<Report, Error> {
         self.apply_with(&mut |_| Ok(()))
     }
@@ -171,8 +176,9 @@ impl<'a> Planned<'a> {
             };
             planned.preview().warn_of_deletions(session)?;
             let (step, blocks) = (session.step("restoring"), &*planned.input.blocks);
-            let sources = sequence.write(blocks, checked, planned.erased, &session.progress)?;
+            let sources = sequence.write(blocks, checked, planned.erased, &session.progress);
             drop(step);
+            let sources = sources.map_err(|error| checked.explain(session, error.into()))?;
             planned.warn_of_plain_tables()?;
             if report::is_complete(&sources) {
                 session.log_entry.record_restore()?;

@@ -10,6 +10,7 @@ use snapshot::{
 
 use super::{Format, ReplaceOptions, TrustOptions};
 use crate::{
+    copy::StorageOptions,
     erasures::ErasureOptions,
     input::{KeyOptions, SnapshotInput, path_pattern},
     settings::{InvalidOption, conflict},
@@ -21,11 +22,13 @@ pub struct Options {
     /// Snapshot (see `souverain list --help`), or a CAR file
     #[arg(value_name = "CID|FILE.car")]
     pub input: SnapshotInput,
-    /// Directory or database to restore to; or - to write one file or table to standard output. With SOURCE=, can be repeated
+    /// Directory, bucket or database to restore to; or - to write one file or table to standard output. With SOURCE=, can be repeated
     #[arg(long, value_name = "[SOURCE=]TARGET", required = true)]
     pub into: Vec<OsString>,
     #[command(flatten)]
     pub settings: Settings,
+    #[command(flatten)]
+    pub storage: StorageOptions,
 }
 
 /// The data to restore, and the way to write it.
@@ -67,6 +70,9 @@ pub struct Settings {
     /// Print what would be restored and deleted, and write nothing
     #[arg(long)]
     pub dry_run: bool,
+    /// Access to the targets in buckets, from the options of the use case.
+    #[arg(skip)]
+    pub(crate) buckets: connectors::Buckets,
 }
 
 impl Options {
@@ -76,6 +82,7 @@ impl Options {
             input,
             into: vec![target.into()],
             settings: Settings::default(),
+            storage: StorageOptions::default(),
         }
     }
 }

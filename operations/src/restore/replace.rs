@@ -59,7 +59,7 @@ pub struct Contents<'a>(pub &'a Deletion);
 impl fmt::Display for Contents<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Deletion { objects, .. } = self.0;
-        if self.0.path.is_some() {
+        if self.0.path.is_some() || self.0.files > 0 {
             let (files, directories) = (self.0.files, self.0.directories);
             let file = if files == 1 { "file" } else { "files" };
             write!(f, "{files} {file}")?;

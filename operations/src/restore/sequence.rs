@@ -5,7 +5,7 @@
 
 use std::{ffi::OsString, fs, path::PathBuf};
 
-use connectors::PLANNER;
+use connectors::{Buckets, PLANNER};
 use snapshot::{
     blocks::Blocks,
     import::{self, ImportError, PlannedSource, Selection, SourceReport, Targets},
@@ -31,6 +31,14 @@ pub(crate) struct Checked {
     /// Canonical paths of the files that the restore reads.
     inputs: Vec<PathBuf>,
     pub(super) deletions: Vec<Deletion>,
+    buckets: Buckets,
+}
+
+impl Checked {
+    /// Adds to an error of [`Sequence::write`] the changes that stay.
+    pub(crate) fn explain(&self, session: &Session, error: Error) -> Error {
+        crate::buckets::explain(session, &self.buckets, error)
+    }
 }
 
 impl<'a> Sequence<'a> {
@@ -73,8 +81,14 @@ impl<'a> Sequence<'a> {
             refuse_linked_files(&self.sources)?;
         }
         let (trust, options) = (&settings.trust, settings.import_options());
-        let (options, deletions) =
-            trust.check(session, blocks, self.snapshot, &self.sources, options)?;
+        let (options, deletions) = trust.check(
+            session,
+            blocks,
+            self.snapshot,
+            &self.sources,
+            options,
+            &settings.buckets,
+        )?;
         let mut inputs = [&settings.keys.files(), inputs].concat();
         inputs.extend(blocks.file().and_then(|file| fs::canonicalize(file).ok()));
         refuse_deletion_of_inputs(session, &deletions, &inputs)?;
@@ -85,6 +99,7 @@ impl<'a> Sequence<'a> {
             options,
             inputs,
             deletions,
+            buckets: settings.buckets.clone(),
         })
     }
 
@@ -103,10 +118,11 @@ impl<'a> Sequence<'a> {
             is_trusted,
             ..ImportOptions::default()
         };
-        let targets = connectors::open_targets(&sources)?;
+        let targets = connectors::open_targets(&sources, &Buckets::default())?;
         let checked = Checked {
             deletions: import::check(blocks, snapshot, &sources, targets, options, progress)?,
             inputs: Vec::new(),
+            buckets: Buckets::default(),
             options,
         };
         Ok((Self { snapshot, sources }, checked))
@@ -136,7 +152,7 @@ impl<'a> Sequence<'a> {
         Ok(())
     }
 
-    /// Restores the data. It appears in the targets all at once at the end.
+    /// Restores the data. It appears in the targets all at once at the end, except in buckets.
     pub(crate) fn write(
         &self,
         blocks: &dyn Blocks,
@@ -157,7 +173,7 @@ impl<'a> Sequence<'a> {
 
     /// Opens the targets, none of which may replace a file that the restore reads.
     fn open_targets(&self, checked: &Checked) -> Result<Vec<Box<dyn Target>>, TargetError> {
-        let mut targets = connectors::open_targets(&self.sources)?;
+        let mut targets = connectors::open_targets(&self.sources, &checked.buckets)?;
         for target in &mut targets {
             target.protect_files(&checked.inputs);
         }

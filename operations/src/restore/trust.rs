@@ -30,6 +30,7 @@ impl TrustOptions {
         snapshot: &OpenSnapshot,
         planned: &[PlannedSource<'_>],
         options: ImportOptions,
+        buckets: &connectors::Buckets,
     ) -> Result<(ImportOptions, Vec<Deletion>), Error> {
         if options.existing == Existing::Replace {
             refuse_only_copies(planned)?;
@@ -39,7 +40,7 @@ impl TrustOptions {
                 is_trusted,
                 ..options
             };
-            let targets = connectors::open_targets(planned)?;
+            let targets = connectors::open_targets(planned, buckets)?;
             let progress = &session.progress;
             let deletions = import::check(blocks, snapshot, planned, targets, options, progress)?;
             Ok((options, deletions))

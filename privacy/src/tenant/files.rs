@@ -12,8 +12,9 @@ use std::{
 use connectors::{
     SourceOptions,
     files::{
+        bucket::BucketTree,
         selection::{FileRules, PathList},
-        source::StoredTree,
+        source::{BucketSource, StoredTree},
     },
 };
 use globset::{GlobBuilder, GlobMatcher};
@@ -69,6 +70,7 @@ impl FilePattern {
 #[derive(Debug)]
 pub enum Tree<'a> {
     Live(PathBuf),
+    Bucket(BucketTree),
     Stored(Box<StoredTree<'a>>),
 }
 
@@ -78,6 +80,7 @@ impl Tree<'_> {
         let is_root = |start: &&Path| match self {
             Self::Live(root) => std::path::absolute(start)
                 .is_ok_and(|start| std::path::absolute(root).is_ok_and(|root| root == start)),
+            Self::Bucket(tree) => *start == Path::new(tree.url()),
             Self::Stored(tree) => start.file_name() == Some(OsStr::new(tree.name())),
         };
         path.strip_prefix(path.ancestors().filter(is_root).last()?)
@@ -87,6 +90,7 @@ impl Tree<'_> {
     fn name(&self) -> String {
         match self {
             Self::Live(root) => root.display().to_string(),
+            Self::Bucket(tree) => tree.url().to_owned(),
             Self::Stored(tree) => tree.name().to_owned(),
         }
     }
@@ -105,6 +109,19 @@ impl Tree<'_> {
                 found.extend(wanted.files.iter().filter(is_file).cloned());
                 for glob in &wanted.globs {
                     walk(root, glob, &mut found)?;
+                }
+            }
+            Self::Bucket(tree) => {
+                for path in &wanted.files {
+                    found.extend(tree.has_file(path)?.then(|| path.clone()));
+                }
+                for glob in &wanted.globs {
+                    tree.visit(&glob.fixed_start(), |path, kind| {
+                        // A bucket has no symbolic links, which alone are refused.
+                        if matches!(glob.selects(path, kind), Ok(true)) {
+                            found.insert(path.to_owned());
+                        }
+                    })?;
                 }
             }
             Self::Stored(tree) => tree.list(|path, entry| {
@@ -162,6 +179,14 @@ struct Glob {
 }
 
 impl Glob {
+    /// Returns the longest path at or below which all matches are.
+    fn fixed_start(&self) -> PathBuf {
+        match self.matcher.glob().glob() {
+            text if text.contains(SPECIAL) => self.start.clone(),
+            text => text.into(),
+        }
+    }
+
     /// Returns true if the pattern selects a path, with everything below it.
     fn selects(&self, path: &Path, kind: PathKind) -> Result<bool, SourceError> {
         match (self.matcher.is_match(path), self.needs_directory, kind) {
@@ -241,16 +266,16 @@ impl<'a> TenantSource<'a> {
                 },
                 sources.len() as u32 + 1,
             );
+            let options = SourceOptions {
+                files,
+                ..options.clone()
+            };
             let inner: Box<dyn Source + 'a> = match tree {
-                Tree::Live(root) => connectors::open_source(
-                    Path::new(".").join(root).as_os_str(),
-                    index,
-                    &SourceOptions {
-                        files,
-                        ..options.clone()
-                    },
-                )?,
-                Tree::Stored(tree) => Box::new(tree.clone().select(files, index)),
+                Tree::Live(root) => {
+                    connectors::open_source(Path::new(".").join(root).as_os_str(), index, &options)?
+                }
+                Tree::Bucket(tree) => Box::new(BucketSource::new(tree.clone(), index, &options)?),
+                Tree::Stored(tree) => Box::new(tree.clone().select(options.files, index)),
             };
             sources.push(Box::new(TenantFiles {
                 inner,

@@ -96,7 +96,11 @@ impl Tenants {
             .variables()
             .next()
             .map(|_| "name a source with `env:`");
-        if let Some(what) = resources.privileged.or(of_variable) {
+        // A bucket would be read with the credentials of the server, from its network.
+        let mut sources = resources.sources.iter();
+        let has_bucket = sources.any(|source| connectors::is_bucket(source.as_ref()));
+        let of_bucket = has_bucket.then_some("name a bucket as a source");
+        if let Some(what) = resources.privileged.or(of_variable).or(of_bucket) {
             let hint = "leave this out, or ask the operator; a plan with `restricted = true` has only the rights of its tenant";
             return Err(Refusal::Forbidden.with(format!("only the operator may {what}"), hint));
         }
@@ -224,13 +228,15 @@ pub(crate) fn kubo_url(options: &Options) -> Option<&str> {
     Some(backend.strip_prefix("kubo=").unwrap_or(backend))
 }
 
-/// Returns the path in a source, or `None` for a database server.
+/// Returns the path in a source, or `None` for a database server or a bucket.
 fn path_of(source: &str) -> Option<&Path> {
     match source
         .split_once(':')
         .filter(|_| connectors::has_prefix(source.as_ref()))
     {
-        _ if connectors::is_remote(source.as_ref()) => None,
+        _ if connectors::is_remote(source.as_ref()) || connectors::is_bucket(source.as_ref()) => {
+            None
+        }
         Some((_, rest)) if rest.starts_with("//") => None,
         Some((_, path)) => Some(Path::new(path)),
         None => Some(Path::new(source)),

@@ -4,6 +4,7 @@
 //! entries form *units*. A later export recognises an unchanged unit by its metadata, and does not open its
 //! files.
 
+mod bucket;
 mod content;
 mod header;
 mod known_file;
@@ -19,6 +20,7 @@ mod warnings;
 #[cfg(test)]
 pub(crate) mod tests;
 
+pub use bucket::BucketSource;
 pub use options::TreeOptions;
 pub use stdin::StdinSource;
 pub use stored::StoredTree;

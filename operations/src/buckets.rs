@@ -1,0 +1,62 @@
+//! Gives sources and targets in buckets the client and the credentials of holders.
+
+use std::sync::Arc;
+
+use connectors::files::bucket::{BucketError, Buckets};
+use holders::copies::{Address, Objects, Options, Settings};
+use snapshot::{home::Home, objects::ObjectStore};
+
+use crate::{Error, Session, copy::StorageOptions};
+
+/// Returns the access to the buckets of one use case. The credentials are read only if a bucket is opened.
+pub(crate) fn access(session: &Session, storage: &StorageOptions) -> Result<Buckets, Error> {
+    let options = storage.apply_to(Options::default())?;
+    let (environment, progress) = (session.environment().clone(), session.progress.clone());
+    let connect = move |name: &str| match Objects::open(name, &options, &environment, &progress) {
+        Ok(objects) => Ok(Arc::new(objects) as Arc<dyn ObjectStore>),
+        Err(cause) => {
+            let error = Error::from(cause);
+            Err(BucketError {
+                hint: error.hint().map(str::to_owned),
+                cause: Box::new(error),
+            })
+        }
+    };
+    // A restore must also work without a home, or with a damaged one.
+    let home = session.open_home_if_any().ok().flatten();
+    let folders = home.as_ref().map(holder_folders).unwrap_or_default();
+    Ok(Buckets::new(Arc::new(connect), &folders))
+}
+
+/// Adds to the error of a restore what it has changed in buckets, which have no transactions.
+pub(crate) fn explain(session: &Session, buckets: &Buckets, error: Error) -> Error {
+    let Some(changes) = buckets.changes() else {
+        return error;
+    };
+    // An interruption replaces the error, and leaves the warning.
+    let text = format!("the changes in the bucket stay; {changes}");
+    if let Err(failure) = session.warn("partly-restored", text) {
+        return failure;
+    }
+    let hint = error.hint().unwrap_or_default();
+    let hint = hint.trim_start_matches("nothing was restored; ");
+    let hint = hint.trim_start_matches("nothing was changed; ");
+    let again = "to complete the bucket, restore again with `--merge` or `--replace`";
+    let hint = match hint {
+        "" => again.to_owned(),
+        hint => format!("{hint}; {again}"),
+    };
+    error.with_hint(hint)
+}
+
+/// Returns the addresses of the folders in which buckets hold the copies of a home.
+fn holder_folders(home: &Home) -> Vec<String> {
+    let folder = |name| {
+        let holder = Settings::find(home.path(), &name).ok()?;
+        let folder = holder.options.folder;
+        let folder = folder.unwrap_or_else(|| home.peer_id().to_string());
+        matches!(holder.address, Address::Bucket(_)).then(|| format!("{}/{folder}", holder.address))
+    };
+    let names = Settings::names(home.path()).unwrap_or_default();
+    names.into_iter().filter_map(folder).collect()
+}
