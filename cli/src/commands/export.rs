@@ -14,7 +14,7 @@ use crate::context::Context;
 
 /// Export data into an encrypted snapshot, and print its CID
 ///
-/// A SOURCE is a directory or file, sqlite:PATH, postgres://USER@HOST/DATABASE (with the password in PGPASSWORD, PGPASSFILE or
+/// A SOURCE is a directory or file, s3://BUCKET/PREFIX, sqlite:PATH, postgres://USER@HOST/DATABASE (with the password in PGPASSWORD, PGPASSFILE or
 /// ~/.pgpass), env:VARIABLE for a URL in a variable, a table as csv:FILE, jsonl:FILE or json:FILE, or - for standard input. Data that earlier exports contain is reused. If an export is interrupted, run the same command
 /// again to continue.
 #[derive(Debug, clap::Args)]

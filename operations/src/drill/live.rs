@@ -8,8 +8,10 @@ use std::{
 };
 
 use connectors::{
-    is_tree,
-    tree::{Aspect, compare},
+    Buckets,
+    files::bucket::BucketTree,
+    is_bucket, is_tree,
+    tree::{Aspect, compare, compare_with_bucket},
     with_prefix,
 };
 use protocol::manifest::{Engine, SourceMeta};
@@ -28,6 +30,7 @@ pub(super) struct Live {
     pub named: Option<Targets>,
     /// In the order of the manifest: as an export names them, or as the home has recorded them.
     pub known: Vec<Option<String>>,
+    pub buckets: Buckets,
 }
 
 /// Path or URL of a live source, as an export names it.
@@ -36,6 +39,7 @@ pub(super) struct Location {
     text: OsString,
     /// True if the user named it. Then it must be readable.
     pub(super) is_named: bool,
+    buckets: Buckets,
 }
 
 /// Result of the comparison of one source.
@@ -90,6 +94,7 @@ impl Live {
                 Some(Location {
                     text: with_prefix(&source.engine, &text),
                     is_named: false,
+                    buckets: self.buckets.clone(),
                 })
             });
             locations = known.collect();
@@ -99,13 +104,14 @@ impl Live {
             Some(Targets::Common(text)) if text == NONE => locations.fill(None),
             Some(Targets::Common(text)) => {
                 let index = choose(sources, text)?;
-                locations[index] = Some(Location::open(&sources[index], text)?);
+                locations[index] = Some(Location::open(&sources[index], text, &self.buckets)?);
             }
             Some(Targets::BySource(named)) => {
                 for (name, text) in named {
                     let index = sources.iter().position(|source| source.name == *name);
                     let index = index.ok_or(DrillError::UnknownSource { name: name.clone() })?;
-                    let location = (text != NONE).then(|| Location::open(&sources[index], text));
+                    let location = (text != NONE)
+                        .then(|| Location::open(&sources[index], text, &self.buckets));
                     locations[index] = location.transpose()?;
                 }
             }
@@ -116,16 +122,20 @@ impl Live {
 
 impl Location {
     /// Tries a named location, so that a typing error stops the drill before the restores.
-    fn open(source: &SourceMeta, text: &OsStr) -> Result<Self, DrillError> {
+    fn open(source: &SourceMeta, text: &OsStr, buckets: &Buckets) -> Result<Self, DrillError> {
         let engine = &source.engine;
         let options = connectors::SourceOptions::as_recorded(source.dialect.as_ref());
         let text = with_prefix(engine, text);
         let location = Self {
             text,
             is_named: true,
+            buckets: buckets.clone(),
         };
         let text = &location.text;
         match is_tree(engine) {
+            true if is_bucket(text) => BucketTree::open(text, buckets)
+                .map(drop)
+                .map_err(|cause| location.unreadable(&cause))?,
             true => fs::metadata(text)
                 .map(drop)
                 .map_err(|cause| location.unreadable(&cause))?,
@@ -160,12 +170,7 @@ impl LiveReport {
         let source = &expected.snapshot.manifest.sources[index];
         let live = &location.text;
         let streams = match is_tree(&source.engine) {
-            true => compare_trees(
-                &source.name,
-                restored.location.as_ref(),
-                live.as_ref(),
-                limits,
-            ),
+            true => compare_trees(&source.name, restored.location.as_ref(), location, limits),
             false => rows::compare(expected, index, live, limits),
         };
         Self {
@@ -209,6 +214,7 @@ fn choose(sources: &[SourceMeta], location: &OsStr) -> Result<usize, DrillError>
     let text = location.to_string_lossy();
     let fits = |source: &SourceMeta| match location::scheme(&text) {
         _ if sources.len() == 1 => true,
+        _ if is_bucket(location) => is_tree(&source.engine),
         _ if connectors::is_remote(location) => {
             connectors::engine_of(location).is_none_or(|engine| source.engine == engine)
         }
@@ -229,7 +235,7 @@ fn choose(sources: &[SourceMeta], location: &OsStr) -> Result<usize, DrillError>
 
 /// Converts a known location. Returns `None` for standard input, and for a snapshot that was the source of another one.
 fn recorded(engine: &Engine, text: &str) -> Option<OsString> {
-    if connectors::has_prefix(text.as_ref()) {
+    if connectors::has_prefix(text.as_ref()) || is_bucket(text.as_ref()) {
         return Some(text.into());
     }
     match connectors::server_of(engine) {
@@ -242,13 +248,19 @@ fn recorded(engine: &Engine, text: &str) -> Option<OsString> {
 fn compare_trees(
     name: &str,
     restored: &Path,
-    live: &Path,
+    live: &Location,
     limits: Limits<'_>,
 ) -> Result<Vec<StreamDrift>, DrillError> {
-    let live = fs::canonicalize(live).map_err(at(live))?;
-    // A single file is restored into a directory.
-    let file = only_file(restored).filter(|_| live.is_file());
-    let mut differences = compare(file.as_deref().unwrap_or(restored), &live).map_err(at(&live))?;
+    let mut differences = if is_bucket(&live.text) {
+        BucketTree::open(&live.text, &live.buckets)
+            .and_then(|tree| compare_with_bucket(restored, &tree))
+            .map_err(|cause| live.unreadable(&cause))?
+    } else {
+        let live = fs::canonicalize(&live.text).map_err(at(Path::new(&live.text)))?;
+        // A single file is restored into a directory.
+        let file = only_file(restored).filter(|_| live.is_file());
+        compare(file.as_deref().unwrap_or(restored), &live).map_err(at(&live))?
+    };
     differences.retain(|difference| !matches!(difference.aspect, Aspect::Modified | Aspect::Mode));
     let mut drift = StreamDrift {
         stream: name.to_owned(),

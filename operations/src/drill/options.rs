@@ -85,6 +85,10 @@ pub struct Options {
     #[arg(skip)]
     #[serde(skip)]
     pub plan_sources: Option<Vec<String>>,
+    /// Access to the buckets among those sources.
+    #[arg(skip)]
+    #[serde(skip)]
+    pub(crate) plan_storage: crate::copy::StorageOptions,
 }
 
 struct Keys {
@@ -116,6 +120,7 @@ impl Options {
             statement: None,
             every: None,
             plan_sources: None,
+            plan_storage: crate::copy::StorageOptions::default(),
         }
     }
 
@@ -244,6 +249,7 @@ impl Options {
         let named = (!self.against.is_empty()).then(|| parse_targets(session, &self.against));
         Ok(Live {
             named: named.transpose()?,
+            buckets: crate::buckets::access(session, &self.plan_storage)?,
             known: match &self.plan_sources {
                 Some(sources) => sources.iter().cloned().map(Some).collect(),
                 None => known.locations.clone(),

@@ -133,6 +133,7 @@ impl Plan {
             Stage::Drill => {
                 let drill = self.drill.insert(for_a_snapshot("snapshot", table)?);
                 drill.plan_sources = Some(self.sources.clone());
+                drill.plan_storage = self.export.storage.clone();
                 drill.check()
             }
             Stage::Forget => {
@@ -161,7 +162,7 @@ fn for_a_snapshot<T: DeserializeOwned>(key: &str, mut table: Settings) -> Result
 /// Returns true if the value of a key is a path. It must then be absolute, because timers run in another directory.
 pub(super) fn is_path(stage: Option<Stage>, key: &Key, value: &str) -> bool {
     match (stage, key.name) {
-        (Some(Stage::Export), "files") => true,
+        (Some(Stage::Export), "files") => !connectors::is_bucket(value.as_ref()),
         // This option takes recipients, and files of recipients.
         (Some(Stage::Export), "to") => Path::new(value).is_file(),
         // This option takes names of snapshots, and CAR files.
