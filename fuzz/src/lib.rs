@@ -51,6 +51,7 @@ targets! {
     manifest
     migration
     note
+    objects
     packs
     password_format
     paths

@@ -61,6 +61,7 @@ tests! {
     manifest
     migration
     note
+    objects
     packs
     password_format
     paths

@@ -15,6 +15,7 @@ PLACES = {
     "bucket": "s3://made-up",
     "capsule": FOLDER,
     "car": FOLDER,
+    "credentials": FOLDER,
     "credentials_file": FOLDER,
     "endpoint": URL,
     "erasures": FOLDER,

@@ -148,8 +148,10 @@ impl S3 {
             curl.args(["-H", &format!("{name}: {value}")]);
         }
         if !body.is_empty() {
-            curl.args(["-H", "content-type: application/octet-stream"])
-                .args(["--data-binary", "@-"]);
+            if headers.iter().all(|(name, _)| *name != "content-type") {
+                curl.args(["-H", "content-type: application/octet-stream"]);
+            }
+            curl.args(["--data-binary", "@-"]);
         }
         match method {
             "HEAD" => curl.arg("--head"),

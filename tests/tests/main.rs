@@ -3,6 +3,7 @@
 mod age_interop;
 mod audit;
 mod bad_input;
+mod bucket_files;
 mod clock;
 mod copies;
 mod damage;

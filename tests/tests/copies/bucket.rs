@@ -12,7 +12,7 @@ use souverain_tests::{
 
 use super::{copies, copy, export, later, restore, states};
 
-pub(super) static SERVER: LazyLock<S3> = LazyLock::new(S3::start);
+pub(crate) static SERVER: LazyLock<S3> = LazyLock::new(S3::start);
 
 pub(super) fn options() -> Options {
     Options {

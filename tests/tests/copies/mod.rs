@@ -1,7 +1,7 @@
 //! Copies in directories and buckets.
 
 mod automatic;
-mod bucket;
+pub(crate) mod bucket;
 mod cuts;
 mod directory;
 mod providers;

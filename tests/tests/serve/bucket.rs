@@ -95,3 +95,36 @@ fn bucket_gets_deliveries_and_the_log_with_only_the_key_of_its_tenant() {
             .contains("\"nightly\"")
     );
 }
+
+#[test]
+fn only_the_operator_names_a_bucket_as_a_source() {
+    let trap = Trap::start();
+    let endpoint = format!("http://{}", trap.address);
+    let mut host = Host::stopped(&["a"], "");
+    let variables = [
+        ("AWS_ACCESS_KEY_ID", "made-up"),
+        ("AWS_SECRET_ACCESS_KEY", "made-up"),
+        ("AWS_ENDPOINT_URL", &endpoint),
+    ];
+    host.server = Some(RunningAgent::run(
+        host.sandbox.command(&["serve"]).envs(variables),
+    ));
+    host.cli("tenant set a --url s3://uploads");
+    let token = host.token("a", "admin");
+    let export = "POST tenants/a/jobs {'command':'export','sources':";
+    for call in [
+        format!("{export}['s3://uploads']}}"),
+        format!("{export}['~/a'],'options':{{'files':['s3://uploads/**']}}}}"),
+        format!("{export}['~/a'],'options':{{'endpoint':'{endpoint}'}}}}"),
+        format!("{export}['~/a'],'options':{{'credentials':'~/a/keys'}}}}"),
+        "PUT tenants/a/plans/p {'sources':['s3://uploads']}".to_owned(),
+    ] {
+        host.call_as(&token, &call)
+            .refused(403, "only the operator");
+    }
+    // A confined job refuses it too.
+    let confined = ["--within", &host.path("a"), "export", "s3://uploads"];
+    let confined = host.sandbox.run_with(&variables, &confined);
+    confined.exited(1, "may not use buckets");
+    trap.assert_unused();
+}
