@@ -148,8 +148,10 @@ ExportOptions = TypedDict(
     {
         "accept_gap": NotRequired[bool],
         "accept_smaller": NotRequired[bool],
+        "credentials": NotRequired[str | None],
         "each_tenant": NotRequired[str | None],
         "encoding": NotRequired[str | None],
+        "endpoint": NotRequired[str | None],
         "exclude": NotRequired[list[str]],
         "exclude_caches": NotRequired[bool],
         "exclude_from": NotRequired[list[str]],
@@ -170,6 +172,7 @@ ExportOptions = TypedDict(
         "pad": NotRequired[bool],
         "post_quantum": NotRequired[bool],
         "purge_deleted": NotRequired[str | None],
+        "region": NotRequired[str | None],
         "reread": NotRequired[bool],
         "reread_every": NotRequired[str | None],
         "separator": NotRequired[str | None],
