@@ -1,0 +1,121 @@
+//! Chooses names that a target accepts. A name keeps its spelling if it can.
+
+use std::collections::{HashMap, HashSet};
+
+/// Limits of an engine for one kind of names.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct NameRules {
+    /// Maximum length in bytes.
+    pub(crate) len_max: usize,
+    /// Names that differ only in the case of ASCII letters are equal.
+    pub(crate) ignores_case: bool,
+    /// Returns true if the engine keeps a name for itself.
+    pub(crate) is_reserved: fn(&str) -> bool,
+}
+
+/// Names of objects that must differ from each other.
+#[derive(Debug)]
+pub(crate) struct Names {
+    rules: NameRules,
+    taken: HashSet<String>,
+    /// Names that objects have in the source. No other object gets them.
+    wanted: HashSet<String>,
+    /// Last number that was tried after each name.
+    numbers: HashMap<String, usize>,
+}
+
+impl Names {
+    pub(crate) fn new<'a>(rules: NameRules, wanted: impl IntoIterator<Item = &'a str>) -> Self {
+        Self {
+            rules,
+            taken: HashSet::new(),
+            wanted: wanted.into_iter().map(|name| rules.fold(name)).collect(),
+            numbers: HashMap::new(),
+        }
+    }
+
+    /// Takes a name of the source, or a similar one if it is taken or not acceptable.
+    pub(crate) fn keep(&mut self, name: &str) -> String {
+        let is_valid = !name.is_empty() && name.len() <= self.rules.len_max && !name.contains('\0');
+        match is_valid
+            && !(self.rules.is_reserved)(name)
+            && self.taken.insert(self.rules.fold(name))
+        {
+            true => name.to_owned(),
+            false => self.invent(name),
+        }
+    }
+
+    /// Takes a name that is similar to `name`, and that no object of the source has.
+    pub(crate) fn invent(&mut self, name: &str) -> String {
+        let mut stem = name.replace('\0', "_");
+        if stem.is_empty() || (self.rules.is_reserved)(&stem) {
+            stem.insert(0, '_');
+        }
+        let start = shorten(&stem, self.rules.len_max);
+        let number = self.numbers.entry(self.rules.fold(start)).or_default();
+        loop {
+            *number += 1;
+            let suffix = match number {
+                1 => String::new(),
+                _ => format!("_{number}"),
+            };
+            let start = shorten(&stem, self.rules.len_max - suffix.len());
+            let mut candidate = format!("{start}{suffix}");
+            if (self.rules.is_reserved)(&candidate) {
+                candidate.insert(0, '_');
+            }
+            let folded = self.rules.fold(&candidate);
+            if !self.wanted.contains(&folded) && self.taken.insert(folded) {
+                return candidate;
+            }
+        }
+    }
+}
+
+impl NameRules {
+    fn fold(&self, name: &str) -> String {
+        match self.ignores_case {
+            true => name.to_ascii_lowercase(),
+            false => name.to_owned(),
+        }
+    }
+}
+
+/// Returns the characters that fit into `len_max` bytes.
+fn shorten(name: &str, len_max: usize) -> &str {
+    let mut starts = (0..=len_max.min(name.len())).rev();
+    starts.find_map(|len| name.get(..len)).unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn changes_only_names_that_cannot_stay() {
+        let rules = NameRules {
+            len_max: 7,
+            ignores_case: true,
+            is_reserved: |name| name.starts_with("own_"),
+        };
+        let cases = [
+            ("Name", "Name"),
+            ("name", "name_3"),
+            ("name_2", "name_2"),
+            ("éééééé", "ééé"),
+            ("ééééè", "éé_2"),
+            ("abcdefgh", "abcde_2"),
+            ("abcdefg", "abcdefg"),
+            ("own_a", "_own_a"),
+            ("own", "own"),
+            ("OWN", "OWN_2"),
+            ("", "_"),
+            ("a\0", "a_"),
+        ];
+        let mut names = Names::new(rules, cases.map(|(name, _)| name));
+        for (name, expected) in cases {
+            assert_eq!(names.keep(name), expected);
+        }
+    }
+}
