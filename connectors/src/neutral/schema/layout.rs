@@ -1,0 +1,475 @@
+//! Decides what a target gets of a schema, and under which names. The writer of an engine puts these parts into statements.
+
+use protocol::manifest::{self, TableKeys};
+
+use super::{
+    Action, Column, Expression, ForeignKey, Index, IndexTerm, Key, LeftOut, Renamed, Schema, Table,
+    draft::quoted,
+    names::{NameRules, Names},
+    render::{ExpressionDialect, Renderer, Typed},
+};
+use crate::neutral::Type;
+
+const NO_EQUIVALENT: &str = "its expression has no equivalent in the target";
+const NOT_INDEXED: &str = "the target cannot index one of its columns";
+
+/// Rules of a target for tables.
+pub(crate) trait TargetDialect: ExpressionDialect {
+    /// Returns the rules for the names of tables and indexes.
+    fn table_names(&self) -> NameRules;
+
+    fn column_names(&self) -> NameRules;
+
+    /// Returns the type and the expression of a generated column, or `None` if its values would change.
+    fn generated(&self, declared: &Type, result: Typed) -> Option<Typed>;
+
+    fn can_index(&self, kind: &Type) -> bool;
+
+    /// Returns true if a column of the first type can refer to one of the second.
+    fn can_refer(&self, child: &Type, parent: &Type) -> bool;
+}
+
+/// Parts of a schema in the SQL of a target.
+pub(crate) struct Layout<'a> {
+    dialect: &'a dyn TargetDialect,
+    schema: &'a Schema,
+    /// Names of tables, indexes and other objects of the whole database.
+    pub(crate) names: Names,
+    pub(crate) tables: Vec<PlacedTable>,
+    pub(crate) left_out: Vec<LeftOut>,
+    pub(crate) renamed: Vec<Renamed>,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct PlacedTable {
+    pub(crate) name: String,
+    /// Columns in the order of [`Table::columns`]. Only a generated column can be missing.
+    pub(crate) columns: Vec<Option<PlacedColumn>>,
+    pub(crate) primary: Option<PlacedKey>,
+    pub(crate) unique: Vec<PlacedKey>,
+    /// Constraints, each from `CONSTRAINT` or `CHECK` on.
+    pub(crate) checks: Vec<String>,
+    pub(crate) foreign: Vec<PlacedReference>,
+    pub(crate) indexes: Vec<PlacedIndex>,
+}
+
+#[derive(Debug)]
+pub(crate) struct PlacedColumn {
+    pub(crate) name: String,
+    pub(crate) kind: Type,
+    pub(crate) ignores_case: bool,
+    pub(crate) default: Option<String>,
+    pub(crate) generated: Option<String>,
+}
+
+#[derive(Debug)]
+pub(crate) struct PlacedKey {
+    pub(crate) name: String,
+    pub(crate) key: Key,
+}
+
+#[derive(Debug)]
+pub(crate) struct PlacedReference {
+    /// `CONSTRAINT name ` or nothing.
+    pub(crate) title: String,
+    pub(crate) key: ForeignKey,
+}
+
+#[derive(Debug)]
+pub(crate) struct PlacedIndex {
+    pub(crate) name: String,
+    pub(crate) is_unique: bool,
+    /// Terms in parentheses, and the condition.
+    pub(crate) definition: String,
+}
+
+impl<'a> Layout<'a> {
+    pub(crate) fn new(dialect: &'a dyn TargetDialect, schema: &'a Schema) -> Self {
+        let name = |table: &Table| match &table.namespace {
+            Some(namespace) if schema.has_namespaces => format!("{namespace}.{}", table.name),
+            _ => table.name.clone(),
+        };
+        let wanted = Vec::from_iter(schema.tables.iter().map(name));
+        let of_indexes = schema.tables.iter().flat_map(|table| {
+            let keys = table.keys().map(|key| &key.name);
+            keys.chain(table.indexes.iter().map(|index| &index.name))
+                .flatten()
+        });
+        let all = wanted.iter().chain(of_indexes).map(String::as_str);
+        let mut layout = Self {
+            dialect,
+            schema,
+            names: Names::new(dialect.table_names(), all),
+            tables: Vec::new(),
+            left_out: schema.left_out.clone(),
+            renamed: Vec::new(),
+        };
+        for (table, wanted) in schema.tables.iter().zip(&wanted) {
+            let name = layout.names.keep(wanted);
+            layout.note_name("table", None, wanted, &name);
+            let columns = layout.columns(table);
+            layout.tables.push(PlacedTable {
+                name,
+                columns,
+                ..PlacedTable::default()
+            });
+        }
+        (0..schema.tables.len()).for_each(|table| layout.keys(table));
+        (0..schema.tables.len()).for_each(|table| layout.constraints(table));
+        layout
+    }
+
+    /// Lists something of a table as not converted.
+    pub(crate) fn leave_out(&mut self, table: &Table, object: LeftOut) {
+        self.left_out.push(object.of(&table.source_name));
+    }
+
+    fn note_name(&mut self, kind: &'static str, table: Option<&Table>, name: &str, new: &str) {
+        self.renamed.extend((name != new).then(|| Renamed {
+            kind,
+            name: name.to_owned(),
+            table: table.map(|table| table.source_name.clone()),
+            new_name: new.to_owned(),
+        }));
+    }
+
+    fn renderer<'b>(&self, columns: &'b [Option<PlacedColumn>], is_stored: bool) -> Renderer<'b>
+    where
+        'a: 'b,
+    {
+        Renderer {
+            dialect: self.dialect,
+            columns,
+            has_ascii_rules: self.schema.has_ascii_rules,
+            is_stored,
+        }
+    }
+
+    fn columns(&mut self, table: &Table) -> Vec<Option<PlacedColumn>> {
+        let wanted = table.columns.iter().map(|column| &*column.name);
+        let mut names = Names::new(self.dialect.column_names(), wanted);
+        let mut placed = Vec::new();
+        for column in &table.columns {
+            let (mut kind, mut generated) = (column.kind.clone(), None);
+            if let Some(formula) = &column.generated {
+                let renderer = self.renderer(&placed[..table.stored().len()], true);
+                let result = renderer.value(&formula.expression);
+                let Some(result) = result.and_then(|all| self.dialect.generated(&kind, all)) else {
+                    let lost = LeftOut::new(
+                        "generated column",
+                        &column.name,
+                        NO_EQUIVALENT,
+                        &formula.sql,
+                    );
+                    self.leave_out(table, lost.with_values());
+                    placed.push(None);
+                    continue;
+                };
+                (kind, generated) = (result.kind, Some(result.sql));
+            }
+            let name = names.keep(&column.name);
+            self.note_name("column", Some(table), &column.name, &name);
+            placed.push(Some(PlacedColumn {
+                name,
+                kind,
+                ignores_case: column.ignores_case,
+                default: self.default(table, column),
+                generated,
+            }));
+        }
+        placed
+    }
+
+    fn default(&mut self, table: &Table, column: &Column) -> Option<String> {
+        let formula = column.default.as_ref()?;
+        let sql = (self.renderer(&[], true)).default(&formula.expression, &column.kind);
+        if sql.is_none() {
+            let lost = LeftOut::new(
+                "default of column",
+                &column.name,
+                NO_EQUIVALENT,
+                &formula.sql,
+            );
+            self.leave_out(table, lost);
+        }
+        sql
+    }
+
+    /// Returns the name of an index: its own, or one that begins with the name of its table.
+    fn index_name(&mut self, at: usize, own: Option<&str>, ending: &str) -> String {
+        let Some(own) = own else {
+            return self
+                .names
+                .invent(&format!("{}_{ending}", self.tables[at].name));
+        };
+        let name = self.names.keep(own);
+        self.note_name("index", Some(&self.schema.tables[at]), own, &name);
+        name
+    }
+
+    fn can_index(&self, at: usize, column: usize) -> bool {
+        let column = self.tables[at].columns[column].as_ref();
+        column.is_some_and(|column| self.dialect.can_index(&column.kind))
+    }
+
+    fn keys(&mut self, at: usize) {
+        let table = &self.schema.tables[at];
+        for (number, key) in table.keys().enumerate() {
+            let is_primary = number == 0 && table.primary.is_some();
+            if !key.columns.iter().all(|&column| self.can_index(at, column)) {
+                let name = table.list(&key.columns);
+                self.leave_out(table, LeftOut::new("key", name, NOT_INDEXED, &key.sql));
+                continue;
+            }
+            // Some engines have no generated columns in primary keys, and none has a column twice.
+            let mut key = key.clone();
+            let mut seen = Vec::new();
+            (key.columns).retain(|column| {
+                !seen.contains(column) && {
+                    seen.push(*column);
+                    true
+                }
+            });
+            let is_primary = is_primary && seen.iter().all(|&column| column < table.stored().len());
+            let ending = match is_primary {
+                true => "pkey".to_owned(),
+                false => format!("{}_key", self.tables[at].names(&key.columns).join("_")),
+            };
+            let name = self.index_name(at, key.name.as_deref(), &ending);
+            match is_primary {
+                true => self.tables[at].primary = Some(PlacedKey { name, key }),
+                false => self.tables[at].unique.push(PlacedKey { name, key }),
+            }
+        }
+        for index in &table.indexes {
+            self.add_index(at, index);
+        }
+    }
+
+    /// Adds an index to a table, or lists it as not converted.
+    pub(crate) fn add_index(&mut self, at: usize, index: &Index) {
+        let Some(definition) = self.index_definition(at, index) else {
+            let is_plain = |term: &IndexTerm| matches!(term.expression, Expression::Column(_));
+            let is_plain = index.condition.is_none() && index.terms.iter().all(is_plain);
+            let reason = if is_plain { NOT_INDEXED } else { NO_EQUIVALENT };
+            let name = index.name.clone().unwrap_or_default();
+            let table = &self.schema.tables[at];
+            return self.leave_out(table, LeftOut::new("index", name, reason, &index.sql));
+        };
+        let name = self.index_name(at, index.name.as_deref(), "idx");
+        self.tables[at].indexes.push(PlacedIndex {
+            name,
+            is_unique: index.is_unique,
+            definition,
+        });
+    }
+
+    fn index_definition(&self, at: usize, index: &Index) -> Option<String> {
+        let renderer = self.renderer(&self.tables[at].columns, false);
+        let term = |term: &IndexTerm| {
+            let sql = match term.expression {
+                Expression::Column(column) => {
+                    (self.can_index(at, column)).then(|| self.tables[at].quoted(&[column]))?
+                }
+                ref other => {
+                    let value = renderer
+                        .value(other)
+                        .filter(|_| !other.columns().is_empty())?;
+                    (self.dialect.can_index(&value.kind)).then(|| format!("({})", value.sql))?
+                }
+            };
+            Some(sql + if term.is_descending { " DESC" } else { "" })
+        };
+        let terms = index
+            .terms
+            .iter()
+            .map(term)
+            .collect::<Option<Vec<_>>>()?
+            .join(", ");
+        Some(match &index.condition {
+            Some(condition) => format!("({terms}) WHERE {}", renderer.condition(condition)?),
+            None => format!("({terms})"),
+        })
+    }
+
+    fn constraints(&mut self, at: usize) {
+        let (table, placed) = (&self.schema.tables[at], &self.tables[at]);
+        let rules = NameRules {
+            is_reserved: |_| false,
+            ..self.dialect.table_names()
+        };
+        let wanted = table.checks.iter().map(|check| &check.name);
+        let wanted = wanted.chain(table.foreign.iter().map(|key| &key.name));
+        let mut names = Names::new(rules, wanted.flatten().map(String::as_str));
+        for key in placed.primary.iter().chain(&placed.unique) {
+            names.keep(&key.name);
+        }
+        let mut title = |layout: &mut Self, own: &Option<String>| {
+            let own = own.as_ref()?;
+            let name = names.keep(own);
+            layout.note_name("constraint", Some(table), own, &name);
+            Some(format!("CONSTRAINT {} ", quoted(&name)))
+        };
+        // The name that an engine gives a constraint must not be that of a later one.
+        let mut checks = Vec::from_iter(&table.checks);
+        checks.sort_by_key(|check| check.name.is_none());
+        for check in checks {
+            let renderer = self.renderer(&self.tables[at].columns, false);
+            if let Some(condition) = renderer.condition(&check.formula.expression) {
+                let title = title(self, &check.name).unwrap_or_default();
+                (self.tables[at].checks).push(format!("{title}CHECK ({condition})"));
+            } else {
+                let columns = check.formula.expression.columns();
+                let of_columns = (!columns.is_empty()).then(|| table.list(&columns));
+                let name = check.name.clone().or(of_columns).unwrap_or_default();
+                self.leave_out(
+                    table,
+                    LeftOut::new("check", name, NO_EQUIVALENT, &check.formula.sql),
+                );
+            }
+        }
+        let mut keys = Vec::from_iter(table.foreign.iter().cloned());
+        keys.sort_by_key(|key| key.name.is_none());
+        for key in keys {
+            if let Some(reason) = self.obstacle(at, &key) {
+                self.left_out.push(table.foreign_left_out(&key, reason));
+                continue;
+            }
+            if key.rules.is_complete && key.columns.len() > 1 {
+                let reason = "the foreign key arrives, and accepts references that are partly NULL";
+                self.leave_out(
+                    table,
+                    LeftOut::new("clause", "MATCH FULL", reason, &key.sql),
+                );
+            }
+            let title = title(self, &key.name).unwrap_or_default();
+            self.tables[at].foreign.push(PlacedReference { title, key });
+        }
+    }
+
+    /// Returns the reason why the target cannot have a foreign key.
+    fn obstacle(&self, at: usize, key: &ForeignKey) -> Option<&'static str> {
+        let (child, parent) = (&self.tables[at], &self.tables[key.table]);
+        let is_referenced = |placed: &PlacedKey| {
+            let columns = &placed.key.columns;
+            columns.len() == key.references.len()
+                && columns.iter().all(|c| key.references.contains(c))
+        };
+        if !parent
+            .primary
+            .iter()
+            .chain(&parent.unique)
+            .any(is_referenced)
+        {
+            return Some("the columns that it refers to are not a unique key");
+        }
+        let has_actions =
+            key.rules.on_delete != Action::Refuse || key.rules.on_update != Action::Refuse;
+        let fits = |(&own, &other): (&usize, &usize)| match (
+            &child.columns[own],
+            &parent.columns[other],
+        ) {
+            (Some(own), Some(other)) => {
+                !(has_actions && own.generated.is_some())
+                    && self.dialect.can_refer(&own.kind, &other.kind)
+            }
+            _ => false,
+        };
+        let all_fit = key.columns.iter().zip(&key.references).all(fits);
+        (!all_fit).then_some("its columns do not have the types of those that it refers to")
+    }
+
+    /// Returns a foreign key from `CONSTRAINT` or `FOREIGN KEY` on. `parent` is the SQL for the table that it refers to.
+    pub(crate) fn reference(
+        &self,
+        table: &PlacedTable,
+        placed: &PlacedReference,
+        parent: &str,
+    ) -> String {
+        let PlacedReference { title, key } = placed;
+        let (columns, references) = (
+            table.quoted(&key.columns),
+            self.tables[key.table].quoted(&key.references),
+        );
+        let mut sql = format!("{title}FOREIGN KEY ({columns}) REFERENCES {parent} ({references})");
+        for (event, action) in [
+            ("UPDATE", key.rules.on_update),
+            ("DELETE", key.rules.on_delete),
+        ] {
+            let action = match action {
+                Action::Refuse => continue,
+                Action::Restrict => "RESTRICT",
+                Action::Cascade => "CASCADE",
+                Action::SetNull => "SET NULL",
+                Action::SetDefault => "SET DEFAULT",
+            };
+            sql += &format!(" ON {event} {action}");
+        }
+        sql + match (key.rules.is_deferrable, key.rules.is_deferred) {
+            (_, true) => " DEFERRABLE INITIALLY DEFERRED",
+            (true, _) => " DEFERRABLE",
+            _ => "",
+        }
+    }
+
+    /// Returns the keys of a table for a manifest. `full_name` returns the name of a table in a manifest.
+    pub(crate) fn describe_keys(
+        &self,
+        table: &PlacedTable,
+        full_name: fn(&str) -> String,
+    ) -> TableKeys {
+        let columns = |placed: &PlacedKey| table.names(&placed.key.columns);
+        let foreign = |PlacedReference { key, .. }: &PlacedReference| manifest::ForeignKey {
+            columns: table.names(&key.columns),
+            table: full_name(&self.tables[key.table].name),
+            references: self.tables[key.table].names(&key.references),
+        };
+        TableKeys {
+            primary: table.primary.as_ref().map(columns).unwrap_or_default(),
+            unique: table.unique.iter().map(columns).collect(),
+            foreign: table.foreign.iter().map(foreign).collect(),
+        }
+    }
+}
+
+impl PlacedTable {
+    /// Returns the columns that arrive, each with its index and its source, in the order of their declaration.
+    pub(crate) fn declared<'a>(
+        &'a self,
+        table: &'a Table,
+    ) -> Vec<(usize, &'a PlacedColumn, &'a Column)> {
+        let pairs = self.columns.iter().zip(&table.columns).enumerate();
+        let pairs = pairs.filter_map(|(at, (placed, column))| Some((at, placed.as_ref()?, column)));
+        let mut columns = Vec::from_iter(pairs);
+        columns.sort_by_key(|(.., column)| column.rank);
+        columns
+    }
+
+    fn names(&self, columns: &[usize]) -> Vec<String> {
+        let placed = columns.iter().filter_map(|&at| self.columns[at].as_ref());
+        placed.map(|column| column.name.clone()).collect()
+    }
+
+    /// Returns the quoted names of columns, with commas between them.
+    pub(crate) fn quoted(&self, columns: &[usize]) -> String {
+        Vec::from_iter(self.names(columns).iter().map(|name| quoted(name))).join(", ")
+    }
+}
+
+impl PlacedColumn {
+    pub(crate) fn quoted(&self) -> String {
+        quoted(&self.name)
+    }
+}
+
+impl PlacedIndex {
+    /// Returns the statement without its semicolon. `table` is the SQL for the table.
+    pub(crate) fn create(&self, table: &str) -> String {
+        let unique = if self.is_unique { "UNIQUE " } else { "" };
+        format!(
+            "CREATE {unique}INDEX {} ON {table} {}",
+            quoted(&self.name),
+            self.definition
+        )
+    }
+}
