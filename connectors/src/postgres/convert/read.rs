@@ -1,0 +1,349 @@
+//! Reads the SQL of `pg_dump` as a neutral schema.
+
+use std::collections::{BTreeMap, HashSet};
+
+use snapshot::source::SourceError;
+
+use super::{read_expression::Dialect, read_tables};
+use crate::{
+    neutral::{
+        Type,
+        schema::{
+            Identity, LeftOut, Schema, SchemaReader,
+            draft::{Draft, DraftName, Role},
+            parse::{SourceDialect, significant},
+            statement::Statement,
+        },
+    },
+    postgres::{name::quote, syntax::SYNTAX},
+    rows::{
+        Database, LARGE_OBJECTS,
+        sql::{Cursor, Token, TokenKind},
+    },
+};
+
+const NOT_CONVERTED: &str = "a conversion takes only tables, keys and indexes";
+const UNUSED: &str = "no column has it as its type, other than in an array";
+
+pub(crate) struct Reader;
+
+impl SchemaReader for Reader {
+    fn read_schema(&self, database: &mut dyn Database) -> Result<Schema, SourceError> {
+        let description = database.description();
+        let mut script = Script {
+            draft: Draft::new(SYNTAX),
+            dialect: Dialect::default(),
+            sequences: BTreeMap::new(),
+            types: Vec::new(),
+            partitions: Vec::new(),
+        };
+        for sql in [&description.before, &description.after] {
+            let spans = SYNTAX
+                .statements(sql)
+                .map_err(|what| SourceError::Unsupported {
+                    what: format!("cannot convert the schema: it contains {what}"),
+                })?;
+            spans.into_iter().for_each(|span| script.read(&sql[span]));
+        }
+        for table in &description.tables {
+            let name = name_in(&table.name).unwrap_or_default();
+            let full = table.name.clone();
+            script.draft.complete(table, DraftName { full, ..name });
+        }
+        read_tables::merge_partitions(&mut script.draft, &script.partitions);
+        script.resolve_types();
+        script.resolve_sequences();
+        if description.has_large_objects {
+            let reason = "they are in no table";
+            (script.draft.left_out).push(LeftOut::new(LARGE_OBJECTS, "", reason, "").with_values());
+        }
+        for table in &mut script.draft.tables {
+            table.name.namespace.take_if(|name| name == "public");
+        }
+        script.draft.assemble(&script.dialect, description)
+    }
+}
+
+/// Declarations that were read so far.
+struct Script {
+    draft: Draft,
+    dialect: Dialect,
+    sequences: BTreeMap<String, Sequence>,
+    /// Enumerations and domains, as they are listed if no column has them.
+    types: Vec<LeftOut>,
+    /// Indexes of a partition and of its parent, with the statement that joins them.
+    partitions: Vec<(usize, usize, String)>,
+}
+
+struct Sequence {
+    identity: Identity,
+    /// Indexes of the table and of the column that have it as their identity.
+    owner: Option<(usize, usize)>,
+}
+
+impl Script {
+    fn read(&mut self, sql: &str) {
+        let mut tokens = significant(SYNTAX, sql);
+        tokens.pop_if(|last| last.is(";"));
+        let statement = Statement {
+            syntax: SYNTAX,
+            sql,
+        };
+        if self.statement(statement, Cursor(&tokens)).is_none() {
+            self.list(statement, Cursor(&tokens));
+        }
+    }
+
+    /// Returns `None` for a statement that is not converted.
+    fn statement(&mut self, statement: Statement<'_>, mut cursor: Cursor<'_>) -> Option<()> {
+        let silent = ["SET", "SELECT pg_catalog . set_config", "CREATE SCHEMA"];
+        if silent.iter().any(|words| cursor.take(words)) {
+            Some(())
+        } else if cursor.take("CREATE TABLE") || cursor.take("CREATE UNLOGGED TABLE") {
+            read_tables::create(&mut self.draft, statement, cursor)
+        } else if cursor.take("ALTER TABLE") {
+            cursor.take("ONLY");
+            let table = self.draft.find(&statement.name(&mut cursor)?.full)?;
+            self.alter_table(statement, table, cursor)
+        } else if cursor.take("ALTER INDEX") {
+            cursor.find("ATTACH PARTITION").then_some(())
+        } else if cursor.take("CREATE SEQUENCE") || cursor.take("CREATE UNLOGGED SEQUENCE") {
+            self.sequence(statement, cursor).map(drop)
+        } else if cursor.take("ALTER SEQUENCE") {
+            let sequence = self.sequences.get_mut(&statement.name(&mut cursor)?.full)?;
+            cursor.take("OWNED BY").then(|| sequence.add(statement))
+        } else if cursor.take("SELECT pg_catalog . setval (") {
+            let sequence = self
+                .sequences
+                .get_mut(&name_in(&cursor.next()?.text)?.full)?;
+            let last = cursor.take(",").then(|| number(&mut cursor))??;
+            let step = if cursor.take(", true") {
+                sequence.identity.step
+            } else {
+                0
+            };
+            sequence.identity.next = i128::from(last) + i128::from(step);
+            sequence.add(statement);
+            Some(())
+        } else if cursor.take("CREATE TYPE") {
+            let name = statement
+                .name(&mut cursor)
+                .filter(|_| cursor.take("AS ENUM"))?;
+            let labels = cursor
+                .group()?
+                .iter()
+                .filter(|t| t.kind == TokenKind::Literal);
+            let labels = labels.map(|label| label.text.clone()).collect();
+            self.types
+                .push(LeftOut::new("type", &name.sql, UNUSED, statement.sql));
+            self.dialect.enums.insert(name.sql, labels);
+            Some(())
+        } else if cursor.take("CREATE DOMAIN") {
+            let name = statement.name(&mut cursor).filter(|_| cursor.take("AS"))?;
+            let mut domain = statement.column(String::new(), cursor, statement.sql);
+            self.draft.left_out.append(&mut domain.left_out);
+            self.types
+                .push(LeftOut::new("domain", &name.sql, UNUSED, statement.sql));
+            self.dialect.domains.insert(name.sql, domain);
+            Some(())
+        } else {
+            cursor
+                .take("CREATE")
+                .then(|| statement.create_index(&mut self.draft, cursor))?
+        }
+    }
+
+    fn alter_table(
+        &mut self,
+        statement: Statement<'_>,
+        table: usize,
+        mut cursor: Cursor<'_>,
+    ) -> Option<()> {
+        if cursor.take("ADD") {
+            statement.add(&mut self.draft, table, cursor);
+        } else if cursor.take("ATTACH PARTITION") {
+            let partition = self.draft.find(&statement.name(&mut cursor)?.full)?;
+            (self.partitions).push((partition, table, statement.sql.to_owned()));
+        } else {
+            let name = cursor.take("ALTER COLUMN").then(|| cursor.next())??;
+            let position = self.draft.tables[table].position(SYNTAX, &name.text)?;
+            let column = &mut self.draft.tables[table].columns[position];
+            if cursor.take("SET DEFAULT") {
+                column.default = Some(statement.text(cursor.0).to_owned());
+            } else if cursor.take("SET NOT NULL") {
+                column.required = true;
+            } else {
+                let is_always = cursor.take("ADD GENERATED ALWAYS");
+                cursor.find("AS IDENTITY ( SEQUENCE NAME").then_some(())?;
+                let sequence = self.sequence(statement, cursor)?;
+                (sequence.identity.is_always, sequence.owner) =
+                    (is_always, Some((table, position)));
+            }
+        }
+        Some(())
+    }
+
+    /// Reads the name and the options of a sequence.
+    fn sequence(
+        &mut self,
+        statement: Statement<'_>,
+        mut cursor: Cursor<'_>,
+    ) -> Option<&mut Sequence> {
+        let name = statement.name(&mut cursor)?.full;
+        let option = |words: &str| {
+            let mut rest = cursor;
+            rest.find(words).then(|| number(&mut rest)).flatten()
+        };
+        let identity = Identity {
+            next: option("START WITH").unwrap_or(1).into(),
+            step: option("INCREMENT BY").unwrap_or(1),
+            is_always: false,
+            sql: statement.sql.to_owned(),
+        };
+        let sequence = Sequence {
+            identity,
+            owner: None,
+        };
+        Some(self.sequences.entry(name).or_insert(sequence))
+    }
+
+    /// Lists a statement. `pg_dump` writes keywords in upper case, and names in lower case or in quotes.
+    fn list(&mut self, statement: Statement<'_>, mut cursor: Cursor<'_>) {
+        let is_change = cursor.take("ALTER") || cursor.take("REFRESH");
+        let _ = cursor.take("CREATE OR REPLACE") || cursor.take("CREATE");
+        let is_keyword = |token: &&Token| {
+            token.kind == TokenKind::Word && token.text.bytes().all(|b| b.is_ascii_uppercase())
+        };
+        let words = Vec::from_iter(
+            cursor
+                .0
+                .iter()
+                .take_while(is_keyword)
+                .map(|word| &*word.text),
+        );
+        cursor.0 = &cursor.0[words.len()..];
+        let kind = words.join(" ").to_ascii_lowercase();
+        let start = cursor;
+        if cursor
+            .0
+            .first()
+            .is_some_and(|first| matches!(first.kind, TokenKind::Word | TokenKind::QuotedName))
+        {
+            while cursor.next().is_some() && cursor.take(".") {}
+        }
+        let name = statement.since(start, cursor);
+        let mut object = LeftOut::new(&kind, name, NOT_CONVERTED, statement.sql);
+        if kind == "do" {
+            object.kind = "role".to_owned();
+        } else if is_change {
+            let kind = kind.trim_end_matches(" only");
+            let mut earlier = self.draft.left_out.iter_mut();
+            if let Some(earlier) = earlier.rfind(|other| other.name == name && other.kind == kind) {
+                earlier.sql = format!("{}\n{}", earlier.sql, statement.sql);
+                return;
+            }
+            object.kind = format!("setting of {kind}");
+        } else if ["trigger", "constraint trigger", "policy"].contains(&&*kind) && cursor.find("ON")
+        {
+            object.table = statement.name(&mut cursor).map(|table| table.full);
+        }
+        self.draft.left_out.push(object);
+    }
+
+    /// Gives each column the rules of its domain.
+    fn resolve_types(&mut self) {
+        let mut used = HashSet::new();
+        for table in self
+            .draft
+            .tables
+            .iter_mut()
+            .filter(|table| table.role == Role::Table)
+        {
+            for column in &mut table.columns {
+                table
+                    .constraints
+                    .extend(self.dialect.expand(column, &mut used));
+            }
+        }
+        let unused = self
+            .types
+            .drain(..)
+            .filter(|kind| !used.contains(&kind.name));
+        self.draft.left_out.extend(unused);
+    }
+
+    /// Makes an identity of each column of integers that takes its values from a sequence.
+    fn resolve_sequences(&mut self) {
+        let mut users = BTreeMap::<String, Vec<(usize, usize)>>::new();
+        let tables = self.draft.tables.iter().enumerate();
+        for (at, table) in tables.filter(|(_, table)| table.role == Role::Table) {
+            for (position, column) in table.columns.iter().enumerate() {
+                let is_integer =
+                    matches!(self.dialect.kind(&column.type_sql), Type::Integer { .. });
+                let name = column
+                    .default
+                    .as_deref()
+                    .and_then(next_value_of)
+                    .filter(|_| is_integer);
+                name.into_iter()
+                    .for_each(|name| users.entry(name).or_default().push((at, position)));
+            }
+        }
+        for (name, sequence) in &self.sequences {
+            let mut users = users.remove(name).unwrap_or_default();
+            users.extend(sequence.owner);
+            for &(table, position) in &users {
+                let table = &mut self.draft.tables[table];
+                let mut identity = sequence.identity.clone();
+                if let Some(default) = table.columns[position].default.take() {
+                    let column = quote(&table.columns[position].name);
+                    identity.sql += &format!(
+                        "\n{}",
+                        table.alter(&format!("ALTER {column} SET DEFAULT {default}"))
+                    );
+                }
+                table.columns[position].identity = Some(identity);
+            }
+            let reason = match users.len() {
+                0 => "it is not the counter of a column",
+                1 => continue,
+                _ => "several columns share it, and each gets a counter of its own",
+            };
+            (self.draft.left_out).push(LeftOut::new(
+                "sequence",
+                name,
+                reason,
+                &sequence.identity.sql,
+            ));
+        }
+    }
+}
+
+impl Sequence {
+    fn add(&mut self, statement: Statement<'_>) {
+        self.identity.sql = format!("{}\n{}", self.identity.sql, statement.sql);
+    }
+}
+
+/// Parses a text that is the name of an object.
+fn name_in(sql: &str) -> Option<DraftName> {
+    let statement = Statement {
+        syntax: SYNTAX,
+        sql,
+    };
+    statement.name(&mut Cursor(&significant(SYNTAX, sql)))
+}
+
+/// Returns the sequence of a default that only takes its next value.
+fn next_value_of(default: &str) -> Option<String> {
+    let tokens = significant(SYNTAX, default);
+    let mut cursor = Cursor(&tokens);
+    let name = cursor.take("nextval (").then(|| cursor.next())??;
+    (cursor.take(": : regclass )") && cursor.0.is_empty()).then_some(())?;
+    Some(name_in(&name.text)?.full)
+}
+
+fn number(cursor: &mut Cursor<'_>) -> Option<i64> {
+    let sign = if cursor.take("-") { "-" } else { "" };
+    format!("{sign}{}", cursor.next()?.text).parse().ok()
+}
