@@ -1,0 +1,148 @@
+//! Expressions and names in the SQL of PostgreSQL.
+
+use std::mem::discriminant;
+
+use super::{Values, types};
+use crate::{
+    neutral::{
+        Type, Value, ValueWriter,
+        schema::{
+            Clock, Wildcard,
+            layout::TargetDialect,
+            names::NameRules,
+            render::{ExpressionDialect, Typed},
+        },
+    },
+    postgres::{name::literal, syntax::SYNTAX},
+};
+
+/// Maximum length of a name or of a label in bytes. The server cuts longer names in silence.
+pub(super) const NAME_LEN_MAX: usize = 63;
+const SYSTEM_COLUMNS: [&str; 6] = ["tableoid", "xmin", "cmin", "xmax", "cmax", "ctid"];
+const UTC_NOW: &str = "(now() AT TIME ZONE 'UTC')";
+
+pub(super) struct Dialect;
+
+impl ExpressionDialect for Dialect {
+    fn constant(&self, value: Value<'_>, kind: &Type) -> Option<String> {
+        if Values.replace(value, &mut String::new()).is_some() {
+            return None;
+        }
+        let mut field = Vec::new();
+        Values.write(value, kind, &mut field);
+        let text = SYNTAX.decode(&field).ok()??.text;
+        Some(match value {
+            Value::Boolean(truth) => truth.to_string(),
+            Value::Integer(_) => text.into_owned(),
+            Value::Decimal(_) if text.bytes().all(|b| b.is_ascii_digit() || b == b'.') => {
+                text.into_owned()
+            }
+            Value::Float(_) | Value::Decimal(_) | Value::Binary(_) => {
+                format!("{}::{}", literal(&text), types::native(kind))
+            }
+            _ => literal(&text),
+        })
+    }
+
+    fn operand(&self, column: String, _: &Type) -> String {
+        column
+    }
+
+    fn now(&self, clock: Clock, kind: &Type) -> Option<String> {
+        let text = |format: &str| format!("to_char({UTC_NOW}, '{format}')");
+        Some(match (clock, kind) {
+            (Clock::Timestamp, Type::TimestampTz) => "now()".to_owned(),
+            (Clock::Timestamp, Type::Timestamp) => UTC_NOW.to_owned(),
+            (Clock::Timestamp | Clock::Date, Type::Date) | (Clock::Date, Type::Timestamp) => {
+                format!("{UTC_NOW}::date")
+            }
+            (Clock::Time, Type::Time) => format!("{UTC_NOW}::time"),
+            (Clock::Timestamp, Type::Text { .. }) => text("YYYY-MM-DD HH24:MI:SS"),
+            (Clock::Date, Type::Text { .. }) => text("YYYY-MM-DD"),
+            (Clock::Time, Type::Text { .. }) => text("HH24:MI:SS"),
+            (
+                Clock::Seconds,
+                Type::Text { .. }
+                | Type::Integer { .. }
+                | Type::Decimal { .. }
+                | Type::Float { .. },
+            ) => "floor(date_part('epoch', now()))::bigint".to_owned(),
+            _ => return None,
+        })
+    }
+
+    fn random_uuid(&self, kind: &Type) -> Option<String> {
+        matches!(kind, Type::Uuid | Type::Text { .. }).then(|| "gen_random_uuid()".to_owned())
+    }
+
+    fn with_ascii_rules(&self, text: String) -> String {
+        format!("({text} COLLATE \"C\")")
+    }
+
+    fn same(&self, left: &str, right: &str) -> String {
+        format!("{left} IS NOT DISTINCT FROM {right}")
+    }
+
+    fn like(&self, text: String, pattern: &[Wildcard], ignores_case: bool) -> String {
+        let pattern = literal(&Wildcard::like(pattern));
+        match ignores_case {
+            true => format!("{} ILIKE {pattern}", self.with_ascii_rules(text)),
+            false => format!("{text} LIKE {pattern}"),
+        }
+    }
+
+    fn cast(&self, number: &str, kind: &Type) -> String {
+        format!("CAST({number} AS {})", types::native(kind))
+    }
+
+    fn exact(&self, result: String, _: Option<u16>) -> Option<String> {
+        Some(result)
+    }
+}
+
+impl TargetDialect for Dialect {
+    fn table_names(&self) -> NameRules {
+        NameRules {
+            len_max: NAME_LEN_MAX,
+            ignores_case: false,
+            is_reserved: |_| false,
+        }
+    }
+
+    fn column_names(&self) -> NameRules {
+        NameRules {
+            is_reserved: |name| SYSTEM_COLUMNS.contains(&name),
+            ..self.table_names()
+        }
+    }
+
+    /// Takes the type of the result, without limits. No survey has shown that the declared type fits the values.
+    fn generated(&self, declared: &Type, result: Typed) -> Option<Typed> {
+        let kind = match (declared, &result.kind) {
+            (Type::Float { .. }, found) if found.is_number() => Type::DOUBLE,
+            (Type::Text { .. }, found) if !matches!(found, Type::Text { .. }) => return None,
+            (own, Type::Text { .. }) if own.is_number() => return None,
+            (_, Type::Text { .. } | Type::Enum { .. }) => Type::TEXT,
+            (_, Type::Integer { .. }) => Type::BIGINT,
+            (_, Type::Decimal { .. }) => Type::decimal(None),
+            (_, found) => found.clone(),
+        };
+        Some(Typed { kind, ..result })
+    }
+
+    fn can_index(&self, kind: &Type) -> bool {
+        types::native(kind) != "json"
+    }
+
+    fn can_refer(&self, child: &Type, parent: &Type) -> bool {
+        match (child, parent) {
+            (Type::Enum { .. }, _) | (_, Type::Enum { .. }) => child == parent,
+            (Type::Integer { .. }, Type::Decimal { .. } | Type::Float { .. }) => true,
+            (
+                Type::Text { .. } | Type::Other | Type::Mixed,
+                Type::Text { .. } | Type::Other | Type::Mixed,
+            ) => true,
+            _ => discriminant(child) == discriminant(parent),
+        }
+    }
+}
