@@ -1,15 +1,31 @@
 //! Neutral values of JSON and CSV files, whose rows are JSON objects.
 
 use protocol::manifest::Column;
+use snapshot::source::SourceError;
 
 use crate::{
-    neutral::{Converter, Type, Value, ValueWriter, number::parse_integer},
-    rows::{MalformedRow, RowSyntax, json_string},
+    neutral::{
+        Converter, Type, Value, ValueWriter,
+        number::parse_integer,
+        schema::{Schema, SchemaReader},
+    },
+    rows::{Database, MalformedRow, RowSyntax, json_string},
 };
 
 pub(crate) struct Values;
 
+impl SchemaReader for Values {
+    fn read_schema(&self, database: &mut dyn Database) -> Result<Schema, SourceError> {
+        let declared = |column: &Column| self.declared_type(column);
+        Ok(Schema::of_plain_tables(database.description(), &declared))
+    }
+}
+
 impl Converter for Values {
+    fn schema(&self) -> &dyn SchemaReader {
+        self
+    }
+
     fn declared_type(&self, _: &Column) -> Type {
         Type::Mixed
     }

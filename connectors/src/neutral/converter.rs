@@ -2,11 +2,16 @@
 
 use protocol::manifest::Column;
 
-use super::{LossKind, Type, Value};
+use super::{
+    LossKind, Type, Value,
+    schema::{SchemaReader, SchemaWriter},
+};
 use crate::rows::{MalformedRow, RowSyntax};
 
 /// Converts between the tables of one engine and the neutral form.
 pub trait Converter: Sync {
+    fn schema(&self) -> &dyn SchemaReader;
+
     /// Returns the type that a column declares. Unless the engine is strict, the values can have other types.
     fn declared_type(&self, column: &Column) -> Type;
 
@@ -25,6 +30,8 @@ pub trait Converter: Sync {
 
 /// Writes neutral values as the fields of an engine.
 pub trait ValueWriter: Sync {
+    fn schema(&self) -> &dyn SchemaWriter;
+
     /// Returns the type that keeps all values of a neutral type, in the SQL of the engine.
     fn native_type(&self, kind: &Type) -> String;
 

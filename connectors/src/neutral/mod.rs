@@ -5,6 +5,7 @@ mod converter;
 mod loss;
 pub(crate) mod number;
 mod reader;
+pub mod schema;
 pub(crate) mod time;
 mod types;
 mod value;

@@ -202,7 +202,7 @@ pub(super) fn rowid_name(
     Ok(free_rowid_name(&names).filter(|alias| has_rowid(connection, table, alias)))
 }
 
-fn free_rowid_name(columns: &[String]) -> Option<&'static str> {
+pub(super) fn free_rowid_name(columns: &[String]) -> Option<&'static str> {
     (ROWID_NAMES.into_iter())
         .find(|alias| !columns.iter().any(|name| name.eq_ignore_ascii_case(alias)))
 }

@@ -1,6 +1,11 @@
 //! Converts tables to and from the neutral form.
 
+mod read;
+mod read_expression;
+mod read_tables;
 mod types;
 mod values;
+mod write;
+mod write_expression;
 
 pub(crate) use values::Values;

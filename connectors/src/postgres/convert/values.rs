@@ -3,11 +3,12 @@
 use data_encoding::HEXLOWER_PERMISSIVE as HEX;
 use protocol::manifest::Column;
 
-use super::types;
+use super::{read::Reader, types, write::Writer};
 use crate::{
     neutral::{
         Converter, LossKind, Type, Value, ValueWriter, is_json,
         number::Number,
+        schema::{SchemaReader, SchemaWriter},
         time::{is_infinite, split_era},
     },
     postgres::syntax::fields::{COPY_ESCAPES, encode_copy},
@@ -17,6 +18,10 @@ use crate::{
 pub(crate) struct Values;
 
 impl Converter for Values {
+    fn schema(&self) -> &dyn SchemaReader {
+        &Reader
+    }
+
     fn declared_type(&self, column: &Column) -> Type {
         types::declared(column)
     }
@@ -40,6 +45,10 @@ impl Converter for Values {
 }
 
 impl ValueWriter for Values {
+    fn schema(&self) -> &dyn SchemaWriter {
+        &Writer
+    }
+
     fn native_type(&self, kind: &Type) -> String {
         types::native(kind)
     }

@@ -1,6 +1,9 @@
 //! Converts tables to and from the neutral form.
 
+mod read;
 mod types;
 mod values;
+mod write;
+mod write_expression;
 
 pub(crate) use values::Values;

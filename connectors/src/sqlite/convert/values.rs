@@ -3,11 +3,12 @@
 use data_encoding::HEXLOWER_PERMISSIVE as HEX;
 use protocol::manifest::Column;
 
-use super::types;
+use super::{read::Reader, types, write::Writer};
 use crate::{
     neutral::{
         Converter, LossKind, Type, Value, ValueWriter,
         number::Number,
+        schema::{SchemaReader, SchemaWriter},
         time::{is_infinite, split_era},
     },
     rows::{MalformedRow, RowSyntax, ValueKind},
@@ -20,6 +21,10 @@ const FRACTION_LEN: usize = 6;
 pub(crate) struct Values;
 
 impl Converter for Values {
+    fn schema(&self) -> &dyn SchemaReader {
+        &Reader
+    }
+
     fn declared_type(&self, column: &Column) -> Type {
         types::declared(&column.native_type)
     }
@@ -40,6 +45,10 @@ impl Converter for Values {
 }
 
 impl ValueWriter for Values {
+    fn schema(&self) -> &dyn SchemaWriter {
+        &Writer
+    }
+
     fn native_type(&self, kind: &Type) -> String {
         types::native(kind)
     }

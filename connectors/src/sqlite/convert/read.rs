@@ -1,0 +1,314 @@
+//! Reads the schema of SQLite as a neutral schema.
+
+use std::{collections::HashMap, ops::ControlFlow};
+
+use snapshot::source::SourceError;
+
+use super::types;
+use crate::{
+    neutral::{
+        Type,
+        schema::{
+            Clock, Expression, Function, Identity, LeftOut, Schema, SchemaReader,
+            draft::{Draft, DraftName, Role, Rule},
+            parse::{PatternSyntax, SourceDialect, significant},
+            statement::Statement,
+        },
+    },
+    rows::{Database, RowCodec, RowSyntax, Scan, TableDescription, sql::Cursor},
+    sqlite::{
+        collation::unmark,
+        script::{parse_create, read_statement},
+        table::{ROWID_NAMES, Table},
+    },
+};
+
+pub(super) const SEQUENCE_TABLE: &str = "sqlite_sequence";
+const NOT_CONVERTED: &str = "a conversion takes only tables, keys and indexes";
+/// Modules for full-text search, with the endings of the tables of their index. The texts themselves are in `NAME_content`.
+const SEARCH_INDEXES: [(&str, &[&str]); 3] = [
+    ("fts3", &["segments", "segdir"]),
+    ("fts4", &["segments", "segdir", "docsize", "stat"]),
+    ("fts5", &["data", "idx", "docsize", "config"]),
+];
+
+pub(crate) struct Reader;
+
+impl SchemaReader for Reader {
+    fn read_schema(&self, database: &mut dyn Database) -> Result<Schema, SourceError> {
+        let counters = counters(database)?;
+        let description = database.description();
+        let mut script = Script {
+            draft: Draft::new(description.syntax),
+            with_rowid: Vec::new(),
+        };
+        for sql in [&description.before, &description.after] {
+            let mut rest = sql.as_bytes();
+            let malformed = |error| SourceError::Unsupported {
+                what: format!("cannot convert the schema: {error}"),
+            };
+            while let Some(statement) = read_statement(&mut rest).map_err(malformed)? {
+                script.read(&unmark(&statement));
+            }
+        }
+        let Script {
+            mut draft,
+            mut with_rowid,
+        } = script;
+        for table in &description.tables {
+            let name = DraftName {
+                full: table.name.clone(),
+                own: table.name.clone(),
+                ..DraftName::default()
+            };
+            let at = draft.complete(table, name);
+            // The rows have the rowid in a column of its own only if no key stands for it.
+            let first = table.columns.first().map_or("", |column| &column.name);
+            if ROWID_NAMES.contains(&first)
+                && draft.tables[at].position(draft.syntax, first).is_none()
+            {
+                with_rowid.retain(|&other| other != at);
+            }
+        }
+        with_rowid
+            .into_iter()
+            .for_each(|table| add_identity(&mut draft, table, &counters));
+        for table in draft
+            .tables
+            .iter_mut()
+            .filter(|table| is_internal(&table.name.own))
+        {
+            table.role = Role::Internal;
+        }
+        let mut schema = draft.assemble(&Dialect(description.syntax), description)?;
+        schema.has_ascii_rules = true;
+        Ok(schema)
+    }
+}
+
+/// Returns true for the names that SQLite keeps for itself.
+pub(super) fn is_internal(name: &str) -> bool {
+    (name.get(..7)).is_some_and(|start| start.eq_ignore_ascii_case("sqlite_"))
+}
+
+/// Declarations that were read so far.
+struct Script {
+    draft: Draft,
+    /// Tables whose primary key can be the rowid.
+    with_rowid: Vec<usize>,
+}
+
+impl Script {
+    fn read(&mut self, sql: &str) {
+        let syntax = self.draft.syntax;
+        let mut tokens = significant(syntax, sql);
+        tokens.pop_if(|last| last.is(";"));
+        let (statement, mut cursor) = (Statement { syntax, sql }, Cursor(&tokens));
+        if sql.starts_with(&Table::schema().prefix()) {
+            let object = self.virtual_table(sql);
+            return self.draft.left_out.push(object);
+        }
+        if cursor.take("PRAGMA user_version =") || cursor.take("PRAGMA application_id =") {
+            let setting = LeftOut::new(
+                "setting",
+                &tokens[1].text,
+                "the target has no place for it",
+                sql,
+            );
+            return self
+                .draft
+                .left_out
+                .extend((!cursor.take("0")).then_some(setting));
+        }
+        // All other statements of an export are settings and repairs for `sqlite3`.
+        let Some((kind, name)) = parse_create(sql).filter(|_| cursor.take("CREATE")) else {
+            return;
+        };
+        if cursor.take("TABLE") {
+            if let Some(table) = statement.create_table(&mut self.draft, &mut cursor) {
+                return self
+                    .with_rowid
+                    .extend((!cursor.find("WITHOUT ROWID")).then_some(table));
+            }
+        } else if statement.create_index(&mut self.draft, cursor).is_some() {
+            return;
+        }
+        let mut object = LeftOut::new(&kind.to_ascii_lowercase(), name, NOT_CONVERTED, sql);
+        if kind == "TRIGGER" && cursor.find("ON") {
+            let table = statement
+                .name(&mut cursor)
+                .and_then(|name| self.draft.find(&name.full));
+            object.table = table.map(|table| self.draft.tables[table].name.full.clone());
+        }
+        self.draft.left_out.push(object);
+    }
+
+    /// Reads the row of the schema table that declares a virtual table, and leaves out the tables of a search index.
+    fn virtual_table(&mut self, row: &str) -> LeftOut {
+        let syntax = self.draft.syntax;
+        let Table { name, columns } = Table::schema();
+        let keys = Default::default();
+        let codec = RowCodec::new(
+            syntax,
+            &TableDescription {
+                name,
+                columns,
+                keys,
+            },
+        );
+        let line = format!("{row}\n");
+        let [name, sql] = texts(&codec, line.as_bytes(), [1, 4]).unwrap_or_default();
+        let tokens = significant(syntax, &sql);
+        let mut cursor = Cursor(&tokens);
+        let module = cursor.find("USING").then(|| cursor.next()).flatten();
+        let search = SEARCH_INDEXES
+            .iter()
+            .find(|(known, _)| module.is_some_and(|m| m.names(known)));
+        let mut reason = "the tables in which it keeps its rows arrive as plain tables".to_owned();
+        if let Some((_, endings)) = search {
+            for ending in *endings {
+                if let Some(shadow) = self.draft.find(&format!("{name}_{ending}")) {
+                    self.draft.tables[shadow].role = Role::Internal;
+                }
+            }
+            reason = match self.draft.find(&format!("{name}_content")) {
+                Some(_) => {
+                    format!("its texts arrive in table {name}_content, without the search index")
+                }
+                None => "it is a search index without texts of its own".to_owned(),
+            };
+        }
+        LeftOut::new("virtual table", name, &reason, &format!("{sql};"))
+    }
+}
+
+/// Makes an identity of the primary key of a table, if it stands for the rowid.
+fn add_identity(draft: &mut Draft, table: usize, counters: &HashMap<String, i64>) {
+    let table = &mut draft.tables[table];
+    let key = table
+        .constraints
+        .iter()
+        .find_map(|constraint| match &constraint.rule {
+            Rule::Primary(terms) if terms.len() == 1 => {
+                table.position(draft.syntax, &terms[0].text)
+            }
+            _ => None,
+        });
+    let last = counters.get(&table.name.full).copied().unwrap_or(0);
+    let column = key.map(|at| &mut table.columns[at]);
+    if let Some(column) =
+        column.filter(|column| unquoted(&column.type_sql).eq_ignore_ascii_case("INTEGER"))
+    {
+        // SQLite ignores the default of such a column.
+        (column.required, column.default) = (true, None);
+        column.identity = Some(Identity {
+            next: i128::from(last) + 1,
+            step: 1,
+            is_always: false,
+            sql: table.sql.clone(),
+        });
+    }
+}
+
+/// Returns the largest value that each table with `AUTOINCREMENT` has had.
+fn counters(database: &mut dyn Database) -> Result<HashMap<String, i64>, SourceError> {
+    let (description, mut found) = (database.description(), HashMap::new());
+    let Some(at) = description
+        .tables
+        .iter()
+        .position(|table| table.name == SEQUENCE_TABLE)
+    else {
+        return Ok(found);
+    };
+    let codec = RowCodec::new(description.syntax, &description.tables[at]);
+    database.read_rows(Scan::all(at), &mut |line| {
+        // Anybody can write to this table, and SQLite ignores what is no counter.
+        let row = texts(&codec, line, [1, 2]);
+        found.extend(row.and_then(|[name, last]| Some((name, last.parse().ok()?))));
+        ControlFlow::Continue(())
+    })?;
+    Ok(found)
+}
+
+/// Returns two values of a row as text.
+fn texts(codec: &RowCodec, line: &[u8], positions: [usize; 2]) -> Option<[String; 2]> {
+    let mut fields = Vec::new();
+    codec.split(line, &mut fields).ok()?;
+    let text = |at: usize| {
+        Some(
+            codec
+                .decode(&line[fields.get(at)?.clone()])
+                .ok()??
+                .text
+                .into_owned(),
+        )
+    };
+    Some([text(positions[0])?, text(positions[1])?])
+}
+
+fn unquoted(type_sql: &str) -> &str {
+    type_sql.trim_matches(['"', '[', ']', '`', '\''])
+}
+
+struct Dialect(RowSyntax);
+
+impl SourceDialect for Dialect {
+    fn syntax(&self) -> RowSyntax {
+        self.0
+    }
+
+    fn kind(&self, sql: &str) -> Type {
+        types::declared(unquoted(sql))
+    }
+
+    fn typed_literal(&self, _: &str, _: &str) -> Option<Expression> {
+        None
+    }
+
+    fn call(&self, name: &str, arguments: Vec<Expression>) -> Option<Expression> {
+        let function = match name {
+            "length" => Some(Function::Length),
+            "ifnull" => Some(Function::Coalesce),
+            "json_valid" => Some(Function::IsJson),
+            _ => None,
+        };
+        if let Some(function) = function {
+            return Some(Expression::Call(function, arguments));
+        }
+        let texts = arguments
+            .iter()
+            .map(|argument| Some(argument.as_text()?.replace("NOW", "now")));
+        let texts = texts.collect::<Option<Vec<_>>>()?;
+        let texts = Vec::from_iter(texts.iter().map(String::as_str));
+        Some(Expression::Now(match (name, &texts[..]) {
+            ("datetime", [] | ["now"]) => Clock::Timestamp,
+            ("date", [] | ["now"]) => Clock::Date,
+            ("time", [] | ["now"]) => Clock::Time,
+            ("unixepoch", [] | ["now"]) | ("strftime", ["%s"] | ["%s", "now"]) => Clock::Seconds,
+            ("strftime", [format, "now"]) if format.starts_with("%Y-%m-%d %H:%M:") => {
+                Clock::Timestamp
+            }
+            _ => return None,
+        }))
+    }
+
+    fn pattern_operator(&self, cursor: &mut Cursor<'_>) -> Option<PatternSyntax> {
+        let is_like = cursor.take("LIKE");
+        (is_like || cursor.take("GLOB")).then_some(PatternSyntax {
+            any_character: if is_like { '_' } else { '?' },
+            any_text: if is_like { '%' } else { '*' },
+            escape: None,
+            set: (!is_like).then_some('['),
+            ignores_case: is_like,
+            is_negated: false,
+        })
+    }
+
+    fn has_bare_texts(&self) -> bool {
+        true
+    }
+
+    fn orders_bytes(&self, collation: &str) -> bool {
+        collation.eq_ignore_ascii_case("BINARY")
+    }
+}

@@ -1,0 +1,159 @@
+//! Expressions and names in the SQL of SQLite.
+
+use std::mem::discriminant;
+
+use super::{Values, read::is_internal, types};
+use crate::{
+    neutral::{
+        Type, Value, ValueWriter,
+        schema::{
+            Clock, Wildcard,
+            layout::TargetDialect,
+            names::NameRules,
+            render::{ExpressionDialect, Typed, scale},
+        },
+    },
+    rows::sql::literal,
+    sqlite::script::significant,
+};
+
+/// UUID of version 4.
+const RANDOM_UUID: &str = "(lower(hex(randomblob(4)) || '-' || hex(randomblob(2)) || '-4' || substr(hex(randomblob(2)), 2) || '-' || \
+     substr('89ab', 1 + (random() & 3), 1) || substr(hex(randomblob(2)), 2) || '-' || hex(randomblob(6))))";
+
+pub(super) struct Dialect;
+
+impl ExpressionDialect for Dialect {
+    fn constant(&self, value: Value<'_>, kind: &Type) -> Option<String> {
+        if Values.replace(value, &mut String::new()).is_some() {
+            return None;
+        }
+        let mut field = Vec::new();
+        match value {
+            // A row has a line break as an expression, which no reader of a schema would take for a constant.
+            Value::Text(text) if !text.contains('\0') => return Some(literal(text)),
+            Value::Decimal(text)
+                if matches!(kind, Type::Decimal { is_long: false, .. }) && is_digits(text) =>
+            {
+                return Some(text.to_owned());
+            }
+            Value::Float(float) if float.is_finite() => return Some(format!("{float:?}")),
+            _ => Values.write(value, kind, &mut field),
+        }
+        let sql = String::from_utf8(field).ok()?;
+        let is_simple =
+            is_digits(&sql) || matches!(value, Value::Binary(_)) || significant(&sql).count() == 1;
+        Some(if is_simple { sql } else { format!("({sql})") })
+    }
+
+    /// Compares a long decimal, which is stored as text, as the nearest number.
+    fn operand(&self, column: String, kind: &Type) -> String {
+        match kind {
+            Type::Decimal { is_long: true, .. } => format!("CAST({column} AS NUMERIC)"),
+            _ => column,
+        }
+    }
+
+    fn now(&self, clock: Clock, kind: &Type) -> Option<String> {
+        let sql = match (clock, kind) {
+            (Clock::Timestamp, Type::TimestampTz) => "(strftime('%Y-%m-%d %H:%M:%S+00:00', 'now'))",
+            (Clock::Timestamp, Type::Timestamp | Type::Text { .. }) => "CURRENT_TIMESTAMP",
+            (Clock::Timestamp | Clock::Date, Type::Date) | (Clock::Date, Type::Text { .. }) => {
+                "CURRENT_DATE"
+            }
+            (Clock::Timestamp | Clock::Time, Type::Time) => "CURRENT_TIME",
+            (Clock::Seconds, Type::Integer { .. }) => "(strftime('%s', 'now'))",
+            _ => return None,
+        };
+        Some(sql.to_owned())
+    }
+
+    fn random_uuid(&self, kind: &Type) -> Option<String> {
+        matches!(kind, Type::Uuid | Type::Text { .. }).then(|| RANDOM_UUID.to_owned())
+    }
+
+    fn with_ascii_rules(&self, text: String) -> String {
+        text
+    }
+
+    fn same(&self, left: &str, right: &str) -> String {
+        format!("{left} IS {right}")
+    }
+
+    fn like(&self, text: String, pattern: &[Wildcard], ignores_case: bool) -> String {
+        if ignores_case {
+            return format!(
+                "{text} LIKE {} ESCAPE '\\'",
+                literal(&Wildcard::like(pattern))
+            );
+        }
+        let part = |part: &Wildcard| match part {
+            Wildcard::AnyCharacter => "?".to_owned(),
+            Wildcard::AnyText => "*".to_owned(),
+            Wildcard::Exactly(special @ ('?' | '*' | '[')) => format!("[{special}]"),
+            Wildcard::Exactly(character) => character.to_string(),
+        };
+        format!(
+            "{text} GLOB {}",
+            literal(&String::from_iter(pattern.iter().map(part)))
+        )
+    }
+
+    fn cast(&self, number: &str, kind: &Type) -> String {
+        match kind {
+            Type::Integer { .. } => number.to_owned(),
+            _ => format!("CAST({number} AS {})", types::native(kind)),
+        }
+    }
+
+    /// SQLite computes with floating-point numbers.
+    fn exact(&self, result: String, scale: Option<u16>) -> Option<String> {
+        Some(format!("round({result}, {})", scale?))
+    }
+}
+
+impl TargetDialect for Dialect {
+    fn table_names(&self) -> NameRules {
+        NameRules {
+            is_reserved: is_internal,
+            ..self.column_names()
+        }
+    }
+
+    fn column_names(&self) -> NameRules {
+        NameRules {
+            len_max: usize::MAX,
+            ignores_case: true,
+            is_reserved: |_| false,
+        }
+    }
+
+    /// Refuses a result that the source would round or pad for its column.
+    fn generated(&self, declared: &Type, result: Typed) -> Option<Typed> {
+        let is_same = match (declared, &result.kind) {
+            (Type::Decimal { .. }, found) => scale(declared)
+                .zip(scale(found))
+                .is_some_and(|(own, found)| found <= own),
+            (Type::Float { bytes }, found) => *bytes == 8 && found.is_number(),
+            (_, found) => discriminant(declared) == discriminant(found),
+        };
+        let kind = declared.clone();
+        is_same.then_some(Typed { kind, ..result })
+    }
+
+    fn can_index(&self, _: &Type) -> bool {
+        true
+    }
+
+    fn can_refer(&self, _: &Type, _: &Type) -> bool {
+        true
+    }
+}
+
+fn is_digits(text: &str) -> bool {
+    let digits = text.strip_prefix('-').unwrap_or(text);
+    digits.parse::<f64>().is_ok()
+        && digits
+            .bytes()
+            .all(|byte| byte.is_ascii_digit() || byte == b'.')
+}
