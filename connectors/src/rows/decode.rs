@@ -36,6 +36,11 @@ pub trait Values {
     /// Adds the value of the next column.
     fn value(&mut self, value: Value<'_>);
 
+    /// Adds an infinite number, `Infinity` or `-Infinity`, to a column that can also have such a text.
+    fn infinity(&mut self, text: &str) {
+        self.value(Value::Text(text));
+    }
+
     /// Adds all values of the row as an object in JSON. Returns false if the format needs single values.
     fn object(&mut self, _object: &str) -> bool {
         false

@@ -50,8 +50,7 @@ impl RowDecoder for SqliteRows {
                 }
                 literal::Value::Real(real) => {
                     let is_positive = real.is_sign_positive();
-                    let text = if is_positive { "Infinity" } else { "-Infinity" };
-                    out.value(Value::Text(text));
+                    out.infinity(if is_positive { "Infinity" } else { "-Infinity" });
                 }
                 literal::Value::Text(range) => put_text(&line[range.clone()], out),
                 literal::Value::StoredText(range) if self.encoding == Encoding::Utf8 => {
