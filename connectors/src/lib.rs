@@ -302,6 +302,7 @@ fn open_target(part: &PlannedSource<'_>) -> Result<Box<dyn Target>, TargetError>
     if let Some(format) = part.format {
         return Ok(Box::new(plain::FolderTarget::open(
             Path::new(given),
+            part.origin,
             engine,
             format,
         )));

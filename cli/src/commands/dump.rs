@@ -22,8 +22,8 @@ pub(crate) struct Args {
 
 impl Args {
     pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
-        dump::run(context, &self.options, &|is_workbook| {
-            standard_output(context, is_workbook)
+        dump::run(context, &self.options, &|is_binary| {
+            standard_output(context, is_binary)
         })
     }
 }

@@ -49,7 +49,7 @@ pub(super) fn finish(context: &Context, planned: Planned<'_>) -> Result<(), Erro
         printed if preview.is_dry_run => printed,
         Err(reason) => planned.cancel(reason),
         Ok(()) if planned.needs_writer() => {
-            planned.write_to(&|is_workbook| standard_output(context, is_workbook))
+            planned.write_to(&|is_binary| standard_output(context, is_binary))
         }
         Ok(()) => planned
             .apply_with(&mut |stream| {
@@ -85,21 +85,18 @@ pub(super) fn review(context: &Context, preview: &Preview) -> Result<(), Error> 
 }
 
 /// Returns standard output, if it can take the data.
-pub(super) fn standard_output(
-    context: &Context,
-    is_workbook: bool,
-) -> Result<Box<dyn Write>, Error> {
+pub(super) fn standard_output(context: &Context, is_binary: bool) -> Result<Box<dyn Write>, Error> {
     if context.ui.is_json() {
         return Err(
             Error::usage("cannot write both JSON and data to standard output")
                 .with_hint("leave out `--json`"),
         );
     }
-    if is_workbook && io::stdout().is_terminal() {
-        return Err(
-            Error::usage("cannot write a workbook to the terminal: it is binary")
-                .with_hint("redirect the output: add `> FILE.xlsx`"),
-        );
+    if is_binary && io::stdout().is_terminal() {
+        return Err(Error::usage(
+            "cannot write a workbook to the terminal, nor a Parquet file: they are binary",
+        )
+        .with_hint("redirect the output: add `> FILE.xlsx` or `> FILE.parquet`"));
     }
     Ok(Box::new(io::stdout()))
 }

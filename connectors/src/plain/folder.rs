@@ -1,17 +1,21 @@
-//! Restores databases to a directory: `schema.sql`, and a file for each table or one workbook.
+//! Restores databases to a directory: `schema.sql`, and one workbook, or a file for each table and `datapackage.json`.
 
 use std::{
+    fs,
     io::{self, Write},
     path::{Path, PathBuf},
 };
 
-use protocol::manifest::{Engine, SourceMeta, Stream, StreamKind, StreamMeta};
+use protocol::manifest::{Engine, SnapshotMeta, SourceMeta, Stream, StreamKind, StreamMeta};
 use snapshot::target::{
-    Conclusion, Content, Deletion, ImportOptions, SpaceNeeded, StreamReport, TableFormat, Target,
-    TargetError,
+    Conclusion, Content, Deletion, Existing, ImportOptions, SpaceNeeded, StreamReport, TableFormat,
+    Target, TargetError,
 };
 
-use super::table::TableSource;
+use super::{
+    package::{PACKAGE, Package, Table},
+    table::{Output, TableSource},
+};
 use crate::{files::restore::new_files::NewFiles, registry};
 
 /// File with all SQL of the database except its rows.
@@ -23,6 +27,7 @@ pub struct FolderTarget {
     path: PathBuf,
     engine: Engine,
     format: TableFormat,
+    origin: SnapshotMeta,
     /// Files that a merge must not replace.
     protected_files: Vec<PathBuf>,
     import: Option<StartedImport>,
@@ -34,16 +39,22 @@ struct StartedImport {
     source: TableSource,
     /// Name of the file that takes all tables, if the format is a workbook.
     workbook: Option<String>,
+    package: Package,
+    is_merge: bool,
 }
 
 impl FolderTarget {
     /// Returns the target at `path`, which need not exist.
     #[must_use]
-    pub fn open(path: &Path, engine: &Engine, format: TableFormat) -> Self {
+    pub fn open(path: &Path, origin: &SnapshotMeta, engine: &Engine, format: TableFormat) -> Self {
         Self {
             path: path.to_owned(),
             engine: engine.clone(),
             format,
+            origin: SnapshotMeta {
+                key: String::new(),
+                ..origin.clone()
+            },
             protected_files: Vec::new(),
             import: None,
         }
@@ -62,10 +73,9 @@ impl Target for FolderTarget {
 
     fn space_needed(&self, streams: &[&Stream], _: ImportOptions) -> Option<SpaceNeeded> {
         let syntax = registry::of(&self.engine).ok()?.syntax()?;
-        // Compression can make the tables of a workbook almost any size.
-        let is_compressed = |stream: &Stream| {
-            self.format == TableFormat::Xlsx && stream.meta.kind == StreamKind::Table
-        };
+        // Compression can make the tables almost any size.
+        let is_compressed =
+            |stream: &Stream| self.format.is_binary() && stream.meta.kind == StreamKind::Table;
         let sizes = streams.iter().filter(|stream| !is_compressed(stream)).map(
             |Stream { meta, .. }| match meta.rows {
                 Some(_) => syntax.min_plain_size(meta),
@@ -92,6 +102,8 @@ impl Target for FolderTarget {
             files: NewFiles::begin(&self.path, options.existing)?,
             workbook: (self.format == TableFormat::Xlsx)
                 .then(|| file_name(&source.name, self.format)),
+            package: Package::new(&self.origin, source, self.format),
+            is_merge: options.existing == Existing::Merge,
         });
         Ok(())
     }
@@ -107,23 +119,44 @@ impl Target for FolderTarget {
         if meta.kind != StreamKind::Table {
             let mut file = import.files.append(SCHEMA)?;
             let path = file.path.clone();
-            import.source.copy_schema(meta, content, &mut file, &path)?;
+            let len = import.source.copy_schema(meta, content, &mut file, &path)?;
+            import.package.add_sql(Some(meta), len);
             return Ok(StreamReport::default());
         }
         let name = file_name(&meta.name, self.format);
         let mut file = match &import.workbook {
             Some(workbook) => import.files.append(workbook)?,
+            None if import.source.needs_again(meta) => import.files.rewrite(&name)?,
             None => import.files.create(&name)?,
         };
         let path = file.path.clone();
-        let report = import.source.write_rows(meta, content, &mut file, &path)?;
+        let (report, fields) =
+            import
+                .source
+                .write_rows(meta, content, (&mut file, Output::File), &path)?;
         let command = import.source.syntax.load_command(meta, &name);
         if let Some(command) = command.filter(|_| self.format == TableFormat::Csv) {
             let mut schema = import.files.append(SCHEMA)?;
             let written = schema.write_all(command.as_bytes());
             written.map_err(TargetError::unwritable(&schema.path))?;
+            import.package.add_sql(None, command.len() as u64);
+        }
+        if let Some(fields) = fields {
+            import.package.add_table(Table {
+                meta: meta.clone(),
+                file: name,
+                rows: report.rows,
+                fields,
+                ignores_case: import.source.syntax.features().ignores_case,
+            });
         }
         Ok(report)
+    }
+
+    fn needs_again(&self, table: &StreamMeta) -> bool {
+        self.import
+            .as_ref()
+            .is_some_and(|import| import.source.needs_again(table))
     }
 
     fn finish(&mut self) -> Result<Conclusion, TargetError> {
@@ -131,6 +164,10 @@ impl Target for FolderTarget {
             return Ok(Conclusion::default());
         };
         let Some(workbook) = &import.workbook else {
+            let text = import.package.text(import.is_merge.then_some(&self.path));
+            let mut file = import.files.create(PACKAGE)?;
+            let written = file.write_all(text.as_bytes());
+            written.map_err(TargetError::unwritable(&file.path))?;
             return import.source.finish(&mut io::sink(), &self.path);
         };
         let mut file = import.files.append(workbook)?;
@@ -152,14 +189,26 @@ impl Target for FolderTarget {
 #[must_use]
 pub fn file_name(table: &str, format: TableFormat) -> String {
     let mut name = String::with_capacity(table.len() + 8);
+    let is_reserved = format!("{table}.{}", format.name()).eq_ignore_ascii_case(PACKAGE);
     for (index, c) in table.chars().enumerate() {
-        let is_special = matches!(c, '/' | '%') || c.is_ascii_control() || (index == 0 && c == '.');
+        let is_special = matches!(c, '/' | '%')
+            || c.is_ascii_control()
+            || (index == 0 && (c == '.' || is_reserved));
         match is_special {
             true => name.push_str(&format!("%{:02X}", u32::from(c))),
             false => name.push(c),
         }
     }
     format!("{name}.{}", format.name())
+}
+
+/// Returns the file of the table, in a folder that was written for a source with one table and no SQL.
+#[must_use]
+pub fn only_table(folder: &Path) -> Option<PathBuf> {
+    let entries = fs::read_dir(folder).ok()?.flatten();
+    let mut files = entries.filter(|entry| entry.file_name() != PACKAGE);
+    let only = files.next()?;
+    files.next().is_none().then(|| only.path())
 }
 
 #[cfg(test)]

@@ -1,19 +1,22 @@
-//! Plain formats: restores tables as CSV, JSON Lines, JSON or a workbook.
+//! Plain formats: restores tables as CSV, JSON Lines, JSON, Parquet or a workbook.
 //!
 //! A [`FolderTarget`] writes a file for each table of a source, or one workbook. A [`TableTarget`] writes a single table
 //! or workbook to any [`std::io::Write`]. The rows of all sources are decoded to the same values, and then encoded: see
 //! `docs/databases.md` for the form of each value.
 
 pub(crate) mod encode;
+mod fields;
 mod folder;
 mod formula;
 mod long_value;
+pub(crate) mod package;
+mod parquet;
 pub(crate) mod rows;
 mod table;
 pub(crate) mod tally;
 mod workbook;
 
 pub use crate::csv::{put_csv, put_quoted_csv};
-pub use folder::{FolderTarget, file_name};
+pub use folder::{FolderTarget, file_name, only_table};
 pub use table::TableTarget;
 pub use workbook::Workbook;

@@ -1,17 +1,20 @@
 //! Writes the rows of one table in a plain format.
 
 use std::{
+    collections::HashMap,
     io::{self, Write},
     path::{Path, PathBuf},
 };
 
-use protocol::manifest::{SourceMeta, Stream, StreamKind, StreamMeta};
+use protocol::manifest::{Engine, SourceMeta, Stream, StreamKind, StreamMeta};
 use snapshot::target::{
     Conclusion, Content, Deletion, ImportOptions, StreamReport, TableFormat, Target, TargetError,
 };
 
 use super::{
+    fields::{Examiner, Field, NoRows},
     formula,
+    parquet::{self, ParquetRows},
     rows::{RowWriter, TextRows},
     tally::Tally,
     workbook::{Column, Sheets, Workbook},
@@ -36,6 +39,19 @@ pub(super) struct TableSource {
     /// Workbook that takes all tables, if that is the format.
     workbook: Option<Workbook>,
     formulas: Tally,
+    engine: Engine,
+    /// Fields of the tables that have been examined, and are still to be written, by name.
+    examined: HashMap<String, Vec<Field>>,
+    cautions: Vec<String>,
+}
+
+/// Use of the output of a table.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Output {
+    /// A file, which can be written again, and which `datapackage.json` describes.
+    File,
+    /// A stream, which takes nothing back.
+    Stream,
 }
 
 impl TableSource {
@@ -58,24 +74,27 @@ impl TableSource {
             has_types: connector.about().has_types,
             workbook: (format == TableFormat::Xlsx).then(Workbook::default),
             formulas: Tally::default(),
+            engine: source.engine.clone(),
+            examined: HashMap::new(),
+            cautions: Vec::new(),
         })
     }
 
-    /// Copies a stream of SQL to `out`, which is at `path` for messages.
+    /// Copies a stream of SQL to `out`, which is at `path` for messages. Returns its length.
     pub(super) fn copy_schema(
         &mut self,
         meta: &StreamMeta,
         content: &mut dyn Content,
         out: &mut dyn Write,
         path: &Path,
-    ) -> Result<(), TargetError> {
-        let mut is_first = meta.kind == StreamKind::Before;
+    ) -> Result<u64, TargetError> {
+        let (mut is_first, mut copied) = (meta.kind == StreamKind::Before, 0);
         loop {
             let sql = content
                 .fill_buf()
                 .map_err(TargetError::unreadable(&meta.name))?;
             if sql.is_empty() {
-                return Ok(());
+                return Ok(copied);
             }
             if std::mem::take(&mut is_first) {
                 self.syntax = self.syntax.for_schema(sql);
@@ -83,22 +102,69 @@ impl TableSource {
             out.write_all(sql).map_err(TargetError::unwritable(path))?;
             let len = sql.len();
             content.consume(len);
+            copied += len as u64;
         }
     }
 
     /// Writes all rows of a table to `out`, which is at `path` for messages. A workbook needs the same `out` each time.
+    ///
+    /// Also returns the fields, unless [`TableSource::needs_again`]. They describe the values only for an [`Output::File`].
     pub(super) fn write_rows(
         &mut self,
         table: &StreamMeta,
         content: &mut dyn Content,
-        out: &mut dyn Write,
+        (out, output): (&mut dyn Write, Output),
         path: &Path,
-    ) -> Result<StreamReport, TargetError> {
+    ) -> Result<(StreamReport, Option<Vec<Field>>), TargetError> {
         let (syntax, skip_damaged) = (self.syntax, self.skip_damaged);
-        let mut writer = self
-            .writer(table, out)
-            .map_err(TargetError::unwritable(path))?;
-        copy_rows(table, syntax, skip_damaged, content, &mut *writer, path)
+        let mut copy = |writer: &mut dyn RowWriter| {
+            copy_rows(table, syntax, skip_damaged, content, writer, path)
+        };
+        let examined = self.examined.remove(&table.name);
+        let is_examined = examined.is_some();
+        let connector = registry::of(&self.engine)?;
+        let mut fields = examined.unwrap_or_else(|| Field::all(connector, table));
+        if self.format != TableFormat::Parquet {
+            let report = match &mut self.workbook {
+                Some(workbook) => {
+                    let sheets = sheets(workbook, table, self.has_types, out);
+                    copy(&mut sheets.map_err(TargetError::unwritable(path))?)?
+                }
+                None => {
+                    let mut rows = TextRows::new(table, self.format, out, &mut self.formulas);
+                    match output {
+                        Output::File => copy(&mut Examiner::new(&mut fields, rows).for_text())?,
+                        Output::Stream => copy(&mut rows)?,
+                    }
+                }
+            };
+            return Ok((report, Some(fields)));
+        }
+        let is_predictable = output == Output::File && fields.iter().all(Field::is_predictable);
+        let (report, is_written) = if is_examined || is_predictable {
+            let rows = ParquetRows::new(table, &mut fields, out);
+            let mut rows = rows.map_err(TargetError::unwritable(path))?;
+            (copy(&mut rows)?, rows.is_exact())
+        } else {
+            (copy(&mut Examiner::new(&mut fields, NoRows))?, false)
+        };
+        if is_written {
+            self.cautions.extend(parquet::caution(table, &fields));
+            return Ok((report, Some(fields)));
+        }
+        if is_examined {
+            return Err(TargetError::hostile(
+                &table.name,
+                "a value does not fit its column",
+            ));
+        }
+        self.examined.insert(table.name.clone(), fields);
+        Ok((report, None))
+    }
+
+    /// Returns true if a table has been examined, and is still to be written.
+    pub(super) fn needs_again(&self, table: &StreamMeta) -> bool {
+        table.kind == StreamKind::Table && self.examined.contains_key(&table.name)
     }
 
     /// Completes the workbook in `out`, if that is the format. Returns the remarks about all tables.
@@ -107,42 +173,36 @@ impl TableSource {
         out: &mut dyn Write,
         path: &Path,
     ) -> Result<Conclusion, TargetError> {
-        let cautions = match self.workbook.take() {
+        if let Some(table) = self.examined.keys().next() {
+            return Err(TargetError::Unsuitable(format!(
+                "cannot write table {table} as Parquet: it must be read twice"
+            )));
+        }
+        let mut cautions = match self.workbook.take() {
             Some(workbook) => workbook
                 .finish(out)
                 .map_err(TargetError::unwritable(path))?,
             None => formula::warning(&self.formulas).into_iter().collect(),
         };
+        cautions.append(&mut self.cautions);
         Ok(Conclusion {
             cautions,
             ..Conclusion::default()
         })
     }
+}
 
-    fn writer<'a>(
-        &'a mut self,
-        table: &'a StreamMeta,
-        out: &'a mut dyn Write,
-    ) -> io::Result<Box<dyn RowWriter + 'a>> {
-        let Some(workbook) = &mut self.workbook else {
-            return Ok(Box::new(TextRows::new(
-                table,
-                self.format,
-                out,
-                &mut self.formulas,
-            )));
-        };
-        let columns = table.row_columns().map(|column| match self.has_types {
-            true => Column::declared(&column.name, &column.native_type),
-            false => Column::untyped(&column.name),
-        });
-        Ok(Box::new(Sheets::new(
-            workbook,
-            &table.name,
-            columns.collect(),
-            out,
-        )?))
-    }
+fn sheets<'a>(
+    workbook: &'a mut Workbook,
+    table: &'a StreamMeta,
+    has_types: bool,
+    out: &'a mut dyn Write,
+) -> io::Result<impl RowWriter + 'a> {
+    let columns = table.row_columns().map(|column| match has_types {
+        true => Column::declared(&column.name, &column.native_type),
+        false => Column::untyped(&column.name),
+    });
+    Sheets::new(workbook, &table.name, columns.collect(), out)
 }
 
 fn copy_rows(
@@ -259,10 +319,18 @@ impl<W: Write> Target for TableTarget<W> {
         let source =
             source.ok_or_else(|| TargetError::Unsuitable("the import has not begun".to_owned()))?;
         if meta.kind == StreamKind::Table {
-            return source.write_rows(meta, content, &mut self.out, &self.name);
+            let written =
+                source.write_rows(meta, content, (&mut self.out, Output::Stream), &self.name);
+            return Ok(written?.0);
         }
         source.copy_schema(meta, content, &mut io::sink(), &self.name)?;
         Ok(StreamReport::default())
+    }
+
+    fn needs_again(&self, table: &StreamMeta) -> bool {
+        self.source
+            .as_ref()
+            .is_some_and(|source| source.needs_again(table))
     }
 
     fn finish(&mut self) -> Result<Conclusion, TargetError> {

@@ -30,7 +30,7 @@ use snapshot::{
 use zeroize::Zeroizing;
 
 use super::{DrillError, Request, error::at, scratch::Scratch, server::Server, tool::Tool};
-use crate::{erasures::Erased, migrate::only_file, restore::Sequence};
+use crate::{erasures::Erased, restore::Sequence};
 
 /// Directory in the scratch directory with the result of this program's restore.
 pub(super) const RESTORED: &str = "restored";
@@ -84,10 +84,11 @@ impl Restorer<'_> {
                 Sequence::private(blocks, snapshot, into, is_trusted, self.progress)?;
             sequence.write(blocks, &checked, erased, self.progress)?;
             let is_plain = sequence.sources.iter().any(|part| part.format.is_some());
-            let location = match only_file(Path::new(&target)).filter(|_| is_plain) {
-                Some(file) => with_prefix(&source.engine, file.as_os_str()),
-                None => with_prefix(&source.engine, &target),
-            };
+            let location =
+                match connectors::plain::only_table(Path::new(&target)).filter(|_| is_plain) {
+                    Some(file) => with_prefix(&source.engine, file.as_os_str()),
+                    None => with_prefix(&source.engine, &target),
+                };
             all.push(Restored {
                 engine: source.engine.clone(),
                 name,

@@ -13,6 +13,8 @@ pub enum Format {
     Json,
     /// A workbook for spreadsheets: a sheet for each table, typed cells, and no formulas
     Xlsx,
+    /// Apache Parquet: typed and compressed columns, with exact decimals and times
+    Parquet,
 }
 
 impl From<Format> for TableFormat {
@@ -22,6 +24,7 @@ impl From<Format> for TableFormat {
             Format::Jsonl => Self::Jsonl,
             Format::Json => Self::Json,
             Format::Xlsx => Self::Xlsx,
+            Format::Parquet => Self::Parquet,
         }
     }
 }

@@ -18,7 +18,7 @@ use snapshot::{
 use super::warn_of_cautions;
 use crate::{Error, Session, text::Printable};
 
-/// Function that returns the writer just before the data comes. Its argument is true for a workbook, which is binary. Errors and
+/// Function that returns the writer just before the data comes. Its argument is true for a binary format. Errors and
 /// the log call the writer "standard output".
 pub type OpenWriter<'a> = dyn Fn(bool) -> Result<Box<dyn Write>, Error> + 'a;
 
@@ -125,7 +125,7 @@ impl Output<'_> {
         planned: &[PlannedSource<'_>],
         format: TableFormat,
     ) -> Result<(), Error> {
-        let out = (self.open)(format == TableFormat::Xlsx)?;
+        let out = (self.open)(format.is_binary())?;
         self.session.log_entry.add_detail("format", format.name());
         let target = TableTarget::new(out, "standard output", format);
         let (options, progress) = (ImportOptions::default(), &self.session.progress);

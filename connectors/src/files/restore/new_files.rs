@@ -45,6 +45,11 @@ impl NewFiles {
         self.open(name, OpenOptions::new().write(true).create_new(true))
     }
 
+    /// Empties a file that was created before.
+    pub(crate) fn rewrite(&self, name: &str) -> Result<NewFile<'_>, TargetError> {
+        self.open(name, OpenOptions::new().write(true).truncate(true))
+    }
+
     /// Opens a file to add to its end. Creates it if necessary.
     pub(crate) fn append(&self, name: &str) -> Result<NewFile<'_>, TargetError> {
         self.open(name, OpenOptions::new().append(true).create(true))
