@@ -9,6 +9,7 @@ pub mod duckdb;
 pub mod federation;
 pub mod forge;
 pub mod forge_log;
+pub mod frictionless;
 pub mod helia;
 pub mod http;
 pub mod kubo;

@@ -35,6 +35,8 @@ mod migrate;
 mod names;
 mod nights;
 mod node;
+mod package;
+mod parquet;
 mod pinning_service;
 mod pipeline;
 mod postgres;
