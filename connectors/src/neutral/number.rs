@@ -9,6 +9,8 @@ const WHOLE_DIGITS_MAX: i64 = 131_072;
 const SCALE_MAX: i64 = 16_383;
 /// Powers of ten between which a floating-point number has its full precision.
 const DOUBLE_MAGNITUDES: std::ops::Range<i64> = -300..300;
+/// Length of nine digits, a point and six digits.
+const SHORT_LEN_MAX: usize = 16;
 
 /// Finite number in the syntax of JSON.
 #[derive(Clone, Copy, Debug)]
@@ -128,10 +130,66 @@ pub(crate) fn write_integer(integer: i64, out: &mut Vec<u8>) {
     out.extend_from_slice(&digits[start..]);
 }
 
+/// Returns the shortest decimal of a positive number such as a price, much faster than the formatter. It has a decimal point.
+///
+/// No two decimals of up to 15 digits have the same nearest floating-point number, so the first that fits is the shortest.
+#[inline]
+pub(crate) fn short_decimal(size: f64, buffer: &mut [u8; SHORT_LEN_MAX]) -> Option<&[u8]> {
+    const POINT: usize = SHORT_LEN_MAX - 7;
+    let mut rest = (size * 1e6 + 0.5) as i64;
+    if !(1e-3..1e9).contains(&size) || rest as f64 / 1e6 != size {
+        return None;
+    }
+    let (mut start, mut end) = (SHORT_LEN_MAX, SHORT_LEN_MAX);
+    while rest > 0 || start >= POINT {
+        start -= 1;
+        if start != POINT {
+            buffer[start] = b'0' + (rest % 10) as u8;
+            rest /= 10;
+        }
+    }
+    buffer[POINT] = b'.';
+    while end > POINT + 2 && buffer[end - 1] == b'0' {
+        end -= 1;
+    }
+    Some(&buffer[start..end])
+}
+
+/// Appends the shortest decimal that means a finite number.
+pub(crate) fn write_float(float: f64, out: &mut Vec<u8>) {
+    match short_decimal(float.abs(), &mut Default::default()) {
+        Some(text) => {
+            out.extend((float < 0.0).then_some(b'-'));
+            out.extend_from_slice(text);
+        }
+        None => write!(out, "{float:?}").expect("a vector accepts all writes"),
+    }
+}
+
 /// Parses an integer that is written in the only way in which it would be written again: not `007`, `+7` or `-0`.
 pub(crate) fn parse_integer(text: &str) -> Option<i64> {
     match text.as_bytes() {
         [b'0'] | [b'1'..=b'9', ..] | [b'-', b'1'..=b'9', ..] => text.parse().ok(),
         _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #![proptest_config(ProptestConfig::with_cases(20_000))]
+        #[test]
+        fn floats_are_written_as_the_formatter_writes_them(digits: i64, len in 1..17_u32, places in 0..9_i32, bits: u64) {
+            let short = (digits % 10_i64.pow(len)) as f64 / 10_f64.powi(places);
+            for float in [short, short.next_up(), short.next_down(), f64::from_bits(bits)] {
+                let mut out = Vec::new();
+                write_float(float, &mut out);
+                prop_assert_eq!(String::from_utf8_lossy(&out), format!("{float:?}"));
+            }
+        }
     }
 }

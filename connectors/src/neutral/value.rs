@@ -1,10 +1,8 @@
 //! Values of columns.
 
-use std::io::Write;
-
 use data_encoding::HEXLOWER;
 
-use super::number::{Number, write_integer};
+use super::number::{Number, write_float, write_integer};
 
 /// Value of one column of a row. It borrows from the row, or from a buffer of its reader.
 ///
@@ -45,7 +43,7 @@ impl<'a> Value<'a> {
             Self::Integer(integer) => write_integer(integer, out),
             Self::Float(f64::INFINITY) => out.extend_from_slice(b"Infinity"),
             Self::Float(f64::NEG_INFINITY) => out.extend_from_slice(b"-Infinity"),
-            Self::Float(float) => write!(out, "{float:?}").expect("a vector accepts all writes"),
+            Self::Float(float) => write_float(float, out),
             Self::MalformedText(bytes) | Self::Binary(bytes) => {
                 out.extend_from_slice(b"\\x");
                 let start = out.len();

@@ -8,6 +8,8 @@
 
 use std::fmt::Write;
 
+use crate::neutral::number::short_decimal;
+
 /// Maximum length of a real in bytes.
 pub(crate) const REAL_LEN_MAX: usize = 512;
 
@@ -62,7 +64,13 @@ impl RealSql {
     fn put_decimal(&mut self, size: f64) {
         if POSITIONAL.contains(&size) {
             let start = self.len;
-            self.put(format_args!("{size}"));
+            match short_decimal(size, &mut Default::default()) {
+                Some(text) => {
+                    self.len += text.len();
+                    self.bytes[start..self.len].copy_from_slice(text);
+                }
+                None => self.put(format_args!("{size}")),
+            }
             if is_clear(size, &self.bytes[start..self.len]) {
                 return;
             }
