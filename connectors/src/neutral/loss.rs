@@ -8,11 +8,11 @@ use serde::Serialize;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Loss {
-    /// Name of the table in the snapshot.
+    /// Name of the table in the snapshot. Empty for values outside of tables.
     pub table: String,
     pub column: String,
     pub kind: LossKind,
-    /// Number of rows.
+    /// Number of rows, or 0 if the values are in no converted table.
     pub count: u64,
     /// Primary key of the first of these rows, such as `id=7`. In a table without one, its position: `row 7`.
     pub example: String,
@@ -36,6 +36,8 @@ pub enum LossKind {
     /// A foreign key refers to rows that do not exist.
     MissingParent,
     FailedCheck,
+    /// The target does not get the values at all, such as those of a generated column that it cannot compute.
+    LeftOut,
 }
 
 impl LossKind {
@@ -51,6 +53,7 @@ impl LossKind {
             Self::DuplicateKey => "a key that becomes equal to that of another row",
             Self::MissingParent => "a reference to a row that does not exist",
             Self::FailedCheck => "a value that fails a check",
+            Self::LeftOut => "a value that cannot be converted",
         }
     }
 
@@ -66,24 +69,29 @@ impl LossKind {
             Self::DuplicateKey => "the key is left out, with the foreign keys that refer to it",
             Self::MissingParent => "the foreign key is left out",
             Self::FailedCheck => "the check is left out",
+            Self::LeftOut => "the values are left out",
+        }
+    }
+}
+
+impl Loss {
+    /// Returns `TABLE.COLUMN`, by which the user allows the loss.
+    #[must_use]
+    pub fn name(&self) -> String {
+        match self.table.is_empty() {
+            true => self.column.clone(),
+            false => format!("{}.{}", self.table, self.column),
         }
     }
 }
 
 impl fmt::Display for Loss {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self {
-            table,
-            column,
-            count,
-            example,
-            ..
-        } = self;
-        let rows = if *count == 1 { "row has" } else { "rows have" };
-        let cause = self.kind.cause();
-        write!(
-            f,
-            "{table}.{column}: {count} {rows} {cause} (example: {example})"
-        )
+        let (name, cause, example) = (self.name(), self.kind.cause(), &self.example);
+        match self.count {
+            0 => write!(f, "{name}: the target cannot have these values"),
+            1 => write!(f, "{name}: 1 row has {cause} ({example})"),
+            count => write!(f, "{name}: {count} rows have {cause} (such as {example})"),
+        }
     }
 }

@@ -1,0 +1,93 @@
+//! Finds the rows that fail a check of their source. An engine that is not strict can be told to skip its checks.
+
+use snapshot::source::SourceError;
+
+use super::{
+    keys::is_stored,
+    scan::{Findings, Scanner, Tally},
+};
+use crate::{
+    neutral::{
+        LossKind,
+        schema::{Check, LeftOut, Schema, Table},
+    },
+    rows::{
+        Input, RowCodec,
+        sql::{Cursor, tokens},
+    },
+};
+
+/// Removes the checks that rows fail, and records these rows.
+pub(super) fn remove_broken(
+    scanner: &mut Scanner<'_>,
+    schema: &mut Schema,
+    findings: &mut Findings,
+) -> Result<(), SourceError> {
+    if scanner.description.syntax.features().is_strict {
+        return Ok(());
+    }
+    for (index, table) in schema.tables.iter_mut().enumerate() {
+        for check in std::mem::take(&mut table.checks) {
+            let columns = check.formula.expression.columns();
+            if is_stored(table, &columns) {
+                let rows = failures(scanner, table, &check, &columns)?;
+                if findings.add(index, columns[0], LossKind::FailedCheck, rows) {
+                    let name = check.name.unwrap_or_else(|| table.list(&columns));
+                    let object = LeftOut::new("check", name, "rows break it", &check.formula.sql);
+                    schema.left_out.push(object.of(&table.source_name));
+                    continue;
+                }
+            }
+            table.checks.push(check);
+        }
+    }
+    Ok(())
+}
+
+/// Returns no rows if only a database can evaluate the check. The target then decides.
+fn failures(
+    scanner: &mut Scanner<'_>,
+    table: &Table,
+    check: &Check,
+    columns: &[usize],
+) -> Result<Tally, SourceError> {
+    let (syntax, sql, mut rows) = (
+        scanner.description.syntax,
+        &check.formula.sql,
+        Tally::default(),
+    );
+    let tokens = tokens(syntax, sql, 0..sql.len());
+    let mut cursor = Cursor(&tokens);
+    let condition = cursor.find("CHECK").then(|| cursor.group()).flatten();
+    let (Some(condition), [part]) = (condition, &table.parts[..]) else {
+        return Ok(rows);
+    };
+    let stream = &scanner.description.tables[part.table];
+    let positions = Vec::from_iter(columns.iter().map(|column| part.positions[*column]));
+    let declared = positions.iter().map(|at| &stream.columns[*at].native_type);
+    let kinds = Vec::from_iter(declared.map(|sql| syntax.column_type(sql, sql, &[])));
+    let inputs = Vec::from_iter(columns.iter().zip(&kinds).map(|(column, kind)| Input {
+        name: &table.columns[*column].name,
+        kind,
+        ignores_case: table.columns[*column].ignores_case,
+        ignores_padding: false,
+    }));
+    let evaluator = syntax.evaluator();
+    let Ok(query) = evaluator.compile(&table.source_name, condition, &inputs) else {
+        return Ok(rows);
+    };
+    let (codec, mut fields) = (RowCodec::new(syntax, stream), Vec::new());
+    scanner.scan(table, &[], |_, line, row| {
+        codec.split(line, &mut fields)?;
+        let values = positions
+            .iter()
+            .map(|at| codec.decode(&line[fields[*at].clone()]));
+        let values = values.collect::<Result<Vec<_>, _>>()?;
+        let mut values = values.iter().map(Option::as_ref).zip(&kinds);
+        if evaluator.evaluate(&query, &mut values) == Ok(Some(false)) {
+            rows.count(row);
+        }
+        Ok(())
+    })?;
+    Ok(rows)
+}

@@ -1,0 +1,198 @@
+//! Finds the type of a column from its declaration and all its values.
+
+use super::scan::Tally;
+use crate::neutral::{
+    CastBuffer, Type, Value, cast,
+    number::{Number, parse_integer},
+    time,
+};
+
+/// Way in which a source stores the values of a column.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Storage {
+    /// All values have the declared type.
+    Strict,
+    /// Each value is a number, a text or a blob, whatever the declaration says.
+    Loose,
+    Json,
+    /// All values are text, and only their spelling shows a type.
+    Text,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Class {
+    Text,
+    Number,
+    Binary,
+}
+
+const CLASSES: [Class; 3] = [Class::Text, Class::Number, Class::Binary];
+const DECIMAL: Type = Type::Decimal {
+    size: None,
+    is_long: false,
+};
+
+/// Knowledge about the values of a column so far.
+#[derive(Debug)]
+pub(super) struct ColumnSurvey {
+    declared: Type,
+    storage: Storage,
+    /// Types that all values fit, the best first.
+    candidates: Vec<Type>,
+    classes: [Tally; CLASSES.len()],
+    /// `None` if the target keeps decimals of any length.
+    has_long_decimal: Option<bool>,
+    pub(super) nulls: Tally,
+    pub(super) largest: Option<i64>,
+    /// Each value is an integer, or the text of one.
+    pub(super) is_integral: bool,
+}
+
+impl ColumnSurvey {
+    pub(super) fn new(declared: &Type, storage: Storage, measures_decimals: bool) -> Self {
+        let mut candidates = match (storage, declared) {
+            (Storage::Strict, _) => vec![declared.clone()],
+            (Storage::Json, _) => {
+                vec![Type::Boolean, Type::BIGINT, DECIMAL, Type::TEXT, Type::Json]
+            }
+            (Storage::Text, _) => {
+                let times = [Type::Date, Type::Timestamp, Type::TimestampTz];
+                [[Type::Boolean, Type::BIGINT, DECIMAL], times].concat()
+            }
+            (_, Type::Mixed) => vec![Type::BIGINT, Type::DOUBLE, DECIMAL],
+            (_, Type::Decimal { .. }) => vec![declared.clone(), DECIMAL],
+            (_, Type::Date) => vec![
+                Type::Date,
+                Type::Timestamp,
+                Type::TimestampTz,
+                Type::BIGINT,
+                DECIMAL,
+            ],
+            (_, Type::Timestamp) => vec![Type::Timestamp, Type::TimestampTz, Type::BIGINT, DECIMAL],
+            _ => vec![declared.clone(), Type::BIGINT, DECIMAL],
+        };
+        candidates.extend((storage == Storage::Text).then_some(Type::Uuid));
+        candidates.dedup();
+        Self {
+            declared: declared.clone(),
+            storage,
+            candidates,
+            classes: Default::default(),
+            has_long_decimal: measures_decimals.then_some(false),
+            nulls: Tally::default(),
+            largest: None,
+            is_integral: true,
+        }
+    }
+
+    #[inline]
+    pub(super) fn add(&mut self, value: Value<'_>, row: u64, buffer: &mut CastBuffer) {
+        let class = match value {
+            Value::Null => return self.nulls.count(row),
+            Value::Integer(_) | Value::Float(_) | Value::Decimal(_) => Class::Number,
+            Value::Binary(_) => Class::Binary,
+            _ => Class::Text,
+        };
+        self.classes[class as usize].count(row);
+        match value {
+            Value::Integer(integer) => self.largest = self.largest.max(Some(integer)),
+            Value::Text(text) if self.is_integral => {
+                self.is_integral = parse_integer(text).is_some()
+            }
+            _ => self.is_integral = false,
+        }
+        if self.storage != Storage::Strict {
+            let (declared, storage) = (&self.declared, self.storage);
+            (self.candidates).retain(|kind| fits(value, kind, declared, storage, buffer));
+        }
+        if self.has_long_decimal == Some(false) {
+            let is_long =
+                |number: Number<'_>| !number.fits_double() && number.to_integer().is_none();
+            self.has_long_decimal =
+                Some(value.as_str().and_then(Number::parse).is_some_and(is_long));
+        }
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.classes.iter().all(|class| class.count == 0)
+    }
+
+    /// Returns the type of the column, and the rows whose values keep it from having a type without a loss.
+    pub(super) fn conclude(&self) -> (Type, Tally) {
+        let kind = match (self.is_empty(), &self.declared) {
+            (true, Type::Mixed) => Some(&Type::TEXT),
+            (true, declared) => Some(declared),
+            (false, _) => self.candidates.first(),
+        };
+        let Some(mut kind) = kind.cloned() else {
+            return self.conclude_by_class();
+        };
+        if let Type::Decimal { is_long, .. } = &mut kind {
+            *is_long = self.has_long_decimal.unwrap_or(true);
+        }
+        (kind, Tally::default())
+    }
+
+    fn conclude_by_class(&self) -> (Type, Tally) {
+        let count = |class: &Class| self.classes[*class as usize].count;
+        let declared = match &self.declared {
+            Type::Mixed => None,
+            Type::Binary => Some(Class::Binary),
+            kind if kind.is_number() || *kind == Type::Boolean => Some(Class::Number),
+            _ => Some(Class::Text),
+        };
+        let most_frequent = CLASSES.into_iter().rev().max_by_key(count);
+        let usual = declared.filter(|class| count(class) > 0).or(most_frequent);
+        let mut odd = Tally::default();
+        for class in CLASSES.into_iter().filter(|class| Some(*class) != usual) {
+            odd.add(self.classes[class as usize]);
+        }
+        match usual {
+            Some(Class::Binary) => (Type::Binary, odd),
+            _ => (Type::TEXT, odd),
+        }
+    }
+}
+
+/// Returns true if a value is one of a type, in the way in which its source stores such values.
+#[inline]
+fn fits(
+    value: Value<'_>,
+    kind: &Type,
+    declared: &Type,
+    storage: Storage,
+    buffer: &mut CastBuffer,
+) -> bool {
+    let is_plausible = match (kind, value) {
+        (Type::Integer { bytes: 8 }, Value::Integer(_))
+        | (Type::Decimal { size: None, .. }, Value::Integer(_) | Value::Float(_))
+        | (Type::Float { .. }, Value::Float(_)) => return true,
+        (Type::Json, _) if storage == Storage::Json => return true,
+        (_, Value::Text(text)) if storage == Storage::Text => is_spelled_as(text, kind),
+        (Type::Boolean, Value::Boolean(_))
+        | (Type::Integer { .. }, Value::Integer(_))
+        | (Type::Decimal { .. }, Value::Integer(_) | Value::Float(_) | Value::Decimal(_))
+        | (Type::Text { .. }, Value::Text(_) | Value::MalformedText(_))
+        | (Type::Binary, Value::Binary(_)) => true,
+        (Type::Integer { .. } | Type::Text { .. } | Type::Binary, _) => false,
+        (Type::Decimal { .. }, _) => matches!(declared, Type::Decimal { .. }),
+        (Type::Timestamp, _) => true,
+        (Type::TimestampTz, Value::Text(text)) => kind == declared || time::has_offset(text),
+        _ => kind == declared,
+    };
+    is_plausible && cast(value, kind, buffer).is_some()
+}
+
+/// Returns false for spellings that a cast accepts, but that could as well be a code or a word.
+fn is_spelled_as(text: &str, kind: &Type) -> bool {
+    let has_time = || text.contains(':');
+    match kind {
+        Type::Boolean => matches!(text, "true" | "false"),
+        Type::Decimal { .. } => text != "-0" && !text.bytes().any(|b| b.is_ascii_alphabetic()),
+        Type::Date => text.len() == "2000-01-01".len(),
+        Type::Timestamp => has_time(),
+        Type::TimestampTz => time::has_offset(text),
+        Type::Uuid => text.contains('-') && !text.bytes().any(|b| b.is_ascii_uppercase()),
+        _ => true,
+    }
+}

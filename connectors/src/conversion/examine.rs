@@ -1,0 +1,135 @@
+//! Searches all rows for losses, and describes them.
+
+use std::collections::BTreeMap;
+
+use snapshot::source::SourceError;
+
+use super::{
+    checks, keys,
+    scan::{self, Findings, Scanner, Tally},
+};
+use crate::neutral::{
+    Loss, LossKind, Type, Value,
+    schema::{Schema, Table, Written},
+};
+
+/// Maximum number of characters of a value in the key of an example.
+const EXAMPLE_LEN_MAX: usize = 80;
+
+/// Finds the values that the target cannot store. Removes the constraints that rows would break in it.
+pub(super) fn run(
+    scanner: &mut Scanner<'_>,
+    schema: &mut Schema,
+    findings: &mut Findings,
+) -> Result<(), SourceError> {
+    let (writer, mut buffer, mut sizes) = (scanner.writer, String::new(), Vec::new());
+    for (index, table) in schema.tables.iter().enumerate() {
+        let (columns, mut rows) = (scan::typed(table, 0..table.stored().len()), 0);
+        scanner.scan(table, &columns, |reader, line, row| {
+            rows = row + 1;
+            reader.read(line, |column, value| {
+                if let Some((kind, _)) = writer.replace(value, &mut buffer) {
+                    findings.add(
+                        index,
+                        column,
+                        kind,
+                        Tally {
+                            count: 1,
+                            first: row,
+                        },
+                    );
+                }
+            })
+        })?;
+        sizes.push(rows);
+    }
+    keys::remove_broken(scanner, schema, &sizes, findings)?;
+    checks::remove_broken(scanner, schema, findings)
+}
+
+/// Returns the losses, each with the key of its first row.
+pub(super) fn describe(
+    scanner: &mut Scanner<'_>,
+    schema: &Schema,
+    written: &Written,
+    findings: Findings,
+) -> Result<Vec<Loss>, SourceError> {
+    let mut losses = Vec::new();
+    let mut objects = Vec::from_iter(written.left_out.iter().filter(|object| object.loses_values));
+    for (index, table) in schema.tables.iter().enumerate() {
+        let found = Vec::from_iter(findings.0.iter().filter(|(place, _)| place.0 == index));
+        let own = objects.extract_if(.., |object| {
+            object.table.as_ref() == Some(&table.source_name)
+        });
+        let own: Vec<_> = own.collect();
+        if found.is_empty() && own.is_empty() {
+            continue;
+        }
+        let rows = found.iter().map(|(_, tally)| tally.first).chain([0]);
+        let (examples, size) = examples(scanner, table, rows)?;
+        let loss = |column: &str, kind, tally: Tally| Loss {
+            table: table.source_name.clone(),
+            column: column.to_owned(),
+            kind,
+            count: tally.count,
+            example: examples[&tally.first].clone(),
+            allowed: false,
+        };
+        for ((_, column, kind), tally) in found {
+            losses.push(loss(&table.columns[*column].name, *kind, *tally));
+        }
+        let all = Tally {
+            count: size,
+            first: 0,
+        };
+        let own = own.iter().filter(|_| size > 0);
+        losses.extend(own.map(|object| loss(&object.name, LossKind::LeftOut, all)));
+    }
+    losses.extend(objects.into_iter().map(|object| Loss {
+        table: object.table.clone().unwrap_or_default(),
+        column: match object.name.is_empty() {
+            true => object.kind.clone(),
+            false => object.name.clone(),
+        },
+        kind: LossKind::LeftOut,
+        count: 0,
+        example: String::new(),
+        allowed: false,
+    }));
+    Ok(losses)
+}
+
+/// Returns the key of the rows at some positions, and the number of all rows.
+fn examples(
+    scanner: &mut Scanner<'_>,
+    table: &Table,
+    rows: impl Iterator<Item = u64>,
+) -> Result<(BTreeMap<u64, String>, u64), SourceError> {
+    let mut examples = BTreeMap::from_iter(rows.map(|row| (row, format!("row {}", row + 1))));
+    let key = table
+        .keys()
+        .find(|key| keys::is_stored(table, &key.columns));
+    let columns = key.iter().flat_map(|key| &key.columns);
+    // The user looks the row up in the source, so the values keep the form that they have there.
+    let columns = Vec::from_iter(columns.map(|column| (*column, Type::Mixed)));
+    let (mut size, mut buffer) = (0, Vec::new());
+    scanner.scan(table, &columns, |reader, line, row| {
+        size = row + 1;
+        let Some(example) = examples.get_mut(&row) else {
+            return Ok(());
+        };
+        let mut parts = Vec::new();
+        reader.read(line, |index, value| {
+            if value != Value::Null {
+                let text = value.text(&mut buffer).chars().take(EXAMPLE_LEN_MAX);
+                let name = &table.columns[columns[index].0].name;
+                parts.push(format!("{name}={}", String::from_iter(text)));
+            }
+        })?;
+        if !parts.is_empty() && parts.len() == columns.len() {
+            *example = parts.join(", ");
+        }
+        Ok(())
+    })?;
+    Ok((examples, size))
+}

@@ -1,0 +1,191 @@
+//! Finds the rows that would break a unique or foreign key in the target.
+//!
+//! Keys are compared by hashes of 64 bits. A table with more of them than fit into memory is read once for each slice.
+
+use std::hash::{BuildHasher, RandomState};
+
+use snapshot::source::SourceError;
+
+use super::scan::{self, Findings, Scanner, Tally};
+use crate::neutral::{
+    LossKind, Type, Value,
+    schema::{ForeignKey, Key, LeftOut, Schema, Table},
+};
+
+/// Number of hashes in a slice: 32 MiB.
+const SLICE_LEN: u64 = 4 << 20;
+
+/// Removes the keys that rows break, and records these rows. `sizes` has the number of rows of each table.
+pub(super) fn remove_broken(
+    scanner: &mut Scanner<'_>,
+    schema: &mut Schema,
+    sizes: &[u64],
+    findings: &mut Findings,
+) -> Result<(), SourceError> {
+    // A strict engine has enforced its keys, and its values stay apart unless they are replaced.
+    let is_strict = scanner.description.syntax.features().is_strict;
+    for index in 0..schema.tables.len() {
+        let table = &schema.tables[index];
+        let mut broken: Vec<Key> = Vec::new();
+        for key in table.keys().filter(|key| is_stored(table, &key.columns)) {
+            let can_merge = |column: &usize| {
+                findings.has(index, *column)
+                    || !(is_strict || has_one_spelling(&table.columns[*column].kind))
+            };
+            if let Some(&column) = key.columns.iter().find(|column| can_merge(column)) {
+                let rows = duplicates(scanner, table, &key.columns, sizes[index])?;
+                if findings.add(index, column, LossKind::DuplicateKey, rows) {
+                    broken.push(key.clone());
+                }
+            }
+        }
+        let mut kept = Vec::new();
+        for key in &table.foreign {
+            let parent = &schema.tables[key.table];
+            let rows = match !is_strict && is_comparable(table, parent, key) {
+                true => orphans(scanner, table, parent, key, sizes[key.table])?,
+                false => Tally::default(),
+            };
+            match findings.add(index, key.columns[0], LossKind::MissingParent, rows) {
+                true => schema
+                    .left_out
+                    .push(table.foreign_left_out(key, "rows break it")),
+                false => kept.push(key.clone()),
+            }
+        }
+        let table = &mut schema.tables[index];
+        table.foreign = kept;
+        for key in broken {
+            table.primary.take_if(|other| other.columns == key.columns);
+            table.unique.retain(|other| other.columns != key.columns);
+            let name = key.name.unwrap_or_else(|| table.list(&key.columns));
+            let object = LeftOut::new("key", name, "rows break it", &key.sql);
+            schema.left_out.push(object.of(&table.source_name));
+        }
+    }
+    Ok(())
+}
+
+/// Returns true if there are columns, and none is generated.
+pub(super) fn is_stored(table: &Table, columns: &[usize]) -> bool {
+    !columns.is_empty() && columns.iter().all(|column| *column < table.stored().len())
+}
+
+/// Returns true if different stored values cannot become the same value of this type.
+fn has_one_spelling(kind: &Type) -> bool {
+    matches!(
+        kind,
+        Type::Integer { .. } | Type::Text { .. } | Type::Binary | Type::Date
+    )
+}
+
+fn is_comparable(child: &Table, parent: &Table, key: &ForeignKey) -> bool {
+    is_stored(child, &key.columns) && is_stored(parent, &key.references)
+}
+
+/// Part of the hashes of keys.
+struct Slice {
+    hasher: RandomState,
+    number: u64,
+    count: u64,
+}
+
+impl Slice {
+    fn all(rows: u64) -> impl Iterator<Item = Self> {
+        let (hasher, count) = (RandomState::new(), rows / SLICE_LEN + 1);
+        (0..count).map(move |number| Self {
+            hasher: hasher.clone(),
+            number,
+            count,
+        })
+    }
+
+    /// Passes each hash of the slice to `visit`, with the position of its row. Leaves out keys with NULL.
+    fn scan(
+        &self,
+        scanner: &mut Scanner<'_>,
+        table: &Table,
+        columns: &[usize],
+        mut visit: impl FnMut(u64, u64),
+    ) -> Result<(), SourceError> {
+        let (writer, mut buffer, mut key) = (scanner.writer, String::new(), Vec::new());
+        let columns = scan::typed(table, columns.iter().copied());
+        scanner.scan(table, &columns, |reader, line, row| {
+            let mut has_null = false;
+            key.clear();
+            reader.read(line, |_, value| {
+                has_null |= value == Value::Null;
+                let replaced = writer.replace(value, &mut buffer);
+                replaced
+                    .map_or(value, |(_, other)| other)
+                    .write_canonical(&mut key);
+                // UTF-8 never has this byte.
+                key.push(0xff);
+            })?;
+            let hash = self.hasher.hash_one(&key);
+            if !has_null && hash % self.count == self.number {
+                visit(hash, row);
+            }
+            Ok(())
+        })
+    }
+
+    fn sorted(
+        &self,
+        scanner: &mut Scanner<'_>,
+        table: &Table,
+        columns: &[usize],
+    ) -> Result<Vec<u64>, SourceError> {
+        let mut hashes = Vec::new();
+        self.scan(scanner, table, columns, |hash, _| hashes.push(hash))?;
+        hashes.sort_unstable();
+        Ok(hashes)
+    }
+}
+
+/// Returns the rows whose key an earlier row has too.
+fn duplicates(
+    scanner: &mut Scanner<'_>,
+    table: &Table,
+    columns: &[usize],
+    size: u64,
+) -> Result<Tally, SourceError> {
+    let mut rows = Tally::default();
+    for slice in Slice::all(size) {
+        let mut hashes = slice.sorted(scanner, table, columns)?;
+        let all = hashes.len();
+        hashes.dedup();
+        if hashes.len() == all {
+            continue;
+        }
+        let mut is_seen = vec![false; hashes.len()];
+        slice.scan(scanner, table, columns, |hash, row| {
+            if (hashes.binary_search(&hash))
+                .is_ok_and(|at| std::mem::replace(&mut is_seen[at], true))
+            {
+                rows.count(row);
+            }
+        })?;
+    }
+    Ok(rows)
+}
+
+/// Returns the rows that refer to none of the `size` rows of `parent`.
+fn orphans(
+    scanner: &mut Scanner<'_>,
+    child: &Table,
+    parent: &Table,
+    key: &ForeignKey,
+    size: u64,
+) -> Result<Tally, SourceError> {
+    let mut rows = Tally::default();
+    for slice in Slice::all(size) {
+        let hashes = slice.sorted(scanner, parent, &key.references)?;
+        slice.scan(scanner, child, &key.columns, |hash, row| {
+            if hashes.binary_search(&hash).is_err() {
+                rows.count(row);
+            }
+        })?;
+    }
+    Ok(rows)
+}

@@ -1,0 +1,111 @@
+//! Passes over the rows of a table, and counts of the rows with a loss.
+
+use std::{collections::BTreeMap, ops::ControlFlow};
+
+use snapshot::source::SourceError;
+
+use crate::{
+    neutral::{
+        Converter, LossKind, RowReader, Type, ValueWriter,
+        schema::{Part, Table},
+    },
+    rows::{Database, Description, MalformedRow, Scan},
+};
+
+/// Source of a conversion, with the converters of both engines.
+pub(super) struct Scanner<'a> {
+    pub(super) database: &'a mut dyn Database,
+    pub(super) description: &'a Description,
+    pub(super) converter: &'static dyn Converter,
+    pub(super) writer: &'static dyn ValueWriter,
+}
+
+/// Number of some rows, and the position of the first in its table.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Tally {
+    pub(super) count: u64,
+    pub(super) first: u64,
+}
+
+/// Rows with a loss, by the indexes of their table and column.
+#[derive(Debug, Default)]
+pub(super) struct Findings(pub(super) BTreeMap<(usize, usize, LossKind), Tally>);
+
+impl Scanner<'_> {
+    /// Calls `visit` for each row of a table, with a reader for `columns`, the line, and its position.
+    pub(super) fn scan(
+        &mut self,
+        table: &Table,
+        columns: &[(usize, Type)],
+        mut visit: impl FnMut(&mut RowReader, &[u8], u64) -> Result<(), MalformedRow>,
+    ) -> Result<(), SourceError> {
+        let mut row = 0;
+        for part in &table.parts {
+            let mut reader = reader(self.converter, self.description, part, columns);
+            let mut visited = Ok(());
+            self.database
+                .read_rows(Scan::all(part.table), &mut |line| {
+                    visited = visit(&mut reader, line, row);
+                    row += 1;
+                    visited.map_or(ControlFlow::Break(()), ControlFlow::Continue)
+                })?;
+            visited.map_err(|MalformedRow| SourceError::Unsupported {
+                what: format!("row {row} of table {:?} is malformed", table.source_name),
+            })?;
+        }
+        Ok(())
+    }
+}
+
+/// Returns a reader for the columns of a table with these indexes, in the rows of one of its streams.
+pub(super) fn reader(
+    converter: &'static dyn Converter,
+    description: &Description,
+    part: &Part,
+    columns: &[(usize, Type)],
+) -> RowReader {
+    let placed = (columns.iter()).map(|(column, kind)| (part.positions[*column], kind.clone()));
+    RowReader::new(converter, description, part.table, placed.collect())
+}
+
+/// Adds the type to each index of a column.
+pub(super) fn typed(table: &Table, columns: impl IntoIterator<Item = usize>) -> Vec<(usize, Type)> {
+    let with_type = |column: usize| (column, table.columns[column].kind.clone());
+    columns.into_iter().map(with_type).collect()
+}
+
+impl Tally {
+    #[inline]
+    pub(super) fn count(&mut self, row: u64) {
+        self.add(Self {
+            count: 1,
+            first: row,
+        });
+    }
+
+    #[inline]
+    pub(super) fn add(&mut self, other: Self) {
+        if other.count > 0 && (self.count == 0 || other.first < self.first) {
+            self.first = other.first;
+        }
+        self.count += other.count;
+    }
+}
+
+impl Findings {
+    /// Records the rows, and returns true if there are any.
+    pub(super) fn add(&mut self, table: usize, column: usize, kind: LossKind, rows: Tally) -> bool {
+        if rows.count > 0 {
+            self.0.entry((table, column, kind)).or_default().add(rows);
+        }
+        rows.count > 0
+    }
+
+    pub(super) fn has(&self, table: usize, column: usize) -> bool {
+        (self.0.keys()).any(|found| (found.0, found.1) == (table, column))
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+}
