@@ -21,6 +21,7 @@ use snapshot::{
 use store::{Store, StoreError};
 
 pub mod connector;
+pub mod conversion;
 pub mod csv;
 pub mod database;
 pub mod environment;

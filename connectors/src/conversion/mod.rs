@@ -1,0 +1,177 @@
+//! Restores a database into another engine.
+//!
+//! [`Conversion::new`] reads the schema, and the values that decide the types. [`Conversion::open_target`] then wraps the usual
+//! target of the other engine, which gets the streams that an export of its own would have.
+
+mod checks;
+mod column;
+mod examine;
+mod keys;
+mod rows;
+mod scan;
+mod survey;
+mod target;
+
+use std::{ffi::OsStr, fmt, sync::Arc};
+
+use protocol::manifest::{SourceMeta, StreamKind};
+use snapshot::{
+    import::PlannedSource,
+    source::SourceError,
+    target::{Target, TargetError},
+};
+
+use self::scan::{Findings, Scanner};
+pub use self::survey::Retyped;
+use crate::{
+    connector::Connector,
+    environment,
+    neutral::{
+        Converter, Loss, Value, ValueWriter,
+        schema::{Schema, Written},
+    },
+    registry,
+    rows::{Database, Description},
+};
+
+/// Returns the connector of the target if a source needs a conversion to get there.
+#[must_use]
+pub fn target_of(part: &PlannedSource<'_>) -> Option<&'static dyn Connector> {
+    registry::of(&part.source.engine).ok()?.converter()?;
+    let target = registry::by_prefix(&environment::resolve(&part.target).ok()?)?;
+    target.converter()?.writer()?;
+    (part.format.is_none() && target.about().engine != part.source.engine).then_some(target)
+}
+
+/// Plan for the conversion of one source.
+pub struct Conversion {
+    /// Tables with the types that their values need, and without the constraints that their rows break.
+    pub schema: Schema,
+    pub written: Written,
+    /// All losses if [`Conversion::is_examined`], and otherwise none.
+    pub losses: Vec<Loss>,
+    pub retyped: Vec<Retyped>,
+    /// All values were read, and the target gets a replacement for each lost one. Otherwise the first loss fails the import.
+    pub is_examined: bool,
+    description: Description,
+    converter: &'static dyn Converter,
+    writer: &'static dyn ValueWriter,
+    target: &'static dyn Connector,
+}
+
+impl Conversion {
+    /// Plans to convert the tables of the selected streams. Searches for losses if `examines` is true, or one is known.
+    pub fn new(
+        database: &mut dyn Database,
+        target: &'static dyn Connector,
+        is_selected: &dyn Fn(&str) -> bool,
+        examines: bool,
+    ) -> Result<Self, SourceError> {
+        let description = database.description().clone();
+        let source = registry::of(&description.source.engine)?;
+        let writer = target.converter().and_then(Converter::writer);
+        let (Some(converter), Some(writer)) = (source.converter(), writer) else {
+            let (source, target) = (source.about().noun, target.about().noun);
+            let what = format!("cannot convert {source} to {target}");
+            return Err(SourceError::Unsupported { what });
+        };
+        let mut schema = converter.schema().read_schema(database)?;
+        select(&mut schema, &description, is_selected);
+        let mut scanner = Scanner {
+            database,
+            description: &description,
+            converter,
+            writer,
+        };
+        let mut findings = Findings::default();
+        let has_types = source.about().has_types;
+        let retyped = survey::run(&mut scanner, &mut schema, has_types, &mut findings)?;
+        let mut written = writer.schema().write_schema(&schema);
+        let loses_objects = written.left_out.iter().any(|object| object.loses_values);
+        let is_examined = examines || loses_objects || !findings.is_empty();
+        let mut losses = Vec::new();
+        if is_examined {
+            examine::run(&mut scanner, &mut schema, &mut findings)?;
+            written = writer.schema().write_schema(&schema);
+            losses = examine::describe(&mut scanner, &schema, &written, findings)?;
+        }
+        Ok(Self {
+            schema,
+            written,
+            losses,
+            retyped,
+            is_examined,
+            description,
+            converter,
+            writer,
+            target,
+        })
+    }
+
+    /// Opens a target that takes the streams of the source.
+    pub fn open_target(self: &Arc<Self>, given: &OsStr) -> Result<Box<dyn Target>, TargetError> {
+        let inner = self.target.open_target(&environment::resolve(given)?)?;
+        Ok(Box::new(target::Adapter::new(self.clone(), inner)?))
+    }
+
+    /// Returns true for the streams of tables that only the engine of the source needs.
+    #[must_use]
+    pub fn ignores(&self, kind: StreamKind, name: &str) -> bool {
+        let mut parts = self.schema.tables.iter().flat_map(|table| &table.parts);
+        kind == StreamKind::Table
+            && !parts.any(|part| self.description.tables[part.table].name == name)
+    }
+
+    /// Passes each value of a table of the schema to `visit` as the target gets it, with the index of its column.
+    pub fn visit(
+        &self,
+        database: &mut dyn Database,
+        table: usize,
+        visit: &mut dyn FnMut(usize, Value<'_>),
+    ) -> Result<(), SourceError> {
+        let mut scanner = Scanner {
+            database,
+            description: &self.description,
+            converter: self.converter,
+            writer: self.writer,
+        };
+        let (table, mut buffer) = (&self.schema.tables[table], String::new());
+        let columns = scan::typed(table, 0..table.stored().len());
+        scanner.scan(table, &columns, |reader, line, _| {
+            reader.read(line, |column, value| {
+                let replaced = self.writer.replace(value, &mut buffer);
+                visit(column, replaced.map_or(value, |(_, other)| other));
+            })
+        })
+    }
+
+    /// Describes the source as one of the engine of the target.
+    fn source_meta(&self) -> SourceMeta {
+        SourceMeta {
+            engine: self.target.about().engine,
+            version: None,
+            grants: Vec::new(),
+            dialect: None,
+            ..self.description.source.clone()
+        }
+    }
+}
+
+impl fmt::Debug for Conversion {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Conversion({})", self.description.source.name)
+    }
+}
+
+/// Removes the tables and partitions whose streams are not selected.
+fn select(schema: &mut Schema, description: &Description, is_selected: &dyn Fn(&str) -> bool) {
+    if (description.tables.iter()).all(|table| is_selected(&table.name)) {
+        return;
+    }
+    for table in &mut schema.tables {
+        (table.parts).retain(|part| is_selected(&description.tables[part.table].name));
+    }
+    schema.retain(|table| !table.parts.is_empty());
+    // Nobody has asked for values outside of the selected tables.
+    (schema.left_out).retain(|object| object.table.is_some() || !object.loses_values);
+}
