@@ -164,8 +164,8 @@ fn plain_formats_need_a_directory_and_tables() {
         let _ = sandbox.run(&import).exited(1, error);
     }
     let _ = sandbox
-        .run(&["import", &csv, "--into", "sqlite:x"])
-        .exited(1, "cannot restore a CSV file to sqlite:x");
+        .run(&["import", &files, "--into", "sqlite:x"])
+        .exited(1, "to sqlite:x");
     let _ = sandbox
         .run(&["import", &csv, "--into", "csv:x"])
         .exited(1, "only a directory can take plain files");

@@ -13,7 +13,8 @@ use crate::{context::Context, output::stderr_is_terminal};
 
 /// Restore a snapshot, or some of its streams, into a target
 ///
-/// A TARGET is a directory, s3://BUCKET/PREFIX, or sqlite:PATH, postgres://USER@HOST/DATABASE or env:VARIABLE for a database of the same type. In a
+/// A TARGET is a directory, s3://BUCKET/PREFIX, or sqlite:PATH, postgres://USER@HOST/DATABASE or env:VARIABLE for a database. Tables of
+/// another engine, and of CSV and JSON files, are converted; the import is refused if that would lose something. In a
 /// directory, a PostgreSQL database becomes schema.sql and a file for each table. The target must be empty, unless you pass --merge or
 /// --replace. The data appears all at once at the end. If an import fails, the target is unchanged; only a bucket keeps what was written.
 #[derive(Debug, clap::Args)]
@@ -114,6 +115,9 @@ fn print_preview(context: &Context, preview: &Preview) -> Result<(), Error> {
             rows.unwrap_or_default()
         );
         context.ui.print_result("would_restore", stream, text)?;
+    }
+    for report in &preview.conversions {
+        super::import_conversion::print(context, report)?;
     }
     for deletion in &preview.deletions {
         let object = WouldDelete {

@@ -18,6 +18,7 @@ mod get;
 mod group;
 mod home;
 mod import;
+mod import_conversion;
 mod init;
 mod job;
 mod list;

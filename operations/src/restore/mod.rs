@@ -11,6 +11,8 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 
+mod conversion;
+mod conversion_report;
 mod format;
 pub(crate) mod gaps;
 mod options;
@@ -37,6 +39,8 @@ use crate::{
 };
 
 pub use self::{
+    conversion::ConversionOptions,
+    conversion_report::{ConversionReport, ConvertedColumn, ConvertedTable},
     format::Format,
     options::{Options, Settings},
     output::OpenWriter,
@@ -48,6 +52,13 @@ pub(crate) use self::{
     report::warn_of_cautions,
     sequence::{Checked, Sequence},
     targets::parse_targets,
+};
+pub use connectors::{
+    conversion::Retyped,
+    neutral::{
+        Loss, LossKind,
+        schema::{LeftOut, Renamed},
+    },
 };
 pub use protocol::manifest::StreamKind;
 pub use snapshot::{
@@ -174,16 +185,24 @@ impl<'a> Planned<'a> {
             let Some(checked) = &planned.checked else {
                 return Err(Error::usage("the target `-` needs a writer"));
             };
+            let conversions = &checked.conversions;
+            let script = conversions.write_script(&sequence.sources)?;
             planned.preview().warn_of_deletions(session)?;
             let (step, blocks) = (session.step("restoring"), &*planned.input.blocks);
             let sources = sequence.write(blocks, checked, planned.erased, &session.progress);
             drop(step);
-            let sources = sources.map_err(|error| checked.explain(session, error.into()))?;
+            let sources = sources.map_err(|error| {
+                let error =
+                    conversions.explain(session, blocks, (sequence, &planned.settings), error);
+                checked.explain(session, error)
+            })?;
             planned.warn_of_plain_tables()?;
             if report::is_complete(&sources) {
                 session.log_entry.record_restore()?;
             }
-            report::report_streams(session, &sources, on_stream)?;
+            let reported = report::report_streams(session, &sources, on_stream);
+            conversions.conclude(session, script)?;
+            reported?;
             Ok(Report { sources })
         })
     }

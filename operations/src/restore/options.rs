@@ -8,7 +8,7 @@ use snapshot::{
     target::{Existing, ImportOptions},
 };
 
-use super::{Format, ReplaceOptions, TrustOptions};
+use super::{ConversionOptions, Format, ReplaceOptions, TrustOptions};
 use crate::{
     copy::StorageOptions,
     erasures::ErasureOptions,
@@ -63,6 +63,8 @@ pub struct Settings {
     /// Leave out the objects and tables that PostgreSQL refuses, and list them; the exit code is then 3
     #[arg(long, conflicts_with = "replace")]
     pub keep_going: bool,
+    #[command(flatten)]
+    pub conversion: ConversionOptions,
     #[command(flatten)]
     pub trust: TrustOptions,
     #[command(flatten)]

@@ -4,7 +4,7 @@ use protocol::manifest::StreamKind;
 use serde::Serialize;
 use snapshot::{import::SourceReport, location, target::Deletion};
 
-use super::{Checked, Contents, Sequence, Settings};
+use super::{Checked, Contents, ConversionReport, Sequence, Settings};
 use crate::{Error, Session, text::Printable};
 
 /// The data that a restore would write and delete.
@@ -13,6 +13,8 @@ use crate::{Error, Session, text::Printable};
 pub struct Preview {
     pub streams: Vec<PlannedStream>,
     pub deletions: Vec<Deletion>,
+    /// One for each source that goes to another engine.
+    pub conversions: Vec<ConversionReport>,
     pub is_dry_run: bool,
     /// True if the options agree to the deletions. Otherwise, ask the user.
     pub is_confirmed: bool,
@@ -56,9 +58,15 @@ impl Preview {
         settings: &Settings,
     ) -> Self {
         let mut streams = Vec::new();
-        for part in &sequence.sources {
+        for (position, part) in sequence.sources.iter().enumerate() {
             let target = location::redact(&part.target.to_string_lossy());
-            streams.extend(part.excerpts().into_iter().map(|excerpt| {
+            let excerpts = part.excerpts().into_iter().filter(|excerpt| {
+                let meta = &excerpt.stream.meta;
+                checked.is_none_or(|checked| {
+                    !checked.conversions.ignores(position, meta.kind, &meta.name)
+                })
+            });
+            streams.extend(excerpts.map(|excerpt| {
                 let meta = sequence.snapshot.restored_meta(excerpt.stream);
                 PlannedStream {
                     source: part.source.name.clone(),
@@ -73,6 +81,9 @@ impl Preview {
         Self {
             streams,
             deletions: checked.map_or_else(Vec::new, |checked| checked.deletions.clone()),
+            conversions: checked.map_or_else(Vec::new, |checked| {
+                checked.conversions.reports(&sequence.sources)
+            }),
             is_dry_run: settings.dry_run,
             is_confirmed: settings.replace.yes,
         }

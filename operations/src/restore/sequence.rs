@@ -15,7 +15,8 @@ use snapshot::{
 };
 
 use super::{
-    Settings, gaps::warn_of_gaps, parts::warn_of_parts, replace::refuse_deletion_of_inputs,
+    Settings, conversion::Conversions, gaps::warn_of_gaps, parts::warn_of_parts,
+    replace::refuse_deletion_of_inputs,
 };
 use crate::{Error, Session, erasures::Erased, text::Printable};
 
@@ -32,6 +33,7 @@ pub(crate) struct Checked {
     inputs: Vec<PathBuf>,
     pub(super) deletions: Vec<Deletion>,
     buckets: Buckets,
+    pub(crate) conversions: Conversions,
 }
 
 impl Checked {
@@ -70,6 +72,8 @@ impl<'a> Sequence<'a> {
 
     /// Checks the targets and the trust in the snapshot, and finds the data that the restore deletes. That may include neither
     /// the keys, the blocks, nor `inputs`. Then warns about the sources that were exported in part.
+    ///
+    /// A source that goes to another engine is read, so its erasures must be applied.
     pub(crate) fn check(
         &self,
         session: &Session,
@@ -81,18 +85,21 @@ impl<'a> Sequence<'a> {
             refuse_linked_files(&self.sources)?;
         }
         let (trust, options) = (&settings.trust, settings.import_options());
+        let conversions = Conversions::plan(session, blocks, self, settings, settings.dry_run)?;
+        let open = || conversions.open_targets(&self.sources, &settings.buckets);
         let (options, deletions) = trust.check(
             session,
             blocks,
             self.snapshot,
             &self.sources,
             options,
-            &settings.buckets,
+            &open,
         )?;
         let mut inputs = [&settings.keys.files(), inputs].concat();
         inputs.extend(blocks.file().and_then(|file| fs::canonicalize(file).ok()));
         refuse_deletion_of_inputs(session, &deletions, &inputs)?;
         if !settings.dry_run {
+            conversions.refuse_losses(session)?;
             warn_of_parts(session, &self.sources)?;
         }
         Ok(Checked {
@@ -100,6 +107,7 @@ impl<'a> Sequence<'a> {
             inputs,
             deletions,
             buckets: settings.buckets.clone(),
+            conversions,
         })
     }
 
@@ -123,6 +131,7 @@ impl<'a> Sequence<'a> {
             deletions: import::check(blocks, snapshot, &sources, targets, options, progress)?,
             inputs: Vec::new(),
             buckets: Buckets::default(),
+            conversions: Conversions::default(),
             options,
         };
         Ok((Self { snapshot, sources }, checked))
@@ -161,19 +170,28 @@ impl<'a> Sequence<'a> {
         progress: &Progress,
     ) -> Result<Vec<SourceReport>, ImportError> {
         let (targets, options) = (self.open_targets(checked)?, checked.options);
-        import::import(
+        let mut reports = import::import(
             blocks,
             self.snapshot,
             &self.sources,
             targets,
             options,
             progress,
-        )
+        )?;
+        for (position, report) in reports.iter_mut().enumerate() {
+            report.streams.retain(|stream| {
+                !stream.skipped.is_empty()
+                    || !checked
+                        .conversions
+                        .ignores(position, stream.kind, &stream.name)
+            });
+        }
+        Ok(reports)
     }
 
     /// Opens the targets, none of which may replace a file that the restore reads.
     fn open_targets(&self, checked: &Checked) -> Result<Vec<Box<dyn Target>>, TargetError> {
-        let mut targets = connectors::open_targets(&self.sources, &checked.buckets)?;
+        let mut targets = (checked.conversions).open_targets(&self.sources, &checked.buckets)?;
         for target in &mut targets {
             target.protect_files(&checked.inputs);
         }

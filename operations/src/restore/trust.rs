@@ -4,7 +4,7 @@ use snapshot::{
     blocks::Blocks,
     import::{self, ImportError, PlannedSource},
     open::OpenSnapshot,
-    target::{Deletion, Existing, ImportOptions, TargetError},
+    target::{Deletion, Existing, ImportOptions, Target, TargetError},
 };
 
 use super::gaps::refuse_only_copies;
@@ -30,7 +30,7 @@ impl TrustOptions {
         snapshot: &OpenSnapshot,
         planned: &[PlannedSource<'_>],
         options: ImportOptions,
-        buckets: &connectors::Buckets,
+        open_targets: &dyn Fn() -> Result<Vec<Box<dyn Target>>, TargetError>,
     ) -> Result<(ImportOptions, Vec<Deletion>), Error> {
         if options.existing == Existing::Replace {
             refuse_only_copies(planned)?;
@@ -40,7 +40,7 @@ impl TrustOptions {
                 is_trusted,
                 ..options
             };
-            let targets = connectors::open_targets(planned, buckets)?;
+            let targets = open_targets()?;
             let progress = &session.progress;
             let deletions = import::check(blocks, snapshot, planned, targets, options, progress)?;
             Ok((options, deletions))

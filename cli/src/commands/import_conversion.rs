@@ -1,0 +1,73 @@
+//! Prints the dry run of a restore into another engine.
+
+use operations::{Error, restore::ConversionReport, text::Printable};
+use serde::Serialize;
+
+use crate::context::Context;
+
+#[derive(Serialize)]
+struct InSource<'a, T> {
+    source: &'a str,
+    #[serde(flatten)]
+    item: &'a T,
+}
+
+pub(super) fn print(context: &Context, report: &ConversionReport) -> Result<(), Error> {
+    let source = &report.source;
+    for item in &report.tables {
+        let columns =
+            (item.columns.iter()).map(|column| format!("{} {}", column.name, column.native_type));
+        let text = format!(
+            "would create {} ({})",
+            item.name,
+            Vec::from_iter(columns).join(", ")
+        );
+        print_item(context, "would_create", &InSource { source, item }, &text)?;
+    }
+    for item in &report.retyped {
+        print_item(
+            context,
+            "would_retype",
+            &InSource { source, item },
+            &item.to_string(),
+        )?;
+    }
+    for item in &report.renamed {
+        print_item(
+            context,
+            "would_rename",
+            &InSource { source, item },
+            &item.to_string(),
+        )?;
+    }
+    for item in &report.left_out {
+        let text = format!("would not convert {item}");
+        print_item(
+            context,
+            "would_not_convert",
+            &InSource { source, item },
+            &text,
+        )?;
+    }
+    for item in &report.losses {
+        let option = if item.allowed {
+            "as allowed"
+        } else {
+            "with `--allow-loss`"
+        };
+        let text = format!("loss in {item}; {option}, {}", item.kind.effect());
+        print_item(context, "would_lose", &InSource { source, item }, &text)?;
+    }
+    report.missing_options().map_or(Ok(()), |options| {
+        context.warn("would-lose", format!("the import needs `{options}`"))
+    })
+}
+
+fn print_item(
+    context: &Context,
+    kind: &'static str,
+    item: &impl Serialize,
+    text: &str,
+) -> Result<(), Error> {
+    context.ui.print_result(kind, item, Printable(text))
+}

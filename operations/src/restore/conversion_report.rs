@@ -1,0 +1,95 @@
+//! Describes a conversion before it runs.
+
+use connectors::{
+    conversion::{Conversion, Retyped},
+    neutral::{
+        Loss,
+        schema::{LeftOut, Renamed},
+    },
+};
+use serde::Serialize;
+use snapshot::import::PlannedSource;
+
+use crate::text::Printable;
+
+/// The result that a restore into another engine would have.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct ConversionReport {
+    pub source: String,
+    pub tables: Vec<ConvertedTable>,
+    /// Complete only in a dry run, and if a loss is allowed. Otherwise the restore itself finds the others, and fails.
+    pub losses: Vec<Loss>,
+    pub retyped: Vec<Retyped>,
+    pub renamed: Vec<Renamed>,
+    pub left_out: Vec<LeftOut>,
+}
+
+#[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
+pub struct ConvertedTable {
+    /// Name in the snapshot.
+    pub table: String,
+    /// Name in the target.
+    pub name: String,
+    pub columns: Vec<ConvertedColumn>,
+}
+
+#[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
+pub struct ConvertedColumn {
+    pub name: String,
+    /// Type in the SQL of the target.
+    #[serde(rename = "type")]
+    pub native_type: String,
+}
+
+impl ConversionReport {
+    pub(super) fn new(part: &PlannedSource<'_>, conversion: &Conversion) -> Self {
+        let written = &conversion.written;
+        let tables = conversion.schema.tables.iter().zip(&written.tables);
+        let tables = tables.map(|(table, written)| {
+            let columns = written.description.columns.iter().skip(written.padding);
+            ConvertedTable {
+                table: table.source_name.clone(),
+                name: written.description.name.clone(),
+                columns: Vec::from_iter(columns.map(|column| ConvertedColumn {
+                    name: column.name.clone(),
+                    native_type: column.native_type.clone(),
+                })),
+            }
+        });
+        Self {
+            source: part.source.name.clone(),
+            tables: tables.collect(),
+            losses: conversion.losses.clone(),
+            retyped: conversion.retyped.clone(),
+            renamed: written.renamed.clone(),
+            left_out: written.left_out.clone(),
+        }
+    }
+
+    /// Returns the options for a shell without which the restore is refused, if there are any.
+    pub fn missing_options(&self) -> Option<String> {
+        options_for(&Vec::from_iter(
+            self.losses.iter().filter(|loss| !loss.allowed),
+        ))
+    }
+}
+
+/// Returns the options for a shell that allow some losses, unless there are none.
+pub(super) fn options_for(losses: &[&Loss]) -> Option<String> {
+    let option = |loss: &&Loss| {
+        let name = loss.name();
+        let is_plain = name
+            .chars()
+            .all(|c| c.is_alphanumeric() || "._".contains(c));
+        match is_plain {
+            true => format!("--allow-loss {name}"),
+            false => format!("--allow-loss='{}'", Printable(&name.replace('\'', "'\\''"))),
+        }
+    };
+    let mut options = Vec::from_iter(losses.iter().map(option));
+    options.dedup();
+    (!options.is_empty()).then(|| options.join(" "))
+}
