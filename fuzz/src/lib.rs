@@ -50,6 +50,7 @@ targets! {
     log_witness
     manifest
     migration
+    neutral
     note
     objects
     packs

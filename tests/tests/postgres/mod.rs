@@ -2,6 +2,7 @@
 
 mod access;
 mod addresses;
+mod conversion;
 mod deployments;
 mod encodings;
 mod failures;

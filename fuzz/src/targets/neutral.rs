@@ -1,0 +1,65 @@
+//! A field of any engine, as a conversion reads, casts and writes it.
+
+use connectors::neutral::{CastBuffer, DecimalSize, Type, Value, cast};
+
+pub(crate) fn run(input: &[u8]) {
+    let kinds = [
+        Type::Boolean,
+        Type::Integer { bytes: 2 },
+        Type::decimal(None),
+        Type::decimal(DecimalSize::new(10, 2)),
+        Type::DOUBLE,
+        Type::TEXT,
+        Type::Binary,
+        Type::Date,
+        Type::Time,
+        Type::Timestamp,
+        Type::TimestampTz,
+        Type::Uuid,
+        Type::Json,
+        Type::Array(Box::new(Type::Json)),
+    ];
+    let converters = || connectors::CONNECTORS.iter().filter_map(|connector| connector.converter().zip(connector.syntax()));
+    for kind in &kinds {
+        for (converter, syntax) in converters() {
+            let (mut decoded, mut buffer) = (Vec::new(), CastBuffer::default());
+            let value = converter.read(syntax, input, kind, &mut decoded).ok();
+            let Some(value) = value.and_then(|value| cast(value, kind, &mut buffer)) else {
+                continue;
+            };
+            value.write_canonical(&mut Vec::new());
+            for writer in converters().filter_map(|(converter, _)| converter.writer()) {
+                let mut replacement = String::new();
+                let replaced = writer.replace(value, &mut replacement);
+                writer.write(replaced.map_or(value, |(_, other)| other), kind, &mut Vec::new());
+            }
+        }
+        if let Ok(text) = str::from_utf8(input) {
+            writes_and_reads_back(text, kind);
+        }
+    }
+}
+
+/// Asserts that each engine returns a value that it has taken without a loss.
+fn writes_and_reads_back(text: &str, kind: &Type) {
+    let canonical = |value: Value<'_>| {
+        let mut out = Vec::new();
+        value.write_canonical(&mut out);
+        out
+    };
+    let mut buffer = CastBuffer::default();
+    let value = cast(Value::Text(text), kind, &mut buffer).filter(|_| !matches!(kind, Type::Array(_)));
+    for connector in connectors::CONNECTORS {
+        let (Some(value), Some(converter), Some(syntax)) = (value, connector.converter(), connector.syntax()) else {
+            continue;
+        };
+        let Some(writer) = converter.writer().filter(|writer| writer.replace(value, &mut String::new()).is_none()) else {
+            continue;
+        };
+        let (mut field, mut decoded, mut buffer) = (Vec::new(), Vec::new(), CastBuffer::default());
+        writer.write(value, kind, &mut field);
+        assert!(!field.contains(&b'\n'), "a row is one line");
+        let read = converter.read(syntax, &field, kind, &mut decoded).expect("a written field");
+        assert_eq!(cast(read, kind, &mut buffer).map(canonical), Some(canonical(value)), "{kind}");
+    }
+}
