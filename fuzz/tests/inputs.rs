@@ -60,6 +60,7 @@ tests! {
     log_witness
     manifest
     migration
+    neutral
     note
     objects
     packs
