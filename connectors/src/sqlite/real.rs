@@ -19,6 +19,8 @@ const DECIMAL_MIN: f64 = 1e-290;
 const POSITIONAL: std::ops::Range<f64> = 1e-15..1e15;
 const INTEGRAL_MAX: f64 = (1u64 << 53) as f64;
 const STEP_BITS: u32 = 62;
+/// Length of 15 digits and a decimal point.
+const SHORT_LEN_MAX: usize = 16;
 
 /// SQL expression for a real.
 #[derive(Clone, Debug)]
@@ -142,9 +144,35 @@ const POWERS: [f64; 23] = [
     1e17, 1e18, 1e19, 1e20, 1e21, 1e22,
 ];
 
+/// Parses a short decimal with a fraction, such as a price, if [`RealSql`] writes it in the same way. It need not format the
+/// value again, because a decimal of up to 15 digits without needless zeros is the shortest one of its double.
+pub(crate) fn parse_short(sql: &[u8]) -> Option<f64> {
+    let decimal = sql.strip_prefix(b"-").unwrap_or(sql);
+    let is_trimmed = matches!(
+        decimal,
+        [b'1'..=b'9', .., b'1'..=b'9'] | [b'0', b'.', .., b'1'..=b'9']
+    );
+    if !is_trimmed || decimal.len() > SHORT_LEN_MAX {
+        return None;
+    }
+    let (mut integer, mut places) = (0, 0);
+    for (index, &byte) in decimal.iter().enumerate() {
+        match byte {
+            b'0'..=b'9' => integer = integer * 10 + i64::from(byte - b'0'),
+            b'.' if places == 0 => places = decimal.len() - index - 1,
+            _ => return None,
+        }
+    }
+    let size = integer as f64 / POWERS[places];
+    is_clear(size, decimal).then_some(if sql[0] == b'-' { -size } else { size })
+}
+
 /// Parses the output of [`RealSql`]. Returns `None` if [`RealSql`] would write the value differently.
 #[must_use]
 pub fn parse(sql: &[u8]) -> Option<f64> {
+    if let Some(value) = parse_short(sql) {
+        return Some(value);
+    }
     let text = std::str::from_utf8(sql).ok()?;
     let (sign, size) = match text.strip_prefix('-') {
         Some(size) => (-1.0, size),
@@ -205,6 +233,14 @@ mod tests {
 
     proptest! {
         #![proptest_config(ProptestConfig::with_cases(4000))]
+        #[test]
+        fn short_decimals_are_parsed_only_in_their_own_form(text in "-?[0-9]{1,9}\\.?0{0,6}[0-9]{0,7}") {
+            if let Some(value) = parse_short(text.as_bytes()) {
+                prop_assert_eq!(Ok(value), text.parse());
+                prop_assert_eq!(sql(value), text);
+            }
+        }
+
         #[test]
         fn round_trips(bits: u64, cents: i32) {
             for value in [f64::from_bits(bits), f64::from(cents) / 100.0] {

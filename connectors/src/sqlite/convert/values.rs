@@ -90,6 +90,10 @@ impl ValueWriter for Values {
 
 /// Writes a decimal as an integer or a real. Only a malformed snapshot has others here, which stay text.
 fn write_number(text: &str, out: &mut Vec<u8>) {
+    let short = text.trim_end_matches('0').as_bytes();
+    if real::parse_short(short).is_some() {
+        return out.extend_from_slice(short);
+    }
     let number = Number::parse(text);
     let Ok(()) = match (number.and_then(Number::to_integer), number, text) {
         (Some(integer), ..) => literal::put_integer(out, integer),
