@@ -156,6 +156,19 @@ fn a_loss_that_shows_while_writing_leaves_the_target_as_it_was() {
 }
 
 #[test]
+fn many_rows_of_any_length_arrive_in_sqlite_in_their_order() {
+    let (sandbox, source, _) = exported(
+        "convert_many",
+        "CREATE TABLE t AS SELECT n, n * 0.01 AS price, repeat('x', CASE WHEN n % 700 = 0 THEN 5000 ELSE n % 7 END) AS note
+         FROM generate_series(1, 3001) n",
+    );
+    import_latest(&sandbox, "sqlite:copy.sqlite", &[]).succeeded();
+    let rows = "SELECT rowid, n, printf('%.2f', price), note FROM t ORDER BY rowid";
+    let expected = query(&source, "SELECT n, n, price, note FROM t ORDER BY 1");
+    assert_eq!(sandbox.sqlite("copy.sqlite", rows).trim_end(), expected);
+}
+
+#[test]
 fn plain_files_become_tables() {
     let sandbox = Sandbox::new();
     sandbox.write(

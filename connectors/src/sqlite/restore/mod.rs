@@ -8,6 +8,7 @@
 //! includes its rows. Its collations get stand-ins. If only some tables are imported, their indexes are
 //! created too, but no triggers and views, which could refer to missing tables.
 
+mod batch;
 mod collations;
 mod edits;
 mod error;

@@ -9,7 +9,12 @@ use rusqlite::{
 };
 use snapshot::target::{Content, StreamReport, TargetError};
 
-use super::{DatabaseImport, size::ROWS_GROWTH};
+use super::{
+    DatabaseImport,
+    batch::{self, Batch},
+    location::DatabaseLocation,
+    size::ROWS_GROWTH,
+};
 use crate::{
     lines::Lines,
     sqlite::{
@@ -118,25 +123,17 @@ impl DatabaseImport {
         }
         let unused = table.columns.len() - target.columns.len();
         let (failed, encoding) = (self.failed(), self.encoding);
-        let mut insert = self
-            .connection
-            .prepare(&target.insert(encoding))
-            .map_err(&failed)?;
+        let sql = target.insert(encoding);
+        let mut insert = self.connection.prepare(&sql).map_err(&failed)?;
+        let batch = (self.can_batch(meta)).then(|| Batch::new(&self.connection, &target));
+        // The statement for several rows can exceed a limit of SQLite that the one for a single row meets.
+        let mut batch = batch.and_then(Result::ok);
         let mut lines = Lines::new(content, SQL_LEN_MAX);
         let mut reader = RowReader::new(table, encoding);
         let mut report = StreamReport::default();
-        let mut lost = 0u64;
-        let mut refused = 0u64;
+        let (mut lost, mut refused) = (0u64, 0u64);
         let mut at_end = table.tail().is_empty();
-        let head = table.head();
-        let found = lines.read_head(head.len());
-        let found = found.map_err(TargetError::unreadable(&meta.name))?;
-        if found.is_some_and(|found| found != head.as_bytes()) {
-            return Err(TargetError::hostile(
-                &meta.name,
-                "it has unexpected SQL before its rows",
-            ));
-        }
+        check_head(&mut lines, meta, table)?;
         while lines.next().map_err(TargetError::unreadable(&meta.name))? {
             self.size
                 .allow(&self.connection, lines.line.len(), ROWS_GROWTH)
@@ -145,11 +142,8 @@ impl DatabaseImport {
                 at_end = true;
             } else if lines.is_whole() && reader.read(&mut lines.line).is_ok() {
                 let values = &reader.values[unused..];
-                let bound = bind(&mut insert, &lines.line, values, encoding);
-                // SQLite has copied the values, and will copy them again into a record.
-                lines.release();
-                match bound.and_then(|()| insert.raw_execute()) {
-                    Ok(_) => report.rows += 1,
+                match insert_row(&mut insert, batch.as_mut(), &mut lines, values, encoding) {
+                    Ok(()) => report.rows += 1,
                     Err(cause) if self.options.skip_damaged && is_constraint(&cause) => {
                         refused += 1;
                         if refused == 1 {
@@ -161,13 +155,11 @@ impl DatabaseImport {
             } else if self.options.skip_damaged && lines.has_gaps() {
                 lost += 1;
             } else {
-                let row = report.rows + 1;
-                return Err(TargetError::hostile(
-                    &meta.name,
-                    format!("row {row} is malformed"),
-                ));
+                let what = format!("row {} is malformed", report.rows + 1);
+                return Err(TargetError::hostile(&meta.name, what));
             }
         }
+        (batch.map_or(Ok(()), |mut batch| batch.flush(&mut insert))).map_err(&failed)?;
         if refused > 0 {
             report.skipped.push(format!(
                 "{refused} rows that violate a constraint of table {}",
@@ -188,6 +180,48 @@ impl DatabaseImport {
         }
         Ok(report)
     }
+
+    /// A statement that fails halfway cannot be undone without a journal, so the import must then discard the file.
+    fn can_batch(&self, meta: &StreamMeta) -> bool {
+        matches!(self.location, DatabaseLocation::Staged { .. })
+            && !self.options.skip_damaged
+            && self.encoding == Encoding::Utf8
+            && meta.rows >= Some(batch::TABLE_ROWS_MIN)
+    }
+}
+
+fn check_head(lines: &mut Lines<'_>, meta: &StreamMeta, table: &Table) -> Result<(), TargetError> {
+    let head = table.head();
+    let found = lines.read_head(head.len());
+    let found = found.map_err(TargetError::unreadable(&meta.name))?;
+    match found.is_some_and(|found| found != head.as_bytes()) {
+        true => Err(TargetError::hostile(
+            &meta.name,
+            "it has unexpected SQL before its rows",
+        )),
+        false => Ok(()),
+    }
+}
+
+/// Inserts the current line after the rows of the batch, or adds it to them.
+fn insert_row(
+    insert: &mut Statement<'_>,
+    batch: Option<&mut Batch<'_>>,
+    lines: &mut Lines<'_>,
+    values: &[Value],
+    encoding: Encoding,
+) -> rusqlite::Result<()> {
+    match batch {
+        Some(batch) if lines.line.len() <= batch::LINE_LEN_MAX => {
+            return batch.push(&lines.line, values);
+        }
+        Some(batch) => batch.flush(insert)?,
+        None => {}
+    }
+    let bound = bind(insert, 0, &lines.line, values, encoding);
+    // SQLite has copied the values, and will copy them again into a record.
+    lines.release();
+    bound.and_then(|()| insert.raw_execute().map(drop))
 }
 
 fn is_constraint(cause: &rusqlite::Error) -> bool {
@@ -228,13 +262,15 @@ impl RowReader {
     }
 }
 
-fn bind(
+/// Binds the values of a row, after `before` other values.
+pub(super) fn bind(
     insert: &mut Statement<'_>,
+    before: usize,
     line: &[u8],
     values: &[Value],
     encoding: Encoding,
 ) -> rusqlite::Result<()> {
-    for (index, value) in values.iter().enumerate() {
+    for (index, value) in (before..).zip(values) {
         let is_stored_text = matches!(value, Value::StoredText(_));
         let value = match value {
             Value::Null => ValueRef::Null,
