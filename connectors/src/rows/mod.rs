@@ -1,6 +1,7 @@
 //! Tables and rows in a form that is the same for all engines. [`crate::database`] publishes it.
 
 mod array;
+pub(crate) mod cell;
 mod declared;
 pub(crate) mod decode;
 mod edit;
