@@ -6,6 +6,7 @@ use protocol::manifest::{Column, StreamKind, StreamMeta};
 
 use super::{
     ColumnType, Frame, MalformedRow, RowCodec, TableDescription, Value,
+    cell::Cells,
     decode::RowDecoder,
     sql::{FirstToken, Token},
 };
@@ -45,6 +46,9 @@ pub trait Syntax: Debug + Sync {
 
     /// Returns the decoder with which a table is restored to a plain format.
     fn decoder(&self, table: &StreamMeta) -> Box<dyn RowDecoder>;
+
+    /// Returns the converter between the fields of these columns and exact JSON, or `None` if the rows are JSON already.
+    fn cells(&self, columns: &[&Column]) -> Option<Box<dyn Cells>>;
 
     /// Returns a lower limit of the size of a table in any plain format, in bytes.
     fn min_plain_size(&self, table: &StreamMeta) -> u64;

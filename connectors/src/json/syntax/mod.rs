@@ -4,13 +4,14 @@ mod decoder;
 
 use std::ops::Range;
 
-use protocol::manifest::{StreamKind, StreamMeta};
+use protocol::manifest::{Column, StreamKind, StreamMeta};
 
 use super::object;
 use crate::{
     rows::{
         ColumnType, Evaluator, Features, Frame, MalformedRow, RowCodec, RowSyntax, SchemaObjects,
         Syntax, TableDescription, Value,
+        cell::Cells,
         decode::{RowDecoder, size_without},
         sql::{FirstToken, Token},
     },
@@ -91,6 +92,10 @@ impl Syntax for Objects {
 
     fn decoder(&self, table: &StreamMeta) -> Box<dyn RowDecoder> {
         Box::new(decoder::ObjectRows::new(table))
+    }
+
+    fn cells(&self, _: &[&Column]) -> Option<Box<dyn Cells>> {
+        None
     }
 
     fn min_plain_size(&self, table: &StreamMeta) -> u64 {

@@ -1,5 +1,6 @@
 //! Rows in the text format of COPY, and the SQL of `pg_dump`.
 
+mod cells;
 mod condition;
 mod decoder;
 pub(super) mod fields;
@@ -8,7 +9,7 @@ mod objects;
 
 use std::ops::Range;
 
-use protocol::manifest::{StreamKind, StreamMeta};
+use protocol::manifest::{Column, StreamKind, StreamMeta};
 
 use super::{
     name::{COPY_TAIL, CopyHead, TableName, literal},
@@ -18,6 +19,7 @@ use crate::{
     rows::{
         ColumnType, Evaluator, Features, Frame, MalformedRow, RowCodec, RowSyntax, SchemaObjects,
         Syntax, TableDescription, Value,
+        cell::Cells,
         decode::RowDecoder,
         sql::{FirstToken, Token, TokenKind},
     },
@@ -114,6 +116,10 @@ impl Syntax for CopySyntax {
 
     fn decoder(&self, table: &StreamMeta) -> Box<dyn RowDecoder> {
         Box::new(decoder::CopyRows::new(table))
+    }
+
+    fn cells(&self, columns: &[&Column]) -> Option<Box<dyn Cells>> {
+        Some(Box::new(cells::CopyCells::new(columns)))
     }
 
     fn min_plain_size(&self, table: &StreamMeta) -> u64 {

@@ -1,12 +1,13 @@
 //! Rows as statements, and the SQL of SQLite.
 
+mod cells;
 mod decoder;
 pub(crate) mod evaluator;
 mod fields;
 
 use std::ops::Range;
 
-use protocol::manifest::{StreamKind, StreamMeta};
+use protocol::manifest::{Column, StreamKind, StreamMeta};
 
 use super::{
     Encoding, collation, restore,
@@ -16,6 +17,7 @@ use super::{
 use crate::rows::{
     ColumnType, Evaluator, Features, Frame, MalformedRow, RowCodec, RowSyntax, SchemaObjects,
     Syntax, TableDescription, Value,
+    cell::Cells,
     decode::RowDecoder,
     sql::{FirstToken, Token, TokenKind},
 };
@@ -105,6 +107,10 @@ impl Syntax for Statements {
 
     fn decoder(&self, table: &StreamMeta) -> Box<dyn RowDecoder> {
         Box::new(decoder::SqliteRows::new(table, self.0))
+    }
+
+    fn cells(&self, columns: &[&Column]) -> Option<Box<dyn Cells>> {
+        Some(Box::new(cells::LiteralCells::new(columns, self.0)))
     }
 
     fn min_plain_size(&self, table: &StreamMeta) -> u64 {
