@@ -9,6 +9,7 @@
 mod detect;
 mod doubts;
 mod error;
+mod exact;
 mod finding;
 mod foreign;
 mod header;
@@ -24,6 +25,7 @@ mod tests;
 mod title;
 
 pub use error::CsvError;
+pub(crate) use exact::ExactReader;
 pub use finding::{Doubt, Finding, Findings};
 pub use options::{CsvOptions, Separator};
 pub use quote::{put_csv, put_quoted_csv};
