@@ -24,6 +24,7 @@ pub mod connector;
 pub mod conversion;
 pub mod csv;
 pub mod database;
+pub mod document;
 pub mod environment;
 pub mod files;
 pub mod json;

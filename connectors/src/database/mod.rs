@@ -3,11 +3,13 @@
 //! An export reads each table once, and does not look into its rows. Selecting and masking rows needs more passes, and the
 //! values of each row.
 
+mod copy;
 mod live;
 mod schemas;
 mod stored;
 
 pub use self::{
+    copy::StoredSource,
     live::open_to_edit,
     schemas::{check_schemas, schema_start},
     stored::StoredDatabase,
