@@ -65,7 +65,7 @@ impl OutputFile {
         })
     }
 
-    pub fn writer(&mut self) -> &mut (impl Write + Seek) {
+    pub fn writer(&mut self) -> &mut (impl Write + Seek + Send) {
         &mut self.file
     }
 

@@ -2,7 +2,10 @@
 
 use operations::{
     Error,
-    export::{self, DetectedDialect, Event, ExportReport, Options, describe_dialect, table_counts},
+    export::{
+        self, DetectedDialect, Event, ExportReport, FileOptions, Options, describe_dialect,
+        table_counts,
+    },
     run::deliver,
     text::{Printable, Size},
 };
@@ -25,12 +28,17 @@ use crate::context::Context;
     souverain export postgres://backup@db/shop --exclude-table 'log_*'\n  \
     souverain export postgres://backup@db/shop --tenant tenant_id=42 --files 'uploads/{tenant_id}/**'\n  \
     souverain export postgres://backup@db/shop --each-tenant tenants.id --tenants /srv/tenants\n  \
+    souverain export postgres://backup@db/shop --format json --output shop.json\n  \
     mysqldump shop | souverain export - --stdin-name shop.sql\n  \
     souverain export ~/photos --backend kubo=http://127.0.0.1:5001")]
+// A file can also take all rows of a snapshot. `Options::check` refuses `--from` alone.
+#[command(mut_arg("from", |arg| arg.requires(clap::builder::Resettable::Reset)))]
 #[group(skip)]
 pub(crate) struct Args {
     #[command(flatten)]
     pub(super) options: Options,
+    #[command(flatten)]
+    pub(super) file: FileOptions,
 }
 
 #[derive(Serialize)]
@@ -58,6 +66,9 @@ struct JsonDialect<'a> {
 impl Args {
     pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
         let options = &self.options;
+        if self.file.output.is_some() {
+            return self.write_file(context);
+        }
         if options.tenant.draft {
             let map = export::draft(context, options)?;
             return context
@@ -87,6 +98,27 @@ impl Args {
             event => print(context, event),
         })
         .map(drop)
+    }
+
+    fn write_file(&self, context: &Context) -> Result<(), Error> {
+        let (options, ui) = (&self.options, &context.ui);
+        let is_piped = self.file.is_standard_output() && !options.dry_run;
+        if is_piped {
+            super::import::standard_output(context, false)?;
+        }
+        let report = export::to_file(context, options, &self.file, &mut |event| {
+            print(context, event)
+        })?;
+        let (tables, rows, size) = (report.tables, report.rows, Size(report.bytes));
+        let summary = format!("tables: {tables}, rows: {rows}, {size}");
+        if options.dry_run {
+            return ui.print_result("dry_run", &report, format!("would have written {summary}"));
+        }
+        if !is_piped {
+            ui.print_result("exported_file", &report, Printable(&report.path))?;
+        }
+        context.note(format!("{summary} in {:.2} s", report.seconds));
+        Ok(())
     }
 }
 

@@ -22,6 +22,7 @@ use crate::{context::Context, output::stderr_is_terminal};
     souverain import bafybei… --into ./restored\n  \
     souverain import bafybei… --source shop --into sqlite:shop.sqlite\n  \
     souverain import latest --into files=/srv/files --into shop=postgres://me@db/shop\n  \
+    souverain import --input shop.json --into postgres://me@db/shop\n  \
     souverain import backup.car -i identity.txt --into postgres://me@db/shop --stream public.orders")]
 pub(crate) struct Args {
     #[command(flatten)]

@@ -30,7 +30,10 @@ fn perform(context: &Context, work: Work, is_resumable: &mut bool) -> Result<(),
             let found = serve::preview_result(&preview::run(context, &options)?);
             return context.ui.print_object("preview", &found);
         }
-        Work::Export(options) => Command::Export(Box::new(export::Args { options: *options })),
+        Work::Export(options) => Command::Export(Box::new(export::Args {
+            options: *options,
+            file: Default::default(),
+        })),
         Work::Run(options) => Command::Run(run::Args { options }),
         Work::Verify(options) => Command::Verify(verify::Args { options }),
         Work::Pull(options) => Command::Pull(pull::Args { options }),

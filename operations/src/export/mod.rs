@@ -5,6 +5,7 @@ mod csv;
 mod draft;
 mod each_tenant;
 mod encryption;
+mod json_file;
 mod one_time;
 mod options;
 mod report;
@@ -36,6 +37,7 @@ pub(crate) use self::each_tenant::{Divided, TenantExport};
 pub use self::{
     csv::{DetectedDialect, DialectOptions, describe_dialect},
     encryption::{EncryptionOptions, KeyMode},
+    json_file::{FileFormat, FileOptions, FileReport, to_file},
     one_time::OneTimeOptions,
     options::Options,
     reread::RereadOptions,

@@ -73,6 +73,10 @@ pub struct TenantOptions {
     #[arg(skip)]
     #[serde(skip)]
     pub references: Vec<DeclaredReference>,
+    /// True if the rows go to a plain file, which can also take all rows of `from`.
+    #[arg(skip)]
+    #[serde(skip)]
+    pub(super) is_for_file: bool,
 }
 
 /// Sources of an export, with the selected rows of a tenant.
@@ -89,7 +93,7 @@ impl TenantOptions {
         requires(("tenants", self.tenants.is_some()), each)?;
         requires(("draft", self.draft), tenant)?;
         requires(("files", !self.files.is_empty()), tenant)?;
-        requires(from, tenant)?;
+        requires((from.0, from.1 && !self.is_for_file), tenant)?;
         requires(("source", !self.source_names.is_empty()), from)?;
         requires(("identity", !self.identities.is_empty()), from)?;
         self.rows.check_with(tenant)?;
@@ -268,7 +272,7 @@ impl TenantOptions {
         Ok(outermost.cloned().collect())
     }
 
-    fn select<'a>(
+    pub(super) fn select<'a>(
         &self,
         session: &Session,
         database: Box<dyn Database + 'a>,

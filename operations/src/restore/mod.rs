@@ -13,6 +13,7 @@
 
 mod conversion;
 mod conversion_report;
+pub(crate) mod file;
 mod format;
 pub(crate) mod gaps;
 mod options;
@@ -69,12 +70,9 @@ pub use snapshot::{
 
 /// Opens a snapshot, selects the data, searches it for erased persons, and checks the targets.
 pub fn prepare<'a>(session: &'a Session, options: &Options) -> Result<Planned<'a>, Error> {
-    let (into, keys) = (
-        parse_targets(session, &options.into)?,
-        &options.settings.keys,
-    );
-    let input = session.hold_blocks(&options.input, keys, "import")?;
-    let open = |blocks: &dyn Blocks, root: &Cid| session.open_snapshot(blocks, root, keys);
+    let into = parse_targets(session, &options.into)?;
+    let (input, opening) = file::hold(session, options)?;
+    let open = |blocks: &dyn Blocks, root: &Cid| opening.open(session, blocks, root);
     let settings = Settings {
         buckets: buckets::access(session, &options.storage)?,
         ..options.settings.clone()

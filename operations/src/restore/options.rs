@@ -1,6 +1,6 @@
 //! Options of a restore.
 
-use std::ffi::OsString;
+use std::{ffi::OsString, path::PathBuf};
 
 use snapshot::{
     contents::PathPattern,
@@ -20,8 +20,20 @@ use crate::{
 #[non_exhaustive]
 pub struct Options {
     /// Snapshot (see `souverain list --help`), or a CAR file
-    #[arg(value_name = "CID|FILE.car")]
+    // The field needs a value even with `--input`, which replaces it.
+    #[arg(
+        value_name = "CID|FILE.car",
+        required = false,
+        required_unless_present = "file",
+        default_value_if("file", clap::builder::ArgPredicate::IsPresent, "-")
+    )]
     pub input: SnapshotInput,
+    /// Read this instead of a snapshot: a file of `export --format json`, a CAR file, or a folder of plain files; with -, JSON from standard input
+    #[arg(long = "input", value_name = "FILE|DIR", conflicts_with = "input")]
+    pub file: Option<PathBuf>,
+    /// Import a JSON file or a folder although it was edited after the export; its SQL is then not trusted
+    #[arg(long)]
+    pub accept_edits: bool,
     /// Directory, bucket or database to restore to; or - to write one file or table to standard output. With SOURCE=, can be repeated
     #[arg(long, value_name = "[SOURCE=]TARGET", required = true)]
     pub into: Vec<OsString>,
@@ -82,6 +94,8 @@ impl Options {
     pub fn new(input: SnapshotInput, target: impl Into<OsString>) -> Self {
         Self {
             input,
+            file: None,
+            accept_edits: false,
             into: vec![target.into()],
             settings: Settings::default(),
             storage: StorageOptions::default(),

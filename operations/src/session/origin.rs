@@ -57,6 +57,37 @@ impl Session {
         erase: impl FnOnce(&dyn Blocks, &OpenSnapshot, usize) -> Result<(), Error>,
         f: impl for<'a> FnOnce(Box<dyn Database + 'a>, Vec<StoredTree<'a>>) -> Result<T, Error>,
     ) -> Result<T, Error> {
+        self.with_stored_source(input, names, keys, |blocks, snapshot, index| {
+            let sources = &snapshot.manifest.sources;
+            let is_chosen = |index: usize| names.is_empty() || names.contains(&sources[index].name);
+            // No earlier erasure applies to the new snapshot, so it must not get the erased rows.
+            erase(blocks, snapshot, index)?;
+            let trees = snapshot.manifest.streams.iter().filter(|stream| {
+                stream.meta.kind == StreamKind::Tree && is_chosen(stream.meta.source as usize)
+            });
+            let trees = trees
+                .map(|tree| StoredTree::new(blocks, snapshot, tree, &self.progress))
+                .collect();
+            f(
+                Box::new(StoredDatabase::open(
+                    blocks,
+                    snapshot,
+                    index,
+                    &self.progress,
+                )?),
+                trees,
+            )
+        })
+    }
+
+    /// Calls `f` with a snapshot and the index of its only database. If there are `names`, only these sources count.
+    pub(crate) fn with_stored_source<T>(
+        &self,
+        input: &SnapshotInput,
+        names: &[String],
+        keys: &KeyOptions,
+        f: impl FnOnce(&dyn Blocks, &OpenSnapshot, usize) -> Result<T, Error>,
+    ) -> Result<T, Error> {
         self.with_blocks(input, keys, "read a snapshot", |blocks, root| {
             self.log_entry.add_detail("source", &root.to_string());
             let snapshot = self.open_snapshot(blocks, &root, keys)?;
@@ -86,23 +117,7 @@ impl Session {
                 ))
                 .with_hint(hint));
             };
-            // No earlier erasure applies to the new snapshot, so it must not get the erased rows.
-            erase(blocks, &snapshot, index)?;
-            let trees = snapshot.manifest.streams.iter().filter(|stream| {
-                stream.meta.kind == StreamKind::Tree && is_chosen(stream.meta.source as usize)
-            });
-            let trees = trees
-                .map(|tree| StoredTree::new(blocks, &snapshot, tree, &self.progress))
-                .collect();
-            f(
-                Box::new(StoredDatabase::open(
-                    blocks,
-                    &snapshot,
-                    index,
-                    &self.progress,
-                )?),
-                trees,
-            )
+            f(blocks, &snapshot, index)
         })
     }
 }

@@ -7,7 +7,7 @@ use operations::{
     plan::{self, Setting, Stage},
 };
 
-use crate::{commands::export, context::Context};
+use crate::context::Context;
 
 /// Settings that are not options of another command.
 #[derive(Debug, Args)]
@@ -54,7 +54,7 @@ pub(crate) struct AddArgs {
 
 impl Args for AddArgs {
     fn augment_args(command: Command) -> Command {
-        let command = export::Args::augment_args(PlanArgs::augment_args(command));
+        let command = operations::export::Options::augment_args(PlanArgs::augment_args(command));
         forget::RuleOptions::augment_args(command)
             .mut_arg("car", |arg| {
                 arg.conflicts_with(Resettable::Reset)

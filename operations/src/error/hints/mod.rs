@@ -7,6 +7,7 @@ mod audit;
 mod copies;
 mod damage;
 mod delivery;
+mod document;
 mod holding;
 mod keys;
 mod log;

@@ -125,9 +125,9 @@ impl Explain for SourceError {
         match self {
             Self::Snapshot(error) => error.advice(),
             // The crate of the sources does not know this type.
-            Self::Rows(error) => error
-                .downcast_ref()
-                .map_or(NO_HINT, privacy::PrivacyError::advice),
+            Self::Rows(error) => (error.downcast_ref().map(privacy::PrivacyError::advice))
+                .or_else(|| (error.downcast_ref()).map(connectors::document::DocumentError::advice))
+                .unwrap_or(NO_HINT),
             Self::Unknown(_) => usage(SOURCES),
             Self::Special { .. } => failed(SOURCES),
             Self::Malformed { .. } => {

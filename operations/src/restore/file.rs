@@ -1,0 +1,335 @@
+//! `--input`: opens a JSON file or a folder of plain files as a temporary snapshot, so that it is restored like any other.
+//!
+//! The whole input is read and checked before a target is touched. The snapshot is in a file without a name, and its key exists
+//! only in memory.
+
+use std::{
+    collections::HashMap,
+    env,
+    fs::{self, File},
+    io::{self, Read, Write},
+    os::unix::fs::FileExt,
+    path::{Path, PathBuf},
+};
+
+use cid::Cid;
+use connectors::document::{Edits, FileSource, FolderSource, Origin, PACKAGE};
+use protocol::{
+    block::{Block, UnverifiedBlock, raw_cid},
+    capsule::Mode,
+    keys::KeyKind,
+    manifest::SnapshotMeta,
+};
+use snapshot::{
+    blocks::{Blocks, BlocksError, CarFile},
+    export::{self, Destination, ExportError, ExportOptions},
+    home::ClassSecrets,
+    keys::{Identities, RecipientSet, keyring::ExportKeys},
+    location,
+    open::OpenSnapshot,
+    source::Source,
+};
+
+use super::Options;
+use crate::{
+    Error, Session,
+    input::{KeyOptions, Located},
+    session::HeldBlocks,
+    text::Printable,
+};
+
+/// Compression level of the temporary snapshot, which is read only once.
+const LEVEL: i32 = -1;
+/// Number of bytes that tell a CAR file from JSON.
+const START_LEN: u64 = 16;
+/// Maximum number of edits, and of doubtful columns, that warnings name.
+const NAMED_MAX: usize = 10;
+
+/// Way to decrypt the input of a restore.
+pub(crate) enum Opening {
+    WithKeys(KeyOptions),
+    Done(Box<OpenSnapshot>),
+}
+
+impl Opening {
+    pub(crate) fn open(
+        self,
+        session: &Session,
+        blocks: &dyn Blocks,
+        root: &Cid,
+    ) -> Result<OpenSnapshot, Error> {
+        match self {
+            Self::WithKeys(keys) => session.open_snapshot(blocks, root, &keys),
+            Self::Done(snapshot) => Ok(*snapshot),
+        }
+    }
+}
+
+/// Opens the blocks of the input of a restore. The root of a file or folder is its id, by which the log knows it.
+pub(crate) fn hold(session: &Session, options: &Options) -> Result<(HeldBlocks, Opening), Error> {
+    let keys = &options.settings.keys;
+    let edits = if options.accept_edits {
+        Edits::Accept
+    } else {
+        Edits::Refuse
+    };
+    let path = match &options.file {
+        Some(path) => Some(&**path),
+        None => match session.locate(&options.input)? {
+            Located::File(path) if is_plain(path) => Some(path),
+            _ => None,
+        },
+    };
+    let held = match path {
+        Some(path) if path == Path::new("-") => {
+            let name = "standard input".to_owned();
+            return read_file(
+                session,
+                FileSource::open(Box::new(io::stdin()), name, None, edits)?,
+                None,
+            );
+        }
+        Some(path) if path.is_dir() => return read_folder(session, path, edits),
+        Some(path) if is_car(path) => {
+            let car = CarFile::open(path)?;
+            let root = car.root();
+            HeldBlocks::new(car, root)
+        }
+        Some(path) => {
+            let file = File::open(path).map_err(|cause| unreadable(path, &cause))?;
+            let size = file.metadata().ok().map(|file| file.len());
+            let source = FileSource::open(Box::new(file), path.display().to_string(), size, edits)?;
+            return read_file(session, source, Some(path));
+        }
+        None => session.hold_blocks(&options.input, keys, "import")?,
+    };
+    if options.accept_edits {
+        return Err(Error::usage("a snapshot cannot have edits").with_hint(
+            "leave out `--accept-edits`, which is for a JSON file or a folder of plain files",
+        ));
+    }
+    Ok((held, Opening::WithKeys(keys.clone())))
+}
+
+fn read_file(
+    session: &Session,
+    mut source: FileSource,
+    path: Option<&Path>,
+) -> Result<(HeldBlocks, Opening), Error> {
+    let origin = source.origin().clone();
+    let (blocks, snapshot) = encrypt(session, Box::new(&mut source), origin, path)?;
+    warn_of_edits(session, source.accepted_edits())?;
+    Ok(with_id(blocks, snapshot, source.id()))
+}
+
+fn read_folder(
+    session: &Session,
+    path: &Path,
+    edits: Edits,
+) -> Result<(HeldBlocks, Opening), Error> {
+    let package = path.join(PACKAGE);
+    if package.symlink_metadata().is_err() {
+        return Err(without_package(path));
+    }
+    let mut source = FolderSource::open(path, edits)?;
+    let origin = source.origin().clone();
+    let (blocks, snapshot) = encrypt(session, Box::new(&mut source), origin, Some(&package))?;
+    warn_of_edits(session, source.accepted_edits())?;
+    if let doubtful @ [_, ..] = source.doubtful_columns() {
+        let more = if doubtful.len() > NAMED_MAX {
+            ", …"
+        } else {
+            ""
+        };
+        let names = doubtful[..doubtful.len().min(NAMED_MAX)].join(", ");
+        let text = format!(
+            "the plain files do not tell the exact type of some values in {}{more}; the snapshot, or a file of \
+             `souverain export --format json`, has them all",
+            Printable(&names)
+        );
+        session.caution("plain-format", text)?;
+    }
+    Ok(with_id(blocks, snapshot, source.id()))
+}
+
+fn with_id(
+    blocks: TemporaryBlocks,
+    mut snapshot: OpenSnapshot,
+    id: [u8; 32],
+) -> (HeldBlocks, Opening) {
+    let id = raw_cid(&id);
+    snapshot.root = id;
+    (
+        HeldBlocks::new(blocks, id),
+        Opening::Done(Box::new(snapshot)),
+    )
+}
+
+/// Exports a source with the time and the node of its own export, and opens the result. A restore may not delete `path`.
+fn encrypt(
+    session: &Session,
+    source: Box<dyn Source + '_>,
+    origin: Origin,
+    path: Option<&Path>,
+) -> Result<(TemporaryBlocks, OpenSnapshot), Error> {
+    let no_room = |cause: io::Error| {
+        let directory = env::temp_dir();
+        Error::failed(format!(
+            "cannot write an encrypted copy of the input to {}",
+            directory.display()
+        ))
+        .with_cause(&cause)
+        .with_hint("set TMPDIR to a directory with more room; nothing was changed")
+    };
+    let (identities, recipient) = Identities::ephemeral();
+    let keys = ExportKeys::once(
+        KeyKind::X25519,
+        &RecipientSet::parse_untrusted(&[recipient])?,
+    )?;
+    let meta = SnapshotMeta {
+        created: origin.created,
+        mode: Mode::Portable,
+        node: origin.node,
+        program: origin.program,
+        session: origin.session,
+        key: String::new(),
+        tags: Vec::new(),
+    };
+    let options = ExportOptions {
+        level: LEVEL,
+        is_reusable: false,
+        ..ExportOptions::default()
+    };
+    let mut blocks = TemporaryBlocks {
+        file: tempfile::tempfile().map_err(no_room)?,
+        places: HashMap::new(),
+        len: 0,
+        input: path.map(Path::to_owned),
+    };
+    let (step, secrets) = (session.step("reading"), ClassSecrets::generate()?);
+    let destination = Destination::Car(&mut |block| blocks.put(block));
+    let progress = &session.progress;
+    let exported = export::export(
+        vec![source],
+        &keys,
+        &secrets,
+        destination,
+        meta,
+        &options,
+        progress,
+    );
+    let report = exported.map_err(|error| match error {
+        ExportError::Car(cause) => no_room(cause),
+        error => error.into(),
+    })?;
+    drop(step);
+    progress.reset();
+    let root = report.root.expect("only a dry run has no root");
+    let snapshot = snapshot::open::open(&blocks, &root, &identities, None)?;
+    Ok((blocks, snapshot))
+}
+
+fn warn_of_edits(session: &Session, edits: &[String]) -> Result<(), Error> {
+    for edit in edits.iter().take(NAMED_MAX) {
+        session.warn("edited-input", Printable(edit))?;
+    }
+    match edits.len().saturating_sub(NAMED_MAX) {
+        0 => Ok(()),
+        more => session.warn("edited-input", format!("further edited parts: {more}")),
+    }
+}
+
+/// Returns true for a file or folder that is certainly no CAR file, and may be an export.
+fn is_plain(path: &Path) -> bool {
+    let text = start(path);
+    let text = text.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&text);
+    (text.trim_ascii_start().starts_with(b"{") && !is_car(path)) || path.join(PACKAGE).is_file()
+}
+
+/// Returns true if a file begins with the length of a header, and then a map in CBOR.
+fn is_car(path: &Path) -> bool {
+    let start = start(path);
+    let mut after_length = start.iter().skip_while(|byte| **byte >= 0x80).skip(1);
+    matches!(after_length.next(), Some(0xa1 | 0xa2))
+}
+
+/// Returns the first bytes of a regular file. A pipe would not give them again.
+fn start(path: &Path) -> Vec<u8> {
+    let mut start = Vec::new();
+    if path.is_file() {
+        // The caller reports errors when it reads the file.
+        let _ = File::open(path).and_then(|file| file.take(START_LEN).read_to_end(&mut start));
+    }
+    start
+}
+
+fn unreadable(path: &Path, cause: &io::Error) -> Error {
+    let text = path.to_string_lossy();
+    let is_json = path.extension().is_some_and(|found| found == "json");
+    let is_secret =
+        (!is_json && location::may_be_passphrase(&text)) || location::may_hold_password(&text);
+    let shown = if is_secret {
+        Path::new("the file of `--input`")
+    } else {
+        path
+    };
+    Error::cannot_read(shown, cause).with_hint(
+        "`--input` takes a JSON file, a CAR file or a folder of plain files; name a snapshot of this home without `--input`",
+    )
+}
+
+fn without_package(path: &Path) -> Error {
+    let entries = fs::read_dir(path).into_iter().flatten().flatten();
+    let inner = entries
+        .map(|entry| entry.path())
+        .filter(|inner| inner.join(PACKAGE).is_file());
+    let hint = match inner.min() {
+        Some(inner) => format!("name the folder of one source, such as {}", inner.display()),
+        None => "restore the snapshot to a folder again, or import the snapshot itself; a single table can be exported as \
+                 csv:FILE, jsonl:FILE or json:FILE"
+            .to_owned(),
+    };
+    Error::failed(format!(
+        "cannot import {}: it has no {PACKAGE}",
+        path.display()
+    ))
+    .with_hint(hint)
+}
+
+/// Blocks in a file without a name, which the system deletes when the program ends in any way.
+#[derive(Debug)]
+struct TemporaryBlocks {
+    file: File,
+    places: HashMap<Cid, (u64, usize)>,
+    len: u64,
+    input: Option<PathBuf>,
+}
+
+impl TemporaryBlocks {
+    fn put(&mut self, block: &Block) -> io::Result<()> {
+        self.file.write_all(block.bytes())?;
+        self.places
+            .insert(*block.cid(), (self.len, block.bytes().len()));
+        self.len += block.bytes().len() as u64;
+        Ok(())
+    }
+}
+
+impl Blocks for TemporaryBlocks {
+    fn block(&self, cid: &Cid) -> Result<Option<UnverifiedBlock>, BlocksError> {
+        let Some(&(offset, len)) = self.places.get(cid) else {
+            return Ok(None);
+        };
+        let mut bytes = vec![0; len];
+        let read = self.file.read_exact_at(&mut bytes, offset);
+        read.map_err(|cause| BlocksError::Io {
+            path: env::temp_dir(),
+            cause,
+        })?;
+        Ok(Some(UnverifiedBlock { cid: *cid, bytes }))
+    }
+
+    fn file(&self) -> Option<&Path> {
+        self.input.as_deref()
+    }
+}
