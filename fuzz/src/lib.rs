@@ -29,6 +29,7 @@ targets! {
     csv
     database
     delivery
+    document
     drill
     elements
     erasures

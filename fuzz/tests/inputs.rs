@@ -39,6 +39,7 @@ tests! {
     csv
     database
     delivery
+    document
     drill
     elements
     erasures

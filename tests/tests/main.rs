@@ -9,6 +9,7 @@ mod copies;
 mod damage;
 mod deliveries;
 mod discovery;
+mod document;
 mod drill;
 mod export_faults;
 mod federation;

@@ -6,6 +6,7 @@ mod doubts;
 mod erase;
 mod files;
 mod map;
+mod plain_files;
 mod restore;
 mod spellings;
 mod tenants;
