@@ -156,7 +156,15 @@ impl Parser<'_> {
         while self.cursor.take(": :") {
             self.descend()?;
             let type_sql = self.type_name()?;
-            value = converted(value, self.dialect.kind(&type_sql))?;
+            let kind = self.dialect.kind(&type_sql);
+            let is_time = matches!(
+                kind,
+                Type::Date | Type::Time | Type::Timestamp | Type::TimestampTz
+            );
+            if is_time && value.as_text() == Some("now") {
+                value = Expression::Now(Clock::Timestamp);
+            }
+            value = converted(value, kind)?;
         }
         if self.cursor.take("AT TIME ZONE") {
             let zone = self.prefixed()?;

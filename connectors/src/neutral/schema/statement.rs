@@ -257,7 +257,14 @@ impl<'a> Statement<'a> {
     fn term(self, item: Cursor<'_>) -> Option<Term> {
         let (first, mut cursor) = (item.0.first()?, item);
         let is_option = |at: Cursor<'_>| {
-            let options = ["COLLATE", "ASC", "DESC", "NULLS FIRST", "NULLS LAST"];
+            let options = [
+                "COLLATE",
+                "ASC",
+                "DESC",
+                "NULLS FIRST",
+                "NULLS LAST",
+                "AUTOINCREMENT",
+            ];
             at.0.is_empty() || options.iter().any(|words| { at }.take(words))
         };
         cursor.skip();

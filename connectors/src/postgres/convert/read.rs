@@ -36,6 +36,7 @@ impl SchemaReader for Reader {
             sequences: BTreeMap::new(),
             types: Vec::new(),
             partitions: Vec::new(),
+            comments: Vec::new(),
         };
         for sql in [&description.before, &description.after] {
             let spans = SYNTAX
@@ -52,6 +53,10 @@ impl SchemaReader for Reader {
         }
         read_tables::merge_partitions(&mut script.draft, &script.partitions);
         script.resolve_types();
+        if !script.comments.is_empty() {
+            let comments = LeftOut::new("comments", "", NOT_CONVERTED, &script.comments.join("\n"));
+            script.draft.left_out.push(comments);
+        }
         script.resolve_sequences();
         if description.has_large_objects {
             let reason = "they are in no table";
@@ -73,6 +78,8 @@ struct Script {
     types: Vec<LeftOut>,
     /// Indexes of a partition and of its parent, with the statement that joins them.
     partitions: Vec<(usize, usize, String)>,
+    /// Statements that are listed as one object, because a schema can have hundreds.
+    comments: Vec<String>,
 }
 
 struct Sequence {
@@ -98,6 +105,9 @@ impl Script {
     fn statement(&mut self, statement: Statement<'_>, mut cursor: Cursor<'_>) -> Option<()> {
         let silent = ["SET", "SELECT pg_catalog . set_config", "CREATE SCHEMA"];
         if silent.iter().any(|words| cursor.take(words)) {
+            Some(())
+        } else if cursor.take("COMMENT ON") {
+            self.comments.push(statement.sql.to_owned());
             Some(())
         } else if cursor.take("CREATE TABLE") || cursor.take("CREATE UNLOGGED TABLE") {
             read_tables::create(&mut self.draft, statement, cursor)

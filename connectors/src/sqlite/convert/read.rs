@@ -4,7 +4,7 @@ use std::{collections::HashMap, ops::ControlFlow};
 
 use snapshot::source::SourceError;
 
-use super::types;
+use super::{types, write_expression::RANDOM_UUID};
 use crate::{
     neutral::{
         Type,
@@ -82,6 +82,16 @@ impl SchemaReader for Reader {
         }
         let mut schema = draft.assemble(&Dialect(description.syntax), description)?;
         schema.has_ascii_rules = true;
+        let columns = schema
+            .tables
+            .iter_mut()
+            .flat_map(|table| &mut table.columns);
+        for default in columns.filter_map(|column| column.default.as_mut()) {
+            // An earlier conversion wrote this default.
+            if default.sql.ends_with(&format!(" DEFAULT {RANDOM_UUID};")) {
+                default.expression = Expression::RandomUuid;
+            }
+        }
         Ok(schema)
     }
 }
@@ -287,6 +297,11 @@ impl SourceDialect for Dialect {
             ("unixepoch", [] | ["now"]) | ("strftime", ["%s"] | ["%s", "now"]) => Clock::Seconds,
             ("strftime", [format, "now"]) if format.starts_with("%Y-%m-%d %H:%M:") => {
                 Clock::Timestamp
+            }
+            // A column of text must not get this moment in another format.
+            ("strftime", [format, "now"]) if format.starts_with("%Y-%m-%dT%H:%M:") => {
+                let now = Expression::Now(Clock::Timestamp);
+                return Some(Expression::Cast(now.into(), Type::TimestampTz));
             }
             _ => return None,
         }))

@@ -62,6 +62,12 @@ impl Renderer<'_> {
         match expression {
             Expression::Constant(constant) => Some(self.constant_as(constant, kind)?.sql),
             Expression::Now(clock) => self.dialect.now(*clock, kind),
+            Expression::Cast(inner, Type::TimestampTz)
+                if **inner == Expression::Now(Clock::Timestamp)
+                    && matches!(kind, Type::Timestamp | Type::TimestampTz) =>
+            {
+                self.dialect.now(Clock::Timestamp, kind)
+            }
             Expression::RandomUuid => self.dialect.random_uuid(kind),
             _ => {
                 let value = self.value(expression)?;
