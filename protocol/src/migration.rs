@@ -5,7 +5,7 @@
 
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
-use crate::manifest::StreamKind;
+use crate::manifest::{Engine, StreamKind};
 
 /// First line of a statement of this version.
 pub const HEADER: &str = "souverain migration 1";
@@ -54,6 +54,22 @@ pub struct Migrated {
     /// source was migrated.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub restored: Option<Content>,
+    /// Present if the target has another engine. The contents of a table then describe its values, and SQL is not compared.
+    #[serde(skip_serializing_if = "Option::is_none", default)]
+    pub converted: Option<Converted>,
+}
+
+/// Result of the conversion of a stream to another engine.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Converted {
+    pub engine: Engine,
+    /// Name of the table in the target.
+    #[serde(skip_serializing_if = "Option::is_none", default)]
+    pub table: Option<String>,
+    /// Columns, or values outside of tables, whose loss the user has allowed.
+    #[serde(skip_serializing_if = "Vec::is_empty", default)]
+    pub lost: Vec<String>,
 }
 
 /// Size and hash of a stream.
@@ -184,6 +200,7 @@ mod tests {
             snapshot: content.clone(),
             erased: 0,
             restored: Some(content),
+            converted: None,
         };
         let after = Migrated {
             kind: StreamKind::After,
@@ -214,6 +231,23 @@ mod tests {
         assert_eq!(Migration::parse(&text), Ok(migration.clone()));
         let same: Vec<bool> = migration.streams.iter().map(Migrated::is_same).collect();
         assert_eq!(same, [true, false]);
+    }
+
+    #[test]
+    fn only_converted_streams_name_an_engine() {
+        let mut migration = example();
+        assert!(!migration.encode().contains("converted"));
+        migration.streams[0].converted = Some(Converted {
+            engine: "other".to_owned().try_into().expect("a valid name"),
+            table: Some("orders".into()),
+            lost: vec!["note".into()],
+        });
+        let text = migration.encode();
+        assert!(
+            text.contains(r#"},"converted":{"engine":"other","table":"orders","lost":["note"]}}"#)
+        );
+        assert_eq!(Migration::parse(&text), Ok(migration));
+        assert!(Migration::parse(&text.replace(r#"["note"]"#, "[]")).is_err());
     }
 
     #[test]

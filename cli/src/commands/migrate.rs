@@ -13,6 +13,8 @@ use crate::context::Context;
 /// The data is restored while it arrives, and appears all at once at the end. Then the target is read back and compared with
 /// the snapshot. The statement of the result is signed by this node, and `souverain verify FILE` verifies it. After an
 /// interruption, run the same command again: it fetches only missing blocks.
+///
+/// If the target has another engine, the tables are converted as by `souverain import`, and their values are compared.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:\n  \
     souverain migrate bafybei… --peer /dns/old.example/tcp/4001/p2p/12D3… -i key.txt --into ./data --dry-run\n  \

@@ -120,6 +120,7 @@ fn print_migration(context: &Context, statement: &MigrationStatement) -> Result<
         match differing.len() {
             0 if statement.has_other_schema =>
                 "the data equals the snapshot, but the text of a schema differs".to_owned(),
+            0 if !statement.converted_to.is_empty() => "all values equal the snapshot".to_owned(),
             0 => "all equal the snapshot".to_owned(),
             count => format!(
                 "{count} differ from the snapshot: {}",
@@ -127,6 +128,15 @@ fn print_migration(context: &Context, statement: &MigrationStatement) -> Result<
             ),
         }
     );
+    if !statement.converted_to.is_empty() {
+        text += &format!("; converted to {}", statement.converted_to.join(", "));
+    }
+    if !statement.lost.is_empty() {
+        text += &format!(
+            ", with allowed losses in {}",
+            Printable(&statement.lost.join(", "))
+        );
+    }
     if *erased > 0 {
         text += &format!("; rows erased again: {erased}");
     }

@@ -5,6 +5,7 @@
 
 mod checks;
 mod column;
+mod compare;
 mod examine;
 mod keys;
 mod rows;
@@ -27,7 +28,7 @@ use crate::{
     connector::Connector,
     environment,
     neutral::{
-        Converter, Loss, Value, ValueWriter,
+        Converter, Loss, ValueWriter,
         schema::{Schema, Written},
     },
     registry,
@@ -120,29 +121,6 @@ impl Conversion {
         let mut parts = self.schema.tables.iter().flat_map(|table| &table.parts);
         kind == StreamKind::Table
             && !parts.any(|part| self.description.tables[part.table].name == name)
-    }
-
-    /// Passes each value of a table of the schema to `visit` as the target gets it, with the index of its column.
-    pub fn visit(
-        &self,
-        database: &mut dyn Database,
-        table: usize,
-        visit: &mut dyn FnMut(usize, Value<'_>),
-    ) -> Result<(), SourceError> {
-        let mut scanner = Scanner {
-            database,
-            description: &self.description,
-            converter: self.converter,
-            writer: self.writer,
-        };
-        let (table, mut buffer) = (&self.schema.tables[table], String::new());
-        let columns = scan::typed(table, 0..table.stored().len());
-        scanner.scan(table, &columns, |reader, line, _| {
-            reader.read(line, |column, value| {
-                let replaced = self.writer.replace(value, &mut buffer);
-                visit(column, replaced.map_or(value, |(_, other)| other));
-            })
-        })
     }
 
     /// Describes the source as one of the engine of the target.

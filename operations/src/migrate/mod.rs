@@ -4,10 +4,12 @@
 //! The import runs while later segments still arrive. Afterwards the target is read back, and the statement
 //! contains the hashes of both the snapshot and the target.
 
+mod converted;
 mod read_back;
+mod report;
 mod transfer;
 
-use std::{ffi::OsString, io::Write, path::PathBuf};
+use std::{ffi::OsString, path::PathBuf, slice};
 
 use cid::Cid;
 use holders::{
@@ -17,17 +19,16 @@ use holders::{
 use protocol::{
     log::entry::Action,
     migration::{Migrated, Migration},
-    note::NoteError,
 };
 use serde::Serialize;
 use snapshot::{
-    blocks::arrivals::Arrivals,
+    blocks::{Blocks, arrivals::Arrivals},
     home::Home,
-    import::{SourceReport, Targets},
+    import::{PlannedSource, SourceReport, Targets},
     target::TargetError,
 };
-use tlog::statement::migration::{self, StatementError};
 
+use self::report::{differs, report, sign};
 use crate::{
     Error, Session, buckets,
     copy::StorageOptions,
@@ -36,10 +37,9 @@ use crate::{
     output_file::OutputFile,
     pull::{self, add_holders},
     restore::{
-        Preview, ReplaceOptions, Restored, Sequence, Settings, TrustOptions, parse_targets,
-        report::{is_complete, report_streams},
+        Checked, ConversionOptions, Preview, ReplaceOptions, Restored, Sequence, Settings,
+        TrustOptions, parse_targets, report::is_complete,
     },
-    text::{Printable, Size},
 };
 
 pub(crate) use self::{
@@ -75,13 +75,15 @@ pub struct Options {
     #[arg(long, conflicts_with = "replace")]
     pub keep_going: bool,
     #[command(flatten)]
+    pub conversion: ConversionOptions,
+    #[command(flatten)]
     pub trust: TrustOptions,
     #[command(flatten)]
     pub erasures: ErasureOptions,
     /// Write the statement to this new file instead of standard output
     #[arg(long, value_name = "FILE")]
     pub statement: Option<PathBuf>,
-    /// Print what would be restored and deleted; only the description of the snapshot is fetched
+    /// Print what would be restored and deleted; rows are fetched only for a conversion
     #[arg(long)]
     pub dry_run: bool,
     #[command(flatten)]
@@ -102,7 +104,7 @@ pub enum Event<'a> {
 #[non_exhaustive]
 pub struct Report {
     pub cid: String,
-    /// True if data and schemas in the targets equal the snapshot.
+    /// True if data and schemas in the targets equal the snapshot. Of a conversion, only the values are compared.
     pub same: bool,
     pub bytes_pulled: u64,
     /// Signed text. Empty if there are too many streams for it.
@@ -164,6 +166,7 @@ impl Options {
             replace: ReplaceOptions::default(),
             grants: false,
             keep_going: false,
+            conversion: ConversionOptions::default(),
             trust: TrustOptions::default(),
             erasures: ErasureOptions::default(),
             statement: None,
@@ -195,13 +198,16 @@ impl Options {
         let snapshot = &session.open_snapshot(store, &root, &self.keys)?;
         let sequence = Sequence::plan(session, store, snapshot, into, true, &settings)?;
         let planned = &sequence.sources;
-        if let Some(part) = planned.iter().find(|part| part.format.is_some()) {
-            return Err(TargetError::Unsuitable(format!(
-                "cannot migrate {} to a directory: plain files cannot be compared with the snapshot",
-                part.source.name
-            ))
-            .into());
-        }
+        refuse_plain_files(planned)?;
+        // A conversion and the search for erased persons need all tables before the first row is restored.
+        let mut needed = converted::needed_streams(snapshot, planned);
+        let is_converted = !needed.is_empty();
+        needed.extend(erasures.needed_streams(snapshot, planned));
+        let erase = || -> Result<_, Error> {
+            let early = pull_streams(&puller, snapshot, &needed, &began, &arrivals, progress)?;
+            Ok((early, erasures.apply(session, store, snapshot, planned)?))
+        };
+        let erased = is_converted.then(erase).transpose()?;
         let checked = sequence.check(session, store, &settings, &[])?;
         let preview = Preview::new(&sequence, Some(&checked), &settings);
         on_event(Event::Planned(&preview))?;
@@ -210,24 +216,28 @@ impl Options {
         }
         preview.warn_of_deletions(session)?;
         let statement_file = self.statement.as_deref().map(OutputFile::create);
-        let statement_file = statement_file.transpose()?;
-        // The search for erased persons needs all tables before the first row is restored.
-        let needed = erasures.needed_streams(snapshot, planned);
-        let early = pull_streams(&puller, snapshot, &needed, &began, &arrivals, progress)?;
-        let erased = erasures.apply(session, store, snapshot, planned)?;
+        let (statement_file, conversions) = (statement_file.transpose()?, &checked.conversions);
+        let script = conversions.write_script(planned)?;
+        let (early, erased) = erased.map_or_else(erase, Ok)?;
         let (created, step) = (session.now(), session.step("migrating"));
-        let (sources, mut pulled) = transfer::pull_and_import(
+        let result = transfer::pull_and_import(
             &puller, store, &sequence, &checked, erased, &created, progress,
-        )
-        .map_err(|error| checked.explain(session, error.into()))?;
+        );
         drop(step);
+        let (sources, mut pulled) = result.map_err(|error| {
+            let error = match error {
+                MigrateError::Import(error) => {
+                    conversions.explain(session, store, (&sequence, &settings), error)
+                }
+                other => other.into(),
+            };
+            checked.explain(session, error)
+        })?;
+        conversions.conclude(session, script)?;
         self.pull_rest(session, &puller, &created, &mut pulled)?;
         add_holders(session, &pulled);
         pulled.add(early);
-        let observer = session.reporter.observer();
-        let step = observer.step("reading back", &Default::default());
-        let streams = read_back(store, snapshot, planned, &settings.buckets, progress)?;
-        drop(step);
+        let streams = compare(session, store, &sequence, &checked, &settings)?;
         let migration = Migration {
             root: root.to_string(),
             source: snapshot.manifest.snapshot.node.clone(),
@@ -254,6 +264,7 @@ impl Options {
             replace: self.replace.clone(),
             grants: self.grants,
             keep_going: self.keep_going,
+            conversion: self.conversion.clone(),
             trust: self.trust.clone(),
             dry_run: self.dry_run,
             ..Settings::default()
@@ -304,75 +315,39 @@ impl Options {
     }
 }
 
-fn sign(session: &Session, migration: &Migration, home: &Home) -> Result<String, Error> {
-    match migration::sign(migration, home.node_key()) {
-        // Do not fail: the data is restored and compared.
-        Err(StatementError::Note(NoteError::TooLong)) => {
-            let count = migration.streams.len();
-            let text = format!("cannot write the statement: {count} streams are too many for it");
-            session.warn("no-statement", text)?;
-            Ok(String::new())
-        }
-        signed => Ok(signed?),
+fn refuse_plain_files(planned: &[PlannedSource<'_>]) -> Result<(), TargetError> {
+    match planned.iter().find(|part| part.format.is_some()) {
+        Some(part) => Err(TargetError::Unsuitable(format!(
+            "cannot migrate {} to a directory: plain files cannot be compared with the snapshot",
+            part.source.name
+        ))),
+        None => Ok(()),
     }
 }
 
-fn differs(stream: &Migrated) -> bool {
-    stream.restored.is_some() && !stream.is_same()
-}
-
-/// Writes the statement, and reports the result. Fails if data was left out, or differs.
-fn report(
+/// Reads all targets back.
+fn compare(
     session: &Session,
-    done: Finished,
-    statement: String,
-    on_event: &mut OnEvent<'_>,
-) -> Result<Report, Error> {
-    let (pulled, migration) = (&done.pulled, &done.migration);
-    let restored = report_streams(session, &done.sources, &mut |one| {
-        on_event(Event::Restored(one))
-    });
-    session.note(format!(
-        "fetched {} in {} blocks",
-        Size(pulled.bytes),
-        pulled.blocks
-    ));
-    let differing = migration.streams.iter().filter(|stream| differs(stream));
-    let (data, schema): (Vec<_>, Vec<_>) = differing.partition(|stream| stream.is_data());
-    if let Some(mut file) = done.statement_file {
-        file.writer().write_all(statement.as_bytes())?;
-        file.publish()?;
+    blocks: &dyn Blocks,
+    sequence: &Sequence<'_>,
+    checked: &Checked,
+    settings: &Settings,
+) -> Result<Vec<Migrated>, MigrateError> {
+    let (snapshot, progress) = (sequence.snapshot, &session.progress);
+    let observer = session.reporter.observer();
+    let _step = observer.step("reading back", &Default::default());
+    let mut streams = Vec::new();
+    for (position, part) in sequence.sources.iter().enumerate() {
+        streams.extend(match checked.conversions.of(position) {
+            Some(conversion) => converted::read_back(blocks, snapshot, part, conversion, progress)?,
+            None => read_back(
+                blocks,
+                snapshot,
+                slice::from_ref(part),
+                &settings.buckets,
+                progress,
+            )?,
+        });
     }
-    let report = Report {
-        cid: migration.root.clone(),
-        same: data.is_empty() && schema.is_empty(),
-        bytes_pulled: pulled.bytes,
-        statement,
-    };
-    on_event(Event::Compared(&report))?;
-    for stream in schema {
-        session.warn(
-            "schema-differs",
-            format!(
-                "the schema of {} differs in the target; another version of the database can \
-                 cause this",
-                Printable(&stream.source)
-            ),
-        )?;
-    }
-    restored?;
-    if let Some(first) = data.first() {
-        return Err(Error::unverified(format!(
-            "{} of {} restored streams differ from the snapshot; the first is {}",
-            data.len(),
-            migration.streams.len(),
-            Printable(&first.name)
-        ))
-        .with_hint(
-            "the statement lists the hashes of both. Another program may have changed the \
-             target meanwhile, or the target cannot store everything, such as the owners \
-             of files",
-        ));
-    }
-    Ok(report)
+    Ok(streams)
 }

@@ -77,6 +77,7 @@ pub(crate) fn read_back(
                         stream.meta.kind,
                         &stream.meta.name,
                     )),
+                    converted: None,
                 }),
         );
     }
@@ -101,7 +102,7 @@ pub(crate) fn omitted(snapshot: &OpenSnapshot, planned: &[PlannedSource<'_>]) ->
 }
 
 /// Returns the content of a stream according to the snapshot, without erased rows.
-fn expected_content(
+pub(super) fn expected_content(
     blocks: &dyn Blocks,
     snapshot: &OpenSnapshot,
     stream: &Stream,

@@ -1,8 +1,12 @@
 //! Verifies the statements that `souverain migrate`, `souverain drill` and `souverain tenant leave` signed.
 
-use std::path::Path;
+use std::{collections::BTreeSet, path::Path};
 
-use protocol::{manifest::StreamKind, migration::Omitted, note::NOTE_SIZE_MAX};
+use protocol::{
+    manifest::StreamKind,
+    migration::{Migrated, Omitted},
+    note::NOTE_SIZE_MAX,
+};
 use serde::Serialize;
 use tlog::statement::{drill::Drill, migration};
 
@@ -26,6 +30,10 @@ pub struct MigrationStatement {
     pub omitted: Vec<String>,
     /// Streams whose restored data differs from the snapshot.
     pub differing: Vec<String>,
+    /// Engines to which sources were converted.
+    pub converted_to: Vec<String>,
+    /// Columns whose loss was allowed in a conversion.
+    pub lost: Vec<String>,
     #[serde(skip)]
     pub has_other_schema: bool,
 }
@@ -59,7 +67,10 @@ pub(super) fn verify_migration(verifier: &Verifier<'_>, path: &Path) -> Result<(
     let migration = migration::verify(&note).map_err(|cause| invalid(path, &cause, "migrate"))?;
     let streams = || migration.streams.iter();
     let differing = streams().filter(|s| s.is_data() && !s.is_same());
+    let engines = streams().filter_map(|s| Some(s.converted.as_ref()?.engine.to_string()));
     let statement = MigrationStatement {
+        converted_to: Vec::from_iter(BTreeSet::from_iter(engines)),
+        lost: streams().flat_map(losses).collect(),
         streams: migration.streams.len(),
         erased: streams().map(|s| s.erased).fold(0, u64::saturating_add),
         omitted: migration.omitted.iter().map(describe).collect(),
@@ -99,6 +110,18 @@ fn invalid(path: &Path, cause: &(dyn std::error::Error + 'static), command: &str
         .with_hint(format!(
             "get the original statement, as `souverain {command}` wrote it"
         ))
+}
+
+/// Names the allowed losses of a stream as `--allow-loss` does.
+fn losses(stream: &Migrated) -> impl Iterator<Item = String> {
+    let lost = stream
+        .converted
+        .iter()
+        .flat_map(|converted| &converted.lost);
+    lost.map(|name| match stream.is_data() {
+        true => format!("{}.{name}", stream.name),
+        false => name.clone(),
+    })
 }
 
 /// Names a stream that was not migrated.
