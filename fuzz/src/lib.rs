@@ -62,6 +62,7 @@ targets! {
     postgres
     profiles
     rules
+    schema
     sealed
     secrets_in_text
     size

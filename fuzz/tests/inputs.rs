@@ -72,6 +72,7 @@ tests! {
     postgres
     profiles
     rules
+    schema
     sealed
     secrets_in_text
     size

@@ -1,0 +1,65 @@
+//! The SQL of a source, as a conversion reads it and writes it for each engine.
+
+use connectors::{
+    CONNECTORS,
+    connector::Connector,
+    database::{Database, Description, LineVisitor, Scan},
+    neutral::schema::Schema,
+};
+use protocol::manifest::SourceMeta;
+use snapshot::source::SourceError;
+
+/// Asserts that the SQL for a target declares the tables and columns of the source, and nothing else.
+pub(crate) fn run(input: &[u8]) {
+    let Ok(sql) = str::from_utf8(input) else {
+        return;
+    };
+    for source in CONNECTORS {
+        let Some(schema) = read(source, sql, "") else {
+            continue;
+        };
+        for target in CONNECTORS {
+            let Some(writer) = target.converter().and_then(|converter| converter.writer()) else {
+                continue;
+            };
+            let written = writer.schema().write_schema(&schema);
+            let again = read(target, &written.before, &written.after).expect("the written SQL");
+            assert!(again.left_out.is_empty(), "{:?}", again.left_out);
+            assert_eq!(again.tables.len(), schema.tables.len());
+            for (table, written) in again.tables.iter().zip(&written.tables) {
+                assert_eq!(table.source_name, written.description.name);
+                let columns = written.description.row_columns().skip(written.padding);
+                let found = table.stored().iter().rev().map(|column| &column.name);
+                let wanted = Vec::from_iter(columns.map(|column| &column.name));
+                assert!(found.take(wanted.len()).eq(wanted.into_iter().rev()));
+            }
+        }
+    }
+}
+
+fn read(connector: &dyn Connector, before: &str, after: &str) -> Option<Schema> {
+    let source = serde_json::json!({"engine": connector.about().engine, "name": "fuzz"});
+    let mut database = Script(Description {
+        identity: Vec::new(),
+        source: serde_json::from_value::<SourceMeta>(source).expect("a source"),
+        syntax: connector.syntax()?,
+        before: before.to_owned(),
+        after: after.to_owned(),
+        tables: Vec::new(),
+        has_large_objects: false,
+    });
+    connector.converter()?.schema().read_schema(&mut database).ok()
+}
+
+/// Database without rows.
+struct Script(Description);
+
+impl Database for Script {
+    fn description(&self) -> &Description {
+        &self.0
+    }
+
+    fn read_rows(&mut self, _: Scan<'_>, _: &mut LineVisitor<'_>) -> Result<(), SourceError> {
+        Ok(())
+    }
+}
