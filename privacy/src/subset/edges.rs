@@ -15,6 +15,8 @@ const REFERENCE_BITS: u32 = 22;
 pub(crate) const ABSENT: u64 = u64::MAX >> (REFERENCE_BITS + 1);
 /// Number of edges that are read at once.
 const PAGE_LEN: usize = if cfg!(test) { 4 } else { 512 };
+/// Number of pages in memory. A search alternates between the pages of several tables.
+const CACHED_PAGES: usize = if cfg!(test) { 2 } else { 61 };
 /// Maximum number of rows that a search visits out of their order. More rows need another round.
 const STACK_MAX: usize = if cfg!(test) { 2 } else { 1 << 16 };
 
@@ -46,14 +48,17 @@ pub(crate) struct Edges {
     file: RecordFile<2>,
     /// Start of the last edge of each page.
     last_rows: Vec<u64>,
+    /// Edges that are not written yet.
     page: Vec<[u64; 2]>,
-    page_number: Option<usize>,
+    /// Pages with their numbers, each at the remainder of its number.
+    cache: Vec<(Option<usize>, Vec<[u64; 2]>)>,
     progress: Progress,
 }
 
 impl Edges {
     pub(crate) fn new(edges: Sorter<2>, progress: &Progress) -> Result<Self, PrivacyError> {
         let mut sorted = Self {
+            cache: vec![(None, Vec::new()); CACHED_PAGES],
             progress: progress.clone(),
             ..Self::default()
         };
@@ -82,15 +87,16 @@ impl Edges {
         mut visit: impl FnMut(Neighbour),
     ) -> Result<(), PrivacyError> {
         for number in self.last_rows.partition_point(|&last| last < row)..self.last_rows.len() {
-            if self.page_number != Some(number) {
+            let (cached, page) = &mut self.cache[number % CACHED_PAGES];
+            if *cached != Some(number) {
                 stop_if_asked(&self.progress)?;
                 let start = (number * PAGE_LEN) as u64;
-                self.page = self
+                *page = self
                     .file
                     .read(start..self.file.len.min(start + PAGE_LEN as u64))?;
-                self.page_number = Some(number);
+                *cached = Some(number);
             }
-            let edges = &self.page[self.page.partition_point(|[start, _]| *start < row)..];
+            let edges = &page[page.partition_point(|[start, _]| *start < row)..];
             edges
                 .iter()
                 .take_while(|[start, _]| *start == row)
