@@ -8,6 +8,7 @@ mod edit;
 pub(crate) mod json_string;
 pub(crate) mod lookup;
 pub mod memory;
+mod rewrite;
 mod row;
 pub mod sql;
 mod syntax;
@@ -21,6 +22,9 @@ use snapshot::source::SourceError;
 pub use array::{Array, read_quoted, write_quoted};
 pub use edit::{Edit, EditableDatabase, Location};
 pub use lookup::{Term, Test};
+pub use rewrite::{
+    Intent, Record, RewritableDatabase, Shape, SideEffect, TableChange, Triggers, fields,
+};
 pub use row::{Frame, MalformedRow, RowCodec, Value, ValueKind};
 pub use syntax::{Evaluator, Features, Input, RowSyntax, SchemaObjects, Syntax, TextVector};
 pub use types::ColumnType;

@@ -14,7 +14,7 @@ use crate::{
     SourceOptions,
     connector::{About, Connector, Dbms, Program, SchemaCheck, Server},
     neutral::Converter,
-    rows::{Database, EditableDatabase, Location, RowSyntax},
+    rows::{Database, EditableDatabase, Intent, Location, RewritableDatabase, RowSyntax},
 };
 
 use super::{Encoding, PREFIX, path, restore::SqliteTarget, source::SqliteSource, syntax};
@@ -87,6 +87,14 @@ impl Dbms for Sqlite {
 
     fn open_to_edit(&self, given: &str) -> Result<Box<dyn EditableDatabase>, SourceError> {
         SqliteSource::open(path(given.as_ref()), 0)?.into_editable()
+    }
+
+    fn open_to_rewrite(
+        &self,
+        given: &str,
+        intent: Intent,
+    ) -> Result<Box<dyn RewritableDatabase>, SourceError> {
+        SqliteSource::open(path(given.as_ref()), 0)?.into_rewritable(intent)
     }
 
     fn locate(&self, given: &str) -> Result<Location, SourceError> {

@@ -12,7 +12,7 @@ use crate::{
 
 pub(super) struct SqliteDatabase {
     pub(super) reader: Reader,
-    encoding: Encoding,
+    pub(super) encoding: Encoding,
     pub(super) description: Description,
 }
 

@@ -9,6 +9,8 @@ mod database;
 mod edit;
 mod keys;
 mod reader;
+mod rewrite;
+mod rewrite_sql;
 mod rows;
 mod schema;
 mod selection;
