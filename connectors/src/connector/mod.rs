@@ -14,7 +14,7 @@ pub use self::server::{Program, ScratchError, ScratchOptions, ScratchServer, Ser
 use crate::{
     SourceOptions,
     neutral::Converter,
-    rows::{Database, EditableDatabase, Location, RowSyntax},
+    rows::{Database, EditableDatabase, Intent, Location, RewritableDatabase, RowSyntax},
 };
 
 /// One kind of source and target.
@@ -129,6 +129,13 @@ pub trait Dbms: Sync {
 
     /// Begins a transaction that can change rows.
     fn open_to_edit(&self, given: &str) -> Result<Box<dyn EditableDatabase>, SourceError>;
+
+    /// Begins a transaction that can replace the rows of one tenant.
+    fn open_to_rewrite(
+        &self,
+        given: &str,
+        intent: Intent,
+    ) -> Result<Box<dyn RewritableDatabase>, SourceError>;
 
     /// Parses an address. Does not connect.
     fn locate(&self, given: &str) -> Result<Location, SourceError>;

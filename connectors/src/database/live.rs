@@ -5,7 +5,7 @@ use snapshot::{location, source::SourceError};
 use crate::{
     connector::Dbms,
     environment, registry,
-    rows::{EditableDatabase, Location},
+    rows::{EditableDatabase, Intent, Location, RewritableDatabase},
 };
 
 impl Location {
@@ -35,6 +35,19 @@ pub fn open_to_edit(url: &str) -> Result<Box<dyn EditableDatabase>, SourceError>
     let resolved = environment::resolve(url.as_ref())?;
     let url = &*resolved.to_string_lossy();
     dbms(url)?.open_to_edit(url)
+}
+
+/// Begins a transaction that can replace some rows of a database.
+///
+/// # Errors
+/// The database does not exist, or cannot be read or locked.
+pub fn open_to_rewrite(
+    url: &str,
+    intent: Intent,
+) -> Result<Box<dyn RewritableDatabase>, SourceError> {
+    let resolved = environment::resolve(url.as_ref())?;
+    let url = &*resolved.to_string_lossy();
+    dbms(url)?.open_to_rewrite(url, intent)
 }
 
 fn dbms(url: &str) -> Result<&'static dyn Dbms, SourceError> {

@@ -10,7 +10,7 @@ mod stored;
 
 pub use self::{
     copy::StoredSource,
-    live::open_to_edit,
+    live::{open_to_edit, open_to_rewrite},
     schemas::{check_schemas, schema_start},
     stored::StoredDatabase,
 };

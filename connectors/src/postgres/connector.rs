@@ -15,7 +15,7 @@ use crate::{
         Server,
     },
     neutral::Converter,
-    rows::{Database, EditableDatabase, Location, RowSyntax},
+    rows::{Database, EditableDatabase, Intent, Location, RewritableDatabase, RowSyntax},
 };
 
 use super::{
@@ -96,6 +96,14 @@ impl Dbms for Postgres {
 
     fn open_to_edit(&self, given: &str) -> Result<Box<dyn EditableDatabase>, SourceError> {
         PostgresSource::open(given, 0)?.into_editable()
+    }
+
+    fn open_to_rewrite(
+        &self,
+        given: &str,
+        intent: Intent,
+    ) -> Result<Box<dyn RewritableDatabase>, SourceError> {
+        PostgresSource::open(given, 0)?.into_rewritable(intent)
     }
 
     fn locate(&self, given: &str) -> Result<Location, SourceError> {

@@ -56,6 +56,8 @@ pub(crate) enum Purpose {
     Export,
     /// Reads one state of the database, and changes rows.
     Edit,
+    /// Reads and changes rows, and sees what other sessions commit meanwhile.
+    Rewrite,
     /// Checks the target of an import. A standby refuses it, as it would refuse the import.
     Check,
     Import,
@@ -88,9 +90,9 @@ pub(crate) fn begin(client: &mut Client, purpose: Purpose) -> Result<(), Failure
         Purpose::Check => {
             "BEGIN ISOLATION LEVEL READ COMMITTED READ WRITE; SET TRANSACTION READ ONLY;"
         }
-        Purpose::Import => "BEGIN ISOLATION LEVEL READ COMMITTED READ WRITE;",
+        Purpose::Import | Purpose::Rewrite => "BEGIN ISOLATION LEVEL READ COMMITTED READ WRITE;",
     });
-    let reads_rows = matches!(purpose, Purpose::Export | Purpose::Edit);
+    let reads_rows = matches!(purpose, Purpose::Export | Purpose::Edit | Purpose::Rewrite);
     let encoding = client.parameter("server_encoding");
     let mut settings = vec![("client_encoding", encoding.as_str()), ("search_path", "")];
     let is_needed = |(name, _): &(&str, &str)| reads_rows || !OUTPUT_SETTINGS.contains(name);

@@ -27,7 +27,7 @@ const LOOKUPS_VERSION_MIN: u32 = 14;
 pub(super) struct PostgresDatabase {
     pub(super) client: Client,
     pub(super) tables: Vec<Table>,
-    encoding: StreamEncoding,
+    pub(super) encoding: StreamEncoding,
     description: Description,
     /// Large objects that the caller needs, or `None` for all.
     large_objects: Option<BTreeSet<u32>>,

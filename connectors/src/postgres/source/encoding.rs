@@ -30,6 +30,11 @@ impl StreamEncoding {
         &self.charset
     }
 
+    /// Returns true if the streams are UTF-8, and the database is not.
+    pub(super) fn is_converted(&self) -> bool {
+        self.is_converted
+    }
+
     /// Returns the statements at the start of each script.
     pub(super) fn preamble(&self) -> String {
         let source = self.charset.name();

@@ -22,6 +22,8 @@ mod large_objects;
 mod locks;
 mod readers;
 mod relay;
+mod rewrite;
+mod rewrite_statement;
 mod schema;
 mod selection;
 mod tables;
