@@ -96,6 +96,7 @@ impl RowOptions {
             filters: Vec::new(),
             foreign_rows,
             reads_all: false,
+            skips_unlinked_tables: false,
         })
     }
 }

@@ -69,12 +69,14 @@ impl Subset {
                     }
                 } else if parent.row == ABSENT && !self.leads_to_excluded(reference) {
                     *dangling.entry(parent.reference).or_default() += 1;
-                } else if policy == ForeignRows::Unlink && is_nullable {
+                } else if is_nullable
+                    && matches!(policy, ForeignRows::Unlink | ForeignRows::Tolerate)
+                {
                     unlinked
                         .entry(parent.reference)
                         .or_default()
                         .insert(row - graph.rows[reference.child.table].start);
-                } else {
+                } else if policy != ForeignRows::Tolerate {
                     can_unlink &= is_nullable;
                     refused.add(row, parent);
                 }
@@ -98,6 +100,7 @@ impl Subset {
                 .map(|text| WarningKind::Other.with(text)),
         );
         for (index, count) in dangling {
+            (self.dangling).insert(self.map.references[index].label(schema));
             self.warn(
                 count,
                 format!(

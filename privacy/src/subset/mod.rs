@@ -70,6 +70,8 @@ pub(crate) struct Subset {
     hidden: BTreeSet<usize>,
     /// For each table and each of its references, the positions of the rows in which the reference becomes NULL.
     unlinked: BTreeMap<(usize, usize), RowSet>,
+    /// Labels of the references that lead from a selected row to no parent.
+    pub(crate) dangling: BTreeSet<String>,
     pub(crate) warnings: Vec<SourceWarning>,
     /// Warnings that mean no lost data.
     pub(crate) cautions: Vec<String>,
@@ -120,6 +122,7 @@ impl Subset {
             selected: RowSet::default(),
             hidden: BTreeSet::new(),
             unlinked: BTreeMap::new(),
+            dangling: BTreeSet::new(),
             warnings: Vec::new(),
             warned: BTreeSet::new(),
         })
@@ -133,6 +136,18 @@ impl Subset {
     pub(crate) fn hide(&mut self, table: usize) {
         self.paths[table] = Path::Excluded;
         self.hidden.insert(table);
+    }
+
+    /// Returns the columns of a row that a copy sets to NULL, because they lead out of the selection.
+    pub(crate) fn unlinked_columns(&self, table: &Table, position: u64) -> Vec<usize> {
+        let all = self.unlinked.range((table.index, 0)..(table.index + 1, 0));
+        all.filter(|(_, rows)| rows.contains(position))
+            .flat_map(|((_, index), _)| self.nullable[*index].iter().flatten().copied())
+            .collect()
+    }
+
+    pub(crate) fn path(&self, table: usize) -> Path {
+        self.paths[table]
     }
 
     fn leads_to_excluded(&self, reference: &Reference) -> bool {

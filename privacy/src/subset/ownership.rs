@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, ops::Range};
 
 use super::{
-    RowSet, Subset, edges::Neighbour, graph::Graph, paths::Path, select::SIMILAR_ROWS,
+    ForeignRows, RowSet, Subset, edges::Neighbour, graph::Graph, paths::Path, select::SIMILAR_ROWS,
     settled::Extent,
 };
 use crate::{
@@ -36,8 +36,12 @@ impl Subset {
         &mut self,
         input: &mut Input<'_>,
         schema: &Schema,
+        policy: ForeignRows,
     ) -> Result<Graph, PrivacyError> {
         let (mut graph, mut owners) = self.read_tenant_columns(input, schema)?;
+        if policy != ForeignRows::Tolerate || owners.own.first_from(0).is_some() {
+            self.check_tenant(schema, &graph, &owners)?;
+        }
         for (rows, path) in graph.rows.iter().zip(&self.paths) {
             owners
                 .own
@@ -94,7 +98,6 @@ impl Subset {
             }
             Ok(())
         })?;
-        self.check_tenant(schema, &graph, &owners)?;
         if self.extent != Extent::Share {
             self.warn(
                 owners.similar.iter().count() as u64,
@@ -270,6 +273,15 @@ impl Subset {
         let rows = self.numbers(table);
         let row = rows.start + position;
         rows.contains(&row) && self.owners.own.contains(row) && !self.owners.joint.contains(row)
+    }
+
+    /// Returns true for a row that belongs to the tenant and to another one.
+    pub(crate) fn is_joint(&self, table: &Table, position: u64) -> bool {
+        (self.owners.joint).contains(self.numbers(table).start + position)
+    }
+
+    pub(crate) fn is_selected(&self, table: &Table, position: u64) -> bool {
+        self.selected.contains(self.numbers(table).start + position)
     }
 
     pub(crate) fn is_foreign(&self, table: &Table, position: u64) -> bool {

@@ -109,7 +109,7 @@ pub(super) fn reverse_references(schema: &Schema, references: &[Reference]) -> V
     references.iter().map(is_reverse).collect()
 }
 
-pub(super) fn forward_references<'r>(
+pub(crate) fn forward_references<'r>(
     schema: &Schema,
     references: &'r [Reference],
 ) -> Vec<&'r Reference> {

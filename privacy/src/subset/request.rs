@@ -19,6 +19,9 @@ pub struct Request {
     /// Reads all rows even where indexes could find those of the tenant, for complete counts and warnings.
     #[serde(skip)]
     pub reads_all: bool,
+    /// Excludes the tables that nothing links to a tenant, instead of failing.
+    #[serde(skip)]
+    pub skips_unlinked_tables: bool,
 }
 
 /// A tenant, as in `tenant_id=42` or `tenants.id=42`.
@@ -44,6 +47,9 @@ pub enum ForeignRows {
     Unlink,
     /// Includes the rows of other tenants.
     Include,
+    /// Does the same as `Unlink` where possible, and refuses neither a reference nor a tenant without rows. Only a put-back,
+    /// which needs no closed selection, uses it.
+    Tolerate,
 }
 
 impl Request {

@@ -33,6 +33,8 @@ pub(crate) struct Scope {
     pub(crate) schemas: Vec<String>,
     /// Reasons for the tables that neither keys nor the map decide on.
     pub(crate) reasons: BTreeMap<usize, String>,
+    /// Tables that [`Request::skips_unlinked_tables`] has excluded.
+    pub(crate) unlinked: Vec<usize>,
     pub(crate) cautions: Vec<String>,
 }
 
@@ -110,6 +112,11 @@ impl Scope {
         PrivacyError::check(doubts.map(|doubt| doubt.problem.clone()).collect())?;
         scope.refuse_choices(schema, &model, map)?;
         scope.apply_conventions(input, schema, &model, map)?;
+        if request.skips_unlinked_tables {
+            let paths = paths::trace(map, &scope);
+            scope.unlinked = Vec::from_iter((0..paths.len()).filter(|&at| paths[at].is_none()));
+            exclude(map, scope.unlinked.iter().copied());
+        }
         Ok(scope)
     }
 

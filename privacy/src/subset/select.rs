@@ -51,7 +51,7 @@ impl Subset {
             .iter()
             .map(|filter| rejected_rows(input, schema, filter));
         let filters = filters.collect::<Result<Vec<_>, _>>()?;
-        let mut graph = self.find_owners(input, schema)?;
+        let mut graph = self.find_owners(input, schema, request.foreign_rows)?;
         self.refuse_contradictions(schema)?;
         self.select_roots(&graph);
         let foreign = std::mem::take(&mut self.owners.foreign);

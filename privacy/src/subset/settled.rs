@@ -9,7 +9,7 @@
 use std::ops::Range;
 
 use super::{
-    Request, RowSet, Scope, Subset,
+    ForeignRows, Request, RowSet, Scope, Subset,
     graph::Graph,
     ownership::key_domain,
     paths::{self, Path},
@@ -114,7 +114,9 @@ impl Settled {
     ) -> Result<Subset, PrivacyError> {
         let mut subset = self.subset(schema, request, extent)?;
         subset.graph = Some(subset.close(input, schema, request)?);
-        subset.refuse_undeclared(input, schema, &self.undeclared)?;
+        if request.foreign_rows != ForeignRows::Tolerate {
+            subset.refuse_undeclared(input, schema, &self.undeclared)?;
+        }
         Ok(subset)
     }
 

@@ -33,7 +33,7 @@ impl Trial {
         scope: Scope,
     ) -> Result<Self, PrivacyError> {
         let mut subset = Subset::new(schema, map, scope)?;
-        let mut graph = subset.find_owners(input, schema)?;
+        let mut graph = subset.find_owners(input, schema, super::ForeignRows::Refuse)?;
         subset.select_roots(&graph);
         let (own, foreign) = (&subset.owners.own, &subset.owners.foreign);
         (graph.to_parents).spread(&mut subset.selected, |parent| !foreign.contains(parent.row))?;

@@ -12,7 +12,7 @@ mod links;
 mod numbering;
 mod search;
 mod shares;
-mod spool;
+pub(super) mod spool;
 
 use std::{fmt, str::FromStr};
 

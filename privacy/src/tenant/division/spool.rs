@@ -14,9 +14,9 @@ use ring::aead::{AES_256_GCM, Aad, LessSafeKey, MAX_TAG_LEN, NONCE_LEN, Nonce, U
 use crate::{PrivacyError, sort::random_key};
 
 /// Maximum size of a block in bytes, unless it has a single line.
-pub(super) const BLOCK_LEN_MAX: usize = 256 << 10;
+pub(crate) const BLOCK_LEN_MAX: usize = 256 << 10;
 
-pub(super) struct Spool {
+pub(crate) struct Spool {
     file: File,
     key: LessSafeKey,
     len: AtomicU64,
@@ -24,13 +24,13 @@ pub(super) struct Spool {
 
 /// Encrypted lines, each after its length.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Block {
+pub(crate) struct Block {
     offset: u64,
     len: usize,
 }
 
 /// Collects lines, and writes them in blocks.
-pub(super) struct SpoolWriter<'a> {
+pub(crate) struct SpoolWriter<'a> {
     spool: &'a Spool,
     block_len: usize,
     buffer: Vec<u8>,
@@ -38,7 +38,7 @@ pub(super) struct SpoolWriter<'a> {
 }
 
 impl Spool {
-    pub(super) fn new() -> Result<Self, PrivacyError> {
+    pub(crate) fn new() -> Result<Self, PrivacyError> {
         let key = UnboundKey::new(&AES_256_GCM, &*random_key()?).expect("the key has 32 bytes");
         Ok(Self {
             file: tempfile::tempfile()?,
@@ -47,7 +47,7 @@ impl Spool {
         })
     }
 
-    pub(super) fn writer(&self, block_len: usize) -> SpoolWriter<'_> {
+    pub(crate) fn writer(&self, block_len: usize) -> SpoolWriter<'_> {
         SpoolWriter {
             spool: self,
             block_len,
@@ -56,7 +56,7 @@ impl Spool {
         }
     }
 
-    pub(super) fn read(
+    pub(crate) fn read(
         &self,
         blocks: impl IntoIterator<Item = Block>,
         visit: &mut LineVisitor<'_>,
@@ -79,7 +79,7 @@ impl Spool {
     }
 
     /// Gives the space of a block back, where the file system can do that. The block is unreadable afterwards.
-    pub(super) fn free(&self, block: Block) {
+    pub(crate) fn free(&self, block: Block) {
         #[cfg(target_os = "linux")]
         {
             use rustix::fs::{FallocateFlags, fallocate};
@@ -92,7 +92,7 @@ impl Spool {
 }
 
 impl SpoolWriter<'_> {
-    pub(super) fn push(&mut self, line: &[u8]) -> io::Result<()> {
+    pub(crate) fn push(&mut self, line: &[u8]) -> io::Result<()> {
         let len = u32::try_from(line.len()).map_err(io::Error::other)?;
         let needed = size_of::<u32>() + line.len() + MAX_TAG_LEN;
         if self.buffer.len() + needed > self.block_len {
@@ -108,7 +108,7 @@ impl SpoolWriter<'_> {
     }
 
     /// Returns the blocks with all lines since the last call.
-    pub(super) fn finish(&mut self) -> io::Result<Vec<Block>> {
+    pub(crate) fn finish(&mut self) -> io::Result<Vec<Block>> {
         self.flush()?;
         Ok(std::mem::take(&mut self.blocks))
     }
