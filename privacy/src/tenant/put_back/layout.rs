@@ -1,0 +1,361 @@
+//! Tables and references of the live database, in a form in which its rows and those of the snapshot can be compared.
+
+use std::{
+    collections::{HashMap, HashSet},
+    ops::Range,
+};
+
+use connectors::database::{Record, Shape, Value, fields};
+
+use super::wanted::{Class, Wanted};
+use crate::{
+    PrivacyError,
+    input::Row as Line,
+    json::JsonPath,
+    map::{Key, Map},
+    schema::{Domain, Schema, Table},
+    subset::{
+        keys::PART_END,
+        paths::{Path, forward_references},
+        settled::Settled,
+    },
+};
+
+/// Maximum number of characters that a message shows of a key.
+const KEY_LEN_MAX: usize = 40;
+
+/// Rows of each group.
+pub(super) type Rows = Vec<Vec<Row>>;
+
+#[derive(Clone, Debug)]
+pub(super) struct Row {
+    /// Position of its partition in the live schema.
+    pub(super) table: usize,
+    /// Values of [`Group::columns`]. A row of the snapshot has only the known ones.
+    pub(super) record: Record,
+}
+
+/// Table, or all partitions of one.
+#[derive(Debug)]
+pub(super) struct Group {
+    pub(super) name: String,
+    pub(super) tables: Vec<usize>,
+    pub(super) path: Path,
+    /// Columns without the hidden number of a row, which has no meaning.
+    pub(super) columns: Vec<String>,
+    pub(super) domains: Vec<Domain>,
+    /// Number of the first columns that the snapshot has too.
+    pub(super) known: usize,
+    /// Columns that identify a row, or none.
+    pub(super) key: Vec<usize>,
+    /// All unique keys.
+    pub(super) unique: Vec<Vec<usize>>,
+    pub(super) tenant_column: Option<usize>,
+}
+
+/// Columns of a group.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct End {
+    pub(super) group: usize,
+    pub(super) columns: Vec<usize>,
+}
+
+/// Reference from the rows of a group to a key.
+#[derive(Debug)]
+pub(super) struct Link {
+    pub(super) child: End,
+    pub(super) parent: End,
+    pub(super) when: Vec<(usize, String)>,
+    pub(super) path: Option<JsonPath>,
+    pub(super) is_constraint: bool,
+    pub(super) label: String,
+}
+
+#[derive(Debug)]
+pub(super) struct Layout {
+    pub(super) schema: Schema,
+    pub(super) groups: Vec<Group>,
+    /// Group of each table, or `None` if the engine itself maintains its rows.
+    pub(super) group_of: Vec<Option<usize>>,
+    pub(super) links: Vec<Link>,
+    /// Group of the table of tenants.
+    pub(super) tenants: Option<usize>,
+    pub(super) warnings: Vec<String>,
+}
+
+impl Layout {
+    /// Fails if the schemas differ in a way that matters for the rows of the tenant.
+    pub(super) fn new(
+        schema: Schema,
+        settled: &Settled,
+        wanted: &Wanted,
+    ) -> Result<Self, PrivacyError> {
+        let (mut groups, mut positions) = (Vec::<Group>::new(), HashMap::new());
+        let mut group_of = vec![None; schema.tables.len()];
+        for table in schema.user_tables().filter(|table| !table.is_shadow) {
+            let position = *positions.entry(table.name()).or_insert(groups.len());
+            let path = settled.paths[table.index];
+            let stored = wanted.schema.named(table.name()).first().copied();
+            match groups.get_mut(position) {
+                None => groups.push(Group::new(table, path, stored)),
+                // A withheld partition does not decide for its table.
+                Some(group) if group.path == Path::Excluded => {
+                    let mut new = Group::new(table, path, stored);
+                    new.tables.append(&mut group.tables);
+                    *group = new;
+                }
+                Some(group) => group.tables.push(table.index),
+            }
+            group_of[table.index] = Some(position);
+        }
+        let mut layout = Self {
+            tenants: (settled.scope.columns.key).and_then(|(table, _)| group_of[table]),
+            schema,
+            groups,
+            group_of,
+            links: Vec::new(),
+            warnings: Vec::new(),
+        };
+        layout.add_links(&wanted.request.map)?;
+        layout.compare_schemas(wanted)?;
+        Ok(layout)
+    }
+
+    pub(super) fn no_rows(&self) -> Rows {
+        vec![Vec::new(); self.groups.len()]
+    }
+
+    /// Returns the rows of the snapshot that have a class.
+    pub(super) fn stored(&self, wanted: &Wanted, class: Class) -> Result<Rows, PrivacyError> {
+        let mut rows = self.no_rows();
+        for (stored, lines) in wanted.schema.tables.iter().zip(&wanted.lines) {
+            let named = |name| self.schema.named(name).first().map(|table| table.index);
+            let table = named(stored.own_name()).or_else(|| named(stored.name()));
+            let Some((table, group)) = table.and_then(|at| Some((at, self.group_of[at]?))) else {
+                continue;
+            };
+            let known = &self.groups[group].columns[..self.groups[group].known];
+            let mut converter = Converter::new(stored, known)?;
+            for (_, line) in lines.iter().filter(|(own, _)| *own == class) {
+                let record = converter.record(line)?;
+                rows[group].push(Row { table, record });
+            }
+        }
+        Ok(rows)
+    }
+
+    /// Returns the value of a column, or `None` for NULL and for a column that the record lacks.
+    pub(super) fn value<'r>(&self, record: &'r [u8], column: usize) -> Option<Value<'r>> {
+        let field = fields(record).nth(column)?;
+        self.schema.syntax.decode(field).ok()?
+    }
+
+    /// Returns the same bytes for a child and its parent, or `None` if the row has no such key.
+    pub(super) fn link_key(&self, link: &Link, record: &[u8], is_child: bool) -> Option<Vec<u8>> {
+        if is_child && !self.has_link(link, record) {
+            return None;
+        }
+        let (end, mut key) = (
+            if is_child { &link.child } else { &link.parent },
+            Vec::new(),
+        );
+        for (&own, &parent) in end.columns.iter().zip(&link.parent.columns) {
+            let value = self.value(record, own)?;
+            let text = self.groups[end.group].domains[own].without_padding(&value.text);
+            let domain = &self.groups[link.parent.group].domains[parent];
+            key.extend_from_slice(domain.canonical(text).as_bytes());
+            key.push(PART_END);
+        }
+        Some(key)
+    }
+
+    /// Returns true if a row has the values that a polymorphic reference requires.
+    pub(super) fn has_link(&self, link: &Link, record: &[u8]) -> bool {
+        link.when.iter().all(|(column, text)| {
+            let domain = &self.groups[link.child.group].domains[*column];
+            (self.value(record, *column))
+                .is_some_and(|own| domain.canonical(&own.text) == domain.canonical(text))
+        })
+    }
+
+    /// Returns the groups, each after its parents through the links that `counts`, as far as cycles allow. The table of
+    /// tenants comes as early as it can.
+    pub(super) fn parents_first(&self, counts: impl Fn(&Link) -> bool) -> Vec<usize> {
+        let mut parents = vec![Vec::new(); self.groups.len()];
+        for link in self.links.iter().filter(|link| counts(link)) {
+            parents[link.child.group].push(link.parent.group);
+        }
+        let (mut order, mut is_seen) = (Vec::new(), vec![false; self.groups.len()]);
+        for start in self.tenants.into_iter().chain(0..self.groups.len()) {
+            let mut path = Vec::from_iter((!is_seen[start]).then_some(start));
+            while let Some(&group) = path.last() {
+                is_seen[group] = true;
+                match parents[group].pop() {
+                    Some(parent) => path.extend((!is_seen[parent]).then_some(parent)),
+                    None => order.extend(path.pop()),
+                }
+            }
+        }
+        order
+    }
+
+    /// Names a row by its key, as in `orders id=7`.
+    pub(super) fn name_of(&self, group: &Group, record: &[u8]) -> String {
+        let part = |&column: &usize| {
+            let text = (self.value(record, column)).map_or("NULL".into(), |value| value.text);
+            format!("{}={text:.KEY_LEN_MAX$}", group.columns[column])
+        };
+        match Vec::from_iter(group.key.iter().map(part)).join(",") {
+            key if key.is_empty() => format!("a row of {}", group.name),
+            key => format!("{} {key}", group.name),
+        }
+    }
+
+    /// Adds the references between all tables, also those that are withheld.
+    fn add_links(&mut self, map: &Map) -> Result<(), PrivacyError> {
+        let references = map.all_references(&self.schema)?.references;
+        let end = |key: &Key| {
+            let (table, group) = (&self.schema.tables[key.table], self.group_of[key.table]?);
+            let position = |&at: &usize| self.groups[group].position(&table.columns[at].name);
+            let columns = key.columns.iter().map(position).collect::<Option<_>>()?;
+            Some(End { group, columns })
+        };
+        let mut seen = HashSet::new();
+        let links = forward_references(&self.schema, &references).into_iter();
+        let links = links.filter_map(|reference| {
+            let when = reference.when.iter().map(|(column, text)| {
+                let (table, columns) = (reference.child.table, vec![*column]);
+                Some((end(&Key { table, columns })?.columns[0], text.clone()))
+            });
+            let link = Link {
+                child: end(&reference.child)?,
+                parent: end(&reference.parents[0])?,
+                when: when.collect::<Option<_>>()?,
+                path: reference.path.clone(),
+                is_constraint: reference.is_constraint,
+                label: reference.label(&self.schema),
+            };
+            // Each partition has the same references.
+            let id = (link.label.clone(), link.when.clone());
+            seen.insert(id).then_some(link)
+        });
+        self.links = links.collect();
+        Ok(())
+    }
+}
+
+impl Group {
+    fn new(table: &Table, path: Path, stored: Option<&Table>) -> Self {
+        let is_known = |name: &str| stored.is_none_or(|stored| stored.has_column(name));
+        let mut columns = Vec::from_iter(table.columns.iter().filter(|column| !column.is_rowid));
+        columns.sort_by_key(|column| !is_known(&column.name));
+        let mut group = Self {
+            name: table.name().to_owned(),
+            tables: vec![table.index],
+            path,
+            known: columns.iter().filter(|own| is_known(&own.name)).count(),
+            columns: columns.iter().map(|own| own.name.clone()).collect(),
+            domains: columns.iter().map(|own| own.domain.clone()).collect(),
+            key: Vec::new(),
+            unique: Vec::new(),
+            tenant_column: None,
+        };
+        let keys = &table.description.keys;
+        let all = [&keys.primary].into_iter().chain(&keys.unique);
+        let positions = |key: &Vec<String>| key.iter().map(|name| group.position(name)).collect();
+        group.unique = (all.filter(|key| !key.is_empty()).filter_map(positions)).collect();
+        let is_required = |key: &&Vec<usize>| key.iter().all(|&at| group.domains[at].is_required);
+        group.key = (group.unique.iter().find(is_required).cloned()).unwrap_or_default();
+        group.tenant_column =
+            (path.column()).and_then(|at| group.position(&table.columns[at].name));
+        group
+    }
+
+    pub(super) fn position(&self, name: &str) -> Option<usize> {
+        self.columns.iter().position(|own| own == name)
+    }
+
+    /// Returns the layout in which the columns `key` lead to the rows of a partition.
+    pub(super) fn shape<'a>(&'a self, table: usize, key: &'a [usize]) -> Shape<'a> {
+        Shape {
+            table,
+            columns: &self.columns,
+            key,
+            is_unique: !self.key.is_empty(),
+        }
+    }
+
+    /// Returns the values that the snapshot can have.
+    pub(super) fn known_part<'r>(&self, record: &'r [u8]) -> &'r [u8] {
+        if self.known == self.columns.len() {
+            return record;
+        }
+        let end = memchr::memchr_iter(b'\n', record).nth(self.known.saturating_sub(1));
+        &record[..end.unwrap_or(record.len())]
+    }
+
+    /// Returns the key of a row or, in a table without one, its known values.
+    pub(super) fn identity(&self, record: &[u8]) -> Record {
+        match self.key.is_empty() {
+            true => self.known_part(record).to_vec(),
+            false => project(record, &self.key),
+        }
+    }
+}
+
+impl Table {
+    fn has_column(&self, name: &str) -> bool {
+        self.columns.iter().any(|column| column.name == name)
+    }
+}
+
+/// Converts the lines of a table to records.
+pub(super) struct Converter<'a> {
+    table: &'a Table,
+    positions: Vec<usize>,
+    fields: Vec<Range<usize>>,
+}
+
+impl<'a> Converter<'a> {
+    pub(super) fn new(table: &'a Table, columns: &[String]) -> Result<Self, PrivacyError> {
+        let positions = columns.iter().map(|name| table.column(name));
+        Ok(Self {
+            table,
+            positions: positions.collect::<Result<_, _>>()?,
+            fields: Vec::new(),
+        })
+    }
+
+    pub(super) fn record(&mut self, line: &[u8]) -> Result<Record, PrivacyError> {
+        let row = Line::split(self.table, 0, line, &mut self.fields)?;
+        Ok(join(
+            self.positions.iter().map(|&at| row.field(at)),
+            line.len(),
+        ))
+    }
+}
+
+/// Returns some fields of a record. Those that it lacks are empty.
+pub(super) fn project(record: &[u8], columns: &[usize]) -> Record {
+    let field = |&column: &usize| fields(record).nth(column).unwrap_or_default();
+    join(columns.iter().map(field), 0)
+}
+
+/// Returns a record in which one field is replaced.
+pub(super) fn with_field(record: &[u8], column: usize, new: &[u8]) -> Record {
+    let all = fields(record).enumerate();
+    join(
+        all.map(|(at, old)| if at == column { new } else { old }),
+        record.len(),
+    )
+}
+
+fn join<'f>(fields: impl Iterator<Item = &'f [u8]>, capacity: usize) -> Record {
+    let mut record = Vec::with_capacity(capacity);
+    for field in fields {
+        record.extend_from_slice(field);
+        record.push(b'\n');
+    }
+    record.pop();
+    record
+}

@@ -1,0 +1,245 @@
+//! Reads the rows of a tenant from a whole snapshot, a delivery, or the snapshot of an earlier put-back.
+
+use connectors::database::{Database, Description, Scan};
+use protocol::manifest::Engine;
+use snapshot::progress::Progress;
+
+use super::{refusal, scanned::Scanned, undo};
+use crate::{
+    PrivacyError,
+    input::Input,
+    map::Map,
+    schema::{Schema, Table},
+    subset::{ForeignRows, Request, Subset, paths::Path},
+    tenant::lookup,
+};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Mode {
+    /// The tenant returns to its state in the snapshot.
+    PutBack,
+    /// The tenant is added beside the existing ones.
+    NewIds,
+}
+
+/// Kind of a snapshot.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Origin {
+    Whole,
+    /// Some tables of a database.
+    Part,
+    /// The export of one tenant, which can have blanked secrets and unlinked references.
+    Delivery,
+    /// The exact state of a tenant before a put-back.
+    Undo,
+}
+
+/// Relation of a row to the tenant.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Class {
+    /// The row is the tenant's alone.
+    Own,
+    /// The row belongs to another tenant too.
+    Joint,
+    /// The row is in a table of children, but has no parent that belongs to a tenant.
+    Loose,
+    Other,
+}
+
+/// Rows of a tenant in a snapshot.
+#[derive(Debug)]
+pub struct Wanted {
+    pub(super) mode: Mode,
+    pub(super) origin: Origin,
+    pub(super) engine: Engine,
+    pub(super) request: Request,
+    pub(super) schema: Schema,
+    pub(super) subset: Subset,
+    /// Lines of each table.
+    pub(super) lines: Vec<Vec<(Class, Vec<u8>)>>,
+    pub(super) has_large_objects: bool,
+}
+
+impl Wanted {
+    /// Selects the rows of the tenant in a database of a snapshot, whose tables have `size_bytes`.
+    pub fn read(
+        database: Box<dyn Database + '_>,
+        size_bytes: u64,
+        (request, mode): (Request, Mode),
+        progress: &Progress,
+    ) -> Result<Self, PrivacyError> {
+        let request = Request {
+            skips_unlinked_tables: true,
+            ..request
+        };
+        let description = database.description();
+        let schema = Schema::read(description)?;
+        let origin = Origin::of(description, &request)?;
+        let (engine, has_large_objects) = (
+            description.source.engine.clone(),
+            description.has_large_objects,
+        );
+        let scope = description.source.selection.only.first().cloned();
+        let own_request = Request {
+            map: fitted(&request.map, &schema),
+            foreign_rows: match mode {
+                Mode::PutBack => ForeignRows::Tolerate,
+                Mode::NewIds => request.foreign_rows,
+            },
+            // Lookups miss the rows whose parent is gone.
+            reads_all: origin == Origin::Undo,
+            ..request.clone()
+        };
+        let scanned = Scanned {
+            database,
+            size_bytes,
+        };
+        let input = Input::new(Box::new(scanned), progress);
+        let (input, subset) = lookup::select(input, &schema, &own_request, lookup::SIZE_MIN)?;
+        let mut wanted = Self {
+            mode,
+            origin,
+            engine,
+            request,
+            schema,
+            subset,
+            lines: Vec::new(),
+            has_large_objects,
+        };
+        wanted.read_lines(input)?;
+        wanted.check_tenant(scope.as_deref().unwrap_or_default())?;
+        Ok(wanted)
+    }
+
+    fn read_lines(&mut self, mut input: Input<'_>) -> Result<(), PrivacyError> {
+        for table in &self.schema.tables {
+            let (subset, mut lines) = (&self.subset, Vec::new());
+            if self.mode == Mode::NewIds {
+                subset.read(&mut input, table, None, |position, line| {
+                    let class = match subset.owns_alone(table, position) {
+                        true => Class::Own,
+                        false if subset.is_joint(table, position) => Class::Own,
+                        false => Class::Other,
+                    };
+                    lines.push((class, line.to_vec()));
+                    Ok(())
+                })?;
+            } else if subset.has_owners(table.index) {
+                input.lines(Scan::all(table.index), |position, line| {
+                    match Class::of(subset, table, position) {
+                        Class::Other => {}
+                        Class::Loose if self.origin != Origin::Undo => {}
+                        class => lines.push((class, line.to_vec())),
+                    }
+                    Ok(())
+                })?;
+            }
+            self.lines.push(lines);
+        }
+        Ok(())
+    }
+
+    /// Fails if the snapshot does not show the tenant, because all its rows would then be deleted.
+    fn check_tenant(&self, scope: &str) -> Result<(), PrivacyError> {
+        let mut classes = self.lines.iter().flatten().map(|(class, _)| *class);
+        if self.origin != Origin::Undo && !classes.any(|class| class == Class::Own) {
+            return Err(refusal(
+                "the snapshot has no row of this tenant",
+                "check the value of `--tenant`, and the date of the snapshot",
+            ));
+        }
+        if matches!(self.origin, Origin::Whole | Origin::Part) {
+            return Ok(());
+        }
+        let names_tenants = |name: &str| {
+            self.schema.tables.iter().any(|table| {
+                let column = self.subset.scope.columns.by_table[table.index];
+                column.is_some_and(|column| {
+                    let (own_table, own) = name.rsplit_once('.').unwrap_or(("", name));
+                    table.column(own) == Ok(column)
+                        && (own_table.is_empty()
+                            || (self.schema.named(own_table).iter())
+                                .any(|t| t.index == table.index))
+                })
+            })
+        };
+        let parts = scope.trim_start_matches("tenant ");
+        let own = &self.subset.scope;
+        let (tenant, schema) = match parts.strip_prefix("schema ") {
+            Some(schema) => (None, Some(schema)),
+            None => (parts.rsplit_once(", schema "))
+                .map_or((Some(parts), None), |(tenant, schema)| {
+                    (Some(tenant), Some(schema))
+                }),
+        };
+        let is_same = schema == own.own_schema.as_deref()
+            && tenant.is_none_or(|tenant| {
+                tenant.split_once('=').is_some_and(|(column, value)| {
+                    names_tenants(column)
+                        && (own.tenant.as_ref()).is_some_and(|own| own.value == value)
+                })
+            });
+        is_same.then_some(()).ok_or_else(|| {
+            refusal(
+                format!("the snapshot is that of {}", crate::error::printable(scope)),
+                "name this tenant in the same way, or choose another snapshot",
+            )
+        })
+    }
+}
+
+impl Origin {
+    fn of(database: &Description, request: &Request) -> Result<Self, PrivacyError> {
+        let selection = &database.source.selection;
+        let has_rule = |start| selection.only.iter().any(|rule| rule.starts_with(start));
+        // The export of a tenant from a masked copy shows its origin only in the records of the home.
+        if has_rule("masked rows")
+            || memchr::memmem::find(&database.identity, b"masked copy ").is_some()
+        {
+            return Err(refusal(
+                "the snapshot is a masked copy, whose made-up values would replace the real ones",
+                "choose a snapshot of `souverain export`, or a delivery",
+            ));
+        }
+        if !request.has_tenant() {
+            return Err(refusal("no tenant is named", "add `--tenant COLUMN=VALUE`"));
+        }
+        Ok(match has_rule("tenant ") {
+            true if selection.without.contains(undo::LEFT_OUT) => Self::Undo,
+            true => Self::Delivery,
+            false if selection.is_everything() => Self::Whole,
+            false => Self::Part,
+        })
+    }
+}
+
+impl Class {
+    pub(super) fn of(subset: &Subset, table: &Table, position: u64) -> Self {
+        if subset.owns_alone(table, position) {
+            Self::Own
+        } else if subset.is_joint(table, position) {
+            Self::Joint
+        } else if matches!(subset.path(table.index), Path::Child(_))
+            && !subset.is_foreign(table, position)
+        {
+            Self::Loose
+        } else {
+            Self::Other
+        }
+    }
+}
+
+/// Returns the entries of the map of a live database that an older or partial schema has. Excludes virtual tables.
+fn fitted(map: &Map, schema: &Schema) -> Map {
+    let mut map = map.clone();
+    for tables in [&mut map.shared, &mut map.exclude, &mut map.framework] {
+        tables.retain(|name| !schema.matching(name).is_empty());
+    }
+    for columns in [&mut map.not_tenant, &mut map.secret, &mut map.not_secret] {
+        columns.retain(|name| !schema.columns_named(name).is_empty());
+    }
+    (map.references).retain(|reference| reference.resolve(schema).is_ok());
+    let shadows = schema.tables.iter().filter(|table| table.is_shadow);
+    (map.exclude).extend(shadows.map(|table| table.own_name().to_owned()));
+    map
+}
