@@ -1,0 +1,204 @@
+//! Decides which rows the tenant must have, and compares them with those that it has.
+
+use std::collections::{HashMap, HashSet};
+
+use connectors::database::{Intent, Record, fields};
+
+use super::{
+    Plan,
+    layout::{Group, Row, Rows, with_field},
+    wanted::{Class, Origin, Wanted},
+};
+use crate::{PrivacyError, subset::paths::Path};
+
+/// Differences in one group.
+#[derive(Debug, Default)]
+pub(super) struct Diff {
+    /// Positions of present rows.
+    pub(super) deleted: Vec<usize>,
+    /// Positions of present rows, each with its new values.
+    pub(super) updated: Vec<(usize, Record)>,
+    /// Positions of expected rows.
+    pub(super) inserted: Vec<usize>,
+}
+
+impl Diff {
+    pub(super) fn new(group: &Group, expected: &[Row], present: &[Row]) -> Self {
+        let (mut diff, mut unmatched) = (Self::default(), HashMap::<&[u8], Vec<usize>>::new());
+        for (at, row) in present.iter().enumerate() {
+            (unmatched.entry(group.known_part(&row.record)).or_default()).push(at);
+        }
+        let mut is_missing =
+            |row: &Row| unmatched.get_mut(&*row.record).and_then(Vec::pop).is_none();
+        let missing = Vec::from_iter((0..expected.len()).filter(|&at| is_missing(&expected[at])));
+        let mut by_key = HashMap::new();
+        for at in unmatched.into_values().flatten() {
+            let key = (present[at].table, group.identity(&present[at].record));
+            diff.deleted.extend(by_key.insert(key, at));
+        }
+        for at in missing {
+            let Row { table, record } = &expected[at];
+            match by_key.remove(&(*table, group.identity(record))) {
+                Some(old) => {
+                    let kept = &present[old].record[group.known_part(&present[old].record).len()..];
+                    diff.updated.push((old, [record, kept].concat()));
+                }
+                None => diff.inserted.push(at),
+            }
+        }
+        diff.deleted.extend(by_key.into_values());
+        diff.deleted.sort_unstable();
+        diff
+    }
+
+    pub(super) fn all(groups: &[Group], expected: &Rows, present: &Rows) -> Vec<Self> {
+        let rows = groups.iter().zip(expected).zip(present);
+        (rows.map(|((group, expected), present)| Self::new(group, expected, present))).collect()
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.deleted.len() + self.updated.len() + self.inserted.len()
+    }
+}
+
+impl Plan<'_> {
+    /// Reads and locks the rows of the tenant, finds the differences, and checks them.
+    pub(super) fn compare(&mut self, wanted: &Wanted, intent: Intent) -> Result<(), PrivacyError> {
+        let stored = |class| self.layout().stored(wanted, class);
+        let (own, loose, joint) = (
+            stored(Class::Own)?,
+            stored(Class::Loose)?,
+            stored(Class::Joint)?,
+        );
+        let claims = self
+            .reader
+            .layout
+            .groups
+            .iter()
+            .zip(&mut self.reader.claimed);
+        for (at, (group, claimed)) in claims.enumerate() {
+            if matches!(group.path, Path::Child(_)) {
+                claimed.extend(own[at].iter().map(|row| group.identity(&row.record)));
+            }
+        }
+        // Lookups miss the rows whose parent is gone.
+        self.reader.request.reads_all = loose.iter().any(|rows| !rows.is_empty());
+        loop {
+            self.present = self.reader.read(self.database, false)?;
+            if intent == Intent::Write {
+                let present = std::mem::take(&mut self.present);
+                self.present = self.reader.lock(self.database, present)?;
+            }
+            self.expected = own.clone();
+            self.release(&loose);
+            let left = self.leave_joint_rows(&joint);
+            if wanted.origin == Origin::Delivery {
+                self.keep_withheld_values(wanted);
+            }
+            self.diffs = Diff::all(&self.layout().groups, &self.expected, &self.present.own);
+            let conflicts = self.conflicts()?;
+            if !self.reader.request.reads_all && (conflicts.may_be_orphans || self.has_orphans()?) {
+                self.reader.request.reads_all = true;
+                continue;
+            }
+            conflicts.refuse()?;
+            if !left.is_empty() && wanted.origin != Origin::Undo {
+                self.warnings.push(format!(
+                    "rows that also belong to another tenant differ from the snapshot, and stay as they are: {}; \
+                     `owned = false` in the map gives such rows to one tenant",
+                    left.join(", ")
+                ));
+            }
+            return self.check_references(wanted, intent);
+        }
+    }
+
+    /// Expects the rows that belonged to no tenant before an earlier put-back, and that it has returned to this one.
+    fn release(&mut self, loose: &Rows) {
+        for (at, group) in self.reader.layout.groups.iter().enumerate() {
+            if loose[at].is_empty() {
+                continue;
+            }
+            let present = identities(group, &self.present.own[at]);
+            for row in &loose[at] {
+                let key = group.identity(&row.record);
+                if present.contains(&key) {
+                    self.reader.claimed[at].insert(key);
+                    self.expected[at].push(row.clone());
+                }
+            }
+        }
+    }
+
+    /// Expects no change of a row that belongs, or belonged, to another tenant too. Counts those that differ, by table.
+    fn leave_joint_rows(&mut self, stored: &Rows) -> Vec<String> {
+        let mut counts = Vec::new();
+        for (at, group) in self.reader.layout.groups.iter().enumerate() {
+            let (mut then, mut now) = (stored[at].clone(), self.present.joint[at].clone());
+            if then.is_empty() && now.is_empty() {
+                continue;
+            }
+            let (was_joint, is_joint) = (identities(group, &then), identities(group, &now));
+            let is_now_joint = |row: &mut Row| is_joint.contains(&group.identity(&row.record));
+            then.extend(self.expected[at].extract_if(.., is_now_joint));
+            for row in &self.present.own[at] {
+                if was_joint.contains(&group.identity(&row.record)) {
+                    let record = group.known_part(&row.record).to_vec();
+                    self.expected[at].push(Row { record, ..*row });
+                    now.push(row.clone());
+                }
+            }
+            let count = Diff::new(group, &then, &now).len();
+            counts.extend((count > 0).then(|| format!("{count} in {}", group.name)));
+        }
+        counts
+    }
+
+    /// Expects the present values where a delivery can have blanked a secret or unlinked a reference.
+    fn keep_withheld_values(&mut self, wanted: &Wanted) {
+        let (layout, may_be_joint) = (&self.reader.layout, self.reader.may_be_joint());
+        let mut secrets = vec![Vec::new(); layout.groups.len()];
+        let named = (wanted.request.map.secret.iter()).flat_map(|n| layout.schema.columns_named(n));
+        for (table, column) in named {
+            if let Some(at) = layout.group_of[table.index].filter(|&at| may_be_joint[at]) {
+                secrets[at].extend(layout.groups[at].position(&table.columns[column].name));
+            }
+        }
+        for (at, group) in layout.groups.iter().enumerate() {
+            let mut positions = HashMap::<Record, Vec<usize>>::new();
+            for (position, row) in self.expected[at].iter().enumerate() {
+                (positions.entry(group.identity(&row.record)).or_default()).push(position);
+            }
+            for (position, row) in self.present.own[at].iter().enumerate() {
+                let unlinked = self.present.unlinked.get(&(at, position));
+                let unlinked = unlinked.map_or(&[][..], Vec::as_slice);
+                if unlinked.is_empty() && secrets[at].is_empty() {
+                    continue;
+                }
+                let mut null = Vec::new();
+                layout.schema.syntax.encode(None, &mut null);
+                let delivered = (unlinked.iter()).fold(row.record.clone(), |record, &column| {
+                    with_field(&record, column, &null)
+                });
+                let Some(found) = positions
+                    .get_mut(&group.identity(&delivered))
+                    .and_then(Vec::pop)
+                else {
+                    continue;
+                };
+                let record = &mut self.expected[at][found].record;
+                for (column, field) in fields(&row.record).enumerate().take(group.known) {
+                    let is_unlinked =
+                        unlinked.contains(&column) && layout.value(record, column).is_none();
+                    if is_unlinked || secrets[at].contains(&column) {
+                        *record = with_field(record, column, field);
+                    }
+                }
+            }
+        }
+    }
+}
+
+pub(super) fn identities(group: &Group, rows: &[Row]) -> HashSet<Record> {
+    rows.iter().map(|row| group.identity(&row.record)).collect()
+}
