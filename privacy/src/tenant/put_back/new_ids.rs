@@ -1,0 +1,337 @@
+//! Gives new values to the keys of a tenant that another database already uses, and finds the rows that the tenant needs there.
+
+use std::collections::{BTreeSet, HashMap};
+
+use connectors::database::{ColumnType, Intent, Record, RewritableDatabase, fields};
+
+use super::{
+    NewKey, Plan,
+    checks::find,
+    diff::Diff,
+    layout::{Layout, project},
+    new_values::{Fate, Relocation, fresh_text},
+    refusal, refuse_any,
+    wanted::Wanted,
+};
+use crate::{PrivacyError, subset::paths::Path};
+
+struct Renumbering<'a> {
+    database: &'a mut dyn RewritableDatabase,
+    layout: &'a Layout,
+    copy: Relocation<'a>,
+    keys: Vec<NewKey>,
+    /// Tables with rows that stand for different rows of the snapshot.
+    differing: BTreeSet<&'a str>,
+    /// Needed rows of shared tables that the target lacks.
+    missing: Vec<String>,
+}
+
+impl Plan<'_> {
+    /// Plans to insert all rows of the tenant.
+    pub(super) fn renumber(&mut self, wanted: &Wanted, intent: Intent) -> Result<(), PrivacyError> {
+        let layout = &self.reader.layout;
+        let mut renumbering = Renumbering {
+            database: self.database,
+            layout,
+            copy: Relocation::new(layout, wanted)?,
+            keys: Vec::new(),
+            differing: BTreeSet::new(),
+            missing: Vec::new(),
+        };
+        let value = renumbering.run()?;
+        if !renumbering.differing.is_empty() {
+            self.warnings.push(format!(
+                "in these tables, the tenant refers to rows that have the keys of those in the snapshot, but other values: {}",
+                Vec::from_iter(renumbering.differing).join(", ")
+            ));
+        }
+        self.new_keys = renumbering.keys;
+        self.expected = renumbering.copy.rows_with(Fate::Own);
+        self.added = renumbering.copy.rows_with(Fate::Added);
+        if let Some((tenant, value)) = self.reader.request.tenant.as_mut().zip(value) {
+            tenant.value = value;
+        }
+        self.present = self.reader.read(self.database, intent == Intent::Write)?;
+        let groups = &self.layout().groups;
+        let used = groups
+            .iter()
+            .zip(&self.present.own)
+            .filter(|(_, rows)| !rows.is_empty());
+        refuse_any(
+            "these tables already have rows with the id that the tenant would get",
+            &Vec::from_iter(used.map(|(group, _)| group.name.clone())),
+            "name the tenant by the key of the table of tenants, as in `--tenant tenants.id=42`, or delete these rows",
+        )?;
+        self.diffs = Diff::all(groups, &self.expected, &self.present.own);
+        self.conflicts()?.refuse()?;
+        self.check_references(wanted, intent)
+    }
+}
+
+impl Renumbering<'_> {
+    /// Returns the value that names the tenant in the target.
+    fn run(&mut self) -> Result<Option<String>, PrivacyError> {
+        let layout = self.layout;
+        self.refuse_strangers()?;
+        if layout.tenants.is_none() {
+            self.rename_tenant()?;
+        }
+        // A key that contains a reference can only collide after its parent has its value.
+        let order = layout.parents_first(|link| {
+            let child = &layout.groups[link.child.group];
+            self.copy.has(link.child.group, Fate::Needed)
+                || link.child.columns.iter().any(|at| child.key.contains(at))
+        });
+        for at in order {
+            self.match_rows(at)?;
+            let group = &layout.groups[at];
+            for key in &group.unique {
+                let is_target = (layout.links.iter())
+                    .any(|link| link.parent.group == at && link.parent.columns == *key);
+                if is_target || *key == group.key {
+                    self.avoid_collisions(at, key)?;
+                }
+            }
+            self.copy.propagate(at)?;
+            if let Some(value) = self
+                .copy
+                .tenant_in(at)
+                .filter(|_| layout.tenants == Some(at))
+            {
+                self.copy.set_tenant(&value)?;
+            }
+        }
+        refuse_any(
+            "the tenant needs rows of shared tables that the database lacks",
+            &self.missing,
+            "add these rows first",
+        )?;
+        Ok((0..layout.groups.len()).find_map(|at| self.copy.tenant_in(at)))
+    }
+
+    /// Fails if a reference without a parent in the snapshot would lead to a row of the target.
+    fn refuse_strangers(&mut self) -> Result<(), PrivacyError> {
+        let mut cases = Vec::new();
+        for (link, dangling) in self.layout.links.iter().zip(&self.copy.dangling) {
+            let [child, parent] =
+                [&link.child, &link.parent].map(|end| &self.layout.groups[end.group]);
+            let keys = Vec::from_iter(dangling.iter().map(|(_, key)| key.clone()));
+            for (at, other) in find(self.database, (parent, &link.parent.columns), &keys, false)? {
+                cases.push(format!(
+                    "{} would refer to {} ({})",
+                    self.layout
+                        .name_of(child, &self.copy.rows[link.child.group][dangling[at].0].old),
+                    self.layout.name_of(parent, &other),
+                    link.label
+                ));
+            }
+        }
+        refuse_any(
+            "references that have no parent in the snapshot would lead to rows of others",
+            &cases,
+            "import the snapshot into an empty database, correct these rows there, and export it again",
+        )
+    }
+
+    /// Chooses another id if the target has no table of tenants, but rows with the id of this one.
+    fn rename_tenant(&mut self) -> Result<(), PrivacyError> {
+        let groups = self.layout.groups.iter().enumerate();
+        let named = Vec::from_iter(groups.filter_map(|(at, g)| Some((at, g, g.tenant_column?))));
+        let Some((first, old)) =
+            (named.iter()).find_map(|one| Some((one, self.copy.tenant_in(one.0)?)))
+        else {
+            return Ok(());
+        };
+        let key = [project(&self.copy.rows[first.0][0].old, &[first.2])];
+        let (mut is_used, mut highest) = (false, 0);
+        for &(_, group, column) in &named {
+            is_used = is_used || !find(self.database, (group, &[column]), &key, false)?.is_empty();
+        }
+        if !is_used {
+            return Ok(());
+        }
+        let domain = &first.1.domains[first.2];
+        let is_integer = matches!(domain.kind, ColumnType::Integer { .. });
+        for &(_, group, column) in named.iter().filter(|_| is_integer) {
+            let next =
+                (self.database).reserve_keys(group.tables[0], &group.columns[column], 0, 1)?;
+            highest = next.into_iter().fold(highest, i64::max);
+        }
+        let new = match is_integer {
+            true => highest.to_string(),
+            false => fresh_text(domain, &old)?,
+        };
+        self.copy.set_tenant(&new)?;
+        self.keys.push(NewKey {
+            table: first.1.name.clone(),
+            column: first.1.columns[first.2].clone(),
+            old,
+            new,
+        });
+        Ok(())
+    }
+
+    /// Finds the rows of the target that stand for the needed rows of no tenant. The others are added.
+    fn match_rows(&mut self, at: usize) -> Result<(), PrivacyError> {
+        let (layout, group) = (self.layout, &self.layout.groups[at]);
+        let (is_shared, counter) = (group.path == Path::Whole, self.counter(at));
+        let content = |record: &[u8]| {
+            let all = fields(record).take(group.known).enumerate();
+            Vec::from_iter(
+                all.filter(|(at, _)| Some(*at) != counter)
+                    .map(|(_, field)| field.to_vec()),
+            )
+        };
+        // Another unique key says more about a row than a counted number.
+        let mut keys = Vec::from_iter(group.unique.iter().filter(|key| **key != group.key));
+        let has_others = !keys.is_empty();
+        keys.extend((!group.key.is_empty()).then_some(&group.key));
+        for key in keys {
+            let (rows, found) = self.find_rows(at, key, &[Fate::Needed])?;
+            for (position, other) in found {
+                let own = &self.copy.rows[at][rows[position]].new.record;
+                let is_equal = content(own) == content(&other);
+                let is_same = is_equal
+                    || match *key == group.key {
+                        true => counter.is_none() || (is_shared && !has_others),
+                        false => is_shared || group.identity(own) == group.identity(&other),
+                    };
+                if !is_same {
+                    continue;
+                }
+                self.differing.extend((!is_equal).then_some(&*group.name));
+                self.copy.rows[at][rows[position]].fate = Fate::Matched;
+                let targets = layout.links.iter().filter(|link| link.parent.group == at);
+                for &column in BTreeSet::from_iter(targets.flat_map(|link| &link.parent.columns)) {
+                    if let Some(value) = layout.value(&other, column) {
+                        self.assign((at, rows[position], column), &value.text);
+                    }
+                }
+            }
+        }
+        for row in self.copy.rows[at]
+            .iter_mut()
+            .filter(|row| row.fate == Fate::Needed)
+        {
+            row.fate = Fate::Added;
+            (self.missing).extend(is_shared.then(|| layout.name_of(group, &row.old)));
+        }
+        Ok(())
+    }
+
+    /// Gives new values to the inserted rows whose key the target has.
+    fn avoid_collisions(&mut self, at: usize, key: &[usize]) -> Result<(), PrivacyError> {
+        let (layout, group) = (self.layout, &self.layout.groups[at]);
+        let Some(column) = key
+            .iter()
+            .copied()
+            .rfind(|&column| self.is_free(at, column))
+        else {
+            return Ok(());
+        };
+        let (rows, found) = self.find_rows(at, key, &[Fate::Own, Fate::Added])?;
+        let colliding = BTreeSet::from_iter(found.into_iter().map(|(position, _)| rows[position]));
+        let text = |row: usize| {
+            let value = layout.value(&self.copy.rows[at][row].new.record, column);
+            value
+                .map(|value| value.text.into_owned())
+                .unwrap_or_default()
+        };
+        // Rows that share a part of their key, such as the versions of a document, keep sharing it.
+        let mut old = Vec::from_iter(BTreeSet::from_iter(colliding.iter().map(|&row| text(row))));
+        old.sort_by_key(|text| text.parse::<i64>().ok());
+        let domain = &group.domains[column];
+        let new: Vec<String> = match &domain.kind {
+            _ if old.is_empty() => return Ok(()),
+            ColumnType::Integer { .. } => {
+                let highest = rows.iter().filter_map(|&row| text(row).parse().ok()).max();
+                let (table, name) = (group.tables[0], &group.columns[column]);
+                let numbers =
+                    (self.database).reserve_keys(table, name, highest.unwrap_or(0), old.len())?;
+                numbers.iter().map(i64::to_string).collect()
+            }
+            ColumnType::Uuid | ColumnType::Text => {
+                (old.iter().map(|text| fresh_text(domain, text))).collect::<Result<_, _>>()?
+            }
+            _ => {
+                return Err(refusal(
+                    format!(
+                        "cannot make new keys of the type {} for {}.{}",
+                        domain.sql, group.name, group.columns[column]
+                    ),
+                    "the database is unchanged; only integers, UUIDs and texts get new values",
+                ));
+            }
+        };
+        let values: HashMap<String, String> = old.into_iter().zip(new).collect();
+        let changes = rows
+            .iter()
+            .filter_map(|&row| Some((row, values.get(&text(row))?)));
+        for (row, new) in Vec::from_iter(changes) {
+            self.assign((at, row, column), new);
+        }
+        Ok(())
+    }
+
+    /// Looks up the keys of some rows in the target. Returns the positions of these rows, and the result.
+    #[expect(clippy::type_complexity, reason = "the second part is that of `find`")]
+    fn find_rows(
+        &mut self,
+        at: usize,
+        key: &[usize],
+        fates: &[Fate],
+    ) -> Result<(Vec<usize>, Vec<(usize, Record)>), PrivacyError> {
+        let all = &self.copy.rows[at];
+        let has_key = |row: usize| {
+            (key.iter()).all(|&c| self.layout.value(&all[row].new.record, c).is_some())
+        };
+        let rows = Vec::from_iter(
+            (0..all.len()).filter(|&row| fates.contains(&all[row].fate) && has_key(row)),
+        );
+        let keys = Vec::from_iter(rows.iter().map(|&row| project(&all[row].new.record, key)));
+        let found = find(self.database, (&self.layout.groups[at], key), &keys, false)?;
+        Ok((rows, found))
+    }
+
+    fn assign(&mut self, (at, row, column): (usize, usize, usize), new: &str) {
+        let group = &self.layout.groups[at];
+        let old = self.layout.value(&self.copy.rows[at][row].old, column);
+        let key = NewKey {
+            table: group.name.clone(),
+            column: group.columns[column].clone(),
+            old: old.map(|old| old.text.into_owned()).unwrap_or_default(),
+            new: new.to_owned(),
+        };
+        if self.copy.set((at, row, column), new) && self.keys.last() != Some(&key) {
+            self.keys.push(key);
+        }
+    }
+
+    /// Returns true if the value of a column follows neither from a reference nor from the tenant.
+    fn is_free(&self, at: usize, column: usize) -> bool {
+        let group = &self.layout.groups[at];
+        let mut links = self
+            .layout
+            .links
+            .iter()
+            .filter(|link| link.child.group == at);
+        // A date is in a key because the table has partitions.
+        let is_date = group.domains[column].kind == ColumnType::Date;
+        !is_date
+            && !links.any(|link| {
+                link.child.columns.contains(&column)
+                    || link.when.iter().any(|(own, _)| *own == column)
+            })
+            && (group.tenant_column != Some(column) || self.layout.tenants == Some(at))
+    }
+
+    /// Returns the column of a key that is only a number, which means something else in each database.
+    fn counter(&self, at: usize) -> Option<usize> {
+        let group = &self.layout.groups[at];
+        let is_counter = |&column: &usize| {
+            self.is_free(at, column)
+                && matches!(group.domains[column].kind, ColumnType::Integer { .. })
+        };
+        group.key.iter().copied().rfind(is_counter)
+    }
+}
