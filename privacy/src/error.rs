@@ -45,6 +45,9 @@ pub enum PrivacyError {
     /// A request of a person cannot be answered, or an erasure cannot be applied.
     #[error(transparent)]
     Subject(Problem),
+    /// A tenant cannot be put back, or be added to a database.
+    #[error(transparent)]
+    PutBack(Problem),
     #[error("cannot {verb} {}", path.display())]
     File {
         verb: &'static str,

@@ -5,6 +5,7 @@ mod division;
 mod draft;
 mod files;
 mod lookup;
+pub mod put_back;
 mod secrets;
 #[cfg(test)]
 mod tests;
@@ -233,18 +234,20 @@ impl<'a> TenantSource<'a> {
     }
 
     fn scope(&self) -> String {
-        let tenant = self
-            .tenant
-            .iter()
-            .map(|Tenant { column, value }| format!("{column}={value}"));
-        let schema = self
-            .subset
-            .scope
-            .own_schema
-            .iter()
-            .map(|name| format!("schema {name}"));
-        format!("tenant {}", Vec::from_iter(tenant.chain(schema)).join(", "))
+        scope(
+            self.tenant.as_ref(),
+            self.subset.scope.own_schema.as_deref(),
+        )
     }
+}
+
+/// Names a tenant in the selection of a snapshot.
+fn scope(tenant: Option<&Tenant>, schema: Option<&str>) -> String {
+    let tenant = tenant.map(|Tenant { column, value }| format!("{column}={value}"));
+    let parts = tenant
+        .into_iter()
+        .chain(schema.map(|name| format!("schema {name}")));
+    format!("tenant {}", Vec::from_iter(parts).join(", "))
 }
 
 /// Returns the warnings that reading a database has caused.
