@@ -151,6 +151,32 @@ impl Erasures {
         self.apply_to(session, blocks, snapshot, sources.as_slice(), effect)
     }
 
+    /// Does the same as [`Erasures::apply`] for one database, whose rows the caller reads itself.
+    pub(crate) fn apply_to_database(
+        &self,
+        session: &Session,
+        blocks: &dyn Blocks,
+        snapshot: &OpenSnapshot,
+        source: usize,
+    ) -> Result<(), Error> {
+        self.apply_to(session, blocks, snapshot, &[source], "are restored too")
+    }
+
+    /// Fails if a person was erased since these erasures were loaded with `options`.
+    pub(crate) fn refuse_newer(
+        &self,
+        session: &Session,
+        options: &ErasureOptions,
+    ) -> Result<(), Error> {
+        match self.is_ignored || options.load(session, &self.keys)?.list == self.list {
+            true => Ok(()),
+            false => Err(
+                Error::failed("a person was erased while the snapshot was read")
+                    .with_hint("the database is unchanged; run the command again"),
+            ),
+        }
+    }
+
     /// `effect` says what happens to erased persons without a list.
     fn apply_to(
         &self,

@@ -72,6 +72,7 @@ pub mod preview;
 pub mod prune;
 pub mod pseudonyms;
 pub mod pull;
+pub mod put_back;
 pub mod recipients;
 pub mod recover;
 pub mod register;

@@ -40,6 +40,9 @@ struct WouldDelete<'a> {
 
 impl Args {
     pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
+        if self.options.tenant.is_given() {
+            return super::put_back::run(context, &self.options);
+        }
         finish(context, restore::prepare(context, &self.options)?)
     }
 }

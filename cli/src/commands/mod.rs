@@ -33,6 +33,7 @@ mod plan;
 mod prune;
 mod pseudonyms;
 mod pull;
+mod put_back;
 mod quickstart;
 mod reader;
 mod recipients;

@@ -1,5 +1,6 @@
 //! Encrypts directories, files and databases into a snapshot.
 
+mod before_import;
 mod car_file;
 mod csv;
 mod draft;
@@ -33,7 +34,10 @@ use store::Store;
 use self::tenant::OpenSources;
 use crate::{Error, Session, erasures::last_erasures, input::KeyOptions, pin, text::Printable};
 
-pub(crate) use self::each_tenant::{Divided, TenantExport};
+pub(crate) use self::{
+    before_import::save_before_import,
+    each_tenant::{Divided, TenantExport},
+};
 pub use self::{
     csv::{DetectedDialect, DialectOptions, describe_dialect},
     encryption::{EncryptionOptions, KeyMode},

@@ -70,6 +70,12 @@ pub use snapshot::{
 
 /// Opens a snapshot, selects the data, searches it for erased persons, and checks the targets.
 pub fn prepare<'a>(session: &'a Session, options: &Options) -> Result<Planned<'a>, Error> {
+    if options.tenant.is_given() {
+        return Err(
+            Error::usage("a restore cannot write one tenant into a live database")
+                .with_hint("call `put_back::run`"),
+        );
+    }
     let into = parse_targets(session, &options.into)?;
     let (input, opening) = file::hold(session, options)?;
     let open = |blocks: &dyn Blocks, root: &Cid| opening.open(session, blocks, root);

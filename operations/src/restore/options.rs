@@ -13,6 +13,7 @@ use crate::{
     copy::StorageOptions,
     erasures::ErasureOptions,
     input::{KeyOptions, SnapshotInput, path_pattern},
+    put_back::PutBackOptions,
     settings::{InvalidOption, conflict},
 };
 
@@ -41,6 +42,9 @@ pub struct Options {
     pub settings: Settings,
     #[command(flatten)]
     pub storage: StorageOptions,
+    // At the end, because its heading also applies to everything after it.
+    #[command(flatten)]
+    pub tenant: PutBackOptions,
 }
 
 /// The data to restore, and the way to write it.
@@ -99,6 +103,7 @@ impl Options {
             into: vec![target.into()],
             settings: Settings::default(),
             storage: StorageOptions::default(),
+            tenant: PutBackOptions::default(),
         }
     }
 }

@@ -30,9 +30,10 @@ impl Explain for PrivacyError {
             Self::ForeignRows { .. } => failed(
                 "some of these references cannot become NULL: correct the rows, exclude their table, or declare with `owned = false` that they are not the tenant's (docs/tenants.md); `--foreign-rows include` discloses the rows of other tenants",
             ),
-            Self::Row { problem, .. } | Self::Program(problem) | Self::Subject(problem) => {
-                failed(&problem.hint)
-            }
+            Self::Row { problem, .. }
+            | Self::Program(problem)
+            | Self::Subject(problem)
+            | Self::PutBack(problem) => failed(&problem.hint),
             Self::File { cause, .. } => cause.advice(),
             Self::Home(error) => error.advice(),
             Self::Encrypt(error) => error.advice(),

@@ -1,0 +1,131 @@
+//! Finds the snapshot, decides on the trust in it, and reads the tenant from it without the erased persons.
+
+use cid::Cid;
+use connectors::{database::StoredDatabase, may_have_erasures};
+use delivery::homes;
+use privacy::{subset::Request, tenant::put_back::Wanted};
+use protocol::log::entry::{Action, EntryFields, Outcome};
+use snapshot::{home::Home, open::OpenSnapshot};
+use store::Store;
+
+use super::PutBackOptions;
+use crate::{
+    Error, Session,
+    erasures::Erasures,
+    input::Located,
+    restore::{
+        Options, Settings,
+        file::{self, Opening},
+    },
+    session::HeldBlocks,
+    text::Printable,
+};
+
+/// Opens the blocks of the input of any restore, or of a snapshot in the home of a hosted tenant.
+pub(super) fn hold(session: &Session, options: &Options) -> Result<(HeldBlocks, Opening), Error> {
+    if options.file.is_none()
+        && !options.accept_edits
+        && let Located::Snapshot(snapshot) = session.locate(&options.input)?
+        && let Ok(root) = snapshot.full_cid()
+        && !session.open_store_to_read("import")?.contains(&root)?
+        && let Some(home) = home_of_delivery(session, &root, &options.tenant)?
+    {
+        let store = Store::open_read(home.path(), "import")?;
+        if store.contains(&root)? {
+            let opening = Opening::WithKeys(options.settings.keys.clone());
+            return Ok((HeldBlocks::new(store, root), opening));
+        }
+    }
+    file::hold(session, options)
+}
+
+/// Reads the rows of the tenant. Returns them with the name of their database.
+pub(super) fn read(
+    session: &Session,
+    (input, opening): (&HeldBlocks, Opening),
+    (options, settings): (&PutBackOptions, &Settings),
+    (request, erasures): (Request, &Erasures),
+) -> Result<(Wanted, String), Error> {
+    let blocks = &*input.blocks;
+    let snapshot = opening.open(session, blocks, &input.root)?;
+    if !settings.trust.trust_snapshot
+        && !session.is_own(&input.root, &snapshot)?
+        && home_of_delivery(session, &input.root, options)?.is_none()
+    {
+        return Err(Error::failed(
+            "no log of this home or of its tenants says that it exported the snapshot",
+        )
+        .with_hint(
+            "the database is unchanged; its author decides on all rows of the tenant, such as roles and balances: if you \
+             trust the author, pass `--trust-snapshot`",
+        ));
+    }
+    let index = database(&snapshot, &settings.sources)?;
+    erasures.apply_to_database(session, blocks, &snapshot, index)?;
+    let source = &snapshot.manifest.sources[index];
+    let streams = snapshot.manifest.streams.iter().map(|stream| &stream.meta);
+    let size = streams
+        .filter(|meta| meta.source as usize == index)
+        .map(|meta| meta.bytes);
+    let stored = StoredDatabase::open(blocks, &snapshot, index, &session.progress)?;
+    let _step = session.step("reading the tenant");
+    let request = (request, options.mode());
+    let wanted = Wanted::read(Box::new(stored), size.sum(), request, &session.progress)?;
+    if snapshot
+        .manifest
+        .sources
+        .iter()
+        .any(|other| !may_have_erasures(&other.engine))
+    {
+        session.note(
+            "the files in the snapshot are not restored; `souverain import --path` restores some",
+        );
+    }
+    Ok((wanted, source.name.clone()))
+}
+
+/// Returns the index of the only database among the sources with these names, or among all.
+fn database(snapshot: &OpenSnapshot, names: &[String]) -> Result<usize, Error> {
+    let sources = &snapshot.manifest.sources;
+    let databases =
+        Vec::from_iter((0..sources.len()).filter(|&at| may_have_erasures(&sources[at].engine)));
+    let mut chosen =
+        (databases.iter()).filter(|&&at| names.is_empty() || names.contains(&sources[at].name));
+    match (chosen.next(), chosen.next()) {
+        (Some(&index), None) => Ok(index),
+        _ if databases.is_empty() => Err(Error::usage("the snapshot has no database")
+            .with_hint("`souverain list` lists the snapshots in this home")),
+        _ => {
+            let names = Vec::from_iter(databases.iter().map(|&at| &*sources[at].name)).join(", ");
+            Err(
+                Error::usage("cannot tell which database of the snapshot has the tenant")
+                    .with_hint(format!(
+                        "choose one with `--source NAME`: {}",
+                        Printable(&names)
+                    )),
+            )
+        }
+    }
+}
+
+/// Returns the home of the hosted tenant whose log has the snapshot as a delivery. Its other exports do not count, because
+/// the tenant can choose their sources.
+fn home_of_delivery(
+    session: &Session,
+    root: &Cid,
+    options: &PutBackOptions,
+) -> Result<Option<Home>, Error> {
+    let Some(directory) = homes::directory(&session.home()?, options.tenants.as_deref())? else {
+        return Ok(None);
+    };
+    let is_it = |entry: &EntryFields| {
+        (entry.outcome == Outcome::Ok && entry.subject.first() == Some(root)).then_some(())
+    };
+    // The damaged home of another tenant must not stop the search.
+    let has_delivered = |home: &Home| {
+        tlog::pick_newest(home, &Action::DELIVER, is_it).is_ok_and(|found| found.is_some())
+            && tlog::has_exported(home, root).unwrap_or(false)
+    };
+    let all = homes::list(&directory)?.into_iter();
+    Ok((all.filter_map(|hosted| Home::open(&hosted.path).ok())).find(has_delivered))
+}
