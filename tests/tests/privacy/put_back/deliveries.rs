@@ -1,0 +1,137 @@
+use souverain_tests::child;
+
+use super::{Shop, TENANT};
+
+/// Accounts belong to the tenants of their members, and sessions to nobody.
+const MAP: &str = r#"
+shared = ["totals"]
+exclude = ["sessions"]
+secret = ["accounts.password"]
+reference = [{ from = "accounts.id", to = "members.account_id", joint = true }]
+"#;
+
+#[test]
+fn delivery_leaves_withheld_tables_secrets_and_unlinked_references_as_they_are() {
+    for shop in Shop::both() {
+        shop.sql(
+            "CREATE TABLE sessions (user_id integer REFERENCES users, token text); INSERT INTO sessions VALUES (1, 'old');
+             CREATE TABLE accounts (id integer PRIMARY KEY, name text, password text); INSERT INTO accounts VALUES (1, 'old', 'hash');
+             CREATE TABLE members (tenant_id integer NOT NULL REFERENCES tenants, account_id integer NOT NULL REFERENCES accounts);
+             INSERT INTO members VALUES (1, 1), (2, 1); UPDATE notes SET user_id = 2 WHERE id = 3",
+        );
+        shop.sandbox.write("map.toml", MAP);
+        let key = shop.sandbox.path("one.key");
+        let made = child::command("age-keygen").arg("-o").arg(&key).output();
+        assert!(made.expect("runs").status.success());
+        let recipient = shop.sandbox.read("one.key");
+        let recipient = recipient
+            .split_whitespace()
+            .find(|word| word.starts_with("age1"));
+        std::fs::create_dir(shop.sandbox.path("tenants")).expect("creates");
+        let add = format!(
+            "tenant add one --id 1 --to {} --tenants tenants",
+            recipient.expect("has one")
+        );
+        shop.run(&add).succeeded();
+        let export = "export DB --each-tenant tenants.id --tenants tenants --map map.toml --foreign-rows unlink --json";
+        let delivered = shop.run(export).succeeded().objects();
+        let cid = delivered
+            .iter()
+            .find_map(|object| object["cid"].as_str())
+            .expect("a CID");
+
+        let wanted = shop.rows();
+        shop.sql(
+            "UPDATE notes SET body = 'wrong' WHERE tenant_id = 1; UPDATE sessions SET token = 'new';
+             UPDATE accounts SET name = 'new'; DELETE FROM members WHERE tenant_id = 2",
+        );
+        shop.put_back(cid, "--map map.toml --tenants tenants -i one.key")
+            .succeeded();
+        assert_eq!(shop.rows(), wanted);
+        assert_eq!(
+            shop.sql("SELECT * FROM sessions; SELECT * FROM accounts"),
+            "1|new\n1|old|hash"
+        );
+    }
+}
+
+#[test]
+fn tables_that_a_snapshot_lacks_and_their_children_stay() {
+    for shop in Shop::both() {
+        let snapshot = shop.export("--exclude-table tickets");
+        shop.sql("UPDATE tickets SET title = 'new'; UPDATE tenants SET name = 'new'");
+        shop.put_back(&snapshot, "")
+            .succeeded()
+            .assert_stderr_has("stay as they are: tickets");
+        assert_eq!(
+            shop.sql("SELECT title FROM tickets; SELECT name FROM tenants ORDER BY id"),
+            "new\nnew\nOne\nnew"
+        );
+    }
+}
+
+#[test]
+fn erased_person_does_not_come_back() {
+    for shop in Shop::both() {
+        shop.sql("UPDATE users SET boss_id = NULL");
+        let snapshot = shop.export("");
+        shop.run("subject map DB --not-personal totals --not-personal countries")
+            .succeeded();
+        shop.run("subject erase cy@one.test --yes").succeeded();
+        let erased = shop.rows();
+        assert!(!erased.contains("cy@one.test"));
+        shop.sql("DELETE FROM notes WHERE id = 1");
+        shop.put_back(&snapshot, "").succeeded();
+        assert_eq!(shop.rows(), erased);
+    }
+}
+
+#[test]
+fn table_that_nothing_links_to_a_tenant_stays_and_needs_no_option() {
+    for shop in Shop::both() {
+        shop.sql("CREATE TABLE drafts (id integer PRIMARY KEY, author integer); INSERT INTO drafts VALUES (1, 1)");
+        let snapshot = shop.export("");
+        shop.sql("UPDATE totals SET notes = 9");
+        let wanted = shop.rows();
+        shop.sql("DELETE FROM notes WHERE id = 1");
+        let command = format!("import {snapshot} --into DB --tenant tenants.id=1 --put-back");
+        let import = shop.run(&command).succeeded();
+        import.assert_stderr_has("stay as they are: drafts, totals");
+        assert_eq!(shop.rows(), wanted);
+
+        // The snapshot does not tell whose rows these were.
+        shop.sql(
+            "DROP TABLE drafts; CREATE TABLE drafts (id integer PRIMARY KEY, author integer REFERENCES users);
+             INSERT INTO drafts VALUES (1, 1)",
+        );
+        shop.assert_refuses(
+            &snapshot,
+            "",
+            "rows of drafts belong to tenants in another way",
+        );
+    }
+}
+
+#[test]
+fn json_file_serves_as_a_snapshot_and_needs_trust_after_an_edit() {
+    for shop in Shop::both() {
+        shop.export("--format json --output whole.json");
+        shop.export(&format!("{TENANT} --format json --output one.json"));
+        let wanted = shop.rows();
+        for file in ["whole.json", "one.json"] {
+            shop.sql("DELETE FROM notes WHERE id = 1");
+            shop.put_back(&format!("--input {file}"), "").succeeded();
+            assert_eq!(shop.rows(), wanted);
+        }
+        let edited = shop.sandbox.read("one.json").replace("@one.", "@copy.");
+        shop.sandbox.write("one.json", edited);
+        shop.assert_refuses("--input one.json", "--accept-edits", "--trust-snapshot");
+        let add = "--new-ids --accept-edits --trust-snapshot";
+        shop.run(&format!("import --input one.json --into DB {TENANT} {add}"))
+            .succeeded();
+        assert_eq!(
+            shop.sql("SELECT email FROM users WHERE tenant_id = 3 ORDER BY 1"),
+            "ann@copy.test\ncy@copy.test"
+        );
+    }
+}
