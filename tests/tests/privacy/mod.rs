@@ -4,6 +4,7 @@ mod anonymize;
 mod apps;
 mod draft;
 mod leak;
+mod put_back;
 mod references;
 mod rules;
 mod spellings;

@@ -4,6 +4,7 @@
 
 mod masking;
 mod persons;
+mod put_back;
 mod tenants;
 
 use std::{
