@@ -8,7 +8,8 @@ from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column, rela
 from werkzeug.security import generate_password_hash
 
 # Souverain reads the same variable, and knows nothing of Python's drivers.
-engine = create_engine(make_url(os.environ["DATABASE_URL"]).set(drivername="postgresql+psycopg"))
+url = make_url(os.environ["DATABASE_URL"])
+engine = create_engine(url if url.drivername == "sqlite" else url.set(drivername="postgresql+psycopg"))
 
 
 class Base(DeclarativeBase):
