@@ -30,7 +30,7 @@ use crate::files::{
 };
 
 /// Maximum number of bytes in one request.
-const PART_SIZE: u64 = 4 << 20;
+const PART_SIZE: u64 = 2 << 20;
 
 /// Content of an object.
 struct Digest {

@@ -13,7 +13,7 @@ use crate::files::{
 };
 
 /// Maximum number of bytes in one request.
-const PART_SIZE: u64 = 4 << 20;
+const PART_SIZE: u64 = 2 << 20;
 /// Size in bytes from which the data of an object begins a chunk of its own, and so can be reused without its headers.
 pub(super) const APART_SIZE_MIN: u64 = 4 << 10;
 
