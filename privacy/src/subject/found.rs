@@ -27,6 +27,8 @@ pub(super) struct Found {
     pub(super) own: RowSet,
     /// Rows of the person that the tenant of the request shares with other tenants. They are exported, but not erased.
     pub(super) spared: RowSet,
+    /// Those of `spared` that the tenant still has after an erasure, because they belong to it by themselves.
+    pub(super) bound: RowSet,
     /// Rows of the person that the tenant of the request does not have.
     pub(super) outside: RowSet,
     /// Rows that refer to the person's rows, and that an erasure for one tenant must not change.
@@ -55,6 +57,7 @@ impl Found {
             person,
             own: RowSet::default(),
             spared: RowSet::default(),
+            bound: RowSet::default(),
             outside: RowSet::default(),
             foreign: RowSet::default(),
             about: RowSet::default(),

@@ -74,6 +74,9 @@ impl Found {
                 true => self.spared.insert(row),
                 false => self.outside.insert(row),
             }
+            if claim.own && !tenantless.contains(row) {
+                self.bound.insert(row);
+            }
         }
         for row in self.naming.keys().copied().collect::<Vec<_>>() {
             if search.tenants.claims(self.graph.locate(row))? != Claims::OWN {

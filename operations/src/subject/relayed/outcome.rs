@@ -55,8 +55,10 @@ impl Outcome {
                 Action::Delete | Action::Overwrite | Action::OverwriteNeeded => {
                     (Some(&mut erased.erased), "erase")
                 }
-                // A tenant must not learn that others have the person too.
-                Action::KeepForTenants if is_for_tenant => (Some(&mut erased.erased), "erase"),
+                // A tenant must not learn that others have the person too. But rows that it keeps itself are not erased.
+                Action::KeepForTenants if is_for_tenant && step.ground.is_none() => {
+                    (Some(&mut erased.erased), "erase")
+                }
                 Action::Keep | Action::KeepOverwritten | Action::KeepForTenants => {
                     (Some(&mut erased.kept), "keep")
                 }
@@ -79,7 +81,8 @@ impl Outcome {
                     table: step.table.clone(),
                     action: action.to_owned(),
                     rows: step.rows,
-                    ground: step.ground.clone(),
+                    ground: (step.ground.clone())
+                        .filter(|_| !is_for_tenant || step.action == Action::Keep),
                     until: step.until.clone(),
                 }),
             }

@@ -38,6 +38,16 @@ pub(super) fn of_rows(
             ),
         });
     }
+    let bound = Vec::from_iter(found.tables(&search.schema, found.bound.iter()));
+    gaps.extend((!bound.is_empty()).then(|| {
+        Problem::new(
+            format!(
+                "this tenant keeps rows of the person in {}, which other tenants need",
+                bound.join(", ")
+            ),
+            format!("ask these tenants, and erase the person with `--all-tenants`; if the rows must stay, run {CLOSE}"),
+        )
+    }));
     let is_own = |row: u64| {
         found.own.contains(row)
             || found.spared.contains(row)

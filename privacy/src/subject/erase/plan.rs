@@ -23,6 +23,9 @@ use crate::{
     subset::RowSet,
 };
 
+/// Ground of the rows that stay in the tenant of the request, and not only in others.
+const BOUND_GROUND: &str = "they belong to this tenant and to another";
+
 /// New values of a row by column, or `None` if the row is deleted.
 pub(super) type RowEdit = Option<BTreeMap<usize, Option<Value<'static>>>>;
 
@@ -118,6 +121,12 @@ impl Plan {
             )?;
             plan.edits
                 .extend((!edits.is_empty()).then_some((index, edits)));
+        }
+        let bound = found.tables(&search.schema, found.bound.iter());
+        for step in &mut plan.steps {
+            if step.action == Action::KeepForTenants && bound.contains(&*step.table) {
+                step.ground = Some(BOUND_GROUND.to_owned());
+            }
         }
         plan.steps.sort_by_key(|step| {
             matches!(

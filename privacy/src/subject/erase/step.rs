@@ -42,7 +42,7 @@ pub struct Step {
     pub table: String,
     pub action: Action,
     pub rows: u64,
-    /// Legal ground for keeping the rows.
+    /// Ground for keeping the rows. With [`Action::KeepForTenants`], it is set if the tenant of the request keeps them too.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ground: Option<String>,
     /// Last day on which one of the rows is kept.

@@ -103,6 +103,36 @@ fn token_of_a_tenant_learns_nothing_about_the_persons_and_requests_of_others() {
 }
 
 #[test]
+fn rows_that_stay_in_the_tenant_are_not_called_erased() {
+    let mut host = Host::of_clinics();
+    // Kim's account now belongs to the first clinic, and the second still needs it.
+    host.sandbox.sqlite(
+        "app/clinics.db",
+        "ALTER TABLE users ADD clinic_id integer REFERENCES clinics; UPDATE users SET clinic_id = 1 + (id = 3)",
+    );
+    let application = host.open_to_application();
+    let north = host.token("north", "subject read");
+    let job = host.erase(&north, KIM, "done");
+    assert_eq!(
+        steps(&job),
+        ["erase 1 members", "keep 1 users", "erase 1 visits"]
+    );
+    let erased = result(&job, "subject_erased");
+    assert_eq!(
+        json!([erased["erased"], erased["kept"], erased["closed"]]),
+        json!([2, 1, false])
+    );
+    assert!(!job.to_string().contains("another"), "{job}");
+
+    // Finishing an open erasure needs the keys that it has recorded.
+    host.shell("mv offline.key home/identity.txt");
+    let job = host.erase(&application, &format!("{KIM},'all_tenants':true"), "done");
+    assert_eq!(result(&job, "subject_erased")["closed"], true);
+    assert_eq!(host.requests(&north, "?open=true"), [] as [Value; 0]);
+    assert_eq!(host.notes(), "lou-first max-second");
+}
+
+#[test]
 fn unknown_filter_is_refused_and_a_plan_can_give_it() {
     let mut host = Host::of_clinics();
     let database = format!("sqlite:{}", host.path("app/clinics.db"));
