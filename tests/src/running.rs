@@ -145,5 +145,9 @@ impl Drop for RunningAgent {
     fn drop(&mut self) {
         let _ = self.child.kill();
         let _ = self.child.wait();
+        // After a kill, libfaketime leaves these behind, and `faketime` fails when it gets the same process id.
+        for name in ["sem.faketime_sem", "faketime_shm"] {
+            let _ = std::fs::remove_file(format!("/dev/shm/{name}_{}", self.child.id()));
+        }
     }
 }
