@@ -31,6 +31,16 @@ pub trait Connector: Sync {
 
     fn open_target(&self, given: &OsStr) -> Result<Box<dyn Target>, TargetError>;
 
+    /// Opens a target for the SQL of a conversion, which creates only these tables and their parts. A merge into a database that has
+    /// none of them adds them.
+    fn open_target_for(
+        &self,
+        given: &OsStr,
+        _tables: &[&str],
+    ) -> Result<Box<dyn Target>, TargetError> {
+        self.open_target(given)
+    }
+
     /// Returns the argument of an export for the parts of a source's identity after the engine, or `None` for a part of a source.
     fn argument(&self, place: &[&str]) -> Option<String>;
 

@@ -1,12 +1,13 @@
 //! Restores a database into another engine.
 //!
-//! [`Conversion::new`] reads the schema, and the values that decide the types. [`Conversion::open_target`] then wraps the usual
+//! [`Conversion::new`] reads the schema, and the values that decide the types. [`open_targets`] then wraps the usual
 //! target of the other engine, which gets the streams that an export of its own would have.
 
 mod checks;
 mod column;
 mod compare;
 mod examine;
+mod group;
 mod keys;
 mod rows;
 mod scan;
@@ -23,7 +24,10 @@ use snapshot::{
 };
 
 use self::scan::{Findings, Scanner};
-pub use self::survey::Retyped;
+pub use self::{
+    group::{can_share, join},
+    survey::Retyped,
+};
 use crate::{
     connector::Connector,
     environment,
@@ -39,9 +43,31 @@ use crate::{
 #[must_use]
 pub fn target_of(part: &PlannedSource<'_>) -> Option<&'static dyn Connector> {
     registry::of(&part.source.engine).ok()?.converter()?;
-    let target = registry::by_prefix(&environment::resolve(&part.target).ok()?)?;
-    target.converter()?.writer()?;
+    let target = database_at(&part.target)?;
     (part.format.is_none() && target.about().engine != part.source.engine).then_some(target)
+}
+
+/// Returns the connector of a target that can take converted tables.
+fn database_at(given: &OsStr) -> Option<&'static dyn Connector> {
+    let target = registry::by_prefix(&environment::resolve(given).ok()?)?;
+    target.converter()?.writer().map(|_| target)
+}
+
+/// Opens a target for each conversion into the database `given`. Each comes with the index of its source in the manifest, and
+/// several must have passed [`join`].
+pub fn open_targets(
+    group: Vec<(u32, Arc<Conversion>)>,
+    given: &OsStr,
+) -> Result<Vec<Box<dyn Target>>, TargetError> {
+    let Some((_, first)) = group.first() else {
+        return Ok(Vec::new());
+    };
+    let tables = group.iter().flat_map(|(_, member)| &member.written.tables);
+    let names = Vec::from_iter(tables.map(|table| &*table.description.name));
+    let inner = (first.target).open_target_for(&environment::resolve(given)?, &names)?;
+    let len = group.len();
+    let adapter = target::Adapter::new(group, inner)?;
+    Ok(group::share(Box::new(adapter), len))
 }
 
 /// Plan for the conversion of one source.
@@ -107,12 +133,6 @@ impl Conversion {
             writer,
             target,
         })
-    }
-
-    /// Opens a target that takes the streams of the source.
-    pub fn open_target(self: &Arc<Self>, given: &OsStr) -> Result<Box<dyn Target>, TargetError> {
-        let inner = self.target.open_target(&environment::resolve(given)?)?;
-        Ok(Box::new(target::Adapter::new(self.clone(), inner)?))
     }
 
     /// Returns true for the streams of tables that only the engine of the source needs.

@@ -17,7 +17,8 @@ use super::{Conversion, rows::LineConverter};
 use crate::rows::{RowSyntax, TableDescription};
 
 pub(super) struct Adapter {
-    conversion: Arc<Conversion>,
+    /// The source as the target sees it.
+    source: SourceMeta,
     inner: Box<dyn Target>,
     syntax: RowSyntax,
     before: Generated,
@@ -25,10 +26,20 @@ pub(super) struct Adapter {
     tables: Vec<Generated>,
     /// Streams that follow the rows.
     after: Vec<Generated>,
-    /// Indexes of the table and of its part, by the name of a stream of the source.
-    parts: HashMap<String, (usize, usize)>,
+    /// Places of the streams with rows, by the index of their source and their name.
+    parts: HashMap<(u32, String), Place>,
     /// Remarks of the target about the generated streams.
     conclusion: Conclusion,
+}
+
+#[derive(Clone)]
+struct Place {
+    conversion: Arc<Conversion>,
+    /// Index in the schema of the conversion.
+    table: usize,
+    part: usize,
+    /// Index in [`Adapter::tables`].
+    frame: usize,
 }
 
 /// Stream that a conversion has in memory.
@@ -38,42 +49,51 @@ struct Generated {
 }
 
 impl Adapter {
+    /// Takes at least one conversion. The first has the SQL of all.
     pub(super) fn new(
-        conversion: Arc<Conversion>,
+        group: Vec<(u32, Arc<Conversion>)>,
         inner: Box<dyn Target>,
     ) -> Result<Self, TargetError> {
+        let conversion = &group[0].1;
         let (written, name) = (&conversion.written, &conversion.description.source.name);
         let syntax = (conversion.target.syntax()).expect("an engine with a converter has tables");
         let script = |kind, sql: &str| {
             let name = syntax.script_name(kind, name).unwrap_or_default();
             Generated::new(kind, name, sql.into())
         };
-        let tables =
-            (written.tables.iter()).map(|table| Generated::table(syntax, &table.description, &[]));
         let internal =
             (written.internal.iter()).map(|(table, lines)| Generated::table(syntax, table, lines));
         let after = internal.chain([Ok(script(StreamKind::After, &written.after))]);
-        let mut parts = HashMap::new();
-        for (index, table) in conversion.schema.tables.iter().enumerate() {
-            for (number, part) in table.parts.iter().enumerate() {
-                let name = conversion.description.tables[part.table].name.clone();
-                parts.insert(name, (index, number));
+        let (mut tables, mut parts) = (Vec::new(), HashMap::new());
+        for (source, member) in &group {
+            for (table, written) in member.written.tables.iter().enumerate() {
+                for (part, stream) in member.schema.tables[table].parts.iter().enumerate() {
+                    let name = member.description.tables[stream.table].name.clone();
+                    let place = Place {
+                        conversion: member.clone(),
+                        table,
+                        part,
+                        frame: tables.len(),
+                    };
+                    parts.insert((*source, name), place);
+                }
+                tables.push(Generated::table(syntax, &written.description, &[])?);
             }
         }
         Ok(Self {
             inner,
             syntax,
             before: script(StreamKind::Before, &written.before),
-            tables: tables.collect::<Result<_, _>>()?,
+            tables,
             after: after.collect::<Result<_, _>>()?,
             parts,
             conclusion: Conclusion::default(),
-            conversion,
+            source: conversion.source_meta(),
         })
     }
 
-    fn table_of(&self, meta: &StreamMeta) -> Option<(usize, usize)> {
-        let found = self.parts.get(&meta.name).copied();
+    fn place_of(&self, meta: &StreamMeta) -> Option<&Place> {
+        let found = self.parts.get(&(meta.source, meta.name.clone()));
         found.filter(|_| meta.kind == StreamKind::Table)
     }
 
@@ -81,8 +101,8 @@ impl Adapter {
     fn streams(&self, source: &[&Stream]) -> Vec<Stream> {
         let mut tables = Vec::from_iter(self.tables.iter().map(|table| table.stream.clone()));
         for Stream { meta, .. } in source.iter().copied() {
-            if let Some((table, _)) = self.table_of(meta) {
-                let rows = tables[table].meta.rows.get_or_insert(0);
+            if let Some(place) = self.place_of(meta) {
+                let rows = tables[place.frame].meta.rows.get_or_insert(0);
                 *rows = rows.saturating_add(meta.rows.unwrap_or_default());
             }
         }
@@ -107,8 +127,7 @@ impl Target for Adapter {
     }
 
     fn check(&mut self, _: &SourceMeta, options: ImportOptions) -> Result<(), TargetError> {
-        self.inner
-            .check(&self.conversion.source_meta(), whole(options))?;
+        self.inner.check(&self.source, whole(options))?;
         for Generated { stream, content } in [&self.before]
             .into_iter()
             .chain(&self.tables)
@@ -134,8 +153,7 @@ impl Target for Adapter {
     }
 
     fn begin(&mut self, _: &SourceMeta, options: ImportOptions) -> Result<(), TargetError> {
-        self.inner
-            .begin(&self.conversion.source_meta(), whole(options))
+        self.inner.begin(&self.source, whole(options))
     }
 
     /// Also creates the tables, because a plain file has no stream before its rows.
@@ -149,8 +167,8 @@ impl Target for Adapter {
         let ranks: HashMap<&str, usize> =
             tables.map(|stream| &*stream.meta.name).zip(0..).collect();
         streams.sort_by_cached_key(|stream| {
-            let (table, _) = self.table_of(&stream.meta)?;
-            ranks.get(&*self.tables[table].stream.meta.name)
+            let place = self.place_of(&stream.meta)?;
+            ranks.get(&*self.tables[place.frame].stream.meta.name)
         });
         self.before.send(&mut *self.inner, &mut self.conclusion)
     }
@@ -160,18 +178,19 @@ impl Target for Adapter {
         meta: &StreamMeta,
         content: &mut dyn Content,
     ) -> Result<StreamReport, TargetError> {
-        let Some((index, part)) = self.table_of(meta) else {
+        let Some(place) = self.place_of(meta).cloned() else {
             return Ok(StreamReport {
                 rows: meta.rows.unwrap_or_default(),
                 ..StreamReport::default()
             });
         };
-        let (conversion, frame) = (&*self.conversion, &self.tables[index]);
+        let (conversion, frame) = (&*place.conversion, &self.tables[place.frame]);
         let tables = (
-            &conversion.schema.tables[index],
-            &conversion.written.tables[index],
+            &conversion.schema.tables[place.table],
+            &conversion.written.tables[place.table],
         );
-        let converter = LineConverter::new(conversion, self.syntax, tables, &tables.0.parts[part]);
+        let part = &tables.0.parts[place.part];
+        let converter = LineConverter::new(conversion, self.syntax, tables, part);
         let own = StreamMeta {
             bytes: meta.bytes,
             rows: meta.rows,

@@ -71,6 +71,16 @@ impl Connector for Postgres {
         Ok(Box::new(PostgresTarget::open(&given.to_string_lossy())?))
     }
 
+    fn open_target_for(
+        &self,
+        given: &OsStr,
+        tables: &[&str],
+    ) -> Result<Box<dyn Target>, TargetError> {
+        let mut target = PostgresTarget::open(&given.to_string_lossy())?;
+        target.allow_adding(tables);
+        Ok(Box::new(target))
+    }
+
     fn argument(&self, place: &[&str]) -> Option<String> {
         let [address] = place else { return None };
         Some(format!("postgres://{address}"))

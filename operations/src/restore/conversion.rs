@@ -1,7 +1,7 @@
 //! Restores into another engine: `--allow-loss`, `--save-sql`, and the report of a conversion.
 
 use std::{
-    collections::HashSet,
+    collections::{HashMap, HashSet},
     io::Write,
     path::{Path, PathBuf},
     sync::Arc,
@@ -9,7 +9,7 @@ use std::{
 
 use connectors::{
     Buckets,
-    conversion::{Conversion, target_of},
+    conversion::{self, Conversion, target_of},
     database::StoredDatabase,
     neutral::{Loss, schema::LeftOut},
 };
@@ -48,6 +48,8 @@ pub struct ConversionOptions {
 #[derive(Debug, Default)]
 pub(crate) struct Conversions {
     all: Vec<Option<Arc<Conversion>>>,
+    /// Positions of the converted sources, for each database.
+    groups: Vec<Vec<usize>>,
     options: ConversionOptions,
 }
 
@@ -87,9 +89,20 @@ impl Conversions {
             let is_selected = |name: &str| selected.contains(name);
             let mut conversion = Conversion::new(&mut database, target, &is_selected, examines)?;
             allow(&mut conversion, &options.allow_loss);
-            all.push(Some(Arc::new(conversion)));
+            all.push(Some(conversion));
         }
-        let conversions = Self { all, options };
+        let groups = groups(&sequence.sources, &all);
+        for group in groups.iter().filter(|group| group.len() > 1) {
+            let members = all.iter_mut().enumerate();
+            let members =
+                members.filter_map(|(at, one)| one.as_mut().filter(|_| group.contains(&at)));
+            conversion::join(&mut Vec::from_iter(members));
+        }
+        let conversions = Self {
+            all: all.into_iter().map(|one| one.map(Arc::new)).collect(),
+            groups,
+            options,
+        };
         conversions.refuse_unknown_names()?;
         Ok(conversions)
     }
@@ -109,10 +122,19 @@ impl Conversions {
         planned: &[PlannedSource<'_>],
         buckets: &Buckets,
     ) -> Result<Vec<Box<dyn Target>>, TargetError> {
+        let mut converting = HashMap::new();
+        for group in &self.groups {
+            let members = group.iter().filter_map(|&at| {
+                let source = planned[at].streams.first()?.meta.source;
+                Some((source, self.of(at)?.clone()))
+            });
+            let opened = conversion::open_targets(members.collect(), &planned[group[0]].target)?;
+            converting.extend(group.iter().zip(opened));
+        }
         let mut targets = Vec::new();
         for (position, part) in planned.iter().enumerate() {
-            match self.of(position) {
-                Some(conversion) => targets.push(conversion.open_target(&part.target)?),
+            match converting.remove(&position) {
+                Some(target) => targets.push(target),
                 None => targets.extend(connectors::open_targets(
                     std::slice::from_ref(part),
                     buckets,
@@ -258,6 +280,23 @@ impl Conversions {
             _ => Ok(()),
         }
     }
+}
+
+/// Returns the positions of the converted sources. Plain files with the same target are together.
+fn groups(planned: &[PlannedSource<'_>], all: &[Option<Conversion>]) -> Vec<Vec<usize>> {
+    let mut groups = Vec::<Vec<usize>>::new();
+    for (position, part) in planned.iter().enumerate() {
+        let takes = |group: &&mut Vec<usize>| {
+            let first = &planned[group[0]];
+            first.target == part.target && conversion::can_share([first, part], &part.target)
+        };
+        match groups.iter_mut().find(takes) {
+            _ if all[position].is_none() => {}
+            Some(group) => group.push(position),
+            None => groups.push(vec![position]),
+        }
+    }
+    groups
 }
 
 fn refuse_options(settings: &Settings) -> Result<(), Error> {

@@ -5,7 +5,7 @@
 
 use std::{ffi::OsString, fs, path::PathBuf};
 
-use connectors::{Buckets, PLANNER};
+use connectors::{Buckets, PLANNER, conversion::can_share};
 use snapshot::{
     blocks::Blocks,
     import::{self, ImportError, PlannedSource, Selection, SourceReport, Targets},
@@ -57,6 +57,7 @@ impl<'a> Sequence<'a> {
         settings.check()?;
         connectors::check_target_names(into)?;
         let (selection, paths) = (&settings.selection(), &settings.paths);
+        let into = &for_each_plain_file(snapshot, into, selection).unwrap_or_else(|| into.clone());
         let mut sources = match paths.is_empty() && has_targets {
             true => PLANNER.plan(snapshot, into, selection)?,
             false => PLANNER.select(snapshot, selection)?,
@@ -197,6 +198,20 @@ impl<'a> Sequence<'a> {
         }
         Ok(targets)
     }
+}
+
+/// Gives one database to each of several plain files. For other sources, a common target is a directory.
+fn for_each_plain_file(
+    snapshot: &OpenSnapshot,
+    into: &Targets,
+    selection: &Selection,
+) -> Option<Targets> {
+    let Targets::Common(target) = into else {
+        return None;
+    };
+    let sources = PLANNER.select(snapshot, selection).ok()?;
+    let named = (sources.iter()).map(|part| (part.source.name.clone(), target.clone()));
+    (sources.len() > 1 && can_share(&sources, target)).then(|| Targets::BySource(named.collect()))
 }
 
 /// Fails if the selected files include a hard link without its first file: a merge would replace that file too.

@@ -234,6 +234,66 @@ fn selects_merges_and_replaces_as_a_restore_does() {
 }
 
 #[test]
+fn several_plain_files_become_one_database_or_nothing() {
+    let (sandbox, postgres) = (Sandbox::new(), SERVER.create_database("convert_several"));
+    sandbox.write("people.csv", "id,name\n1,Ann\n2,Bob\n");
+    sandbox.write("People.csv", "code\n007\n");
+    sandbox.write("notes.jsonl", "{\"text\":\"a\\u0000b\"}\n");
+    sandbox.ok(&[
+        "export",
+        "csv:people.csv",
+        "csv:People.csv",
+        "jsonl:notes.jsonl",
+    ]);
+
+    import_latest(&sandbox, &postgres, &[]).failed(1, "--allow-loss notes.text");
+    assert_eq!(query(&postgres, TABLES), "0");
+    let allowed = ["--allow-loss", "notes.text"];
+    import_latest(&sandbox, &postgres, &allowed).succeeded();
+    let all = "SELECT max(name), max(code), max(text) FROM people, \"People\", notes";
+    assert_eq!(query(&postgres, all), "Bob|007|a\u{fffd}b");
+    import_latest(&sandbox, &postgres, &allowed).failed(1, "is not empty");
+    import_latest(
+        &sandbox,
+        &postgres,
+        &[&allowed[..], &["--replace", "--yes"]].concat(),
+    )
+    .succeeded();
+    assert_eq!(query(&postgres, TABLES), "3");
+
+    import_latest(&sandbox, "sqlite:all.sqlite", &[]).exited(0, "People_2");
+    let all = "SELECT max(name), max(code), hex(max(text)) FROM people, People_2, notes";
+    assert_eq!(sandbox.sqlite("all.sqlite", all), "Bob|007|610062\n");
+    sandbox.ok(&["migrate", "latest", "--into", "sqlite:moved.sqlite"]);
+    assert_eq!(sandbox.sqlite("moved.sqlite", all), "Bob|007|610062\n");
+}
+
+#[test]
+fn merge_adds_tables_beside_those_of_the_target() {
+    let (sandbox, postgres) = from_sqlite(
+        "convert_beside",
+        "CREATE TABLE tags (id INTEGER PRIMARY KEY, name TEXT UNIQUE); INSERT INTO tags VALUES (5, 'new')",
+    );
+    let others = "CREATE TABLE kept (id int); INSERT INTO kept VALUES (1); CREATE INDEX tags_pkey ON kept (id)";
+    SERVER.psql(&postgres, others);
+    import_latest(&sandbox, &postgres, &[]).failed(1, "is not empty");
+    import_latest(&sandbox, &postgres, &["--merge"]).failed(1, "tags_pkey");
+    assert_eq!(query(&postgres, TABLES), "1");
+    SERVER.psql(&postgres, "DROP INDEX tags_pkey");
+    import_latest(&sandbox, &postgres, &["--merge"]).succeeded();
+    SERVER.psql(&postgres, "INSERT INTO tags (name) VALUES ('next')");
+    let both = "SELECT max(kept.id), max(tags.id) FROM kept, tags";
+    assert_eq!(query(&postgres, both), "1|6");
+    import_latest(&sandbox, &postgres, &["--merge"]).failed(1, "is not empty");
+
+    sandbox.write("people.csv", "id\n2\n");
+    sandbox.ok(&["export", "csv:people.csv"]);
+    import_latest(&sandbox, "sqlite:shop.sqlite", &["--merge"]).succeeded();
+    let both = "SELECT people.id, tags.id FROM people, tags";
+    assert_eq!(sandbox.sqlite("shop.sqlite", both), "2|5\n");
+}
+
+#[test]
 fn erased_persons_do_not_arrive_and_cause_no_loss() {
     let (sandbox, target) = from_sqlite(
         "convert_erased",

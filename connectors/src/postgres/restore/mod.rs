@@ -7,7 +7,7 @@
 //! - [`Existing::Refuse`] refuses the import.
 //! - [`Existing::Merge`] adds rows to existing tables, which must be empty and have the same columns. It runs
 //!   no SQL of the snapshot. Constraints and triggers of the target apply, as for any COPY; deferrable
-//!   constraints are checked at the end.
+//!   constraints are checked at the end. Only a conversion can instead add its tables, if none of them exists.
 //! - [`Existing::Replace`] drops all user objects.
 //!
 //! With `partial`, an import into an empty database creates all tables, but fills only the selected ones and
@@ -49,6 +49,7 @@ use crate::postgres::{
     client::Stop,
     endpoint::Endpoint,
     failure::{Failure, code},
+    name::TableName,
     script::{ScriptError, Splitter},
     session::{self, Purpose},
 };
@@ -63,6 +64,8 @@ pub struct PostgresTarget {
     state: State,
     /// Remarks about what an interrupted import had left.
     warnings: Vec<String>,
+    /// Tables that a merge may create.
+    addable: Vec<TableName>,
 }
 
 impl std::fmt::Debug for PostgresTarget {
@@ -144,7 +147,13 @@ impl PostgresTarget {
             import: None,
             state: State::Idle,
             warnings: Vec::new(),
+            addable: Vec::new(),
         })
+    }
+
+    /// Lets a merge run SQL that creates these tables, if the database has none of them.
+    pub(crate) fn allow_adding(&mut self, tables: &[&str]) {
+        self.addable = Vec::from_iter(tables.iter().filter_map(|name| TableName::parse(name)));
     }
 
     /// Fails if this process already restores another source to the database. Both would wait for each other for ever.
@@ -212,9 +221,12 @@ impl Target for PostgresTarget {
         check_engine(source)?;
         let client = &mut self.transactions.client;
         session::begin(client, Purpose::Check).map_err(failed("cannot begin the import"))?;
-        let setup = self
-            .checked
-            .insert(Setup::read(client, &self.endpoint.database, options)?);
+        let setup = self.checked.insert(Setup::read(
+            client,
+            &self.endpoint.database,
+            options,
+            &self.addable,
+        )?);
         match setup.replaces_all() {
             true => emptying::check(client),
             false => Ok(()),
@@ -261,8 +273,8 @@ impl Target for PostgresTarget {
         self.transactions.begin(Purpose::Import).map_err(cannot())?;
         self.refuse_second_source()?;
         let client = &mut self.transactions.client;
-        let setup =
-            Setup::read(client, &self.endpoint.database, options).map_err(|error| match error {
+        let setup = Setup::read(client, &self.endpoint.database, options, &self.addable).map_err(
+            |error| match error {
                 TargetError::DatabaseNotEmpty(what) if !self.warnings.is_empty() => {
                     TargetError::DatabaseNotEmpty(format!(
                         "{}; now {what}",
@@ -270,7 +282,8 @@ impl Target for PostgresTarget {
                     ))
                 }
                 error => error,
-            })?;
+            },
+        )?;
         self.import = Some(match setup.plan {
             Plan::Restore => Import::Rebuild(Rebuild::new(setup, &source.grants)?.into()),
             Plan::Fill | Plan::Refill => {

@@ -158,7 +158,9 @@ impl Rebuild {
             emptying::check(&mut transactions.client)?;
             locks += emptying::locks(&mut transactions.client).map_err(cannot())?;
         }
+        // Staging would move the schema of the tables that stay.
         if locks > transactions.capacity * 3 / 4
+            && !self.setup.adds_tables()
             && staging::is_possible(&mut transactions.client, schema, replaces).map_err(cannot())?
         {
             let staging = self.staging.insert(Staging::new(replaces));

@@ -20,7 +20,7 @@ pub(super) struct Setup {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Plan {
-    /// Run the SQL of the snapshot in an empty database.
+    /// Run the SQL of the snapshot in an empty database, or that of a conversion beside other tables.
     Restore,
     /// Add rows to existing tables.
     Fill,
@@ -34,9 +34,11 @@ impl Setup {
         client: &mut Client,
         database: &str,
         options: ImportOptions,
+        addable: &[TableName],
     ) -> Result<Self, TargetError> {
         let cannot = || failed("cannot list the contents of the target");
         let existing = existing::relations(client).map_err(cannot())?;
+        let adds = !addable.is_empty() && !addable.iter().any(|table| existing.contains(table));
         let plan = match (options.existing, options.keeps_other_tables()) {
             _ if existing.is_empty() => Plan::Restore,
             // The import first puts all tables in their places, and then decides again.
@@ -48,6 +50,7 @@ impl Setup {
                     "database {database}"
                 )));
             }
+            (Existing::Merge, _) if adds => Plan::Restore,
             (Existing::Merge, _) => Plan::Fill,
             (Existing::Replace, true) => Plan::Refill,
             (Existing::Replace, false) => Plan::Restore,
@@ -69,6 +72,11 @@ impl Setup {
     /// Returns true if the import drops all user objects.
     pub(super) fn replaces_all(&self) -> bool {
         self.options.existing == Existing::Replace && !self.options.keeps_other_tables()
+    }
+
+    /// Returns true if the import creates tables beside others that stay.
+    pub(super) fn adds_tables(&self) -> bool {
+        self.options.existing == Existing::Merge && !self.existing.is_empty()
     }
 
     /// Checks that the target can take the rows of a stream.
