@@ -4,7 +4,6 @@
 //! Unlike a restore, this has no separate step that prepares: the rows of the tenant are locked from the comparison to the
 //! commit, which must not wait for a caller.
 
-mod options;
 mod snapshot;
 
 use std::{fs::File, io::Write, path::Path};
@@ -18,7 +17,7 @@ use privacy::{
     tenant::put_back::{Plan, Wanted, Written},
 };
 
-pub use self::options::PutBackOptions;
+pub use crate::restore::tenant_options::PutBackOptions;
 use crate::{
     Error, Session,
     erasures::Erasures,
@@ -80,7 +79,7 @@ pub fn run(
 ) -> Result<Report, Error> {
     let (tenant, settings) = (&options.tenant, &options.settings);
     tenant.check(settings)?;
-    let url = options::target(&options.into)?;
+    let url = restore::tenant_options::target(&options.into)?;
     session.warn_of_password(url)?;
     let run = Run {
         session,

@@ -23,6 +23,7 @@ mod replace;
 pub(crate) mod report;
 mod sequence;
 mod targets;
+pub(crate) mod tenant_options;
 mod trust;
 
 use std::{collections::BTreeSet, path::PathBuf};

@@ -8,12 +8,13 @@ use snapshot::{
     target::{Existing, ImportOptions},
 };
 
-use super::{ConversionOptions, Format, ReplaceOptions, TrustOptions};
+use super::{
+    ConversionOptions, Format, ReplaceOptions, TrustOptions, tenant_options::PutBackOptions,
+};
 use crate::{
     copy::StorageOptions,
     erasures::ErasureOptions,
     input::{KeyOptions, SnapshotInput, path_pattern},
-    put_back::PutBackOptions,
     settings::{InvalidOption, conflict},
 };
 

@@ -4,10 +4,10 @@ use std::{ffi::OsString, path::PathBuf};
 
 use privacy::{subset::Tenant, tenant::put_back::Mode};
 
+use super::Settings;
 use crate::{
     Error,
     export::{ForeignRowsAction, RowOptions},
-    restore::Settings,
     settings::{InvalidOption, conflict, requires},
 };
 
@@ -58,20 +58,20 @@ pub struct PutBackOptions {
 }
 
 impl PutBackOptions {
-    /// Returns true if the options ask for [`run`](super::run) instead of a restore.
+    /// Returns true if the options ask for `put_back::run` instead of a restore.
     #[must_use]
     pub fn is_given(&self) -> bool {
         self.put_back || self.new_ids || self.tenant.is_some() || self.tenant_schema.is_some()
     }
 
-    pub(super) fn mode(&self) -> Mode {
+    pub(crate) fn mode(&self) -> Mode {
         match self.new_ids {
             true => Mode::NewIds,
             false => Mode::PutBack,
         }
     }
 
-    pub(super) fn rows(&self) -> RowOptions {
+    pub(crate) fn rows(&self) -> RowOptions {
         RowOptions {
             tenant: self.tenant.clone(),
             tenant_schema: self.tenant_schema.clone(),
@@ -84,7 +84,7 @@ impl PutBackOptions {
     }
 
     /// Refuses the options that exclude each other. A caller of the library can set them together.
-    pub(super) fn check(&self, settings: &Settings) -> Result<(), InvalidOption> {
+    pub(crate) fn check(&self, settings: &Settings) -> Result<(), InvalidOption> {
         let (put_back, new_ids) = (("put-back", self.put_back), ("new-ids", self.new_ids));
         let mode = if self.new_ids { new_ids } else { put_back };
         conflict(put_back, new_ids)?;
@@ -108,7 +108,7 @@ impl PutBackOptions {
 }
 
 /// Returns the only target.
-pub(super) fn target(into: &[OsString]) -> Result<&str, Error> {
+pub(crate) fn target(into: &[OsString]) -> Result<&str, Error> {
     let only = into.first().filter(|_| into.len() == 1);
     only.and_then(|url| url.to_str()).ok_or_else(|| {
         Error::usage("a tenant goes into exactly one database")
