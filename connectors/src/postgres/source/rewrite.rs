@@ -13,6 +13,7 @@ use super::{
     PostgresSource,
     database::{PostgresDatabase, STABLE_ORDER},
     error::failed,
+    rewrite_statement::COLLISIONS,
 };
 use crate::{
     postgres::{
@@ -291,8 +292,10 @@ impl Rewriter {
         let (root, oid) = (self.root(table)?, self.database.tables[table].oid);
         let client = &mut self.database.client;
         if count > 0 {
-            let used: Option<i64> =
-                client.value(&format!("SELECT max({}) FROM {root}", quote(column)))?;
+            let used: Option<i64> = client.value(&format!(
+                "SELECT max({})::bigint FROM {root}",
+                quote(column)
+            ))?;
             highest = highest.max(used.unwrap_or_default());
         }
         let sql = format!(
@@ -370,15 +373,24 @@ fn refused(what: impl Into<String>) -> impl FnOnce(Failure) -> SourceError {
         _ if failure.is(&[code::DEADLOCK, code::LOCK_NOT_AVAILABLE]) => {
             "the database is unchanged; another session interfered, so run the command again"
         }
+        _ if failure.is(&COLLISIONS) => {
+            "the database is unchanged; another row has a value of the tenant in this index: change that row in the application"
+        }
         _ => {
             "the database is unchanged; check the constraints and triggers of the table; `--without-triggers` runs no \
              triggers and no cascades"
         }
     };
     move |failure| {
-        let (hint, failure) = (hint(&failure), failure.without_value());
-        failed(what)(match failure.refusal() {
-            Some(refusal) => Failure::new(refusal, hint),
+        let hint = failure.refusal().map(|_| hint(&failure));
+        let failure = failure.without_value();
+        failed(what)(match hint {
+            Some(hint) => Failure::new(
+                failure
+                    .refusal()
+                    .map_or_else(|| failure.to_string(), str::to_owned),
+                hint,
+            ),
             None => failure,
         })
     }

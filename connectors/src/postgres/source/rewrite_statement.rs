@@ -17,7 +17,7 @@ use crate::{
 };
 
 /// Codes for a violated unique or exclusion constraint.
-const COLLISIONS: [&str; 2] = ["23505", "23P01"];
+pub(super) const COLLISIONS: [&str; 2] = ["23505", "23P01"];
 
 /// Condition for the rows of this transaction and its savepoints: no other uncommitted row is visible.
 const IS_WRITTEN: &str = "CASE WHEN age(xmin) BETWEEN -10000000 AND 0 \

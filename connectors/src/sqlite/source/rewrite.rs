@@ -258,7 +258,7 @@ impl Rewriter {
     fn apply(&self, changes: &[TableChange<'_>]) -> Result<(), SourceError> {
         let failed = |change: &TableChange<'_>| {
             let what = format!("cannot change table {}", self.name(change.shape.table));
-            move |cause| database(what, cause)
+            move |cause| refused(what, cause)
         };
         for change in changes.iter().rev() {
             (self.delete(change.shape, &change.deleted)).map_err(failed(change))?;
@@ -312,6 +312,24 @@ impl Rewriter {
             statement.execute(params_from_iter(used))?;
         }
         Ok(())
+    }
+}
+
+/// Converts the error of a statement that changes rows.
+fn refused(what: String, cause: rusqlite::Error) -> SourceError {
+    let next_step = match cause.sqlite_error_code() {
+        _ if is_collision(&cause) => {
+            "another row has a value of the tenant in this index: change that row in the application"
+        }
+        Some(ErrorCode::ConstraintViolation) => {
+            "check the constraints and triggers of the table; `--without-triggers` runs no triggers"
+        }
+        _ => return database(what, cause),
+    };
+    SourceError::Database {
+        what,
+        hint: Some(format!("the database is unchanged; {next_step}")),
+        cause: Box::new(cause),
     }
 }
 
