@@ -151,14 +151,19 @@ impl Erasures {
         self.apply_to(session, blocks, snapshot, sources.as_slice(), effect)
     }
 
-    /// Does the same as [`Erasures::apply`] for one database, whose rows the caller reads itself.
+    /// Does the same as [`Erasures::apply`] for one database, whose rows the caller reads itself. `is_hosted` says that the
+    /// snapshot is a delivery to a tenant of this home, which would then have the list.
     pub(crate) fn apply_to_database(
         &self,
         session: &Session,
         blocks: &dyn Blocks,
         snapshot: &OpenSnapshot,
-        source: usize,
+        (source, is_hosted): (usize, bool),
     ) -> Result<(), Error> {
+        if is_hosted && self.list.is_none() {
+            let warn = |home| warn_of_lost_erasures(session, &home, &ErasureList::default());
+            return session.open_home_if_any()?.map_or(Ok(()), warn);
+        }
         self.apply_to(session, blocks, snapshot, &[source], "are restored too")
     }
 

@@ -19,6 +19,7 @@ pub(crate) fn save_before_import(
     options.encryption.tags.push(TAG.to_owned());
     // A tenant that was deleted has no rows.
     options.one_time.accept_smaller = true;
+    options.one_time.is_internal = true;
     let import = session.log_entry.set_aside();
     let saved = session.logged(|| {
         let home = session.open_home()?;

@@ -29,6 +29,10 @@ pub struct OneTimeOptions {
     /// Read all files again, even if their sizes and times are unchanged
     #[arg(long)]
     pub reread: bool,
+    /// The export is a step of another command, whose user has nothing to accept.
+    #[arg(skip)]
+    #[serde(skip)]
+    pub(super) is_internal: bool,
 }
 
 impl OneTimeOptions {
@@ -40,6 +44,7 @@ impl OneTimeOptions {
             accept_gap: self.accept_gap || plan.accept_gap,
             new_keys: self.new_keys || plan.new_keys,
             reread: self.reread || plan.reread,
+            is_internal: self.is_internal,
         }
     }
 
@@ -69,7 +74,7 @@ impl OneTimeOptions {
         session: &Session,
         report: &ExportReport,
     ) -> Result<(), Error> {
-        for warning in &report.shrinkage {
+        for warning in report.shrinkage.iter().filter(|_| !self.is_internal) {
             let warning = Printable(warning);
             match self.accept_smaller {
                 true => session.note(format!("accepted: {warning}")),

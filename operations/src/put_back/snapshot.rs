@@ -3,7 +3,7 @@
 use cid::Cid;
 use connectors::{database::StoredDatabase, may_have_erasures};
 use delivery::homes;
-use privacy::{subset::Request, tenant::put_back::Wanted};
+use privacy::{PrivacyError, subset::Request, tenant::put_back::Wanted};
 use protocol::log::entry::{Action, EntryFields, Outcome};
 use snapshot::{home::Home, open::OpenSnapshot};
 use store::Store;
@@ -48,10 +48,9 @@ pub(super) fn read(
 ) -> Result<(Wanted, String), Error> {
     let blocks = &*input.blocks;
     let snapshot = opening.open(session, blocks, &input.root)?;
-    if !settings.trust.trust_snapshot
-        && !session.is_own(&input.root, &snapshot)?
-        && home_of_delivery(session, &input.root, options)?.is_none()
-    {
+    let is_own = session.is_own(&input.root, &snapshot)?;
+    let is_hosted = !is_own && home_of_delivery(session, &input.root, options)?.is_some();
+    if !(is_own || is_hosted || settings.trust.trust_snapshot) {
         return Err(Error::failed(
             "no log of this home or of its tenants says that it exported the snapshot",
         )
@@ -61,7 +60,7 @@ pub(super) fn read(
         ));
     }
     let index = database(&snapshot, &settings.sources)?;
-    erasures.apply_to_database(session, blocks, &snapshot, index)?;
+    erasures.apply_to_database(session, blocks, &snapshot, (index, is_hosted))?;
     let source = &snapshot.manifest.sources[index];
     let streams = snapshot.manifest.streams.iter().map(|stream| &stream.meta);
     let size = streams
@@ -70,7 +69,8 @@ pub(super) fn read(
     let stored = StoredDatabase::open(blocks, &snapshot, index, &session.progress)?;
     let _step = session.step("reading the tenant");
     let request = (request, options.mode());
-    let wanted = Wanted::read(Box::new(stored), size.sum(), request, &session.progress)?;
+    let wanted =
+        Wanted::read(Box::new(stored), size.sum(), request, &session.progress).map_err(explain)?;
     if snapshot
         .manifest
         .sources
@@ -82,6 +82,21 @@ pub(super) fn read(
         );
     }
     Ok((wanted, source.name.clone()))
+}
+
+/// Replaces the hints that name options of `export`.
+fn explain(error: PrivacyError) -> Error {
+    let hint = match error {
+        PrivacyError::ForeignRows {
+            can_unlink: true, ..
+        } => "`--unlink-foreign-rows` sets these references to NULL",
+        PrivacyError::ForeignRows { .. } => {
+            "some of these references cannot become NULL: exclude their table in the map, or declare with `owned = false` \
+             that they are not the tenant's: docs/map.md"
+        }
+        _ => return error.into(),
+    };
+    Error::from(error).with_hint(format!("the database is unchanged; {hint}"))
 }
 
 /// Returns the index of the only database among the sources with these names, or among all.
