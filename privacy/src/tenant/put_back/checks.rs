@@ -6,7 +6,9 @@ use connectors::database::{Intent, Record, RewritableDatabase, Triggers};
 
 use super::{
     Plan,
-    layout::{Group, Link, project},
+    diff::Diff,
+    layout::{Group, Link, Row, project},
+    new_values::Moving,
     refuse_any,
     wanted::{Mode, Origin, Wanted},
 };
@@ -16,7 +18,7 @@ use crate::{PrivacyError, subset::paths::Path, tenant::holds_large_object};
 #[derive(Default)]
 pub(super) struct Conflicts {
     cases: Vec<String>,
-    /// All are keys in tables of children, so the rows may only have lost their parents.
+    /// All are keys that the tenant claims, so the rows may only have lost their parents.
     pub(super) may_be_orphans: bool,
 }
 
@@ -46,12 +48,20 @@ pub(super) fn find(
 }
 
 impl Plan<'_> {
-    pub(super) fn conflicts(&mut self) -> Result<Conflicts, PrivacyError> {
+    /// `moved` has the rows of each group if they get new keys, which mean nothing to the user yet.
+    pub(super) fn conflicts(
+        &mut self,
+        moved: Option<&[Vec<Moving>]>,
+    ) -> Result<Conflicts, PrivacyError> {
         let (layout, mut cases, mut are_children) = (&self.reader.layout, Vec::new(), true);
         for (at, group) in layout.groups.iter().enumerate() {
             let (diff, present) = (&self.diffs[at], &self.present.own[at]);
             let own: HashSet<&Record> = present.iter().map(|row| &row.record).collect();
             let mut named = HashSet::new();
+            let moved = moved.iter().flat_map(|rows| &rows[at]);
+            let old = HashMap::<&Record, &Record>::from_iter(
+                moved.map(|row| (&row.new.record, &row.old)),
+            );
             for key in &group.unique {
                 let inserted = diff.inserted.iter().map(|&row| &self.expected[at][row]);
                 let updated = diff.updated.iter().filter_map(|(old, new)| {
@@ -68,11 +78,17 @@ impl Plan<'_> {
                     if own.contains(&other) || !named.insert(rows[position]) {
                         continue;
                     }
-                    let name = layout.name_of(group, rows[position]);
+                    let name = match old.get(rows[position]) {
+                        Some(old) => format!("{} in the snapshot", layout.name_of(group, old)),
+                        None => layout.name_of(group, rows[position]),
+                    };
                     let columns =
                         Vec::from_iter(key.iter().map(|&c| &*group.columns[c])).join(", ");
-                    are_children &= *key == group.key && matches!(group.path, Path::Child(_));
+                    are_children &= *key == group.key && !self.reader.claimed[at].is_empty();
                     cases.push(match *key == group.key {
+                        true if !old.is_empty() => {
+                            format!("{name} has a key that is taken, and cannot get another")
+                        }
                         true => format!("{name} now belongs to another tenant, or to none"),
                         false => format!(
                             "{} has the {columns} of {name}",
@@ -113,22 +129,16 @@ impl Plan<'_> {
         wanted: &Wanted,
         intent: Intent,
     ) -> Result<(), PrivacyError> {
-        let (mut children, mut parents) = (Vec::new(), Vec::new());
+        let (mut children, mut parents, mut broken) = (Vec::new(), Vec::new(), Vec::new());
         // The foreign keys that would protect the parents are off together with the triggers.
         let keeps = intent == Intent::Write && self.triggers == Triggers::Skip;
-        let states = Vec::from_iter((0..self.diffs.len()).map(|at| State {
-            present: self.present.own[at].iter().map(|row| &row.record).collect(),
-            later: {
-                let diff = &self.diffs[at];
-                let mut rows =
-                    Vec::from_iter(self.present.own[at].iter().map(|row| Some(&row.record)));
-                diff.deleted.iter().for_each(|&row| rows[row] = None);
-                (diff.updated.iter()).for_each(|(row, new)| rows[*row] = Some(new));
-                let inserted = diff.inserted.iter().map(|&row| &self.expected[at][row]);
-                let new = inserted.chain(&self.added[at]).map(|row| &row.record);
-                rows.into_iter().flatten().chain(new).collect()
-            },
-            is_changed: self.diffs[at].len() + self.added[at].len() > 0,
+        let states = Vec::from_iter((0..self.diffs.len()).map(|at| {
+            State::new(
+                &self.diffs[at],
+                &self.present.own[at],
+                &self.expected[at],
+                &self.added[at],
+            )
         }));
         let layout = &self.reader.layout;
         for link in layout.links.iter().filter(|link| link.path.is_none()) {
@@ -155,7 +165,11 @@ impl Plan<'_> {
                         "{first}; rows without their parent, of which the snapshot has some too: {}",
                         missing.len()
                     )),
-                    _ => parents.extend(missing),
+                    Some(_) => {
+                        parents.extend(missing);
+                        broken.push(link);
+                    }
+                    None => {}
                 }
             }
         }
@@ -167,7 +181,10 @@ impl Plan<'_> {
         refuse_any(
             "rows of the tenant need rows that are not its own, and that the database lacks",
             &parents,
-            "add these rows first; if they are the tenant's, declare the reference in the other direction too: docs/map.md",
+            &format!(
+                "add these rows first{}",
+                layout.ownership_hint(broken.into_iter())
+            ),
         )
     }
 
@@ -211,6 +228,21 @@ struct State<'a> {
     present: HashSet<&'a Record>,
     later: Vec<&'a Record>,
     is_changed: bool,
+}
+
+impl<'a> State<'a> {
+    fn new(diff: &'a Diff, present: &'a [Row], expected: &'a [Row], added: &'a [Row]) -> Self {
+        let mut rows = Vec::from_iter(present.iter().map(|row| Some(&row.record)));
+        diff.deleted.iter().for_each(|&row| rows[row] = None);
+        (diff.updated.iter()).for_each(|(row, new)| rows[*row] = Some(new));
+        let inserted = diff.inserted.iter().map(|&row| &expected[row]);
+        let new = inserted.chain(added).map(|row| &row.record);
+        Self {
+            present: present.iter().map(|row| &row.record).collect(),
+            later: rows.into_iter().flatten().chain(new).collect(),
+            is_changed: diff.len() + added.len() > 0,
+        }
+    }
 }
 
 struct Check<'a> {

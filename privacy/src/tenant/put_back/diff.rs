@@ -6,6 +6,7 @@ use connectors::database::{Intent, Record, fields};
 
 use super::{
     Plan,
+    checks::find,
     layout::{Group, Row, Rows, with_field},
     wanted::{Class, Origin, Wanted},
 };
@@ -70,25 +71,23 @@ impl Plan<'_> {
             stored(Class::Loose)?,
             stored(Class::Joint)?,
         );
-        let claims = self
-            .reader
-            .layout
-            .groups
-            .iter()
-            .zip(&mut self.reader.claimed);
-        for (at, (group, claimed)) in claims.enumerate() {
-            if matches!(group.path, Path::Child(_)) {
-                claimed.extend(own[at].iter().map(|row| group.identity(&row.record)));
-            }
-        }
+        self.forget_null_keys(&own);
+        self.claim(&own);
         // Lookups miss the rows whose parent is gone.
         self.reader.request.reads_all = loose.iter().any(|rows| !rows.is_empty());
         loop {
-            self.present = self.reader.read(self.database, false)?;
-            if intent == Intent::Write {
-                let present = std::mem::take(&mut self.present);
-                self.present = self.reader.lock(self.database, present)?;
+            let present = self.reader.read(self.database, false)?;
+            if self.forget_null_keys(&present.own) {
+                self.claim(&own);
+                continue;
             }
+            if self.claim_unnamed(&own, &present.own)? {
+                continue;
+            }
+            self.present = match intent {
+                Intent::Write => self.reader.lock(self.database, present)?,
+                Intent::DryRun => present,
+            };
             self.expected = own.clone();
             self.release(&loose);
             let left = self.leave_joint_rows(&joint);
@@ -96,7 +95,7 @@ impl Plan<'_> {
                 self.keep_withheld_values(wanted);
             }
             self.diffs = Diff::all(&self.layout().groups, &self.expected, &self.present.own);
-            let conflicts = self.conflicts()?;
+            let conflicts = self.conflicts(None)?;
             if !self.reader.request.reads_all && (conflicts.may_be_orphans || self.has_orphans()?) {
                 self.reader.request.reads_all = true;
                 continue;
@@ -109,8 +108,70 @@ impl Plan<'_> {
                     left.join(", ")
                 ));
             }
-            return self.check_references(wanted, intent);
+            self.check_references(wanted, intent)?;
+            return self.check_parents(wanted);
         }
+    }
+
+    /// Notes the keys of the wanted children.
+    fn claim(&mut self, own: &Rows) {
+        for (at, group) in self.reader.layout.groups.iter().enumerate() {
+            if matches!(group.path, Path::Child(_)) {
+                self.reader.claimed[at] = identities(group, &own[at]);
+            }
+        }
+    }
+
+    /// Notes the keys of the wanted rows that have lost only references when the row of their tenant was deleted. While the
+    /// tenant exists, a row without one may be meant for all. Returns true if there are new keys.
+    fn claim_unnamed(&mut self, own: &Rows, present: &Rows) -> Result<bool, PrivacyError> {
+        let (layout, mut has_new) = (&self.reader.layout, false);
+        if layout.tenants.is_none_or(|at| !present[at].is_empty()) {
+            return Ok(false);
+        }
+        for (at, group) in layout.groups.iter().enumerate() {
+            let is_optional = |column: &usize| !group.domains[*column].is_required;
+            let Some(tenant) = group
+                .tenant_column
+                .filter(is_optional)
+                .filter(|_| !group.key.is_empty())
+            else {
+                continue;
+            };
+            let keys = Vec::from_iter(own[at].iter().map(|row| group.identity(&row.record)));
+            for (position, now) in find(self.database, (group, &group.key), &keys, false)? {
+                let is_null = |column| layout.value(&now, column).is_none();
+                let mut pairs = fields(&own[at][position].record)
+                    .zip(fields(&now))
+                    .enumerate();
+                if is_null(tenant)
+                    && pairs.all(|(column, (old, new))| old == new || is_null(column))
+                {
+                    has_new |= self.reader.claimed[at].insert(keys[position].clone());
+                }
+            }
+        }
+        Ok(has_new)
+    }
+
+    /// Lets all values identify the rows of the tables whose key has a NULL, which a lax engine allows. Returns true if there
+    /// is such a table.
+    fn forget_null_keys(&mut self, rows: &Rows) -> bool {
+        let (layout, mut has_any) = (&mut self.reader.layout, false);
+        if layout.schema.syntax.features().is_strict {
+            return false;
+        }
+        for (at, rows) in rows.iter().enumerate() {
+            let has_null = |row: &Row| {
+                (layout.groups[at].key.iter())
+                    .any(|&column| layout.value(&row.record, column).is_none())
+            };
+            if rows.iter().any(has_null) {
+                layout.groups[at].key.clear();
+                has_any = true;
+            }
+        }
+        has_any
     }
 
     /// Expects the rows that belonged to no tenant before an earlier put-back, and that it has returned to this one.
@@ -157,12 +218,9 @@ impl Plan<'_> {
     /// Expects the present values where a delivery can have blanked a secret or unlinked a reference.
     fn keep_withheld_values(&mut self, wanted: &Wanted) {
         let (layout, may_be_joint) = (&self.reader.layout, self.reader.may_be_joint());
-        let mut secrets = vec![Vec::new(); layout.groups.len()];
-        let named = (wanted.request.map.secret.iter()).flat_map(|n| layout.schema.columns_named(n));
-        for (table, column) in named {
-            if let Some(at) = layout.group_of[table.index].filter(|&at| may_be_joint[at]) {
-                secrets[at].extend(layout.groups[at].position(&table.columns[column].name));
-            }
+        let mut secrets = layout.secrets(wanted);
+        for (columns, may_be_joint) in secrets.iter_mut().zip(may_be_joint) {
+            columns.retain(|_| may_be_joint);
         }
         for (at, group) in layout.groups.iter().enumerate() {
             let mut positions = HashMap::<Record, Vec<usize>>::new();

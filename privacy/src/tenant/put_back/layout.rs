@@ -199,6 +199,18 @@ impl Layout {
         order
     }
 
+    /// Returns for each group the columns that the map calls secret.
+    pub(super) fn secrets(&self, wanted: &Wanted) -> Vec<Vec<usize>> {
+        let mut secrets = vec![Vec::new(); self.groups.len()];
+        let named = (wanted.request.map.secret.iter()).flat_map(|n| self.schema.columns_named(n));
+        for (table, column) in named {
+            if let Some(at) = self.group_of[table.index] {
+                secrets[at].extend(self.groups[at].position(&table.columns[column].name));
+            }
+        }
+        secrets
+    }
+
     /// Names a row by its key, as in `orders id=7`.
     pub(super) fn name_of(&self, group: &Group, record: &[u8]) -> String {
         let part = |&column: &usize| {

@@ -10,9 +10,11 @@
 mod checks;
 mod diff;
 mod frozen;
+mod key_form;
 mod layout;
 mod new_ids;
 mod new_values;
+mod parents;
 mod present;
 mod scanned;
 mod schemas;
@@ -110,6 +112,7 @@ impl<'a> Plan<'a> {
             Mode::PutBack => plan.compare(wanted, intent)?,
             Mode::NewIds => plan.renumber(wanted, intent)?,
         }
+        plan.check_values(wanted)?;
         plan.check_large_objects(wanted)?;
         Ok(plan)
     }

@@ -8,8 +8,9 @@ use super::{
     NewKey, Plan,
     checks::find,
     diff::Diff,
+    key_form::{KeyForm, check_range},
     layout::{Layout, project},
-    new_values::{Fate, Relocation, fresh_text},
+    new_values::{Fate, Relocation},
     refusal, refuse_any,
     wanted::Wanted,
 };
@@ -48,6 +49,7 @@ impl Plan<'_> {
         self.new_keys = renumbering.keys;
         self.expected = renumbering.copy.rows_with(Fate::Own);
         self.added = renumbering.copy.rows_with(Fate::Added);
+        let moved = renumbering.copy.rows;
         if let Some((tenant, value)) = self.reader.request.tenant.as_mut().zip(value) {
             tenant.value = value;
         }
@@ -63,7 +65,7 @@ impl Plan<'_> {
             "name the tenant by the key of the table of tenants, as in `--tenant tenants.id=42`, or delete these rows",
         )?;
         self.diffs = Diff::all(groups, &self.expected, &self.present.own);
-        self.conflicts()?.refuse()?;
+        self.conflicts(Some(&moved))?.refuse()?;
         self.check_references(wanted, intent)
     }
 }
@@ -151,7 +153,11 @@ impl Renumbering<'_> {
             return Ok(());
         }
         let domain = &first.1.domains[first.2];
-        let is_integer = matches!(domain.kind, ColumnType::Integer { .. });
+        let form = self
+            .copy
+            .key_form(first.0, first.2)
+            .unwrap_or(KeyForm::Text);
+        let is_integer = form == KeyForm::Integer;
         for &(_, group, column) in named.iter().filter(|_| is_integer) {
             let next =
                 (self.database).reserve_keys(group.tables[0], &group.columns[column], 0, 1)?;
@@ -159,7 +165,7 @@ impl Renumbering<'_> {
         }
         let new = match is_integer {
             true => highest.to_string(),
-            false => fresh_text(domain, &old)?,
+            false => form.fresh(domain, &old)?,
         };
         self.copy.set_tenant(&new)?;
         self.keys.push(NewKey {
@@ -240,26 +246,32 @@ impl Renumbering<'_> {
         // Rows that share a part of their key, such as the versions of a document, keep sharing it.
         let mut old = Vec::from_iter(BTreeSet::from_iter(colliding.iter().map(|&row| text(row))));
         old.sort_by_key(|text| text.parse::<i64>().ok());
-        let domain = &group.domains[column];
-        let new: Vec<String> = match &domain.kind {
-            _ if old.is_empty() => return Ok(()),
-            ColumnType::Integer { .. } => {
+        if old.is_empty() {
+            return Ok(());
+        }
+        let (domain, label) = (
+            &group.domains[column],
+            format!("{}.{}", group.name, group.columns[column]),
+        );
+        let new: Vec<String> = match self.copy.key_form(at, column) {
+            Some(KeyForm::Integer) => {
                 let highest = rows.iter().filter_map(|&row| text(row).parse().ok()).max();
                 let (table, name) = (group.tables[0], &group.columns[column]);
                 let numbers =
                     (self.database).reserve_keys(table, name, highest.unwrap_or(0), old.len())?;
+                check_range(domain, &label, &numbers)?;
                 numbers.iter().map(i64::to_string).collect()
             }
-            ColumnType::Uuid | ColumnType::Text => {
-                (old.iter().map(|text| fresh_text(domain, text))).collect::<Result<_, _>>()?
+            Some(form) => {
+                (old.iter().map(|text| form.fresh(domain, text))).collect::<Result<_, _>>()?
             }
-            _ => {
+            None => {
                 return Err(refusal(
                     format!(
-                        "cannot make new keys of the type {} for {}.{}",
-                        domain.sql, group.name, group.columns[column]
+                        "cannot make new keys of the type {} for {label}",
+                        domain.sql
                     ),
-                    "the database is unchanged; only integers, UUIDs and texts get new values",
+                    "the database is unchanged; only whole numbers, UUIDs, texts and bytes get new values",
                 ));
             }
         };
@@ -329,8 +341,7 @@ impl Renumbering<'_> {
     fn counter(&self, at: usize) -> Option<usize> {
         let group = &self.layout.groups[at];
         let is_counter = |&column: &usize| {
-            self.is_free(at, column)
-                && matches!(group.domains[column].kind, ColumnType::Integer { .. })
+            self.is_free(at, column) && self.copy.key_form(at, column) == Some(KeyForm::Integer)
         };
         group.key.iter().copied().rfind(is_counter)
     }

@@ -6,9 +6,9 @@ use std::{
 };
 
 use connectors::database::{Record, Value};
-use data_encoding::HEXLOWER as HEX;
 
 use super::{
+    key_form::KeyForm,
     layout::{Layout, Link, Row, Rows, project, with_field},
     refusal,
     wanted::{Class, Wanted},
@@ -16,13 +16,8 @@ use super::{
 use crate::{
     PrivacyError,
     json::Json,
-    schema::{Domain, is_uuid},
-    sort::random_key,
     subset::{keys::PART_END, paths::Path},
 };
-
-/// Number of hexadecimal digits that make a text key unique.
-const SUFFIX_LEN: usize = 8;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Fate {
@@ -103,6 +98,13 @@ impl<'a> Relocation<'a> {
             Vec::from_iter((rows.iter().filter(|row| row.fate == fate)).map(|row| row.new.clone()))
         };
         self.rows.iter().map(of_group).collect()
+    }
+
+    /// Returns the form of the keys in a column, or `None` if no new ones can be made.
+    pub(super) fn key_form(&self, group: usize, column: usize) -> Option<KeyForm> {
+        let values =
+            (self.rows[group].iter()).filter_map(|row| self.layout.value(&row.old, column));
+        KeyForm::of(&self.layout.groups[group].domains[column], values)
     }
 
     /// Returns the new value of the tenant column of a group, if any own row has one.
@@ -292,26 +294,4 @@ fn targets(layout: &Layout, link: &Link, record: &[u8]) -> Vec<Target> {
         });
     }
     found
-}
-
-/// Returns a random key in the form of an old one: a UUID, or the old text with a suffix.
-pub(super) fn fresh_text(domain: &Domain, old: &str) -> Result<String, PrivacyError> {
-    let mut bytes = random_key()?;
-    (bytes[6], bytes[8]) = (bytes[6] & 0x0f | 0x40, bytes[8] & 0x3f | 0x80);
-    let digits = HEX.encode(&bytes[..16]);
-    if old.len() == digits.len() && old.bytes().all(|byte| byte.is_ascii_hexdigit()) {
-        return Ok(digits);
-    }
-    if is_uuid(old) {
-        return Ok([0..8, 8..12, 12..16, 16..20, 20..32]
-            .map(|part| &digits[part])
-            .join("-"));
-    }
-    let len_max = domain.len_max.unwrap_or(usize::MAX);
-    let start = old.chars().take(len_max.saturating_sub(SUFFIX_LEN + 1));
-    let text = format!("{}-{}", String::from_iter(start), &digits[..SUFFIX_LEN]);
-    Ok(match len_max > SUFFIX_LEN + 1 {
-        true => text,
-        false => digits[..len_max].to_owned(),
-    })
 }

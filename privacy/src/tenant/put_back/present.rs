@@ -50,7 +50,7 @@ pub(super) struct Reader {
     pub(super) layout: Layout,
     pub(super) request: Request,
     pub(super) settled: Settled,
-    /// Keys of the wanted rows of each group of children. Such a row has lost its parent if it now belongs to no tenant.
+    /// Keys of the wanted rows of each group that have only lost their parent if they now belong to no tenant.
     pub(super) claimed: Vec<HashSet<Record>>,
     progress: Progress,
 }

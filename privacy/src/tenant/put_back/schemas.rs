@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use connectors::database::ColumnType;
 
 use super::{
+    Plan,
     layout::{Group, Layout},
     refuse_any,
     wanted::Wanted,
@@ -61,18 +62,62 @@ impl Layout {
                 Vec::from_iter(new_columns).join(", ")
             ));
         }
-        refuse_any(
-            "the schema of the database differs from that of the snapshot",
-            &Vec::from_iter(problems),
-            "import the snapshot into an empty database, run the migrations of the application there, export it, and put \
-             the tenant back from that snapshot",
-        )
+        refuse_differences(&Vec::from_iter(problems))
     }
+}
+
+impl Plan<'_> {
+    /// Refuses the values that their columns have taken at the time of the snapshot, and take no longer.
+    pub(super) fn check_values(&self, wanted: &Wanted) -> Result<(), PrivacyError> {
+        let (layout, mut cases) = (self.layout(), Vec::new());
+        for (at, (group, diff)) in layout.groups.iter().zip(&self.diffs).enumerate() {
+            let inserted = diff.inserted.iter().map(|&row| &self.expected[at][row]);
+            let rows = (inserted.chain(&self.added[at]).map(|row| &row.record))
+                .chain(diff.updated.iter().map(|(_, new)| new));
+            let stored = wanted.schema.named(&group.name).first().copied();
+            for column in stored.iter().flat_map(|table| &table.columns) {
+                let Some(position) = group.position(&column.name) else {
+                    continue;
+                };
+                let (old, new) = (&column.domain, &group.domains[position]);
+                let needs_value = new.is_required && !old.is_required;
+                let is_gone = |label: &&String| !new.is_text() && !new.labels().contains(label);
+                let gone = Vec::from_iter(old.labels().iter().filter(is_gone));
+                if !needs_value && gone.is_empty() {
+                    continue;
+                }
+                cases.extend(rows.clone().find_map(|row| {
+                    let problem = match layout.value(row, position) {
+                        None if needs_value => "refuses the NULL",
+                        Some(value) if gone.iter().any(|label| **label == value.text) => {
+                            "lacks the label"
+                        }
+                        _ => return None,
+                    };
+                    let name = layout.name_of(group, row);
+                    Some(format!(
+                        "{}.{} now {problem} of {name}",
+                        group.name, column.name
+                    ))
+                }));
+            }
+        }
+        refuse_differences(&cases)
+    }
+}
+
+fn refuse_differences(cases: &[String]) -> Result<(), PrivacyError> {
+    refuse_any(
+        "the schema of the database differs from that of the snapshot",
+        cases,
+        "import the snapshot into an empty database, run the migrations of the application there, export it, and put the \
+         tenant back from that snapshot",
+    )
 }
 
 impl Group {
     /// Describes the columns of the snapshot whose values do not fit.
-    fn differences(&self, stored: &Table) -> Vec<String> {
+    pub(super) fn differences(&self, stored: &Table) -> Vec<String> {
         let columns = stored.columns.iter().filter(|column| !column.is_rowid);
         let difference = columns.filter_map(|column| {
             let label = format!("{}.{}", self.name, column.name);

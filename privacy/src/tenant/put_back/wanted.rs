@@ -41,7 +41,7 @@ pub(super) enum Class {
     Own,
     /// The row belongs to another tenant too.
     Joint,
-    /// The row is in a table of children, but has no parent that belongs to a tenant.
+    /// The row is in a table of tenants' rows, but neither names a tenant nor has a parent that belongs to one.
     Loose,
     Other,
 }
@@ -133,6 +133,17 @@ impl Wanted {
                     }
                     Ok(())
                 })?;
+            } else if matches!(subset.path(table.index), Path::Parent(_))
+                && self.origin != Origin::Undo
+            {
+                input.lines(Scan::all(table.index), |position, line| {
+                    lines.extend(
+                        subset
+                            .is_selected(table, position)
+                            .then(|| (Class::Other, line.to_vec())),
+                    );
+                    Ok(())
+                })?;
             }
             self.lines.push(lines);
         }
@@ -219,7 +230,7 @@ impl Class {
             Self::Own
         } else if subset.is_joint(table, position) {
             Self::Joint
-        } else if matches!(subset.path(table.index), Path::Child(_))
+        } else if matches!(subset.path(table.index), Path::Child(_) | Path::Column(_))
             && !subset.is_foreign(table, position)
         {
             Self::Loose

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeSet, HashSet};
 
-use connectors::database::{ColumnType, Record, SideEffect, TableChange, Triggers, fields};
+use connectors::database::{Record, SideEffect, TableChange, Triggers, fields};
 
 use super::{
     Plan, Written,
@@ -40,6 +40,7 @@ impl Plan<'_> {
                 return Ok(Written::Overtaken(error));
             }
             self.refuse_other_changes(&effects, &after)?;
+            self.refuse_lost_values(&after)?;
             self.present.own = after;
             self.added = self.layout().no_rows();
             self.diffs = Diff::all(&self.layout().groups, &self.expected, &self.present.own);
@@ -76,7 +77,7 @@ impl Plan<'_> {
             let rows = inserted.chain(&self.added[at]);
             for column in &layout.schema.tables[group.tables[0]].description.columns {
                 let is_counted = |position: &usize| {
-                    matches!(group.domains[*position].kind, ColumnType::Integer { .. })
+                    group.domains[*position].is_number()
                         && (column.default.is_some() || column.identity.is_some())
                 };
                 let Some(position) = group.position(&column.name).filter(is_counted) else {
@@ -190,6 +191,24 @@ impl Plan<'_> {
             &cases,
             "`--without-triggers` writes only the rows of the tenant; values that the triggers maintain elsewhere then stay as \
              they are",
+        )
+    }
+
+    /// Fails if a cascade or a trigger has deleted a wanted row that has columns which the snapshot lacks. The next write
+    /// would bring the row back without their values.
+    fn refuse_lost_values(&self, after: &Rows) -> Result<(), PrivacyError> {
+        let (layout, mut cases) = (self.layout(), Vec::new());
+        let groups = layout.groups.iter().enumerate();
+        for (at, group) in groups.filter(|(_, group)| group.known < group.columns.len()) {
+            let gone = &identities(group, &self.expected[at]) - &identities(group, &after[at]);
+            let lost = (self.present.own[at].iter())
+                .filter(|row| gone.contains(&group.identity(&row.record)));
+            cases.extend(lost.map(|row| layout.name_of(group, &row.record)));
+        }
+        refuse_any(
+            "triggers or cascades would delete the values of columns that are newer than the snapshot",
+            &cases,
+            "`--without-triggers` runs no triggers and no cascades",
         )
     }
 

@@ -45,8 +45,10 @@ fn delivery_leaves_withheld_tables_secrets_and_unlinked_references_as_they_are()
             "UPDATE notes SET body = 'wrong' WHERE tenant_id = 1; UPDATE sessions SET token = 'new';
              UPDATE accounts SET name = 'new'; DELETE FROM members WHERE tenant_id = 2",
         );
-        shop.put_back(cid, "--map map.toml --tenants tenants -i one.key")
+        let import = shop
+            .put_back(cid, "--map map.toml --tenants tenants -i one.key")
             .succeeded();
+        assert!(!import.stderr.contains("erasures"), "{}", import.stderr);
         assert_eq!(shop.rows(), wanted);
         assert_eq!(
             shop.sql("SELECT * FROM sessions; SELECT * FROM accounts"),

@@ -3,6 +3,7 @@
 mod concurrency;
 mod deliveries;
 mod new_ids;
+mod parents;
 mod postgres;
 mod refusals;
 
@@ -192,9 +193,33 @@ fn deleted_tenant_returns_and_undoing_deletes_it_again() {
         shop.sql("DELETE FROM tickets WHERE id = 1; DELETE FROM tenants WHERE id = 1");
         let deleted = shop.rows();
         let import = shop.put_back(&snapshot, "").succeeded();
-        assert_eq!(shop.rows(), wanted);
+        assert_eq!((shop.rows(), &*import.stderr), (wanted, ""));
         shop.undo(&import);
         assert_eq!(shop.rows(), deleted);
+    }
+}
+
+#[test]
+fn rows_that_lost_their_tenant_return_only_with_its_row() {
+    for shop in Shop::both() {
+        shop.sql(
+            "CREATE TABLE forms (id integer PRIMARY KEY, tenant_id integer REFERENCES tenants ON DELETE SET NULL);
+             CREATE TABLE answers (id integer PRIMARY KEY, form_id integer NOT NULL REFERENCES forms);
+             INSERT INTO forms VALUES (1, 1), (2, 2), (3, NULL); INSERT INTO answers VALUES (1, 1), (3, 3)",
+        );
+        let snapshot = shop.export("");
+        let select = "SELECT * FROM forms ORDER BY 1; SELECT count(*) FROM answers";
+        shop.sql("UPDATE forms SET tenant_id = NULL WHERE id = 1");
+        shop.assert_refuses(
+            &snapshot,
+            "",
+            "forms id=1 now belongs to another tenant, or to none",
+        );
+        shop.sql("DELETE FROM tenants WHERE id = 1");
+        let import = shop.put_back(&snapshot, "").succeeded();
+        assert_eq!(shop.sql(select), "1|1\n2|2\n3|\n2");
+        shop.undo(&import);
+        assert_eq!(shop.sql(select), "1|\n2|2\n3|\n2");
     }
 }
 
@@ -298,4 +323,19 @@ fn sqlite_keeps_kinds_of_values_counters_and_text_indexes() {
         shop.sql("SELECT seq FROM sqlite_sequence; SELECT name FROM mixed WHERE tenant_id = 2"),
         "9\nz"
     );
+}
+
+#[test]
+fn sqlite_rows_with_null_in_their_primary_key_return() {
+    let shop = Shop::sqlite();
+    shop.sql(
+        "CREATE TABLE lax (name TEXT PRIMARY KEY, tenant_id INT REFERENCES tenants, value);
+         INSERT INTO lax VALUES (NULL, 1, 1), (NULL, 1, 2), (NULL, 2, 3)",
+    );
+    let (snapshot, select) = (shop.export(""), "SELECT value FROM lax ORDER BY 1");
+    shop.sql("UPDATE lax SET value = value + 10");
+    let import = shop.put_back(&snapshot, "").succeeded();
+    assert_eq!(shop.sql(select), "1\n2\n13");
+    shop.undo(&import);
+    assert_eq!(shop.sql(select), "11\n12\n13");
 }

@@ -34,7 +34,7 @@ fn tenant_joins_another_database_with_new_keys_in_all_references() {
         shop.sql(&format!("{}{LINKS}", include_str!("shop.sql")));
         let import = format!("import {snapshot} --into DB {TENANT} --map map.toml --new-ids");
         shop.run(&import)
-            .failed(1, "users id=1 has the email of users id=12");
+            .failed(1, "users id=1 has the email of users id=1 in the snapshot");
         shop.sql("UPDATE users SET email = 'other' || id; UPDATE tenants SET country = 'DE'; DELETE FROM countries WHERE code = 'FR'");
         let (before, of_other) = (shop.rows(), content(&shop, 1));
         let dry_run = shop.run(&format!("{import} --dry-run")).succeeded();
@@ -106,4 +106,43 @@ fn reference_without_a_parent_must_not_find_one_in_the_target() {
         "import {snapshot} --into DB {TENANT} --map map.toml --new-ids"
     ));
     import.failed(1, "a row of links would refer to notes id=12");
+}
+
+#[test]
+fn new_keys_have_the_form_of_the_old_ones() {
+    for shop in Shop::both() {
+        let (binary, bytes) = match shop.is_sqlite() {
+            true => ("blob", format!("X'{:032}'", 1)),
+            false => ("bytea", format!("'\\x{:032}'", 1)),
+        };
+        shop.sql(&format!(
+            "CREATE TABLE a (id numeric(10) PRIMARY KEY, tenant_id integer REFERENCES tenants);
+             CREATE TABLE b (id uuid PRIMARY KEY, a_id numeric(10) REFERENCES a);
+             CREATE TABLE c (id {binary} PRIMARY KEY, b_id uuid REFERENCES b);
+             CREATE TABLE d (c_id {binary} REFERENCES c);
+             INSERT INTO a VALUES (7, 1); INSERT INTO b VALUES ('0a0a0a0a-0000-4000-8000-000000000001', 7);
+             INSERT INTO c SELECT {bytes}, id FROM b; INSERT INTO d SELECT id FROM c"
+        ));
+        let snapshot = shop.export("");
+        shop.sql("UPDATE users SET email = 'other' || id");
+        shop.run(&format!("import {snapshot} --into DB {TENANT} --new-ids"))
+            .succeeded();
+        let chains = "SELECT tenant_id, a.id, length(CAST(b.id AS text)), length(c.id)
+            FROM a JOIN b ON a_id = a.id JOIN c ON b_id = b.id JOIN d ON c_id = c.id ORDER BY 1";
+        assert_eq!(shop.sql(chains), "1|7|36|16\n3|8|36|16");
+    }
+}
+
+#[test]
+fn full_range_of_keys_and_rows_of_other_tenants_are_refused_with_the_next_step() {
+    let shop = Shop::postgres();
+    shop.sql(
+        "CREATE TABLE small (id smallint PRIMARY KEY, tenant_id integer REFERENCES tenants);
+         INSERT INTO small VALUES (1, 1), (32767, 2); UPDATE notes SET user_id = 2 WHERE id = 3",
+    );
+    let import = format!("import {} --into DB {TENANT} --new-ids", shop.export(""));
+    shop.run(&import)
+        .failed(1, "`--unlink-foreign-rows` sets these references to NULL");
+    shop.run(&format!("{import} --unlink-foreign-rows"))
+        .failed(1, "smallint of small.id has no room for new keys");
 }

@@ -90,3 +90,35 @@ fn triggers_that_empty_a_table_or_delete_a_large_object_are_refused() {
     }
     assert_eq!(shop.sql("SELECT length(lo_get(77))"), "4");
 }
+
+#[test]
+fn dry_run_names_the_columns_that_no_longer_take_a_value() {
+    let shop = Shop::postgres();
+    shop.sql("CREATE TYPE state AS ENUM ('open', 'done'); ALTER TABLE tickets ADD state state DEFAULT 'open'");
+    let snapshot = shop.export("");
+    shop.sql(
+        "ALTER TYPE state RENAME VALUE 'open' TO 'new';
+         UPDATE tags SET label = '' WHERE label IS NULL; ALTER TABLE tags ALTER label SET NOT NULL",
+    );
+    for text in [
+        "tickets.state now lacks the label of tickets id=1",
+        "tags.label now refuses the NULL of a row of tags",
+    ] {
+        shop.assert_refuses(&snapshot, "--dry-run", text);
+    }
+}
+
+#[test]
+fn cascade_of_swapped_rows_does_not_lose_the_values_of_a_newer_column() {
+    let shop = Shop::postgres();
+    let snapshot = shop.export("");
+    shop.sql(
+        "ALTER TABLE notes ADD colour text; UPDATE notes SET colour = 'red';
+         UPDATE users SET email = 'x' WHERE id = 1; UPDATE users SET email = 'ann@one.test' WHERE id = 3;
+         UPDATE users SET email = 'cy@one.test' WHERE id = 1",
+    );
+    shop.assert_refuses(&snapshot, "", "newer than the snapshot:\n  notes id=");
+    shop.put_back(&snapshot, "--without-triggers").succeeded();
+    let rows = "SELECT email, colour FROM users u JOIN notes ON user_id = u.id WHERE u.tenant_id = 1 ORDER BY u.id";
+    assert_eq!(shop.sql(rows), "ann@one.test|red\ncy@one.test|red");
+}

@@ -19,6 +19,22 @@ fn keys_and_unique_values_of_other_tenants_are_not_taken() {
 }
 
 #[test]
+fn value_that_another_tenant_has_in_an_index_on_an_expression_is_not_taken() {
+    for shop in Shop::both() {
+        let snapshot = shop.export("");
+        shop.sql(
+            "CREATE UNIQUE INDEX folded ON users (lower(email));
+             UPDATE users SET email = 'x' WHERE id = 1; UPDATE users SET email = 'ANN@one.test' WHERE id = 2",
+        );
+        shop.assert_refuses(
+            &snapshot,
+            "",
+            "another row has a value of the tenant in this index",
+        );
+    }
+}
+
+#[test]
 fn cascade_to_another_tenant_and_missing_shared_row_are_refused() {
     for shop in Shop::both() {
         let snapshot = shop.export("");

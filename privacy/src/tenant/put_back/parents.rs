@@ -1,0 +1,175 @@
+//! Compares the rows that the tenant refers to, but that belong to no tenant. A put-back never writes them.
+
+use std::collections::{BTreeSet, HashMap, HashSet};
+
+use connectors::database::{Record, fields};
+
+use super::{
+    Plan,
+    checks::find,
+    layout::{End, Group, Layout, Link, Row, project},
+    refuse_any,
+    wanted::{Class, Origin, Wanted},
+};
+use crate::{PrivacyError, model::names::describes_person, subset::paths::Path};
+
+/// Parent of the snapshot, and the row that has its key now, if any.
+struct Changed<'a> {
+    then: &'a Record,
+    now: Option<Record>,
+}
+
+impl Plan<'_> {
+    /// Warns of the parents that differ from the snapshot. Fails if a returning row would refer to a stranger.
+    pub(super) fn check_parents(&mut self, wanted: &Wanted) -> Result<(), PrivacyError> {
+        let stored = self.layout().stored(wanted, Class::Other)?;
+        let (mut counts, mut tables, mut strangers) = (Vec::new(), Vec::new(), Vec::new());
+        for (at, rows) in stored.iter().enumerate() {
+            let changed = self.changed_parents(at, rows, wanted)?;
+            if !changed.is_empty() {
+                strangers.extend(self.strangers(at, &changed));
+                let name = &self.layout().groups[at].name;
+                counts.push(format!("{} in {name}", changed.len()));
+                tables.push(at);
+            }
+        }
+        refuse_any(
+            "rows of the tenant would refer to rows that may have got the keys of deleted ones",
+            &strangers,
+            "give these rows other keys, and add the deleted ones; if they are the same rows, name their table with `--shared`",
+        )?;
+        if !counts.is_empty() {
+            let links = self.layout().links.iter();
+            let links = links.filter(|link| tables.contains(&link.parent.group));
+            let text = format!(
+                "rows that the tenant refers to, but that belong to no tenant, differ from the snapshot, and stay as they are: {}{}",
+                counts.join(", "),
+                self.layout().ownership_hint(links)
+            );
+            self.warnings.push(text);
+        }
+        Ok(())
+    }
+
+    fn changed_parents<'r>(
+        &mut self,
+        at: usize,
+        rows: &'r [Row],
+        wanted: &Wanted,
+    ) -> Result<Vec<Changed<'r>>, PrivacyError> {
+        let (layout, group) = (&self.reader.layout, &self.reader.layout.groups[at]);
+        let stored = wanted.schema.named(&group.name).first().copied();
+        let is_comparable = matches!(group.path, Path::Parent(_))
+            && !group.key.is_empty()
+            && group.key.iter().all(|&column| column < group.known)
+            && stored.is_some_and(|stored| group.differences(stored).is_empty());
+        if !is_comparable {
+            return Ok(Vec::new());
+        }
+        let keys = Vec::from_iter(rows.iter().map(|row| project(&row.record, &group.key)));
+        let found = find(self.database, (group, &group.key), &keys, false)?;
+        let mut found = HashMap::<usize, Record>::from_iter(found);
+        let (is_delivery, secrets) = (wanted.origin == Origin::Delivery, layout.secrets(wanted));
+        let differs = |then: &Record, now: &Record| {
+            let mut pairs = fields(then).zip(fields(now)).enumerate();
+            pairs.any(|(column, (old, new))| {
+                let may_be_blank =
+                    || secrets[at].contains(&column) || layout.value(then, column).is_none();
+                old != new && !(is_delivery && may_be_blank())
+            })
+        };
+        let changed = rows.iter().enumerate().filter_map(|(position, row)| {
+            let (then, now) = (&row.record, found.remove(&position));
+            (now.as_ref().is_none_or(|now| differs(then, now))).then_some(Changed { then, now })
+        });
+        Ok(changed.collect())
+    }
+
+    /// Describes the new references to rows that are now about somebody else. A sequence gives no number twice, but an
+    /// engine that counts on from its highest key does.
+    fn strangers(&self, at: usize, changed: &[Changed<'_>]) -> Vec<String> {
+        let (layout, group) = (self.layout(), &self.layout().groups[at]);
+        if layout.schema.syntax.features().is_strict
+            || !group.key.iter().all(|&c| group.domains[c].is_number())
+        {
+            return Vec::new();
+        }
+        let personal = personal_columns(layout, group);
+        let replaced = changed.iter().filter_map(|Changed { then, now }| {
+            let now = now.as_ref()?;
+            let has_value = |column: &&usize| {
+                (layout.value(then, **column)).is_some_and(|own| !own.text.is_empty())
+            };
+            let mut columns = personal.iter().filter(has_value).peekable();
+            (columns.peek().is_some()
+                && columns.all(|&c| layout.value(then, c) != layout.value(now, c)))
+            .then_some(now)
+        });
+        let (replaced, mut cases) = (Vec::from_iter(replaced), Vec::new());
+        let links = layout.links.iter();
+        for link in links.filter(|link| link.parent.group == at && link.path.is_none()) {
+            let (child, key) = (link.child.group, |row: &Row| {
+                layout.link_key(link, &row.record, true)
+            });
+            let present =
+                HashSet::<Vec<u8>>::from_iter(self.present.own[child].iter().filter_map(key));
+            let parents = (replaced.iter())
+                .filter_map(|row| Some((layout.link_key(link, row, false)?, *row)));
+            let parents = HashMap::<Vec<u8>, &Record>::from_iter(
+                parents.filter(|(key, _)| !present.contains(key)),
+            );
+            cases.extend(self.expected[child].iter().filter_map(|row| {
+                let parent = layout.name_of(group, parents.get(&key(row)?)?);
+                let name = layout.name_of(&layout.groups[child], &row.record);
+                Some(format!(
+                    "{name} refers to {parent}, which now describes another person"
+                ))
+            }));
+        }
+        cases
+    }
+}
+
+impl Layout {
+    /// Returns the end of a message, with the entries of a map that give the parents of some links to the tenant. It is empty
+    /// if there are none.
+    pub(super) fn ownership_hint<'l>(&self, links: impl Iterator<Item = &'l Link>) -> String {
+        let path = |end: &End| self.groups[end.group].path;
+        let columns = |end: &End| {
+            let group = &self.groups[end.group];
+            let name = |&at: &usize| {
+                toml_edit::Value::from(format!("{}.{}", group.name, group.columns[at]))
+            };
+            match end.columns.as_slice() {
+                [only] => name(only),
+                all => all.iter().map(name).collect::<toml_edit::Value>(),
+            }
+        };
+        let links = links.filter(|link| {
+            link.path.is_none()
+                && link.when.is_empty()
+                && path(&link.child).has_owners()
+                && matches!(path(&link.parent), Path::Parent(_))
+        });
+        let entries = BTreeSet::from_iter(links.map(|link| {
+            format!(
+                "`from = {}`, `to = {}` and `joint = true`",
+                columns(&link.parent),
+                columns(&link.child)
+            )
+        }));
+        match entries.is_empty() {
+            true => String::new(),
+            false => format!(
+                "; if such rows are the tenant's own, give the map a [[reference]] with {}",
+                crate::error::printable(&Vec::from_iter(entries).join(", and one with "))
+            ),
+        }
+    }
+}
+
+fn personal_columns(layout: &Layout, group: &Group) -> Vec<usize> {
+    let table = &layout.schema.tables[group.tables[0]];
+    let columns = (0..table.columns.len()).filter(|&column| describes_person(table, column));
+    (columns.filter_map(|column| group.position(&table.columns[column].name))).collect()
+}

@@ -1,0 +1,56 @@
+//! Rows that the tenant refers to, but that belong to no tenant.
+
+use super::Shop;
+
+const TABLES: &str = "CREATE TABLE places (id integer PRIMARY KEY, street text, phone text);
+    CREATE TABLE clients (id integer PRIMARY KEY, tenant_id integer NOT NULL REFERENCES tenants, place_id integer REFERENCES places);
+    INSERT INTO places VALUES (1, 'First St', '111'), (2, 'Second St', '222'), (3, 'Third St', '333');
+    INSERT INTO clients VALUES (1, 1, 1), (2, 2, 2), (3, 1, 3)";
+const HINT: &str =
+    r#"[[reference]] with `from = "places.id"`, `to = "clients.place_id"` and `joint = true`"#;
+
+#[test]
+fn changed_and_deleted_parents_are_named_with_the_reference_that_returns_them() {
+    for shop in Shop::both() {
+        shop.sql(TABLES);
+        let (snapshot, select) = (shop.export(""), "SELECT phone FROM places ORDER BY id");
+        shop.sql("UPDATE places SET phone = 'new' WHERE id < 3");
+        let import = shop.put_back(&snapshot, "").succeeded();
+        import.assert_stderr_has("stay as they are: 1 in places;");
+        import.assert_stderr_has(HINT);
+        assert_eq!(
+            shop.put_back(&snapshot, "--shared places")
+                .succeeded()
+                .stderr,
+            ""
+        );
+        assert_eq!(shop.sql(select), "new\nnew\n333");
+
+        shop.sql("DELETE FROM clients WHERE id = 3; DELETE FROM places WHERE id = 3");
+        shop.assert_refuses(&snapshot, "", HINT);
+        let entries = Vec::from_iter(HINT.split('`').skip(1).step_by(2)).join("\n");
+        shop.sandbox
+            .write("map.toml", format!("[[reference]]\n{entries}"));
+        shop.put_back(&snapshot, "--map map.toml").succeeded();
+        assert_eq!(shop.sql(select), "111\nnew\n333");
+    }
+}
+
+#[test]
+fn returning_row_does_not_refer_to_a_stranger_who_got_the_key_of_its_parent() {
+    let shop = Shop::sqlite();
+    shop.sql(TABLES);
+    let snapshot = shop.export("");
+    shop.sql(
+        "DELETE FROM clients WHERE id = 3; DELETE FROM places WHERE id = 3;
+         INSERT INTO places (street, phone) VALUES ('Other St', '444'); INSERT INTO clients VALUES (4, 2, 3)",
+    );
+    shop.assert_refuses(
+        &snapshot,
+        "",
+        "clients id=3 refers to places id=3, which now describes another person",
+    );
+    shop.sql("UPDATE places SET phone = '333' WHERE id = 3");
+    let import = shop.put_back(&snapshot, "").succeeded();
+    import.assert_stderr_has("stay as they are: 1 in places;");
+}
