@@ -276,9 +276,14 @@ fn sqlite_to_postgres_and_back() {
                      declared,
                      ..
                  }: &Column| {
+        // SQLite stores the JSON text `7` as a number, unless the type of the column has `TEXT` in its name.
+        let [before, after] = ["a", "b"].map(|side| match *declared {
+            "JSON" => format!("CAST({side}.{name} AS TEXT)"),
+            _ => format!("+{side}.{name}"),
+        });
         format!(
             "SELECT '{table}.{name} {declared}', id, quote(a.{name}), quote(b.{name}) FROM {table} a FULL JOIN back.{table} b USING (id)
-            WHERE +a.{name} IS NOT +b.{name} OR a.id IS NOT b.id;\n"
+            WHERE {before} IS NOT {after} OR a.id IS NOT b.id;\n"
         )
     };
     let queries = String::from_iter(kept(&columns, &losses).into_iter().map(query));

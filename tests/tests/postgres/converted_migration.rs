@@ -106,6 +106,7 @@ fn a_migration_from_a_peer_reports_losses_and_states_those_allowed() {
         &target,
         "--stream",
         "t",
+        "--trust-snapshot",
     ];
     let run = |more: &[&str]| sandbox.run(&[&args, more].concat());
 
