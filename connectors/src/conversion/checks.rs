@@ -11,10 +11,7 @@ use crate::{
         LossKind,
         schema::{Check, LeftOut, Schema, Table},
     },
-    rows::{
-        Input, RowCodec,
-        sql::{Cursor, tokens},
-    },
+    rows::{Input, RowCodec, sql::tokens},
 };
 
 /// Removes the checks that rows fail, and records these rows.
@@ -32,8 +29,8 @@ pub(super) fn remove_broken(
             if is_stored(table, &columns) {
                 let rows = failures(scanner, table, &check, &columns)?;
                 if findings.add(index, columns[0], LossKind::FailedCheck, rows) {
-                    let name = check.name.unwrap_or_else(|| table.list(&columns));
-                    let object = LeftOut::new("check", name, "rows break it", &check.formula.sql);
+                    let object =
+                        LeftOut::new("check", check.title(), "rows break it", &check.formula.sql);
                     schema.left_out.push(object.of(&table.source_name));
                     continue;
                 }
@@ -51,15 +48,9 @@ fn failures(
     check: &Check,
     columns: &[usize],
 ) -> Result<Tally, SourceError> {
-    let (syntax, sql, mut rows) = (
-        scanner.description.syntax,
-        &check.formula.sql,
-        Tally::default(),
-    );
-    let tokens = tokens(syntax, sql, 0..sql.len());
-    let mut cursor = Cursor(&tokens);
-    let condition = cursor.find("CHECK").then(|| cursor.group()).flatten();
-    let (Some(condition), [part]) = (condition, &table.parts[..]) else {
+    let (syntax, mut rows) = (scanner.description.syntax, Tally::default());
+    let condition = tokens(syntax, &check.condition, 0..check.condition.len());
+    let [part] = &table.parts[..] else {
         return Ok(rows);
     };
     let stream = &scanner.description.tables[part.table];
@@ -73,7 +64,7 @@ fn failures(
         ignores_padding: false,
     }));
     let evaluator = syntax.evaluator();
-    let Ok(query) = evaluator.compile(&table.source_name, condition, &inputs) else {
+    let Ok(query) = evaluator.compile(&table.source_name, &condition, &inputs) else {
         return Ok(rows);
     };
     let (codec, mut fields) = (RowCodec::new(syntax, stream), Vec::new());

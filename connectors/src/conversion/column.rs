@@ -4,7 +4,7 @@ use super::scan::Tally;
 use crate::neutral::{
     CastBuffer, Type, Value, cast,
     number::{Number, parse_integer},
-    time,
+    time, whole,
 };
 
 /// Way in which a source stores the values of a column.
@@ -40,11 +40,13 @@ pub(super) struct ColumnSurvey {
     /// Types that all values fit, the best first.
     candidates: Vec<Type>,
     classes: [Tally; CLASSES.len()],
+    /// Number of bytes of the longest value of each class.
+    longest: [usize; CLASSES.len()],
     /// `None` if the target keeps decimals of any length.
     has_long_decimal: Option<bool>,
     pub(super) nulls: Tally,
     pub(super) largest: Option<i64>,
-    /// Each value is an integer, or the text of one.
+    /// Each value is a whole number, or the text of an integer.
     pub(super) is_integral: bool,
 }
 
@@ -78,6 +80,7 @@ impl ColumnSurvey {
             storage,
             candidates,
             classes: Default::default(),
+            longest: Default::default(),
             has_long_decimal: measures_decimals.then_some(false),
             nulls: Tally::default(),
             largest: None,
@@ -94,7 +97,14 @@ impl ColumnSurvey {
             _ => Class::Text,
         };
         self.classes[class as usize].count(row);
+        let len = match value {
+            Value::Text(text) => text.len(),
+            Value::Binary(bytes) | Value::MalformedText(bytes) => bytes.len(),
+            _ => 0,
+        };
+        self.longest[class as usize] = self.longest[class as usize].max(len);
         match value {
+            Value::Float(float) if self.is_integral => self.is_integral = whole(float).is_some(),
             Value::Integer(integer) => self.largest = self.largest.max(Some(integer)),
             Value::Text(text) if self.is_integral => {
                 self.is_integral = parse_integer(text).is_some()
@@ -117,6 +127,12 @@ impl ColumnSurvey {
         self.classes.iter().all(|class| class.count == 0)
     }
 
+    /// Returns the number of bytes of the longest value, if the column gets this type.
+    pub(super) fn longest(&self, kind: &Type) -> usize {
+        let digits = if *kind == Type::Binary { 1 } else { 2 };
+        self.longest[Class::Text as usize].max(digits * self.longest[Class::Binary as usize])
+    }
+
     /// Returns the type of the column, and the rows whose values keep it from having a type without a loss.
     pub(super) fn conclude(&self) -> (Type, Tally) {
         let kind = match (self.is_empty(), &self.declared) {
@@ -127,8 +143,9 @@ impl ColumnSurvey {
         let Some(mut kind) = kind.cloned() else {
             return self.conclude_by_class();
         };
-        if let Type::Decimal { is_long, .. } = &mut kind {
-            *is_long = self.has_long_decimal.unwrap_or(true);
+        if let Type::Decimal { size, .. } = kind {
+            let measured = |is_long| Type::Decimal { size, is_long };
+            kind = (self.has_long_decimal).map_or_else(|| Type::decimal(size), measured);
         }
         (kind, Tally::default())
     }
@@ -187,7 +204,7 @@ fn fits(
 fn is_spelled_as(text: &str, kind: &Type) -> bool {
     let has_time = || text.contains(':');
     match kind {
-        Type::Boolean => matches!(text, "true" | "false"),
+        Type::Boolean => matches!(text, "true" | "false" | "True" | "False" | "TRUE" | "FALSE"),
         Type::Decimal { .. } => text != "-0" && !text.bytes().any(|b| b.is_ascii_alphabetic()),
         Type::Date => text.len() == "2000-01-01".len(),
         Type::Timestamp => has_time(),

@@ -2,14 +2,17 @@
 //!
 //! Keys are compared by hashes of 64 bits. A table with more of them than fit into memory is read once for each slice.
 
-use std::hash::{BuildHasher, RandomState};
+use std::{
+    hash::{BuildHasher, RandomState},
+    mem::discriminant,
+};
 
 use snapshot::source::SourceError;
 
 use super::scan::{self, Findings, Scanner, Tally};
 use crate::neutral::{
     LossKind, Type, Value,
-    schema::{ForeignKey, Key, LeftOut, Schema, Table},
+    schema::{Column, ForeignKey, Key, LeftOut, Schema, Table},
 };
 
 /// Number of hashes in a slice: 32 MiB.
@@ -42,7 +45,9 @@ pub(super) fn remove_broken(
         let mut kept = Vec::new();
         for key in &table.foreign {
             let parent = &schema.tables[key.table];
-            let rows = match !is_strict && is_comparable(table, parent, key) {
+            let rows = match (!is_strict || can_break(table, parent, key))
+                && is_comparable(table, parent, key)
+            {
                 true => orphans(scanner, table, parent, key, sizes[key.table])?,
                 false => Tally::default(),
             };
@@ -66,6 +71,34 @@ pub(super) fn remove_broken(
     Ok(())
 }
 
+/// Returns true if rows that a strict source has accepted can break a foreign key in the target, which would not refuse them.
+pub(super) fn have_doubtful_references(scanner: &Scanner<'_>, schema: &Schema) -> bool {
+    let is_doubtful = |table: &Table| {
+        (table.foreign.iter()).any(|key| can_break(table, &schema.tables[key.table], key))
+    };
+    scanner.description.syntax.features().is_strict && schema.tables.iter().any(is_doubtful)
+}
+
+/// Returns true unless the values that are equal for a strict source are stored alike.
+fn can_break(child: &Table, parent: &Table, key: &ForeignKey) -> bool {
+    let is_exact = |kind: &Type| {
+        matches!(
+            kind,
+            Type::Integer { .. } | Type::Decimal { is_long: false, .. }
+        )
+    };
+    let is_alike = |own: &Column, other: &Column| match (&own.kind, &other.kind) {
+        (Type::Text { .. }, Type::Text { .. }) => {
+            !other.ignores_case && (other.ignores_padding || !own.ignores_padding)
+        }
+        (own, other) if own.is_number() => is_exact(own) && is_exact(other),
+        (Type::Other | Type::Json | Type::Array(_), _) => false,
+        (own, other) => discriminant(own) == discriminant(other),
+    };
+    let mut pairs = key.columns.iter().zip(&key.references);
+    !pairs.all(|(own, other)| is_alike(&child.columns[*own], &parent.columns[*other]))
+}
+
 /// Returns true if there are columns, and none is generated.
 pub(super) fn is_stored(table: &Table, columns: &[usize]) -> bool {
     !columns.is_empty() && columns.iter().all(|column| *column < table.stored().len())
@@ -83,17 +116,60 @@ fn is_comparable(child: &Table, parent: &Table, key: &ForeignKey) -> bool {
     is_stored(child, &key.columns) && is_stored(parent, &key.references)
 }
 
+/// Way in which the target compares the values of a column of a key.
+#[derive(Clone, Copy, Debug)]
+struct Equality {
+    ignores_case: bool,
+    ignores_padding: bool,
+    /// Numbers are stored as text, so that `1.0` and `1` differ.
+    is_spelled: bool,
+}
+
+impl Equality {
+    fn of(scanner: &Scanner<'_>, table: &Table, columns: &[usize]) -> Vec<Self> {
+        let (has_collations, has_long_decimals) = (
+            scanner.writer.has_collations(),
+            scanner.writer.has_long_decimals(),
+        );
+        let of = |column: &Column| Self {
+            ignores_case: has_collations && column.ignores_case,
+            ignores_padding: has_collations && column.ignores_padding,
+            is_spelled: !has_long_decimals
+                && matches!(column.kind, Type::Decimal { is_long: true, .. }),
+        };
+        columns.iter().map(|at| of(&table.columns[*at])).collect()
+    }
+
+    /// Appends the same bytes for all values that are equal.
+    fn write(self, value: Value<'_>, digits: &mut Vec<u8>, out: &mut Vec<u8>) {
+        let start = out.len();
+        match value {
+            _ if self.is_spelled => value.write_text(out),
+            Value::Text(text) if self.ignores_padding => {
+                out.extend(text.trim_end_matches(' ').bytes())
+            }
+            Value::Float(_) => Value::Decimal(value.text(digits)).write_canonical(out),
+            _ => value.write_canonical(out),
+        }
+        if self.ignores_case {
+            out[start..].make_ascii_lowercase();
+        }
+    }
+}
+
 /// Part of the hashes of keys.
 struct Slice {
+    equalities: Vec<Equality>,
     hasher: RandomState,
     number: u64,
     count: u64,
 }
 
 impl Slice {
-    fn all(rows: u64) -> impl Iterator<Item = Self> {
+    fn all(rows: u64, equalities: Vec<Equality>) -> impl Iterator<Item = Self> {
         let (hasher, count) = (RandomState::new(), rows / SLICE_LEN + 1);
         (0..count).map(move |number| Self {
+            equalities: equalities.clone(),
             hasher: hasher.clone(),
             number,
             count,
@@ -109,16 +185,15 @@ impl Slice {
         mut visit: impl FnMut(u64, u64),
     ) -> Result<(), SourceError> {
         let (writer, mut buffer, mut key) = (scanner.writer, String::new(), Vec::new());
-        let columns = scan::typed(table, columns.iter().copied());
+        let (columns, mut digits) = (scan::typed(table, columns.iter().copied()), Vec::new());
         scanner.scan(table, &columns, |reader, line, row| {
             let mut has_null = false;
             key.clear();
-            reader.read(line, |_, value| {
+            reader.read(line, |column, value| {
                 has_null |= value == Value::Null;
                 let replaced = writer.replace(value, &mut buffer);
-                replaced
-                    .map_or(value, |(_, other)| other)
-                    .write_canonical(&mut key);
+                let value = replaced.map_or(value, |(_, other)| other);
+                self.equalities[column].write(value, &mut digits, &mut key);
                 // UTF-8 never has this byte.
                 key.push(0xff);
             })?;
@@ -151,7 +226,7 @@ fn duplicates(
     size: u64,
 ) -> Result<Tally, SourceError> {
     let mut rows = Tally::default();
-    for slice in Slice::all(size) {
+    for slice in Slice::all(size, Equality::of(scanner, table, columns)) {
         let mut hashes = slice.sorted(scanner, table, columns)?;
         let all = hashes.len();
         hashes.dedup();
@@ -179,7 +254,7 @@ fn orphans(
     size: u64,
 ) -> Result<Tally, SourceError> {
     let mut rows = Tally::default();
-    for slice in Slice::all(size) {
+    for slice in Slice::all(size, Equality::of(scanner, parent, &key.references)) {
         let hashes = slice.sorted(scanner, parent, &key.references)?;
         slice.scan(scanner, child, &key.columns, |hash, row| {
             if hashes.binary_search(&hash).is_err() {

@@ -115,7 +115,10 @@ impl Conversion {
         let retyped = survey::run(&mut scanner, &mut schema, has_types, &mut findings)?;
         let mut written = writer.schema().write_schema(&schema);
         let loses_objects = written.left_out.iter().any(|object| object.loses_values);
-        let is_examined = examines || loses_objects || !findings.is_empty();
+        let is_examined = examines
+            || loses_objects
+            || !findings.is_empty()
+            || keys::have_doubtful_references(&scanner, &schema);
         let mut losses = Vec::new();
         if is_examined {
             examine::run(&mut scanner, &mut schema, &mut findings)?;

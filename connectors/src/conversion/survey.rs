@@ -116,6 +116,7 @@ fn conclude(
     if let Some((identity, largest)) = column.identity.as_mut().zip(survey.largest) {
         identity.skip_past(largest);
     }
+    column.longest = survey.longest(&kind);
     let declared = std::mem::replace(&mut column.kind, kind);
     let is_news = declared != Type::Mixed && declared.to_string() != column.kind.to_string();
     (is_news && !is_mixed).then(|| Retyped {
@@ -166,6 +167,11 @@ fn common_type(
         is_long: is_long(child) || is_long(parent),
     };
     match (child, parent) {
+        (Type::Decimal { .. } | Type::Float { .. } | Type::Text { .. }, Type::Integer { .. })
+            if references.is_integral =>
+        {
+            Some(Type::BIGINT)
+        }
         _ if is_long(child) != is_long(parent) && child.is_number() && parent.is_number() => {
             Some(decimal)
         }
@@ -173,7 +179,6 @@ fn common_type(
         _ if references.is_empty() => Some(parent.clone()),
         _ if keys.is_empty() => Some(child.clone()),
         _ if child.is_number() && parent.is_number() => Some(decimal),
-        (Type::Text { .. }, Type::Integer { .. }) if references.is_integral => Some(Type::BIGINT),
         (Type::Integer { .. }, Type::Text { .. }) => Some(Type::TEXT),
         _ => None,
     }

@@ -39,6 +39,7 @@ pub fn cast<'a>(value: Value<'a>, kind: &Type, buffer: &'a mut CastBuffer) -> Op
         (Type::Float { .. }, Value::Integer(integer)) => {
             (integer.unsigned_abs() <= DOUBLE_INTEGER_MAX).then_some(Value::Float(integer as f64))
         }
+        (Type::Integer { bytes: 8 }, Value::Float(float)) => whole(float).map(Value::Integer),
         (_, Value::MalformedText(_)) => None,
         _ => parse(value.text(&mut buffer.written), kind, &mut buffer.parsed),
     }
@@ -86,6 +87,11 @@ fn parse<'a>(text: &'a str, kind: &Type, buffer: &'a mut String) -> Option<Value
             only_if(labels.iter().any(|label| label == text), Value::Text(text))
         }
     }
+}
+
+/// Returns the integer that a floating-point number means, if it can mean no other.
+pub(crate) fn whole(float: f64) -> Option<i64> {
+    (float.fract() == 0.0 && float.abs() <= DOUBLE_INTEGER_MAX as f64).then_some(float as i64)
 }
 
 pub(crate) fn is_json(text: &str) -> bool {

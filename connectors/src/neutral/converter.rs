@@ -38,6 +38,9 @@ pub trait ValueWriter: Sync {
     /// Returns false if the native type of a decimal depends on `is_long`.
     fn has_long_decimals(&self) -> bool;
 
+    /// Returns true if references to a column can ignore the case of ASCII letters, or spaces at the end.
+    fn has_collations(&self) -> bool;
+
     /// Returns the loss and the replacement if the engine cannot store a value.
     fn replace<'a>(
         &self,

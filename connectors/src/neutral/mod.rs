@@ -10,7 +10,7 @@ pub(crate) mod time;
 mod types;
 mod value;
 
-pub(crate) use self::cast::is_json;
+pub(crate) use self::cast::{is_json, whole};
 pub use self::{
     cast::{CastBuffer, cast},
     converter::{Converter, ValueWriter},

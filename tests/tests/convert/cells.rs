@@ -77,6 +77,7 @@ TIME: '25:00:00' => text: 25:00:00
 JSON: '{"a": 123456789012345678901234567890.10, "a": 1e400}' => json: {"a": 123456789012345678901234567890.10, "a": 1e400}
 JSON: '"\u0000"' | '"\ud800"' => json: "\u0000" | "\ud800"
 JSON: '{' => text: {
+POINT: NULL => text: NULL
 UUID: 'not one' => text: not one
 "#;
 
@@ -89,6 +90,8 @@ const CSV_TO_BOTH: &str = r#"
 : 12.50 | 0.001 => numeric: 12.50 | 0.001 => DECIMAL: real 12.5 | real 0.001
 : NaN | 1 => text: NaN | 1 => TEXT: 'NaN' | '1'
 : true | false => boolean: true | false => BOOLEAN: 1 | 0
+: TRUE | False => boolean: true | false => BOOLEAN: 1 | 0
+: t | f => text: t | f => TEXT: 't' | 'f'
 : 0000-00-00 | 2024-02-29 => text: 0000-00-00 | 2024-02-29 => TEXT: '0000-00-00' | '2024-02-29'
 : 2024-02-29T23:30:00-05:30 |  => timestamp with time zone: 2024-03-01 05:00:00+00 | NULL => TIMESTAMPTZ: '2024-03-01 05:00:00+00:00' | NULL
 : \N | "a,'""" => text: \N | a,'" => TEXT: '\N' | 'a,''"'

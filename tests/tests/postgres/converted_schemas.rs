@@ -11,7 +11,7 @@ const TRY: &str = "CREATE FUNCTION try(statement text) RETURNS text LANGUAGE plp
     'BEGIN EXECUTE statement; RETURN ''ok''; EXCEPTION WHEN OTHERS THEN RETURN SQLSTATE; END'";
 
 /// Converts a new SQLite database. Returns the URL of the target, and the objects that the dry run does not convert.
-fn to_postgres(name: &str, sql: &str) -> (Sandbox, String, Vec<String>) {
+pub(super) fn to_postgres(name: &str, sql: &str) -> (Sandbox, String, Vec<String>) {
     let (sandbox, target) = (Sandbox::new(), SERVER.create_database(name));
     sandbox.sqlite("shop.sqlite", sql);
     sandbox.ok(&["export", "sqlite:shop.sqlite"]);
@@ -20,13 +20,13 @@ fn to_postgres(name: &str, sql: &str) -> (Sandbox, String, Vec<String>) {
     (sandbox, target, left_out)
 }
 
-fn to_sqlite(name: &str, sql: &str) -> (Sandbox, Vec<String>) {
+pub(super) fn to_sqlite(name: &str, sql: &str) -> (Sandbox, Vec<String>) {
     let (sandbox, ..) = exported(name, sql);
     let left_out = convert(&sandbox, "sqlite:copy.sqlite");
     (sandbox, left_out)
 }
 
-fn convert(sandbox: &Sandbox, target: &str) -> Vec<String> {
+pub(super) fn convert(sandbox: &Sandbox, target: &str) -> Vec<String> {
     let dry_run = import_latest(sandbox, target, &["--dry-run", "--json"]).succeeded();
     import_latest(sandbox, target, &["--save-sql", "rest.sql"]).succeeded();
     let describe = |object: &serde_json::Value| {
@@ -39,16 +39,16 @@ fn convert(sandbox: &Sandbox, target: &str) -> Vec<String> {
     left_out
 }
 
-fn postgres(url: &str, sql: &str) -> String {
+pub(super) fn postgres(url: &str, sql: &str) -> String {
     SERVER.psql(url, sql).trim_end().to_owned()
 }
 
-fn sqlite(sandbox: &Sandbox, sql: &str) -> String {
+pub(super) fn sqlite(sandbox: &Sandbox, sql: &str) -> String {
     sandbox.sqlite(COPY, sql).trim_end().to_owned()
 }
 
 /// Runs statements in order, and asserts the error code of each.
-fn assert_postgres(url: &str, cases: &[(&str, &str)]) {
+pub(super) fn assert_postgres(url: &str, cases: &[(&str, &str)]) {
     for (sql, code) in cases {
         assert_eq!(
             postgres(url, &format!("SELECT try($${sql}$$)")),
@@ -59,7 +59,7 @@ fn assert_postgres(url: &str, cases: &[(&str, &str)]) {
 }
 
 /// Runs statements in order, and asserts the start of the error of each.
-fn assert_sqlite(sandbox: &Sandbox, cases: &[(&str, &str)]) {
+pub(super) fn assert_sqlite(sandbox: &Sandbox, cases: &[(&str, &str)]) {
     let database = Connection::open(sandbox.path(COPY)).expect("opens");
     database
         .execute_batch("PRAGMA foreign_keys = ON")
@@ -77,7 +77,7 @@ fn rules_of_sqlite_hold_in_postgres() {
         "schema_rules",
         "CREATE TABLE store (id INTEGER, boss INT REFERENCES staff DEFERRABLE INITIALLY DEFERRED,
             name TEXT NOT NULL DEFAULT 'it''s' CHECK (length(name) BETWEEN 1 AND 9), open BOOL DEFAULT 1 CHECK (open IN (0, 1)),
-            fee DECIMAL(5,2) DEFAULT -1.5, since DATETIME DEFAULT CURRENT_TIMESTAMP, token TEXT DEFAULT (hex(randomblob(4))),
+            fee DECIMAL(5,2) DEFAULT -1.5, since DATETIME DEFAULT CURRENT_TIMESTAMP, token TEXT DEFAULT (quote(random())),
             seen DATETIME NOT NULL DEFAULT (strftime('%Y-%m-%dT%H:%M:%fZ', 'now')), PRIMARY KEY (id AUTOINCREMENT));
          CREATE TABLE staff (id INTEGER PRIMARY KEY, store INT NOT NULL REFERENCES store (id) ON DELETE CASCADE,
             mail TEXT COLLATE NOCASE UNIQUE CHECK (mail LIKE '%@%'), hours INT, minutes INT AS (hours * 60),

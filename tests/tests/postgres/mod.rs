@@ -3,6 +3,8 @@
 mod access;
 mod addresses;
 mod conversion;
+mod converted_expressions;
+mod converted_keys;
 mod converted_migration;
 mod converted_schemas;
 mod deployments;

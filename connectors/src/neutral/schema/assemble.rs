@@ -212,6 +212,7 @@ impl<'a> Assembly<'a> {
         let column = Column {
             required: declared.required,
             ignores_case: declared.ignores_case || is_caseless,
+            ignores_padding: declared.is_padded,
             default: default.filter(|d| d.expression != Expression::Constant(Constant::Null)),
             generated: declared.generated.as_ref().map(|sql| Formula {
                 expression: self.expression(sql, None),
@@ -245,7 +246,11 @@ impl<'a> Assembly<'a> {
             Rule::Check { condition, value } => {
                 let expression = self.expression(condition, value.as_deref());
                 let formula = Formula { expression, sql };
-                self.table.checks.push(Check { name, formula });
+                self.table.checks.push(Check {
+                    name,
+                    condition: condition.clone(),
+                    formula,
+                });
                 return Some(());
             }
             Rule::Primary(terms) | Rule::Unique(terms) => (terms, true, None),

@@ -11,6 +11,12 @@ pub enum Expression {
     Column(usize),
     /// The present moment in UTC.
     Now(Clock),
+    /// The present moment in UTC, plus some seconds.
+    Moment {
+        shift_s: i64,
+        /// Form of the moment as text, with the fields `%Y`, `%m`, `%d`, `%H`, `%M`, `%S`, and `%f` for `SS.SSS`.
+        format: Option<String>,
+    },
     RandomUuid,
     Not(Box<Self>),
     IsNull(Box<Self>),
@@ -85,10 +91,17 @@ pub enum Function {
     Upper,
     /// Removes spaces at both ends.
     Trim,
+    TrimStart,
     TrimEnd,
     Replace,
     Substring,
+    /// Position of the second text in the first, from 1. It is 0 if the first does not contain it.
+    Position,
+    Round,
     IsJson,
+    RandomBytes,
+    /// Bytes as hexadecimal digits in upper case.
+    Hex,
 }
 
 /// Part of a pattern.
@@ -103,7 +116,11 @@ impl Expression {
     /// Calls `visit` with each column that the expression reads.
     pub fn visit_columns(&mut self, visit: &mut dyn FnMut(&mut usize)) {
         match self {
-            Self::Unknown | Self::Constant(_) | Self::Now(_) | Self::RandomUuid => {}
+            Self::Unknown
+            | Self::Constant(_)
+            | Self::Now(_)
+            | Self::Moment { .. }
+            | Self::RandomUuid => {}
             Self::Column(column) => visit(column),
             Self::Not(inner)
             | Self::IsNull(inner)
@@ -136,6 +153,64 @@ impl Expression {
         columns.sort_unstable();
         columns.dedup();
         columns
+    }
+
+    /// Returns the first of two values if `operator` holds between them, and otherwise the second. With NULL as one of them,
+    /// the result is the other if `skips_null`, and otherwise NULL.
+    pub(crate) fn extreme(operator: Operator, values: &[Self], skips_null: bool) -> Option<Self> {
+        // The values are copied, so that nested calls would grow exponentially.
+        let is_small = |value: &Self| matches!(value, Self::Column(_) | Self::Constant(_));
+        let [first, second] = <&[Self; 2]>::try_from(values).ok()?;
+        values.iter().all(is_small).then_some(())?;
+        let decides = if skips_null { second } else { first };
+        let holds = Self::Binary(operator, first.clone().into(), second.clone().into());
+        let mut branches = vec![(holds, first.clone())];
+        if matches!(decides, Self::Column(_) | Self::Constant(Constant::Null)) {
+            branches.push((Self::IsNull(decides.clone().into()), first.clone()));
+        }
+        Some(Self::Case(branches, second.clone().into()))
+    }
+
+    /// Returns true if a condition can refuse other rows where only the letters of ASCII have a case.
+    pub(super) fn needs_locale(&self) -> bool {
+        let is_ascii = |value: &Self| value.as_text().is_some_and(str::is_ascii);
+        match self {
+            Self::Binary(operator @ (Operator::Equal | Operator::NotEqual), left, right) => {
+                let is_safe = |one: &Self, other: &Self| {
+                    one.recased().is_some_and(|text| {
+                        is_ascii(other) || *operator == Operator::Equal && text == other
+                    })
+                };
+                !is_safe(left, right)
+                    && !is_safe(right, left)
+                    && (left.needs_locale() || right.needs_locale())
+            }
+            Self::In(value, list) if value.recased().is_some() => !list.iter().all(is_ascii),
+            Self::Like { text, pattern, .. } if text.recased().is_some() => {
+                !Wildcard::like(pattern).is_ascii()
+            }
+            Self::Call(Function::Lower | Function::Upper, _) => true,
+            Self::Not(inner)
+            | Self::IsNull(inner)
+            | Self::Cast(inner, _)
+            | Self::Like { text: inner, .. } => inner.needs_locale(),
+            Self::Binary(_, left, right) => left.needs_locale() || right.needs_locale(),
+            Self::In(value, list) => value.needs_locale() || list.iter().any(Self::needs_locale),
+            Self::Call(_, list) => list.iter().any(Self::needs_locale),
+            Self::Case(branches, otherwise) => {
+                let mut parts = branches.iter().flat_map(|(when, then)| [when, then]);
+                otherwise.needs_locale() || parts.any(Self::needs_locale)
+            }
+            _ => false,
+        }
+    }
+
+    /// Returns the text whose case this expression changes.
+    fn recased(&self) -> Option<&Self> {
+        match self {
+            Self::Call(Function::Lower | Function::Upper, arguments) => arguments.first(),
+            _ => None,
+        }
     }
 }
 
@@ -173,10 +248,13 @@ impl Function {
             Self::Lower => "lower",
             Self::Upper => "upper",
             Self::Trim => "trim",
+            Self::TrimStart => "ltrim",
             Self::TrimEnd => "rtrim",
             Self::Replace => "replace",
             Self::Substring => "substr",
-            Self::IsJson => return None,
+            Self::Position | Self::Round | Self::IsJson | Self::RandomBytes | Self::Hex => {
+                return None;
+            }
         })
     }
 }

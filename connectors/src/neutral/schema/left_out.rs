@@ -82,7 +82,12 @@ impl fmt::Display for LeftOut {
 
 impl fmt::Display for Renamed {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write_title(f, self.kind, &self.name, self.table.as_deref())?;
+        let name = if self.name.is_empty() {
+            "\"\""
+        } else {
+            &self.name
+        };
+        write_title(f, self.kind, name, self.table.as_deref())?;
         write!(f, " is named {} in the target", self.new_name)
     }
 }

@@ -83,6 +83,10 @@ pub struct Column {
     pub required: bool,
     /// Texts that differ only in case are equal.
     pub ignores_case: bool,
+    /// Texts that differ only in spaces at their end are equal.
+    pub ignores_padding: bool,
+    /// Number of bytes of the longest text or blob, or 0 if no survey has read the column.
+    pub longest: usize,
     pub default: Option<Formula>,
     pub generated: Option<Formula>,
     pub identity: Option<Identity>,
@@ -157,6 +161,8 @@ pub enum Action {
 #[derive(Clone, Debug)]
 pub struct Check {
     pub name: Option<String>,
+    /// Condition in the SQL of the source.
+    pub condition: String,
     pub formula: Formula,
 }
 
@@ -294,10 +300,21 @@ impl Column {
             rank,
             required: false,
             ignores_case: false,
+            ignores_padding: false,
+            longest: 0,
             default: None,
             generated: None,
             identity: None,
         }
+    }
+}
+
+impl Check {
+    /// Returns the name of the check for a message. Without one, that is its condition.
+    #[must_use]
+    pub fn title(&self) -> String {
+        let words = || Vec::from_iter(self.condition.split_whitespace()).join(" ");
+        (self.name.clone()).unwrap_or_else(|| format!("({})", words()))
     }
 }
 

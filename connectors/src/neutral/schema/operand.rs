@@ -3,8 +3,8 @@
 use data_encoding::HEXLOWER_PERMISSIVE as HEX;
 
 use super::{
-    Clock, Constant, Expression, Operator,
-    parse::{Parser, converted, standard_function},
+    Clock, Constant, Expression, Function, Operator,
+    parse::{EQUALITY, Parser, converted, standard_function},
 };
 use crate::rows::sql::{Token, TokenKind};
 
@@ -55,6 +55,7 @@ impl Parser<'_> {
                 let type_sql = self.type_name()?;
                 return self.dialect.typed_literal("{}", &type_sql);
             }
+            _ if first.is("ARRAY") && self.cursor.take("[") => json_array(&self.list("]")?)?,
             _ if first.is("X") && self.sql[first.span.end..].starts_with('\'') => {
                 Constant::Binary(HEX.decode(self.cursor.next()?.text.as_bytes()).ok()?)
             }
@@ -110,8 +111,22 @@ impl Parser<'_> {
             let is_text = is_text && self.dialect.has_bare_texts();
             return (self.columns)(last).or_else(|| is_text.then(text));
         }
-        if name == "trim" {
-            self.cursor.take("BOTH FROM");
+        match &*name {
+            "trim" if self.cursor.take("BOTH FROM") => {}
+            "trim" if self.cursor.take("LEADING FROM") => name = "ltrim".to_owned(),
+            "trim" if self.cursor.take("TRAILING FROM") => name = "rtrim".to_owned(),
+            "extract" if self.cursor.take("epoch FROM") => {
+                let is_now = self.list(")")? == [Expression::Now(Clock::Timestamp)];
+                return is_now.then_some(Expression::Now(Clock::Seconds));
+            }
+            "position" if first.kind == TokenKind::Word => {
+                let part = self.expression(EQUALITY)?;
+                self.expect("IN")?;
+                let mut arguments = self.list(")")?;
+                arguments.push(part);
+                return Some(Expression::Call(Function::Position, arguments));
+            }
+            _ => {}
         }
         let arguments = self.list(")")?;
         match standard_function(&name) {
@@ -166,6 +181,18 @@ impl Parser<'_> {
         let last = &all[all.len() - self.cursor.0.len() - 1];
         Some(self.sql[all[0].span.start..last.span.end].to_owned())
     }
+}
+
+/// Returns the value of an array whose elements are constant texts, integers or booleans.
+fn json_array(elements: &[Expression]) -> Option<Constant> {
+    let element = |element: &Expression| match element {
+        Expression::Constant(Constant::Text(text)) => serde_json::to_string(text).ok(),
+        Expression::Constant(Constant::Integer(integer)) => Some(integer.to_string()),
+        Expression::Constant(Constant::Boolean(truth)) => Some(truth.to_string()),
+        _ => None,
+    };
+    let elements = elements.iter().map(element).collect::<Option<Vec<_>>>()?;
+    Some(Constant::Json(format!("[{}]", elements.join(","))))
 }
 
 fn is_digit(character: char) -> bool {

@@ -13,7 +13,7 @@ use crate::{
 const DEPTH_MAX: usize = 100;
 
 /// Precedence of `=`, `IS`, `IN`, `LIKE` and `BETWEEN`.
-const EQUALITY: u8 = 4;
+pub(super) const EQUALITY: u8 = 4;
 /// Operators with their precedence. Each comes before those that are its start.
 const OPERATORS: [(&str, Operator, u8); 16] = [
     ("OR", Operator::Or, 1),
@@ -45,6 +45,7 @@ pub(crate) trait SourceDialect {
     fn typed_literal(&self, text: &str, type_sql: &str) -> Option<Expression>;
 
     /// Returns the meaning of a function that is not in the standard. The name is in lower case, and can have a namespace.
+    /// The functions `+` and `-` get the present moment and a span of time.
     fn call(&self, name: &str, arguments: Vec<Expression>) -> Option<Expression>;
 
     /// Reads an operator that compares a text with a pattern.
@@ -181,6 +182,10 @@ impl Parser<'_> {
             Operator::NotEqual if self.cursor.take("ALL (") => {
                 Some(negated(Expression::In(left.into(), self.array()?), true))
             }
+            Operator::Add | Operator::Subtract if left == Expression::Now(Clock::Timestamp) => {
+                let span = self.expression(above)?;
+                self.dialect.call(operator.symbol(), vec![left, span])
+            }
             _ => Some(binary(operator, left, self.expression(above)?)),
         }
     }
@@ -290,6 +295,8 @@ pub(super) fn standard_function(name: &str) -> Option<Function> {
         "lower" => Function::Lower,
         "upper" => Function::Upper,
         "trim" => Function::Trim,
+        "ltrim" => Function::TrimStart,
+        "round" => Function::Round,
         "rtrim" => Function::TrimEnd,
         "replace" => Function::Replace,
         "substr" | "substring" => Function::Substring,
@@ -308,7 +315,10 @@ pub(super) fn converted(value: Expression, kind: Type) -> Option<Expression> {
         }
         (Expression::Now(Clock::Timestamp), Type::Date) => Expression::Now(Clock::Date),
         (Expression::Now(Clock::Timestamp), Type::Time) => Expression::Now(Clock::Time),
-        (now @ Expression::Now(Clock::Timestamp), Type::Timestamp | Type::TimestampTz)
+        (
+            now @ (Expression::Now(Clock::Timestamp) | Expression::Moment { format: None, .. }),
+            Type::Timestamp | Type::TimestampTz,
+        )
         | (now @ Expression::Now(Clock::Seconds), Type::Integer { .. }) => now,
         (Expression::RandomUuid, Type::Text { len_max: None }) => Expression::RandomUuid,
         (value, kind) => Expression::Cast(value.into(), kind),

@@ -179,10 +179,15 @@ impl<'a> Statement<'a> {
                 continue;
             }
             if cursor.take("NOT VALID") {
-                // Rows can break such a check. For foreign keys, the conversion looks at the rows.
+                // Rows can break such a constraint. For a check, that would make the target a damaged database.
                 let is_check = |last: &mut Constraint| matches!(last.rule, Rule::Check { .. });
-                let check = found.constraints.pop_if(is_check);
-                (found.left_out).extend(check.map(|check| check.left_out("it is NOT VALID")));
+                let reason = "the foreign key arrives, and old rows can break it";
+                found
+                    .left_out
+                    .push(match found.constraints.pop_if(is_check) {
+                        Some(check) => check.left_out("it is NOT VALID"),
+                        None => LeftOut::new("clause", "NOT VALID", reason, sql),
+                    });
             } else if !cursor.0.is_empty() {
                 unknown.extend(name);
                 if !cursor.take("SET NULL") && !cursor.take("SET DEFAULT") {

@@ -232,7 +232,10 @@ impl Script {
                 .map(|word| &*word.text),
         );
         cursor.0 = &cursor.0[words.len()..];
-        let kind = words.join(" ").to_ascii_lowercase();
+        let kind = words
+            .join(" ")
+            .to_ascii_lowercase()
+            .replace(" if not exists", "");
         let start = cursor;
         if cursor
             .0
@@ -245,6 +248,10 @@ impl Script {
         let mut object = LeftOut::new(&kind, name, NOT_CONVERTED, statement.sql);
         if kind == "do" {
             object.kind = "role".to_owned();
+        } else if is_change && cursor.find("ROW LEVEL SECURITY") {
+            let reason = "each user of the target can read and change all rows";
+            object = LeftOut::new("row-level security", "", reason, statement.sql);
+            object.table = statement.name(&mut { start }).map(|table| table.full);
         } else if is_change {
             let kind = kind.trim_end_matches(" only");
             let mut earlier = self.draft.left_out.iter_mut();

@@ -9,7 +9,7 @@ use crate::{
     neutral::{
         Converter, Type,
         schema::{
-            Clock, Constant, Expression, Function,
+            Clock, Constant, Expression, Function, Operator, Wildcard,
             draft::{Constraint, DraftColumn, Rule},
             parse::{PatternSyntax, SourceDialect},
             statement::Definition,
@@ -21,6 +21,16 @@ use crate::{
 
 /// Maximum number of domains that are based on each other. A hostile schema can have a cycle.
 const DOMAINS_MAX: usize = 32;
+
+/// Functions that return a new UUID. The target makes a random one, also where these count the time.
+const UUID_FUNCTIONS: [&str; 6] = [
+    "gen_random_uuid",
+    "uuid_generate_v1",
+    "uuid_generate_v1mc",
+    "uuid_generate_v4",
+    "uuidv4",
+    "uuidv7",
+];
 
 /// Types that a schema declares, by their names in SQL.
 #[derive(Default)]
@@ -116,8 +126,43 @@ impl SourceDialect for Dialect {
             ("timezone", [zone, Expression::Now(Clock::Timestamp)]) if is_utc(zone) => {
                 arguments.pop()?
             }
-            (_, []) if ["gen_random_uuid", "uuid_generate_v4"].contains(&own) => {
-                Expression::RandomUuid
+            ("date_trunc", [unit, Expression::Now(Clock::Timestamp)])
+                if unit.as_text().is_some_and(|unit| unit.contains("second")) =>
+            {
+                arguments.pop()?
+            }
+            ("date_part", [unit, Expression::Now(Clock::Timestamp)])
+                if unit.as_text() == Some("epoch") =>
+            {
+                Expression::Now(Clock::Seconds)
+            }
+            ("floor", [Expression::Now(Clock::Seconds)]) => arguments.pop()?,
+            ("+" | "-", [_, span]) => Expression::Moment {
+                shift_s: seconds(span.as_text()?)? * if name == "+" { 1 } else { -1 },
+                format: None,
+            },
+            (_, []) if UUID_FUNCTIONS.contains(&own) => Expression::RandomUuid,
+            ("json_build_object" | "jsonb_build_object", []) => {
+                Expression::Constant(Constant::Json("{}".to_owned()))
+            }
+            ("json_build_array" | "jsonb_build_array", []) => {
+                Expression::Constant(Constant::Json("[]".to_owned()))
+            }
+            ("least", values) => Expression::extreme(Operator::LessOrEqual, values, true)?,
+            ("greatest", values) => Expression::extreme(Operator::GreaterOrEqual, values, true)?,
+            ("strpos" | "position", _) => Expression::Call(Function::Position, arguments),
+            ("left", [_, _]) => {
+                arguments.insert(1, Expression::Constant(Constant::Integer(1)));
+                Expression::Call(Function::Substring, arguments)
+            }
+            ("starts_with", [_, start]) => {
+                let start = start.as_text()?.chars().map(Wildcard::Exactly);
+                let pattern = start.chain([Wildcard::AnyText]).collect();
+                Expression::Like {
+                    text: arguments.swap_remove(0).into(),
+                    pattern,
+                    ignores_case: false,
+                }
             }
             ("length", _) => Expression::Call(Function::Length, arguments),
             ("btrim", _) => Expression::Call(Function::Trim, arguments),
@@ -144,4 +189,17 @@ impl SourceDialect for Dialect {
     fn orders_bytes(&self, collation: &str) -> bool {
         ["C", "POSIX", "ucs_basic"].contains(&collation)
     }
+}
+
+/// Parses an interval such as `3 days` or `1 day 02:30:00`. Months and years have no fixed length.
+fn seconds(interval: &str) -> Option<i64> {
+    let number = |text: &str| text.parse::<u32>().ok().map(i64::from);
+    let (days, time) = match Vec::from_iter(interval.split(' '))[..] {
+        [time] => ("0", time),
+        [days, "day" | "days"] => (days, "0:0:0"),
+        [days, "day" | "days", time] => (days, time),
+        _ => return None,
+    };
+    let [hours, minutes, seconds] = <[&str; 3]>::try_from(Vec::from_iter(time.split(':'))).ok()?;
+    Some(((number(days)? * 24 + number(hours)?) * 60 + number(minutes)?) * 60 + number(seconds)?)
 }

@@ -57,6 +57,10 @@ impl ValueWriter for Values {
         true
     }
 
+    fn has_collations(&self) -> bool {
+        false
+    }
+
     fn replace<'a>(
         &self,
         value: Value<'_>,

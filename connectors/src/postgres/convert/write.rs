@@ -164,10 +164,7 @@ impl Script<'_> {
         let placed = &self.layout.tables[at];
         let (mut columns, mut items) = (Vec::new(), Vec::new());
         for (position, own, column) in placed.declared(table) {
-            let is_in_key = placed
-                .primary
-                .as_ref()
-                .is_some_and(|p| p.key.columns.contains(&position));
+            let is_in_key = (table.primary.iter()).any(|key| key.columns.contains(&position));
             let (described, sql) = self.column(
                 own,
                 column.required || is_in_key || counter(column).is_some(),

@@ -8,7 +8,7 @@ use crate::{
         Type, Value, ValueWriter,
         schema::{
             Clock, Wildcard,
-            layout::TargetDialect,
+            layout::{IndexLimit, TargetDialect},
             names::NameRules,
             render::{ExpressionDialect, Typed},
         },
@@ -19,7 +19,12 @@ use crate::{
 /// Maximum length of a name or of a label in bytes. The server cuts longer names in silence.
 pub(super) const NAME_LEN_MAX: usize = 63;
 const SYSTEM_COLUMNS: [&str; 6] = ["tableoid", "xmin", "cmin", "xmax", "cmax", "ctid"];
-const UTC_NOW: &str = "(now() AT TIME ZONE 'UTC')";
+/// A row of a B-tree has at most 2704 bytes. The rest is for its header and for short values.
+const INDEX_LIMIT: IndexLimit = IndexLimit {
+    len_max: 2600,
+    hash_function: "md5",
+    unlimited_method: "USING hash ",
+};
 
 pub(super) struct Dialect;
 
@@ -48,27 +53,66 @@ impl ExpressionDialect for Dialect {
         column
     }
 
-    fn now(&self, clock: Clock, kind: &Type) -> Option<String> {
-        let text = |format: &str| format!("to_char({UTC_NOW}, '{format}')");
+    fn now(&self, clock: Clock, shift_s: i64, kind: &Type) -> Option<String> {
+        let (instant, utc) = (instant(shift_s), utc(shift_s));
+        let text = |format: &str| self.formatted_now(format, shift_s);
         Some(match (clock, kind) {
-            (Clock::Timestamp, Type::TimestampTz) => "now()".to_owned(),
-            (Clock::Timestamp, Type::Timestamp) => UTC_NOW.to_owned(),
+            (Clock::Timestamp, Type::TimestampTz) => instant,
+            (Clock::Timestamp, Type::Timestamp) => utc,
             (Clock::Timestamp | Clock::Date, Type::Date) | (Clock::Date, Type::Timestamp) => {
-                format!("{UTC_NOW}::date")
+                format!("{utc}::date")
             }
-            (Clock::Time, Type::Time) => format!("{UTC_NOW}::time"),
-            (Clock::Timestamp, Type::Text { .. }) => text("YYYY-MM-DD HH24:MI:SS"),
-            (Clock::Date, Type::Text { .. }) => text("YYYY-MM-DD"),
-            (Clock::Time, Type::Text { .. }) => text("HH24:MI:SS"),
+            (Clock::Time, Type::Time) => format!("{utc}::time"),
+            (Clock::Timestamp, Type::Text { .. }) => text("%Y-%m-%d %H:%M:%S")?,
+            (Clock::Date, Type::Text { .. }) => text("%Y-%m-%d")?,
+            (Clock::Time, Type::Text { .. }) => text("%H:%M:%S")?,
             (
                 Clock::Seconds,
                 Type::Text { .. }
                 | Type::Integer { .. }
                 | Type::Decimal { .. }
                 | Type::Float { .. },
-            ) => "floor(date_part('epoch', now()))::bigint".to_owned(),
+            ) => format!("floor(date_part('epoch', {instant}))::bigint"),
             _ => return None,
         })
+    }
+
+    fn formatted_now(&self, format: &str, shift_s: i64) -> Option<String> {
+        let (mut characters, mut pattern) = (format.chars(), String::new());
+        while let Some(character) = characters.next() {
+            match character {
+                '%' => pattern.push_str(match characters.next()? {
+                    'Y' => "YYYY",
+                    'm' => "MM",
+                    'd' => "DD",
+                    'H' => "HH24",
+                    'M' => "MI",
+                    'S' => "SS",
+                    'f' => "SS.MS",
+                    _ => return None,
+                }),
+                ' ' | '-' | '+' | ':' | '.' | '/' => pattern.push(character),
+                _ if character.is_ascii_alphanumeric() => pattern.extend(['"', character, '"']),
+                _ => return None,
+            }
+        }
+        Some(format!("to_char({}, {})", utc(shift_s), literal(&pattern)))
+    }
+
+    /// Hashes two UUIDs, because each has only 122 random bits.
+    fn random_digits(&self, len: u8) -> Option<String> {
+        let part = "md5(gen_random_uuid()::text || gen_random_uuid()::text)";
+        let parts = vec![part; len.div_ceil(16).into()].join(" || ");
+        (len > 0).then(|| format!("upper(substr({parts}, 1, {}))", 2 * u16::from(len)))
+    }
+
+    fn position_function(&self) -> &'static str {
+        "strpos"
+    }
+
+    /// The cast fails for other texts.
+    fn json_check(&self, text: &str) -> String {
+        format!("{text} IS NULL OR CAST({text} AS json) IS NOT NULL")
     }
 
     fn random_uuid(&self, kind: &Type) -> Option<String> {
@@ -134,6 +178,10 @@ impl TargetDialect for Dialect {
         types::native(kind) != "json"
     }
 
+    fn index_limit(&self) -> Option<IndexLimit> {
+        Some(INDEX_LIMIT)
+    }
+
     fn can_refer(&self, child: &Type, parent: &Type) -> bool {
         match (child, parent) {
             (Type::Enum { .. }, _) | (_, Type::Enum { .. }) => child == parent,
@@ -145,4 +193,16 @@ impl TargetDialect for Dialect {
             _ => discriminant(child) == discriminant(parent),
         }
     }
+}
+
+/// Returns the present instant, plus some seconds.
+fn instant(shift_s: i64) -> String {
+    match shift_s {
+        0 => "now()".to_owned(),
+        _ => format!("(now() + interval '{shift_s} seconds')"),
+    }
+}
+
+fn utc(shift_s: i64) -> String {
+    format!("({} AT TIME ZONE 'UTC')", instant(shift_s))
 }

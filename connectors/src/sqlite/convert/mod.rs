@@ -1,6 +1,7 @@
 //! Converts tables to and from the neutral form.
 
 mod read;
+mod read_expression;
 mod types;
 mod values;
 mod write;

@@ -4,18 +4,18 @@ use std::{collections::HashMap, ops::ControlFlow};
 
 use snapshot::source::SourceError;
 
-use super::{types, write_expression::RANDOM_UUID};
+use super::{
+    read_expression::{Dialect, unquoted},
+    write_expression::RANDOM_UUID,
+};
 use crate::{
-    neutral::{
-        Type,
-        schema::{
-            Clock, Expression, Function, Identity, LeftOut, Schema, SchemaReader,
-            draft::{Draft, DraftName, Role, Rule},
-            parse::{PatternSyntax, SourceDialect, significant},
-            statement::Statement,
-        },
+    neutral::schema::{
+        Expression, Identity, LeftOut, Schema, SchemaReader,
+        draft::{Draft, DraftName, Role, Rule},
+        parse::significant,
+        statement::Statement,
     },
-    rows::{Database, RowCodec, RowSyntax, Scan, TableDescription, sql::Cursor},
+    rows::{Database, RowCodec, Scan, TableDescription, sql::Cursor},
     sqlite::{
         collation::unmark,
         script::{parse_create, read_statement},
@@ -254,76 +254,4 @@ fn texts(codec: &RowCodec, line: &[u8], positions: [usize; 2]) -> Option<[String
         )
     };
     Some([text(positions[0])?, text(positions[1])?])
-}
-
-fn unquoted(type_sql: &str) -> &str {
-    type_sql.trim_matches(['"', '[', ']', '`', '\''])
-}
-
-struct Dialect(RowSyntax);
-
-impl SourceDialect for Dialect {
-    fn syntax(&self) -> RowSyntax {
-        self.0
-    }
-
-    fn kind(&self, sql: &str) -> Type {
-        types::declared(unquoted(sql))
-    }
-
-    fn typed_literal(&self, _: &str, _: &str) -> Option<Expression> {
-        None
-    }
-
-    fn call(&self, name: &str, arguments: Vec<Expression>) -> Option<Expression> {
-        let function = match name {
-            "length" => Some(Function::Length),
-            "ifnull" => Some(Function::Coalesce),
-            "json_valid" => Some(Function::IsJson),
-            _ => None,
-        };
-        if let Some(function) = function {
-            return Some(Expression::Call(function, arguments));
-        }
-        let texts = arguments
-            .iter()
-            .map(|argument| Some(argument.as_text()?.replace("NOW", "now")));
-        let texts = texts.collect::<Option<Vec<_>>>()?;
-        let texts = Vec::from_iter(texts.iter().map(String::as_str));
-        Some(Expression::Now(match (name, &texts[..]) {
-            ("datetime", [] | ["now"]) => Clock::Timestamp,
-            ("date", [] | ["now"]) => Clock::Date,
-            ("time", [] | ["now"]) => Clock::Time,
-            ("unixepoch", [] | ["now"]) | ("strftime", ["%s"] | ["%s", "now"]) => Clock::Seconds,
-            ("strftime", [format, "now"]) if format.starts_with("%Y-%m-%d %H:%M:") => {
-                Clock::Timestamp
-            }
-            // A column of text must not get this moment in another format.
-            ("strftime", [format, "now"]) if format.starts_with("%Y-%m-%dT%H:%M:") => {
-                let now = Expression::Now(Clock::Timestamp);
-                return Some(Expression::Cast(now.into(), Type::TimestampTz));
-            }
-            _ => return None,
-        }))
-    }
-
-    fn pattern_operator(&self, cursor: &mut Cursor<'_>) -> Option<PatternSyntax> {
-        let is_like = cursor.take("LIKE");
-        (is_like || cursor.take("GLOB")).then_some(PatternSyntax {
-            any_character: if is_like { '_' } else { '?' },
-            any_text: if is_like { '%' } else { '*' },
-            escape: None,
-            set: (!is_like).then_some('['),
-            ignores_case: is_like,
-            is_negated: false,
-        })
-    }
-
-    fn has_bare_texts(&self) -> bool {
-        true
-    }
-
-    fn orders_bytes(&self, collation: &str) -> bool {
-        collation.eq_ignore_ascii_case("BINARY")
-    }
 }

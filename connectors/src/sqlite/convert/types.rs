@@ -22,6 +22,7 @@ pub(super) fn declared(sql: &str) -> Type {
         "datetime" | "datetime2" | "timestamp" => Type::Timestamp,
         "uuid" | "guid" | "uniqueidentifier" => Type::Uuid,
         "json" | "jsonb" => Type::Json,
+        _ if has(&["point", "interval"]) => Type::Mixed,
         _ if has(&["int"]) => Type::BIGINT,
         _ if has(&["char", "clob", "text"]) => Type::Text {
             len_max: first.and_then(|len| len.try_into().ok()),

@@ -57,6 +57,10 @@ impl ValueWriter for Values {
         false
     }
 
+    fn has_collations(&self) -> bool {
+        true
+    }
+
     fn replace<'a>(&self, value: Value<'_>, _: &'a mut String) -> Option<(LossKind, Value<'a>)> {
         let is_nan = matches!(value, Value::Float(float) if float.is_nan());
         (is_nan || value == Value::Decimal("NaN"))

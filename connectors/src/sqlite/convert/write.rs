@@ -155,10 +155,10 @@ fn create_table(
 fn definition(placed: &PlacedColumn, column: &Column, key: &str) -> String {
     let mut sql = format!("{} {}{key}", placed.quoted(), types::native(&placed.kind));
     sql += if column.required { " NOT NULL" } else { "" };
-    sql += if column.ignores_case {
-        " COLLATE NOCASE"
-    } else {
-        ""
+    sql += match (column.ignores_case, column.ignores_padding) {
+        (true, _) => " COLLATE NOCASE",
+        (_, true) => " COLLATE RTRIM",
+        _ => "",
     };
     if let Some(default) = &placed.default {
         sql += &format!(" DEFAULT {default}");

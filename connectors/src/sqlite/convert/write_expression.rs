@@ -8,7 +8,7 @@ use crate::{
         Type, Value, ValueWriter,
         schema::{
             Clock, Wildcard,
-            layout::TargetDialect,
+            layout::{IndexLimit, TargetDialect},
             names::NameRules,
             render::{ExpressionDialect, Typed, scale},
         },
@@ -54,18 +54,43 @@ impl ExpressionDialect for Dialect {
         }
     }
 
-    fn now(&self, clock: Clock, kind: &Type) -> Option<String> {
-        let sql = match (clock, kind) {
-            (Clock::Timestamp, Type::TimestampTz) => "(strftime('%Y-%m-%d %H:%M:%S+00:00', 'now'))",
-            (Clock::Timestamp, Type::Timestamp | Type::Text { .. }) => "CURRENT_TIMESTAMP",
-            (Clock::Timestamp | Clock::Date, Type::Date) | (Clock::Date, Type::Text { .. }) => {
-                "CURRENT_DATE"
+    fn now(&self, clock: Clock, shift_s: i64, kind: &Type) -> Option<String> {
+        let (keyword, format) = match (clock, kind) {
+            (Clock::Timestamp, Type::TimestampTz) => (None, "%Y-%m-%d %H:%M:%S+00:00"),
+            (Clock::Timestamp, Type::Timestamp | Type::Text { .. }) => {
+                (Some("CURRENT_TIMESTAMP"), "%Y-%m-%d %H:%M:%S")
             }
-            (Clock::Timestamp | Clock::Time, Type::Time) => "CURRENT_TIME",
-            (Clock::Seconds, Type::Integer { .. }) => "(strftime('%s', 'now'))",
+            (Clock::Timestamp | Clock::Date, Type::Date) | (Clock::Date, Type::Text { .. }) => {
+                (Some("CURRENT_DATE"), "%Y-%m-%d")
+            }
+            (Clock::Timestamp | Clock::Time, Type::Time) => (Some("CURRENT_TIME"), "%H:%M:%S"),
+            (Clock::Seconds, Type::Integer { .. }) => (None, "%s"),
             _ => return None,
         };
-        Some(sql.to_owned())
+        match keyword.filter(|_| shift_s == 0) {
+            Some(keyword) => Some(keyword.to_owned()),
+            None => self.formatted_now(format, shift_s),
+        }
+    }
+
+    fn formatted_now(&self, format: &str, shift_s: i64) -> Option<String> {
+        let shift = match shift_s {
+            0 => String::new(),
+            _ => format!(", '{shift_s:+} seconds'"),
+        };
+        Some(format!("(strftime({}, 'now'{shift}))", literal(format)))
+    }
+
+    fn random_digits(&self, len: u8) -> Option<String> {
+        Some(format!("hex(randomblob({len}))"))
+    }
+
+    fn position_function(&self) -> &'static str {
+        "instr"
+    }
+
+    fn json_check(&self, text: &str) -> String {
+        format!("{text} IS NULL OR json_valid({text})")
     }
 
     fn random_uuid(&self, kind: &Type) -> Option<String> {
@@ -143,6 +168,10 @@ impl TargetDialect for Dialect {
 
     fn can_index(&self, _: &Type) -> bool {
         true
+    }
+
+    fn index_limit(&self) -> Option<IndexLimit> {
+        None
     }
 
     fn can_refer(&self, _: &Type, _: &Type) -> bool {

@@ -33,16 +33,13 @@ impl Layout<'_> {
         checks.sort_by_key(|check| check.name.is_none());
         for check in checks {
             let renderer = self.renderer(&self.tables[at].columns, false);
-            if let Some(condition) = renderer.condition(&check.formula.expression) {
+            if let Some(condition) = renderer.check(&check.formula.expression) {
                 let title = title(self, &check.name).unwrap_or_default();
                 (self.tables[at].checks).push(format!("{title}CHECK ({condition})"));
             } else {
-                let columns = check.formula.expression.columns();
-                let of_columns = (!columns.is_empty()).then(|| table.list(&columns));
-                let name = check.name.clone().or(of_columns).unwrap_or_default();
                 self.leave_out(
                     table,
-                    LeftOut::new("check", name, NO_EQUIVALENT, &check.formula.sql),
+                    LeftOut::new("check", check.title(), NO_EQUIVALENT, &check.formula.sql),
                 );
             }
         }

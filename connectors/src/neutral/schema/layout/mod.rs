@@ -1,9 +1,10 @@
 //! Decides what a target gets of a schema, and under which names. The writer of an engine puts these parts into statements.
 
 mod constraints;
+mod indexes;
 
 use super::{
-    Column, Expression, ForeignKey, Index, IndexTerm, Key, LeftOut, Renamed, Schema, Table,
+    Column, Expression, ForeignKey, Key, LeftOut, Renamed, Schema, Table,
     draft::quoted,
     names::{NameRules, Names},
     render::{ExpressionDialect, Renderer, Typed},
@@ -11,7 +12,6 @@ use super::{
 use crate::neutral::Type;
 
 const NO_EQUIVALENT: &str = "its expression has no equivalent in the target";
-const NOT_INDEXED: &str = "the target cannot index one of its columns";
 
 /// Rules of a target for tables.
 pub(crate) trait TargetDialect: ExpressionDialect {
@@ -25,8 +25,22 @@ pub(crate) trait TargetDialect: ExpressionDialect {
 
     fn can_index(&self, kind: &Type) -> bool;
 
+    /// Returns `None` if an index takes values of any length.
+    fn index_limit(&self) -> Option<IndexLimit>;
+
     /// Returns true if a column of the first type can refer to one of the second.
     fn can_refer(&self, child: &Type, parent: &Type) -> bool;
+}
+
+/// Limit of a target for the values of one row in an index.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct IndexLimit {
+    /// Maximum number of bytes of all texts and blobs.
+    pub(crate) len_max: usize,
+    /// Function that returns a short hash of a text or blob.
+    pub(crate) hash_function: &'static str,
+    /// Clause for an index that has no limit. It has one term, and is not unique.
+    pub(crate) unlimited_method: &'static str,
 }
 
 /// Parts of a schema in the SQL of a target.
@@ -184,112 +198,14 @@ impl<'a> Layout<'a> {
         let formula = column.default.as_ref()?;
         let sql = (self.renderer(&[], true)).default(&formula.expression, &column.kind);
         if sql.is_none() {
-            let lost = LeftOut::new(
-                "default of column",
-                &column.name,
-                NO_EQUIVALENT,
-                &formula.sql,
-            );
+            let reason = match formula.expression {
+                Expression::Constant(_) => "its value does not fit the column in the target",
+                _ => NO_EQUIVALENT,
+            };
+            let lost = LeftOut::new("default of column", &column.name, reason, &formula.sql);
             self.leave_out(table, lost);
         }
         sql
-    }
-
-    /// Returns the name of an index: its own, or one that begins with the name of its table.
-    fn index_name(&mut self, at: usize, own: Option<&str>, ending: &str) -> String {
-        let Some(own) = own else {
-            return self
-                .names
-                .invent(&format!("{}_{ending}", self.tables[at].name));
-        };
-        let name = self.names.keep(own);
-        self.note_name("index", Some(&self.schema.tables[at]), own, &name);
-        name
-    }
-
-    fn can_index(&self, at: usize, column: usize) -> bool {
-        let column = self.tables[at].columns[column].as_ref();
-        column.is_some_and(|column| self.dialect.can_index(&column.kind))
-    }
-
-    fn keys(&mut self, at: usize) {
-        let table = &self.schema.tables[at];
-        for (number, key) in table.keys().enumerate() {
-            let is_primary = number == 0 && table.primary.is_some();
-            if !key.columns.iter().all(|&column| self.can_index(at, column)) {
-                let name = table.list(&key.columns);
-                self.leave_out(table, LeftOut::new("key", name, NOT_INDEXED, &key.sql));
-                continue;
-            }
-            // Some engines have no generated columns in primary keys, and none has a column twice.
-            let mut key = key.clone();
-            let mut seen = Vec::new();
-            (key.columns).retain(|column| {
-                !seen.contains(column) && {
-                    seen.push(*column);
-                    true
-                }
-            });
-            let is_primary = is_primary && seen.iter().all(|&column| column < table.stored().len());
-            let ending = match is_primary {
-                true => "pkey".to_owned(),
-                false => format!("{}_key", self.tables[at].names(&key.columns).join("_")),
-            };
-            let name = self.index_name(at, key.name.as_deref(), &ending);
-            match is_primary {
-                true => self.tables[at].primary = Some(PlacedKey { name, key }),
-                false => self.tables[at].unique.push(PlacedKey { name, key }),
-            }
-        }
-        for index in &table.indexes {
-            self.add_index(at, index);
-        }
-    }
-
-    /// Adds an index to a table, or lists it as not converted.
-    pub(crate) fn add_index(&mut self, at: usize, index: &Index) {
-        let Some(definition) = self.index_definition(at, index) else {
-            let is_plain = |term: &IndexTerm| matches!(term.expression, Expression::Column(_));
-            let is_plain = index.condition.is_none() && index.terms.iter().all(is_plain);
-            let reason = if is_plain { NOT_INDEXED } else { NO_EQUIVALENT };
-            let name = index.name.clone().unwrap_or_default();
-            let table = &self.schema.tables[at];
-            return self.leave_out(table, LeftOut::new("index", name, reason, &index.sql));
-        };
-        let name = self.index_name(at, index.name.as_deref(), "idx");
-        self.tables[at].indexes.push(PlacedIndex {
-            name,
-            is_unique: index.is_unique,
-            definition,
-        });
-    }
-
-    fn index_definition(&self, at: usize, index: &Index) -> Option<String> {
-        let renderer = self.renderer(&self.tables[at].columns, false);
-        let term = |term: &IndexTerm| {
-            let sql = match term.expression {
-                Expression::Column(column) => {
-                    (self.can_index(at, column)).then(|| self.tables[at].quoted(&[column]))?
-                }
-                ref other => {
-                    let value = renderer
-                        .value(other)
-                        .filter(|_| !other.columns().is_empty())?;
-                    (self.dialect.can_index(&value.kind)).then(|| format!("({})", value.sql))?
-                }
-            };
-            Some(sql + if term.is_descending { " DESC" } else { "" })
-        };
-        let terms = index
-            .terms
-            .iter()
-            .map(term)
-            .collect::<Option<Vec<_>>>()?
-            .join(", ");
-        Some(match &index.condition {
-            Some(condition) => format!("({terms}) WHERE {}", renderer.condition(condition)?),
-            None => format!("({terms})"),
-        })
     }
 }
 

@@ -3,7 +3,7 @@
 use super::{Renderer, Typed, decimal, join, scale, typed};
 use crate::neutral::{
     Type,
-    schema::{Constant, Expression, Function},
+    schema::{Constant, Expression, Function, Operator},
 };
 
 impl Renderer<'_> {
@@ -33,9 +33,8 @@ impl Renderer<'_> {
             {
                 (self.dialect.with_ascii_rules(self.text(text)?), Type::TEXT)
             }
-            (Function::Trim | Function::TrimEnd, [_]) | (Function::Replace, [_, _, _]) => {
-                (texts()?.join(", "), Type::TEXT)
-            }
+            (Function::Trim | Function::TrimStart | Function::TrimEnd, [_])
+            | (Function::Replace, [_, _, _]) => (texts()?.join(", "), Type::TEXT),
             (Function::Substring, [text, limits @ ..]) if matches!(limits.len(), 1 | 2) => {
                 let mut inner = self.text(text)?;
                 for limit in limits {
@@ -53,9 +52,52 @@ impl Renderer<'_> {
             {
                 return self.constant(&Constant::Boolean(true));
             }
+            (Function::Position, [_, _]) => {
+                let sql = format!(
+                    "{}({})",
+                    self.dialect.position_function(),
+                    texts()?.join(", ")
+                );
+                return Some(typed(sql, Type::Integer { bytes: 4 }));
+            }
+            (Function::Round, [number, digits @ ..]) => return self.round(number, digits),
+            (Function::Hex, [Expression::Call(Function::RandomBytes, len)]) => {
+                let sql = self.dialect.random_digits(small_number(len)?)?;
+                return Some(typed(sql, Type::TEXT));
+            }
             _ => return None,
         };
         Some(typed(format!("{}({inner})", function.name()?), kind))
+    }
+
+    /// Returns a number that rounding does not change. Engines round a half differently.
+    fn round(&self, number: &Expression, digits: &[Expression]) -> Option<Typed> {
+        let digits = if digits.is_empty() {
+            0
+        } else {
+            small_number(digits)?
+        };
+        let number = self.value(number)?;
+        let own = scale(&number.kind).filter(|own| *own <= digits.into())?;
+        Some(typed(number.sql, decimal(Some(own))))
+    }
+
+    /// Returns the check that a text is JSON. Some engines can only test that by a failure, so it is no part of other conditions.
+    pub(super) fn json_check(&self, check: &Expression) -> Option<String> {
+        let parts = match check {
+            Expression::Binary(Operator::Or, one, other) => vec![&**one, &**other],
+            other => vec![other],
+        };
+        let tested = parts.iter().find_map(|part| match part {
+            Expression::Call(Function::IsJson, arguments) if arguments.len() == 1 => {
+                arguments.first()
+            }
+            _ => None,
+        })?;
+        let allows_null =
+            |part: &&Expression| matches!(part, Expression::IsNull(text) if **text == *tested);
+        (parts.len() == 1 || parts.iter().any(allows_null)).then_some(())?;
+        Some(self.dialect.json_check(&self.text(tested)?))
     }
 
     pub(super) fn case(
@@ -70,6 +112,14 @@ impl Renderer<'_> {
         }
         let sql = format!("({sql} ELSE {} END)", results.last()?.sql);
         Some(typed(sql, common_type(&results)))
+    }
+}
+
+/// Returns the only argument, if it is a constant.
+fn small_number(arguments: &[Expression]) -> Option<u8> {
+    match arguments {
+        [Expression::Constant(Constant::Integer(number))] => u8::try_from(*number).ok(),
+        _ => None,
     }
 }
 

@@ -4,6 +4,7 @@
 //! accepts, and a generated column could have other values.
 
 mod calls;
+mod defaults;
 
 use std::mem::discriminant;
 
@@ -18,8 +19,20 @@ pub(crate) trait ExpressionDialect {
     /// Returns a column in a form with which comparisons and arithmetic work.
     fn operand(&self, column: String, kind: &Type) -> String;
 
-    /// Returns the default that gives a column of this type the present moment.
-    fn now(&self, clock: Clock, kind: &Type) -> Option<String>;
+    /// Returns the default that gives a column of this type the present moment, plus some seconds.
+    fn now(&self, clock: Clock, shift_s: i64, kind: &Type) -> Option<String>;
+
+    /// Returns the default that gives a column of text such a moment, in a format of [`Expression::Moment`].
+    fn formatted_now(&self, format: &str, shift_s: i64) -> Option<String>;
+
+    /// Returns the hexadecimal digits of `len` random bytes, in upper case.
+    fn random_digits(&self, len: u8) -> Option<String>;
+
+    /// Returns the name of [`Function::Position`](super::Function::Position).
+    fn position_function(&self) -> &'static str;
+
+    /// Returns a whole check that accepts only JSON and NULL.
+    fn json_check(&self, text: &str) -> String;
 
     fn random_uuid(&self, kind: &Type) -> Option<String>;
 
@@ -57,30 +70,10 @@ pub(super) struct Renderer<'a> {
 }
 
 impl Renderer<'_> {
-    /// Returns the default of a column of this type.
-    pub(super) fn default(&self, expression: &Expression, kind: &Type) -> Option<String> {
-        match expression {
-            Expression::Constant(constant) => Some(self.constant_as(constant, kind)?.sql),
-            Expression::Now(clock) => self.dialect.now(*clock, kind),
-            Expression::Cast(inner, Type::TimestampTz)
-                if **inner == Expression::Now(Clock::Timestamp)
-                    && matches!(kind, Type::Timestamp | Type::TimestampTz) =>
-            {
-                self.dialect.now(Clock::Timestamp, kind)
-            }
-            Expression::RandomUuid => self.dialect.random_uuid(kind),
-            _ => {
-                let value = self.value(expression)?;
-                let is_long = matches!(kind, Type::Decimal { is_long: true, .. });
-                let fits = discriminant(kind) == discriminant(&value.kind)
-                    || kind.is_number() && matches!(value.kind, Type::Integer { .. })
-                    || matches!(
-                        (kind, &value.kind),
-                        (Type::Float { .. }, Type::Decimal { .. })
-                    );
-                (fits && !is_long).then(|| format!("({})", value.sql))
-            }
-        }
+    /// Returns the condition of a check.
+    pub(super) fn check(&self, expression: &Expression) -> Option<String> {
+        (self.has_ascii_rules || !expression.needs_locale()).then_some(())?;
+        (self.json_check(expression)).or_else(|| self.condition(expression))
     }
 
     pub(super) fn condition(&self, expression: &Expression) -> Option<String> {
@@ -95,7 +88,10 @@ impl Renderer<'_> {
     pub(super) fn value(&self, expression: &Expression) -> Option<Typed> {
         let truth = |sql: String| Some(typed(format!("({sql})"), Type::Boolean));
         match expression {
-            Expression::Unknown | Expression::Now(_) | Expression::RandomUuid => None,
+            Expression::Unknown
+            | Expression::Now(_)
+            | Expression::Moment { .. }
+            | Expression::RandomUuid => None,
             Expression::Constant(constant) => self.constant(constant),
             Expression::Column(at) => {
                 let column = self.columns.get(*at)?.as_ref()?;
