@@ -1,6 +1,9 @@
 //! Answers lookups in a snapshot with one pass over the table, which is faster than a graph of all its rows.
 
-use std::{collections::HashSet, ops::ControlFlow};
+use std::{
+    collections::HashSet,
+    ops::{ControlFlow, Range},
+};
 
 use connectors::database::{Database, Description, LineVisitor, RowCodec, Scan, Term, Test};
 use snapshot::source::SourceError;
@@ -14,8 +17,22 @@ pub(super) struct Scanned<'a> {
 /// A [`Test`] that is fast for many values.
 enum Filter<'t> {
     IsNull,
-    Integers(Vec<i64>),
+    Integers(Integers),
     Texts(HashSet<&'t str>),
+}
+
+/// Set of numbers that rejects most others without a search.
+struct Integers {
+    sorted: Vec<i64>,
+    /// One bit for each hash that a number has.
+    bits: Vec<u64>,
+}
+
+/// Form of the lines of a table. Most lines begin with their numeric keys, which need no look at the rest.
+struct NumericStart {
+    /// Bytes before the first field.
+    prefix: Vec<u8>,
+    separator: u8,
 }
 
 impl Database for Scanned<'_> {
@@ -35,7 +52,7 @@ impl Database for Scanned<'_> {
         Some(self.size_bytes)
     }
 
-    /// Also passes each row that is malformed, or has a value in an unusual form: a lookup may find too many rows.
+    /// Also passes each row whose keys are malformed, or have an unusual form: a lookup may find too many rows.
     fn read_matching(
         &mut self,
         scan: Scan<'_>,
@@ -51,8 +68,16 @@ impl Database for Scanned<'_> {
             )
         });
         let (filters, mut fields) = (Vec::from_iter(filters), Vec::new());
+        let tested = filters.iter().flatten().map(|(column, _)| column + 1).max();
+        let mut start: Option<NumericStart> = None;
         Some(self.database.read_rows(scan, &mut |line| {
-            let is_match = codec.split(line, &mut fields).is_err()
+            let is_quick = (start.as_ref().zip(tested))
+                .is_some_and(|(start, count)| start.split(line, count, &mut fields).is_some());
+            let is_split = is_quick || codec.split(line, &mut fields).is_ok();
+            if is_split && start.is_none() {
+                start = NumericStart::of(line, &fields);
+            }
+            let is_match = !is_split
                 || filters.iter().any(|term| {
                     (term.iter())
                         .all(|(at, filter)| filter.passes(&codec, &line[fields[*at].clone()]))
@@ -69,30 +94,86 @@ impl<'t> Filter<'t> {
     fn new(test: &'t Test) -> Self {
         match test {
             Test::IsNull => Self::IsNull,
-            Test::Integers(values) => {
-                let mut sorted = values.clone();
-                sorted.sort_unstable();
-                Self::Integers(sorted)
-            }
+            Test::Integers(values) => Self::Integers(Integers::new(values)),
             Test::Texts(values) => Self::Texts(values.iter().map(String::as_str).collect()),
         }
     }
 
     fn passes(&self, codec: &RowCodec, field: &[u8]) -> bool {
         if let (Self::Integers(values), Some(integer)) = (self, digits(field)) {
-            return values.binary_search(&integer).is_ok();
+            return values.contains(integer);
         }
         match (self, codec.decode(field)) {
             (_, Err(_)) => true,
             (_, Ok(None)) => matches!(self, Self::IsNull),
             (Self::IsNull, _) => false,
             (Self::Integers(values), Ok(Some(value))) => {
-                (value.text.parse().ok()).is_none_or(|n| values.binary_search(&n).is_ok())
+                (value.text.parse().ok()).is_none_or(|n| values.contains(n))
             }
             (Self::Texts(values), Ok(Some(value))) => {
                 values.contains(&*value.text) || values.contains(value.text.trim_end_matches(' '))
             }
         }
+    }
+}
+
+impl Integers {
+    fn new(values: &[i64]) -> Self {
+        let mut set = Self {
+            sorted: values.to_vec(),
+            bits: vec![0; values.len().next_power_of_two()],
+        };
+        set.sorted.sort_unstable();
+        for &value in values {
+            let (word, bit) = set.place(value);
+            set.bits[word] |= bit;
+        }
+        set
+    }
+
+    fn contains(&self, value: i64) -> bool {
+        let (word, bit) = self.place(value);
+        self.bits[word] & bit != 0 && self.sorted.binary_search(&value).is_ok()
+    }
+
+    fn place(&self, value: i64) -> (usize, u64) {
+        // The factor of Fibonacci hashing spreads keys with a regular distance.
+        let hash = value.cast_unsigned().wrapping_mul(0x9e37_79b9_7f4a_7c15);
+        (
+            (hash >> 32) as usize & (self.bits.len() - 1),
+            1 << (hash >> 58),
+        )
+    }
+}
+
+impl NumericStart {
+    /// Takes the form from a line and its fields, if one byte separates them.
+    fn of(line: &[u8], fields: &[Range<usize>]) -> Option<Self> {
+        let [first, second, ..] = fields else {
+            return None;
+        };
+        (first.end + 1 == second.start).then(|| Self {
+            prefix: line[..first.start].to_vec(),
+            separator: line[first.end],
+        })
+    }
+
+    /// Finds the first `count` fields, if each has only digits and a separator follows it.
+    fn split(&self, line: &[u8], count: usize, fields: &mut Vec<Range<usize>>) -> Option<()> {
+        let mut start = line
+            .starts_with(&self.prefix)
+            .then_some(self.prefix.len())?;
+        fields.clear();
+        for _ in 0..count {
+            let end = start
+                + line[start..]
+                    .iter()
+                    .position(|byte| !byte.is_ascii_digit())?;
+            (line[end] == self.separator).then_some(())?;
+            fields.push(start..end);
+            start = end + 1;
+        }
+        Some(())
     }
 }
 

@@ -277,7 +277,9 @@ fn large_database_is_read_by_lookups_and_rows_without_their_parent_are_reclaimed
         let filler = "x".repeat(1500);
         shop.sql(&format!(
             "WITH RECURSIVE n (i) AS (SELECT 100 UNION ALL SELECT i + 1 FROM n WHERE i < 7000)
-             INSERT INTO notes SELECT i, 2, 2, '{filler}', 'old' FROM n"
+             INSERT INTO notes SELECT i, 2, 2, '{filler}', 'old' FROM n;
+             INSERT INTO notes VALUES (7001, 1, NULL, 'last', 'old'), (-1, 1, 1, 'negative', 'old');
+             INSERT INTO tags VALUES (-1, 'negative'), (7001, 'last')"
         ));
         let (snapshot, wanted) = (shop.export(""), shop.rows());
         // Without foreign keys, the tags of the note stay.
