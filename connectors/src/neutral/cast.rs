@@ -40,6 +40,12 @@ pub fn cast<'a>(value: Value<'a>, kind: &Type, buffer: &'a mut CastBuffer) -> Op
             (integer.unsigned_abs() <= DOUBLE_INTEGER_MAX).then_some(Value::Float(integer as f64))
         }
         (Type::Integer { bytes: 8 }, Value::Float(float)) => whole(float).map(Value::Integer),
+        // The shortest decimal of such a number is another integer, and an engine would store it as that integer.
+        (Type::Decimal { .. }, Value::Float(float))
+            if (DOUBLE_INTEGER_MAX as f64..i64::MAX as f64).contains(&float.abs()) =>
+        {
+            cast(Value::Integer(float as i64), kind, buffer)
+        }
         (_, Value::MalformedText(_)) => None,
         _ => parse(value.text(&mut buffer.written), kind, &mut buffer.parsed),
     }
