@@ -55,6 +55,7 @@ targets! {
     note
     objects
     packs
+    parquet
     password_format
     paths
     plain

@@ -65,6 +65,7 @@ tests! {
     note
     objects
     packs
+    parquet
     password_format
     paths
     plain

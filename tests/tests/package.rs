@@ -55,7 +55,7 @@ fn describes_the_types_and_keys_of_postgres() {
             (2, E' "é",\n', 'b@example.org', NULL, '2024-01-02 03:04:05+00', NULL, false, '2', NULL, NULL, '2030-01-01');
         CREATE TABLE customers (a int, b int, total numeric(10, 2), owner int REFERENCES "Customers", PRIMARY KEY (a, b),
             pa int, pb int, FOREIGN KEY (pa, pb) REFERENCES customers);
-        INSERT INTO customers VALUES (1, 1, 0.1, 2, 1, 1), (1, 2, NULL, 1, 1, 1);
+        INSERT INTO customers VALUES (1, 1, 0.1, 2, 1, 1), (1, 2, NULL, NULL, 1, 1);
         CREATE TABLE empty (a int);"#,
     );
     let sandbox = Sandbox::new();

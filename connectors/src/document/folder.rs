@@ -1,7 +1,7 @@
 //! Reads a folder of plain files that a restore wrote, as a source of the engine that it came from.
 
 use std::{
-    io::{BufReader, Read, Seek, SeekFrom},
+    io::{Read, Seek, SeekFrom},
     path::{Path, PathBuf},
 };
 
@@ -9,25 +9,20 @@ use protocol::manifest::{SourceMeta, StreamKind, TableKeys};
 use snapshot::{
     source::{Source, SourceError},
     target::TableFormat,
-    writing::{SnapshotWriter, StreamWriter},
+    writing::SnapshotWriter,
 };
 
 use super::{
-    BATCH_LEN, DocumentError, Edits, Origin,
+    CHANGED, DocumentError, Edits, Origin,
     package::{self, PACKAGE, Package, Script, Table, open, unreadable, unsuitable},
     read::declare,
-    row::LineCodec,
-    scan::Scanner,
     syntax_of,
+    table_file::Rows,
 };
 use crate::{
-    csv::{CsvError, ExactReader},
-    plain::file_name,
+    plain::{file_name, forms::Replay},
     registry,
-    rows::{
-        RowCodec, RowSyntax, TableDescription, Value,
-        cell::{Cursor, Stop},
-    },
+    rows::{RowSyntax, TableDescription},
 };
 
 const SCHEMA: &str = "schema.sql";
@@ -64,10 +59,15 @@ impl FolderSource {
         })?;
         let mut tables = Vec::new();
         for table in resources.into_iter().filter_map(|file| file.souverain) {
-            let known = [TableFormat::Csv, TableFormat::Jsonl, TableFormat::Json];
+            let known = [
+                TableFormat::Csv,
+                TableFormat::Jsonl,
+                TableFormat::Json,
+                TableFormat::Parquet,
+            ];
             let Some(format) = known.into_iter().find(|known| known.name() == table.format) else {
                 let problem = format!(
-                    "{:?} has the format {:?}, and not CSV or JSON",
+                    "{:?} has the format {:?}, and not CSV, JSON or Parquet",
                     table.name, table.format
                 );
                 return Err(unsuitable(path, problem));
@@ -98,19 +98,19 @@ impl FolderSource {
         &self.origin
     }
 
-    /// Returns the hash of the description. It does not cover the other files.
+    /// Returns the hash of the description, which has the hashes of the other files.
     #[must_use]
     pub fn id(&self) -> [u8; 32] {
         self.id
     }
 
-    /// Returns the files that have another number of rows than the restore wrote, with [`Edits::Accept`].
+    /// Returns the files that differ from those that the restore wrote, with [`Edits::Accept`].
     #[must_use]
     pub fn accepted_edits(&self) -> &[String] {
         &self.accepted
     }
 
-    /// Returns the columns with values whose type the plain format does not tell, as `TABLE.COLUMN`.
+    /// Returns the columns with values whose type or spelling the folder does not tell, as `TABLE.COLUMN`.
     #[must_use]
     pub fn doubtful_columns(&self) -> &[String] {
         &self.doubts
@@ -124,6 +124,7 @@ impl FolderSource {
         output: &SnapshotWriter,
     ) -> Result<(), SourceError> {
         let path = self.path.join(SCHEMA);
+        let mut is_edited = false;
         for script in self.scripts.iter().filter(|script| script.kind == kind) {
             let mut file = open(&path)?;
             let size = file.metadata().map_err(unreadable(&path))?.len();
@@ -145,9 +146,11 @@ impl FolderSource {
             *position += 1;
             let mut stream = output.stream(declare(*position, kind, table));
             let (mut sql, mut is_start) = (file.take(script.bytes), kind == StreamKind::Before);
+            let mut hasher = blake3::Hasher::new();
             loop {
                 let space = stream.free_space()?;
                 let len = sql.read(space).map_err(unreadable(&path))?;
+                hasher.update(&space[..len]);
                 if std::mem::take(&mut is_start) {
                     self.syntax = self.syntax.for_schema(&space[..len]);
                 }
@@ -156,9 +159,13 @@ impl FolderSource {
                     _ => stream.advance(len),
                 }
             }
+            is_edited |= hasher.finalize().to_string() != script.hash;
             stream.finish(b"")?;
         }
-        Ok(())
+        match is_edited {
+            true => Ok(self.note_edit(&path, None)?),
+            false => Ok(()),
+        }
     }
 
     fn table(
@@ -168,53 +175,67 @@ impl FolderSource {
         output: &SnapshotWriter,
     ) -> Result<(), SourceError> {
         let (path, expected) = (self.path.join(file_name(&table.name, format)), table.rows);
-        let table = TableDescription {
-            name: table.name,
-            columns: table.columns,
-            keys: table.keys,
-        };
+        let mut hasher = blake3::Hasher::new();
+        (hasher.update_reader(open(&path)?)).map_err(unreadable(&path))?;
+        let is_edited = hasher.finalize().to_string() != table.hash;
+        // The rows of a text file come first, because an error in them has a line.
+        if is_edited && format.is_binary() {
+            self.note_edit(&path, None)?;
+        }
+        let (forms, table) = (
+            table.forms,
+            TableDescription {
+                name: table.name,
+                columns: table.columns,
+                keys: table.keys,
+            },
+        );
         let problem = || format!("the name of the table {:?} is malformed", table.name);
         let usual = self.syntax.head_and_tail(&table, &table.name);
         let (head, tail) = usual.ok_or_else(|| unsuitable(&self.path, problem()))?;
-        let mut codec = LineCodec::of_table(self.syntax, &table);
-        if let LineCodec::Fields(rows) = &mut codec {
-            rows.doubts = Some(vec![false; table.columns.len()]);
-        }
-        let mut rows = Rows {
-            stream: output.stream(declare(position, StreamKind::Table, table.clone())),
-            codec,
-            out: Vec::new(),
-            count: 0,
-        };
-        rows.stream.head(head.as_bytes())?;
+        let mut stream = output.stream(declare(position, StreamKind::Table, table.clone()));
+        stream.head(head.as_bytes())?;
+        let names = table.row_columns().map(|column| &*column.name);
+        let forms = Replay::new(forms, names, is_edited);
+        let has_types = registry::of(&self.source.engine)?.about().has_types;
+        let mut rows = Rows::new(stream, (self.syntax, &table), forms, has_types);
         let line = match format {
-            TableFormat::Csv => rows.read_csv(&path, self.syntax, &table)?,
+            TableFormat::Csv => rows.read_csv(&path, self.edits)?,
+            TableFormat::Parquet => rows.read_parquet(&path, expected).map(|()| rows.count)?,
             _ => rows.read_json(&path, format == TableFormat::Json)?,
         };
         if rows.count != expected {
-            let name = path.display().to_string();
             let problem = format!("the file has {} rows instead of {expected}", rows.count);
-            match self.edits {
-                Edits::Accept => self.accepted.push(format!("{name}: {problem}")),
-                Edits::Refuse => {
-                    return Err(DocumentError::Edited {
-                        name,
-                        line,
-                        problem,
-                    }
-                    .into());
-                }
-            }
+            self.note_edit(&path, Some((line, problem)))?;
+        } else if is_edited && !format.is_binary() {
+            self.note_edit(&path, None)?;
         }
-        let has_types = registry::of(&self.source.engine)?.about().has_types;
-        let is_doubtful = |column: usize| match &rows.codec {
-            LineCodec::Fields(rows) => rows.doubts.as_ref().is_some_and(|all| all[column]),
-            _ => has_types && format == TableFormat::Csv,
-        };
-        let doubtful = (table.row_columns().zip(0..)).filter(|(_, column)| is_doubtful(*column));
+        let doubtful =
+            (table.row_columns().zip(0..)).filter(|(_, column)| rows.is_doubtful(*column));
         (self.doubts).extend(doubtful.map(|(column, _)| format!("{}.{}", table.name, column.name)));
-        rows.stream.write(&rows.out)?;
-        Ok(rows.stream.finish(&tail)?)
+        rows.finish(&tail)
+    }
+
+    /// Accepts or refuses an edited file. `found` is the line and the kind of the edit, if they are known.
+    fn note_edit(
+        &mut self,
+        path: &Path,
+        found: Option<(u64, String)>,
+    ) -> Result<(), DocumentError> {
+        let name = path.display().to_string();
+        match (self.edits, found) {
+            (Edits::Refuse, None) => return Err(DocumentError::Changed { name }),
+            (Edits::Refuse, Some((line, problem))) => {
+                return Err(DocumentError::Edited {
+                    name,
+                    line,
+                    problem,
+                });
+            }
+            (Edits::Accept, None) => self.accepted.push(format!("{name}: {CHANGED}")),
+            (Edits::Accept, Some((_, problem))) => self.accepted.push(format!("{name}: {problem}")),
+        }
+        Ok(())
     }
 }
 
@@ -236,95 +257,5 @@ impl Source for &mut FolderSource {
         }
         self.scripts(StreamKind::After, &mut position, output)?;
         Ok(self.source.clone())
-    }
-}
-
-/// Stream of a table, with the rows that are not written to it yet.
-struct Rows<'a> {
-    stream: StreamWriter<'a>,
-    codec: LineCodec,
-    out: Vec<u8>,
-    count: u64,
-}
-
-impl Rows<'_> {
-    /// Returns the number of the last line.
-    fn read_csv(
-        &mut self,
-        path: &Path,
-        syntax: RowSyntax,
-        table: &TableDescription,
-    ) -> Result<u64, SourceError> {
-        let malformed = |line, problem| DocumentError::Malformed {
-            name: path.display().to_string(),
-            line,
-            problem,
-        };
-        let failed = |error| match error {
-            CsvError::Io(cause) => unreadable(path)(cause),
-            CsvError::Malformed { line, problem, .. } => malformed(line, problem),
-            CsvError::Unreadable { problem, .. } => malformed(1, problem),
-        };
-        let mut reader = ExactReader::new(BufReader::with_capacity(BATCH_LEN, open(path)?));
-        let (objects, len) = (RowCodec::new(syntax, table), table.row_columns().count());
-        let names = table.row_columns().map(|column| Some(&*column.name));
-        if !(reader.next_row(len).map_err(failed)? && reader.values().take(len).eq(names)) {
-            let problem = format!("the names of the columns are not those in {PACKAGE}");
-            return Err(malformed(1, problem).into());
-        }
-        let mut line = 1;
-        while reader.next_row(len).map_err(failed)? {
-            line = reader.line();
-            if let LineCodec::Fields(rows) = &mut self.codec {
-                if let Err(Stop::Malformed(problem)) = rows.put_csv(reader.values(), &mut self.out)
-                {
-                    return Err(malformed(line, problem.into()).into());
-                }
-            } else {
-                objects.begin_row(&mut self.out);
-                for (column, value) in (0..len).zip(reader.values()) {
-                    objects.write_value(column, value.map(Value::text).as_ref(), &mut self.out);
-                }
-                objects.end_row(&mut self.out);
-            }
-            self.end_row()?;
-        }
-        Ok(line)
-    }
-
-    /// Reads an array of objects, or one object after the other. Returns the number of the last line.
-    fn read_json(&mut self, path: &Path, is_array: bool) -> Result<u64, SourceError> {
-        let mut scanner = Scanner::new(Box::new(open(path)?), path.display().to_string());
-        if is_array {
-            scanner.expect(b'[')?;
-        }
-        let mut line = 1;
-        while match is_array {
-            true => scanner.next_element(self.count == 0, b']')?,
-            false => !scanner.is_at_end()?,
-        } {
-            let start = self.out.len();
-            scanner.parse(|cursor: &mut Cursor<'_>| {
-                self.out.truncate(start);
-                self.codec.put_line(cursor, &mut self.out)
-            })?;
-            line = scanner.line;
-            self.end_row()?;
-        }
-        match scanner.is_at_end()? {
-            true => Ok(line),
-            false => Err(scanner
-                .malformed(scanner.line, "the file goes on after the rows")
-                .into()),
-        }
-    }
-
-    fn end_row(&mut self) -> Result<(), SourceError> {
-        self.count += 1;
-        if self.out.len() >= BATCH_LEN {
-            self.stream.write(&self.out)?;
-            self.out.clear();
-        }
-        Ok(())
     }
 }

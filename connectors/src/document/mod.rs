@@ -9,6 +9,7 @@ mod package;
 mod read;
 mod row;
 mod scan;
+mod table_file;
 mod write;
 
 use protocol::manifest::{Engine, StreamKind};
@@ -33,6 +34,8 @@ const SECTIONS: [(&str, StreamKind, &str); 3] = [
     ("tables", StreamKind::Table, "rows"),
     ("after", StreamKind::After, "sql"),
 ];
+
+const CHANGED: &str = "the file changed after it was written";
 
 /// Number of bytes to collect before passing them on.
 const BATCH_LEN: usize = 256 << 10;
@@ -74,6 +77,9 @@ pub enum DocumentError {
         line: u64,
         problem: String,
     },
+    /// A file of a folder differs from its hash.
+    #[error("cannot import {name}: {CHANGED}")]
+    Changed { name: String },
     #[error("cannot read {name}: {what} is of a later version of this program")]
     LaterVersion { name: String, what: String },
     #[error("cannot import {name}: {problem}")]

@@ -13,6 +13,7 @@ use protocol::{
 use serde::Deserialize;
 
 use super::DocumentError;
+use crate::plain::forms::Forms;
 
 /// File that describes the folder.
 pub const PACKAGE: &str = crate::plain::package::PACKAGE;
@@ -44,6 +45,7 @@ pub(super) struct Script {
     pub(super) name: String,
     pub(super) offset: u64,
     pub(super) bytes: u64,
+    pub(super) hash: String,
 }
 
 #[derive(Deserialize)]
@@ -60,6 +62,9 @@ pub(super) struct Table {
     pub(super) keys: TableKeys,
     pub(super) format: String,
     pub(super) rows: u64,
+    pub(super) hash: String,
+    #[serde(default)]
+    pub(super) forms: Forms,
 }
 
 /// Returns the description in a file, and the digest of the file.

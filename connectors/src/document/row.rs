@@ -4,6 +4,7 @@ use std::{collections::HashMap, ops::Range};
 
 use protocol::manifest::Column;
 
+use crate::plain::forms::Replay;
 use crate::rows::{
     MalformedRow, RowCodec, RowSyntax, TableDescription,
     cell::{
@@ -32,6 +33,7 @@ pub(super) struct FieldRows {
     buffer: Vec<u8>,
     /// For a plain file, true for each column with a value that the file does not describe exactly.
     pub(super) doubts: Option<Vec<bool>>,
+    pub(super) forms: Replay,
 }
 
 impl LineCodec {
@@ -55,6 +57,7 @@ impl LineCodec {
             fields: Vec::new(),
             buffer: Vec::new(),
             doubts: None,
+            forms: Replay::default(),
         }))
     }
 
@@ -126,8 +129,10 @@ impl FieldRows {
     fn put_line(&mut self, cursor: &mut Cursor<'_>, out: &mut Vec<u8>) -> Result<(), Stop> {
         let (start, len) = (*cursor, out.len());
         self.codec.begin_row(out);
-        let mut column = 0;
-        while (self.prefixes.get(column)).is_some_and(|prefix| cursor.eat_all(prefix)) {
+        // A form can be taken only once, so such a row must not be begun twice.
+        let (mut column, may_retry) = (0, self.forms.is_empty());
+        while may_retry && (self.prefixes.get(column)).is_some_and(|prefix| cursor.eat_all(prefix))
+        {
             self.put_field(column, cursor, out)?;
             column += 1;
         }
@@ -183,29 +188,28 @@ impl FieldRows {
                 let start = cursor.at;
                 let cell = cursor.untagged_cell(&mut self.buffer)?;
                 let value = PlainValue::Json(cell, cursor.since(start));
-                let put = self.cells.put_plain(column, value, out);
+                let noted = (value.value()).and_then(|value| self.forms.value(column, value));
+                let put = self.cells.put_plain(column, noted.unwrap_or(value), out);
                 put.map(|is_doubtful| doubts[column] |= is_doubtful)
             }
         };
         put.map_err(|unfit| self.unfit(column, unfit))
     }
 
-    /// Appends the line for the values of a row in a CSV file, which has one for each column.
-    pub(super) fn put_csv<'a>(
+    /// Appends the field for a cell of a CSV or Parquet file.
+    pub(super) fn put_plain(
         &mut self,
-        values: impl Iterator<Item = Option<&'a str>>,
+        column: usize,
+        cell: PlainValue<'_>,
         out: &mut Vec<u8>,
     ) -> Result<(), Stop> {
-        self.codec.begin_row(out);
-        for (column, value) in (0..self.prefixes.len()).zip(values) {
-            self.codec.write_field(column, b"", out);
-            let put = self.cells.put_plain(column, PlainValue::Csv(value), out);
-            let is_doubtful = put.map_err(|unfit| self.unfit(column, unfit))?;
-            if let Some(doubts) = &mut self.doubts {
-                doubts[column] |= is_doubtful;
-            }
+        self.codec.write_field(column, b"", out);
+        let noted = (cell.value()).and_then(|value| self.forms.value(column, value));
+        let put = self.cells.put_plain(column, noted.unwrap_or(cell), out);
+        let is_doubtful = put.map_err(|unfit| self.unfit(column, unfit))?;
+        if let Some(doubts) = &mut self.doubts {
+            doubts[column] |= is_doubtful;
         }
-        self.codec.end_row(out);
         Ok(())
     }
 

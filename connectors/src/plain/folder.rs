@@ -13,6 +13,7 @@ use snapshot::target::{
 };
 
 use super::{
+    hashing::Hashing,
     package::{PACKAGE, Package, Table},
     table::{Output, TableSource},
 };
@@ -117,20 +118,21 @@ impl Target for FolderTarget {
         let import =
             import.ok_or_else(|| TargetError::Unsuitable("the import has not begun".to_owned()))?;
         if meta.kind != StreamKind::Table {
-            let mut file = import.files.append(SCHEMA)?;
-            let path = file.path.clone();
+            let file = import.files.append(SCHEMA)?;
+            let (path, mut file) = (file.path.clone(), Hashing::new(file));
             let len = import.source.copy_schema(meta, content, &mut file, &path)?;
-            import.package.add_sql(Some(meta), len);
+            import.package.add_sql(Some((meta, file.hash())), len);
             return Ok(StreamReport::default());
         }
+        import.package.begin_table(&meta.name);
         let name = file_name(&meta.name, self.format);
-        let mut file = match &import.workbook {
+        let file = match &import.workbook {
             Some(workbook) => import.files.append(workbook)?,
             None if import.source.needs_again(meta) => import.files.rewrite(&name)?,
             None => import.files.create(&name)?,
         };
-        let path = file.path.clone();
-        let (report, fields) =
+        let (path, mut file) = (file.path.clone(), Hashing::new(file));
+        let (report, described) =
             import
                 .source
                 .write_rows(meta, content, (&mut file, Output::File), &path)?;
@@ -141,12 +143,14 @@ impl Target for FolderTarget {
             written.map_err(TargetError::unwritable(&schema.path))?;
             import.package.add_sql(None, command.len() as u64);
         }
-        if let Some(fields) = fields {
+        if let Some((fields, forms)) = described {
             import.package.add_table(Table {
                 meta: meta.clone(),
                 file: name,
                 rows: report.rows,
                 fields,
+                forms,
+                hash: file.hash(),
                 ignores_case: import.source.syntax.features().ignores_case,
             });
         }

@@ -7,7 +7,9 @@
 pub(crate) mod encode;
 mod fields;
 mod folder;
+pub(crate) mod forms;
 mod formula;
+mod hashing;
 mod long_value;
 pub(crate) mod package;
 mod parquet;
@@ -16,7 +18,11 @@ mod table;
 pub(crate) mod tally;
 mod workbook;
 
-pub use crate::csv::{put_csv, put_quoted_csv};
+pub use self::parquet::ParquetReader;
+pub use crate::{
+    csv::{put_csv, put_quoted_csv},
+    rows::decode::Value,
+};
 pub use folder::{FolderTarget, file_name, only_table};
 pub use table::TableTarget;
 pub use workbook::Workbook;

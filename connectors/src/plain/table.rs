@@ -13,6 +13,7 @@ use snapshot::target::{
 
 use super::{
     fields::{Examiner, Field, NoRows},
+    forms::{Forms, Recorder},
     formula,
     parquet::{self, ParquetRows},
     rows::{RowWriter, TextRows},
@@ -27,6 +28,9 @@ use crate::{
 
 /// Maximum length of the part before the rows.
 const HEAD_LEN_MAX: u32 = 1 << 20;
+
+/// Types of the columns of a file, and the notes on its cells.
+pub(super) type Described = (Vec<Field>, Forms);
 
 /// Source whose tables are written, as known from its manifest and its schema.
 #[derive(Debug)]
@@ -115,15 +119,29 @@ impl TableSource {
         content: &mut dyn Content,
         (out, output): (&mut dyn Write, Output),
         path: &Path,
-    ) -> Result<(StreamReport, Option<Vec<Field>>), TargetError> {
+    ) -> Result<(StreamReport, Option<Described>), TargetError> {
         let (syntax, skip_damaged) = (self.syntax, self.skip_damaged);
-        let mut copy = |writer: &mut dyn RowWriter| {
-            copy_rows(table, syntax, skip_damaged, content, writer, path)
-        };
         let examined = self.examined.remove(&table.name);
         let is_examined = examined.is_some();
         let connector = registry::of(&self.engine)?;
         let mut fields = examined.unwrap_or_else(|| Field::all(connector, table));
+        let is_predictable = output == Output::File && fields.iter().all(Field::is_predictable);
+        let is_final = self.format != TableFormat::Parquet || is_examined || is_predictable;
+        let mut recorder =
+            Recorder::new(&fields, self.format).filter(|_| is_final && output == Output::File);
+        let mut copy = |writer: &mut dyn RowWriter| match &mut recorder {
+            Some(recorder) => copy_rows(
+                table,
+                syntax,
+                skip_damaged,
+                content,
+                &mut recorder.before(writer),
+                path,
+            ),
+            None => copy_rows(table, syntax, skip_damaged, content, writer, path),
+        };
+        let forms =
+            |recorder: Option<Recorder>| recorder.map_or_else(Forms::new, |all| all.finish(table));
         if self.format != TableFormat::Parquet {
             let report = match &mut self.workbook {
                 Some(workbook) => {
@@ -138,10 +156,9 @@ impl TableSource {
                     }
                 }
             };
-            return Ok((report, Some(fields)));
+            return Ok((report, Some((fields, forms(recorder)))));
         }
-        let is_predictable = output == Output::File && fields.iter().all(Field::is_predictable);
-        let (report, is_written) = if is_examined || is_predictable {
+        let (report, is_written) = if is_final {
             let rows = ParquetRows::new(table, &mut fields, out);
             let mut rows = rows.map_err(TargetError::unwritable(path))?;
             (copy(&mut rows)?, rows.is_exact())
@@ -150,7 +167,7 @@ impl TableSource {
         };
         if is_written {
             self.cautions.extend(parquet::caution(table, &fields));
-            return Ok((report, Some(fields)));
+            return Ok((report, Some((fields, forms(recorder)))));
         }
         if is_examined {
             return Err(TargetError::hostile(

@@ -41,6 +41,11 @@ pub trait Values {
         self.value(Value::Text(text));
     }
 
+    /// Adds a text that is not valid in its encoding.
+    fn malformed_text(&mut self, bytes: &[u8]) {
+        self.value(Value::Binary(bytes));
+    }
+
     /// Adds all values of the row as an object in JSON. Returns false if the format needs single values.
     fn object(&mut self, _object: &str) -> bool {
         false

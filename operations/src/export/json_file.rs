@@ -1,4 +1,4 @@
-//! `--format json --output FILE`: writes a database as one JSON file that is not encrypted.
+//! `--format json --output FILE`: writes a database as one JSON file, or as a folder of plain files, without encryption.
 
 use std::{
     io::{self, Write},
@@ -9,11 +9,14 @@ use std::{
 
 use connectors::{
     database::StoredSource,
-    document::{self, Origin, Written},
+    document::{self, Origin},
 };
-use protocol::{block::raw_cid, manifest::Engine};
+use protocol::{
+    block::raw_cid,
+    manifest::{Engine, SourceMeta},
+};
 use serde::Serialize;
-use snapshot::{export::ExportReport, home::Home, source::Source};
+use snapshot::{export::ExportReport, home::Home, source::Source, target::TableFormat};
 
 use super::{Event, OnEvent, Options, report, tenant::OpenSources};
 use crate::{
@@ -26,10 +29,10 @@ use crate::{
 
 /// Options of an export to a plain file. Plans and the API do not have them.
 #[derive(Clone, Debug, Default, clap::Args)]
-#[command(next_help_heading = "One JSON file")]
+#[command(next_help_heading = "Plain files")]
 #[non_exhaustive]
 pub struct FileOptions {
-    /// Write the schema and the rows of one database to this new file, not encrypted, instead of a snapshot; with -, to standard output
+    /// Write the schema and the rows of one database to this new file or directory, not encrypted, instead of a snapshot; with -, to standard output
     #[arg(long, value_name = "FILE")]
     pub output: Option<PathBuf>,
     /// Choose the format of --output [default: json]
@@ -42,6 +45,24 @@ pub struct FileOptions {
 pub enum FileFormat {
     /// One JSON object, which `souverain import --input` reads
     Json,
+    /// A directory with a Parquet file for each table, and datapackage.json
+    Parquet,
+    /// The same with CSV files
+    Csv,
+    /// The same with JSON Lines
+    Jsonl,
+}
+
+impl FileFormat {
+    /// Returns the format of the tables, unless they are all in one file.
+    fn of_tables(self) -> Option<TableFormat> {
+        match self {
+            Self::Json => None,
+            Self::Parquet => Some(TableFormat::Parquet),
+            Self::Csv => Some(TableFormat::Csv),
+            Self::Jsonl => Some(TableFormat::Jsonl),
+        }
+    }
 }
 
 /// Result of [`to_file`].
@@ -73,7 +94,7 @@ impl FileOptions {
 }
 
 /// Writes the schema and the rows of one source to a file that only its owner can read, and adds an entry to the log. The file
-/// is not encrypted. It appears complete or not at all.
+/// is not encrypted. It appears complete or not at all. For another format than JSON, writes a folder as a restore does.
 pub fn to_file(
     session: &Session,
     options: &Options,
@@ -87,7 +108,20 @@ pub fn to_file(
     options.check()?;
     options.check_for_file()?;
     options.warn_of_passwords(session)?;
-    session.logged(|| options.write_file(session, path, on_event))
+    let format = file.format.and_then(FileFormat::of_tables);
+    session.logged(|| {
+        let home = options.begin_plain_export(session, path, format)?;
+        let report = match format {
+            Some(format) => {
+                options.write_folder(session, home.as_ref(), (path, format), on_event)?
+            }
+            None => options.write_file(session, home.as_ref(), path, on_event)?,
+        };
+        if !options.dry_run {
+            warn_of_plaintext(session, path, home.is_some())?;
+        }
+        Ok(report)
+    })
 }
 
 impl Options {
@@ -124,46 +158,71 @@ impl Options {
         conflict(whole, ("foreign-rows", tenant.rows.foreign_rows.is_some()))
     }
 
-    fn write_file(
+    /// Checks the source, and begins the entry of the log. Returns the home, if there is one.
+    fn begin_plain_export(
         &self,
         session: &Session,
         path: &Path,
-        on_event: OnEvent<'_>,
-    ) -> Result<FileReport, Error> {
+        format: Option<TableFormat>,
+    ) -> Result<Option<Home>, Error> {
+        if path.to_string_lossy().starts_with("s3://") {
+            return Err(Error::usage("`--output` cannot write to a bucket")
+                .with_hint("write a local file and upload it, or pipe JSON from `--output -`"));
+        }
         self.check_only_source()?;
         self.check_selection()?;
         let home = session.open_home_if_any()?;
         if let Some(home) = home.as_ref().filter(|_| !self.dry_run) {
             self.begin_log_entry(session, home)?;
             session.log_entry.add_holder_path(path);
-            session.log_entry.add_detail("format", "json");
+            session
+                .log_entry
+                .add_detail("format", format.map_or("json", TableFormat::name));
             tlog::check_disk_space(home)?;
         }
+        Ok(home)
+    }
+
+    /// Reports the dialect and the warnings of a source that has been read.
+    pub(super) fn report_source(
+        &self,
+        session: &Session,
+        source: &SourceMeta,
+        on_event: OnEvent<'_>,
+    ) -> Result<(), Error> {
+        (self.csv).report(session, &mut |found| on_event(Event::Dialect(found)))?;
+        (source.warnings.iter())
+            .try_for_each(|warning| session.warn(warning.kind.code(), Printable(warning)))
+    }
+
+    fn write_file(
+        &self,
+        session: &Session,
+        home: Option<&Home>,
+        path: &Path,
+        on_event: OnEvent<'_>,
+    ) -> Result<FileReport, Error> {
         let (started, is_piped) = (Instant::now(), path == Path::new("-"));
         let mut file = (!is_piped).then(|| OutputFile::create(path)).transpose()?;
-        let origin = self.origin(session, home.as_ref());
-        let written =
-            self.with_only_source(session, home.as_ref(), on_event, |source, engine| {
-                let (mut sink, mut stdout) = (io::sink(), io::stdout());
-                let out: &mut (dyn Write + Send) = match &mut file {
-                    _ if self.dry_run => &mut sink,
-                    Some(file) => file.writer(),
-                    None => &mut stdout,
-                };
-                let (progress, size) = (&session.progress, source.size_hint().unwrap_or(0));
-                progress.bytes_total.store(size, Ordering::Relaxed);
-                let _step = session.step("exporting");
-                document::write(source, (engine, &origin), out, progress)?.map_err(|cause| {
-                    match is_piped {
-                        true => Error::from(cause),
-                        false => cannot_write(path, &cause),
-                    }
-                })
-            })?;
-        (self.csv).report(session, &mut |found| on_event(Event::Dialect(found)))?;
-        for warning in &written.source.warnings {
-            session.warn(warning.kind.code(), Printable(warning))?;
-        }
+        let origin = self.origin(session, home);
+        let written = self.with_only_source(session, home, on_event, |source, engine| {
+            let (mut sink, mut stdout) = (io::sink(), io::stdout());
+            let out: &mut (dyn Write + Send) = match &mut file {
+                _ if self.dry_run => &mut sink,
+                Some(file) => file.writer(),
+                None => &mut stdout,
+            };
+            let (progress, size) = (&session.progress, source.size_hint().unwrap_or(0));
+            progress.bytes_total.store(size, Ordering::Relaxed);
+            let _step = session.step("exporting");
+            document::write(source, (engine, &origin), out, progress)?.map_err(|cause| {
+                match is_piped {
+                    true => Error::from(cause),
+                    false => cannot_write(path, &cause),
+                }
+            })
+        })?;
+        self.report_source(session, &written.source, on_event)?;
         let rows = written.tables.iter().map(|(_, rows)| rows).sum();
         if !self.dry_run {
             file.as_mut().map(OutputFile::sync).transpose()?;
@@ -177,7 +236,6 @@ impl Options {
             // Record before publishing: an export that cannot be recorded must leave no file.
             session.log_entry.record_before_publishing()?;
             file.map(OutputFile::publish).transpose()?;
-            warn_of_plaintext(session, path, home.is_some())?;
         }
         Ok(FileReport {
             path: path.display().to_string(),
@@ -195,7 +253,7 @@ impl Options {
             [source] if connectors::has_prefix(source) => Ok(()),
             [_] => Err(no_tables()),
             several => Err(Error::usage(format!(
-                "a JSON file takes one source, and not {}",
+                "`--output` takes one source, and not {}",
                 several.len()
             ))
             .with_hint("export each database to a file of its own")),
@@ -211,13 +269,13 @@ impl Options {
     }
 
     /// Opens the source, and calls `write` with it and its engine.
-    fn with_only_source(
+    pub(super) fn with_only_source<T>(
         &self,
         session: &Session,
         home: Option<&Home>,
         on_event: OnEvent<'_>,
-        write: impl FnOnce(&mut dyn Source, &Engine) -> Result<Written, Error>,
-    ) -> Result<Written, Error> {
+        write: impl FnOnce(&mut dyn Source, &Engine) -> Result<T, Error>,
+    ) -> Result<T, Error> {
         let (tenant, options) = (&self.tenant, self.source_options(session, home)?);
         if let Some(input) = self.whole_snapshot() {
             let keys = KeyOptions::with_identities(&tenant.identities);
@@ -262,7 +320,7 @@ impl Options {
         })
     }
 
-    fn origin(&self, session: &Session, home: Option<&Home>) -> Origin {
+    pub(super) fn origin(&self, session: &Session, home: Option<&Home>) -> Origin {
         let meta = self.encryption.snapshot(session, home);
         Origin {
             created: meta.created,
@@ -274,7 +332,7 @@ impl Options {
 }
 
 fn no_tables() -> Error {
-    Error::usage("cannot write a JSON file: the source has no tables").with_hint(
+    Error::usage("cannot export to `--output`: the source has no tables").with_hint(
         "name a database as postgres://… or sqlite:PATH, or a table as csv:FILE, jsonl:FILE or json:FILE",
     )
 }

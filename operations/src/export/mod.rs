@@ -6,6 +6,7 @@ mod csv;
 mod draft;
 mod each_tenant;
 mod encryption;
+mod folder;
 mod json_file;
 mod one_time;
 mod options;

@@ -48,7 +48,8 @@ const NAMED_MAX: usize = 10;
 /// Way to decrypt the input of a restore.
 pub(crate) enum Opening {
     WithKeys(KeyOptions),
-    Done(Box<OpenSnapshot>),
+    File(Box<OpenSnapshot>),
+    Folder(Box<OpenSnapshot>),
 }
 
 impl Opening {
@@ -60,7 +61,7 @@ impl Opening {
     ) -> Result<OpenSnapshot, Error> {
         match self {
             Self::WithKeys(keys) => session.open_snapshot(blocks, root, &keys),
-            Self::Done(snapshot) => Ok(*snapshot),
+            Self::File(snapshot) | Self::Folder(snapshot) => Ok(*snapshot),
         }
     }
 }
@@ -90,6 +91,12 @@ pub(crate) fn hold(session: &Session, options: &Options) -> Result<(HeldBlocks, 
             );
         }
         Some(path) if path.is_dir() => return read_folder(session, path, edits),
+        Some(path) if is_package(path) => {
+            let folder = path
+                .parent()
+                .filter(|folder| !folder.as_os_str().is_empty());
+            return read_folder(session, folder.unwrap_or(Path::new(".")), edits);
+        }
         Some(path) if is_car(path) => {
             let car = CarFile::open(path)?;
             let root = car.root();
@@ -119,7 +126,7 @@ fn read_file(
     let origin = source.origin().clone();
     let (blocks, snapshot) = encrypt(session, Box::new(&mut source), origin, path)?;
     warn_of_edits(session, source.accepted_edits())?;
-    Ok(with_id(blocks, snapshot, source.id()))
+    Ok(with_id(blocks, snapshot, source.id(), Opening::File))
 }
 
 fn read_folder(
@@ -143,30 +150,28 @@ fn read_folder(
         };
         let names = doubtful[..doubtful.len().min(NAMED_MAX)].join(", ");
         let text = format!(
-            "the plain files do not tell the exact type of some values in {}{more}; the snapshot, or a file of \
+            "the plain files do not tell the exact type or spelling of some values in {}{more}; the snapshot, or a file of \
              `souverain export --format json`, has them all",
             Printable(&names)
         );
         session.caution("plain-format", text)?;
     }
-    Ok(with_id(blocks, snapshot, source.id()))
+    Ok(with_id(blocks, snapshot, source.id(), Opening::Folder))
 }
 
 fn with_id(
     blocks: TemporaryBlocks,
     mut snapshot: OpenSnapshot,
     id: [u8; 32],
+    opening: fn(Box<OpenSnapshot>) -> Opening,
 ) -> (HeldBlocks, Opening) {
     let id = raw_cid(&id);
     snapshot.root = id;
-    (
-        HeldBlocks::new(blocks, id),
-        Opening::Done(Box::new(snapshot)),
-    )
+    (HeldBlocks::new(blocks, id), opening(Box::new(snapshot)))
 }
 
 /// Exports a source with the time and the node of its own export, and opens the result. A restore may not delete `path`.
-fn encrypt(
+pub(crate) fn encrypt(
     session: &Session,
     source: Box<dyn Source + '_>,
     origin: Origin,
@@ -246,6 +251,16 @@ fn is_plain(path: &Path) -> bool {
     (text.trim_ascii_start().starts_with(b"{") && !is_car(path)) || path.join(PACKAGE).is_file()
 }
 
+/// Returns true for the description of a folder. An export as one file can have the same name.
+fn is_package(path: &Path) -> bool {
+    let is_export = || {
+        let mut compact = start(path);
+        compact.retain(|byte| !byte.is_ascii_whitespace());
+        compact.starts_with(b"{\"format\"")
+    };
+    path.ends_with(PACKAGE) && path.is_file() && !is_export()
+}
+
 /// Returns true if a file begins with the length of a header, and then a map in CBOR.
 fn is_car(path: &Path) -> bool {
     let start = start(path);
@@ -265,6 +280,10 @@ fn start(path: &Path) -> Vec<u8> {
 
 fn unreadable(path: &Path, cause: &io::Error) -> Error {
     let text = path.to_string_lossy();
+    if text.starts_with("s3://") {
+        return Error::usage("`--input` cannot read from a bucket")
+            .with_hint("download the file first, or pipe a JSON file into `--input -`");
+    }
     let is_json = path.extension().is_some_and(|found| found == "json");
     let is_secret =
         (!is_json && location::may_be_passphrase(&text)) || location::may_hold_password(&text);
@@ -298,7 +317,7 @@ fn without_package(path: &Path) -> Error {
 
 /// Blocks in a file without a name, which the system deletes when the program ends in any way.
 #[derive(Debug)]
-struct TemporaryBlocks {
+pub(crate) struct TemporaryBlocks {
     file: File,
     places: HashMap<Cid, (u64, usize)>,
     len: u64,

@@ -18,6 +18,7 @@ mod format;
 pub(crate) mod gaps;
 mod options;
 pub(crate) mod output;
+pub(crate) mod own_sql;
 mod parts;
 mod replace;
 pub(crate) mod report;
@@ -79,11 +80,12 @@ pub fn prepare<'a>(session: &'a Session, options: &Options) -> Result<Planned<'a
     }
     let into = parse_targets(session, &options.into)?;
     let (input, opening) = file::hold(session, options)?;
-    let open = |blocks: &dyn Blocks, root: &Cid| opening.open(session, blocks, root);
-    let settings = Settings {
+    let mut settings = Settings {
         buckets: buckets::access(session, &options.storage)?,
         ..options.settings.clone()
     };
+    settings.trust.is_for_folder = matches!(opening, file::Opening::Folder(_));
+    let open = |blocks: &dyn Blocks, root: &Cid| opening.open(session, blocks, root);
     Planned::new(session, input, open, into, &settings, &[])
 }
 

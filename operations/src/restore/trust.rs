@@ -7,7 +7,7 @@ use snapshot::{
     target::{Deletion, Existing, ImportOptions, Target, TargetError},
 };
 
-use super::gaps::refuse_only_copies;
+use super::{gaps::refuse_only_copies, own_sql};
 use crate::{Error, Session};
 
 #[derive(Clone, Debug, Default, clap::Args)]
@@ -16,6 +16,9 @@ pub struct TrustOptions {
     /// Trust a snapshot of others: allow PostgreSQL roles that can run programs, SQLite databases of any size, and setuid programs
     #[arg(long)]
     pub trust_snapshot: bool,
+    /// True if the snapshot was made from a folder of plain files.
+    #[arg(skip)]
+    pub(crate) is_for_folder: bool,
 }
 
 impl TrustOptions {
@@ -59,7 +62,9 @@ impl TrustOptions {
         };
         if self.trust_snapshot {
             session.warn("powerful-role", &refusal)?;
-        } else if !session.is_own(&snapshot.root, snapshot)? {
+        } else if !(session.is_own(&snapshot.root, snapshot)?
+            || self.is_for_folder && own_sql::is_own(session, blocks, snapshot)?)
+        {
             return Err(refusal.into());
         }
         Ok(check(true)?)

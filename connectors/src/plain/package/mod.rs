@@ -14,7 +14,7 @@ use serde::Serialize;
 use serde_json::{Value, json};
 use snapshot::target::TableFormat;
 
-use super::fields::Field;
+use super::{fields::Field, forms::Forms};
 
 /// Name of the file in its folder.
 pub(crate) const PACKAGE: &str = "datapackage.json";
@@ -33,6 +33,8 @@ pub(super) struct Package {
     scripts: Vec<Script>,
     schema_len: u64,
     tables: Vec<Table>,
+    /// Position of each table in the snapshot. A table that is read twice is added after later ones.
+    positions: HashMap<String, usize>,
 }
 
 /// Place of a stream in `schema.sql`.
@@ -42,6 +44,7 @@ struct Script {
     name: String,
     offset: u64,
     bytes: u64,
+    hash: String,
 }
 
 #[derive(Debug)]
@@ -50,6 +53,9 @@ pub(super) struct Table {
     pub(super) file: String,
     pub(super) rows: u64,
     pub(super) fields: Vec<Field>,
+    pub(super) forms: Forms,
+    /// BLAKE3 hash of the file.
+    pub(super) hash: String,
     /// A foreign key can spell names in another case than their table does.
     pub(super) ignores_case: bool,
 }
@@ -69,22 +75,32 @@ impl Package {
             scripts: Vec::new(),
             schema_len: 0,
             tables: Vec::new(),
+            positions: HashMap::new(),
         }
     }
 
-    /// Notes that `schema.sql` has grown, by a stream or by a command that loads a table.
-    pub(super) fn add_sql(&mut self, stream: Option<&StreamMeta>, bytes: u64) {
-        self.scripts.extend(stream.map(|stream| Script {
+    /// Notes that `schema.sql` has grown, by a stream with its hash, or by a command that loads a table.
+    pub(super) fn add_sql(&mut self, stream: Option<(&StreamMeta, String)>, bytes: u64) {
+        self.scripts.extend(stream.map(|(stream, hash)| Script {
             kind: stream.kind,
             name: stream.name.clone(),
             offset: self.schema_len,
             bytes,
+            hash,
         }));
         self.schema_len += bytes;
     }
 
+    /// Gives a table the next position, unless it has one.
+    pub(super) fn begin_table(&mut self, name: &str) {
+        let next = self.positions.len();
+        self.positions.entry(name.to_owned()).or_insert(next);
+    }
+
     pub(super) fn add_table(&mut self, table: Table) {
-        self.tables.push(table);
+        let position = |table: &Table| self.positions.get(&table.meta.name);
+        let index = (self.tables).partition_point(|other| position(other) < position(&table));
+        self.tables.insert(index, table);
     }
 
     /// Returns the text of the file. `merged` is a folder whose files stay.
@@ -129,6 +145,10 @@ impl Package {
             "schema": schema::describe(table, self.format, named),
             OWN: { "name": meta.name, "columns": meta.columns, "keys": meta.keys, "rows": table.rows, "format": self.format.name() },
         });
+        resource[OWN]["hash"] = table.hash.as_str().into();
+        if !table.forms.is_empty() {
+            resource[OWN]["forms"] = json!(table.forms);
+        }
         let names: Vec<_> = meta.row_columns().map(|column| &column.name).collect();
         // Validators take a JSON file without rows for a damaged one, because it has no names of columns.
         if table.rows == 0 && matches!(self.format, TableFormat::Json | TableFormat::Jsonl) {

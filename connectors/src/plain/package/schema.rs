@@ -32,6 +32,14 @@ pub(super) fn describe(table: &Table, format: TableFormat, named: &Named<'_>) ->
         if name == "datetime" && field.typing != Typing::Strict && !format.is_binary() {
             described["format"] = "any".into();
         }
+        // Validators read Parquet through pandas, which has these values in place of NULL.
+        if format == TableFormat::Parquet && !field.is_required {
+            match name {
+                "integer" => described["missingValues"] = json!(["nan"]),
+                "datetime" => described["missingValues"] = json!(["NaT"]),
+                _ => {}
+            }
+        }
         fields.push(described);
     }
     let missing: &[&str] = if format == TableFormat::Csv {

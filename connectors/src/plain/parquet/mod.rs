@@ -1,15 +1,17 @@
-//! Writes tables as Parquet files.
+//! Writes tables as Parquet files, and reads them.
 //!
 //! A file declares its types before its first value. So a table is read twice, unless its declaration tells the types and all
 //! values fit them.
 
 mod column;
 mod encoder;
+mod reader;
 
 use std::io::{self, Write};
 
 use protocol::manifest::StreamMeta;
 
+pub use self::reader::ParquetReader;
 use self::{column::Column, encoder::Encoder};
 use super::{
     fields::Field,

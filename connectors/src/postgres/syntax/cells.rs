@@ -1,5 +1,6 @@
 //! Converts between the fields of COPY and JSON.
 
+use data_encoding::HEXLOWER;
 use protocol::manifest::Column;
 
 use super::fields::{COPY_ESCAPES, encode_copy};
@@ -9,6 +10,7 @@ use crate::rows::{
         BYTES, Cell, Cells, Decimal, PlainValue, Rewriter, Style, Unfit, decode_hex,
         is_safe_integer, needs_escapes, put_quoted, put_string, put_tagged, put_tagged_hex,
     },
+    decode::Value,
 };
 
 /// Tag of a value of JSON as text.
@@ -219,12 +221,40 @@ impl Cells for CopyCells {
                 return Ok(true);
             }
             (Kind::Json(_), PlainValue::Json(_, json)) => json,
-            (_, PlainValue::Csv(None) | PlainValue::Json(Cell::Null, _)) => {
+            (
+                _,
+                PlainValue::Csv(None)
+                | PlainValue::Json(Cell::Null, _)
+                | PlainValue::Exact(Value::Null),
+            ) => {
                 out.extend_from_slice(NULL);
                 return Ok(false);
             }
             (_, PlainValue::Csv(Some(text)) | PlainValue::Json(Cell::Text(text), _)) => text,
             (_, PlainValue::Json(_, json)) => json,
+            (Kind::Float { .. }, PlainValue::Exact(Value::Number(text))) => {
+                match Decimal::parse(text.as_bytes()) {
+                    Some(number) => kind.put_number(&number, out),
+                    None => encode_copy(text.as_bytes(), out),
+                }
+                return Ok(false);
+            }
+            (_, PlainValue::Exact(Value::Text(text) | Value::Number(text) | Value::Json(text))) => {
+                text
+            }
+            (_, PlainValue::Exact(Value::Boolean(value))) => {
+                if value {
+                    "true"
+                } else {
+                    "false"
+                }
+            }
+            (_, PlainValue::Exact(Value::Binary(bytes))) => {
+                out.extend_from_slice(b"\\\\x");
+                out.extend_from_slice(HEXLOWER.encode(bytes).as_bytes());
+                return Ok(false);
+            }
+            (_, PlainValue::Malformed(_)) => return Err(Unfit("valid text")),
         };
         match (kind, text) {
             (Kind::Boolean, "true") => out.push(b't'),

@@ -11,7 +11,7 @@ pub(crate) use self::{
     decimal::Decimal,
     nested::{Rewriter, Style},
 };
-use super::MalformedRow;
+use super::{MalformedRow, decode::Value};
 
 /// Value of a member of a row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,6 +32,22 @@ pub enum PlainValue<'a> {
     Csv(Option<&'a str>),
     /// A value with its text in the file.
     Json(Cell<'a>, &'a str),
+    /// A value whose type is known.
+    Exact(Value<'a>),
+    /// Text that is not valid in its encoding.
+    Malformed(&'a [u8]),
+}
+
+impl<'a> PlainValue<'a> {
+    /// Returns the value as the file has it. Of a JSON file, returns only `null` and strings.
+    pub(crate) fn value(self) -> Option<Value<'a>> {
+        match self {
+            Self::Csv(None) | Self::Json(Cell::Null, _) => Some(Value::Null),
+            Self::Csv(Some(text)) | Self::Json(Cell::Text(text), _) => Some(Value::Text(text)),
+            Self::Exact(value) => Some(value),
+            Self::Json(..) | Self::Malformed(_) => None,
+        }
+    }
 }
 
 /// Error for a value that its column cannot have. It names the values that the column takes.

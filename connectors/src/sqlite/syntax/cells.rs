@@ -11,6 +11,7 @@ use crate::{
             BYTES, Cell, Cells, Decimal, PlainValue, Unfit, decode_hex, is_safe_integer,
             put_string, put_tagged, put_tagged_hex,
         },
+        decode::Value,
     },
     sqlite::{Encoding, literal, real},
 };
@@ -89,6 +90,19 @@ impl LiteralCells {
             }
         }
         put_real(text, out)
+    }
+
+    fn put_exact(&self, value: Value<'_>, out: &mut Vec<u8>) -> Result<(), Unfit> {
+        match value {
+            Value::Null => out.extend_from_slice(b"NULL"),
+            Value::Text(text) | Value::Json(text) => self.put_text(text, out),
+            Value::Number(text) => put_integer(text, out).or_else(|_| put_real(text, out))?,
+            Value::Boolean(value) => out.push(if value { b'1' } else { b'0' }),
+            Value::Binary(bytes) => {
+                let Ok(()) = literal::put_blob(out, bytes);
+            }
+        }
+        Ok(())
     }
 
     /// Appends a string of a plain file, where blobs and infinity are strings too. Returns true if the value is in doubt.
@@ -190,6 +204,11 @@ impl Cells for LiteralCells {
             }
             PlainValue::Json(Cell::Number(text), _) => {
                 put_integer(text, out).or_else(|_| put_real(text, out))?;
+                Ok(false)
+            }
+            PlainValue::Exact(value) => self.put_exact(value, out).map(|()| false),
+            PlainValue::Malformed(bytes) => {
+                let Ok(()) = literal::put_text(out, bytes, self.encoding);
                 Ok(false)
             }
             PlainValue::Csv(None) => self.put_field(column, Cell::Null, out).map(|()| false),

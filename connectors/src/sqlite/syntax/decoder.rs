@@ -60,7 +60,7 @@ impl RowDecoder for SqliteRows {
                     let stored = &line[range.clone()];
                     match self.encoding.decode(stored) {
                         Some(text) => out.value(Value::Text(&text)),
-                        None => out.value(Value::Binary(stored)),
+                        None => out.malformed_text(stored),
                     }
                 }
                 literal::Value::Blob(range) => out.value(Value::Binary(&line[range.clone()])),
@@ -78,8 +78,8 @@ fn put_number(buffer: &mut String, number: std::fmt::Arguments<'_>, out: &mut dy
 
 /// Writes text. SQLite also stores malformed text, which is then written like a blob.
 fn put_text(text: &[u8], out: &mut dyn Values) {
-    out.value(match std::str::from_utf8(text) {
-        Ok(text) => Value::Text(text),
-        Err(_) => Value::Binary(text),
-    });
+    match std::str::from_utf8(text) {
+        Ok(text) => out.value(Value::Text(text)),
+        Err(_) => out.malformed_text(text),
+    }
 }

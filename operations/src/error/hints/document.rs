@@ -15,12 +15,12 @@ impl Explain for DocumentError {
             Self::Truncated { .. } => failed(
                 "nothing was changed; the export or the copy of the file was interrupted, so repeat it",
             ),
-            Self::Edited { .. } => unverified(
+            Self::Edited { .. } | Self::Changed { .. } => unverified(
                 "nothing was changed; import the original, or pass `--accept-edits` if the edit is intended",
             ),
             Self::LaterVersion { .. } => failed(LATER_VERSION),
             Self::Folder { .. } => failed(
-                "nothing was changed; import the snapshot itself, or restore it to a folder with `--format csv`, `jsonl` or `json`",
+                "nothing was changed; import the snapshot itself, or restore it to a folder again",
             ),
         }
     }
