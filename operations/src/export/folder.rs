@@ -15,10 +15,7 @@ use snapshot::{
 };
 
 use super::{FileReport, OnEvent, Options, report};
-use crate::{
-    Error, Session,
-    restore::{file::encrypt, own_sql, warn_of_cautions},
-};
+use crate::{Error, Session, own_sql, temporary_snapshot::encrypt, text::Printable};
 
 impl Options {
     /// Writes a file for each table, and completes the entry of the log.
@@ -80,7 +77,9 @@ impl Options {
             let _step = session.step("writing");
             for source in import::import(&blocks, &snapshot, &planned, open()?, options, progress)?
             {
-                warn_of_cautions(session, &source.cautions);
+                for caution in &source.cautions {
+                    session.caution("plain-format", Printable(caution))?;
+                }
             }
             let files = path.read_dir().into_iter().flatten().flatten();
             written.bytes = files

@@ -4,30 +4,18 @@
 //! only in memory.
 
 use std::{
-    collections::HashMap,
-    env,
     fs::{self, File},
-    io::{self, Read, Write},
-    os::unix::fs::FileExt,
-    path::{Path, PathBuf},
+    io::{self, Read},
+    path::Path,
 };
 
 use cid::Cid;
-use connectors::document::{Edits, FileSource, FolderSource, Origin, PACKAGE};
-use protocol::{
-    block::{Block, UnverifiedBlock, raw_cid},
-    capsule::Mode,
-    keys::KeyKind,
-    manifest::SnapshotMeta,
-};
+use connectors::document::{Edits, FileSource, FolderSource, PACKAGE};
+use protocol::block::raw_cid;
 use snapshot::{
-    blocks::{Blocks, BlocksError, CarFile},
-    export::{self, Destination, ExportError, ExportOptions},
-    home::ClassSecrets,
-    keys::{Identities, RecipientSet, keyring::ExportKeys},
+    blocks::{Blocks, CarFile},
     location,
     open::OpenSnapshot,
-    source::Source,
 };
 
 use super::Options;
@@ -35,11 +23,10 @@ use crate::{
     Error, Session,
     input::{KeyOptions, Located},
     session::HeldBlocks,
+    temporary_snapshot::{TemporaryBlocks, encrypt},
     text::Printable,
 };
 
-/// Compression level of the temporary snapshot, which is read only once.
-const LEVEL: i32 = -1;
 /// Number of bytes that tell a CAR file from JSON.
 const START_LEN: u64 = 16;
 /// Maximum number of edits, and of doubtful columns, that warnings name.
@@ -170,70 +157,6 @@ fn with_id(
     (HeldBlocks::new(blocks, id), opening(Box::new(snapshot)))
 }
 
-/// Exports a source with the time and the node of its own export, and opens the result. A restore may not delete `path`.
-pub(crate) fn encrypt(
-    session: &Session,
-    source: Box<dyn Source + '_>,
-    origin: Origin,
-    path: Option<&Path>,
-) -> Result<(TemporaryBlocks, OpenSnapshot), Error> {
-    let no_room = |cause: io::Error| {
-        let directory = env::temp_dir();
-        Error::failed(format!(
-            "cannot write an encrypted copy of the input to {}",
-            directory.display()
-        ))
-        .with_cause(&cause)
-        .with_hint("set TMPDIR to a directory with more room; nothing was changed")
-    };
-    let (identities, recipient) = Identities::ephemeral();
-    let keys = ExportKeys::once(
-        KeyKind::X25519,
-        &RecipientSet::parse_untrusted(&[recipient])?,
-    )?;
-    let meta = SnapshotMeta {
-        created: origin.created,
-        mode: Mode::Portable,
-        node: origin.node,
-        program: origin.program,
-        session: origin.session,
-        key: String::new(),
-        tags: Vec::new(),
-    };
-    let options = ExportOptions {
-        level: LEVEL,
-        is_reusable: false,
-        ..ExportOptions::default()
-    };
-    let mut blocks = TemporaryBlocks {
-        file: tempfile::tempfile().map_err(no_room)?,
-        places: HashMap::new(),
-        len: 0,
-        input: path.map(Path::to_owned),
-    };
-    let (step, secrets) = (session.step("reading"), ClassSecrets::generate()?);
-    let destination = Destination::Car(&mut |block| blocks.put(block));
-    let progress = &session.progress;
-    let exported = export::export(
-        vec![source],
-        &keys,
-        &secrets,
-        destination,
-        meta,
-        &options,
-        progress,
-    );
-    let report = exported.map_err(|error| match error {
-        ExportError::Car(cause) => no_room(cause),
-        error => error.into(),
-    })?;
-    drop(step);
-    progress.reset();
-    let root = report.root.expect("only a dry run has no root");
-    let snapshot = snapshot::open::open(&blocks, &root, &identities, None)?;
-    Ok((blocks, snapshot))
-}
-
 fn warn_of_edits(session: &Session, edits: &[String]) -> Result<(), Error> {
     for edit in edits.iter().take(NAMED_MAX) {
         session.warn("edited-input", Printable(edit))?;
@@ -313,42 +236,4 @@ fn without_package(path: &Path) -> Error {
         path.display()
     ))
     .with_hint(hint)
-}
-
-/// Blocks in a file without a name, which the system deletes when the program ends in any way.
-#[derive(Debug)]
-pub(crate) struct TemporaryBlocks {
-    file: File,
-    places: HashMap<Cid, (u64, usize)>,
-    len: u64,
-    input: Option<PathBuf>,
-}
-
-impl TemporaryBlocks {
-    fn put(&mut self, block: &Block) -> io::Result<()> {
-        self.file.write_all(block.bytes())?;
-        self.places
-            .insert(*block.cid(), (self.len, block.bytes().len()));
-        self.len += block.bytes().len() as u64;
-        Ok(())
-    }
-}
-
-impl Blocks for TemporaryBlocks {
-    fn block(&self, cid: &Cid) -> Result<Option<UnverifiedBlock>, BlocksError> {
-        let Some(&(offset, len)) = self.places.get(cid) else {
-            return Ok(None);
-        };
-        let mut bytes = vec![0; len];
-        let read = self.file.read_exact_at(&mut bytes, offset);
-        read.map_err(|cause| BlocksError::Io {
-            path: env::temp_dir(),
-            cause,
-        })?;
-        Ok(Some(UnverifiedBlock { cid: *cid, bytes }))
-    }
-
-    fn file(&self) -> Option<&Path> {
-        self.input.as_deref()
-    }
 }

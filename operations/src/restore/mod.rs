@@ -18,7 +18,6 @@ mod format;
 pub(crate) mod gaps;
 mod options;
 pub(crate) mod output;
-pub(crate) mod own_sql;
 mod parts;
 mod replace;
 pub(crate) mod report;

@@ -7,8 +7,8 @@ use snapshot::{
     target::{Deletion, Existing, ImportOptions, Target, TargetError},
 };
 
-use super::{gaps::refuse_only_copies, own_sql};
-use crate::{Error, Session};
+use super::gaps::refuse_only_copies;
+use crate::{Error, Session, own_sql};
 
 #[derive(Clone, Debug, Default, clap::Args)]
 #[non_exhaustive]

@@ -15,7 +15,7 @@ use snapshot::{blocks::Blocks, catalog, import, open::OpenSnapshot, target::Targ
 use crate::{Error, Session, input::KeyOptions};
 
 /// Returns true if this home exported the scripts and the tables of a folder, to a folder or to a snapshot that it still has.
-pub(super) fn is_own(
+pub(crate) fn is_own(
     session: &Session,
     blocks: &dyn Blocks,
     folder: &OpenSnapshot,
