@@ -85,7 +85,7 @@ impl Plan<'_> {
         Ok(changed.collect())
     }
 
-    /// Describes the new references to rows that are now about somebody else. A sequence gives no number twice, but an
+    /// Describes the new references to rows that are now about something else. A sequence gives no number twice, but an
     /// engine that counts on from its highest key does.
     fn strangers(&self, at: usize, changed: &[Changed<'_>]) -> Vec<String> {
         let (layout, group) = (self.layout(), &self.layout().groups[at]);
@@ -95,15 +95,19 @@ impl Plan<'_> {
             return Vec::new();
         }
         let personal = personal_columns(layout, group);
+        let others = Vec::from_iter((0..group.known).filter(|c| !group.key.contains(c)));
         let replaced = changed.iter().filter_map(|Changed { then, now }| {
             let now = now.as_ref()?;
             let has_value = |column: &&usize| {
                 (layout.value(then, **column)).is_some_and(|own| !own.text.is_empty())
             };
             let mut columns = personal.iter().filter(has_value).peekable();
-            (columns.peek().is_some()
-                && columns.all(|&c| layout.value(then, c) != layout.value(now, c)))
-            .then_some(now)
+            let differs = |&column: &usize| layout.value(then, column) != layout.value(now, column);
+            let is_other_person = columns.peek().is_some() && columns.all(differs);
+            // One changed value is an ordinary edit, also in a narrow table.
+            let filled = Vec::from_iter(others.iter().filter(has_value));
+            let changes = filled.iter().filter(|column| differs(column)).count();
+            (is_other_person || changes > 1 && 2 * changes > filled.len()).then_some(now)
         });
         let (replaced, mut cases) = (Vec::from_iter(replaced), Vec::new());
         let links = layout.links.iter();
@@ -122,7 +126,7 @@ impl Plan<'_> {
                 let parent = layout.name_of(group, parents.get(&key(row)?)?);
                 let name = layout.name_of(&layout.groups[child], &row.record);
                 Some(format!(
-                    "{name} refers to {parent}, which now describes another person"
+                    "{name} refers to {parent}, which now describes another person or thing"
                 ))
             }));
         }

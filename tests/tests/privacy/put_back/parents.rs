@@ -54,3 +54,21 @@ fn returning_row_does_not_refer_to_a_stranger_who_got_the_key_of_its_parent() {
     let import = shop.put_back(&snapshot, "").succeeded();
     import.assert_stderr_has("stay as they are: 1 in places;");
 }
+
+#[test]
+fn returning_row_does_not_get_the_file_of_another_tenant() {
+    let shop = Shop::sqlite();
+    shop.sql(
+        "CREATE TABLE blobs (id integer PRIMARY KEY, checksum text, size integer, service text);
+         CREATE TABLE uploads (id integer PRIMARY KEY, tenant_id integer NOT NULL REFERENCES tenants, blob_id integer REFERENCES blobs);
+         INSERT INTO blobs VALUES (1, 'a1', 10, 'disk'); INSERT INTO uploads VALUES (5, 1, 1)",
+    );
+    let snapshot = shop.export("");
+    shop.sql(
+        "DELETE FROM uploads; DELETE FROM blobs;
+         INSERT INTO blobs VALUES (NULL, 'b2', 20, 'disk'); INSERT INTO uploads VALUES (6, 2, 1)",
+    );
+    shop.assert_refuses(&snapshot, "", "uploads id=5 refers to blobs id=1");
+    shop.put_back(&snapshot, "--shared blobs").succeeded();
+    assert_eq!(shop.sql("SELECT id FROM uploads ORDER BY id"), "5\n6");
+}
