@@ -1,6 +1,7 @@
 //! Reads a folder of plain files that a restore wrote, as a source of the engine that it came from.
 
 use std::{
+    collections::HashSet,
     io::{Read, Seek, SeekFrom},
     path::{Path, PathBuf},
 };
@@ -74,6 +75,7 @@ impl FolderSource {
             };
             tables.push((table, format));
         }
+        let accepted = missing_tables(&file, &souverain.tables, &tables, edits)?;
         Ok(Self {
             path: path.to_owned(),
             id,
@@ -88,7 +90,7 @@ impl FolderSource {
             syntax,
             scripts: souverain.scripts,
             tables,
-            accepted: Vec::new(),
+            accepted,
             doubts: Vec::new(),
         })
     }
@@ -236,6 +238,24 @@ impl FolderSource {
             (Edits::Accept, Some((_, problem))) => self.accepted.push(format!("{name}: {problem}")),
         }
         Ok(())
+    }
+}
+
+/// Accepts or refuses a description from which tables were removed. Their SQL would create them without rows.
+fn missing_tables(
+    file: &Path,
+    written: &[String],
+    described: &[(Table, TableFormat)],
+    edits: Edits,
+) -> Result<Vec<String>, DocumentError> {
+    let name = file.display().to_string();
+    let described = HashSet::<&String>::from_iter(described.iter().map(|(table, _)| &table.name));
+    let missing = written.iter().filter(|table| !described.contains(table));
+    let missing =
+        Vec::from_iter(missing.map(|table| format!("{name}: the table {table:?} was removed")));
+    match edits {
+        Edits::Refuse if !missing.is_empty() => Err(DocumentError::Changed { name }),
+        _ => Ok(missing),
     }
 }
 

@@ -36,6 +36,9 @@ pub(super) struct Restore {
     pub(super) source: SourceMeta,
     #[serde(default)]
     pub(super) scripts: Vec<Script>,
+    /// Names of the tables that the resources described when the package was written.
+    #[serde(default)]
+    pub(super) tables: Vec<String>,
 }
 
 /// Part of `schema.sql`.

@@ -165,6 +165,23 @@ fn takes_a_changed_parquet_file_only_as_an_edit() {
 }
 
 #[test]
+fn takes_a_package_without_one_of_its_tables_only_as_an_edit() {
+    let sandbox = shop();
+    run(&sandbox, "export sqlite:shop.db --format csv --output out").succeeded();
+    let text = sandbox.read("out/datapackage.json");
+    let mut package: serde_json::Value = serde_json::from_str(&text).expect("parses");
+    let resources = package["resources"].as_array_mut().expect("a list");
+    resources.retain(|resource| resource["name"] != "orders");
+    sandbox.write("out/datapackage.json", package.to_string());
+    let _ =
+        import(&sandbox, "out", "sqlite:new.db").failed(3, "datapackage.json: the file changed");
+    assert!(!sandbox.path("new.db").exists());
+    let edited = "import --input out --into sqlite:new.db --accept-edits";
+    let ran = run(&sandbox, edited).succeeded();
+    ran.assert_stderr_has("the table \"orders\" was removed");
+}
+
+#[test]
 fn refuses_incomplete_and_foreign_folders() {
     let sandbox = shop();
     sandbox.ok(&["export", "sqlite:shop.db"]);

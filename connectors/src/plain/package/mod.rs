@@ -130,6 +130,8 @@ impl Package {
         drop_dangling_keys(&mut resources);
         let mut own = self.origin.clone();
         own["scripts"] = json!(self.scripts);
+        let tables = (resources.iter()).filter_map(|resource| resource[OWN]["name"].as_str());
+        own["tables"] = tables.collect();
         format!(
             "{:#}\n",
             json!({ "name": self.name, "resources": resources, OWN: own })
