@@ -122,7 +122,7 @@ impl Script<'_> {
                         .invent(&format!("{}_{}", table.name, column.name)),
                 );
                 let labels = Vec::from_iter(labels.iter().map(|label| literal(label))).join(", ");
-                self.before += &format!("CREATE TYPE {} AS ENUM ({labels});\n", name.quoted());
+                self.before += &format!("CREATE TYPE {name} AS ENUM ({labels});\n");
                 self.enums.push((column.kind.clone(), name.to_string()));
             }
         }
