@@ -107,7 +107,15 @@ impl Plan<'_> {
             // One changed value is an ordinary edit, also in a narrow table.
             let filled = Vec::from_iter(others.iter().filter(has_value));
             let changes = filled.iter().filter(|column| differs(column)).count();
-            (is_other_person || changes > 1 && 2 * changes > filled.len()).then_some(now)
+            // A second unique key tells best if it is the same row.
+            let mut names = (group.unique.iter())
+                .filter(|key| key.iter().all(|column| filled.contains(&column)))
+                .peekable();
+            let is_other_thing = match names.peek() {
+                Some(_) => names.all(|key| key.iter().any(differs)),
+                None => 2 * changes > filled.len(),
+            };
+            (is_other_person || changes > 1 && is_other_thing).then_some(now)
         });
         let (replaced, mut cases) = (Vec::from_iter(replaced), Vec::new());
         let links = layout.links.iter();

@@ -72,3 +72,19 @@ fn returning_row_does_not_get_the_file_of_another_tenant() {
     shop.put_back(&snapshot, "--shared blobs").succeeded();
     assert_eq!(shop.sql("SELECT id FROM uploads ORDER BY id"), "5\n6");
 }
+
+#[test]
+fn second_unique_key_tells_if_a_parent_is_the_same() {
+    let shop = Shop::sqlite();
+    shop.sql(
+        "CREATE TABLE blobs (id integer PRIMARY KEY, code text UNIQUE, size integer, kind text, service text, zone text);
+         CREATE TABLE uploads (id integer PRIMARY KEY, tenant_id integer NOT NULL REFERENCES tenants, blob_id integer REFERENCES blobs);
+         INSERT INTO blobs VALUES (1, 'a1', 10, 'pdf', 'disk', 'eu'); INSERT INTO uploads VALUES (5, 1, 1)",
+    );
+    let snapshot = shop.export("");
+    shop.sql("DELETE FROM uploads; UPDATE blobs SET code = 'b2', size = 20");
+    shop.assert_refuses(&snapshot, "", "uploads id=5 refers to blobs id=1");
+    shop.sql("UPDATE blobs SET code = 'a1', kind = 'png', service = 's3', zone = 'us'");
+    let import = shop.put_back(&snapshot, "").succeeded();
+    import.assert_stderr_has("stay as they are: 1 in blobs;");
+}
