@@ -20,7 +20,7 @@ pub const DESCRIPTIVE_HEADERS: [&str; 7] = [
     "x-amz-website-redirect-location",
 ];
 
-/// One bucket. Keys are complete and exact. Each method blocks, and repeats its request after errors of the network.
+/// Client of a bucket. Keys are complete and exact. Each method blocks, and repeats its request after errors of the network.
 pub trait ObjectStore: Send + Sync {
     /// Returns up to `count` objects whose keys begin with `prefix`. `token` is that of the previous page.
     fn list(&self, prefix: &str, token: Option<&str>, count: usize) -> Result<Page, ObjectError>;

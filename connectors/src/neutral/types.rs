@@ -33,7 +33,7 @@ pub enum Type {
     TimestampTz,
     Uuid,
     Json,
-    /// One of some labels. The values are text.
+    /// Enumeration of labels. The values are text.
     Enum {
         /// Name of the type in the source, in the SQL of its engine.
         name: String,

@@ -13,7 +13,7 @@ use crate::{Error, Session, text::Printable};
 pub struct Preview {
     pub streams: Vec<PlannedStream>,
     pub deletions: Vec<Deletion>,
-    /// One for each source that goes to another engine.
+    /// Reports for the sources that go to another engine.
     pub conversions: Vec<ConversionReport>,
     pub is_dry_run: bool,
     /// True if the options agree to the deletions. Otherwise, ask the user.

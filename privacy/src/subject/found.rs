@@ -27,7 +27,7 @@ pub(super) struct Found {
     pub(super) own: RowSet,
     /// Rows of the person that the tenant of the request shares with other tenants. They are exported, but not erased.
     pub(super) spared: RowSet,
-    /// Those of `spared` that the tenant still has after an erasure, because they belong to it by themselves.
+    /// Rows of `spared` that the tenant still has after an erasure, because they belong to it by themselves.
     pub(super) bound: RowSet,
     /// Rows of the person that the tenant of the request does not have.
     pub(super) outside: RowSet,

@@ -1,4 +1,4 @@
-//! One JSON file, there and back: `export --format json --output` and `import --input`.
+//! Round trips through a JSON file: `export --format json --output` and `import --input`.
 
 mod commands;
 mod edits;

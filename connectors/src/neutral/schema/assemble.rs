@@ -144,7 +144,7 @@ impl Draft {
     }
 }
 
-/// One table on its way to the neutral form.
+/// Table that is being converted to the neutral form.
 struct Assembly<'a> {
     dialect: &'a dyn SourceDialect,
     declared: &'a DraftTable,

@@ -38,7 +38,7 @@ pub(crate) struct DraftName {
 pub(crate) enum Role {
     #[default]
     Table,
-    /// Its rows belong to the table with this index.
+    /// Partition whose rows belong to the table with this index.
     PartOf(usize),
     /// Its rows are not data of the user.
     Internal,

@@ -46,7 +46,7 @@ const ACTIONS: [(&str, Action); 5] = [
     ("SET DEFAULT", Action::SetDefault),
 ];
 
-/// One statement of a script.
+/// Statement of a script.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Statement<'a> {
     pub(crate) syntax: RowSyntax,

@@ -11,7 +11,7 @@ const COMMON_DEPTH_MAX: usize = 90;
 pub(crate) enum Style {
     /// No spaces, and numbers without exponents and trailing zeros.
     Compact,
-    /// The same with a space after each comma and colon.
+    /// Compact JSON with a space after each comma and colon.
     Spaced,
     /// No spaces, and numbers as they are.
     OneLine,

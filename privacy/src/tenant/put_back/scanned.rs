@@ -24,7 +24,7 @@ enum Filter<'t> {
 /// Set of numbers that rejects most others without a search.
 struct Integers {
     sorted: Vec<i64>,
-    /// One bit for each hash that a number has.
+    /// Bitmap with a bit for each hash that a number has.
     bits: Vec<u64>,
 }
 
