@@ -315,6 +315,7 @@ check_manifest() {
                     '{"engine":"tree",'*) eval "engine_$sources=tar" ;;
                     '{"engine":"sqlite",'*) eval "engine_$sources=sqlite" ;;
                     '{"engine":"postgres",'*) eval "engine_$sources=postgres" ;;
+                    '{"engine":"mysql",'*) eval "engine_$sources=mysql" ;;
                     *) eval "engine_$sources=unknown" ;;
                 esac
                 sources=$((sources + 1))
@@ -396,6 +397,7 @@ finish() {
             tar) printf '%s\n' "sh $out/load.sh tar $file NEW_DIRECTORY" ;;
             sqlite) printf '%s\n' "sh $out/load.sh sqlite $file NEW_DATABASE.db" ;;
             postgres) printf '%s\n' "sh $out/load.sh postgres $file CONNECTION" ;;
+            mysql) printf '%s\n' "sh $out/load.sh mysql $file DATABASE" ;;
             *) printf '%s\n' "$out/$file  data of a source that load.sh does not support" ;;
         esac
     done 3<"$work/files"
@@ -404,16 +406,22 @@ finish() {
 write_load_sh() {
     cat <<'LOAD'
 #!/bin/sh
-# Loads files that recover.sh restored, with tar, sqlite3 or psql.
+# Loads files that recover.sh restored, with tar, sqlite3, psql, mysql or mariadb.
 set -u
 umask 077
 
 usage='usage: sh load.sh tar FILE.tar DIRECTORY          extract files to a new or empty directory
        sh load.sh sqlite FILE.sql DATABASE.db     create a SQLite database
        sh load.sh postgres FILE.sql CONNECTION    fill an empty PostgreSQL database
+       sh load.sh mysql FILE.sql DATABASE [OPTION...]
+                                                  fill an empty MySQL or MariaDB database
 
 FILE must be in the directory of this script. CONNECTION is a database name or URL for psql. It should not contain a
-password: use PGPASSFILE or PGPASSWORD.'
+password: use PGPASSFILE or PGPASSWORD.
+
+Each OPTION goes to the client mysql or mariadb, such as --host=HOST or --user=USER. Put the password into ~/.my.cnf or
+MYSQL_PWD. The variable MYSQL names another client. Views, routines, triggers and events keep their definers if your
+account may set them, and otherwise belong to your account. DEFINERS=keep or DEFINERS=drop makes this choice instead.'
 
 die() {
     printf 'Error: %s\n' "$1" >&2
@@ -421,7 +429,45 @@ die() {
 }
 need() { command -v "$1" >/dev/null 2>&1 || die "$1 is not installed"; }
 
-if [ $# -ne 3 ]; then
+# run_mysql OPTION...: runs the statements on stdin, up to the first error. The options of the user come first, because
+# --defaults-file must. With --binary-mode, the client keeps line ends, and runs no commands such as `system`.
+run_mysql() {
+    "$client" "$@" --batch --skip-column-names --skip-force --skip-reconnect --binary-mode --comments --local-infile=0 \
+        --max-allowed-packet=1G --default-character-set=utf8mb4 "--database=$database"
+}
+
+# without_definers: prints the script without the definer in the first line of each view, routine, trigger and event.
+without_definers() {
+    LC_ALL=C sed -E '
+        /^(SET sql_mode=|DELIMITER ;;)/!b
+        n
+        /^DELIMITER ;;/n
+        s/^(CREATE (ALGORITHM=[A-Z]+ )?)DEFINER=(`[^`]*`)+(@(`[^`]*`)+)? /\1/
+    ' <"$file" || printf '\n%s\n' 'sed has failed, so this line stops the client;'
+}
+
+# load_mysql OPTION...
+load_mysql() {
+    client=${MYSQL:-$(command -v mysql || command -v mariadb)} || die 'neither mysql nor mariadb is installed'
+    need "$client"
+    objects=$(echo 'SELECT (SELECT COUNT(*) FROM information_schema.TABLES WHERE TABLE_SCHEMA = DATABASE())
+        + (SELECT COUNT(*) FROM information_schema.ROUTINES WHERE ROUTINE_SCHEMA = DATABASE())
+        + (SELECT COUNT(*) FROM information_schema.EVENTS WHERE EVENT_SCHEMA = DATABASE())' |
+        run_mysql "$@" --skip-table) || die "cannot open the database $database"
+    [ "$objects" = 0 ] || die "the database $database is not empty"
+    trial='CREATE DEFINER=load_sh@localhost VIEW load_sh AS SELECT 1; DROP VIEW load_sh'
+    if [ -z "${DEFINERS:-}" ] && ! echo "$trial" | run_mysql "$@" >/dev/null 2>&1; then
+        echo 'Note: your account may not set definers, so views, routines, triggers and events will belong to it.' >&2
+        DEFINERS=drop
+    fi
+    case ${DEFINERS:-keep} in
+        keep) run_mysql "$@" <"$file" ;;
+        drop) need sed && without_definers | run_mysql "$@" ;;
+        *) die 'DEFINERS must be keep or drop' ;;
+    esac || die "cannot load $file; the database $database is incomplete, so drop it before you try again"
+}
+
+if [ $# -lt 3 ] || { [ $# -gt 3 ] && [ "$1" != mysql ]; }; then
     printf '%s\n' "$usage" >&2
     exit 2
 fi
@@ -461,6 +507,11 @@ case $1 in
     postgres)
         need psql
         psql -X -q -v ON_ERROR_STOP=1 -1 -f "$file" -d "$3" >/dev/null
+        ;;
+    mysql)
+        database=$3
+        shift 3
+        load_mysql "$@"
         ;;
     *)
         printf '%s\n' "$usage" >&2

@@ -13,7 +13,7 @@ use protocol::{
     capsule::Capsule,
     format1,
     manifest::{Engine, is_safe_file},
-    recover::{RECOVER_SH, RECOVER_SH_NAME},
+    recover::{self, RECOVER_SH_NAME},
 };
 use secrecy::ExposeSecret;
 use snapshot::{
@@ -154,9 +154,8 @@ impl Restorer<'_> {
         transfer::export_directory(self.blocks, &snapshot.root, &folder, self.progress)?;
         let script = folder.join(RECOVER_SH_NAME);
         // Whoever made the snapshot has chosen this script.
-        let text = fs::read(&script).map_err(at(&script))?;
-        let is_own =
-            text == RECOVER_SH.as_bytes() || format1::is_recover_script(&raw_cid(&sha256(&text)));
+        let cid = raw_cid(&sha256(&fs::read(&script).map_err(at(&script))?));
+        let is_own = recover::is_own(RECOVER_SH_NAME, &cid) || format1::is_recover_script(&cid);
         if !self.is_trusted && !is_own {
             return Err(DrillError::OtherScript);
         }

@@ -44,7 +44,7 @@ pub struct WalkSummary {
     pub object_bytes: u64,
     /// Number of missing or invalid blocks.
     pub damages: u64,
-    /// True if the recovery texts are from another version of this program.
+    /// True if the recovery texts are unknown, or those of format 1.
     pub has_other_texts: bool,
 }
 
@@ -96,9 +96,8 @@ impl<E> Walk<'_, E> {
     fn root(&mut self, cid: &Cid) -> Result<(), ReadError<E>> {
         let (block, root) = Root::read(cid, self.get)?;
         self.visit_public(".", &block)?;
-        let texts = [&root.recover_md, &root.recover_sh];
-        for (entry, (_, ours)) in texts.into_iter().zip(recover::blocks()) {
-            self.summary.has_other_texts |= entry.cid != *ours.cid();
+        for entry in [&root.recover_md, &root.recover_sh] {
+            self.summary.has_other_texts |= !recover::is_own(&entry.name, &entry.cid);
             self.file(entry, TEXT_SIZE_MAX)?;
         }
         if let Some(capsule) = &root.capsule {
