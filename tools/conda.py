@@ -1,6 +1,6 @@
-"""Installs a package of conda-forge into a folder. `tools/run` calls it.
+"""Installs packages of conda-forge into a folder. `tools/run` calls it.
 
-usage: conda.py NAME=VERSION FOLDER
+usage: conda.py FOLDER NAME=VERSION…
 
 Mirrors, proxies and certificates come from the settings of pixi, conda and mamba, and from `SSL_CERT_FILE`.
 """
@@ -19,7 +19,7 @@ CHANNEL = "conda-forge"
 CONDA_FILES = ["/etc/conda/.condarc", "~/.config/conda/.condarc", "~/.conda/.condarc", "~/.condarc", "~/.mambarc", "$CONDARC", "$MAMBARC"]
 
 
-def main(package: str, folder: str) -> None:
+def main(folder: str, *packages: str) -> None:
     settings = conda_settings()
     certificates = os.path.expanduser(str(settings.get("ssl_verify", "")))
     if os.path.isfile(certificates):
@@ -27,7 +27,7 @@ def main(package: str, folder: str) -> None:
     for scheme, proxy in (settings.get("proxy_servers") or {}).items():
         os.environ.setdefault(f"{scheme}_proxy", proxy)
     # The loop stays open, because the threads of the library may still call it.
-    asyncio.new_event_loop().run_until_complete(create(package, folder, channel(settings)))
+    asyncio.new_event_loop().run_until_complete(create(list(packages), folder, channel(settings)))
 
 
 def conda_settings() -> dict[str, Any]:
@@ -50,16 +50,16 @@ def channel(settings: dict[str, Any]) -> str:
     return f"{server.rstrip('/')}/{CHANNEL}" if server else CHANNEL
 
 
-async def create(package: str, folder: str, source: str) -> None:
+async def create(packages: list[str], folder: str, source: str) -> None:
     config = Config.load_from_default_locations("pixi")
     client = Client.from_config(config)
     gateway = Gateway.from_config(config, client=client)
-    records = await solve([source], [package], gateway=gateway, virtual_packages=VirtualPackage.detect())
+    records = await solve([source], packages, gateway=gateway, virtual_packages=VirtualPackage.detect())
     await install(records, folder, client=client, show_progress=False)
 
 
 if __name__ == "__main__":
-    if len(sys.argv) != 3:
+    if len(sys.argv) < 3:
         sys.exit(__doc__)
     main(*sys.argv[1:])
     # The threads of the library outlive the installation, and can crash Python while it shuts down.

@@ -3,9 +3,9 @@
 use std::{ffi::OsStr, process::Command};
 
 /// Prefixes of the variables that name servers and credentials.
-const PREFIXES: [&str; 2] = ["PG", "AWS_"];
+const PREFIXES: [&str; 5] = ["PG", "MYSQL", "MARIADB_", "LIBMYSQL_", "AWS_"];
 
-/// Returns a command that inherits no `PG*` and `AWS_*` variables.
+/// Returns a command that inherits no variables of PostgreSQL, MySQL, MariaDB and AWS.
 #[must_use]
 pub fn command(program: impl AsRef<OsStr>) -> Command {
     let mut command = Command::new(program);

@@ -18,6 +18,7 @@ pub mod litewitness;
 pub mod log;
 pub mod loopback;
 pub mod member;
+pub mod mysql;
 pub mod node;
 pub mod npm;
 pub mod packs;

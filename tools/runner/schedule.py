@@ -57,6 +57,7 @@ class Run:
             self.results.prepare(Job("Debian packages", [DEBIAN, "install"]))
         if "tests" in self.parts:
             self.results.prepare(Job("Go programs", ["tests/go/build"]))
+            self.results.prepare(Job("MySQL", ["tools/run", "--path", "mysqld"]))
         self.check("format", Job("formatting", ["cargo", "fmt", "--all", "--check"]))
         self.check("lints", Job("workflow", ["tools/run", "actionlint"]))
         self.check("lints", Job("structure", ["python3", "-B", "tools/structure.py"]))
