@@ -40,6 +40,7 @@ mod rows;
 pub mod sqlite;
 mod table_file;
 pub mod tables;
+mod wire;
 
 /// Streams of the kind `Tree`, which have the same format for every source.
 pub mod tree {

@@ -2,6 +2,8 @@
 
 use std::io;
 
+use crate::wire::Problem;
+
 /// Codes of the server's errors (SQLSTATE).
 pub(crate) mod code {
     pub(crate) const DEADLOCK: &str = "40P01";
@@ -160,6 +162,12 @@ impl From<Notice> for Failure {
             hint: own.map(|(_, hint)| (*hint).to_owned()).or(error.hint),
             refusal: Some((error.code, error.message)),
         }
+    }
+}
+
+impl From<Problem> for Failure {
+    fn from(problem: Problem) -> Self {
+        Self::new(problem.message, problem.hint)
     }
 }
 

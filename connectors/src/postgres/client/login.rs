@@ -20,10 +20,10 @@ use socket2::SockAddr;
 use zeroize::Zeroizing;
 
 use super::{
-    Client, State, binding,
+    Client, State, Stop, Transport, binding,
     message::{self, frame},
+    message::{FRAMING, unexpected},
     tls::{Handshake, TlsMode},
-    transport::{Stop, Transport, unexpected},
 };
 use crate::postgres::{
     charset::Charset,
@@ -43,7 +43,8 @@ pub(super) struct Route {
 
 /// Connects to the first address of a host that answers.
 pub(crate) fn connect(endpoint: &Endpoint, host: &Host, stop: &Stop) -> Result<Client, Failure> {
-    let open = |address: &SockAddr| Transport::connect(address, endpoint.connect_timeout, stop);
+    let open =
+        |address: &SockAddr| Transport::connect(address, &FRAMING, endpoint.connect_timeout, stop);
     let mut last = Failure::plain("the host has no address");
     for address in addresses(host)? {
         let attempt = Attempt {
@@ -293,7 +294,8 @@ impl Client {
 impl Route {
     /// Asks the server, on another connection, to cancel the statement of a session.
     pub(super) fn cancel(&self, key: &[u8]) -> Result<(), Failure> {
-        let mut transport = Transport::connect(&self.address, CANCEL_TIMEOUT, &Stop::default())?;
+        let mut transport =
+            Transport::connect(&self.address, &FRAMING, CANCEL_TIMEOUT, &Stop::default())?;
         if let Some(tls) = &self.tls {
             tls.repeat(&mut transport)?;
         }

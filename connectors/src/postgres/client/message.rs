@@ -2,11 +2,27 @@
 
 use std::io;
 
-use super::transport::unexpected;
 use crate::postgres::{
     charset::Charset,
     failure::{Failure, Notice},
 };
+use crate::wire::Framing;
+
+pub(super) const FRAMING: Framing = Framing {
+    server: "PostgreSQL",
+    header_len: 5,
+    parse_header: |header| {
+        let [kind, size @ ..] = *header.first_chunk::<5>()?;
+        Some((
+            kind,
+            (u32::from_be_bytes(size) as usize).checked_sub(size.len())?,
+        ))
+    },
+};
+
+pub(super) fn unexpected() -> io::Error {
+    FRAMING.unexpected()
+}
 
 /// Row of a result.
 #[derive(Debug)]

@@ -4,12 +4,10 @@
 //! database, so the server converts nothing, and every byte can pass.
 
 mod binding;
-mod certificate;
 mod login;
 pub(crate) mod message;
 mod rules;
 mod tls;
-mod transport;
 
 use std::{
     collections::BTreeMap,
@@ -21,18 +19,19 @@ use std::{
 
 use login::Route;
 pub(crate) use login::connect;
+use message::unexpected;
 pub(crate) use message::{FromText, Row};
 pub(crate) use rules::LoginRules;
 #[cfg(test)]
 pub(crate) use tls::TlsMode;
 pub(crate) use tls::TlsSettings;
-pub(crate) use transport::Stop;
-use transport::{Transport, unexpected};
 
 use super::{
     charset::Charset,
     failure::{Failure, Notice},
 };
+pub(crate) use crate::wire::Stop;
+use crate::wire::Transport;
 
 /// Maximum number of notices to keep of one query.
 const NOTICES_MAX: usize = 16;

@@ -1,11 +1,11 @@
 //! Conditions that a login must meet: `require_auth`, `channel_binding`, `requirepeer` and `gssencmode`.
 
-use super::transport::Transport;
 use crate::postgres::{
     address::{Parameters, describe},
     endpoint::user_name,
     failure::Failure,
 };
+use crate::wire::Transport;
 
 const METHODS: [&str; 7] = [
     "none",

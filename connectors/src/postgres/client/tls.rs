@@ -15,25 +15,27 @@ use rustls::{
     ClientConfig, ClientConnection, SignatureScheme, SupportedProtocolVersion,
     client::ResolvesClientCert,
     crypto::{CryptoProvider, aws_lc_rs},
-    pki_types::{
-        CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer, ServerName,
-        pem::{self, PemObject},
-    },
+    pki_types::{CertificateDer, ServerName},
     sign::CertifiedKey,
     version::{TLS12, TLS13},
 };
-use secrecy::{ExposeSecret, SecretString};
+use secrecy::SecretString;
 use zeroize::Zeroizing;
 
-use super::{
-    certificate::{self, Trust, Verifier},
-    transport::Transport,
-};
-use crate::postgres::{
-    address::{Parameters, describe},
-    failure::Failure,
+use crate::{
+    postgres::{
+        address::{Parameters, describe},
+        failure::Failure,
+    },
+    wire::{self, TlsOptionNames, Transport, Trust, Verifier, decode_key, read_all, unreadable},
 };
 
+const OPTIONS: TlsOptionNames = TlsOptionNames {
+    roots: "sslrootcert",
+    certificate: "sslcert",
+    revoked: "sslcrl",
+    other_host: "hostaddr can still give the address",
+};
 /// Message that asks a server for TLS.
 const REQUEST: [u8; 8] = [0, 0, 0, 8, 0x04, 0xd2, 0x16, 0x2f];
 const VERSIONS: [(&str, u8); 4] = [("TLSv1", 0), ("TLSv1.1", 1), ("TLSv1.2", 2), ("TLSv1.3", 3)];
@@ -160,7 +162,7 @@ impl TlsSettings {
     pub(super) fn prepare(&self, host: &str) -> Result<Handshake, Failure> {
         let provider = Arc::new(aws_lc_rs::default_provider());
         let checked_name = (self.mode == TlsMode::VerifyFull).then(|| host.to_owned());
-        let verifier = Verifier::new(self.trust()?, checked_name, provider.clone())?;
+        let verifier = Verifier::new(self.trust()?, checked_name, provider.clone(), &OPTIONS)?;
         let certificate = Arc::new(ClientCertificate {
             key: self.client_key(&provider)?.map(Arc::new),
             is_requested: AtomicBool::new(false),
@@ -189,7 +191,9 @@ impl TlsSettings {
         let is_system = self.roots.as_deref() == Some(Path::new("system"));
         let roots = match &self.roots {
             _ if is_system => rustls_native_certs::load_native_certs().certs,
-            Some(path) => read_all(path, "root certificate").map_err(|f| f.with_hint(hint))?,
+            Some(path) => {
+                read_all(path, "root certificate").map_err(|f| Failure::new(f.message, hint))?
+            }
             None if self.mode < TlsMode::VerifyCa => return Ok(None),
             None => {
                 let message =
@@ -227,7 +231,8 @@ impl TlsSettings {
                 "set sslkey to its file",
             )
         })?;
-        let unusable = |cause: &dyn std::fmt::Display| unreadable(path, "key", cause);
+        let unusable =
+            |cause: &dyn std::fmt::Display| Failure::from(unreadable(path, "key", cause));
         let metadata = fs::metadata(path).map_err(|error| unusable(&error))?;
         let forbidden = if metadata.uid() == 0 { 0o037 } else { 0o077 };
         if metadata.mode() & forbidden != 0 {
@@ -292,7 +297,7 @@ impl Handshake {
 
     pub(super) fn run(&self, transport: &mut Transport) -> Result<(), Failure> {
         let connection = ClientConnection::new(self.config.clone(), self.name.clone());
-        let connection = connection.map_err(|error| certificate::explain(&error))?;
+        let connection = connection.map_err(|error| wire::explain(&error, &OPTIONS))?;
         transport.begin_tls(connection).map_err(explain)?;
         // Without the request, only this shows that the other side is PostgreSQL.
         let has_protocol = transport.tls().and_then(|tls| tls.alpn_protocol());
@@ -320,47 +325,7 @@ impl ResolvesClientCert for ClientCertificate {
 /// Converts an error of the connection that may come from TLS.
 pub(super) fn explain(error: io::Error) -> Failure {
     match error.get_ref().and_then(|inner| inner.downcast_ref()) {
-        Some(error) => certificate::explain(error),
+        Some(error) => wire::explain(error, &OPTIONS).into(),
         None => error.into(),
     }
-}
-
-/// Reads all objects in a PEM file, or the only one in a DER file.
-fn read_all<T: PemObject + From<Vec<u8>>>(path: &Path, what: &str) -> Result<Vec<T>, Failure> {
-    let bytes = fs::read(path).map_err(|error| unreadable(path, what, &error))?;
-    if bytes.starts_with(b"\x30\x82") {
-        return Ok(vec![bytes.into()]);
-    }
-    let text = text::decode_unless_binary(&bytes);
-    let found: Result<Vec<T>, pem::Error> = T::pem_slice_iter(&text).collect();
-    let found = found.ok().filter(|found| !found.is_empty());
-    found.ok_or_else(|| unreadable(path, what, &"it contains none in the PEM format"))
-}
-
-/// Decodes a key in PEM or DER. An encrypted one must be in PKCS #8.
-fn decode_key(bytes: &[u8], password: Option<&SecretString>) -> Option<PrivateKeyDer<'static>> {
-    let plain = PrivateKeyDer::from_pem_slice(bytes).ok();
-    let plain = plain.or_else(|| Some(PrivateKeyDer::try_from(bytes).ok()?.clone_key()));
-    let decrypted = || {
-        let text = String::from_utf8_lossy(bytes);
-        let armored = text.split_once("-----BEGIN ENCRYPTED PRIVATE KEY-----");
-        let der = match armored.and_then(|(_, rest)| rest.split_once("-----")) {
-            Some((base64, _)) => {
-                let base64: String = base64.split_whitespace().collect();
-                data_encoding::BASE64.decode(base64.as_bytes()).ok()?
-            }
-            None => bytes.to_vec(),
-        };
-        let encrypted = pkcs8::EncryptedPrivateKeyInfo::try_from(der.as_slice()).ok()?;
-        let key = encrypted.decrypt(password?.expose_secret()).ok()?;
-        Some(PrivatePkcs8KeyDer::from(key.as_bytes().to_vec()).into())
-    };
-    plain.or_else(decrypted)
-}
-
-fn unreadable(path: &Path, what: &str, cause: &dyn std::fmt::Display) -> Failure {
-    Failure::new(
-        format!("cannot read the {what} {}: {cause}", path.display()),
-        "check the path in the address, and the content of the file",
-    )
 }

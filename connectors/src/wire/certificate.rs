@@ -1,6 +1,6 @@
-//! Checks the certificate of a server as libpq does.
+//! Checks the certificate of a server as the stock clients of databases do.
 //!
-//! The rules of the web are stricter in three ways that the manual of PostgreSQL leads into: they refuse a certificate that is
+//! The rules of the web are stricter in three ways that their manuals lead into: they refuse a certificate that is
 //! its own authority, one of version 1, and a host name that stands only in the common name.
 
 use std::{net::IpAddr, sync::Arc};
@@ -22,24 +22,24 @@ use x509_parser::{
     prelude::{CertificateRevocationList, FromDer, X509Certificate, X509Version},
 };
 
-use crate::postgres::failure::Failure;
+use super::{Problem, TlsOptionNames};
 
 /// Maximum number of certificates between that of the server and a root.
 const INTERMEDIATES_MAX: u32 = 6;
 
 /// Authorities that may issue the certificate of the server.
 #[derive(Debug)]
-pub(super) struct Trust {
-    pub(super) roots: Vec<CertificateDer<'static>>,
+pub(crate) struct Trust {
+    pub(crate) roots: Vec<CertificateDer<'static>>,
     /// Further certificates in the file of the roots.
-    pub(super) intermediates: Vec<CertificateDer<'static>>,
-    pub(super) revoked: Vec<CertificateRevocationListDer<'static>>,
+    pub(crate) intermediates: Vec<CertificateDer<'static>>,
+    pub(crate) revoked: Vec<CertificateRevocationListDer<'static>>,
     /// True for the public authorities, whose certificates all follow the rules of the web.
-    pub(super) is_system: bool,
+    pub(crate) is_system: bool,
 }
 
 #[derive(Debug)]
-pub(super) struct Verifier {
+pub(crate) struct Verifier {
     /// `None` accepts every certificate.
     trust: Option<(Trust, Arc<WebPkiServerVerifier>)>,
     /// Host that the certificate must name.
@@ -48,11 +48,12 @@ pub(super) struct Verifier {
 }
 
 impl Verifier {
-    pub(super) fn new(
+    pub(crate) fn new(
         trust: Option<Trust>,
         host: Option<String>,
         provider: Arc<CryptoProvider>,
-    ) -> Result<Self, Failure> {
+        names: &TlsOptionNames,
+    ) -> Result<Self, Problem> {
         let with_verifier = |mut trust: Trust| {
             // As in libpq, only a certificate that has issued itself ends a chain.
             let is_issued =
@@ -64,9 +65,11 @@ impl Verifier {
             store.add_parsable_certificates(trust.roots.iter().cloned());
             let web = WebPkiServerVerifier::builder_with_provider(store.into(), provider.clone());
             web.build().map(|web| (trust, web)).map_err(|_| {
-                let hint =
-                    "add the certificate of the topmost authority to the file in sslrootcert";
-                Failure::new("none of the trusted certificates is a root", hint)
+                let hint = format!(
+                    "add the certificate of the topmost authority to the file in {}",
+                    names.roots
+                );
+                Problem::new("none of the trusted certificates is a root", hint)
             })
         };
         Ok(Self {
@@ -241,16 +244,22 @@ impl ServerCertVerifier for Verifier {
 }
 
 /// Returns the cause of a failed handshake, and the next step.
-pub(super) fn explain(error: &Error) -> Failure {
+pub(crate) fn explain(error: &Error, names: &TlsOptionNames) -> Problem {
     use CertificateError as E;
+    let TlsOptionNames {
+        roots,
+        certificate,
+        revoked,
+        other_host,
+    } = names;
     let Error::InvalidCertificate(cause) = error else {
         let hint = match error {
-            Error::AlertReceived(_) => {
-                "the server has refused: check the client certificate (sslcert), and the log of the server"
-            }
+            Error::AlertReceived(_) => &*format!(
+                "the server has refused: check the client certificate ({certificate}), and the log of the server"
+            ),
             _ => "check that the server supports TLS 1.2 or 1.3, and see its log",
         };
-        return Failure::new(format!("TLS failed: {error}"), hint);
+        return Problem::new(format!("TLS failed: {error}"), hint);
     };
     let clock = "renew the certificate, or correct the clock of this machine";
     let (problem, hint) = match cause {
@@ -258,26 +267,30 @@ pub(super) fn explain(error: &Error) -> Failure {
         E::NotValidYet | E::NotValidYetContext { .. } => ("is not valid yet".to_owned(), clock),
         E::UnknownIssuer | E::BadSignature => (
             "is not signed by a trusted authority".to_owned(),
-            "set sslrootcert to the file with the certificate of the server's authority; providers offer it for download",
+            &*format!(
+                "set {roots} to the file with the certificate of the server's authority; providers offer it for download"
+            ),
         ),
         E::NotValidForNameContext { presented, .. } => (
             format!(
                 "does not match the host name; it is for: {}",
                 presented.join(", ")
             ),
-            "connect with a name in the certificate; hostaddr can still give the address",
+            &*format!("connect with a name in the certificate; {other_host}"),
         ),
         E::Revoked => ("is revoked".to_owned(), "give the server a new certificate"),
         E::UnknownRevocationStatus => (
             "cannot be checked for revocation".to_owned(),
-            "sslcrl needs a current and complete list from each authority in the chain",
+            &*format!(
+                "{revoked} needs a current and complete list from each authority in the chain"
+            ),
         ),
         other => (
             format!("is invalid: {other}"),
             "give the server a new certificate",
         ),
     };
-    Failure::new(format!("the certificate of the server {problem}"), hint)
+    Problem::new(format!("the certificate of the server {problem}"), hint)
 }
 
 fn parse<'a>(der: &'a CertificateDer<'_>) -> Result<X509Certificate<'a>, CertificateError> {

@@ -1,4 +1,4 @@
-//! Socket to a server, with or without TLS, which carries the messages of PostgreSQL's protocol.
+//! Socket to a server, with or without TLS, which carries the messages of its protocol.
 //!
 //! The socket never blocks. So each wait can end at a deadline or on request, and a write also reads: a server that sends many
 //! notices during a COPY would otherwise stop reading.
@@ -32,8 +32,6 @@ const POLL_INTERVAL: Timespec = Timespec {
     tv_nsec: 50_000_000,
 };
 const BUFFER_SIZE: usize = 64 << 10;
-/// Length of the kind and the size of a message.
-const HEADER_LEN: usize = 5;
 /// Maximum size of a message before the login has succeeded.
 const LOGIN_MESSAGE_SIZE_MAX: usize = 64 << 10;
 /// Maximum size of later messages. The server has the same limit.
@@ -49,7 +47,26 @@ impl Stop {
     }
 }
 
-pub(super) struct Transport {
+/// Way in which a protocol divides bytes into messages.
+pub(crate) struct Framing {
+    /// Name of the engine, for errors.
+    pub(crate) server: &'static str,
+    pub(crate) header_len: usize,
+    pub(crate) parse_header: fn(&[u8]) -> Option<Header>,
+}
+
+/// Kind or number of a message, and the length of its body.
+type Header = (u8, usize);
+
+impl Framing {
+    pub(crate) fn unexpected(&self) -> io::Error {
+        let what = format!("the server does not follow the protocol of {}", self.server);
+        io::Error::new(ErrorKind::InvalidData, what)
+    }
+}
+
+pub(crate) struct Transport {
+    framing: &'static Framing,
     socket: BufReader<Socket>,
     tls: Option<Box<ClientConnection>>,
     buffer: Vec<u8>,
@@ -58,12 +75,17 @@ pub(super) struct Transport {
     /// Body of the last message in `buffer`.
     body: Range<usize>,
     /// Time at which waiting fails. It is only set for connecting and closing.
-    pub(super) deadline: Option<Instant>,
-    pub(super) stop: Stop,
+    pub(crate) deadline: Option<Instant>,
+    pub(crate) stop: Stop,
 }
 
 impl Transport {
-    pub(super) fn connect(address: &SockAddr, timeout: Duration, stop: &Stop) -> io::Result<Self> {
+    pub(crate) fn connect(
+        address: &SockAddr,
+        framing: &'static Framing,
+        timeout: Duration,
+        stop: &Stop,
+    ) -> io::Result<Self> {
         let socket = Socket::new(address.domain(), Type::STREAM, None)?;
         socket.set_nonblocking(true)?;
         if !address.is_unix() {
@@ -71,6 +93,7 @@ impl Transport {
             socket.set_tcp_keepalive(&KEEPALIVE)?;
         }
         let transport = Self {
+            framing,
             socket: BufReader::with_capacity(BUFFER_SIZE, socket),
             tls: None,
             buffer: vec![0; BUFFER_SIZE],
@@ -88,28 +111,31 @@ impl Transport {
         transport.socket().take_error()?.map_or(Ok(transport), Err)
     }
 
-    pub(super) fn socket(&self) -> &Socket {
+    pub(crate) fn socket(&self) -> &Socket {
         self.socket.get_ref()
     }
 
-    pub(super) fn tls(&self) -> Option<&ClientConnection> {
+    pub(crate) fn tls(&self) -> Option<&ClientConnection> {
         self.tls.as_deref()
     }
 
     /// Returns the server's answer to a request for TLS.
-    pub(super) fn answer(&mut self) -> io::Result<u8> {
+    pub(crate) fn answer(&mut self) -> io::Result<u8> {
         while self.unread.is_empty() {
             self.receive()?;
         }
-        // Further bytes would count as if TLS had protected them.
         if self.unread.len() > 1 {
-            return Err(unexpected());
+            return Err(self.framing.unexpected());
         }
         Ok(self.buffer[std::mem::take(&mut self.unread).start])
     }
 
     /// Makes the handshake. Errors of TLS contain a [`rustls::Error`].
-    pub(super) fn begin_tls(&mut self, connection: ClientConnection) -> io::Result<()> {
+    pub(crate) fn begin_tls(&mut self, connection: ClientConnection) -> io::Result<()> {
+        // Earlier bytes would count as if TLS had protected them.
+        if !self.unread.is_empty() {
+            return Err(self.framing.unexpected());
+        }
         self.tls = Some(Box::new(connection));
         loop {
             self.send(&[])?;
@@ -122,7 +148,7 @@ impl Transport {
         }
     }
 
-    pub(super) fn send(&mut self, mut bytes: &[u8]) -> io::Result<()> {
+    pub(crate) fn send(&mut self, mut bytes: &[u8]) -> io::Result<()> {
         loop {
             let socket = self.socket.get_mut();
             let sent = match &mut self.tls {
@@ -143,7 +169,7 @@ impl Transport {
     }
 
     /// Waits for the next message, and returns its kind.
-    pub(super) fn next(&mut self) -> io::Result<u8> {
+    pub(crate) fn next(&mut self) -> io::Result<u8> {
         loop {
             if let Some(kind) = self.take_message()? {
                 return Ok(kind);
@@ -153,7 +179,7 @@ impl Transport {
     }
 
     /// Returns the kind of the next message if it has arrived.
-    pub(super) fn try_next(&mut self) -> io::Result<Option<u8>> {
+    pub(crate) fn try_next(&mut self) -> io::Result<Option<u8>> {
         match self.take_message()? {
             None if self.try_receive()? => self.take_message(),
             taken => Ok(taken),
@@ -161,35 +187,37 @@ impl Transport {
     }
 
     /// Returns the body of the last message.
-    pub(super) fn body(&self) -> &[u8] {
+    pub(crate) fn body(&self) -> &[u8] {
         &self.buffer[self.body.clone()]
     }
 
-    /// Returns the length of the next message with its header, once the header has arrived.
-    fn next_len(&self) -> io::Result<Option<usize>> {
-        let Some([_, size @ ..]) = self.buffer[self.unread.clone()].first_chunk::<HEADER_LEN>()
-        else {
+    /// Returns the kind of the next message, and its length with its header, once the header has arrived.
+    #[inline]
+    fn next_header(&self) -> io::Result<Option<(u8, usize)>> {
+        let Some(header) = self.buffer[self.unread.clone()].get(..self.framing.header_len) else {
             return Ok(None);
         };
         let limit = match self.deadline {
             Some(_) => LOGIN_MESSAGE_SIZE_MAX,
             None => MESSAGE_SIZE_MAX,
         };
-        let size = u32::from_be_bytes(*size) as usize;
-        match (HEADER_LEN - 1..=limit).contains(&size) {
-            true => Ok(Some(size + 1)),
-            false => Err(unexpected()),
+        match (self.framing.parse_header)(header) {
+            Some((kind, len)) if len <= limit => Ok(Some((kind, header.len() + len))),
+            _ => Err(self.framing.unexpected()),
         }
     }
 
     fn take_message(&mut self) -> io::Result<Option<u8>> {
-        let Some(len) = self.next_len()?.filter(|len| *len <= self.unread.len()) else {
+        let Some((kind, len)) = self
+            .next_header()?
+            .filter(|(_, len)| *len <= self.unread.len())
+        else {
             return Ok(None);
         };
         let start = self.unread.start;
-        self.body = start + HEADER_LEN..start + len;
+        self.body = start + self.framing.header_len..start + len;
         self.unread.start += len;
-        Ok(Some(self.buffer[start]))
+        Ok(Some(kind))
     }
 
     fn receive(&mut self) -> io::Result<()> {
@@ -244,7 +272,10 @@ impl Transport {
     /// Moves the unread bytes to the start of the buffer, and gives the buffer the size that the next message needs.
     fn make_room(&mut self) -> io::Result<()> {
         let least = self.unread.len() + 1;
-        let size = self.next_len()?.unwrap_or(0).max(BUFFER_SIZE);
+        let size = self
+            .next_header()?
+            .map_or(0, |(_, len)| len)
+            .max(BUFFER_SIZE);
         let size = if size < least { 2 * least } else { size };
         if self.unread.start > 0 {
             self.buffer.copy_within(self.unread.clone(), 0);
@@ -277,11 +308,4 @@ impl Transport {
             }
         }
     }
-}
-
-pub(super) fn unexpected() -> io::Error {
-    io::Error::new(
-        ErrorKind::InvalidData,
-        "the server does not follow the protocol of PostgreSQL",
-    )
 }
