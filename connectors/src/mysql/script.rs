@@ -1,0 +1,128 @@
+//! Splits the SQL before and after the rows into statements.
+//!
+//! A statement ends with `;`. Routines, triggers and events contain that character, and each has its own mode for quotes. They
+//! stand in a *block* between two `DELIMITER` commands of the stock clients, whose end needs no lexer.
+
+use std::ops::Range;
+
+use super::lexer;
+use crate::rows::sql::{FirstToken, Token, TokenKind};
+
+macro_rules! settings {
+    () => {
+        "SET sql_mode='NO_AUTO_VALUE_ON_ZERO,ALLOW_INVALID_DATES,NO_ENGINE_SUBSTITUTION', time_zone='+00:00', foreign_key_checks=0"
+    };
+}
+
+/// Settings under which rows load as they are: with an id of 0, with zero dates, and in any order.
+pub(crate) const SETTINGS: &str = settings!();
+/// Start of the SQL before the rows.
+pub(crate) const PREAMBLE: &str = concat!("SET NAMES utf8mb4;\n", settings!(), ";\n");
+
+const OPENING: &str = "DELIMITER ";
+const CLOSING: &str = "\nDELIMITER ;";
+/// Maximum length of a delimiter. The stock clients have the same limit.
+const DELIMITER_LEN_MAX: usize = 15;
+
+/// Returns a statement as a block.
+pub(crate) fn block(sql: &str) -> String {
+    let mut delimiter = ";;".to_owned();
+    while sql.contains(&delimiter) && delimiter.len() < DELIMITER_LEN_MAX {
+        delimiter.push(';');
+    }
+    format!("{OPENING}{delimiter}\n{sql}\n{delimiter}{CLOSING}\n")
+}
+
+/// Returns the position of each statement or block, without the comments between them.
+pub(crate) fn statements(sql: &str) -> Result<Vec<Range<usize>>, String> {
+    let (mut found, mut start, mut at) = (Vec::new(), None, 0);
+    while at < sql.len() {
+        let rest = &sql[at..];
+        if let Some(delimiter) = delimiter(rest).filter(|_| start.is_none()) {
+            let end = format!("\n{delimiter}{CLOSING}");
+            let len = rest.find(&end).ok_or("a DELIMITER block has no end")? + end.len();
+            found.push(at..at + len);
+            at += len;
+            continue;
+        }
+        let (kind, len) = lexer::measure(rest);
+        match kind {
+            // The server runs these comments, so they could hide SQL from all checks.
+            _ if rest.starts_with("/*!") || rest.starts_with("/*M!") => {
+                return Err("a comment contains SQL".to_owned());
+            }
+            Some(TokenKind::Symbol) if rest.starts_with(';') => {
+                found.extend(start.take().map(|start| start..at + 1));
+            }
+            Some(TokenKind::Comment) if !rest.starts_with(['\'', '"', '`']) => {}
+            Some(_) => start = start.or(Some(at)),
+            None => {}
+        }
+        at += len;
+    }
+    match start {
+        Some(_) => Err("the last statement has no end".to_owned()),
+        None => Ok(found),
+    }
+}
+
+/// Returns the SQL that a server gets for one of the [`statements`], and true if that is a block.
+pub(crate) fn content(statement: &str) -> (&str, bool) {
+    let Some(delimiter) = delimiter(statement) else {
+        return (statement.strip_suffix(';').unwrap_or(statement), false);
+    };
+    let margin = delimiter.len() + 1;
+    let inner = OPENING.len() + margin..statement.len().saturating_sub(CLOSING.len() + margin);
+    (statement.get(inner).unwrap_or_default(), true)
+}
+
+/// Reads a token of one statement. The start of a block is white space, and its end is `;`.
+pub(crate) fn first_token(sql: &str, previous: Option<&Token>) -> FirstToken {
+    if let Some(delimiter) = delimiter(sql).filter(|_| previous.is_none_or(|token| token.is(";"))) {
+        return (None, String::new(), OPENING.len() + delimiter.len());
+    }
+    let len = semicolons(sql);
+    match len > 1 && sql[len..].starts_with(CLOSING) {
+        true => (Some(TokenKind::Symbol), ";".to_owned(), len + CLOSING.len()),
+        false => lexer::first_token(sql),
+    }
+}
+
+/// Returns the delimiter if a text begins with a block.
+fn delimiter(sql: &str) -> Option<&str> {
+    let rest = sql.strip_prefix(OPENING)?;
+    let (delimiter, rest) = rest.split_at(semicolons(rest));
+    (delimiter.len() > 1 && rest.starts_with('\n')).then_some(delimiter)
+}
+
+fn semicolons(sql: &str) -> usize {
+    let start = sql.bytes().take(DELIMITER_LEN_MAX);
+    start.take_while(|byte| *byte == b';').count()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_block_keeps_any_body() {
+        let body = "CREATE PROCEDURE p() SELECT '\\', '\n;;\nDELIMITER ;' -- end";
+        let sql = format!("-- a;\nDO ';';\n{}DO 2;", block(body));
+        let spans = statements(&sql).unwrap().into_iter();
+        let found = Vec::from_iter(spans.map(|span| content(&sql[span])));
+        assert_eq!(found, [("DO ';'", false), (body, true), ("DO 2", false)]);
+    }
+
+    #[test]
+    fn rejects_hidden_and_unfinished_statements() {
+        for sql in [
+            "DO 1 /*!50000 +1 */;",
+            "DO 1",
+            "DO 'a;",
+            "'",
+            "DELIMITER ;;\nDO 1;",
+        ] {
+            assert!(statements(sql).is_err(), "{sql}");
+        }
+    }
+}
