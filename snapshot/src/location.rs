@@ -9,6 +9,9 @@ const PUBLIC_STARTS: [&str; 4] = ["bafy", "bafk", "age1", "ssh-"];
 /// Extensions of the files that commands take: snapshots, lists and public keys.
 const PUBLIC_EXTENSIONS: [&str; 3] = ["car", "txt", "pub"];
 
+/// Starts of the addresses of database servers.
+const SERVER_SCHEMES: [&str; 3] = ["postgres", "mysql:", "mariadb:"];
+
 /// Parameters with which the connection string of a database begins.
 const FIRST_PARAMETERS: [&str; 16] = [
     "application_name",
@@ -132,7 +135,7 @@ pub fn may_hold_password(text: &str) -> bool {
     let after_colon = text.split_once(':').map_or("", |(_, rest)| rest);
     login.contains(':')
         || text.contains("://")
-        || (text.starts_with("postgres") && !after_colon.is_empty())
+        || (SERVER_SCHEMES.iter().any(|name| text.starts_with(name)) && !after_colon.is_empty())
         || has_parameter("pass")
         || has_parameter("pwd")
 }
