@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize, Serializer};
 /// Parts of the stored texts of each kind. The first match counts.
 ///
 /// Snapshots keep their texts for ever, so no entry may change or go. A new wording needs a new entry.
-const STORED: [(&str, WarningKind); 20] = [
+const STORED: [(&str, WarningKind); 21] = [
     ("only `import --grants` restores", WarningKind::Grants),
     ("`import --grants`", WarningKind::Access),
     ("privileges on the database", WarningKind::Access),
@@ -33,6 +33,7 @@ const STORED: [(&str, WarningKind); 20] = [
     ("rows of foreign table", WarningKind::MissingRows),
     ("rows of unlogged table", WarningKind::MissingRows),
     ("large objects", WarningKind::MissingRows),
+    ("the history of versioned table", WarningKind::MissingRows),
     ("refers to rows of", WarningKind::DanglingKey),
     ("has several hard links", WarningKind::HardLinks),
     ("holds the copies of this node", WarningKind::OwnCopies),
