@@ -1,0 +1,246 @@
+//! Gets one consistent state of the schema and the rows, without a lock that stops writers.
+//!
+//! A transaction keeps the definition of each table that it has touched from changing. It first touches all tables, and then
+//! reads its first row, which fixes the state that it sees.
+
+use std::ops::ControlFlow;
+
+use protocol::manifest::SourceMeta;
+use snapshot::source::SourceError;
+
+use super::rows::Projection;
+use crate::{
+    mysql::{
+        ENGINE,
+        address::Endpoint,
+        catalog::{Catalog, Inventory, Rights, Table, listed},
+        client::Client,
+        failure::{Failure, code, failed},
+        literal::{SUFFIX, quote},
+        object::Object,
+        syntax::SYNTAX,
+        table,
+    },
+    rows::{Description, LineVisitor, Scan, memory},
+};
+
+/// Maximum number of attempts to read the schema while others change it.
+const ATTEMPTS_MAX: u32 = 20;
+/// Size of a row from which its memory is reserved in advance.
+const LONG_ROW_LEN: usize = 1 << 20;
+
+/// Open transaction, with the schema that it sees.
+pub(crate) struct Transaction {
+    pub(crate) client: Client,
+    pub(crate) description: Description,
+    /// Tables in the order of the description.
+    pub(crate) tables: Vec<Table>,
+    /// Views, routines, triggers and events that the account can read.
+    pub(crate) objects: Vec<Object>,
+    pub(crate) rights: Rights,
+    inventory: Inventory,
+    /// Titles of the objects whose code the account may not read.
+    unreadable: Vec<String>,
+}
+
+impl Transaction {
+    /// Properties of a transaction that only reads.
+    pub(crate) const READING: &str = "ISOLATION LEVEL REPEATABLE READ, READ ONLY";
+
+    /// Begins a transaction with these properties of `SET TRANSACTION`, and reads the schema.
+    pub(crate) fn begin(
+        mut client: Client,
+        endpoint: &Endpoint,
+        properties: &str,
+    ) -> Result<Self, SourceError> {
+        let (database, cannot) = (&endpoint.database, || failed("cannot read the schema"));
+        let rights = Rights::read(&mut client).map_err(cannot())?;
+        client
+            .execute(format!("SET SESSION TRANSACTION {properties}"))
+            .map_err(cannot())?;
+        let (inventory, mut catalog) = read_schema(&mut client, database).map_err(cannot())?;
+        warn_of_hidden(&rights, database, &mut catalog);
+        let source = SourceMeta {
+            engine: ENGINE,
+            name: database.clone(),
+            version: Some(client.version.clone()),
+            selection: Default::default(),
+            warnings: catalog.warnings,
+            grants: Vec::new(),
+            dialect: None,
+        };
+        let description = Description {
+            identity: endpoint.identity(),
+            source,
+            syntax: SYNTAX,
+            before: catalog.before,
+            after: catalog.after,
+            tables: catalog
+                .tables
+                .iter()
+                .map(|table| table.description.clone())
+                .collect(),
+            has_large_objects: false,
+        };
+        Ok(Self {
+            client,
+            description,
+            tables: catalog.tables,
+            objects: catalog.objects,
+            rights,
+            inventory,
+            unreadable: catalog.unreadable,
+        })
+    }
+
+    /// Fails if the account may not read all tables. The server does not even list the others.
+    pub(crate) fn require_all_tables(&self) -> Result<(), SourceError> {
+        let (database, account) = (&self.description.source.name, &self.rights.account);
+        if self.rights.has("SELECT", database) {
+            return Ok(());
+        }
+        Err(failed("cannot list all tables")(Failure::new(
+            format!(
+                "{account} lacks the privilege SELECT on the whole database, so the server can hide tables"
+            ),
+            format!(
+                "run `GRANT SELECT ON {}.* TO …`; or export chosen tables with `--table`",
+                quote(database)
+            ),
+        )))
+    }
+
+    /// Fails if the account may not read the code of a view or a routine.
+    pub(crate) fn require_all_code(&self) -> Result<(), SourceError> {
+        if self.unreadable.is_empty() {
+            return Ok(());
+        }
+        let routines = if self.client.is_mariadb() {
+            "SELECT ON mysql.proc"
+        } else {
+            "SHOW_ROUTINE ON *.*"
+        };
+        Err(failed("cannot export the schema")(Failure::new(
+            format!(
+                "{} may not read the code of {}",
+                self.rights.account,
+                listed(&self.unreadable)
+            ),
+            format!(
+                "grant SHOW VIEW, TRIGGER and EVENT on the database, and `{routines}` for the routines of other accounts"
+            ),
+        )))
+    }
+
+    /// Returns true if another session has created, dropped or renamed an object since the start. Ends the transaction.
+    pub(super) fn has_schema_changed(&mut self) -> Result<bool, Failure> {
+        self.client.execute("ROLLBACK")?;
+        Ok(Inventory::read(&mut self.client, &self.description.source.name)? != self.inventory)
+    }
+
+    /// Passes the rows of a table to `visit`, as lines of its stream. `clauses` follow the name of the table in the query.
+    ///
+    /// If `visit` ends a pass without a limit, the session is no longer usable.
+    pub(crate) fn read_lines(
+        &mut self,
+        scan: Scan<'_>,
+        clauses: &str,
+        visit: &mut LineVisitor<'_>,
+    ) -> Result<(), SourceError> {
+        let table = &self.description.tables[scan.table];
+        let is_needed = |at| scan.columns.is_none_or(|needed| needed.contains(&at));
+        let columns = table.row_columns().enumerate();
+        let projection =
+            Projection::new(columns.map(|(at, column)| is_needed(at).then_some(column)));
+        let mut sql = format!(
+            "SELECT {} FROM {} {clauses}",
+            projection.sql,
+            quote(&table.name)
+        );
+        sql.extend(scan.limit.map(|limit| format!(" LIMIT {limit}")));
+        let mut line = table::prefix(&table.name, &table.columns).into_bytes();
+        let (prefix_len, mut is_done) = (line.len(), false);
+        let read = self.client.for_each_row(sql, &mut |mut row| {
+            line.truncate(prefix_len);
+            if row.0.len() > LONG_ROW_LEN {
+                memory::reserve(&mut line, 2 * row.0.len() + LONG_ROW_LEN)?;
+            }
+            projection.write(&mut row, b',', &mut line)?;
+            line.extend_from_slice(SUFFIX);
+            is_done = is_done || visit(&line).is_break();
+            Ok(match is_done && scan.limit.is_none() {
+                true => ControlFlow::Break(()),
+                false => ControlFlow::Continue(()),
+            })
+        });
+        let failed = failed(format!("cannot read table {}", table.name));
+        read.map(drop)
+            .map_err(Failure::without_value)
+            .map_err(failed)
+    }
+}
+
+/// Begins the transaction, and begins again if other sessions change the schema before it is read.
+fn read_schema(client: &mut Client, database: &str) -> Result<(Inventory, Catalog), Failure> {
+    let hint = "if other sessions keep changing the schema, run again at a quieter time";
+    let mut last = Failure::new("other sessions keep creating and dropping objects", hint);
+    for _ in 0..ATTEMPTS_MAX {
+        match try_read_schema(client, database) {
+            Ok(Some(read)) => return Ok(read),
+            Ok(None) => {}
+            Err(race)
+                if race.is(code::MISSING)
+                    || race.is(&[code::DEADLOCK, code::DEFINITION_CHANGED]) =>
+            {
+                last = race
+            }
+            Err(failure) => return Err(failure),
+        }
+        client.execute("ROLLBACK")?;
+    }
+    Err(last.or_hint(hint))
+}
+
+fn try_read_schema(
+    client: &mut Client,
+    database: &str,
+) -> Result<Option<(Inventory, Catalog)>, Failure> {
+    let inventory = Inventory::read(client, database)?;
+    let engines = client.rows(
+        "SELECT MIN(TABLE_NAME) FROM information_schema.TABLES WHERE TABLE_SCHEMA = DATABASE() AND TABLE_TYPE <> 'SEQUENCE' \
+         AND ENGINE IN ('InnoDB', 'RocksDB', 'TokuDB') AND TABLE_NAME NOT LIKE 'souverain\\_import\\_%' GROUP BY ENGINE",
+    )?;
+    client.execute("START TRANSACTION")?;
+    for name in &inventory.tables {
+        client.execute(format!("SELECT * FROM {} LIMIT 0", quote(name)))?;
+    }
+    for [name] in engines {
+        client.execute(format!("SELECT 1 FROM {} LIMIT 1", quote(&name)))?;
+    }
+    if Inventory::read(client, database)? != inventory {
+        return Ok(None);
+    }
+    let catalog = Catalog::read(client, database, &inventory)?;
+    Ok(Some((inventory, catalog)))
+}
+
+/// Without a privilege, the server lists no objects of a kind, and gives no error.
+fn warn_of_hidden(rights: &Rights, database: &str, catalog: &mut Catalog) {
+    let kinds = [
+        ("triggers (TRIGGER)", rights.has("TRIGGER", database)),
+        ("events (EVENT)", rights.has("EVENT", database)),
+        ("routines (EXECUTE)", rights.sees_routines(database)),
+    ];
+    let hidden = Vec::from_iter(
+        kinds
+            .iter()
+            .filter(|(_, is_seen)| !is_seen)
+            .map(|(kind, _)| *kind),
+    );
+    if !hidden.is_empty() {
+        catalog.warn(format!(
+            "the account lacks the privileges to see {}: if the database has any, they are not exported",
+            hidden.join(", ")
+        ));
+    }
+}
