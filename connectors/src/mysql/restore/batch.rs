@@ -1,0 +1,211 @@
+//! Checks the rows of a stream, and joins them into large `INSERT` statements.
+
+use std::ops::Range;
+
+use protocol::manifest::{Column, StreamMeta};
+use snapshot::target::{Content, StreamReport, TargetError};
+
+use crate::{
+    lines::{Lines, ROW_LEN_MAX},
+    mysql::{
+        client::Client,
+        column::Kind,
+        failure::{Failure, RAISE_PACKET_SIZE, refused},
+        literal::{self, Field, SUFFIX, quote},
+        table,
+    },
+};
+
+/// Size of a statement from which it is sent.
+const BATCH_LEN: usize = 1 << 20;
+/// Maximum size of a field that stays in the statement of a row that is too long.
+const SHORT_FIELD_LEN: usize = 128;
+/// Warning for the error value of an enumeration.
+const TRUNCATED: u16 = 1265;
+/// Number of such values from which a statement is sent. MariaDB lists 64 warnings.
+const ERROR_VALUES_MAX: usize = 16;
+const UNFIT: &str = "the value does not fit the column, or the row breaks a constraint; correct it in the source, or pass `--keep-going` to restore the other tables";
+
+/// Rows that one statement inserts.
+#[derive(Debug, Default)]
+pub(super) struct Batch {
+    sql: Vec<u8>,
+    /// Values of the variables `@v0`, `@v1`, … of a row that is too long for a statement.
+    values: Vec<Vec<u8>>,
+    /// Positions of the rows in their table.
+    rows: Range<u64>,
+    /// Number of the error values of enumerations. The server warns of each, and stores it as it was in the source.
+    error_values: usize,
+}
+
+/// Function that inserts rows, now or later.
+pub(super) type Sink<'a> = dyn FnMut(Batch) -> Result<(), TargetError> + 'a;
+
+/// Destination of the rows of a stream.
+pub(super) struct Insert<'a> {
+    pub(super) table: &'a str,
+    pub(super) query_len_max: usize,
+}
+
+impl Insert<'_> {
+    /// Passes all rows of a stream to `sink`.
+    pub(super) fn read(
+        &self,
+        meta: &StreamMeta,
+        content: &mut dyn Content,
+        sink: &mut Sink<'_>,
+    ) -> Result<StreamReport, TargetError> {
+        let unreadable = TargetError::unreadable(&meta.name);
+        let prefix = table::prefix(&meta.name, &meta.columns);
+        let start = format!(
+            "INSERT INTO {} ({}) VALUES",
+            quote(self.table),
+            table::names(&meta.columns)
+        );
+        let error_values = Vec::from_iter(meta.row_columns().enumerate().filter_map(error_value));
+        let (count, len_max) = (
+            meta.row_columns().count(),
+            BATCH_LEN.min(self.query_len_max),
+        );
+        let (mut lines, mut fields) = (Lines::new(content, ROW_LEN_MAX), Vec::new());
+        let (mut batch, mut report) = (Batch::default(), StreamReport::default());
+        while lines.next().map_err(unreadable)? {
+            let line = &lines.line[..];
+            fields.clear();
+            let is_row = literal::split(prefix.as_bytes(), line, &mut fields).is_some()
+                && fields.len() == count
+                && std::str::from_utf8(line).is_ok();
+            if !is_row || !lines.is_whole() {
+                if lines.has_gaps()
+                    || [table::HEAD, table::TAIL]
+                        .map(str::as_bytes)
+                        .contains(&line)
+                {
+                    continue;
+                }
+                return Err(TargetError::hostile(
+                    &meta.name,
+                    format!("row {} is malformed", report.rows + 1),
+                ));
+            }
+            let row = &line[prefix.len()..line.len() - SUFFIX.len()];
+            let is_full = batch.sql.len() + row.len() + 3 > len_max
+                || !batch.values.is_empty()
+                || batch.error_values >= ERROR_VALUES_MAX;
+            if is_full && !batch.rows.is_empty() {
+                sink(std::mem::take(&mut batch))?;
+            }
+            if batch.rows.is_empty() {
+                batch.rows.start = report.rows;
+                batch.sql.extend(start.bytes().chain(*b"("));
+            } else {
+                batch.sql.extend_from_slice(b",(");
+            }
+            match batch.sql.len() + row.len() < self.query_len_max {
+                true => batch.sql.extend_from_slice(row),
+                false => batch.push_long(fields.iter().map(|field| &line[field.clone()])),
+            }
+            batch.sql.push(b')');
+            batch.error_values += error_values
+                .iter()
+                .filter(|(at, value)| line[fields[*at].clone()] == **value)
+                .count();
+            report.rows += 1;
+            batch.rows.end = report.rows;
+            lines.release();
+        }
+        if !batch.rows.is_empty() {
+            sink(batch)?;
+        }
+        Ok(report)
+    }
+}
+
+impl Batch {
+    /// Returns true if the batch is a single row that takes much memory.
+    pub(super) fn is_long(&self) -> bool {
+        self.sql.len() > 4 * BATCH_LEN || !self.values.is_empty()
+    }
+
+    /// Inserts the rows. Fails if the server changes a value, or warns for another reason.
+    pub(super) fn run(&self, client: &mut Client, table: &str) -> Result<(), TargetError> {
+        self.try_run(client).map_err(|failure| {
+            let rows = match self.rows.end - self.rows.start {
+                1 => format!("row {}", self.rows.end),
+                _ => format!("rows {} to {}", self.rows.start + 1, self.rows.end),
+            };
+            refused(format!("cannot load {rows} of table {table}"))(
+                failure.without_value().or_hint(UNFIT),
+            )
+        })
+    }
+
+    fn try_run(&self, client: &mut Client) -> Result<(), Failure> {
+        for (number, value) in self.values.iter().enumerate() {
+            set_variable(client, number, value)?;
+        }
+        let outcome = client.execute(&self.sql)?;
+        let mut warnings = client.warnings(outcome)?;
+        if warnings
+            .iter()
+            .filter(|warning| warning.is(&[TRUNCATED]))
+            .count()
+            == self.error_values
+        {
+            warnings.retain(|warning| !warning.is(&[TRUNCATED]));
+        }
+        warnings.into_iter().next().map_or(Ok(()), Err)
+    }
+
+    /// Appends a row whose long values arrive in variables. Escapes and hexadecimal digits then do not count for the limit.
+    fn push_long<'a>(&mut self, fields: impl Iterator<Item = &'a [u8]>) {
+        for (position, field) in fields.enumerate() {
+            self.sql.extend((position > 0).then_some(b','));
+            let variable = format!("@v{}", self.values.len());
+            let (sql, value) = match Field::parse(field).filter(|_| field.len() > SHORT_FIELD_LEN) {
+                Some(Field::Text(text)) => (
+                    format!("CONVERT({variable} USING utf8mb4)"),
+                    literal::unescape(text).into_owned().into(),
+                ),
+                Some(Field::Hex(digits)) => (
+                    variable,
+                    literal::unhex(digits).expect("the field is well-formed"),
+                ),
+                _ => {
+                    self.sql.extend_from_slice(field);
+                    continue;
+                }
+            };
+            self.sql.extend(sql.bytes());
+            self.values.push(value);
+        }
+    }
+}
+
+fn set_variable(client: &mut Client, number: usize, value: &[u8]) -> Result<(), Failure> {
+    if value.len() > client.query_len_max {
+        let message = format!(
+            "a value of {} bytes exceeds max_allowed_packet of the server",
+            value.len()
+        );
+        return Err(Failure::new(message, RAISE_PACKET_SIZE));
+    }
+    client.execute(format!("SET @v{number}=X''"))?;
+    for part in value.chunks(client.query_len_max.div_ceil(4)) {
+        let mut sql = format!("SET @v{number}=CONCAT(@v{number},").into_bytes();
+        literal::put_binary(part, &mut sql);
+        sql.push(b')');
+        client.execute_strictly(sql)?;
+    }
+    Ok(())
+}
+
+/// Returns the position of an enumeration, with the field of its error value.
+fn error_value((position, column): (usize, &Column)) -> Option<(usize, &'static [u8])> {
+    let field = if column.labels.iter().any(String::is_empty) {
+        "0"
+    } else {
+        "''"
+    };
+    (Kind::of(&column.native_type) == Kind::Enum).then_some((position, field.as_bytes()))
+}
