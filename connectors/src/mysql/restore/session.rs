@@ -1,0 +1,57 @@
+//! Connections of an import.
+
+use crate::mysql::{
+    address::Endpoint,
+    catalog::staging_name,
+    client::{Client, Stop},
+    failure::Failure,
+    script::SETTINGS,
+};
+
+/// Settings under which a table is created as it is written. Not each server has them, and not each account may set them.
+const WISHES: [&str; 7] = [
+    "explicit_defaults_for_timestamp=1",
+    "sql_generate_invisible_primary_key=0",
+    "restrict_fk_on_non_standard_key=0",
+    "system_versioning_alter_history=KEEP",
+    "innodb_strict_mode=0",
+    "unique_checks=1",
+    "max_error_count=1024",
+];
+/// Time for which an import waits for another one. The server can still be working for one that was killed.
+const LOCK_TIMEOUT_SECONDS: u32 = 60;
+
+pub(super) fn connect(endpoint: &Endpoint) -> Result<Client, Failure> {
+    let mut client = Client::connect(endpoint, &Stop::default())?;
+    client.execute(SETTINGS)?;
+    for setting in WISHES {
+        client.attempt(&format!("SET {setting}"))?;
+    }
+    Ok(client)
+}
+
+/// Returns the statement that ends the settings of an object.
+pub(super) fn reset() -> String {
+    format!("{SETTINGS}, NAMES utf8mb4")
+}
+
+/// Keeps other imports out of a database until the session ends.
+pub(super) fn lock(client: &mut Client, database: &str) -> Result<(), Failure> {
+    let name = staging_name(database);
+    match client.value(&format!(
+        "SELECT IFNULL(GET_LOCK('{name}', {LOCK_TIMEOUT_SECONDS}), 0)"
+    ))? {
+        1_u8 => Ok(()),
+        _ => Err(Failure::new(
+            "another import into this database is running",
+            "run again when it has ended",
+        )),
+    }
+}
+
+/// Returns a new session with the lock, once the server has ended the one whose connection broke.
+pub(super) fn reconnect(endpoint: &Endpoint) -> Result<Client, Failure> {
+    let mut client = connect(endpoint)?;
+    lock(&mut client, &endpoint.database)?;
+    Ok(client)
+}
