@@ -1,9 +1,13 @@
 //! Finds the type of a column from its declaration and all its values.
 
-use super::scan::Tally;
+use super::{
+    measures::{Digits, is_unusual_json},
+    scan::Tally,
+};
 use crate::neutral::{
-    CastBuffer, Type, Value, cast,
+    CastBuffer, Type, Value, ValueWriter, cast,
     number::{Number, parse_integer},
+    schema::Column,
     time, whole,
 };
 
@@ -44,6 +48,10 @@ pub(super) struct ColumnSurvey {
     longest: [usize; CLASSES.len()],
     /// `None` if the target keeps decimals of any length.
     has_long_decimal: Option<bool>,
+    /// `None` unless the target limits decimals.
+    pub(super) digits: Option<Digits>,
+    /// `None` unless the column can become JSON, and the target limits that.
+    pub(super) has_unusual_json: Option<bool>,
     pub(super) nulls: Tally,
     pub(super) largest: Option<i64>,
     /// Each value is a whole number, or the text of an integer.
@@ -51,9 +59,12 @@ pub(super) struct ColumnSurvey {
 }
 
 impl ColumnSurvey {
-    pub(super) fn new(declared: &Type, storage: Storage, measures_decimals: bool) -> Self {
+    pub(super) fn new(column: &Column, storage: Storage, writer: &dyn ValueWriter) -> Self {
+        let declared = &column.kind;
         let mut candidates = match (storage, declared) {
-            (Storage::Strict, _) => vec![declared.clone()],
+            (Storage::Strict, _) => {
+                Vec::from_iter([declared].into_iter().chain(&column.fallback).cloned())
+            }
             (Storage::Json, _) => {
                 vec![Type::Boolean, Type::BIGINT, DECIMAL, Type::TEXT, Type::Json]
             }
@@ -75,13 +86,18 @@ impl ColumnSurvey {
         };
         candidates.extend((storage == Storage::Text).then_some(Type::Uuid));
         candidates.dedup();
+        let measures_json = candidates.iter().any(|kind| {
+            matches!(kind, Type::Json | Type::Array(_)) && writer.measures(kind, false)
+        });
         Self {
             declared: declared.clone(),
             storage,
             candidates,
             classes: Default::default(),
             longest: Default::default(),
-            has_long_decimal: measures_decimals.then_some(false),
+            has_long_decimal: (!writer.has_long_decimals()).then_some(false),
+            digits: writer.decimal_limit().map(Digits::new),
+            has_unusual_json: measures_json.then_some(false),
             nulls: Tally::default(),
             largest: None,
             is_integral: true,
@@ -98,7 +114,7 @@ impl ColumnSurvey {
         };
         self.classes[class as usize].count(row);
         let len = match value {
-            Value::Text(text) => text.len(),
+            Value::Text(text) | Value::Json(text) | Value::Decimal(text) => text.len(),
             Value::Binary(bytes) | Value::MalformedText(bytes) => bytes.len(),
             _ => 0,
         };
@@ -114,6 +130,18 @@ impl ColumnSurvey {
         if self.storage != Storage::Strict {
             let (declared, storage) = (&self.declared, self.storage);
             (self.candidates).retain(|kind| fits(value, kind, declared, storage, buffer));
+        } else if self.candidates.len() > 1 && cast(value, &self.declared, buffer).is_none() {
+            self.candidates.remove(0);
+        }
+        if let Some(digits) = &mut self.digits
+            && self.candidates.iter().any(Type::is_number)
+        {
+            digits.add(value);
+        }
+        if self.has_unusual_json == Some(false)
+            && !(self.storage == Storage::Json && matches!(value, Value::Text(_)))
+        {
+            self.has_unusual_json = Some(value.as_str().is_some_and(is_unusual_json));
         }
         if self.has_long_decimal == Some(false) {
             let is_long =
@@ -130,7 +158,8 @@ impl ColumnSurvey {
     /// Returns the number of bytes of the longest value, if the column gets this type.
     pub(super) fn longest(&self, kind: &Type) -> usize {
         let digits = if *kind == Type::Binary { 1 } else { 2 };
-        self.longest[Class::Text as usize].max(digits * self.longest[Class::Binary as usize])
+        let [text, number, binary] = self.longest;
+        text.max(number).max(digits * binary)
     }
 
     /// Returns the type of the column, and the rows whose values keep it from having a type without a loss.
@@ -146,6 +175,13 @@ impl ColumnSurvey {
         if let Type::Decimal { size, .. } = kind {
             let measured = |is_long| Type::Decimal { size, is_long };
             kind = (self.has_long_decimal).map_or_else(|| Type::decimal(size), measured);
+            match self.digits.as_ref().map(Digits::size) {
+                Some(None) => kind = Type::TEXT,
+                Some(size) if matches!(self.storage, Storage::Json | Storage::Text) => {
+                    kind = Type::decimal(size)
+                }
+                _ => {}
+            }
         }
         (kind, Tally::default())
     }

@@ -10,7 +10,7 @@ use super::{
 };
 use crate::neutral::{
     Loss, LossKind, Type, Value,
-    schema::{Schema, Table, Written},
+    schema::{Formula, LeftOut, Schema, Table, Written},
 };
 
 /// Maximum number of characters of a value in the key of an example.
@@ -43,8 +43,33 @@ pub(super) fn run(
         })?;
         sizes.push(rows);
     }
+    for &(table, column, kind) in findings.0.keys() {
+        if matches!(kind, LossKind::InvalidDate | LossKind::OutOfRange) {
+            prepare_for_null(schema, table, column);
+        }
+    }
     keys::remove_broken(scanner, schema, &sizes, findings)?;
     checks::remove_broken(scanner, schema, findings)
+}
+
+/// Removes the rules that could refuse NULL as the replacement for values of a column.
+fn prepare_for_null(schema: &mut Schema, table: usize, column: usize) {
+    let table = &mut schema.tables[table];
+    let reads = |formula: &Formula| formula.expression.columns().contains(&column);
+    for at in 0..table.columns.len() {
+        if at == column || table.columns[at].generated.as_ref().is_some_and(reads) {
+            table.allow_null(at);
+        }
+    }
+    for check in table.checks.extract_if(.., |check| reads(&check.formula)) {
+        let object = LeftOut::new(
+            "check",
+            check.title(),
+            "values that it reads become NULL",
+            &check.formula.sql,
+        );
+        schema.left_out.push(object.of(&table.source_name));
+    }
 }
 
 /// Returns the losses, each with the key of its first row.

@@ -45,7 +45,9 @@ pub(super) fn remove_broken(
         let mut kept = Vec::new();
         for key in &table.foreign {
             let parent = &schema.tables[key.table];
-            let rows = match (!is_strict || can_break(table, parent, key))
+            let rows = match (!is_strict
+                || schema.has_unchecked_references
+                || can_break(table, parent, key))
                 && is_comparable(table, parent, key)
             {
                 true => orphans(scanner, table, parent, key, sizes[key.table])?,
@@ -71,12 +73,18 @@ pub(super) fn remove_broken(
     Ok(())
 }
 
-/// Returns true if rows that a strict source has accepted can break a foreign key in the target, which would not refuse them.
+/// Returns true if rows can break a foreign key in the target, which would not refuse them.
 pub(super) fn have_doubtful_references(scanner: &Scanner<'_>, schema: &Schema) -> bool {
     let is_doubtful = |table: &Table| {
         (table.foreign.iter()).any(|key| can_break(table, &schema.tables[key.table], key))
     };
-    scanner.description.syntax.features().is_strict && schema.tables.iter().any(is_doubtful)
+    match scanner.description.syntax.features().is_strict && !schema.has_unchecked_references {
+        true => schema.tables.iter().any(is_doubtful),
+        false => {
+            !scanner.writer.checks_references()
+                && schema.tables.iter().any(|table| !table.foreign.is_empty())
+        }
+    }
 }
 
 /// Returns true unless the values that are equal for a strict source are stored alike.
@@ -190,9 +198,9 @@ impl Slice {
             let mut has_null = false;
             key.clear();
             reader.read(line, |column, value| {
-                has_null |= value == Value::Null;
                 let replaced = writer.replace(value, &mut buffer);
                 let value = replaced.map_or(value, |(_, other)| other);
+                has_null |= value == Value::Null;
                 self.equalities[column].write(value, &mut digits, &mut key);
                 // UTF-8 never has this byte.
                 key.push(0xff);

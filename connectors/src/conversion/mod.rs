@@ -9,6 +9,7 @@ mod compare;
 mod examine;
 mod group;
 mod keys;
+mod measures;
 mod rows;
 mod scan;
 mod survey;

@@ -7,6 +7,7 @@ use snapshot::source::SourceError;
 
 use super::{
     column::{ColumnSurvey, Storage},
+    measures::Digits,
     scan::{Findings, Scanner},
 };
 use crate::neutral::{
@@ -71,13 +72,19 @@ fn read(
     let (mut surveys, mut columns) = (Surveys::new(), Vec::new());
     for (index, column) in table.stored().iter().enumerate() {
         let kind = match (storage, &column.kind) {
+            _ if column.fallback.is_some() => Some(Type::Mixed),
+            (Storage::Strict, kind)
+                if column.needs_survey || scanner.writer.measures(kind, table.is_in_key(index)) =>
+            {
+                Some(kind.clone())
+            }
             (Storage::Strict, Type::Decimal { is_long: true, .. }) if measures_decimals => {
                 Some(column.kind.clone())
             }
             (Storage::Strict, _) => None,
             _ => Some(Type::Mixed),
         };
-        let survey = || ColumnSurvey::new(&column.kind, storage, measures_decimals);
+        let survey = || ColumnSurvey::new(column, storage, scanner.writer);
         surveys.push(kind.is_some().then(survey));
         columns.extend(kind.map(|kind| (index, kind)));
     }
@@ -106,17 +113,18 @@ fn conclude(
     let (kind, odd) = survey.conclude();
     let is_mixed = findings.add(index, position, LossKind::MixedTypes, odd);
     let is_primary = (table.primary.iter()).any(|key| key.columns.contains(&position));
-    let column = &mut table.columns[position];
-    if (is_primary || column.required)
+    if (is_primary || table.columns[position].required)
         && findings.add(index, position, LossKind::MissingValue, survey.nulls)
     {
-        column.required = false;
-        table.unique.extend(table.primary.take_if(|_| is_primary));
+        table.allow_null(position);
     }
+    let column = &mut table.columns[position];
     if let Some((identity, largest)) = column.identity.as_mut().zip(survey.largest) {
         identity.skip_past(largest);
     }
     column.longest = survey.longest(&kind);
+    column.whole_digits = survey.digits.as_ref().map_or(0, Digits::whole);
+    column.has_unusual_json = survey.has_unusual_json == Some(true);
     let declared = std::mem::replace(&mut column.kind, kind);
     let is_news = declared != Type::Mixed && declared.to_string() != column.kind.to_string();
     (is_news && !is_mixed).then(|| Retyped {
@@ -129,15 +137,8 @@ fn conclude(
 
 /// Gives both ends of each foreign key the same type, where that loses nothing. Returns true if a type has changed.
 fn align_references(schema: &mut Schema, surveys: &[Surveys]) -> bool {
-    let mut pairs = Vec::new();
-    for (index, table) in schema.tables.iter().enumerate() {
-        for key in &table.foreign {
-            let columns = key.columns.iter().zip(&key.references);
-            pairs.extend(columns.map(|(own, other)| [(index, *own), (key.table, *other)]));
-        }
-    }
     let mut has_changed = false;
-    for pair in pairs {
+    for pair in schema.referring_columns() {
         let [child, parent] = pair.map(|(table, column)| {
             let survey = surveys[table].get(column)?.as_ref()?;
             Some((&schema.tables[table].columns[column].kind, survey))

@@ -35,6 +35,7 @@ pub fn cast<'a>(value: Value<'a>, kind: &Type, buffer: &'a mut CastBuffer) -> Op
         | (Type::TimestampTz, Value::TimestampTz(_))
         | (Type::Uuid, Value::Uuid(_))
         | (Type::Json | Type::Array(_), Value::Json(_)) => Some(value),
+        (Type::Boolean, Value::Integer(bit @ (0 | 1))) => Some(Value::Boolean(bit == 1)),
         (Type::Binary, Value::MalformedText(bytes)) => Some(Value::Binary(bytes)),
         (Type::Float { .. }, Value::Integer(integer)) => {
             (integer.unsigned_abs() <= DOUBLE_INTEGER_MAX).then_some(Value::Float(integer as f64))

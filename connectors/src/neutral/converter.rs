@@ -3,7 +3,7 @@
 use protocol::manifest::Column;
 
 use super::{
-    LossKind, Type, Value,
+    DecimalSize, LossKind, Type, Value,
     schema::{SchemaReader, SchemaWriter},
 };
 use crate::rows::{MalformedRow, RowSyntax};
@@ -14,6 +14,11 @@ pub trait Converter: Sync {
 
     /// Returns the type that a column declares. Unless the engine is strict, the values can have other types.
     fn declared_type(&self, column: &Column) -> Type;
+
+    /// Returns true for a strict engine whose columns of text, labels or JSON can also give other values to plain files.
+    fn has_odd_texts(&self) -> bool {
+        false
+    }
 
     /// Decodes a field of a column of this type. An engine that is not strict returns the value as it is stored.
     fn read<'a>(
@@ -40,6 +45,19 @@ pub trait ValueWriter: Sync {
 
     /// Returns true if references to a column can ignore the case of ASCII letters, or spaces at the end.
     fn has_collations(&self) -> bool;
+
+    /// Returns true if an import fails for a reference to a row that does not exist.
+    fn checks_references(&self) -> bool;
+
+    /// Returns the largest precision and scale, if each decimal must declare them.
+    fn decimal_limit(&self) -> Option<DecimalSize> {
+        None
+    }
+
+    /// Returns true if the definition of a column depends on the size of its values.
+    fn measures(&self, _kind: &Type, _is_in_key: bool) -> bool {
+        false
+    }
 
     /// Returns the loss and the replacement if the engine cannot store a value.
     fn replace<'a>(

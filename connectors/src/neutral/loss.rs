@@ -38,6 +38,9 @@ pub enum LossKind {
     FailedCheck,
     /// The target does not get the values at all, such as those of a generated column that it cannot compute.
     LeftOut,
+    InvalidDate,
+    /// NaN, infinity, or a year that the target lacks.
+    OutOfRange,
 }
 
 impl LossKind {
@@ -53,6 +56,8 @@ impl LossKind {
             Self::DuplicateKey => "a key that becomes equal to that of another row",
             Self::MissingParent => "a reference to a row that does not exist",
             Self::FailedCheck => "a value that fails a check",
+            Self::InvalidDate => "a zero date, or another that the calendar lacks",
+            Self::OutOfRange => "NaN, infinity or a year that the target does not have",
             Self::LeftOut => "a value that cannot be converted",
         }
     }
@@ -69,6 +74,7 @@ impl LossKind {
             Self::DuplicateKey => "the key is left out, with the foreign keys that refer to it",
             Self::MissingParent => "the foreign key is left out",
             Self::FailedCheck => "the check is left out",
+            Self::InvalidDate | Self::OutOfRange => "it becomes NULL, which the column then allows",
             Self::LeftOut => "the values are left out",
         }
     }

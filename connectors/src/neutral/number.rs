@@ -70,6 +70,11 @@ impl<'a> Number<'a> {
         self.magnitude <= i64::from(precision - scale) && self.scale() <= i64::from(scale)
     }
 
+    /// Returns the numbers of digits before the point, after it, and after it with the zeros at the end.
+    pub(crate) fn places(&self) -> [i64; 3] {
+        [self.magnitude, self.scale(), self.written_scale]
+    }
+
     /// Returns the number if it is whole, and has 64 bits at most.
     pub(crate) fn to_integer(self) -> Option<i64> {
         let zeros = u32::try_from(-self.scale()).ok()?;

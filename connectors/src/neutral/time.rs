@@ -28,7 +28,7 @@ pub(crate) fn has_offset(text: &str) -> bool {
     Timestamp::parse(text).is_some_and(|parsed| parsed.offset.is_some())
 }
 
-pub(super) fn is_date(text: &str) -> bool {
+pub(crate) fn is_date(text: &str) -> bool {
     let (date, era) = split_era(text);
     is_infinite(text) || date_len(date, era, DATE_YEAR_MAX) == Some(date.len())
 }

@@ -63,6 +63,8 @@ impl Type {
 
     /// Number of decimal digits that a floating-point number of 8 bytes always keeps.
     pub const DOUBLE_DIGITS: u16 = 15;
+    /// Number of digits of the largest integer of 8 bytes.
+    pub const BIGINT_DIGITS: u16 = 19;
 
     /// Returns the type of decimal numbers whose values are unknown.
     #[must_use]
@@ -85,6 +87,11 @@ impl Type {
 impl DecimalSize {
     /// Maximum precision that a column can declare.
     const PRECISION_MAX: u16 = 1000;
+
+    #[must_use]
+    pub fn is_within(self, limit: Self) -> bool {
+        self.precision <= limit.precision && self.scale <= limit.scale
+    }
 
     /// Returns `None` unless the scale is between 0 and the precision.
     #[must_use]

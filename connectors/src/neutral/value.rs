@@ -23,6 +23,8 @@ pub enum Value<'a> {
     Binary(&'a [u8]),
     /// `2024-02-29`.
     Date(&'a str),
+    /// A date or a timestamp that the calendar lacks, such as `0000-00-00`.
+    InvalidDate(&'a str),
     /// `23:59:59.5`.
     Time(&'a str),
     /// `2024-02-29 23:59:59.5`.
@@ -83,6 +85,7 @@ impl<'a> Value<'a> {
             Self::Decimal(text)
             | Self::Text(text)
             | Self::Date(text)
+            | Self::InvalidDate(text)
             | Self::Time(text)
             | Self::Timestamp(text)
             | Self::TimestampTz(text)

@@ -273,7 +273,7 @@ impl Wildcard {
 }
 
 impl Constant {
-    /// Returns `None` for malformed text.
+    /// Returns `None` for malformed text and for an invalid date.
     #[must_use]
     pub fn new(value: Value<'_>) -> Option<Self> {
         Some(match value {
@@ -283,7 +283,7 @@ impl Constant {
             Value::Decimal(text) => Self::Decimal(text.to_owned()),
             Value::Float(value) => Self::Float(value),
             Value::Text(text) => Self::Text(text.to_owned()),
-            Value::MalformedText(_) => return None,
+            Value::MalformedText(_) | Value::InvalidDate(_) => return None,
             Value::Binary(bytes) => Self::Binary(bytes.to_owned()),
             Value::Date(text) => Self::Date(text.to_owned()),
             Value::Time(text) => Self::Time(text.to_owned()),

@@ -6,6 +6,7 @@
 mod assemble;
 pub(crate) mod draft;
 mod expression;
+mod keys;
 pub(crate) mod layout;
 mod left_out;
 pub(crate) mod names;
@@ -44,6 +45,12 @@ pub struct Schema {
     pub has_namespaces: bool,
     /// Texts are ordered by their bytes, and only ASCII letters have a case. Otherwise a locale decides both.
     pub has_ascii_rules: bool,
+    /// A session can turn foreign keys off, although the engine is strict.
+    pub has_unchecked_references: bool,
+    /// Each text has a collation, which also holds for the results of functions. `left_out` lists them for all columns.
+    pub has_default_collations: bool,
+    /// The result of a generated column is rounded to its type.
+    pub rounds_generated: bool,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -87,6 +94,14 @@ pub struct Column {
     pub ignores_padding: bool,
     /// Number of bytes of the longest text or blob, or 0 if no survey has read the column.
     pub longest: usize,
+    /// Most digits before the point of a decimal, if the target limits them.
+    pub whole_digits: u16,
+    /// A value is JSON that some parsers refuse, if the target asks for that.
+    pub has_unusual_json: bool,
+    /// Type that replaces `kind` if a strict source has a value that does not fit.
+    pub fallback: Option<Type>,
+    /// The longest or the largest value matters, although the source is strict.
+    pub needs_survey: bool,
     pub default: Option<Formula>,
     pub generated: Option<Formula>,
     pub identity: Option<Identity>,
@@ -302,6 +317,10 @@ impl Column {
             ignores_case: false,
             ignores_padding: false,
             longest: 0,
+            whole_digits: 0,
+            has_unusual_json: false,
+            fallback: None,
+            needs_survey: false,
             default: None,
             generated: None,
             identity: None,

@@ -5,10 +5,13 @@ use std::collections::{HashMap, HashSet};
 /// Limits of an engine for one kind of names.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct NameRules {
-    /// Maximum length in bytes.
+    /// Maximum result of `len`.
     pub(crate) len_max: usize,
-    /// Names that differ only in the case of ASCII letters are equal.
-    pub(crate) ignores_case: bool,
+    pub(crate) len: fn(&str) -> usize,
+    /// Returns the same text for all names that are equal.
+    pub(crate) fold: fn(&str) -> String,
+    /// Replaces or removes the characters that a name cannot have.
+    pub(crate) repair: fn(&str) -> String,
     /// Returns true if the engine keeps a name for itself.
     pub(crate) is_reserved: fn(&str) -> bool,
 }
@@ -36,7 +39,9 @@ impl Names {
 
     /// Takes a name of the source, or a similar one if it is taken or not acceptable.
     pub(crate) fn keep(&mut self, name: &str) -> String {
-        let is_valid = !name.is_empty() && name.len() <= self.rules.len_max && !name.contains('\0');
+        let is_valid = !name.is_empty()
+            && (self.rules.len)(name) <= self.rules.len_max
+            && (self.rules.repair)(name) == name;
         match is_valid
             && !(self.rules.is_reserved)(name)
             && self.taken.insert(self.rules.fold(name))
@@ -48,19 +53,19 @@ impl Names {
 
     /// Takes a name that is similar to `name`, and that no object of the source has.
     pub(crate) fn invent(&mut self, name: &str) -> String {
-        let mut stem = name.replace('\0', "_");
+        let mut stem = (self.rules.repair)(name);
         if stem.is_empty() || (self.rules.is_reserved)(&stem) {
             stem.insert(0, '_');
         }
-        let start = shorten(&stem, self.rules.len_max);
-        let number = self.numbers.entry(self.rules.fold(start)).or_default();
+        let start = self.rules.shorten(&stem, 0);
+        let number = self.numbers.entry(self.rules.fold(&start)).or_default();
         loop {
             *number += 1;
             let suffix = match number {
                 1 => String::new(),
                 _ => format!("_{number}"),
             };
-            let start = shorten(&stem, self.rules.len_max - suffix.len());
+            let start = self.rules.shorten(&stem, suffix.len());
             let mut candidate = format!("{start}{suffix}");
             if (self.rules.is_reserved)(&candidate) {
                 candidate.insert(0, '_');
@@ -74,18 +79,27 @@ impl Names {
 }
 
 impl NameRules {
-    fn fold(&self, name: &str) -> String {
-        match self.ignores_case {
-            true => name.to_ascii_lowercase(),
-            false => name.to_owned(),
-        }
-    }
-}
+    /// Rules that refuse only NUL, and count bytes.
+    pub(crate) const ANY: Self = Self {
+        len_max: usize::MAX,
+        len: str::len,
+        fold: str::to_owned,
+        repair: |name| name.replace('\0', "_"),
+        is_reserved: |_| false,
+    };
 
-/// Returns the characters that fit into `len_max` bytes.
-fn shorten(name: &str, len_max: usize) -> &str {
-    let mut starts = (0..=len_max.min(name.len())).rev();
-    starts.find_map(|len| name.get(..len)).unwrap_or_default()
+    fn fold(&self, name: &str) -> String {
+        (self.fold)(name)
+    }
+
+    /// Returns the start of a name that leaves room for a suffix.
+    fn shorten(&self, name: &str, suffix_len: usize) -> String {
+        let mut start = String::from_iter(name.chars().take(self.len_max));
+        while (self.len)(&start) > self.len_max - suffix_len {
+            start.pop();
+        }
+        (self.repair)(&start)
+    }
 }
 
 #[cfg(test)]
@@ -96,8 +110,9 @@ mod tests {
     fn changes_only_names_that_cannot_stay() {
         let rules = NameRules {
             len_max: 7,
-            ignores_case: true,
+            fold: str::to_ascii_lowercase,
             is_reserved: |name| name.starts_with("own_"),
+            ..NameRules::ANY
         };
         let cases = [
             ("Name", "Name"),

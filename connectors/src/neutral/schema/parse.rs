@@ -41,6 +41,11 @@ pub(crate) trait SourceDialect {
     /// Returns the type that a column declares.
     fn kind(&self, sql: &str) -> Type;
 
+    /// Replaces the constants and operators of an expression that the parser would not know, or would misread.
+    fn standard_form(&self, sql: &str) -> String {
+        sql.to_owned()
+    }
+
     /// Returns the value of `'text'::type`, or of a cast with that meaning.
     fn typed_literal(&self, text: &str, type_sql: &str) -> Option<Expression>;
 
@@ -75,6 +80,7 @@ pub(super) type Columns<'a> = dyn Fn(&Token) -> Option<Expression> + 'a;
 
 /// Returns [`Expression::Unknown`] unless all of `sql` has a neutral form.
 pub(super) fn parse(dialect: &dyn SourceDialect, sql: &str, columns: &Columns<'_>) -> Expression {
+    let sql = &dialect.standard_form(sql);
     let tokens = significant(dialect.syntax(), sql);
     let mut parser = Parser {
         dialect,

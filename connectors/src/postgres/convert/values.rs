@@ -61,12 +61,17 @@ impl ValueWriter for Values {
         false
     }
 
+    fn checks_references(&self) -> bool {
+        true
+    }
+
     fn replace<'a>(
         &self,
         value: Value<'_>,
         buffer: &'a mut String,
     ) -> Option<(LossKind, Value<'a>)> {
         let (kind, text) = match value {
+            Value::InvalidDate(_) => return Some((LossKind::InvalidDate, Value::Null)),
             Value::Text(text) if memchr::memchr(0, text.as_bytes()).is_some() => {
                 (LossKind::NulCharacter, text.into())
             }

@@ -10,8 +10,7 @@ use crate::{
     neutral::{
         Type,
         schema::{
-            Column, Expression, Function, Identity, Index, IndexTerm, LeftOut, Schema,
-            SchemaWriter, Table, Written, WrittenTable,
+            Column, Identity, LeftOut, Schema, SchemaWriter, Table, Written, WrittenTable,
             layout::{Layout, PlacedColumn, PlacedIndex},
         },
     },
@@ -35,7 +34,7 @@ impl SchemaWriter for Writer {
         };
         let mut tables = Vec::new();
         for (at, table) in schema.tables.iter().enumerate() {
-            script.ignore_case(at, table);
+            script.ignore_case(at, schema);
             tables.push(script.create_table(at, table));
             script.add_identities(at, table);
             script.add_indexes(at);
@@ -72,34 +71,15 @@ struct Script<'a> {
 
 impl Script<'_> {
     /// Adds a unique index for each key that ignores case. No collation of every server does that.
-    fn ignore_case(&mut self, at: usize, table: &Table) {
-        let is_caseless =
-            |column: &Column| column.ignores_case && matches!(column.kind, Type::Text { .. });
-        for column in table.columns.iter().filter(|column| is_caseless(column)) {
-            let reason = "the column ignored case, and now only its keys do";
-            self.layout.leave_out(
-                table,
-                LeftOut::new("collation of column", &column.name, reason, ""),
-            );
-        }
-        for key in table
-            .keys()
-            .filter(|key| key.columns.iter().any(|&c| is_caseless(&table.columns[c])))
+    fn ignore_case(&mut self, at: usize, schema: &Schema) {
+        let table = &schema.tables[at];
+        for object in table
+            .caseless_columns()
+            .filter(|_| !schema.has_default_collations)
         {
-            let term = |&column: &usize| IndexTerm {
-                expression: match is_caseless(&table.columns[column]) {
-                    true => Expression::Call(Function::Lower, vec![Expression::Column(column)]),
-                    false => Expression::Column(column),
-                },
-                is_descending: false,
-            };
-            let index = Index {
-                name: None,
-                is_unique: true,
-                terms: key.columns.iter().map(term).collect(),
-                condition: None,
-                sql: key.sql.clone(),
-            };
+            self.layout.leave_out(table, object);
+        }
+        for index in table.caseless_keys() {
             self.layout.add_index(at, &index);
         }
     }

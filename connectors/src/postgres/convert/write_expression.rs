@@ -148,8 +148,7 @@ impl TargetDialect for Dialect {
     fn table_names(&self) -> NameRules {
         NameRules {
             len_max: NAME_LEN_MAX,
-            ignores_case: false,
-            is_reserved: |_| false,
+            ..NameRules::ANY
         }
     }
 

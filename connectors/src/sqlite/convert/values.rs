@@ -61,6 +61,10 @@ impl ValueWriter for Values {
         true
     }
 
+    fn checks_references(&self) -> bool {
+        false
+    }
+
     fn replace<'a>(&self, value: Value<'_>, _: &'a mut String) -> Option<(LossKind, Value<'a>)> {
         let is_nan = matches!(value, Value::Float(float) if float.is_nan());
         (is_nan || value == Value::Decimal("NaN"))
@@ -85,6 +89,7 @@ impl ValueWriter for Values {
             Value::Decimal(text)
             | Value::Text(text)
             | Value::Date(text)
+            | Value::InvalidDate(text)
             | Value::TimestampTz(text)
             | Value::Uuid(text)
             | Value::Json(text) => literal::put_text(out, text.as_bytes(), Encoding::Utf8),

@@ -147,9 +147,8 @@ impl TargetDialect for Dialect {
 
     fn column_names(&self) -> NameRules {
         NameRules {
-            len_max: usize::MAX,
-            ignores_case: true,
-            is_reserved: |_| false,
+            fold: str::to_ascii_lowercase,
+            ..NameRules::ANY
         }
     }
 

@@ -2,39 +2,28 @@
 
 use protocol::manifest::{self, TableKeys};
 
-use super::{Layout, NO_EQUIVALENT, PlacedKey, PlacedReference, PlacedTable};
+use super::{Layout, NO_EQUIVALENT, PlacedKey, PlacedReference, PlacedTable, TargetDialect};
 use crate::neutral::schema::{
-    Action, ForeignKey, LeftOut,
-    draft::quoted,
+    Action, ForeignKey, LeftOut, Table,
     names::{NameRules, Names},
 };
 
 impl Layout<'_> {
     pub(super) fn constraints(&mut self, at: usize) {
         let (table, placed) = (&self.schema.tables[at], &self.tables[at]);
-        let rules = NameRules {
-            is_reserved: |_| false,
-            ..self.dialect.table_names()
-        };
-        let wanted = table.checks.iter().map(|check| &check.name);
-        let wanted = wanted.chain(table.foreign.iter().map(|key| &key.name));
-        let mut names = Names::new(rules, wanted.flatten().map(String::as_str));
-        for key in placed.primary.iter().chain(&placed.unique) {
-            names.keep(&key.name);
+        if !self.dialect.shares_constraint_names() {
+            self.constraint_names = names(self.dialect, std::slice::from_ref(table));
         }
-        let mut title = |layout: &mut Self, own: &Option<String>| {
-            let own = own.as_ref()?;
-            let name = names.keep(own);
-            layout.note_name("constraint", Some(table), own, &name);
-            Some(format!("CONSTRAINT {} ", quoted(&name)))
-        };
+        for key in placed.primary.iter().chain(&placed.unique) {
+            self.constraint_names.keep(&key.name);
+        }
         // The name that an engine gives a constraint must not be that of a later one.
         let mut checks = Vec::from_iter(&table.checks);
         checks.sort_by_key(|check| check.name.is_none());
         for check in checks {
             let renderer = self.renderer(&self.tables[at].columns, false);
             if let Some(condition) = renderer.check(&check.formula.expression) {
-                let title = title(self, &check.name).unwrap_or_default();
+                let title = self.constraint_title(at, check.name.as_deref(), "check");
                 (self.tables[at].checks).push(format!("{title}CHECK ({condition})"));
             } else {
                 self.leave_out(
@@ -57,9 +46,32 @@ impl Layout<'_> {
                     LeftOut::new("clause", "MATCH FULL", reason, &key.sql),
                 );
             }
-            let title = title(self, &key.name).unwrap_or_default();
+            let title = self.constraint_title(at, key.name.as_deref(), "fkey");
             self.tables[at].foreign.push(PlacedReference { title, key });
         }
+    }
+
+    /// Returns `CONSTRAINT name `, or nothing if the target can choose the name.
+    pub(crate) fn constraint_title(
+        &mut self,
+        at: usize,
+        own: Option<&str>,
+        ending: &str,
+    ) -> String {
+        let name = match own {
+            Some(own) => self.constraint_names.keep(own),
+            None if self.dialect.shares_constraint_names() => self
+                .constraint_names
+                .invent(&format!("{}_{ending}", self.tables[at].name)),
+            None => return String::new(),
+        };
+        self.note_name(
+            "constraint",
+            Some(&self.schema.tables[at]),
+            own.unwrap_or(&name),
+            &name,
+        );
+        format!("CONSTRAINT {} ", self.dialect.quote(&name))
     }
 
     /// Returns the reason why the target cannot have a foreign key.
@@ -145,4 +157,17 @@ impl Layout<'_> {
             foreign: table.foreign.iter().map(foreign).collect(),
         }
     }
+}
+
+/// Returns the names for the checks and foreign keys of some tables.
+pub(super) fn names(dialect: &dyn TargetDialect, tables: &[Table]) -> Names {
+    let rules = NameRules {
+        is_reserved: |_| false,
+        ..dialect.table_names()
+    };
+    let wanted = tables.iter().flat_map(|table| {
+        let checks = table.checks.iter().map(|check| &check.name);
+        checks.chain(table.foreign.iter().map(|key| &key.name))
+    });
+    Names::new(rules, wanted.flatten().map(String::as_str))
 }

@@ -3,7 +3,7 @@
 use super::{IndexLimit, Layout, NO_EQUIVALENT, PlacedIndex, PlacedKey};
 use crate::neutral::{
     Type,
-    schema::{Expression, Index, IndexTerm, Key, LeftOut},
+    schema::{Expression, Index, IndexTerm, LeftOut},
 };
 
 const NOT_INDEXED: &str = "the target cannot index one of its columns";
@@ -12,7 +12,7 @@ const TOO_LONG: &str =
 
 impl Layout<'_> {
     /// Returns the name of an index: its own, or one that begins with the name of its table.
-    fn index_name(&mut self, at: usize, own: Option<&str>, ending: &str) -> String {
+    pub(crate) fn index_name(&mut self, at: usize, own: Option<&str>, ending: &str) -> String {
         let Some(own) = own else {
             return self
                 .names
@@ -37,7 +37,7 @@ impl Layout<'_> {
                 self.leave_out(table, LeftOut::new("key", name, NOT_INDEXED, &key.sql));
                 continue;
             }
-            let index = as_index(key);
+            let index = key.to_index();
             if self.exceeded_limit(at, &index).is_some() {
                 self.add_index(at, &index);
                 continue;
@@ -150,19 +150,5 @@ impl Layout<'_> {
             Some(condition) => format!("{sql} WHERE {}", renderer.condition(condition)?),
             None => sql,
         })
-    }
-}
-
-fn as_index(key: &Key) -> Index {
-    let term = |column: &usize| IndexTerm {
-        expression: Expression::Column(*column),
-        is_descending: false,
-    };
-    Index {
-        name: key.name.clone(),
-        is_unique: true,
-        terms: key.columns.iter().map(term).collect(),
-        condition: None,
-        sql: key.sql.clone(),
     }
 }

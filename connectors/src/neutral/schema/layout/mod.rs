@@ -20,6 +20,11 @@ pub(crate) trait TargetDialect: ExpressionDialect {
 
     fn column_names(&self) -> NameRules;
 
+    /// Returns true if the name of a constraint must be unique in the database, and not only in its table.
+    fn shares_constraint_names(&self) -> bool {
+        false
+    }
+
     /// Returns the type and the expression of a generated column, or `None` if its values would change.
     fn generated(&self, declared: &Type, result: Typed) -> Option<Typed>;
 
@@ -49,6 +54,8 @@ pub(crate) struct Layout<'a> {
     schema: &'a Schema,
     /// Names of tables, indexes and other objects of the whole database.
     pub(crate) names: Names,
+    /// Names of the checks and foreign keys of the current table, or of all if they share them.
+    constraint_names: Names,
     pub(crate) tables: Vec<PlacedTable>,
     pub(crate) left_out: Vec<LeftOut>,
     pub(crate) renamed: Vec<Renamed>,
@@ -70,6 +77,7 @@ pub(crate) struct PlacedTable {
 #[derive(Debug)]
 pub(crate) struct PlacedColumn {
     pub(crate) name: String,
+    quoted: String,
     pub(crate) kind: Type,
     pub(crate) ignores_case: bool,
     pub(crate) default: Option<String>,
@@ -114,6 +122,7 @@ impl<'a> Layout<'a> {
             dialect,
             schema,
             names: Names::new(dialect.table_names(), all),
+            constraint_names: constraints::names(dialect, &schema.tables),
             tables: Vec::new(),
             left_out: schema.left_out.clone(),
             renamed: Vec::new(),
@@ -138,6 +147,12 @@ impl<'a> Layout<'a> {
         self.left_out.push(object.of(&table.source_name));
     }
 
+    /// Returns an expression on the rows of a table, for an index.
+    pub(crate) fn value(&self, at: usize, expression: &Expression) -> Option<Typed> {
+        self.renderer(&self.tables[at].columns, false)
+            .value(expression)
+    }
+
     fn note_name(&mut self, kind: &'static str, table: Option<&Table>, name: &str, new: &str) {
         self.renamed.extend((name != new).then(|| Renamed {
             kind,
@@ -155,6 +170,7 @@ impl<'a> Layout<'a> {
             dialect: self.dialect,
             columns,
             has_ascii_rules: self.schema.has_ascii_rules,
+            has_default_collations: self.schema.has_default_collations,
             is_stored,
         }
     }
@@ -168,7 +184,7 @@ impl<'a> Layout<'a> {
             if let Some(formula) = &column.generated {
                 let renderer = self.renderer(&placed[..table.stored().len()], true);
                 let result = renderer.value(&formula.expression);
-                let Some(result) = result.and_then(|all| self.dialect.generated(&kind, all)) else {
+                let Some(result) = result.and_then(|all| self.generated(&kind, all)) else {
                     let lost = LeftOut::new(
                         "generated column",
                         &column.name,
@@ -184,6 +200,7 @@ impl<'a> Layout<'a> {
             let name = names.keep(&column.name);
             self.note_name("column", Some(table), &column.name, &name);
             placed.push(Some(PlacedColumn {
+                quoted: self.dialect.quote(&name),
                 name,
                 kind,
                 ignores_case: column.ignores_case,
@@ -192,6 +209,24 @@ impl<'a> Layout<'a> {
             }));
         }
         placed
+    }
+
+    /// Returns `None` unless the target computes the values that the source has.
+    fn generated(&self, declared: &Type, result: Typed) -> Option<Typed> {
+        let found = result.kind.clone();
+        let mut placed = self.dialect.generated(declared, result)?;
+        match (declared, &found) {
+            _ if !self.schema.rounds_generated => {}
+            (Type::Decimal { .. }, Type::Decimal { .. } | Type::Integer { .. }) => {
+                placed.kind = declared.clone()
+            }
+            (Type::Integer { .. } | Type::Boolean, Type::Integer { .. })
+            | (Type::Text { .. }, Type::Text { .. }) => {}
+            (Type::Float { bytes: 8 }, _) if found.is_number() => {}
+            (Type::Boolean | Type::Date | Type::Uuid, _) if *declared == found => {}
+            _ => return None,
+        }
+        Some(placed)
     }
 
     fn default(&mut self, table: &Table, column: &Column) -> Option<String> {
@@ -229,13 +264,14 @@ impl PlacedTable {
 
     /// Returns the quoted names of columns, with commas between them.
     pub(crate) fn quoted(&self, columns: &[usize]) -> String {
-        Vec::from_iter(self.names(columns).iter().map(|name| quoted(name))).join(", ")
+        let placed = columns.iter().filter_map(|&at| self.columns[at].as_ref());
+        Vec::from_iter(placed.map(PlacedColumn::quoted)).join(", ")
     }
 }
 
 impl PlacedColumn {
     pub(crate) fn quoted(&self) -> String {
-        quoted(&self.name)
+        self.quoted.clone()
     }
 }
 

@@ -20,7 +20,12 @@ impl Renderer<'_> {
                 (number.sql, number.kind)
             }
             (Function::Coalesce, [_, _, ..]) | (Function::NullIf, [_, _]) => {
-                let all = self.compared(arguments.iter().collect())?;
+                let all = match function {
+                    Function::Coalesce if self.has_default_collations => {
+                        self.alike(arguments.iter().collect())?
+                    }
+                    _ => self.compared(arguments.iter().collect())?,
+                };
                 (join(&all), common_type(&all))
             }
             (Function::Length, [value]) => {
@@ -67,7 +72,11 @@ impl Renderer<'_> {
             }
             _ => return None,
         };
-        Some(typed(format!("{}({inner})", function.name()?), kind))
+        let usual = format!("{}({inner})", function.name()?);
+        let own = self
+            .dialect
+            .own_call(function, &inner, self.has_ascii_rules);
+        Some(typed(own.unwrap_or(usual), kind))
     }
 
     /// Returns a number that rounding does not change. Engines round a half differently.

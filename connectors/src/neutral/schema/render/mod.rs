@@ -5,51 +5,13 @@
 
 mod calls;
 mod defaults;
+mod dialect;
 
 use std::mem::discriminant;
 
-use super::{Clock, Constant, Expression, Operator, Wildcard, layout::PlacedColumn};
+pub(crate) use self::dialect::ExpressionDialect;
+use super::{Constant, Expression, Operator, Wildcard, layout::PlacedColumn};
 use crate::neutral::{CastBuffer, DecimalSize, Type, Value, cast};
-
-/// Parts of expressions in which the SQL of targets differs. `None` means that the target has no equivalent.
-pub(crate) trait ExpressionDialect {
-    /// Returns a value as the rows of a column of this type have it.
-    fn constant(&self, value: Value<'_>, kind: &Type) -> Option<String>;
-
-    /// Returns a column in a form with which comparisons and arithmetic work.
-    fn operand(&self, column: String, kind: &Type) -> String;
-
-    /// Returns the default that gives a column of this type the present moment, plus some seconds.
-    fn now(&self, clock: Clock, shift_s: i64, kind: &Type) -> Option<String>;
-
-    /// Returns the default that gives a column of text such a moment, in a format of [`Expression::Moment`].
-    fn formatted_now(&self, format: &str, shift_s: i64) -> Option<String>;
-
-    /// Returns the hexadecimal digits of `len` random bytes, in upper case.
-    fn random_digits(&self, len: u8) -> Option<String>;
-
-    /// Returns the name of [`Function::Position`](super::Function::Position).
-    fn position_function(&self) -> &'static str;
-
-    /// Returns a whole check that accepts only JSON and NULL.
-    fn json_check(&self, text: &str) -> String;
-
-    fn random_uuid(&self, kind: &Type) -> Option<String>;
-
-    /// Returns a text for which order and case follow the rules of ASCII.
-    fn with_ascii_rules(&self, text: String) -> String;
-
-    /// Returns the comparison for which two NULLs are equal.
-    fn same(&self, left: &str, right: &str) -> String;
-
-    fn like(&self, text: String, pattern: &[Wildcard], ignores_case: bool) -> String;
-
-    /// Returns a number as an integer of 8 bytes, as a floating-point number or as text.
-    fn cast(&self, number: &str, kind: &Type) -> String;
-
-    /// Returns the exact result of arithmetic on decimals, which has `scale` digits after its point.
-    fn exact(&self, result: String, scale: Option<u16>) -> Option<String>;
-}
 
 /// SQL of an expression with the type of its result.
 #[derive(Clone, Debug)]
@@ -65,6 +27,8 @@ pub(super) struct Renderer<'a> {
     pub(super) columns: &'a [Option<PlacedColumn>],
     /// See [`Schema::has_ascii_rules`](super::Schema::has_ascii_rules).
     pub(super) has_ascii_rules: bool,
+    /// See [`Schema::has_default_collations`](super::Schema::has_default_collations).
+    pub(super) has_default_collations: bool,
     /// The result is stored, so that it must also be equal for letters outside of ASCII.
     pub(super) is_stored: bool,
 }
@@ -197,8 +161,14 @@ impl Renderer<'_> {
     fn compared(&self, expressions: Vec<&Expression>) -> Option<Vec<Typed>> {
         let is_empty_text = matches!(expressions[..], [_, other] if other.as_text() == Some(""));
         let has_collation = expressions.iter().any(|one| self.is_caseless(one));
-        self.alike(expressions)
-            .filter(|_| is_empty_text || !has_collation)
+        let values = self.alike(expressions)?;
+        let is_same = match values[0].kind {
+            _ if !self.has_default_collations => is_empty_text || !has_collation,
+            // Most of these collations also ignore spaces at the end.
+            Type::Text { .. } => !self.is_stored && (is_empty_text || !has_collation),
+            _ => true,
+        };
+        is_same.then_some(values)
     }
 
     fn is_caseless(&self, expression: &Expression) -> bool {
@@ -207,6 +177,10 @@ impl Renderer<'_> {
                 matches!(self.columns.get(*at), Some(Some(c)) if c.ignores_case)
             }
             Expression::Cast(inner, _) => self.is_caseless(inner),
+            _ if self.has_default_collations => {
+                let mut columns = expression.columns().into_iter();
+                columns.any(|at| self.is_caseless(&Expression::Column(at)))
+            }
             _ => false,
         }
     }
@@ -220,7 +194,10 @@ impl Renderer<'_> {
             }
             Operator::Concatenate => {
                 let text = |side| Some(self.cast(self.value(side)?, &Type::TEXT)?.sql);
-                (format!("{} || {}", text(left)?, text(right)?), Type::TEXT)
+                (
+                    self.dialect.concatenate(&text(left)?, &text(right)?),
+                    Type::TEXT,
+                )
             }
             Operator::Add
             | Operator::Subtract
@@ -282,7 +259,11 @@ impl Renderer<'_> {
             // Some engines return NULL for a division by zero, so their rows can have one.
             right.sql = format!("nullif({}, 0)", right.sql);
         }
-        let mut sql = format!("({} {} {})", left.sql, operator.symbol(), right.sql);
+        let symbol = match operator {
+            Operator::Divide if kind == Type::BIGINT => self.dialect.integer_division(),
+            _ => operator.symbol(),
+        };
+        let mut sql = format!("({} {symbol} {})", left.sql, right.sql);
         if matches!(kind, Type::Decimal { .. }) {
             sql = self.dialect.exact(sql, scale(&kind))?;
         }
