@@ -1,0 +1,14 @@
+//! Converts tables to and from the neutral form.
+
+mod adapt;
+mod read;
+mod read_columns;
+mod read_expression;
+mod sizes;
+mod types;
+mod values;
+mod write;
+mod write_expression;
+mod write_indexes;
+
+pub(super) use self::{types::type_numbers, values::Values};

@@ -1,0 +1,204 @@
+//! Neutral values as constants of MySQL.
+
+use protocol::manifest::Column;
+
+use super::{read::Reader, types, write::Writer};
+use crate::{
+    mysql::literal,
+    neutral::{
+        Converter, DecimalSize, LossKind, Type, Value, ValueWriter,
+        schema::{SchemaReader, SchemaWriter},
+        time,
+    },
+    rows::{
+        MalformedRow, RowSyntax,
+        cell::{Decimal, decode_hex},
+    },
+};
+
+const DATE_LEN: usize = "2000-01-01".len();
+/// Length up to which a `FLOAT` has its own shortest digits, and not those of a double.
+const FLOAT_LEN_MAX: usize = 15;
+
+pub(in crate::mysql) struct Values;
+
+impl Converter for Values {
+    fn schema(&self) -> &dyn SchemaReader {
+        &Reader
+    }
+
+    fn declared_type(&self, column: &Column) -> Type {
+        types::declared(&column.native_type)
+    }
+
+    fn has_odd_texts(&self) -> bool {
+        true
+    }
+
+    fn read<'a>(
+        &self,
+        _: RowSyntax,
+        field: &'a [u8],
+        kind: &Type,
+        buffer: &'a mut Vec<u8>,
+    ) -> Result<Value<'a>, MalformedRow> {
+        read(field, kind, buffer).ok_or(MalformedRow)
+    }
+
+    fn writer(&self) -> Option<&dyn ValueWriter> {
+        Some(self)
+    }
+}
+
+impl ValueWriter for Values {
+    fn schema(&self) -> &dyn SchemaWriter {
+        &Writer
+    }
+
+    fn native_type(&self, kind: &Type) -> String {
+        types::native(kind, None)
+    }
+
+    fn has_long_decimals(&self) -> bool {
+        true
+    }
+
+    fn has_collations(&self) -> bool {
+        false
+    }
+
+    fn checks_references(&self) -> bool {
+        false
+    }
+
+    fn decimal_limit(&self) -> Option<DecimalSize> {
+        Some(types::DECIMAL_MAX)
+    }
+
+    fn measures(&self, kind: &Type, is_in_key: bool) -> bool {
+        match kind {
+            Type::Decimal { size, .. } => {
+                !size.is_some_and(|size| size.is_within(types::DECIMAL_MAX))
+            }
+            Type::Json | Type::Array(_) => true,
+            _ => is_in_key && types::fixed_size(kind).is_none(),
+        }
+    }
+
+    fn replace<'a>(
+        &self,
+        value: Value<'_>,
+        buffer: &'a mut String,
+    ) -> Option<(LossKind, Value<'a>)> {
+        let fits = match value {
+            Value::Float(float) => float.is_finite(),
+            Value::Decimal(text) => !matches!(text, "NaN" | "Infinity" | "-Infinity"),
+            Value::Date(text) | Value::Timestamp(text) | Value::TimestampTz(text) => {
+                text.as_bytes().get(4) == Some(&b'-') && time::split_era(text).1.is_empty()
+            }
+            Value::MalformedText(bytes) => {
+                *buffer = String::from_utf8_lossy(bytes).into_owned();
+                return Some((LossKind::MalformedText, Value::Text(buffer)));
+            }
+            _ => true,
+        };
+        (!fits).then_some((LossKind::OutOfRange, Value::Null))
+    }
+
+    fn write(&self, value: Value<'_>, kind: &Type, out: &mut Vec<u8>) {
+        match value {
+            Value::Null => out.extend_from_slice(b"NULL"),
+            Value::Boolean(truth) => out.push(b'0' + u8::from(truth)),
+            Value::Float(float) if *kind == (Type::Float { bytes: 4 }) => {
+                // The value stands for its digits. A cast would round them twice.
+                literal::put_float(format!("{float:e}").parse().unwrap_or(float as f32), out);
+            }
+            Value::Float(zero @ 0.0) => literal::put_double(zero, out),
+            Value::Integer(_) | Value::Float(_) => value.write_text(out),
+            // With an exponent, the server would read a double.
+            Value::Decimal(text) => match Decimal::parse(text.as_bytes()) {
+                Some(number) => number.put_plain(0, out),
+                None => literal::put_text(text, out),
+            },
+            Value::Binary(bytes) | Value::MalformedText(bytes) => literal::put_binary(bytes, out),
+            _ => literal::put_text(value.as_str().unwrap_or_default(), out),
+        }
+    }
+}
+
+/// Reads a field that has passed [`literal::split`].
+#[inline]
+fn read<'a>(field: &'a [u8], kind: &Type, buffer: &'a mut Vec<u8>) -> Option<Value<'a>> {
+    match field {
+        [b'N', ..] => Some(Value::Null),
+        [b'\'', text @ .., _] if memchr::memchr2(b'\'', b'\\', text).is_none() => {
+            from_text(text, kind)
+        }
+        [b'\'', text @ .., _] => {
+            buffer.clear();
+            literal::put_unescaped(text, b'\'', buffer);
+            from_text(buffer, kind)
+        }
+        [b'X', _, digits @ .., _] => {
+            decode_hex(digits, buffer).ok()?;
+            Some(match kind {
+                Type::Binary => Value::Binary(buffer),
+                _ => Value::MalformedText(buffer),
+            })
+        }
+        _ => from_number(field, kind),
+    }
+}
+
+#[inline]
+fn from_text<'a>(bytes: &'a [u8], kind: &Type) -> Option<Value<'a>> {
+    let text = str::from_utf8(bytes).ok()?;
+    // Targets write values of these types without escapes.
+    let is_plain = || {
+        bytes
+            .iter()
+            .fold(true, |all, &byte| all & (byte >= b' ') & (byte != b'\\'))
+    };
+    Some(match kind {
+        Type::Text { .. } | Type::Enum { .. } | Type::Other | Type::Mixed => Value::Text(text),
+        Type::Json | Type::Array(_) => Value::Json(text),
+        Type::Binary => Value::Binary(bytes),
+        _ if !is_plain() => return None,
+        Type::Date | Type::Timestamp | Type::TimestampTz
+            if !time::is_date(text.get(..DATE_LEN)?) =>
+        {
+            Value::InvalidDate(text)
+        }
+        Type::Date => Value::Date(text),
+        Type::Time => Value::Time(without_last_zeros(text)),
+        Type::Timestamp => Value::Timestamp(without_last_zeros(text)),
+        Type::TimestampTz => Value::TimestampTz(without_last_zeros(text)),
+        Type::Uuid => Value::Uuid(text),
+        _ => return from_number(bytes, kind),
+    })
+}
+
+#[inline]
+fn from_number<'a>(digits: &'a [u8], kind: &Type) -> Option<Value<'a>> {
+    let text = str::from_utf8(digits).ok()?;
+    Some(match kind {
+        Type::Integer { .. } => Value::Integer(text.parse().ok()?),
+        Type::Boolean if matches!(text, "0" | "1") => Value::Boolean(text == "1"),
+        Type::Decimal { .. } => Value::Decimal(text),
+        Type::Float { bytes: 4 } if text.len() > FLOAT_LEN_MAX => {
+            Value::Float(format!("{:e}", text.parse::<f32>().ok()?).parse().ok()?)
+        }
+        Type::Float { .. } => Value::Float(text.parse().ok()?),
+        Type::Mixed => text.parse().map_or(Value::Decimal(text), Value::Integer),
+        // The server shows the error value of an `ENUM` as empty text.
+        Type::Text { .. } | Type::Enum { .. } if text == "0" => Value::Text(""),
+        _ => return None,
+    })
+}
+
+fn without_last_zeros(time: &str) -> &str {
+    match time.ends_with('0') && time.contains('.') {
+        true => time.trim_end_matches('0').trim_end_matches('.'),
+        false => time,
+    }
+}
