@@ -74,6 +74,10 @@ pub(super) struct Field {
     pub(super) is_required: bool,
     has_values: bool,
     pub(super) has_empty_text: bool,
+    /// See [`Converter::has_odd_texts`](crate::neutral::Converter::has_odd_texts).
+    pub(super) has_odd_texts: bool,
+    /// Empty text is a label, so a number stands for a value without one.
+    pub(super) has_empty_label: bool,
 }
 
 impl Field {
@@ -90,7 +94,10 @@ impl Field {
             let converter = connector.converter();
             let converter = converter.filter(|_| matches!(typing, Typing::Strict | Typing::Loose));
             let declared = converter.map_or(Type::Mixed, |known| known.declared_type(column));
-            Self::new(typing, &declared, column.required)
+            Self {
+                has_odd_texts: converter.is_some_and(|known| known.has_odd_texts()),
+                ..Self::new(typing, &declared, column.required)
+            }
         };
         table.row_columns().map(field).collect()
     }
@@ -142,6 +149,8 @@ impl Field {
             is_required,
             has_values: false,
             has_empty_text: false,
+            has_odd_texts: false,
+            has_empty_label: matches!(declared, Type::Enum { labels, .. } if labels.contains(&String::new())),
         }
     }
 

@@ -42,6 +42,8 @@ enum Ambiguity {
     Json,
     /// The `null` of JSON.
     Nulls,
+    /// The `null` and the strings of JSON, in a column that can also have invalid JSON.
+    Documents,
     /// Numbers of a type that does not keep their last zeros.
     Numbers,
     /// Times of a type that does not keep their spelling.
@@ -78,6 +80,13 @@ impl Ambiguity {
             }
             (Json | Jsonl, Loose, _) => Some(Self::Strings),
             (Csv, Typing::Json, _) => Some(Self::Json),
+            (Csv | Parquet, Strict, Kind::Text) if field.has_odd_texts && field.has_empty_label => {
+                Some(Self::Untyped)
+            }
+            (Csv | Json | Jsonl | Parquet, Strict, Kind::Text) if field.has_odd_texts => {
+                Some(Self::Strings)
+            }
+            (Json | Jsonl, Strict, Kind::Json) if field.has_odd_texts => Some(Self::Documents),
             (Json | Jsonl, Strict, Kind::Json) => Some(Self::Nulls),
             (Parquet, _, _) if field.is_predictable() => None,
             (Parquet, _, Kind::Decimal | Kind::Float { .. }) => Some(Self::Numbers),
@@ -89,7 +98,9 @@ impl Ambiguity {
     /// Returns true if a value needs a note. The answer is the same for the value and for its cell in the file.
     fn covers(self, value: Value<'_>) -> bool {
         match (self, value) {
-            (Self::Nulls, Value::Null) => true,
+            (Self::Nulls | Self::Documents, Value::Null) => true,
+            (Self::Documents, Value::Json(json)) => json.trim_ascii().starts_with(['n', '"']),
+            (Self::Documents, Value::Number(_)) => false,
             (Self::Nulls, Value::Json(json)) => json.trim_ascii() == "null",
             (Self::Nulls, _) | (_, Value::Null) => false,
             (Self::Untyped, Value::Text(text) | Value::Json(text)) => {

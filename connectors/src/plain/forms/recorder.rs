@@ -89,6 +89,9 @@ impl Recorder {
                 Some((_, Form::Time(last))) => TimeStyle::of(text, *last),
                 _ => TimeStyle::of(text, TimeStyle::default()),
             }),
+            (Ambiguity::Documents, Value::Json(json), _) if json.trim_ascii() == "null" => {
+                Form::Text
+            }
             (Ambiguity::Nulls, Value::Json(_), _) | (_, Value::Text(_), _) => Form::Text,
             _ => Form::Usual,
         };

@@ -76,6 +76,7 @@ impl Replay {
             (Form::Text, Value::Null) => Value::Json("null"),
             (Form::Text, Value::Json(text)) => Value::Text(text),
             (Form::Malformed, Value::Binary(bytes)) => return Some(PlainValue::Malformed(bytes)),
+            (Form::Usual, Value::Text(_)) if column.cells == Ambiguity::Documents => return None,
             (Form::Usual, Value::Text(json)) if column.cells == Ambiguity::Json => {
                 Value::Json(json)
             }
