@@ -26,8 +26,10 @@ pub use rewrite::{
     Intent, Record, RewritableDatabase, Shape, SideEffect, TableChange, Triggers, fields,
 };
 pub use row::{Frame, MalformedRow, RowCodec, Value, ValueKind};
-pub use syntax::{Evaluator, Features, Input, RowSyntax, SchemaObjects, Syntax, TextVector};
-pub use types::ColumnType;
+pub use syntax::{
+    Evaluator, Features, Input, RowSyntax, SchemaObjects, SequenceSyntax, Syntax, TextVector,
+};
+pub use types::{ColumnDetails, ColumnType, Folding};
 
 /// Name of the stream with the large objects of PostgreSQL.
 pub const LARGE_OBJECTS: &str = "large objects";

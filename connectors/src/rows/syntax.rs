@@ -5,7 +5,7 @@ use std::{fmt::Debug, ops::Range};
 use protocol::manifest::{Column, StreamKind, StreamMeta};
 
 use super::{
-    ColumnType, Frame, MalformedRow, RowCodec, TableDescription, Value,
+    ColumnDetails, ColumnType, Frame, MalformedRow, RowCodec, TableDescription, Value,
     cell::Cells,
     decode::RowDecoder,
     sql::{FirstToken, Token},
@@ -68,13 +68,26 @@ pub trait Syntax: Debug + Sync {
     /// Returns the kind of a type that is no enumeration. `name` is its first word without quotes, and `numbers` are in its parentheses.
     fn column_type(&self, sql: &str, name: &str, numbers: &[i32]) -> ColumnType;
 
+    /// Returns `None` unless the engine is strict, and its rows tell numbers, texts and bytes apart.
+    fn column_details(&self, column: &Column) -> Option<ColumnDetails>;
+
     fn evaluator(&self) -> Box<dyn Evaluator>;
 
-    /// Returns `None` if the engine has none of these objects, and its schemas say nothing about the rows.
+    /// Returns `None` if the engine has no sequences, and its schemas say nothing about the rows.
+    fn sequences(&self) -> Option<&'static dyn SequenceSyntax>;
+
+    /// Returns `None` if the engine has none of these objects.
     fn objects(&self) -> Option<&'static dyn SchemaObjects>;
 }
 
 impl dyn Syntax {
+    /// Returns the name of a column in quotes.
+    #[must_use]
+    pub fn quote_name(&self, name: &str) -> String {
+        let quote = self.features().name_quote;
+        [quote, &name.replace(quote, &quote.repeat(2)), quote].concat()
+    }
+
     /// Returns the same text for all names of tables that the engine considers equal.
     #[must_use]
     pub fn fold_name(&self, name: &str) -> String {
@@ -92,6 +105,11 @@ pub struct Features {
     pub has_sql: bool,
     /// Names of tables begin with a schema, by default `public`, and can have quotes.
     pub has_schemas: bool,
+    /// A database is a single schema with the same name.
+    pub is_one_schema: bool,
+    /// `CREATE TABLE` contains the indexes, labels, comments and partitions of a table, and code has a definer.
+    pub has_inline_definitions: bool,
+    pub name_quote: &'static str,
     /// Names of tables that differ only in case are equal.
     pub ignores_case: bool,
     /// A column refuses values of other types, and longer ones.
@@ -137,14 +155,17 @@ pub struct Input<'a> {
     pub ignores_padding: bool,
 }
 
-/// SQL for the objects that depend on rows: sequences, large objects, and vectors for text search.
-pub trait SchemaObjects: Sync {
-    /// Returns the first tokens of [`SchemaObjects::set_sequence`].
+/// SQL for the values of sequences.
+pub trait SequenceSyntax: Sync {
+    /// Returns the first tokens of [`SequenceSyntax::set_sequence`].
     fn set_sequence_start(&self) -> &'static str;
 
-    /// Returns the statement that sets the sequence with the name in a literal. An import recognises exactly this form.
+    /// Returns the statement that sets the sequence with a name in quotes. An import recognises exactly this form.
     fn set_sequence(&self, literal: &str, value: i64, is_called: bool) -> String;
+}
 
+/// SQL for the objects that depend on rows: sequences, large objects, and vectors for text search.
+pub trait SchemaObjects: Sync {
     /// Returns the statement that moves the sequence of a column behind its values, or `None` if it has none.
     fn advance_sequence(&self, table: &str, column: &Column) -> Option<String>;
 

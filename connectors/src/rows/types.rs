@@ -1,5 +1,7 @@
 //! Kinds of columns.
 
+use std::ops::RangeInclusive;
+
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum ColumnType {
     /// A column of a plain file, one of SQLite without a type, or a value in JSON.
@@ -27,4 +29,33 @@ pub enum ColumnType {
     },
     /// A type whose syntax this program does not know.
     Other,
+}
+
+/// Properties of a column that its [`ColumnType`] does not show.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ColumnDetails {
+    /// Smallest and largest whole number.
+    pub range: Option<RangeInclusive<i128>>,
+    /// Maximum size of a text or a binary value in bytes.
+    pub bytes_max: Option<usize>,
+    /// The engine fills a binary value with zeros up to `bytes_max`.
+    pub is_zero_filled: bool,
+    /// A value has any number of labels, with commas between them.
+    pub is_set: bool,
+    /// Spaces at the end of a text have no meaning. The engine adds none.
+    pub ignores_padding: bool,
+    /// `None` if the case of letters counts.
+    pub folding: Option<Folding>,
+    /// Value that says nothing, exactly as the engine returns it, unless the kind determines it.
+    pub neutral: Option<String>,
+}
+
+/// Latin, Greek and Cyrillic letters that a collation considers equal, beside those that differ only in case.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Folding {
+    pub ignores_accents: bool,
+    /// Letters in lower case whose accent counts nevertheless.
+    pub accented: &'static str,
+    /// Letters that follow no rule, each with the text that it equals.
+    pub exceptions: &'static [(char, &'static str)],
 }

@@ -1,6 +1,8 @@
 //! Tests new rows against the constraints that the rules alone do not guarantee.
 
-use connectors::database::Value;
+use std::collections::BTreeMap;
+
+use connectors::database::{Value, ValueKind};
 
 use crate::{
     Problem,
@@ -23,10 +25,12 @@ pub(super) enum Test {
     Unique(UniqueKey),
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct UniqueKey {
     /// Columns, each with true if the key ignores its case.
     pub(super) columns: Vec<(usize, bool)>,
+    /// Number of characters or bytes that count, for the columns in which not all do.
+    pub(super) prefixes: BTreeMap<usize, usize>,
     /// Condition of a partial index.
     pub(super) condition: Option<Condition>,
     pub(super) has_equal_nulls: bool,
@@ -94,7 +98,10 @@ impl Check {
         let mut bytes = Vec::new();
         for &(column, ignores_case) in &key.columns {
             let domain = &table.columns[column].domain;
-            match row[column].as_ref().map(|new| domain.canonical(&new.text)) {
+            let text = row[column]
+                .as_ref()
+                .map(|new| prefix(new, key.prefixes.get(&column)));
+            match text.map(|text| domain.canonical(text)) {
                 None if !key.has_equal_nulls => return Ok(None),
                 None => bytes.push(0xfe),
                 Some(text) if ignores_case => bytes.extend(text.to_lowercase().bytes()),
@@ -151,6 +158,15 @@ impl Check {
         conflict(format!("{start} {}", self.name), &self.name)
             .about(|origin| origin.columns = self.columns())
     }
+}
+
+fn prefix<'v>(Value { kind, text }: &'v Value<'_>, len: Option<&usize>) -> &'v str {
+    let len = len.map(|&len| match kind {
+        ValueKind::Binary => len.saturating_add(1).saturating_mul(2),
+        _ => len,
+    });
+    let end = len.and_then(|len| text.char_indices().nth(len));
+    &text[..end.map_or(text.len(), |(at, _)| at)]
 }
 
 fn inputs<'r>(

@@ -78,7 +78,7 @@ impl RuledTable<'_> {
         for names in keys.unique.iter().chain([&keys.primary]) {
             let quoted: Vec<String> = names
                 .iter()
-                .map(|name| format!("\"{}\"", name.replace('"', "\"\"")))
+                .map(|name| schema.syntax.quote_name(name))
                 .collect();
             results.push(self.check_unique(Unique {
                 name: &format!("({})", names.join(", ")),
@@ -87,6 +87,7 @@ impl RuledTable<'_> {
                 is_own: true,
             }));
         }
+        results.extend(self.prefix_checks().map(|check| Ok(Some(check))));
         constraints
             .retain(|(constraint, _)| constraint.removal.is_none() || !is_dropped(constraint));
         let constraints = constraints.into_iter();

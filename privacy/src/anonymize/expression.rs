@@ -3,7 +3,7 @@
 use connectors::database::sql::{Token, TokenKind};
 
 /// Functions that accept any text or number, and keywords that can come before a parenthesis.
-const TOTAL_FUNCTIONS: &str = "lower upper coalesce ifnull nullif trim btrim length char_length md5 left right substr substring replace reverse split_part to_tsvector setweight abs round date date_trunc date_part extract timezone strftime normalize unaccent initcap ltrim rtrim concat concat_ws translate regexp_replace strpos position instr starts_with octet_length character_length hashtext greatest least array_to_string cardinality array_length varying any all and or not in when then else from";
+const TOTAL_FUNCTIONS: &str = "lcase ucase if locate substring_index sha sha1 sha2 crc32 hex year month lower upper coalesce ifnull nullif trim btrim length char_length md5 left right substr substring replace reverse split_part to_tsvector setweight abs round date date_trunc date_part extract timezone strftime normalize unaccent initcap ltrim rtrim concat concat_ws translate regexp_replace strpos position instr starts_with octet_length character_length hashtext greatest least array_to_string cardinality array_length varying any all and or not in when then else from";
 
 fn is_one_of(token: &Token, words: &str) -> bool {
     words
@@ -33,7 +33,7 @@ pub(super) fn keeps_differences(expression: &[Token]) -> bool {
     functions(expression).all(|name| {
         is_one_of(
             name,
-            "lower upper coalesce md5 normalize unaccent trim btrim",
+            "lcase ucase lower upper coalesce md5 normalize unaccent trim btrim",
         )
     }) && !converts(expression)
         && expression
@@ -49,9 +49,10 @@ pub(super) fn can_fail(expression: &[Token], is_text: bool, is_json: bool) -> bo
     let divides = expression.windows(2).any(|pair| {
         is_one_of(&pair[0], "/ %") && !pair[1].text.starts_with(|c: char| c.is_ascii_digit())
     });
-    functions(expression)
-        .any(|name| !(is_one_of(name, TOTAL_FUNCTIONS) || (is_json && name.is("json_extract"))))
-        || (reads_json && !is_json)
+    functions(expression).any(|name| {
+        !(is_one_of(name, TOTAL_FUNCTIONS)
+            || (is_json && is_one_of(name, "json_extract json_unquote json_value")))
+    }) || (reads_json && !is_json)
         || divides
         || ((is_text || is_json) && converts(expression))
 }

@@ -8,7 +8,7 @@ use super::{
     batch::Batch,
     check::{Check, KeyHash},
     columns::ColumnRules,
-    layout::{numbered_array, numbered_label},
+    layout::{numbered_array, numbered_value},
     plain_line::PlainLines,
     search,
 };
@@ -16,7 +16,7 @@ use crate::{
     PrivacyError, Problem, detect,
     input::Row,
     leak::{Filter, Place, Searcher, Suspect},
-    schema::{ColumnType, Domain, Evaluator, Table},
+    schema::{ColumnType, Domain, Evaluator, Table, is_uuid},
     transform::{Context, Keys, Rule, Transformer},
 };
 
@@ -214,7 +214,15 @@ impl Masker<'_> {
         let mut value = row.value(column)?;
         if let (Some(value), Some(key)) = (&mut value, &self.plan.columns[column].key) {
             let canonical = key.canonical(&value.text);
-            if canonical != value.text {
+            // `permute` keeps the case of each letter, and does not depend on it.
+            let keeps_case = key.folding().is_some()
+                && matches!(
+                    self.plan.columns[column].only(),
+                    Some(Transformer::Permute { .. })
+                )
+                && canonical.eq_ignore_ascii_case(&value.text)
+                && !is_uuid(&canonical);
+            if canonical != value.text && !keeps_case {
                 value.text = canonical.into_owned().into();
             }
         }
@@ -267,6 +275,12 @@ impl Masker<'_> {
         {
             value.kind = ValueKind::Number;
         }
+        if let Some(value) = value
+            .as_mut()
+            .filter(|_| domain.details.is_some() && !domain.is_text())
+        {
+            value.kind = domain.kind_of(&value.text);
+        }
         Ok(value)
     }
 
@@ -292,13 +306,8 @@ impl Masker<'_> {
         let (transformer, domain) = (&rule.transformer, &self.plan.copy.columns[position].domain);
         let value = self.new_value(row, column, rule, domain, task)?;
         match (&domain.kind, &value) {
-            (ColumnType::Enum { labels, .. }, Some(value))
-                if self.plan.relabelled.contains(&column) =>
-            {
-                let label = labels
-                    .iter()
-                    .position(|label| *label == value.text)
-                    .map(numbered_label);
+            (ColumnType::Enum { .. }, Some(value)) if self.plan.relabelled.contains(&column) => {
+                let label = numbered_value(&value.text, domain);
                 codec.write_value(position, label.map(Value::text).as_ref(), out);
             }
             (ColumnType::Array, Some(value)) if self.plan.relabelled.contains(&column) => {

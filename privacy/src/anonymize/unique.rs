@@ -76,6 +76,31 @@ impl RuledTable<'_> {
         }
     }
 
+    /// Returns the checks for the changed keys in which only the start of a value counts. No rule keeps that start unique.
+    pub(super) fn prefix_checks(self) -> impl Iterator<Item = Check> {
+        let indexes = self.schema.declarations.indexes.get(self.table.own_name());
+        let unique = indexes
+            .into_iter()
+            .flatten()
+            .filter(|index| index.is_unique);
+        unique.filter_map(move |index| {
+            let mut key = UniqueKey::default();
+            for (name, len) in index.columns()? {
+                let column = self.table.column(name).ok()?;
+                key.columns.push((column, false));
+                key.prefixes.extend(len.map(|len| (column, len)));
+            }
+            let is_changed = key
+                .prefixes
+                .keys()
+                .any(|&column| !self.columns[column].is_kept());
+            is_changed.then(|| Check {
+                name: index.name.clone(),
+                test: Test::Unique(key),
+            })
+        })
+    }
+
     /// Returns `None` if only the database can evaluate the condition of the index.
     fn key_test(self, unique: Unique<'_>, key: &[usize], parts: &[&[Token]]) -> Option<UniqueKey> {
         let (schema, table) = (self.schema, self.table);
@@ -95,6 +120,7 @@ impl RuledTable<'_> {
             condition: condition.transpose().ok()?,
             has_equal_nulls: (key.iter())
                 .any(|&column| self.has_equal_nulls(column, unique.expression)),
+            ..UniqueKey::default()
         })
     }
 

@@ -43,7 +43,8 @@ impl Drafter<'_> {
                     .map(|token| token.text.trim());
                 // A function makes a new value for each row, as in `encode(gen_random_bytes(16), 'hex')`.
                 let is_computed = tokens
-                    .first()
+                    .iter()
+                    .find(|token| !token.is("DEFAULT"))
                     .is_some_and(|first| first.kind == TokenKind::Word)
                     && tokens.iter().any(|token| token.is("("));
                 (personal.contains(&name) && !is_computed)

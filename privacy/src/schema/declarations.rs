@@ -1,27 +1,18 @@
-//! Finds columns, constraints, defaults and types in the statements of `pg_dump` and of SQLite.
+//! Finds columns, constraints, defaults and types in the statements of a schema.
 
 use std::{collections::BTreeMap, ops::Range};
 
 use connectors::database::sql::{Token, TokenKind};
 
-use super::script::{Cursor, Edit, Script, Statement, span};
+use super::{
+    clause::{clause, may_hold_data},
+    constraint::{Constraint, ConstraintKind},
+    inline::{self, Index, Partitions},
+    script::{Cursor, Edit, Script, Statement, span},
+};
 
 /// Keywords that begin a constraint of a table.
 const TABLE_CONSTRAINTS: [&str; 5] = ["CONSTRAINT", "CHECK", "PRIMARY", "UNIQUE", "FOREIGN"];
-/// Tokens that end the type or the default of a column.
-const COLUMN_CLAUSES: [&str; 11] = [
-    "NOT",
-    "NULL",
-    "DEFAULT",
-    "CONSTRAINT",
-    "CHECK",
-    "PRIMARY",
-    "UNIQUE",
-    "REFERENCES",
-    "COLLATE",
-    "GENERATED",
-    ";",
-];
 
 /// Declarations by the name of their table or type.
 #[derive(Debug, Default)]
@@ -31,7 +22,7 @@ pub(crate) struct Declarations {
     pub(crate) constraints: BTreeMap<String, Vec<Constraint>>,
     /// Defaults that contain text or a long number.
     pub(crate) defaults: Vec<DefaultValue>,
-    /// Labels of enumerated types.
+    /// Labels of enumerated types. A type without a name is called `TABLE.COLUMN`.
     pub(crate) enums: BTreeMap<String, Vec<Token>>,
     /// Base type of each domain, and true if it refuses NULL.
     pub(crate) domains: BTreeMap<String, (String, bool)>,
@@ -41,6 +32,10 @@ pub(crate) struct Declarations {
     pub(crate) hash_partitioned: BTreeMap<String, String>,
     /// Parents of each table that inherits.
     pub(crate) inherits: BTreeMap<String, Vec<String>>,
+    /// Indexes and partitions that are part of the statement of their table.
+    pub(crate) indexes: BTreeMap<String, Vec<Index>>,
+    pub(crate) partitions: BTreeMap<String, Partitions>,
+    is_inline: bool,
     partition_of: BTreeMap<String, String>,
     /// Name of each table of SQLite as it is declared, by its name in lower case.
     spellings: BTreeMap<String, String>,
@@ -70,40 +65,17 @@ pub(crate) struct DefaultValue {
     /// Name of a table or a domain.
     pub(crate) owner: String,
     pub(crate) column: Option<String>,
+    /// Position of the word `DEFAULT`.
+    pub(crate) keyword: Range<usize>,
     pub(crate) span: Range<usize>,
-}
-
-#[derive(Debug)]
-pub(crate) struct Constraint {
-    pub(crate) name: String,
-    pub(crate) kind: ConstraintKind,
-    pub(crate) expression: Vec<Token>,
-    /// Edit that takes the constraint out of the schema, if that is possible.
-    pub(crate) removal: Option<Edit>,
-}
-
-#[derive(Debug)]
-pub(crate) enum ConstraintKind {
-    Check,
-    /// A unique index, with the condition of a partial one.
-    Unique {
-        condition: Vec<Token>,
-    },
-    Exclusion,
-    /// A generated column, or an index on expressions. The computation can fail for new values.
-    Computed {
-        is_required: bool,
-        has_length: bool,
-    },
-    /// A foreign key of several columns, which must be NULL all together or not at all.
-    FullMatch,
-    /// The key of a table that is partitioned by ranges or lists.
-    Partitioning,
 }
 
 impl Declarations {
     pub(super) fn read(script: &Script) -> Self {
-        let mut found = Self::default();
+        let mut found = Self {
+            is_inline: script.syntax.features().has_inline_definitions,
+            ..Self::default()
+        };
         for statement in &script.statements {
             found.statement(script, statement);
         }
@@ -153,7 +125,7 @@ impl Declarations {
         } else if cursor.take("CREATE DOMAIN") {
             let name = cursor.name()?;
             cursor.take("AS");
-            let base = script.text[span(clause(&mut cursor))?].to_owned();
+            let base = script.text[span(clause(&mut cursor, &[]))?].to_owned();
             self.clauses(&name, None, cursor);
             self.domains.insert(name, (base, cursor.find("NOT NULL")));
         } else if cursor.take("CREATE TYPE") {
@@ -184,7 +156,15 @@ impl Declarations {
         for item in Cursor(body).items() {
             end += item.len() + 1;
             let (first, rest) = item.split_first()?;
-            if TABLE_CONSTRAINTS.iter().any(|word| first.is(word)) {
+            if self.is_inline
+                && let Some(index) = Index::parse(item)
+            {
+                self.inline_index(&table, index);
+                continue;
+            }
+            if TABLE_CONSTRAINTS.iter().any(|word| first.is(word))
+                || (self.is_inline && Cursor(item).take("PERIOD FOR"))
+            {
                 self.clauses(&table, None, Cursor(item));
                 continue;
             }
@@ -197,32 +177,32 @@ impl Declarations {
                 comma,
             };
             if let Some(expression) = definition.expression() {
-                let is_required = Cursor(rest).find("NOT NULL");
-                let has_length = script.syntax.features().is_strict
-                    && (Cursor(rest).take("character (")
-                        || Cursor(rest).take("character varying ("));
-                let removal = span(expression)
-                    .filter(|_| !is_required)
-                    .map(|span| Edit::new(span, "NULL"));
+                let name = format!("{table}.{}", first.text);
                 self.add(
                     &table,
-                    Constraint {
-                        name: format!("{table}.{}", first.text),
-                        kind: ConstraintKind::Computed {
-                            is_required,
-                            has_length,
-                        },
-                        expression: expression.to_vec(),
-                        removal,
-                    },
+                    Constraint::of_generated(
+                        name,
+                        rest,
+                        expression,
+                        script.syntax.features().is_strict,
+                    ),
                 );
+            }
+            if let Some(labels) = inline::labels(rest).filter(|_| self.is_inline) {
+                self.enums.insert(format!("{table}.{}", first.text), labels);
             }
             self.columns
                 .entry(table.clone())
                 .or_default()
                 .push(definition);
         }
-        if cursor.take("INHERITS") {
+        if self.is_inline {
+            let partitions = Partitions::parse(cursor.0)?;
+            if partitions.has_bounds {
+                self.add(&table, Constraint::of_partitions(&table, &partitions.key));
+            }
+            self.partitions.insert(table, partitions);
+        } else if cursor.take("INHERITS") {
             let parents = Cursor(cursor.group()?)
                 .items()
                 .into_iter()
@@ -232,16 +212,7 @@ impl Declarations {
             self.hash_partitioned.insert(table, sql_name.to_owned());
         } else if cursor.take("PARTITION BY") {
             cursor.next();
-            let expression = cursor.group()?.to_vec();
-            self.add(
-                &table,
-                Constraint {
-                    name: table.clone(),
-                    kind: ConstraintKind::Partitioning,
-                    expression,
-                    removal: None,
-                },
-            );
+            self.add(&table, Constraint::of_partitions(&table, cursor.group()?));
         }
         Some(())
     }
@@ -253,7 +224,13 @@ impl Declarations {
         column: Option<&String>,
         mut cursor: Cursor<'_>,
     ) -> Option<()> {
-        while !cursor.0.is_empty() {
+        let definition = cursor.0;
+        let ends: &[&str] = if self.is_inline {
+            &inline::CLAUSES
+        } else {
+            &[]
+        };
+        while let Some(first) = cursor.0.first() {
             let name = if cursor.take("CONSTRAINT") {
                 cursor.name()
             } else {
@@ -277,11 +254,14 @@ impl Declarations {
                     );
                 }
             } else if cursor.take("DEFAULT") {
-                let value = clause(&mut cursor);
-                if may_hold_data(value) {
+                let value = clause(&mut cursor, ends);
+                if may_hold_data(value)
+                    && !(self.is_inline && inline::is_plain_default(definition, value))
+                {
                     self.defaults.push(DefaultValue {
                         owner: owner.to_owned(),
                         column: column.cloned(),
+                        keyword: first.span.clone(),
                         span: span(value)?,
                     });
                 }
@@ -347,43 +327,33 @@ impl Declarations {
         if cursor.take("USING") {
             cursor.next();
         }
-        let expression = cursor.group()?.to_vec();
+        let key = cursor.group()?;
         cursor.find("WHERE");
-        for item in Cursor(&expression)
-            .items()
-            .into_iter()
-            .filter(|item| item.iter().any(|token| token.kind == TokenKind::Symbol))
-        {
-            let kind = ConstraintKind::Computed {
-                is_required: false,
-                has_length: false,
-            };
-            self.add(
-                &table,
-                Constraint {
-                    name: name.clone(),
-                    kind,
-                    expression: item.to_vec(),
-                    removal: Some(Edit::remove(statement.span.clone())),
-                },
-            );
+        let parts = Cursor(key).items().into_iter();
+        let computed =
+            parts.filter(|part| part.iter().any(|token| token.kind == TokenKind::Symbol));
+        let unique = statement
+            .starts_with("CREATE UNIQUE")
+            .then_some([key, cursor.0]);
+        for constraint in Constraint::of_index(&name, &statement.span, computed, unique) {
+            self.add(&table, constraint);
         }
-        if !statement.starts_with("CREATE UNIQUE") {
-            return Some(());
-        }
-        let removal = Some(Edit::remove(statement.span.clone()));
-        self.add(
-            &table,
-            Constraint {
-                name,
-                kind: ConstraintKind::Unique {
-                    condition: cursor.0.to_vec(),
-                },
-                expression,
-                removal,
-            },
-        );
         Some(())
+    }
+
+    fn inline_index(&mut self, table: &str, index: Index) {
+        // The manifest has the keys without expressions.
+        let unique =
+            (index.is_unique && index.columns().is_none()).then_some([&index.parts[..], &[]]);
+        for constraint in
+            Constraint::of_index(&index.name, &index.span, index.expressions(), unique)
+        {
+            self.add(table, constraint);
+        }
+        self.indexes
+            .entry(table.to_owned())
+            .or_default()
+            .push(index);
     }
 
     fn add(&mut self, owner: &str, constraint: Constraint) {
@@ -392,28 +362,4 @@ impl Declarations {
             .or_default()
             .push(constraint);
     }
-}
-
-/// Reads a type or a default.
-fn clause<'a>(cursor: &mut Cursor<'a>) -> &'a [Token] {
-    let start = cursor.0;
-    cursor.skip();
-    while cursor
-        .0
-        .first()
-        .is_some_and(|token| !COLUMN_CLAUSES.iter().any(|word| token.is(word)))
-    {
-        cursor.skip();
-    }
-    &start[..start.len() - cursor.0.len()]
-}
-
-fn may_hold_data(default: &[Token]) -> bool {
-    let is_data = |token: &Token| match token.kind {
-        TokenKind::Literal | TokenKind::QuotedName => {
-            token.text.contains(char::is_alphanumeric) && token.text != "now"
-        }
-        _ => token.text.len() > 6 && token.text.bytes().all(|byte| byte.is_ascii_digit()),
-    };
-    !Cursor(default).take("nextval") && default.iter().any(is_data)
 }

@@ -3,10 +3,15 @@
 //! The manifest of a snapshot has columns and keys. Everything else is read from the SQL of the schema, so that a snapshot
 //! gives the same result as the live database.
 
+mod clause;
+mod collation;
 mod condition;
+mod constraint;
 mod declarations;
 pub mod hstore;
+pub(crate) mod inline;
 mod lookup;
+mod removals;
 mod script;
 mod types;
 
@@ -20,7 +25,8 @@ use connectors::{
 pub(crate) use condition::{Condition, Evaluator};
 pub use connectors::database::Array;
 pub(crate) use connectors::database::ColumnType;
-pub(crate) use declarations::{ColumnDefinition, Constraint, ConstraintKind, Declarations};
+pub(crate) use constraint::{Constraint, ConstraintKind};
+pub(crate) use declarations::{ColumnDefinition, Declarations};
 pub(crate) use lookup::by_table;
 pub(crate) use script::{Cursor, Edit, Script, Statement};
 pub(crate) use types::{Domain, is_uuid, starts_with_date, truth};
@@ -37,6 +43,8 @@ const SHADOW_ENDINGS: [&str; 11] = [
 #[derive(Debug)]
 pub struct Schema {
     pub(crate) syntax: RowSyntax,
+    /// Name of the database, if it is a single schema.
+    pub(crate) name: Option<String>,
     pub(crate) tables: Vec<Table>,
     pub(crate) script: Script,
     pub(crate) declarations: Declarations,
@@ -83,6 +91,7 @@ impl Schema {
         let declarations = Declarations::read(&script);
         let mut schema = Self {
             syntax: database.syntax,
+            name: (database.syntax.features().is_one_schema).then(|| database.source.name.clone()),
             tables: Vec::new(),
             script,
             declarations,
@@ -114,7 +123,7 @@ impl Schema {
         let features = self.syntax.features();
         let column = |(position, column): (usize, &protocol::manifest::Column)| {
             let definition = self.declarations.column(&name, &column.name);
-            let mut domain = Domain::of(column, self);
+            let mut domain = Domain::of(&name, column, self);
             domain.is_required |= table.keys.primary.contains(&column.name);
             let has_collation = |name| {
                 definition.is_some_and(|found| {
@@ -306,37 +315,6 @@ impl Schema {
                     .any(|token| token.names(&table.columns[column].name))
             })
             .collect()
-    }
-
-    /// Returns edits that remove what no copy may contain: passwords for other servers, virtual tables, and the second text of
-    /// a statement, which other edits would miss.
-    pub(crate) fn common_edits(&self) -> Vec<Edit> {
-        let shadows: BTreeSet<&String> = self
-            .tables
-            .iter()
-            .filter(|table| table.is_shadow)
-            .flat_map(|table| &table.names)
-            .collect();
-        let declared = shadows
-            .iter()
-            .filter_map(|name| self.declarations.virtual_tables.get(*name));
-        let mut edits: Vec<Edit> = declared.cloned().map(Edit::remove).collect();
-        let lower_case: BTreeSet<String> = shadows
-            .iter()
-            .map(|name| name.to_ascii_lowercase())
-            .collect();
-        for statement in &self.script.statements {
-            let mut cursor = Cursor(&statement.tokens);
-            let is_removed = if cursor.take("CREATE TABLE") {
-                cursor.name().is_some_and(|name| shadows.contains(&name))
-            } else if cursor.take("CREATE TRIGGER") || cursor.take("CREATE VIEW") {
-                !statement.names().is_disjoint(&lower_case)
-            } else {
-                cursor.take("CREATE USER MAPPING") || cursor.take("UPDATE")
-            };
-            edits.extend(is_removed.then(|| Edit::remove(statement.span.clone())));
-        }
-        edits
     }
 }
 

@@ -14,6 +14,7 @@ use connectors::database::{
 
 pub(crate) use connectors::database::sql::Cursor;
 
+use super::inline;
 use crate::Problem;
 
 #[derive(Debug)]
@@ -30,9 +31,11 @@ pub(crate) struct Script {
 #[derive(Debug)]
 pub(crate) struct Statement {
     pub(crate) span: Range<usize>,
-    /// Tokens without comments.
+    /// Tokens without comments, and without the options before the kind of an object with a definer.
     pub(crate) tokens: Vec<Token>,
     pub(crate) comments: Vec<Token>,
+    /// Position of the clause that names the account with whose rights the code runs.
+    pub(super) definer: Option<Range<usize>>,
 }
 
 /// Replacement of a part of a statement, or of a whole one.
@@ -114,11 +117,12 @@ impl Script {
         edits.sort_by_key(|edit| (edit.span.start, Reverse(edit.span.end)));
         let mut edits = edits.into_iter().peekable();
         let mut parts = [String::new(), String::new()];
-        for Statement { span, .. } in &self.statements {
+        for statement @ Statement { span, .. } in &self.statements {
             let (out, mut at) = (
                 &mut parts[usize::from(span.start >= self.before_len)],
                 span.start,
             );
+            let start = out.len();
             while let Some(edit) = edits.next_if(|edit| edit.span.start < span.end) {
                 if edit.span.start >= at {
                     out.extend([&self.text[at..edit.span.start], &edit.text]);
@@ -126,6 +130,12 @@ impl Script {
                 }
             }
             out.push_str(&self.text[at..span.end]);
+            if at > span.start
+                && self.syntax.features().has_inline_definitions
+                && statement.starts_with("CREATE TABLE")
+            {
+                inline::remove_stray_commas(self.syntax, out, start);
+            }
             if out.ends_with(';') {
                 out.push('\n');
             }
@@ -152,12 +162,14 @@ impl Statement {
             let mut tokens = sql::tokens(syntax, text, span.clone());
             let is_comment = |token: &mut Token| token.kind == TokenKind::Comment;
             let mut comments: Vec<Token> = tokens.extract_if(.., is_comment).collect();
+            let definer = inline::take_definer(&mut tokens);
             tokens.shrink_to_fit();
             comments.shrink_to_fit();
             Self {
                 span,
                 tokens,
                 comments,
+                definer,
             }
         }))
     }

@@ -1,11 +1,11 @@
 //! Types of columns: the values that they accept, and those that they consider equal.
 
-use std::borrow::Cow;
+use std::{borrow::Cow, ops::RangeInclusive};
 
-use connectors::database::{ColumnType, Value, ValueKind};
+use connectors::database::{ColumnDetails, ColumnType, Folding, Value, ValueKind};
 use protocol::manifest::Column;
 
-use super::Schema;
+use super::{Schema, collation};
 use crate::json::Json;
 
 /// Maximum number of domains that are based on each other.
@@ -31,11 +31,29 @@ pub(crate) struct Domain {
     pub(crate) named: Vec<String>,
     /// Type of the elements of an array, or of the values of an `hstore`.
     pub(crate) element: Option<Box<Domain>>,
+    /// Set if the engine is strict, and its rows tell numbers, texts and bytes apart.
+    pub(crate) details: Option<Box<ColumnDetails>>,
 }
 
 impl Domain {
-    pub(super) fn of(column: &Column, schema: &Schema) -> Self {
-        Self::of_type(&column.native_type, column.required, schema, 0)
+    pub(super) fn of(table: &str, column: &Column, schema: &Schema) -> Self {
+        let mut domain = Self::of_type(&column.native_type, column.required, schema, 0);
+        let Some(details) = schema.syntax.column_details(column) else {
+            return domain;
+        };
+        let name = format!("{table}.{}", column.name);
+        if let Some(labels) = schema.declarations.enums.get(&name) {
+            let labels = labels.iter().map(|label| label.text.clone()).collect();
+            domain.kind = ColumnType::Enum { name, labels };
+            // Labels can be personal data, which no message or report may have.
+            domain
+                .sql
+                .truncate(domain.sql.find('(').unwrap_or(domain.sql.len()));
+        }
+        domain.ignores_case |= details.folding.is_some();
+        domain.ignores_padding = details.ignores_padding;
+        domain.details = Some(Box::new(details));
+        domain
     }
 
     /// `depth` is the number of arrays around the type.
@@ -102,6 +120,43 @@ impl Domain {
         }
     }
 
+    /// Returns true if a value has any number of labels.
+    pub(crate) fn is_set(&self) -> bool {
+        self.details.as_ref().is_some_and(|details| details.is_set)
+    }
+
+    pub(crate) fn folding(&self) -> Option<Folding> {
+        self.details.as_ref()?.folding
+    }
+
+    /// Returns the limits of a number, if they are not those of its kind.
+    pub(crate) fn range(&self) -> Option<&RangeInclusive<i128>> {
+        self.details.as_ref()?.range.as_ref()
+    }
+
+    /// Returns the text of a binary value with as many of some hexadecimal digits as the column takes.
+    pub(crate) fn binary(&self, digits: &str) -> String {
+        let details = self.details.as_deref();
+        let max = details
+            .and_then(|details| details.bytes_max)
+            .map_or(digits.len(), |max| 2 * max);
+        let width = if details.is_some_and(|details| details.is_zero_filled) {
+            max
+        } else {
+            0
+        };
+        format!("\\x{:0<width$}", &digits[..max.min(digits.len())])
+    }
+
+    /// Returns the kind that the rows of an engine with [`Domain::details`] need for a new value.
+    pub(crate) fn kind_of(&self, text: &str) -> ValueKind {
+        match self.kind {
+            ColumnType::Binary | ColumnType::Other if text.starts_with("\\x") => ValueKind::Binary,
+            _ if self.is_number() || self.kind == ColumnType::Boolean => ValueKind::Number,
+            _ => ValueKind::Text,
+        }
+    }
+
     pub(crate) fn is_hstore(&self) -> bool {
         self.kind == ColumnType::Other && self.sql.rsplit('.').next() == Some("hstore")
     }
@@ -133,6 +188,16 @@ impl Domain {
                 .then(|| whole.parse::<i64>().ok())
                 .flatten();
             return integer.map_or(whole.into(), |integer| integer.to_string().into());
+        }
+        // Users write a binary key as their client shows it, or as the UUID that it holds.
+        if self.details.is_some()
+            && self.kind == ColumnType::Binary
+            && let Some(digits) = text.strip_prefix("0x").or(is_uuid(text).then_some(text))
+        {
+            return format!("\\x{}", digits.replace('-', "").to_ascii_lowercase()).into();
+        }
+        if let Some(folding) = self.folding() {
+            return collation::fold(self.without_padding(text), folding).into();
         }
         match self.ignores_case {
             // A date can refer to a timestamp.
@@ -180,6 +245,14 @@ impl Domain {
             {
                 false
             }
+            _ if self.exceeds_limits(text) => false,
+            ColumnType::Integer { .. } | ColumnType::Boolean if self.range().is_some() => {
+                text.parse::<i128>().is_ok()
+            }
+            ColumnType::Date if self.details.is_some() && text.starts_with("0000-00-00") => true,
+            ColumnType::Enum { labels, .. } if self.is_set() => text
+                .split_terminator(',')
+                .all(|part| labels.iter().any(|label| label == part)),
             ColumnType::Any => true,
             ColumnType::Text => !text.contains('\0'),
             ColumnType::Integer { max } => text
@@ -213,8 +286,34 @@ impl Domain {
         (!fits).then(|| format!("the new value does not fit the type {}", self.sql))
     }
 
+    fn exceeds_limits(&self, text: &str) -> bool {
+        let Some(details) = &self.details else {
+            return false;
+        };
+        let digits = text
+            .strip_prefix("\\x")
+            .filter(|_| self.kind == ColumnType::Binary);
+        let len = digits.map_or(text.len(), |digits| digits.len() / 2);
+        let number = || {
+            text.parse()
+                .ok()
+                .or_else(|| Some(text.parse::<f64>().ok()?.floor() as i128))
+        };
+        details.bytes_max.is_some_and(|max| len > max)
+            || self
+                .range()
+                .is_some_and(|range| number().is_some_and(|number| !range.contains(&number)))
+    }
+
     /// Returns a value of the type that says nothing, if one is known.
     pub(crate) fn neutral_value(&self) -> Option<&str> {
+        if let Some(neutral) = self
+            .details
+            .as_ref()
+            .and_then(|details| details.neutral.as_ref())
+        {
+            return Some(neutral);
+        }
         Some(match &self.kind {
             ColumnType::Any | ColumnType::Text => "",
             ColumnType::Integer { .. } | ColumnType::Decimal { .. } | ColumnType::Boolean => "0",

@@ -77,7 +77,9 @@ pub(super) fn columns(table: &Table, identifiers: &[usize]) -> Vec<usize> {
 }
 
 fn is_telling(Column { name, domain, .. }: &Column) -> bool {
-    if name.to_lowercase().starts_with("created") && domain.sql.starts_with("timestamp") {
+    let is_time = domain.sql.starts_with("timestamp")
+        || (domain.is_strict && domain.sql.starts_with("datetime"));
+    if name.to_lowercase().starts_with("created") && is_time {
         return true;
     }
     match (&domain.kind, meaning(name)) {

@@ -166,7 +166,11 @@ impl Tenants {
             Some(TenantName::Schema(name)) if schemas.of_tables.contains(name) => {
                 tenants.add_keys(input, layout, None, Some(name))?;
             }
-            Some(TenantName::Schema(_)) => tenants.add_schemas(&schemas.of_tables, twins(&schemas)),
+            Some(TenantName::Schema(_)) => {
+                let mut others = twins(&schemas);
+                others.extend(layout.schema.name.clone());
+                tenants.add_schemas(&schemas.of_tables, others);
+            }
             None if layout.map.tenant.as_deref() == Some("") => {}
             None => {
                 let key = layout.model.tenant();

@@ -314,6 +314,8 @@ pub(super) fn key_domain<'s, 'r>(
         .find(|reference| reference.is_plain() && reference.child.columns == [column])
         .map(|reference| &reference.parents[0])
         .map(|key| &schema.tables[key.table].columns[key.columns[0]].domain)
-        .filter(|key| key.ignores_case || key.ignores_padding || key.is_number())
+        .filter(|key| {
+            key.ignores_case || key.ignores_padding || key.is_number() || key.details.is_some()
+        })
         .unwrap_or(&schema.tables[table].columns[column].domain)
 }

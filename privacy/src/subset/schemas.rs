@@ -43,7 +43,7 @@ impl<'a> Schemas<'a> {
             [name, dot, _] if schema.syntax.features().has_schemas && dot.is(".") => {
                 name.text.clone()
             }
-            _ => "public".to_owned(),
+            _ => schema.name.as_deref().unwrap_or("public").to_owned(),
         };
         let of_tables: Vec<String> = schema.tables.iter().map(of_table).collect();
         let mut tables = BTreeMap::<String, BTreeSet<&str>>::new();
@@ -56,7 +56,7 @@ impl<'a> Schemas<'a> {
             let names = tables.entry(name.clone()).or_default();
             names.extend((!model.is(table, TableKind::Framework)).then(|| short_name(table)));
         }
-        tables.remove("public");
+        tables.remove(schema.name.as_deref().unwrap_or("public"));
         let key = model.tenant();
         let keyed = key.iter().flat_map(|key| schema.columns_named(&key.value));
         let keyed: BTreeSet<usize> = keyed.map(|(table, _)| table.index).collect();
@@ -93,6 +93,11 @@ impl<'a> Schemas<'a> {
 
     /// Fails unless a name can be that of the schema of a tenant.
     pub(super) fn check(&self, own: &str) -> Result<(), Problem> {
+        if let Some(name) = &self.schema.name {
+            return (name == own).then_some(()).ok_or_else(|| Problem::new(
+format!("the source is the database {name}, but that of the tenant is {own}"),
+"name the database of the tenant in the address; with `--each-tenant schema`, write {id} in its name"));
+        }
         if !self.schema.syntax.features().has_schemas || own == "public" {
             return Err(Problem::new(
                 "`--tenant-schema` needs a schema of PostgreSQL other than public, which all tenants share",

@@ -298,7 +298,8 @@ impl<'a> TenantSource<'a> {
             .iter()
             .map(|name| ("{schema}".to_owned(), name.clone()));
         let mut names: Vec<_> = tenant.chain(schema).collect();
-        names.push(("{id}".to_owned(), names[0].1.clone()));
+        let id = self.id.as_ref().unwrap_or(&names[0].1).clone();
+        names.push(("{id}".to_owned(), id));
         names
     }
 

@@ -52,6 +52,8 @@ pub struct TenantSource<'a> {
     sequences: Sequences,
     blanks: Blanks,
     tenant: Option<Tenant>,
+    /// Value of `{id}` in the patterns for files, if it is only a part of the name of the schema.
+    id: Option<String>,
     /// Hash of everything that decided on the selection.
     digest: String,
     large_objects: BTreeSet<u32>,
@@ -104,6 +106,7 @@ impl<'a> TenantSource<'a> {
             sequences: concealment.sequences,
             blanks,
             tenant: request.tenant.clone(),
+            id: None,
             digest: request.digest(),
             large_objects: BTreeSet::new(),
             is_divided,
@@ -112,6 +115,13 @@ impl<'a> TenantSource<'a> {
             source.select_large_objects()?;
         }
         Ok(source)
+    }
+
+    /// Sets the value of `{id}` in the patterns for files.
+    #[must_use]
+    pub fn with_id(mut self, id: &str) -> Self {
+        self.id = Some(id.to_owned());
+        self
     }
 
     /// Counts the selected rows. The numbers of all rows are known only if the whole database was read for this tenant.

@@ -20,6 +20,9 @@ pub(crate) struct Elements {
 impl Rule {
     /// Returns the rule as it applies to a column of this type.
     pub(crate) fn for_domain(mut self, domain: &Domain) -> Result<Self, Problem> {
+        if let Transformer::Permute { range, .. } = &mut self.transformer {
+            *range = domain.range().cloned();
+        }
         let Some(element) = &domain.element else {
             return match self.is_by_element {
                 true => Err(invalid("`by-element` needs an array or an hstore")),

@@ -18,6 +18,8 @@ mod spellings;
 #[cfg(test)]
 mod tests;
 
+use std::ops::RangeInclusive;
+
 use connectors::database::{Value, ValueKind};
 use serde::Deserialize;
 use zeroize::Zeroizing;
@@ -79,6 +81,9 @@ pub(crate) enum Transformer {
     Permute {
         #[serde(default)]
         first: usize,
+        /// Limits of an integer type that the permutation does not know. References inherit them with the rule of their key.
+        #[serde(skip)]
+        range: Option<RangeInclusive<i128>>,
     },
     ShiftDate(ShiftDate),
     Generalize(Generalize),
@@ -187,7 +192,7 @@ impl Transformer {
             Self::Replace { value } => constant(value, context.domain),
             Self::Hash { length } if context.domain.kind == ColumnType::Binary => Value::new(
                 ValueKind::Binary,
-                format!("\\x{}", hash(text, *length, keys)),
+                context.domain.binary(&hash(text, *length, keys)),
             ),
             Self::Hash { length } => Value::text(hash(text, *length, keys)),
             Self::Fake(fake) => Value::text(fake.apply(text, &keys.fake)),
@@ -204,20 +209,10 @@ impl Transformer {
                 redact(text, pseudonyms.then_some(keys), context.identifiers)
                     .map_or(value, Value::text)
             }
-            Self::Permute { first: 0 } => {
-                Value::new(value.kind, permute::apply(text, &keys.permute)?)
-            }
-            Self::Permute { first } => {
-                let (kept, rest) = text.split_at(
-                    text.char_indices()
-                        .nth(*first)
-                        .map_or(text.len(), |(at, _)| at),
-                );
-                Value::new(
-                    value.kind,
-                    kept.to_owned() + &permute::apply(rest, &keys.permute)?,
-                )
-            }
+            Self::Permute { first, range } => Value::new(
+                value.kind,
+                permute::within(text, *first, range.as_ref(), &keys.permute)?,
+            ),
             Self::Noise(noise) => Value::new(value.kind, noise.apply(value.kind, text, context)?),
             Self::ShiftDate(shift) => Value::new(value.kind, shift.apply(text, context)?),
             Self::Generalize(generalize) => {

@@ -3,6 +3,8 @@
 //! The result does not depend on the type of the column, so a key has the same pseudonym as an `integer`, as a `bigint`, as a
 //! text and in JSON.
 
+use std::ops::RangeInclusive;
+
 use super::ff1::Ff1;
 use crate::{Problem, schema::is_uuid};
 
@@ -23,6 +25,33 @@ const BLOCK_LEN: usize = 27;
 const LEN_MAX: usize = 4096;
 /// Positions of the version and the variant in a UUID.
 const UUID_FIXED: [usize; 2] = [14, 19];
+
+/// Permutes all but the first characters. An integer inside a range stays inside, and any other outside.
+pub(super) fn within(
+    text: &str,
+    first: usize,
+    range: Option<&RangeInclusive<i128>>,
+    cipher: &Ff1,
+) -> Result<String, Problem> {
+    let kept = text
+        .char_indices()
+        .nth(first)
+        .map_or(text.len(), |(at, _)| at);
+    let step = |text: &str| {
+        let mut new = apply(&text[kept..], cipher)?;
+        new.insert_str(0, &text[..kept]);
+        Ok::<_, Problem>(new)
+    };
+    let is_inside = |text: &str| {
+        range.is_some_and(|range| text.parse().is_ok_and(|number| range.contains(&number)))
+    };
+    let mut new = step(text)?;
+    // The cycle of a permutation leads back to the original at the latest.
+    while is_inside(&new) != is_inside(text) {
+        new = step(&new)?;
+    }
+    Ok(new)
+}
 
 pub(super) fn apply(text: &str, cipher: &Ff1) -> Result<String, Problem> {
     let digits = text.strip_prefix('-').unwrap_or(text);

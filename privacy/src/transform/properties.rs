@@ -94,7 +94,7 @@ impl Transformer {
         match self {
             Self::Elements(elements) => elements.rule.transformer.can_leak(),
             Self::Password(_) | Self::Rebuild(_) => false,
-            _ => !self.is_keyed() || matches!(self, Self::Permute { first: 1.. }),
+            _ => !self.is_keyed() || matches!(self, Self::Permute { first: 1.., .. }),
         }
     }
 

@@ -90,8 +90,12 @@ impl Noise {
             } => 10_f64.powi(digits) - 0.1_f64.powi(decimals as i32),
             _ => f64::MAX,
         };
+        let lowest = context
+            .domain
+            .range()
+            .map_or(-limit, |range| *range.start() as f64);
         let changed = (number + share * size)
-            .max(self.min.unwrap_or(-limit))
+            .max(self.min.unwrap_or(lowest))
             .min(self.max.unwrap_or(limit));
         if text.contains(['e', 'E']) {
             format!("{changed:e}")
@@ -176,7 +180,9 @@ pub(super) fn not_a_number(hint: &str) -> Problem {
 pub(super) fn is_placeholder(text: &str) -> bool {
     ["", "infinity", "-infinity"].contains(&text.trim())
         || (text.len() <= 32
-            && (text.starts_with("9999-12-31") || text.starts_with("0001-01-01"))
+            && ["9999-12-31", "0001-01-01", "0000-00-00"]
+                .iter()
+                .any(|day| text.starts_with(day))
             && is_time(&text[10..]))
 }
 

@@ -9,8 +9,8 @@ use protocol::manifest::{Column, StreamKind, StreamMeta};
 use super::object;
 use crate::{
     rows::{
-        ColumnType, Evaluator, Features, Frame, MalformedRow, RowCodec, RowSyntax, SchemaObjects,
-        Syntax, TableDescription, Value,
+        ColumnDetails, ColumnType, Evaluator, Features, Frame, MalformedRow, RowCodec, RowSyntax,
+        SchemaObjects, SequenceSyntax, Syntax, TableDescription, Value,
         cell::Cells,
         decode::{RowDecoder, size_without},
         sql::{FirstToken, Token},
@@ -28,6 +28,9 @@ impl Syntax for Objects {
         &Features {
             has_sql: false,
             has_schemas: false,
+            is_one_schema: false,
+            has_inline_definitions: false,
+            name_quote: "\"",
             ignores_case: true,
             is_strict: false,
             internal_prefix: None,
@@ -118,6 +121,14 @@ impl Syntax for Objects {
 
     fn table_name(&self, _: String, table: String) -> String {
         table
+    }
+
+    fn sequences(&self) -> Option<&'static dyn SequenceSyntax> {
+        None
+    }
+
+    fn column_details(&self, _: &Column) -> Option<ColumnDetails> {
+        None
     }
 
     fn column_type(&self, _: &str, _: &str, _: &[i32]) -> ColumnType {

@@ -35,7 +35,7 @@ const TRANSLATIONS: [(&str, &str); 20] = [
 ];
 
 /// Translates a condition of PostgreSQL. `inputs` are the names and the types of the values that it reads.
-pub(super) fn translate_condition(
+pub(crate) fn translate_condition(
     expression: &[Token],
     inputs: &[Input<'_>],
 ) -> Result<String, String> {

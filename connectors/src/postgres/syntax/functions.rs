@@ -10,11 +10,12 @@ use rusqlite::{
 
 use crate::rows::Array;
 
-const FLAGS: FunctionFlags = FunctionFlags::SQLITE_UTF8.union(FunctionFlags::SQLITE_DETERMINISTIC);
+pub(crate) const FLAGS: FunctionFlags =
+    FunctionFlags::SQLITE_UTF8.union(FunctionFlags::SQLITE_DETERMINISTIC);
 /// Maximum number of compiled patterns that an operator remembers.
 const PATTERNS_MAX: usize = 32;
 
-pub(super) fn define(connection: &Connection) -> rusqlite::Result<()> {
+pub(crate) fn define(connection: &Connection) -> rusqlite::Result<()> {
     define_operators(connection)?;
     define_text_functions(connection)?;
     define_other_functions(connection)
@@ -161,7 +162,7 @@ fn add_interval(time: &str, span: &str) -> Option<String> {
     })
 }
 
-fn text(context: &Context<'_>, index: usize) -> Option<String> {
+pub(crate) fn text(context: &Context<'_>, index: usize) -> Option<String> {
     match context.get_raw(index) {
         ValueRef::Null => None,
         ValueRef::Integer(integer) => Some(integer.to_string()),

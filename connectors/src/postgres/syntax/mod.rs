@@ -1,10 +1,10 @@
 //! Rows in the text format of COPY, and the SQL of `pg_dump`.
 
 mod cells;
-mod condition;
+pub(crate) mod condition;
 mod decoder;
 pub(super) mod fields;
-mod functions;
+pub(crate) mod functions;
 mod objects;
 
 use std::ops::Range;
@@ -17,8 +17,8 @@ use super::{
 };
 use crate::{
     rows::{
-        ColumnType, Evaluator, Features, Frame, MalformedRow, RowCodec, RowSyntax, SchemaObjects,
-        Syntax, TableDescription, Value,
+        ColumnDetails, ColumnType, Evaluator, Features, Frame, MalformedRow, RowCodec, RowSyntax,
+        SchemaObjects, SequenceSyntax, Syntax, TableDescription, Value,
         cell::Cells,
         decode::RowDecoder,
         sql::{FirstToken, Token, TokenKind},
@@ -36,6 +36,9 @@ impl Syntax for CopySyntax {
         &Features {
             has_sql: true,
             has_schemas: true,
+            is_one_schema: false,
+            has_inline_definitions: false,
+            name_quote: "\"",
             ignores_case: false,
             is_strict: true,
             internal_prefix: None,
@@ -149,6 +152,14 @@ impl Syntax for CopySyntax {
 
     fn table_name(&self, schema: String, table: String) -> String {
         TableName { schema, table }.to_string()
+    }
+
+    fn sequences(&self) -> Option<&'static dyn SequenceSyntax> {
+        Some(&objects::Objects)
+    }
+
+    fn column_details(&self, _: &Column) -> Option<ColumnDetails> {
+        None
     }
 
     fn column_type(&self, sql: &str, name: &str, numbers: &[i32]) -> ColumnType {

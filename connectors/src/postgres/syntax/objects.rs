@@ -2,7 +2,7 @@
 
 use protocol::manifest::Column;
 
-use crate::rows::{SchemaObjects, TextVector, sql::literal};
+use crate::rows::{SchemaObjects, SequenceSyntax, TextVector, sql::literal};
 
 pub(super) const SET_SEQUENCE: &str = "SELECT pg_catalog . setval";
 /// Configurations for text search that come with PostgreSQL.
@@ -10,7 +10,7 @@ const BUILT_IN: &str = "simple arabic armenian basque catalan danish dutch engli
 
 pub(super) struct Objects;
 
-impl SchemaObjects for Objects {
+impl SequenceSyntax for Objects {
     fn set_sequence_start(&self) -> &'static str {
         SET_SEQUENCE
     }
@@ -18,7 +18,9 @@ impl SchemaObjects for Objects {
     fn set_sequence(&self, literal: &str, value: i64, is_called: bool) -> String {
         format!("SELECT pg_catalog.setval({literal}, {value}, {is_called});\n")
     }
+}
 
+impl SchemaObjects for Objects {
     fn advance_sequence(&self, table: &str, column: &Column) -> Option<String> {
         let named = (column.default.as_deref()).and_then(|default| {
             default

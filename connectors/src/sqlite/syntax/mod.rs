@@ -15,8 +15,8 @@ use super::{
     table::Table,
 };
 use crate::rows::{
-    ColumnType, Evaluator, Features, Frame, MalformedRow, RowCodec, RowSyntax, SchemaObjects,
-    Syntax, TableDescription, Value,
+    ColumnDetails, ColumnType, Evaluator, Features, Frame, MalformedRow, RowCodec, RowSyntax,
+    SchemaObjects, SequenceSyntax, Syntax, TableDescription, Value,
     cell::Cells,
     decode::RowDecoder,
     sql::{FirstToken, Token, TokenKind},
@@ -39,6 +39,9 @@ impl Syntax for Statements {
         &Features {
             has_sql: true,
             has_schemas: false,
+            is_one_schema: false,
+            has_inline_definitions: false,
+            name_quote: "\"",
             ignores_case: true,
             is_strict: false,
             internal_prefix: Some("sqlite_"),
@@ -143,6 +146,14 @@ impl Syntax for Statements {
 
     fn table_name(&self, _: String, table: String) -> String {
         table
+    }
+
+    fn sequences(&self) -> Option<&'static dyn SequenceSyntax> {
+        None
+    }
+
+    fn column_details(&self, _: &Column) -> Option<ColumnDetails> {
+        None
     }
 
     fn column_type(&self, sql: &str, _: &str, _: &[i32]) -> ColumnType {

@@ -30,6 +30,10 @@ pub(crate) fn plan_table<'a>(
             && rules.enums.get(name) == Some(&Labels::Number)
         {
             described.labels = (0..described.labels.len()).map(numbered_label).collect();
+            if syntax.features().has_inline_definitions {
+                described.native_type =
+                    with_numbered_labels(&described.native_type, column.domain.labels().len());
+            }
             relabelled.push(position);
         }
         if becomes_text(column, own) {
@@ -44,7 +48,7 @@ pub(crate) fn plan_table<'a>(
             };
         }
     }
-    remove_columns(&mut copy, |name| is_dropped(table, columns, name));
+    remove_columns(syntax, &mut copy, |name| is_dropped(table, columns, name));
     copy.codec = RowCodec::new(syntax, &copy.description);
     TablePlan {
         columns,
@@ -67,13 +71,28 @@ pub(super) fn is_dropped(table: &Table, rules: &[ColumnRules], column: &str) -> 
         .is_ok_and(|column| rules[column].is_dropped())
 }
 
-fn remove_columns(copy: &mut Table, is_dropped: impl Fn(&String) -> bool) {
+/// Replaces the labels in a type such as `enum('a','b')`.
+fn with_numbered_labels(sql: &str, count: usize) -> String {
+    let labels = Vec::from_iter((0..count).map(numbered_label)).join("','");
+    let [name, options] =
+        [sql.split('(').next(), sql.rsplit(')').next()].map(Option::unwrap_or_default);
+    format!("{name}('{labels}'){options}")
+}
+
+fn remove_columns(syntax: RowSyntax, copy: &mut Table, is_dropped: impl Fn(&String) -> bool) {
     copy.columns.retain(|column| !is_dropped(&column.name));
     let (columns, keys) = (&mut copy.description.columns, &mut copy.description.keys);
     keys.unique.retain(|key| !key.iter().any(&is_dropped));
     keys.foreign
         .retain(|key| !key.columns.iter().any(&is_dropped));
     // The manifest would repeat expressions that the rules may have changed.
-    columns.retain(|column| !is_dropped(&column.name) && column.generated.is_none());
-    columns.iter_mut().for_each(|column| column.default = None);
+    for column in &mut *columns {
+        column.default = None;
+        column.generated.iter_mut().for_each(String::clear);
+    }
+    // The rows of these engines name their columns if the table has generated ones.
+    let needs_generated = syntax.features().has_inline_definitions;
+    columns.retain(|column| {
+        !is_dropped(&column.name) && (column.generated.is_none() || needs_generated)
+    });
 }

@@ -1,6 +1,7 @@
 //! Computes the schema of the copy: its comments, defaults, enum labels, constraints and columns.
 
 mod copy;
+mod inline;
 mod table;
 mod vectors;
 
@@ -19,7 +20,10 @@ use super::columns::ColumnRules;
 use crate::{
     Problem,
     rules::{Choice, Labels, Rules},
-    schema::{Array, ColumnType, Constraint, Cursor, Edit, Schema, Statement, Table},
+    schema::{
+        Array, ColumnType, Constraint, Cursor, Domain, Edit, Schema, Statement, Table,
+        inline::comment_clauses,
+    },
     transform::Transformer,
 };
 
@@ -38,6 +42,23 @@ pub(super) fn numbered_label(position: usize) -> String {
     format!("label_{}", position + 1)
 }
 
+/// Returns a value of an enumerated type with the new labels, or `None` if it has another label.
+pub(super) fn numbered_value(text: &str, domain: &Domain) -> Option<String> {
+    let numbered = |text: &str| {
+        domain
+            .labels()
+            .iter()
+            .position(|label| label == text)
+            .map(numbered_label)
+    };
+    if !domain.is_set() {
+        // Some engines store an empty text in place of a wrong label.
+        return numbered(text).or_else(|| text.is_empty().then(String::new));
+    }
+    let labels: Option<Vec<String>> = text.split_terminator(',').map(numbered).collect();
+    Some(labels?.join(","))
+}
+
 /// Returns an array of an enumerated type with the new labels, or `None` if it is malformed.
 pub(super) fn numbered_array(text: &str, labels: &[String]) -> Option<String> {
     let position = |element| labels.iter().position(|label| label == element).ok_or(());
@@ -52,6 +73,9 @@ pub(crate) fn comments(schema: &Schema) -> Vec<Edit> {
     for statement in &schema.script.statements {
         if statement.starts_with("COMMENT") && !statement.starts_with("COMMENT ON EXTENSION") {
             edits.push(Edit::remove(statement.span.clone()));
+        }
+        if schema.syntax.features().has_inline_definitions {
+            edits.extend(comment_clauses(statement).into_iter().map(Edit::remove));
         }
         edits.extend(
             statement
@@ -76,10 +100,13 @@ pub(crate) fn defaults(schema: &Schema) -> BTreeMap<String, Vec<Edit>> {
             .column
             .as_ref()
             .map_or_else(|| owner.clone(), |column| format!("{owner}.{column}"));
-        edits
-            .entry(name)
-            .or_default()
-            .push(Edit::new(default.span.clone(), " NULL "));
+        edits.entry(name).or_default().push(
+            match schema.syntax.features().has_inline_definitions {
+                // These engines refuse the default NULL in a column that refuses NULL.
+                true => Edit::remove(default.keyword.start..default.span.end),
+                false => Edit::new(default.span.clone(), " NULL "),
+            },
+        );
     }
     edits
 }
@@ -123,6 +150,9 @@ impl<'a> Layout<'a> {
         layout.refuse_unknown("enumerated type", &rules.enums, &schema.declarations.enums);
         for name in schema.declarations.enums.keys() {
             match rules.enums.get(name) {
+                Some(Labels::Number) if schema.syntax.features().has_inline_definitions => {
+                    layout.number_column_labels(name, dropped)
+                }
                 Some(Labels::Number) => layout.number_labels(name),
                 Some(Labels::Keep) => {}
                 None => layout.problems.push(no_rule(

@@ -87,7 +87,7 @@ impl Layout<'_> {
             self.edits.push(Edit::new(
                 definition.span.clone(),
                 if becomes_text {
-                    format!("\"{}\" text", name.replace('"', "\"\""))
+                    format!("{} text", self.schema.syntax.quote_name(name))
                 } else {
                     String::new()
                 },
@@ -128,7 +128,10 @@ impl Layout<'_> {
             None => name,
         };
         if cursor.take("CREATE TABLE") {
-            return if is_own(&mut cursor) {
+            let is_inline = self.schema.syntax.features().has_inline_definitions;
+            return if is_own(&mut cursor)
+                && !(is_inline && self.remove_indexes(statement, table, column))
+            {
                 Err("a constraint or a generated column uses it".to_owned())
             } else {
                 Ok(())

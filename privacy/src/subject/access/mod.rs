@@ -359,9 +359,14 @@ impl TableData {
 fn typed(value: Value<'_>, domain: &Domain) -> Value<'static> {
     match domain.kind {
         _ if !domain.is_strict => value.into_owned(),
-        ColumnType::Boolean => Value::new(
+        // An engine that stores truth values as numbers accepts other numbers too.
+        ColumnType::Boolean if ["t", "f", "1", "0"].contains(&&*value.text) => Value::new(
             ValueKind::Json,
-            if value.text == "t" { "true" } else { "false" },
+            if ["t", "1"].contains(&&*value.text) {
+                "true"
+            } else {
+                "false"
+            },
         ),
         ColumnType::Json => Value::new(ValueKind::Json, value.text.into_owned()),
         _ if domain.is_number() => Value::new(ValueKind::Number, value.text.into_owned()),

@@ -140,13 +140,20 @@ impl Columns<'_> {
                     .filter(fits)
                     .unwrap_or_else(short)
             }
+            (ColumnType::Integer { max }, _)
+                if is_unique && domain.range().is_some_and(|range| *range.start() >= 0) =>
+            {
+                // Without a sign, the upper half has the fewest real values.
+                let max = u128::from(max.unsigned_abs());
+                (max - key % max.div_ceil(2)).to_string()
+            }
             (ColumnType::Integer { max }, _) if is_unique => {
                 format!("-{}", 1 + key % u128::from(max.unsigned_abs()))
             }
             (ColumnType::Uuid, _) if is_unique => [0..8, 8..12, 12..16, 16..20, 20..32]
                 .map(|part| &digits[part])
                 .join("-"),
-            (ColumnType::Binary, _) if is_unique => format!("\\x{digits}"),
+            (ColumnType::Binary, _) if is_unique => domain.binary(&digits),
             _ => neutral(domain)?,
         };
         Some(Some(typed(domain, text)))
@@ -190,6 +197,7 @@ fn neutral(domain: &Domain) -> Option<String> {
             "0.0".to_owned()
         }
         (_, false) => value.to_owned(),
+        _ if domain.details.is_some() => value.to_owned(),
         (ColumnType::Boolean, _) => "f".to_owned(),
         (ColumnType::Date, _) if sql != "date" => format!("{value} 00:00:00{zone}"),
         (ColumnType::Decimal { .. }, _) => format!(
@@ -205,6 +213,7 @@ fn neutral(domain: &Domain) -> Option<String> {
 
 fn typed(domain: &Domain, text: String) -> Value<'static> {
     match domain.kind {
+        _ if domain.details.is_some() => Value::new(domain.kind_of(&text), text),
         _ if domain.is_strict && domain.ignores_padding => {
             Value::text(format!("{text:<0$}", domain.len_max.unwrap_or(0)))
         }

@@ -28,13 +28,23 @@ impl Bystanders {
         search: &mut Search<'_>,
         edits: &[Edit],
     ) -> Result<Self, PrivacyError> {
-        let has_triggers = search.schema.script.statements.iter().any(|statement| {
-            let start = &statement.tokens[..statement.tokens.len().min(4)];
-            Cursor(start).take("CREATE")
-                && start
-                    .iter()
-                    .any(|token| token.is("trigger") || token.is("rule"))
-        });
+        // These engines hide triggers from an account without the privilege for them, and the source then warns.
+        let may_hide = search.schema.syntax.features().has_inline_definitions
+            && !search
+                .input
+                .database
+                .description()
+                .source
+                .warnings
+                .is_empty();
+        let has_triggers = may_hide
+            || search.schema.script.statements.iter().any(|statement| {
+                let start = &statement.tokens[..statement.tokens.len().min(4)];
+                Cursor(start).take("CREATE")
+                    && start
+                        .iter()
+                        .any(|token| token.is("trigger") || token.is("rule"))
+            });
         let (mut tables, unclassified) = (Vec::new(), unclassified(&stored.map, &search.schema));
         for table in search
             .schema

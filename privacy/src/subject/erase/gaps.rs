@@ -4,6 +4,7 @@ use std::{collections::BTreeSet, fmt::Display, path::Path};
 
 use crate::{
     Problem,
+    schema::{Cursor, Schema},
     subject::{StoredMap, found::Found, search::Search},
 };
 
@@ -64,6 +65,24 @@ pub(super) fn of_rows(
         }));
     }
     gaps
+}
+
+/// Returns a reason for each of some tables in which the database keeps the old versions of rows.
+pub(super) fn of_histories(schema: &Schema, changed: &BTreeSet<String>) -> Vec<Problem> {
+    let versioned = schema.script.statements.iter().filter_map(|statement| {
+        let mut cursor = Cursor(&statement.tokens);
+        let name = cursor.take("CREATE TABLE").then(|| cursor.name())??;
+        (changed.contains(&name) && cursor.find("WITH SYSTEM VERSIONING")).then_some(name)
+    });
+    let gap = |table| {
+        Problem::new(
+            format!("the history of the versioned table {table} still has the rows of the person"),
+            format!(
+                "`DELETE HISTORY FROM {table}` deletes it, but also that of all other rows; then run {CLOSE}"
+            ),
+        )
+    };
+    versioned.map(gap).collect()
 }
 
 pub(super) fn unread() -> Problem {

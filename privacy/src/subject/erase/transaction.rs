@@ -197,6 +197,7 @@ impl Task<'_> {
         survey: &mut Survey,
     ) -> Result<Changed, PrivacyError> {
         let files = survey.files(search, self.pending)?;
+        let histories = super::gaps::of_histories(&search.schema, &survey.changed_tables(search));
         Ok(Changed {
             steps: survey.plan.steps.clone(),
             person: survey.record(search)?,
@@ -205,7 +206,11 @@ impl Task<'_> {
             named: search.named_by_others(&survey.found, &survey.released, &files)?,
             files,
             views: Vec::new(),
-            gaps: super::gaps::of_rows(self.stored, search, &survey.found, self.unsearched),
+            gaps: [
+                super::gaps::of_rows(self.stored, search, &survey.found, self.unsearched),
+                histories,
+            ]
+            .concat(),
         })
     }
 }

@@ -1,4 +1,4 @@
-//! Finds the constants that an expression of `pg_dump` compares a column with.
+//! Finds the constants that an expression in a schema compares a column with.
 
 use connectors::database::sql::{Token, TokenKind};
 
@@ -11,7 +11,7 @@ pub(super) fn compared_values<'a>(
     is_column: &dyn Fn(&str) -> bool,
 ) -> Vec<&'a str> {
     let has_alternative = (0..tokens.len()).any(|at| {
-        ["OR", "CASE", "NOT ("]
+        ["OR", "XOR", "CASE", "IF (", "NOT (", "! ("]
             .iter()
             .any(|words| Cursor(&tokens[at..]).take(words))
     });
@@ -21,11 +21,18 @@ pub(super) fn compared_values<'a>(
     }
 }
 
-/// Returns the values after `=` and `= ANY`, wherever they follow a column.
+/// Returns the values after `=`, `IN` and `= ANY`, wherever they follow a column.
 pub(super) fn constants<'a>(tokens: &'a [Token], is_column: &dyn Fn(&str) -> bool) -> Vec<&'a str> {
     let values = |at: usize| -> Option<Vec<&'a str>> {
         let mut rest = Cursor(&tokens[at + 1..]);
         rest.take(") : : text");
+        if rest.take("IN") {
+            return Cursor(rest.group()?)
+                .items()
+                .into_iter()
+                .map(constant)
+                .collect();
+        }
         rest.take("=").then_some(())?;
         if !rest.take("ANY") {
             return Some(vec![constant(rest.0)?]);
@@ -50,6 +57,11 @@ pub(super) fn constants<'a>(tokens: &'a [Token], is_column: &dyn Fn(&str) -> boo
 fn constant(tokens: &[Token]) -> Option<&str> {
     let value = match tokens {
         [open, value, close, ..] if open.is("(") && close.is(")") => value,
+        [charset, value, ..]
+            if charset.text.starts_with('_') && value.kind == TokenKind::Literal =>
+        {
+            value
+        }
         _ => tokens.first()?,
     };
     let is_number = value.text.bytes().all(|byte| byte.is_ascii_digit());

@@ -4,6 +4,7 @@ use std::collections::{HashMap, HashSet};
 
 use connectors::database::sql::{Token, TokenKind};
 
+use super::mentions::sequence_of_call;
 use crate::schema::{Cursor, Schema, Statement};
 
 /// Words of the casts that keep a number as it is.
@@ -42,11 +43,8 @@ impl Defaults {
                         .find_map(|name| of_domains.get(name).copied())
                 };
                 let tokens = own.as_deref().or_else(inherited).unwrap_or_default();
-                for at in (0..tokens.len()).filter(|&at| tokens[at].is("nextval")) {
-                    let Some(name) = tokens[at..]
-                        .iter()
-                        .find(|token| token.kind == TokenKind::Literal)
-                    else {
+                for at in 0..tokens.len() {
+                    let Some(name) = sequence_of_call(&tokens[at..]) else {
                         continue;
                     };
                     found

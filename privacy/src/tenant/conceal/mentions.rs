@@ -44,6 +44,30 @@ impl Mentions {
         found
     }
 
+    /// Reads a statement of an engine without schemas, in which any name in a view or in code can be that of an object.
+    pub(super) fn without_schemas(statement: &Statement) -> Self {
+        let mut cursor = Cursor(&statement.tokens);
+        let is_definition = cursor.take("CREATE") && cursor.next().is_some();
+        let subject = cursor
+            .name()
+            .filter(|_| is_definition)
+            .map(|name| name.to_ascii_lowercase());
+        let needs = match statement.starts_with("CREATE TABLE") {
+            true => (0..cursor.0.len())
+                .filter_map(|at| sequence_of_call(&cursor.0[at..]))
+                .map(|name| name.text.to_ascii_lowercase())
+                .collect(),
+            false if statement.starts_with("SET") => Vec::new(),
+            false => Vec::from_iter(statement.names()),
+        };
+        Self {
+            home: None,
+            defines: Vec::from_iter(subject.clone()),
+            subject,
+            needs,
+        }
+    }
+
     fn add_definitions(&mut self, statement: &Statement) -> Option<()> {
         let home = self.home.as_deref().unwrap_or("public");
         let local =
@@ -79,6 +103,16 @@ impl Mentions {
         }
         Some(())
     }
+}
+
+/// Returns the token that names the sequence, if some tokens begin with a call of `nextval`.
+pub(super) fn sequence_of_call(tokens: &[Token]) -> Option<&Token> {
+    let mut cursor = Cursor(tokens);
+    let arguments = cursor.take("nextval").then(|| cursor.group())??;
+    let literal = arguments
+        .iter()
+        .find(|token| token.kind == TokenKind::Literal);
+    literal.or(arguments.last())
 }
 
 pub(super) fn is_name(token: &Token) -> bool {

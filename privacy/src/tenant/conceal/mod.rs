@@ -2,6 +2,7 @@
 
 mod comparisons;
 mod defaults;
+mod inline;
 mod mentions;
 mod partitions;
 mod sequences;
@@ -39,6 +40,10 @@ struct Hidden {
     unused: BTreeSet<String>,
     /// Partitions, also those that have partitions themselves.
     tables: BTreeSet<String>,
+    /// Partitions that are no tables.
+    partitions: BTreeSet<String>,
+    /// Tables that lose all such partitions.
+    unpartitioned: BTreeSet<String>,
 }
 
 impl Concealment {
@@ -49,19 +54,27 @@ impl Concealment {
         model: &Model<'_>,
         subset: &mut Subset,
     ) -> Result<Self, PrivacyError> {
-        if schema.syntax.objects().is_none() || !subset.scope.is_limited() {
+        let has_database = schema.name.is_some()
+            && subset.scope.own_schema == schema.name
+            && subset.scope.tenant.is_none();
+        if schema.syntax.sequences().is_none() || has_database || !subset.scope.is_limited() {
             return Ok(Self::default());
         }
         let mut hidden = Hidden {
             schemas: other_schemas(input, schema, subset, model)?,
             ..Hidden::default()
         };
-        let mut edits = partitions::hide(input, schema, subset, &mut hidden)?;
-        let doubt = partitions::doubt(schema, subset, &hidden);
-        subset.cautions.extend(doubt);
-        hidden.add_emptied_schemas(schema, &subset.scope.schemas);
-        unused::warn_of_lost_rows(input, schema, subset)?;
-        unused::hide(schema, model, subset, &mut hidden);
+        let mut edits = if schema.syntax.features().has_inline_definitions {
+            inline::hide(schema, subset, &mut hidden)
+        } else {
+            let edits = partitions::hide(input, schema, subset, &mut hidden)?;
+            let doubt = partitions::doubt(schema, subset, &hidden);
+            subset.cautions.extend(doubt);
+            hidden.add_emptied_schemas(schema, &subset.scope.schemas);
+            unused::warn_of_lost_rows(input, schema, subset)?;
+            unused::hide(schema, model, subset, &mut hidden);
+            edits
+        };
         let removal = statements::remove(schema, &subset.scope, &hidden)?;
         subset.cautions.extend(removal.cautions);
         let statements = schema.script.statements.iter().zip(&removal.is_removed);

@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 
 use connectors::database::{
-    RowSyntax, SchemaObjects,
+    RowSyntax, SequenceSyntax,
     sql::{Token, TokenKind},
 };
 
@@ -69,8 +69,8 @@ impl Sequences {
         {
             let Some((literal, original, is_called)) = schema
                 .syntax
-                .objects()
-                .and_then(|objects| value(objects, statement))
+                .sequences()
+                .and_then(|syntax| value(syntax, statement))
             else {
                 continue;
             };
@@ -92,8 +92,9 @@ impl Sequences {
             let span = options.start_span.clone().filter(|_| !is_own);
             edits.extend(span.map(|span| Edit::new(span, first.to_string())));
             let is_unclear = users.iter().any(|user| defaults.unclear.contains(user));
-            unclear.extend((is_unclear && is_called && !is_own).then(|| name.clone()));
-            unused.extend((users.is_empty() && is_called && !is_own).then_some(name));
+            let is_used = is_called || (schema.name.is_some() && original != options.start);
+            unclear.extend((is_unclear && is_used && !is_own).then(|| name.clone()));
+            unused.extend((users.is_empty() && is_used && !is_own).then_some(name));
             for (table, column) in users {
                 found
                     .columns
@@ -202,8 +203,8 @@ impl Sequences {
             let (value, is_called) = (last.unwrap_or(*first), last.is_some());
             sql.extend(
                 syntax
-                    .objects()
-                    .map(|objects| objects.set_sequence(literal, value, is_called)),
+                    .sequences()
+                    .map(|syntax| syntax.set_sequence(literal, value, is_called)),
             );
         }
         sql
@@ -269,19 +270,23 @@ impl Options {
 
 /// Parses a statement that sets a sequence, with the arguments `('NAME', VALUE, IS_CALLED)`.
 fn value<'a>(
-    objects: &dyn SchemaObjects,
+    syntax: &dyn SequenceSyntax,
     statement: &'a Statement,
 ) -> Option<(&'a Token, i64, bool)> {
     let mut cursor = Cursor(&statement.tokens);
     let arguments = cursor
-        .take(objects.set_sequence_start())
+        .take(syntax.set_sequence_start())
         .then(|| cursor.group())??;
-    let [name, value, is_called] = Cursor(arguments).items()[..] else {
+    let [name, value, is_called, ..] = Cursor(arguments).items()[..] else {
         return None;
     };
-    let name = name.iter().find(|token| token.kind == TokenKind::Literal)?;
+    let name = name
+        .iter()
+        .find(|token| token.kind == TokenKind::Literal)
+        .or(name.first())?;
     let value: String = value.iter().map(|token| token.text.as_str()).collect();
-    Some((name, value.parse().ok()?, is_called.first()?.is("true")))
+    let is_called = is_called.iter().any(|word| word.is("true") || word.is("1"));
+    Some((name, value.parse().ok()?, is_called))
 }
 
 /// Returns the table and the name of an identity column, and the tokens from the name of its sequence on.

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 
-use connectors::database::sql::TokenKind;
+use connectors::database::sql::{Token, TokenKind};
 
 use super::{
     Hidden,
@@ -60,7 +60,18 @@ pub(super) fn remove(
         if graph.is_removed[at] {
             continue;
         }
-        if !mentions_any(statement, &names) && !tenant.covers_only_others(statement) {
+        if hidden.lacks_partition_of(statement) {
+            graph.remove(at);
+            continue;
+        }
+        if !mentions_any(
+            hidden
+                .remaining(statement)
+                .iter()
+                .chain(&statement.comments),
+            &names,
+        ) && !tenant.covers_only_others(statement)
+        {
             naming.extend(tenant.names_others(statement).then(|| graph.title(at)));
             continue;
         }
@@ -108,7 +119,11 @@ struct Dependencies<'a> {
 impl<'a> Dependencies<'a> {
     fn new(schema: &'a Schema, hidden: &'a Hidden) -> Self {
         let statements = &schema.script.statements[..];
-        let mentions: Vec<Mentions> = statements.iter().map(Mentions::of).collect();
+        let read = match schema.syntax.features().has_schemas {
+            true => Mentions::of,
+            false => Mentions::without_schemas,
+        };
+        let mentions: Vec<Mentions> = statements.iter().map(read).collect();
         // A function can name a partition without its schema.
         let short = |name: &'a str| name.rsplit('.').next().unwrap_or(name);
         let mut partitions: HashMap<&str, &String> = hidden
@@ -241,14 +256,17 @@ impl<'a> Dependencies<'a> {
     fn distinct_names(&self) -> HashSet<String> {
         let tables = (self.hidden.tables.iter()).filter_map(|name| name.rsplit('.').next());
         let schemas = self.hidden.schemas.difference(&self.hidden.unused);
-        let all = schemas.map(String::as_str).chain(tables);
+        let all = schemas
+            .map(String::as_str)
+            .chain(tables)
+            .chain(self.hidden.partitions.iter().map(String::as_str));
         let mut names: HashSet<String> = (all.filter(|name| name.len() >= DISTINCT_LEN_MIN))
             .map(|name| parts(name).join("_"))
             .collect();
         let needed = self.statements.iter().zip(&self.is_needed);
         let tokens = needed
             .filter(|(_, is)| **is)
-            .flat_map(|(statement, _)| &statement.tokens);
+            .flat_map(|(statement, _)| self.hidden.remaining(statement));
         for token in tokens.filter(|token| is_name(token)) {
             if names.is_empty() {
                 break;
@@ -345,9 +363,8 @@ impl<'a> TenantTest<'a> {
     }
 }
 
-/// Returns true if a statement has one of some names, alone or as a part of a name or a string.
-fn mentions_any(statement: &Statement, names: &HashSet<String>) -> bool {
-    let mut tokens = statement.tokens.iter().chain(&statement.comments);
+/// Returns true if a token has one of some names, alone or as a part of a name or a string.
+fn mentions_any<'t>(mut tokens: impl Iterator<Item = &'t Token>, names: &HashSet<String>) -> bool {
     !names.is_empty()
         && tokens.any(|token| phrases(&token.text).any(|phrase| names.contains(&phrase)))
 }

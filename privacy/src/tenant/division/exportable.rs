@@ -59,7 +59,11 @@ pub(super) fn list(
         if tables.get(&name).is_none_or(|known| known.rows == WITHHELD) {
             let columns = (table.description.row_columns().zip(&table.columns))
                 .filter(|(_, column)| !column.is_rowid)
-                .map(|(column, _)| (column.name.clone(), public_type(&column.native_type)));
+                .map(|(described, column)| match column.domain.details {
+                    // Unlike the declared type, this one has no labels, which can name tenants.
+                    Some(_) => (column.name.clone(), column.domain.sql.clone()),
+                    None => (column.name.clone(), public_type(&described.native_type)),
+                });
             let columns = columns.collect();
             tables.insert(
                 name.clone(),

@@ -81,6 +81,12 @@ impl EachTenant {
         self.request_for(&common, id, self.0 == SCHEMA)
     }
 
+    /// Returns true for the word `schema`.
+    #[must_use]
+    pub fn is_schema(&self) -> bool {
+        self.0 == SCHEMA
+    }
+
     /// Returns true if the ids are the names of schemas.
     fn names_schemas(&self, schemas: &Schemas<'_>, ids: &[String]) -> bool {
         let column = self.0.rsplit('.').next().unwrap_or_default();

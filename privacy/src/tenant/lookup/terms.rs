@@ -28,6 +28,7 @@ fn family(domain: &Domain) -> Option<Family> {
         ColumnType::Integer { .. } => Some(Family::Integer),
         ColumnType::Uuid if domain.is_strict => Some(Family::Uuid),
         ColumnType::Text if domain.is_strict && domain.ignores_padding => Some(Family::Padded),
+        ColumnType::Text if domain.folding().is_some() => Some(Family::Text),
         _ if domain.ignores_case || domain.ignores_padding => None,
         _ => domain.is_text().then_some(Family::Text),
     }
@@ -40,6 +41,9 @@ pub(super) fn test<'v>(
     values: impl IntoIterator<Item = &'v str>,
 ) -> Option<Test> {
     let family = family(own).filter(|own| Some(*own) == family(key))?;
+    if own.folding() != key.folding() {
+        return None;
+    }
     let values = values.into_iter();
     if let ColumnType::Integer { max } = own.kind {
         let parse = |text: &str| (text.parse::<i64>().ok()).filter(|n| n.to_string() == text);

@@ -103,7 +103,7 @@ impl Blank {
             (Self::Empty, ColumnType::Json | ColumnType::Array) => Value::new(old.kind, "{}"),
             (Self::Empty, _) => Value::text(""),
             (_, kind) if *kind == ColumnType::Binary || old.kind == ValueKind::Binary => {
-                Value::new(old.kind, format!("\\x{}", random()?))
+                Value::new(old.kind, domain.binary(&random()?))
             }
             _ => {
                 let mut text = random()?;

@@ -1,0 +1,164 @@
+//! Values that the columns of MySQL accept, and those that they consider equal.
+
+use std::ops::RangeInclusive;
+
+use protocol::manifest::Column;
+
+use crate::{
+    mysql::column::Kind,
+    rows::{ColumnDetails, ColumnType, Folding},
+};
+
+/// `POINT(0 0)` without a reference system.
+const ORIGIN: &str = "\\x00000000010100000000000000000000000000000000000000";
+/// The collations of `latin1` do not know that these letters are capitals.
+const LATIN1_CAPITALS: &[(char, &str)] = &[('Œ', "Œ"), ('Š', "Š"), ('Ÿ', "Ÿ"), ('Ž', "Ž")];
+const TURKISH_CAPITALS: &[(char, &str)] = &[
+    ('I', "ı"),
+    ('İ', "i"),
+    ('Ì', "Ì"),
+    ('Í', "Í"),
+    ('Î', "Î"),
+    ('Ï', "Ï"),
+    ('Ĩ', "Ĩ"),
+    ('Ī', "Ī"),
+    ('Ĭ', "Ĭ"),
+    ('Į', "Į"),
+    ('Ḭ', "Ḭ"),
+    ('Ḯ', "Ḯ"),
+    ('Ỉ', "Ỉ"),
+    ('Ị', "Ị"),
+];
+
+/// `numbers` are in the parentheses of the type.
+pub(super) fn column_type(sql: &str, numbers: &[i32]) -> ColumnType {
+    match Kind::of(sql) {
+        _ if sql.starts_with("tinyint(1)") || sql.starts_with("bit(1)") => ColumnType::Boolean,
+        Kind::Integer | Kind::Bit | Kind::Year => ColumnType::Integer {
+            max: i64::try_from(*integers(sql).end()).unwrap_or(i64::MAX),
+        },
+        Kind::Decimal | Kind::Float | Kind::Double => ColumnType::Decimal {
+            digits: (numbers.first()).map(|all| all.saturating_sub(*numbers.get(1).unwrap_or(&0))),
+        },
+        Kind::Date | Kind::DateTime | Kind::Timestamp => ColumnType::Date,
+        Kind::Text => ColumnType::Text,
+        Kind::Json => ColumnType::Json,
+        Kind::Binary => ColumnType::Binary,
+        Kind::Other if name(sql) == "uuid" => ColumnType::Uuid,
+        Kind::Other if name(sql) == "inet4" => ColumnType::IpAddress,
+        Kind::Time | Kind::Enum | Kind::Set | Kind::Spatial | Kind::Other => ColumnType::Other,
+    }
+}
+
+pub(super) fn column_details(column: &Column) -> ColumnDetails {
+    let (sql, kind) = (&*column.native_type, Kind::of(&column.native_type));
+    let is_unsigned = sql.contains(" unsigned");
+    let collation = column.collation.as_deref();
+    let collation = collation.filter(|_| matches!(kind, Kind::Text | Kind::Enum | Kind::Set));
+    ColumnDetails {
+        range: match kind {
+            Kind::Integer if !is_unsigned && ["smallint", "int", "bigint"].contains(&name(sql)) => {
+                None
+            }
+            Kind::Integer | Kind::Bit | Kind::Year => Some(integers(sql)),
+            Kind::Decimal | Kind::Float | Kind::Double if is_unsigned => Some(0..=i128::MAX),
+            _ => None,
+        },
+        bytes_max: match name(sql) {
+            "binary" | "varbinary" => Some(number(sql, 0)),
+            "tinytext" | "tinyblob" => Some(0xff),
+            "text" | "blob" => Some(0xffff),
+            _ => None,
+        },
+        is_zero_filled: name(sql) == "binary",
+        is_set: kind == Kind::Set,
+        ignores_padding: collation
+            .is_some_and(|name| !name.contains("_0900_") && !name.contains("_nopad_")),
+        folding: collation.and_then(folding),
+        neutral: neutral(sql),
+    }
+}
+
+fn name(sql: &str) -> &str {
+    sql.split(['(', ' ']).next().unwrap_or_default()
+}
+
+/// Returns a number in the parentheses of a type, or 0.
+fn number(sql: &str, position: usize) -> usize {
+    let text = sql.split(['(', ',', ')']).nth(position + 1);
+    text.and_then(|text| text.parse::<u16>().ok())
+        .map_or(0, usize::from)
+}
+
+fn integers(sql: &str) -> RangeInclusive<i128> {
+    let bits = match name(sql) {
+        "year" => return 1901..=2155,
+        "bit" => return 0..=(1 << number(sql, 0).clamp(1, 64)) - 1,
+        "tinyint" => 8,
+        "smallint" => 16,
+        "mediumint" => 24,
+        "int" => 32,
+        _ => 64,
+    };
+    match sql.contains(" unsigned") {
+        true => 0..=(1 << bits) - 1,
+        false => -(1 << (bits - 1))..=(1 << (bits - 1)) - 1,
+    }
+}
+
+fn neutral(sql: &str) -> Option<String> {
+    let with_fraction = |whole: &str, position| match number(sql, position) {
+        0 => whole.to_owned(),
+        digits => format!("{whole}.{}", "0".repeat(digits)),
+    };
+    Some(match name(sql) {
+        "decimal" => with_fraction("0", 1),
+        "float" | "double" => "0.0".to_owned(),
+        "datetime" | "timestamp" => with_fraction("2000-01-01 00:00:00", 0),
+        "time" => with_fraction("00:00:00", 0),
+        "year" => "2000".to_owned(),
+        "set" => String::new(),
+        "binary" => format!("\\x{}", "00".repeat(number(sql, 0))),
+        "point" | "geometry" => ORIGIN.to_owned(),
+        "inet6" => "2001:db8::1".to_owned(),
+        _ => return None,
+    })
+}
+
+/// Returns the equal letters of a collation. In that of a language, all accents count here, because each has its own rules.
+fn folding(collation: &str) -> Option<Folding> {
+    let name = collation.strip_suffix("_ci")?.replace("_nopad", "");
+    let (charset, rules) = name.split_once('_')?;
+    let is_unicode = charset.starts_with("utf") || charset == "ucs2";
+    let (accented, exceptions): (_, &[_]) = match rules {
+        "swedish" if charset == "latin1" => (Some("äåöüÿšž"), LATIN1_CAPITALS),
+        _ if charset == "latin1" => (None, LATIN1_CAPITALS),
+        _ if rules.contains("turkish") || rules.starts_with("tr_") => (None, TURKISH_CAPITALS),
+        "general" if is_unicode => (Some("й"), &[('ß', "s"), ('ς', "σ"), ('İ', "i"), ('ı', "i")]),
+        "unicode" | "unicode_520" => (Some("йѓїќў"), &[('ß', "ss"), ('ς', "σ"), ('İ', "i")]),
+        "0900_ai" | "uca1400_ai" => (
+            Some("й"),
+            &[
+                ('ß', "ss"),
+                ('ς', "σ"),
+                ('İ', "i"),
+                ('Ø', "o"),
+                ('ø', "o"),
+                ('Ł', "l"),
+                ('ł', "l"),
+                ('Đ', "d"),
+                ('đ', "d"),
+                ('Æ', "ae"),
+                ('æ', "ae"),
+                ('Œ', "oe"),
+                ('œ', "oe"),
+            ],
+        ),
+        _ => (None, &[]),
+    };
+    Some(Folding {
+        ignores_accents: accented.is_some(),
+        accented: accented.unwrap_or_default(),
+        exceptions,
+    })
+}
