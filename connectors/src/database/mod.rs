@@ -5,12 +5,14 @@
 
 mod copy;
 mod live;
+mod pattern;
 mod schemas;
 mod stored;
 
 pub use self::{
     copy::StoredSource,
     live::{open_to_edit, open_to_rewrite},
+    pattern::{DatabasePattern, schema_name},
     schemas::{check_schemas, schema_start},
     stored::StoredDatabase,
 };

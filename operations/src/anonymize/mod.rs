@@ -44,7 +44,7 @@ pub use privacy::report::Report;
 #[serde(default, rename_all = "kebab-case")]
 #[non_exhaustive]
 pub struct Options {
-    /// Database as for `souverain export` (postgres://…, sqlite:, csv:, jsonl: or json:), a snapshot, or a CAR file
+    /// Database as for `souverain export` (postgres://…, mysql://…, sqlite:, csv:, jsonl: or json:), a snapshot, or a CAR file
     #[arg(value_name = "SOURCE|CID")]
     #[serde(deserialize_with = "text::one")]
     pub input: OsString,

@@ -1,20 +1,23 @@
 //! Reads a database once, and exports the share of each tenant into the home of that tenant.
 
+use std::ffi::OsString;
+
 use cid::Cid;
-use connectors::SourceOptions;
+use connectors::{SourceOptions, database::Database};
 use delivery::{Contents, Table, account::Selection, homes};
 use privacy::{
     map::Map,
     subject::Reach,
-    tenant::{self, Division, EachTenant, ExportableTable, Tree},
+    subset::Request,
+    tenant::{self, Division, EachTenant, ExportableTable, TenantSource, Tree},
 };
 use protocol::log::entry::Action;
 use snapshot::{home::Home, location, source::Source};
 use store::Store;
 
 use super::{
-    ExportReport, ForeignRowsAction, KeyMode, Options, RowOptions, TenantOptions, report,
-    tenant::OpenSources,
+    ExportReport, ForeignRowsAction, KeyMode, Options, RowOptions, TenantOptions,
+    databases::Databases, report, tenant::OpenSources,
 };
 use crate::{
     Error, Session,
@@ -28,11 +31,16 @@ pub(crate) struct Divided<'a> {
     /// Options of the export of one tenant.
     options: Options,
     ids: &'a [String],
-    division: Division<'a>,
+    shares: Shares<'a>,
     trees: &'a [Tree<'a>],
     source_options: &'a SourceOptions,
     /// Snapshot of another node that the rows come from. An import must not trust the new snapshots more than that one.
     foreign: Vec<Cid>,
+}
+
+enum Shares<'a> {
+    Rows(Box<Division<'a>>),
+    Databases(Databases),
 }
 
 /// Snapshot of one tenant.
@@ -68,6 +76,22 @@ impl Options {
         })
     }
 
+    /// Returns the options and the sources with the first hosted tenant in place of `each-tenant`.
+    pub(super) fn of_first_tenant(
+        &self,
+        session: &Session,
+    ) -> Result<(TenantOptions, Vec<OsString>), Error> {
+        if self.tenant.each_tenant.is_none() {
+            return Ok((self.tenant.clone(), self.sources.clone()));
+        }
+        let example = self.example(&self.tenant.hosted_ids(&session.open_home()?)?)?;
+        let id = example.id.ok_or_else(|| {
+            Error::usage("cannot draft a map: no tenant has an id")
+                .with_hint("add one with `souverain tenant add NAME --id VALUE`, or name one with `--tenant COLUMN=VALUE`")
+        })?;
+        Ok((self.tenant.of_tenant(&id)?, example.sources))
+    }
+
     /// Returns the tables that tenants can get, without reading rows.
     pub(crate) fn exportable_tables(
         &self,
@@ -75,15 +99,15 @@ impl Options {
         home: &Home,
     ) -> Result<Vec<ExportableTable>, Error> {
         let (tenant, options) = (&self.tenant, self.source_options(session, Some(home))?);
-        let first_id = tenant.first_id(home)?;
-        tenant.with_database_and_trees(session, &self.sources, &options, |database, _| {
+        let example = self.example(&tenant.hosted_ids(home)?)?;
+        tenant.with_database_and_trees(session, &example.sources, &options, |database, _| {
             let (request, _) = tenant.request(session, &*database, &options)?;
             let (each, progress) = (tenant.each(), &session.progress);
             Ok(tenant::describe(
                 database,
                 request,
                 each,
-                first_id.as_deref(),
+                example.id.as_deref(),
                 progress,
             )?)
         })
@@ -107,18 +131,25 @@ impl Options {
                 entry.add_detail("source", &location::redact(&source.to_string_lossy()));
             }
         }
-        tenant.with_database_and_trees(session, &self.sources, source_options, |database, trees| {
+        let example = self.example(ids)?;
+        let sources = &example.sources;
+        tenant.with_database_and_trees(session, sources, source_options, |database, trees| {
             let (request, _) = tenant.request(session, &*database, source_options)?;
-            let bar = session.step("selecting rows");
-            let division =
-                Division::read(database, request, tenant.each(), ids, &session.progress)?;
-            drop(bar);
-            session.progress.reset();
-            for warning in division.warnings() {
-                session.warn(warning.kind.code(), Printable(&warning))?;
-            }
-            (division.cautions().iter())
-                .try_for_each(|text| session.caution("tenant", Printable(text)))?;
+            let shares = match example.pattern {
+                None => Shares::Rows(Box::new(tenant.divide(session, database, request, ids)?)),
+                Some(pattern) => {
+                    let (each, name) = (tenant.each(), example.id.as_deref());
+                    let tables =
+                        tenant::describe(database, request, each, name, &session.progress)?;
+                    Shares::Databases(self.databases(
+                        session,
+                        pattern,
+                        ids,
+                        source_options,
+                        tables,
+                    )?)
+                }
+            };
             let mut options = self.clone();
             // The tenant decides what it deletes, and its own node warns of it.
             options.one_time.accept_smaller = true;
@@ -126,7 +157,7 @@ impl Options {
             f(&Divided {
                 options,
                 ids,
-                division,
+                shares,
                 trees,
                 source_options,
                 foreign,
@@ -136,28 +167,35 @@ impl Options {
 }
 
 impl TenantOptions {
-    fn each(&self) -> &EachTenant {
+    pub(super) fn each(&self) -> &EachTenant {
         (self.each_tenant.as_ref()).expect("the caller has checked the options")
     }
 
-    /// Returns the id of any hosted tenant.
-    fn first_id(&self, home: &Home) -> Result<Option<String>, Error> {
-        let Some(directory) = homes::directory(home.path(), self.tenants.as_deref())? else {
-            return Ok(None);
-        };
-        Ok((homes::list(&directory)?.into_iter()).find_map(|hosted| hosted.state.ok()?.id))
+    fn divide<'a>(
+        &self,
+        session: &Session,
+        database: Box<dyn Database + 'a>,
+        request: Request,
+        ids: &[String],
+    ) -> Result<Division<'a>, Error> {
+        let bar = session.step("selecting rows");
+        let division = Division::read(database, request, self.each(), ids, &session.progress)?;
+        drop(bar);
+        session.progress.reset();
+        for warning in division.warnings() {
+            session.warn(warning.kind.code(), Printable(&warning))?;
+        }
+        (division.cautions().iter())
+            .try_for_each(|text| session.caution("tenant", Printable(text)))?;
+        Ok(division)
     }
 
-    /// Returns the options with the first hosted tenant in place of `each-tenant`.
-    pub(super) fn of_first_tenant(&self, session: &Session) -> Result<Self, Error> {
-        if self.each_tenant.is_none() {
-            return Ok(self.clone());
-        }
-        let id = self.first_id(&session.open_home()?)?.ok_or_else(|| {
-            Error::usage("cannot draft a map: no tenant has an id")
-                .with_hint("add one with `souverain tenant add NAME --id VALUE`, or name one with `--tenant COLUMN=VALUE`")
-        })?;
-        self.of_tenant(&id)
+    fn hosted_ids(&self, home: &Home) -> Result<Vec<String>, Error> {
+        let Some(directory) = homes::directory(home.path(), self.tenants.as_deref())? else {
+            return Ok(Vec::new());
+        };
+        let hosted = homes::list(&directory)?.into_iter();
+        Ok(hosted.filter_map(|hosted| hosted.state.ok()?.id).collect())
     }
 
     /// Returns the options with one tenant in place of `each-tenant`.
@@ -174,7 +212,10 @@ impl TenantOptions {
 
 impl Divided<'_> {
     pub(crate) fn exportable(&self) -> Vec<ExportableTable> {
-        self.division.exportable()
+        match &self.shares {
+            Shares::Rows(division) => division.exportable(),
+            Shares::Databases(databases) => databases.exportable.clone(),
+        }
     }
 
     /// Exports the share of the tenant at a position among the ids. `session` and `home` are those of the tenant.
@@ -194,7 +235,7 @@ impl Divided<'_> {
                 .add_to_log(session);
         }
         let recipients = options.encryption.recipients(session, Some(home))?;
-        let mut source = self.division.select(position, &session.progress)?;
+        let mut source = self.select(position, session)?;
         let files = source.select_files(self.trees, &options.tenant.files, self.source_options)?;
         session.progress.reset();
         for warning in source.warnings() {
@@ -252,6 +293,13 @@ impl Divided<'_> {
                 has_files,
             },
         ))
+    }
+
+    fn select(&self, position: usize, session: &Session) -> Result<TenantSource<'_>, Error> {
+        match &self.shares {
+            Shares::Rows(division) => Ok(division.select(position, &session.progress)?),
+            Shares::Databases(databases) => databases.select(session, self.ids, position),
+        }
     }
 
     /// Warns of patterns that had no effect for any tenant. Call this after all of them were exported.

@@ -3,6 +3,7 @@
 mod before_import;
 mod car_file;
 mod csv;
+mod databases;
 mod draft;
 mod each_tenant;
 mod encryption;
@@ -103,12 +104,8 @@ pub fn draft(session: &Session, options: &Options) -> Result<String, Error> {
     options.check()?;
     options.warn_of_passwords(session)?;
     options.check_selection()?;
-    let tenant = options.tenant.of_first_tenant(session)?;
-    tenant.draft(
-        session,
-        &options.sources,
-        &options.source_options(session, None)?,
-    )
+    let (tenant, sources) = options.of_first_tenant(session)?;
+    tenant.draft(session, &sources, &options.source_options(session, None)?)
 }
 
 /// Time at which the sizes of the sources become those that later exports are compared with.

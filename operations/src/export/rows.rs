@@ -21,7 +21,7 @@ pub struct RowOptions {
     #[arg(long, value_name = "COLUMN=VALUE", group = "any_tenant")]
     #[serde(deserialize_with = "text::option")]
     pub tenant: Option<Tenant>,
-    /// Select the tenant that has this schema of PostgreSQL: its tables, and what they need of shared schemas
+    /// Select the tenant that has this schema of PostgreSQL or database of MySQL: its tables, and what they need of shared schemas
     #[arg(long, value_name = "NAME", group = "any_tenant")]
     pub tenant_schema: Option<String>,
     /// Give the tenant all rows of the tables that match this pattern; can be repeated

@@ -32,7 +32,7 @@ use crate::{
 pub struct TenantOptions {
     #[command(flatten)]
     pub rows: RowOptions,
-    /// Deliver to each hosted tenant its own rows, by a column such as tenants.id, or with `schema` by its schema of PostgreSQL
+    /// Deliver to each hosted tenant its own rows, by a column such as tenants.id, or with `schema` by its schema of PostgreSQL or its database, as in mysql://HOST/shop_{id}
     #[arg(long, value_name = "COLUMN|schema", group = "any_tenant")]
     #[serde(deserialize_with = "text::option")]
     pub each_tenant: Option<EachTenant>,
@@ -213,8 +213,9 @@ impl TenantOptions {
         let databases: Vec<&OsString> = given.iter().filter(|source| has_prefix(source)).collect();
         let [database] = databases[..] else {
             return Err(
-                Error::usage("an export of a tenant needs exactly one database")
-                    .with_hint("name it as postgres://… or sqlite:PATH, or pass `--from CID`"),
+                Error::usage("an export of a tenant needs exactly one database").with_hint(
+                    "name it as postgres://…, mysql://… or sqlite:PATH, or pass `--from CID`",
+                ),
             );
         };
         f(
@@ -230,10 +231,20 @@ impl TenantOptions {
         database: &dyn Database,
         options: &SourceOptions,
     ) -> Result<(Request, Option<PathBuf>), Error> {
+        self.request_for(session, &database.description().identity, options)
+    }
+
+    /// Does the same as [`TenantOptions::request`] for the identity of a database.
+    pub(super) fn request_for(
+        &self,
+        session: &Session,
+        identity: &[u8],
+        options: &SourceOptions,
+    ) -> Result<(Request, Option<PathBuf>), Error> {
         let mut file = self.rows.map_file().map(PathBuf::from);
         let mut map = Map::default();
         if let Some(home) = session.open_home_if_any()?.filter(|_| file.is_none())
-            && let Some(stored) = StoredMap::find(&home, &database.description().identity)?
+            && let Some(stored) = StoredMap::find(&home, identity)?
         {
             (map, file) = (stored.map, Some(stored.path));
         }

@@ -51,7 +51,7 @@ pub struct TenantOptions {
     /// Limit the request to one tenant, as in tenant_id=42 or tenants.id=42
     #[arg(long, value_name = "COLUMN=VALUE")]
     pub tenant: Option<Tenant>,
-    /// Limit the request to the tenant that has this schema of PostgreSQL
+    /// Limit the request to the tenant that has this schema of PostgreSQL or database of MySQL
     #[arg(long, value_name = "NAME", conflicts_with = "tenant")]
     pub tenant_schema: Option<String>,
 }

@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
+use connectors::database::{DatabasePattern, schema_name};
 use operations::subject::{
     Tenant as RowFilter, TenantName,
     map::{self, Mapped},
@@ -20,7 +21,7 @@ use crate::{
     tokens::Token,
 };
 
-/// Value of `each_tenant` if each tenant has a schema.
+/// Value of `each_tenant` if each tenant has a schema or a database.
 const SCHEMA: &str = "schema";
 const ID_LEN_MAX: usize = 256;
 
@@ -217,6 +218,17 @@ impl Customer {
         home: &Tenant,
         mapped: &Mapped,
     ) -> Result<Share> {
+        // A central database can have a name that fits the pattern too. Its map or a plan then names a column.
+        let has_column = mapped.tenant.as_ref().is_some_and(|name| !name.is_empty())
+            || plans_of(server, mapped).any(|plan| plan.settings.export.row_filter().is_some());
+        if let Some((id, name)) = owner_of(server, mapped)
+            && (self.id.as_ref() == Some(&id) || !has_column)
+        {
+            return Ok(match self.id == Some(id) {
+                true => Share::Some(TenantName::Schema(name)),
+                false => Share::None,
+            });
+        }
         let own_plans = || {
             self.hosted
                 .iter()
@@ -273,6 +285,21 @@ fn plans_of<'a>(tenant: &'a Tenant, mapped: &'a Mapped) -> impl Iterator<Item = 
             .any(|source| mapped.is_source(source))
     };
     tenant.plans.values().filter(reads)
+}
+
+/// Returns the id of the tenant to which a plan delivers a whole database, and the name of that database.
+fn owner_of(server: &Tenant, mapped: &Mapped) -> Option<(String, String)> {
+    let name = schema_name(mapped.database.as_ref())?;
+    let mut sources = server
+        .plans
+        .values()
+        .flat_map(|plan| &plan.settings.sources);
+    let id = sources.find_map(|source| {
+        let pattern = DatabasePattern::parse(source.as_ref())?;
+        let id = pattern.id_in(&name)?;
+        mapped.is_source(&pattern.address(id).ok()?).then_some(id)
+    })?;
+    Some((id.to_owned(), name))
 }
 
 fn filter_of(plan: &Plan) -> Option<TenantName> {

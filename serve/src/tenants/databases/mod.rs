@@ -6,6 +6,8 @@ mod source;
 
 use std::{path::PathBuf, sync::Arc};
 
+use connectors::database::{DatabasePattern, schema_name};
+
 pub(crate) use self::hosted::HostedHome;
 use self::source::Source;
 use super::{OWN_TENANT, REMOVED, Tenant, Tenants};
@@ -39,6 +41,15 @@ impl<'a> Export<'a> {
             options: Some(&plan.export),
             whole_database: plan.whole_database,
             is_plan: true,
+        }
+    }
+
+    /// Returns false without a filter, and for one that only names a schema which is the whole database.
+    fn leaves_rows_out(&self) -> bool {
+        let is_schema = |source: &String| schema_name(source.as_ref()).is_some();
+        match self.filter {
+            Some([None, Some(_), None]) => !self.sources.iter().any(is_schema),
+            filter => filter.is_some(),
         }
     }
 
@@ -106,6 +117,7 @@ impl Databases {
             tenant,
         };
         let mut users: Vec<User> = tenants.all()?.into_iter().map(user).collect();
+        add_delivered(&mut users);
         // The rows of a removed tenant can still be in a shared database.
         for tenant in tenants.removed() {
             let mut uses = uses(&tenant);
@@ -149,7 +161,7 @@ impl Databases {
                 "leave this out, or ask the operator",
             ));
         }
-        if new.whole_database || new.filter.is_some() && (is_operator || !shares) {
+        if new.whole_database || new.leaves_rows_out() && (is_operator || !shares) {
             return new.require_filter_for_shared_tables();
         }
         let found = added.find_map(|text| {
@@ -267,6 +279,27 @@ impl User {
     }
 }
 
+/// Adds to each hosted tenant the databases that the plans of the server name after its id.
+fn add_delivered(users: &mut [User]) {
+    let Some(server) = users.iter().find(|user| user.tenant.name == OWN_TENANT) else {
+        return;
+    };
+    let server = server.tenant.clone();
+    let sources = server
+        .plans
+        .values()
+        .flat_map(|plan| &plan.settings.sources);
+    for pattern in sources.filter_map(|source| DatabasePattern::parse(source.as_ref())) {
+        for user in &mut *users {
+            let id = user.tenant.account.id.as_ref();
+            if let Some(Ok(address)) = id.map(|id| pattern.address(id)) {
+                user.uses
+                    .push((Source::new(&server, &address), Use::AllRows));
+            }
+        }
+    }
+}
+
 /// Returns the databases in the plans, the recent jobs and the URLs of a tenant.
 fn uses(tenant: &Tenant) -> Vec<(Source, Use)> {
     let kind = |selects_rows| match selects_rows {
@@ -294,7 +327,7 @@ fn unfiltered_sources<'a>(
 ) -> impl Iterator<Item = Source> + use<'a> {
     let plan = tenant.plans.get(plan).filter(|_| tenant.name != OWN_TENANT);
     plan.map(|plan| &plan.settings)
-        .filter(|plan| plan.export.row_filter().is_none() && !plan.whole_database)
+        .filter(|plan| !Export::of_plan(plan).leaves_rows_out() && !plan.whole_database)
         .into_iter()
         .flat_map(|plan| &plan.sources)
         .map(|text| Source::new(tenant, text))

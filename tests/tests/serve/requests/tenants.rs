@@ -1,6 +1,7 @@
 //! The walls between tenants, for the requests of persons.
 
 use serde_json::{Value, json};
+use souverain_tests::mysql::Flavor;
 
 use super::{CLINICS, Host, KIM, LOU, column, result, steps, text};
 use crate::postgres::SERVER;
@@ -289,4 +290,35 @@ fn tenant_does_not_learn_who_else_gets_its_erasure() {
     assert!(!job.to_string().contains("south"), "{job}");
     let list = host.sandbox.path("tenants/south/subjects/erasures.txt");
     assert!(list.exists());
+}
+
+#[test]
+fn tenants_with_databases_in_mysql_get_only_their_own() {
+    let mut host = Host::stopped(&[], "");
+    let [north, south] = ["north", "south"].map(|name| {
+let database = Flavor::Mariadb.shared().create_database(&format!("clinic_{name}"));
+database.query(&format!("CREATE TABLE users (email text, note text); INSERT INTO users VALUES ('kim@home.test', 'kim-in-{name}')"));
+let map = format!("database = '{}'\npersonal.users.identifiers = ['email']", database.url());
+host.write(&format!("home/subjects/{name}.toml"), &map);
+database
+});
+    host.add_clinics(["north", "south"]);
+    let pattern = north.url().replace("north", "{id}");
+    host.cli(&format!("plan add nightly {pattern} --each-tenant schema"));
+    host.restart();
+    let token = host.token("north", "subject");
+    let data = host.unpack(&host.export(&token, KIM, "done").1);
+    assert!(
+        data.contains("kim-in-north") && !data.contains("south"),
+        "{data}"
+    );
+    host.erase(&token, KIM, "done");
+    let notes = [&north, &south].map(|database| database.query("SELECT note FROM users"));
+    assert_eq!(notes, ["", "kim-in-south"]);
+    let plan = format!(
+        "'sources':['{}'],'export':{{'tenant_schema':'clinic_south'}}",
+        south.url()
+    );
+    host.call(&format!("PUT tenants/north/plans/whole {{{plan}}}"))
+        .refused(422, "the whole database");
 }

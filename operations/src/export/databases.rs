@@ -1,0 +1,136 @@
+//! Deliveries from a server on which each tenant has a database of its own.
+
+use std::{
+    ffi::OsString,
+    time::{Duration, Instant},
+};
+
+use connectors::{
+    SourceOptions,
+    database::{DatabasePattern, Location},
+};
+use privacy::{
+    subset::Request,
+    tenant::{ExportableTable, TenantSource},
+};
+
+use super::Options;
+use crate::{Error, Session};
+
+/// Time after which the search for any database of a tenant ends. Each attempt waits for a server that does not answer.
+const SEARCH_TIME_MAX: Duration = Duration::from_secs(60);
+
+/// Databases that are opened one by one, so that each tenant has a transaction of its own.
+pub(super) struct Databases {
+    pattern: DatabasePattern,
+    /// Request of each tenant, with the map that the operator has for its database.
+    requests: Vec<Request>,
+    pub(super) exportable: Vec<ExportableTable>,
+}
+
+/// The sources of one tenant, which stands for all.
+pub(super) struct Example {
+    pub(super) sources: Vec<OsString>,
+    /// Id of the tenant, or the name of its database.
+    pub(super) id: Option<String>,
+    pub(super) pattern: Option<DatabasePattern>,
+}
+
+impl Options {
+    /// Returns the sources for the first id. If each tenant has a database, this is the first one that can be opened.
+    pub(super) fn example(&self, ids: &[String]) -> Result<Example, Error> {
+        let mut sources = self.sources.clone();
+        let found = (sources.iter().enumerate())
+            .find_map(|(at, source)| Some((at, DatabasePattern::parse(source)?)));
+        let Some((position, pattern)) = found else {
+            let id = ids.first().cloned();
+            return Ok(Example {
+                sources,
+                id,
+                pattern: None,
+            });
+        };
+        if !self.tenant.each().is_schema() {
+            return Err(Error::usage("cannot select rows by a column: with {id} in the address, each tenant has a whole database")
+                .with_hint("pass `--each-tenant schema`"));
+        }
+        let (started, mut first_error) = (Instant::now(), None);
+        let open = |address: String| connectors::open_database(address.as_ref()).map(|_| address);
+        for id in ids
+            .iter()
+            .take_while(|_| started.elapsed() < SEARCH_TIME_MAX)
+        {
+            match pattern.address(id).and_then(open) {
+                Ok(address) => {
+                    sources[position] = address.into();
+                    return Ok(Example {
+                        sources,
+                        id: Some(pattern.name(id)),
+                        pattern: Some(pattern),
+                    });
+                }
+                Err(error) => first_error = first_error.or(Some(error)),
+            }
+        }
+        Err(first_error.map_or_else(
+            || {
+                Error::usage(
+                    "cannot tell which databases are those of tenants: no tenant has an id",
+                )
+                .with_hint("add one with `souverain tenant add NAME --id ID`")
+            },
+            Error::from,
+        ))
+    }
+
+    pub(super) fn databases(
+        &self,
+        session: &Session,
+        pattern: DatabasePattern,
+        ids: &[String],
+        options: &SourceOptions,
+        exportable: Vec<ExportableTable>,
+    ) -> Result<Databases, Error> {
+        let request = |id: &String| {
+            // An invalid id fails only its own tenant, later.
+            let location = pattern
+                .address(id)
+                .and_then(|address| Location::parse(&address));
+            let identity = location.map(|found| found.identity).unwrap_or_default();
+            let (common, _) = self.tenant.request_for(session, &identity, options)?;
+            Ok(self.tenant.each().request(common, &pattern.name(id)))
+        };
+        Ok(Databases {
+            requests: ids.iter().map(request).collect::<Result<_, Error>>()?,
+            pattern,
+            exportable,
+        })
+    }
+}
+
+impl Databases {
+    /// Opens the database of the id at a position.
+    pub(super) fn select(
+        &self,
+        session: &Session,
+        ids: &[String],
+        position: usize,
+    ) -> Result<TenantSource<'static>, Error> {
+        let id = &ids[position];
+        // Some servers ignore the case of names.
+        if ids
+            .iter()
+            .filter(|other| other.eq_ignore_ascii_case(id))
+            .count()
+            > 1
+        {
+            return Err(Error::usage(format!(
+                "the id {id:?} can name the same database as that of another tenant"
+            ))
+            .with_hint("give the tenants ids that differ in more than their case"));
+        }
+        let database = connectors::open_database(self.pattern.address(id)?.as_ref())?;
+        let request = self.requests[position].clone();
+        Ok(TenantSource::select(database, request, &session.progress)?.with_id(id))
+    }
+}
