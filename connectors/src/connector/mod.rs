@@ -1,5 +1,6 @@
 //! Questions that each connector answers. None has a default, so that a new engine cannot miss an erasure or a check.
 
+mod scratch;
 mod server;
 
 use std::ffi::OsStr;
@@ -10,7 +11,11 @@ use snapshot::{
     target::{Content, Placement, TableFormat, Target, TargetError},
 };
 
-pub use self::server::{Program, ScratchError, ScratchOptions, ScratchServer, Server};
+pub(crate) use self::scratch::create_directory;
+pub use self::{
+    scratch::{Program, ScratchError, ScratchOptions, ScratchServer},
+    server::Server,
+};
 use crate::{
     SourceOptions,
     neutral::Converter,

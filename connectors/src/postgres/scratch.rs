@@ -2,20 +2,16 @@
 
 use std::{
     ffi::{OsStr, OsString},
-    fs::{self, DirBuilder, Permissions},
-    io,
-    os::unix::{
-        ffi::OsStrExt,
-        fs::{DirBuilderExt, PermissionsExt, chown},
-    },
-    path::{Path, PathBuf},
+    fs,
+    os::unix::ffi::OsStrExt,
+    path::PathBuf,
 };
 
 use data_encoding::HEXLOWER;
 use protocol::block::sha256;
 
 use super::{address::without_environment, restore::source_encoding};
-use crate::connector::{Program, ScratchError, ScratchOptions, ScratchServer};
+use crate::connector::{Program, ScratchError, ScratchOptions, ScratchServer, create_directory};
 
 const PORT: &str = "5432";
 /// Directories in which distributions install each major version, with the start of its name.
@@ -50,11 +46,12 @@ impl Cluster {
     pub(super) fn prepare(options: &ScratchOptions<'_>) -> Result<Self, ScratchError> {
         let programs = programs(options.search_path, options.version)
             .ok_or(missing("cannot find the programs of a PostgreSQL server"))?;
+        let no_user = "cannot start PostgreSQL as root: there is no user `postgres` or `nobody`";
         let directory = options.parent.join("pg");
         let random = HEXLOWER.encode(&sha256(directory.as_os_str().as_bytes())[..8]);
         Ok(Self {
             programs,
-            user: create_directory(&directory)?,
+            user: create_directory(&directory, "postgres", missing(no_user))?,
             directory,
             role: format!("drill_{random}"),
             superuser: format!("drill_admin_{random}"),
@@ -89,6 +86,10 @@ impl Cluster {
 }
 
 impl ScratchServer for Cluster {
+    fn suits(&self, _version: Option<&str>) -> bool {
+        true
+    }
+
     fn initialise(&self) -> Program {
         let options = [
             "--no-sync",
@@ -127,17 +128,17 @@ impl ScratchServer for Cluster {
         (self.administer(&[&create]), self.url(role, name))
     }
 
-    fn for_tools<'a>(&self, address: &'a str) -> &'a str {
-        for_tools(address)
+    fn for_tools(&self, database: &str) -> Vec<OsString> {
+        vec![for_tools(&self.url(&self.role, database)).into()]
     }
 
-    fn variables(&self, database: &str) -> Vec<(&'static str, OsString)> {
-        vec![
+    fn variables(&self, database: &str) -> Result<Vec<(&'static str, OsString)>, ScratchError> {
+        Ok(vec![
             ("PGHOST", (&self.directory).into()),
             ("PGPORT", PORT.into()),
             ("PGUSER", (&self.role).into()),
             ("PGDATABASE", database.into()),
-        ]
+        ])
     }
 }
 
@@ -151,13 +152,6 @@ fn missing(what: &'static str) -> ScratchError {
     ScratchError::Missing { what, hint }
 }
 
-fn at(path: &Path) -> impl FnOnce(io::Error) -> ScratchError {
-    |cause| ScratchError::Io {
-        path: path.to_owned(),
-        cause,
-    }
-}
-
 /// Removes the parameters from a URL of this server. Tools run without the environment, and older ones lack some parameters.
 fn for_tools(url: &str) -> &str {
     url.split_once('?').map_or(url, |(start, _)| start)
@@ -169,31 +163,6 @@ pub(super) fn percent_encoded(bytes: &[u8]) -> String {
         false => format!("%{byte:02X}"),
     };
     bytes.iter().map(encode).collect()
-}
-
-/// Creates the directory of the server. PostgreSQL refuses to run as root: then returns the user and group that own it.
-fn create_directory(path: &Path) -> Result<Option<(u32, u32)>, ScratchError> {
-    DirBuilder::new()
-        .mode(0o700)
-        .create(path)
-        .map_err(at(path))?;
-    if !rustix::process::geteuid().is_root() {
-        return Ok(None);
-    }
-    let users = fs::read_to_string("/etc/passwd").unwrap_or_default();
-    let ids = |name: &str| {
-        let line = users.lines().find_map(|line| line.strip_prefix(name))?;
-        let mut ids = line.split(':').skip(1).map(str::parse::<u32>);
-        Some((ids.next()?.ok()?, ids.next()?.ok()?))
-    };
-    let user = ids("postgres:").or_else(|| ids("nobody:"));
-    let (uid, gid) = user.ok_or(missing(
-        "cannot start PostgreSQL as root: there is no user `postgres` or `nobody`",
-    ))?;
-    chown(path, Some(uid), Some(gid)).map_err(at(path))?;
-    let outer = path.parent().expect("it is in the scratch directory");
-    fs::set_permissions(outer, Permissions::from_mode(0o711)).map_err(at(outer))?;
-    Ok(Some((uid, gid)))
 }
 
 /// Returns the directory with `initdb` and `postgres`: one in `PATH`, or the oldest version that is not older than the

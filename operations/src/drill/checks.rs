@@ -58,8 +58,8 @@ impl Checks {
             }
         });
         let commands = self.commands.iter();
-        let commands =
-            commands.map(|command| run(command, shell(restorer, restored, command)).map(drop));
+        let commands = commands
+            .map(|command| run(command, shell(restorer, sources, restored, command)?).map(drop));
         queries.chain(commands).collect()
     }
 }
@@ -93,18 +93,20 @@ fn database_of<'a>(
     }
 }
 
-/// Returns a shell in the directory of the restored sources. Stock clients in it reach the first restored database of each server.
-fn shell<'a>(restorer: &Restorer<'a>, restored: &[Restored], command: &str) -> Tool<'a> {
+/// Returns a shell in the directory of the restored sources. Stock clients in it reach the first restored database of each engine.
+fn shell<'a>(
+    restorer: &Restorer<'a>,
+    sources: &[SourceMeta],
+    restored: &[Restored],
+    command: &str,
+) -> Result<Tool<'a>, DrillError> {
     let mut shell = Tool::shell(restorer.scratch, "the command", command);
     let command = &mut shell.command;
     command.current_dir(restorer.scratch.path(RESTORED));
-    for server in restorer.servers {
-        if let Some(database) = restored
-            .iter()
-            .find(|source| source.engine == server.engine)
-        {
-            command.envs(server.private.variables(&database.name));
+    for (source, database) in sources.iter().zip(restored).rev() {
+        if let Some(server) = restorer.server(source) {
+            command.envs(server.variables(&database.name)?);
         }
     }
-    shell
+    Ok(shell)
 }

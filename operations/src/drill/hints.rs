@@ -9,7 +9,7 @@ use super::DrillError;
 use crate::error::advice::{Advice, Explain, NO_HINT, failed, unverified, usage};
 
 const SCRATCH: &str = "a drill needs about four times the size of the data; `--scratch DIR` chooses another directory";
-const TOOLS: &str = "a drill needs age, zstd and tar, and for databases sqlite3 or psql; post-quantum keys need age 1.3";
+const TOOLS: &str = "a drill needs age, zstd and tar, and for databases sqlite3, psql, mysql or mariadb; post-quantum keys need age 1.3";
 
 impl Explain for DrillError {
     fn advice(&self) -> Advice {

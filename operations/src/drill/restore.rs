@@ -12,7 +12,7 @@ use protocol::{
     block::{raw_cid, sha256},
     capsule::Capsule,
     format1,
-    manifest::{Engine, is_safe_file},
+    manifest::{Engine, SourceMeta, is_safe_file},
     recover::{self, RECOVER_SH_NAME},
 };
 use secrecy::ExposeSecret;
@@ -129,11 +129,11 @@ impl Restorer<'_> {
             let target = self.target(snapshot, index, &directory.join(&name), &name)?;
             let load = Tool::new(self.scratch, "load.sh", "sh").without_environment();
             let load = load.args([out.join("load.sh")]).args([kind]).args([&file]);
-            let place = match self.server(&source.engine).zip(target.to_str()) {
-                Some((server, address)) => server.for_tools(address).as_ref(),
-                None => target.as_os_str(),
+            let place = match self.server(source) {
+                Some(server) => server.for_tools(&name),
+                None => vec![target.clone()],
             };
-            load.args([place]).run(self.progress)?;
+            load.args(place).run(self.progress)?;
             fs::remove_file(&file).map_err(at(&file))?;
             all.push(Restored {
                 engine: source.engine.clone(),
@@ -181,7 +181,7 @@ impl Restorer<'_> {
         path: &Path,
         name: &str,
     ) -> Result<OsString, DrillError> {
-        let Some(server) = self.server(&snapshot.manifest.sources[source].engine) else {
+        let Some(server) = self.server(&snapshot.manifest.sources[source]) else {
             return Ok(path.into());
         };
         let schema = schema_start(self.blocks, snapshot, source, self.progress)?;
@@ -190,8 +190,8 @@ impl Restorer<'_> {
         Ok(address.into())
     }
 
-    fn server(&self, engine: &Engine) -> Option<&dyn ScratchServer> {
-        let found = self.servers.iter().find(|server| server.engine == *engine);
+    pub(super) fn server(&self, source: &SourceMeta) -> Option<&dyn ScratchServer> {
+        let found = self.servers.iter().find(|server| server.suits(source));
         found.map(|server| &*server.private)
     }
 }

@@ -14,11 +14,17 @@ use super::{
 #[derive(Debug)]
 pub(super) struct Server {
     _running: Running,
-    pub(super) engine: Engine,
+    engine: Engine,
     pub(super) private: Box<dyn ScratchServer>,
 }
 
-/// Starts a server for each engine that needs one, if possible in the version of its first source. Only with `is_trusted` does a
+impl Server {
+    pub(super) fn suits(&self, source: &SourceMeta) -> bool {
+        self.engine == source.engine && self.private.suits(source.version.as_deref())
+    }
+}
+
+/// Starts each kind of server that the sources need, if possible in the version of its first source. Only with `is_trusted` does a
 /// superuser restore.
 pub(super) fn start_all(
     scratch: &Scratch,
@@ -27,18 +33,15 @@ pub(super) fn start_all(
     progress: &Progress,
 ) -> Result<Vec<Server>, DrillError> {
     let mut servers: Vec<Server> = Vec::new();
-    for SourceMeta {
-        engine, version, ..
-    } in sources
-    {
-        let is_running = servers.iter().any(|server| server.engine == *engine);
-        let Some(server) = connectors::server_of(engine).filter(|_| !is_running) else {
+    for source in sources {
+        let is_running = servers.iter().any(|server| server.suits(source));
+        let Some(server) = connectors::server_of(&source.engine).filter(|_| !is_running) else {
             continue;
         };
         let private = server.prepare_scratch(&ScratchOptions {
             parent: scratch.outer(),
             search_path: &scratch.search_path,
-            version: version.as_deref(),
+            version: source.version.as_deref(),
             is_trusted,
         })?;
         Tool::of(scratch, private.initialise()).run(progress)?;
@@ -47,7 +50,7 @@ pub(super) fn start_all(
         Tool::of(scratch, private.configure()).run(progress)?;
         servers.push(Server {
             _running: running,
-            engine: engine.clone(),
+            engine: source.engine.clone(),
             private,
         });
     }

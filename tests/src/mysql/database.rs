@@ -44,7 +44,6 @@ impl MysqlDatabase<'_> {
     }
 
     /// Returns a line for each row, with tabs between the values, and without the last newline.
-    #[must_use]
     pub fn query(&self, sql: &str) -> String {
         output(&mut self.client(), sql.as_bytes())
     }
