@@ -40,6 +40,19 @@ pub trait RewritableDatabase: Database {
 
     fn can_skip_triggers(&mut self) -> Result<bool, SourceError>;
 
+    /// Returns advice in place of [`Triggers::Skip`], if no account of this engine can skip triggers.
+    fn instead_of_skipping(&self) -> Option<&'static str> {
+        None
+    }
+
+    /// Returns true if [`RewritableDatabase::write`] itself keeps other sessions from deleting the parents of its rows.
+    fn keeps_parents(&self, triggers: Triggers) -> bool;
+
+    /// Fails if a rollback would not take back a change of these tables.
+    fn check_reversible(&mut self, _tables: &[usize]) -> Result<(), SourceError> {
+        Ok(())
+    }
+
     /// Applies all changes at once, so that references can form cycles and rows can swap unique values. The caller checks the
     /// foreign keys, because an engine may not.
     ///

@@ -157,6 +157,10 @@ impl RewritableDatabase for Rewriter {
         Ok(true)
     }
 
+    fn keeps_parents(&self, _: Triggers) -> bool {
+        true
+    }
+
     fn write(
         &mut self,
         changes: &[TableChange<'_>],

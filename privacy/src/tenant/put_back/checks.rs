@@ -2,7 +2,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use connectors::database::{Intent, Record, RewritableDatabase, Triggers};
+use connectors::database::{Intent, Record, RewritableDatabase};
 
 use super::{
     Plan,
@@ -130,8 +130,7 @@ impl Plan<'_> {
         intent: Intent,
     ) -> Result<(), PrivacyError> {
         let (mut children, mut parents, mut broken) = (Vec::new(), Vec::new(), Vec::new());
-        // The foreign keys that would protect the parents are off together with the triggers.
-        let keeps = intent == Intent::Write && self.triggers == Triggers::Skip;
+        let keeps = intent == Intent::Write && !self.database.keeps_parents(self.triggers);
         let states = Vec::from_iter((0..self.diffs.len()).map(|at| {
             State::new(
                 &self.diffs[at],

@@ -90,10 +90,16 @@ impl<'a> Plan<'a> {
         progress: &Progress,
     ) -> Result<Self, PrivacyError> {
         if triggers == Triggers::Skip && !database.can_skip_triggers()? {
-            return Err(refusal(
-                "the role may not switch triggers off",
-                write::PRIVILEGE_HINT,
-            ));
+            return Err(match database.instead_of_skipping() {
+                Some(advice) => refusal(
+                    "this server cannot switch triggers off",
+                    format!("leave out `--without-triggers`, and {advice}"),
+                ),
+                None => refusal(
+                    "the role may not switch triggers off",
+                    write::PRIVILEGE_HINT,
+                ),
+            });
         }
         let reader = Reader::new(database, wanted, progress)?;
         let none = reader.layout.no_rows();
@@ -114,6 +120,7 @@ impl<'a> Plan<'a> {
         }
         plan.check_values(wanted)?;
         plan.check_large_objects(wanted)?;
+        plan.check_reversible()?;
         Ok(plan)
     }
 

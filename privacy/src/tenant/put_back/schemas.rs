@@ -10,7 +10,11 @@ use super::{
     refuse_any,
     wanted::Wanted,
 };
-use crate::{PrivacyError, schema::Table, subset::paths::Path};
+use crate::{
+    PrivacyError,
+    schema::{Domain, Table},
+    subset::paths::Path,
+};
 
 impl Layout {
     pub(super) fn compare_schemas(&mut self, wanted: &Wanted) -> Result<(), PrivacyError> {
@@ -128,10 +132,13 @@ impl Group {
             let fits = match (&old.kind, &new.kind) {
                 (ColumnType::Integer { max: old }, ColumnType::Integer { max: new }) => old <= new,
                 (ColumnType::Text, ColumnType::Text) => {
-                    !(old.ignores_padding || new.ignores_padding)
+                    // A collation can ignore spaces too, but only a type of fixed length changes them.
+                    let pads = |own: &Domain| own.ignores_padding && own.sql.starts_with("char");
+                    !(pads(old) || pads(new))
                         && old.len_max.unwrap_or(usize::MAX) <= new.len_max.unwrap_or(usize::MAX)
                 }
-                _ => false,
+                // The name of such a type can list its labels. `check_values` refuses those that are gone.
+                _ => !old.labels().is_empty() && !new.labels().is_empty(),
             };
             (!fits && !old.sql.eq_ignore_ascii_case(&new.sql))
                 .then(|| format!("{label} has the type {}, and had {}", new.sql, old.sql))

@@ -18,6 +18,8 @@ const WRITES_MAX: usize = 3;
 
 pub(super) const PRIVILEGE_HINT: &str =
     "connect as a role that may set session_replication_role: docs/put-back.md";
+const SKIP_HINT: &str = "`--without-triggers` writes only the rows of the tenant; values that the triggers maintain elsewhere then \
+    stay as they are";
 
 /// Result of one write in a group.
 #[derive(Clone, Default)]
@@ -58,12 +60,22 @@ impl Plan<'_> {
         }
         let hint = match self.triggers {
             Triggers::Run => format!(
-                "if triggers set these values, pass `--keep-trigger-values`, or {PRIVILEGE_HINT}"
+                "if triggers set these values, pass `--keep-trigger-values`, or {}",
+                self.database
+                    .instead_of_skipping()
+                    .unwrap_or(PRIVILEGE_HINT)
             ),
             Triggers::Skip => "check the types and the triggers of these columns".to_owned(),
         };
         let what = "the rows that were read back differ from the snapshot";
         Err(refuse_any(what, &self.differences(), &hint).expect_err("some rows differ"))
+    }
+
+    pub(super) fn check_reversible(&mut self) -> Result<(), PrivacyError> {
+        let groups = self.layout().groups.iter().enumerate();
+        let changed = groups.filter(|(at, _)| self.diffs[*at].len() + self.added[*at].len() > 0);
+        let tables = Vec::from_iter(changed.flat_map(|(_, group)| &group.tables).copied());
+        Ok(self.database.check_reversible(&tables)?)
     }
 
     /// Moves each sequence behind the inserted values first, so that no other session draws one of them meanwhile.
@@ -189,8 +201,7 @@ impl Plan<'_> {
         refuse_any(
             "triggers or cascades would change rows that are not the tenant's alone",
             &cases,
-            "`--without-triggers` writes only the rows of the tenant; values that the triggers maintain elsewhere then stay as \
-             they are",
+            self.database.instead_of_skipping().unwrap_or(SKIP_HINT),
         )
     }
 
@@ -208,7 +219,8 @@ impl Plan<'_> {
         refuse_any(
             "triggers or cascades would delete the values of columns that are newer than the snapshot",
             &cases,
-            "`--without-triggers` runs no triggers and no cascades",
+            (self.database.instead_of_skipping())
+                .unwrap_or("`--without-triggers` runs no triggers and no cascades"),
         )
     }
 
