@@ -5,7 +5,8 @@ import { bytesToHex, concatBytes, utf8ToBytes } from '@noble/hashes/utils.js';
 import { ReadError } from '../snapshot/errors.js';
 import { entry } from './collections.js';
 import { Database } from './database.js';
-import { ErasureError, ensureSupported } from './errors.js';
+import { engineNamed } from './engines.js';
+import { ErasureError } from './errors.js';
 import { parseErasure } from './list.js';
 import { Outcome } from './outcome.js';
 import { Person } from './person.js';
@@ -94,10 +95,9 @@ async function openAll(entries, input) {
  * @param {Opened[]} opened
  */
 async function search(input, outcome, opened) {
-  const { engine } = input.sources[outcome.index];
-  ensureSupported(engine === 'sqlite' || engine === 'postgres', `this reader does not know the engine ${engine}`);
+  const engine = engineNamed(input.sources[outcome.index].engine);
   const [own, others] = sortOut(input, outcome, opened);
-  const open = () => Database.open(input, outcome.index);
+  const open = () => Database.open(input, outcome.index, engine);
   const database = own.length > 0 ? await open() : undefined;
   // A later erasure can delete a row that an earlier one left to another tenant.
   for (const group of own.sort((left, right) => left.timeMs - right.timeMs)) await outcome.erase(/** @type {Database} */ (database), group);

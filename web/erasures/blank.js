@@ -80,11 +80,13 @@ export class Columns {
       const text = `erased${isUnique ? `-${digits.slice(0, 16)}` : ''}${name.toLowerCase().includes('mail') ? '@example.invalid' : ''}`;
       return typed(domain, text.length <= (domain.lengthMax ?? Infinity) ? text : digits.slice(0, domain.lengthMax));
     }
+    const max = domain.integerMax;
     /** @type {Partial<Record<Domain['kind'], string>>} */
     const distinct = {
-      integer: `-${1n + (key % domain.integerMax)}`,
+      // Without a sign, the upper half has the fewest real values.
+      integer: String(domain.details?.isUnsigned ? max - (key % ((max + 1n) / 2n)) : -1n - (key % max)),
       uuid: digits.replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-'),
-      binary: `\\x${digits}`,
+      binary: domain.binary(digits),
     };
     const text = (isUnique ? distinct[domain.kind] : undefined) ?? domain.neutral();
     return text === undefined ? undefined : typed(domain, text);
@@ -102,8 +104,8 @@ export class Columns {
  * @param {string} text
  * @returns {Value}
  */
-function typed({ kind, isStrict, isNumber, ignoresPadding, lengthMax = 0 }, text) {
-  const padding = isStrict && ignoresPadding ? Math.min(lengthMax, PADDING_MAX) - [...text].length : 0;
-  if (kind === 'binary') return { kind, text };
+function typed({ kind, details, isStrict, isNumber, ignoresPadding, lengthMax = 0 }, text) {
+  const padding = isStrict && !details && ignoresPadding ? Math.min(lengthMax, PADDING_MAX) - [...text].length : 0;
+  if (kind === 'binary' || (details && kind === 'other')) return { kind: 'binary', text };
   return { kind: isNumber || kind === 'boolean' ? 'number' : 'text', text: text + ' '.repeat(Math.max(0, padding)) };
 }

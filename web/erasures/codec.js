@@ -1,6 +1,7 @@
 // Splits the lines of a table into fields, and converts between fields and values.
 
 import { bytesToHex, hexToBytes, utf8ToBytes } from '@noble/hashes/utils.js';
+import { unescapeText } from '../snapshot/mysql.js';
 import { ensureSupported } from './errors.js';
 
 /**
@@ -16,6 +17,10 @@ import { ensureSupported } from './errors.js';
 const [TAB, QUOTE, COMMA, BACKSLASH] = [9, 39, 44, 92];
 /** Characters that COPY escapes, and the letters that stand for them. */
 const [ESCAPED, LETTERS] = ['\\\n\t\r\b\v\f', '\\ntrbvf'];
+/** @type {Record<string, string>} */
+const MYSQL_ESCAPES = { "'": "''", '\\': '\\\\', '\n': '\\n', '\r': '\\r', '\0': '\\0', '\x1a': '\\Z' };
+const MYSQL_NUMBER = /^-?\d+(\.\d+)?(e[+-]?\d+)?$/i;
+const BINARY = /^\\x([0-9a-fA-F]{2})*$/;
 /** Start of the characters that stand for bytes for which the encoding of a database has no character. */
 const STAND_INS = 0xfde00;
 const MALFORMED = 'a row of the snapshot is malformed';
@@ -49,27 +54,62 @@ export const COPY = {
  * @param {string} encoding that of the database, in lower case
  * @returns {Codec}
  */
-export function statementCodec({ stream, columns }, encoding) {
+export function sqliteCodec({ stream, columns }, encoding) {
   const names = [stream.name, ...columns.map(({ name }) => name)].map((name) => `"${name.replaceAll('"', '""')}"`);
   const prefix = utf8ToBytes(`INSERT INTO ${names[0]}(${names.slice(1)}) VALUES(`);
   // Rows are single lines, so a table with a newline in a name is filled through a view.
   const hasView = stream.head > 0 && names.some((name) => /[\n\r]/.test(name));
   return {
     separator: ',',
-    split(line) {
-      const starts = [hasView ? line.indexOf(40) + 1 : prefix.length];
-      ensureSupported(hasView || prefix.every((byte, at) => line[at] === byte), MALFORMED);
-      let isQuoted = false;
-      for (let at = starts[0]; at < line.length; at++) {
-        if (line[at] === QUOTE) isQuoted = !isQuoted;
-        else if (line[at] === COMMA && !isQuoted) starts.push(at + 1);
-      }
-      ensureSupported(!isQuoted && line.at(-3) === 41 && line.at(-2) === 59, MALFORMED);
-      return [...starts, line.length - 2];
-    },
+    split: (line) => splitStatement(line, hasView ? line.subarray(0, line.indexOf(40) + 1) : prefix),
     decode: (field) => decodeLiteral(textOrBinary(field), encoding),
     encode: (value) => (value ? encodeLiteral(value, encoding) : 'NULL'),
   };
+}
+
+/**
+ * @param {Table} table
+ * @returns {Codec}
+ */
+export function mysqlCodec({ stream, columns }) {
+  const quote = (/** @type {{ name: string }} */ { name }) => `\`${name.replaceAll('`', '``')}\``;
+  const hasNames = stream.columns?.some(({ generated, type }) => generated || type.endsWith(' invisible'));
+  const prefix = utf8ToBytes(`INSERT INTO ${quote(stream)}${hasNames ? ` (${columns.map(quote)})` : ''} VALUES(`);
+  return {
+    separator: ',',
+    split: (line) => splitStatement(line, prefix, BACKSLASH),
+    decode(field) {
+      const literal = textOrBinary(field);
+      if (literal.startsWith("'") && literal.endsWith("'")) return unescapeText(literal.slice(1, -1));
+      if (MYSQL_NUMBER.test(literal)) return literal;
+      ensureSupported(literal === 'NULL' || literal.startsWith("X'"), MALFORMED);
+      return decodeLiteral(literal, 'utf-8');
+    },
+    encode(value) {
+      if (!value) return 'NULL';
+      if (value.kind === 'number' && MYSQL_NUMBER.test(value.text)) return value.text;
+      if (value.kind === 'binary' && BINARY.test(value.text)) return encodeLiteral(value, 'utf-8');
+      return `'${Array.from(value.text, (letter) => MYSQL_ESCAPES[letter] ?? letter).join('')}'`;
+    },
+  };
+}
+
+/**
+ * @param {Uint8Array} line
+ * @param {Uint8Array} prefix
+ * @param {number} escape byte after which a quote does not end a text
+ */
+function splitStatement(line, prefix, escape = -1) {
+  ensureSupported(prefix.every((byte, at) => line[at] === byte), MALFORMED);
+  const starts = [prefix.length];
+  let isQuoted = false;
+  for (let at = starts[0]; at < line.length; at++) {
+    if (line[at] === QUOTE) isQuoted = !isQuoted;
+    else if (line[at] === COMMA && !isQuoted) starts.push(at + 1);
+    else if (line[at] === escape) at++;
+  }
+  ensureSupported(!isQuoted && line.at(-3) === 41 && line.at(-2) === 59, MALFORMED);
+  return [...starts, line.length - 2];
 }
 
 /**
@@ -109,7 +149,7 @@ function decodeLiteral(literal, encoding) {
 function encodeLiteral({ kind, text }, encoding) {
   if (kind === 'number' && /^[+-]?\d+$/.test(text) && BigInt.asIntN(64, BigInt(text)) === BigInt(text)) return String(BigInt(text));
   if (kind === 'number' && /^[+-]?(\d+(\.\d*)?|\.\d+)(e[+-]?\d+)?$/i.test(text)) return realText(Number(text)).replace('inf', '9e999');
-  if (kind === 'binary' && /^\\x([0-9a-fA-F]{2})*$/.test(text)) return `X'${text.slice(2).toUpperCase()}'`;
+  if (kind === 'binary' && BINARY.test(text)) return `X'${text.slice(2).toUpperCase()}'`;
   if (!['\n', '\r', '\0'].some((letter) => text.includes(letter))) return `'${text.replaceAll("'", "''")}'`;
   const units = new DataView(new ArrayBuffer(2 * text.length));
   text.split('').forEach((unit, at) => units.setUint16(2 * at, unit.charCodeAt(0), encoding === 'utf-16le'));

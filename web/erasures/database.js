@@ -1,7 +1,6 @@
 // Reads the schema and the rows of one source of a snapshot.
 
 import { concatBytes, utf8ToBytes } from '@noble/hashes/utils.js';
-import { COPY, statementCodec } from './codec.js';
 import { ensureSupported } from './errors.js';
 import { Schema } from './schema.js';
 
@@ -27,22 +26,21 @@ export class Database {
   /**
    * @param {Input} input
    * @param {number} source
+   * @param {import('./engines.js').Engine} engine
    */
-  static async open(input, source) {
+  static async open(input, source, engine) {
     ensureSupported(input.version > 1, 'the snapshot has the format of the first release, whose manifest has no keys');
     const streams = input.streams.map((stream, number) => ({ ...stream, number })).filter((stream) => stream.source === source);
-    const [isPostgres, decoder] = [input.sources[source].engine === 'postgres', new TextDecoder()];
+    const decoder = new TextDecoder();
     let sql = '';
-    for (const { number } of streams.filter(({ kind, name }) => kind !== 'table' && !(isPostgres && name === LARGE_OBJECTS))) {
+    for (const { number } of streams.filter(({ kind, name }) => kind !== 'table' && name !== LARGE_OBJECTS)) {
       for await (const bytes of input.read(number)) {
         sql += decoder.decode(bytes, { stream: true });
         ensureSupported(sql.length <= SCRIPT_SIZE_MAX, 'the schema is too large for this reader');
       }
     }
-    const setting = isPostgres ? /^SET client_encoding = '(.*)';$/m : /^PRAGMA encoding='(UTF-16[lb]e)';\n/;
-    const encoding = setting.exec(sql)?.[1].toLowerCase();
-    ensureSupported(!isPostgres || ['utf8', 'sql_ascii', undefined].includes(encoding), 'the schema cannot be converted to UTF-8');
-    return new Database(input, new Schema(sql, streams.filter(({ kind }) => kind === 'table'), isPostgres), encoding ?? 'utf-8');
+    const [encoding, tables] = [engine.encoding(sql), streams.filter(({ kind }) => kind === 'table')];
+    return new Database(input, new Schema(sql, tables, engine, input.sources[source].name), encoding);
   }
 
   /**
@@ -63,7 +61,7 @@ export class Database {
    */
   async scan(table, visit) {
     const { number, head, tail, rows = 0 } = table.stream;
-    const [codec, cached] = [this.schema.isPostgres ? COPY : statementCodec(table, this.encoding), this.#cache.get(table)];
+    const [codec, cached] = [this.schema.engine.codec(table, this.encoding), this.#cache.get(table)];
     const lines = new Lines(head);
     /** @type {Uint8Array[] | undefined} */
     let kept = cached ? undefined : [];

@@ -1,9 +1,10 @@
-// Finds the constraints and the types that the manifest lacks, in the statements of `pg_dump` and of SQLite.
+// Finds the constraints and the types that the manifest lacks, in the statements of a schema.
 
 import { entry } from './collections.js';
 import { Cursor, asciiLower, is, statements } from './sql.js';
 
 /**
+ * @import { Engine } from './engines.js'
  * @import { Token } from './sql.js'
  * @typedef {'check' | 'unique' | 'full-match' | 'partitioning'} ConstraintKind
  */
@@ -37,12 +38,12 @@ export class Declarations {
 
   /**
    * @param {string} sql
-   * @param {boolean} isPostgres
+   * @param {Engine} engine
    */
-  constructor(sql, isPostgres) {
-    for (const statement of statements(sql, isPostgres)) {
+  constructor(sql, engine) {
+    for (const statement of statements(sql, engine.lexicon)) {
       const cursor = new Cursor(statement);
-      if (cursor.take('CREATE TABLE') || cursor.take('CREATE UNLOGGED TABLE')) this.#createTable(cursor, isPostgres);
+      if (cursor.take('CREATE TABLE') || cursor.take('CREATE UNLOGGED TABLE')) this.#createTable(cursor, engine);
       else if (cursor.take('ALTER TABLE')) this.#alterTable(cursor);
       else if (cursor.take('CREATE UNIQUE INDEX')) this.#uniqueIndex(cursor);
       else if (cursor.take('CREATE DOMAIN')) this.#domain(cursor, sql);
@@ -77,21 +78,38 @@ export class Declarations {
 
   /**
    * @param {Cursor} cursor
-   * @param {boolean} isPostgres
+   * @param {Engine} engine
    */
-  #createTable(cursor, isPostgres) {
+  #createTable(cursor, engine) {
     const table = cursor.name();
-    if (!isPostgres) this.#spellings.set(asciiLower(table), table);
+    if (engine.ignoresCase) this.#spellings.set(asciiLower(table), table);
     for (const item of new Cursor(cursor.group()).items().filter(({ length }) => length > 0)) {
+      if (engine.hasInlineIndexes && item[0].kind === 'word' && this.#inlineIndex(table, item)) continue;
       const isColumn = !TABLE_CONSTRAINTS.some((word) => is(item[0], word));
       if (isColumn) entry(this.columns, table, () => new Map()).set(item[0].text, item.slice(1));
       this.#checks(table, new Cursor(item.slice(Number(isColumn))));
     }
     if (cursor.take('INHERITS')) {
       this.#inherits.set(table, new Cursor(cursor.group()).items().map((item) => new Cursor(item).name()));
-    } else if (cursor.take('PARTITION BY') && !is(cursor.next(), 'HASH')) {
+    } else if (cursor.find('PARTITION BY') && (cursor.take('LIST') || cursor.take('RANGE'))) {
+      cursor.take('COLUMNS');
       this.#add(table, 'partitioning', cursor.group());
     }
+  }
+
+  /**
+   * Returns true if an item of a table is an index or a period.
+   * @param {string} table
+   * @param {Token[]} item
+   */
+  #inlineIndex(table, item) {
+    const cursor = new Cursor(item);
+    if (!cursor.take('UNIQUE KEY')) return cursor.take('PERIOD FOR') || item.slice(0, 2).some((token) => is(token, 'KEY'));
+    if (!is(cursor.rest[0], '(')) cursor.next();
+    const parts = cursor.group();
+    // The manifest has the keys without expressions.
+    if (new Cursor(parts).items().some(([first]) => is(first, '('))) this.#add(table, 'unique', parts);
+    return true;
   }
 
   /** @param {Cursor} cursor */

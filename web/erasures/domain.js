@@ -5,20 +5,19 @@ import { asciiLower } from './sql.js';
 /**
  * @import { Schema } from './schema.js'
  * @typedef {'any' | 'text' | 'integer' | 'decimal' | 'date' | 'boolean' | 'uuid' | 'json' | 'binary' | 'ip' | 'array' | 'enum' | 'other'} Kind
+ * @typedef {object} Details Properties of a column of a strict engine whose rows tell numbers, texts and bytes apart.
+ * @property {string[]} [labels]
+ * @property {bigint} integerMax
+ * @property {boolean} isUnsigned
+ * @property {number} bytesMax size of a binary value
+ * @property {boolean} isZeroFilled the engine fills a binary value with zeros up to `bytesMax`
+ * @property {boolean} ignoresPadding
+ * @property {(text: string) => string} [fold] returns one text for all that the collation considers equal
+ * @property {string} [neutral]
  */
 
 /** Maximum number of domains that are based on each other. */
 const NESTING_MAX = 16;
-/** @type {[Kind, RegExp][]} */
-const SQLITE_KINDS = [
-  ['integer', /int/], ['text', /char|clob|text/], ['binary', /blob/], ['decimal', /real|floa|doub|numeric|decimal/],
-  ['date', /date|timestamp/], ['boolean', /bool/], ['json', /json/],
-];
-/** @type {[Kind, RegExp][]} */
-const POSTGRES_KINDS = [
-  ['text', /^(text|character|bpchar)$/], ['integer', /^(smallint|integer|bigint)$/], ['decimal', /^(numeric|real|double)$/],
-  ['date', /^(date|timestamp)$/], ['boolean', /^boolean$/], ['uuid', /^uuid$/], ['json', /^jsonb?$/], ['binary', /^bytea$/], ['ip', /^(inet|cidr)$/],
-];
 /** @type {Partial<Record<Kind, string>>} */
 const NEUTRAL = {
   any: '', text: '', integer: '0', decimal: '0', boolean: '0', date: '2000-01-01', uuid: '00000000-0000-0000-0000-000000000000',
@@ -39,9 +38,10 @@ export class Domain {
    * @param {string} sql
    * @param {boolean} isRequired
    * @param {Schema} schema
+   * @param {Details} [details]
    */
-  constructor(sql, isRequired, schema) {
-    const { isPostgres, declarations: { domains, enums } } = schema;
+  constructor(sql, isRequired, schema, details) {
+    const { engine, declarations: { domains, enums } } = schema;
     while (this.named.length < NESTING_MAX && !sql.endsWith(']')) {
       const domain = domains.get(schema.plainName(sql));
       if (!domain) break;
@@ -52,14 +52,15 @@ export class Domain {
     const numbers = (sql.split(/[()]/)[1] ?? '').split(',').filter((text) => /^\s*[+-]?\d{1,9}\s*$/.test(text)).map(Number);
     this.sql = sql;
     this.isRequired = isRequired;
-    this.isStrict = isPostgres;
-    this.labels = isPostgres && sql.includes('.') && !sql.endsWith(']') ? enums.get(name) : undefined;
+    this.isStrict = Boolean(engine.isStrict);
+    this.details = details;
+    this.labels = engine.hasSchemas && sql.includes('.') && !sql.endsWith(']') ? enums.get(name) : details?.labels;
     /** @type {Kind} */
-    this.kind = this.labels ? 'enum' : kindOf(sql, name, isPostgres);
-    this.integerMax = 2n ** (isPostgres && name !== 'bigint' ? (name === 'smallint' ? 15n : 31n) : 63n) - 1n;
+    this.kind = this.labels ? 'enum' : engine.kind(sql, name);
+    this.integerMax = details?.integerMax ?? 2n ** (this.isStrict && name !== 'bigint' ? (name === 'smallint' ? 15n : 31n) : 63n) - 1n;
     this.lengthMax = this.kind === 'text' && numbers[0] >= 0 ? numbers[0] : undefined;
     this.scale = Math.max(0, numbers[1] ?? 0);
-    this.ignoresPadding = isPostgres && sql.startsWith('character(');
+    this.ignoresPadding = details?.ignoresPadding ?? (this.isStrict && sql.startsWith('character('));
     this.ignoresCase = sql.endsWith('citext') || this.kind === 'uuid';
     this.isText = this.kind === 'any' || this.kind === 'text';
     this.isNumber = this.kind === 'integer' || this.kind === 'decimal';
@@ -75,6 +76,11 @@ export class Domain {
       const integer = /^[0+]\d{1,64}$/.test(whole) ? BigInt(whole) : undefined;
       return integer !== undefined && integer < 2n ** 63n ? String(integer) : whole;
     }
+    // Users write a binary key as their client shows it, or as the UUID that it holds.
+    if (this.details && this.kind === 'binary' && /^0x|^\p{AHex}{8}(-\p{AHex}{4}){3}-\p{AHex}{12}$/u.test(text)) {
+      return `\\x${asciiLower(text.replace(/^0x|-/g, ''))}`;
+    }
+    if (this.details?.fold) return this.details.fold(this.withoutPadding(text));
     // A date can refer to a timestamp.
     if (this.isStrict && this.kind === 'date') return trimEnd(trimEnd(text, '+00'), ' 00:00:00');
     if (!this.ignoresCase) return this.withoutPadding(text);
@@ -86,10 +92,20 @@ export class Domain {
     return this.ignoresPadding ? trimEnd(text, ' ') : text;
   }
 
+  /**
+   * Returns a binary value with as many of some hexadecimal digits as the column takes.
+   * @param {string} digits
+   */
+  binary(digits) {
+    const { bytesMax = Infinity, isZeroFilled = false } = this.details ?? {};
+    return `\\x${digits.slice(0, 2 * bytesMax).padEnd(isZeroFilled ? 2 * bytesMax : 0, '0')}`;
+  }
+
   /** Returns a value that says nothing, as the database writes it, if one is known. */
   neutral() {
     const [sql, base] = [this.sql.toLowerCase(), this.sql.split(/[( ]/)[0].split('.').at(-1) ?? ''];
     const value = this.kind === 'other' ? NEUTRAL_OTHERS.find(([, names]) => names.test(base))?.[0] : NEUTRAL[this.kind] ?? this.labels?.[0];
+    if (this.details) return this.details.neutral ?? value;
     if (value === undefined) return undefined;
     if (!this.isStrict) return this.kind === 'decimal' && /real|floa|doub/.test(sql) ? '0.0' : value;
     const zone = sql.endsWith('with time zone') ? '+00' : '';
@@ -99,19 +115,6 @@ export class Domain {
     if (sql === 'money') return '$0.00';
     return sql === 'cidr' ? `${value}/32` : `${value}${zone}`;
   }
-}
-
-/**
- * @param {string} sql
- * @param {string} name
- * @param {boolean} isPostgres
- * @returns {Kind}
- */
-function kindOf(sql, name, isPostgres) {
-  if (!isPostgres) return SQLITE_KINDS.find(([, parts]) => parts.test(asciiLower(sql)))?.[0] ?? 'any';
-  if (sql.endsWith(']')) return 'array';
-  if (sql.includes('.')) return sql.endsWith('.citext') ? 'text' : 'other';
-  return POSTGRES_KINDS.find(([, names]) => names.test(name))?.[0] ?? 'other';
 }
 
 /**

@@ -35,8 +35,9 @@ const BASE_LETTERS = { ß: 'ss', œ: 'oe', æ: 'ae', þ: 'th', ø: 'o', đ: 'd',
  * @param {string} name
  * @param {Domain} domain
  */
-export function isTelling(name, { sql, kind, isText, isNumber }) {
-  if ((name.toLowerCase().startsWith('created') && sql.startsWith('timestamp')) || kind === 'uuid' || kind === 'ip') return true;
+export function isTelling(name, { sql, kind, isText, isNumber, isStrict }) {
+  const isTime = sql.startsWith('timestamp') || (isStrict && sql.startsWith('datetime'));
+  if ((name.toLowerCase().startsWith('created') && isTime) || kind === 'uuid' || kind === 'ip') return true;
   const parts = splitName(name);
   const isQualified = QUALIFIERS.has(parts[parts.length - 1]);
   const meaning = MEANINGS.find(({ meaning, list }) => {

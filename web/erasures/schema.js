@@ -1,4 +1,4 @@
-// Tables, columns and constraints of a database, in one form for SQLite and PostgreSQL.
+// Tables, columns and constraints of a database, in one form for all engines.
 
 import { entry } from './collections.js';
 import { Declarations } from './declarations.js';
@@ -16,7 +16,6 @@ import { Cursor, asciiLower, is, tokens } from './sql.js';
 
 /** Endings of the tables in which virtual tables of SQLite keep their data. */
 const SHADOW_NAME = /^([^]*)_(?:data|idx|content|docsize|config|segments|segdir|stat|node|parent|rowid)$/;
-const ROWID_NAMES = ['rowid', '_rowid_', 'oid'];
 
 export class Schema {
   /** @type {Map<string, Table[]>} */
@@ -25,11 +24,14 @@ export class Schema {
   /**
    * @param {string} sql the statements before and after the rows
    * @param {Stream[]} streams the tables
-   * @param {boolean} isPostgres
+   * @param {import('./engines.js').Engine} engine
+   * @param {string} database its name
    */
-  constructor(sql, streams, isPostgres) {
-    this.isPostgres = isPostgres;
-    this.declarations = new Declarations(sql, isPostgres);
+  constructor(sql, streams, engine, database) {
+    this.engine = engine;
+    /** Schema of the tables whose names have none. */
+    this.defaultName = engine.isOneSchema ? database : 'public';
+    this.declarations = new Declarations(sql, engine);
     /** @type {Table[]} */
     this.tables = streams.map((stream, index) => new Table(this, stream, index));
     this.userTables = this.tables.filter((table) => !table.isInternal);
@@ -44,7 +46,7 @@ export class Schema {
    * @returns {string}
    */
   plainName(name) {
-    return this.isPostgres ? new Cursor([...tokens(name, true)]).name() : name;
+    return this.engine.hasSchemas ? new Cursor([...tokens(name, this.engine.lexicon)]).name() : name;
   }
 
   /**
@@ -52,7 +54,7 @@ export class Schema {
    * @param {string} name
    */
   named(name) {
-    return this.#byName.get(this.#fold(this.isPostgres ? name.replace(/^public\./, '') : name)) ?? [];
+    return this.#byName.get(this.#fold(this.engine.hasSchemas ? name.replace(/^public\./, '') : name)) ?? [];
   }
 
   /**
@@ -89,7 +91,7 @@ export class Schema {
 
   /** @param {string} name */
   #fold(name) {
-    return this.isPostgres ? name : asciiLower(name);
+    return this.engine.ignoresCase ? asciiLower(name) : name;
   }
 }
 
@@ -101,29 +103,30 @@ export class Table {
    * @param {number} index
    */
   constructor(schema, stream, index) {
-    const { declarations, isPostgres } = schema;
+    const { declarations, engine } = schema;
     const own = schema.plainName(stream.name);
-    const [owner, parts] = [SHADOW_NAME.exec(own)?.[1] ?? '', [...tokens(stream.name, true)]];
+    const [owner, parts] = [SHADOW_NAME.exec(own)?.[1] ?? '', [...tokens(stream.name, engine.lexicon)]];
     const definitions = declarations.columns.get(own) ?? new Map();
     this.index = index;
     this.stream = stream;
     this.keys = { primary: stream.keys?.primary ?? [], unique: stream.keys?.unique ?? [], foreign: stream.keys?.foreign ?? [] };
-    this.isInternal = !isPostgres && own.startsWith('sqlite_');
+    this.isInternal = engine.internalPrefix !== undefined && own.startsWith(engine.internalPrefix);
     this.isShadow = declarations.virtualTables.has(owner);
     /** @type {string[]} name of the table, and those of the partitioned or virtual tables above it */
     this.names = [...declarations.withPartitioned(own), ...(this.isShadow ? [owner] : [])];
     /** Name for rules and reports. All partitions of a table have the same. */
     this.name = this.names[this.names.length - 1];
     this.shortName = this.name.slice(this.name.lastIndexOf('.') + 1);
-    this.schemaName = isPostgres && parts.length === 3 ? parts[0].text : 'public';
+    this.schemaName = engine.hasSchemas && parts.length === 3 ? parts[0].text : schema.defaultName;
     /** @type {Column[]} columns that have a value in each row */
-    this.columns = (stream.columns ?? []).filter(({ generated }) => !generated).map(({ name, type, required }, position) => {
-      const domain = new Domain(type, Boolean(required) || this.keys.primary.includes(name), schema);
-      const cursor = new Cursor(isPostgres ? [] : definitions.get(name) ?? []);
+    this.columns = (stream.columns ?? []).filter(({ generated }) => !generated).map((column, position) => {
+      const { name, type, required } = column;
+      const cursor = new Cursor(definitions.get(name) ?? []);
+      const domain = new Domain(type, Boolean(required) || this.keys.primary.includes(name), schema, engine.details?.(column, cursor.list));
       const collation = cursor.find('COLLATE') && asciiLower(cursor.name());
-      domain.ignoresCase ||= collation === 'nocase';
-      domain.ignoresPadding ||= collation === 'rtrim';
-      const isRowid = !isPostgres && position === 0 && !definitions.has(name) && ROWID_NAMES.includes(name);
+      domain.ignoresCase ||= collation === engine.caselessCollation;
+      domain.ignoresPadding ||= collation === engine.unpaddedCollation;
+      const isRowid = position === 0 && !definitions.has(name) && (engine.rowNumberNames ?? []).includes(name);
       return { name, domain, isRowid, isTelling: isTelling(name, domain) };
     });
     this.primary = this.keys.primary.map((key) => this.columns.findIndex(({ name }) => name === key)).filter((position) => position >= 0);

@@ -1,19 +1,31 @@
 // Splits the SQL of a schema into statements and tokens.
 
+import { unescapeText } from '../snapshot/mysql.js';
+
 /** @typedef {{ kind: 'word' | 'name' | 'literal' | 'symbol', text: string, start: number, end: number }} Token */
+/** @typedef {{ skipped: RegExp, quotes: string, hasDollarQuotes?: boolean, hasEscapes?: boolean }} Lexicon */
 
 const SKIPPED = /\s+|--.*|\/\*[^]*?(?:\*\/|$)|(?<=^|\n)\\.*/y;
 const WORD = /[\w$\u0080-\uffff]+/y;
 const DOLLAR_TAG = /\$[A-Za-z_]*\$/y;
 
+/** @type {Lexicon} */
+export const SQLITE_LEXICON = { skipped: SKIPPED, quotes: '\'"`[' };
+/** @type {Lexicon} */
+export const POSTGRES_LEXICON = { skipped: SKIPPED, quotes: '\'"', hasDollarQuotes: true };
+/** @type {Lexicon} Skips routines, triggers and events: each has its own rules for quotes, and can contain `CREATE TABLE`. */
+export const MYSQL_LEXICON = {
+  skipped: /\s+|(?:#|--(?=\s)).*|\/\*[^]*?(?:\*\/|$)|DELIMITER (;{2,15})\n[^]*?(?:\n\1\nDELIMITER ;|$)/y, quotes: '"`', hasEscapes: true,
+};
+
 /**
  * Returns the statements of a script, without comments. The body of a trigger counts as several statements.
  * @param {string} sql
- * @param {boolean} isPostgres
+ * @param {Lexicon} lexicon
  */
-export function* statements(sql, isPostgres) {
+export function* statements(sql, lexicon) {
   let statement = [];
-  for (const token of tokens(sql, isPostgres)) {
+  for (const token of tokens(sql, lexicon)) {
     statement.push(token);
     if (is(token, ';')) {
       yield statement;
@@ -25,13 +37,13 @@ export function* statements(sql, isPostgres) {
 
 /**
  * @param {string} sql
- * @param {boolean} isPostgres
+ * @param {Lexicon} lexicon
  * @returns {Generator<Token>}
  */
-export function* tokens(sql, isPostgres) {
+export function* tokens(sql, lexicon) {
   for (let start = 0; start < sql.length;) {
-    const skipped = matchAt(SKIPPED, sql, start);
-    const token = skipped ? undefined : quoted(sql, start, isPostgres) ?? plain(sql, start);
+    const skipped = matchAt(lexicon.skipped, sql, start);
+    const token = skipped ? undefined : quoted(sql, start, lexicon) ?? plain(sql, start);
     if (token) yield token;
     start = token?.end ?? start + skipped.length;
   }
@@ -151,11 +163,12 @@ function plain(sql, start) {
 /**
  * @param {string} sql
  * @param {number} start
- * @param {boolean} isPostgres
+ * @param {Lexicon} lexicon
  * @returns {Token | undefined}
  */
-function quoted(sql, start, isPostgres) {
-  const open = (isPostgres ? '\'"' : '\'"`[').includes(sql[start]) ? sql[start] : isPostgres && matchAt(DOLLAR_TAG, sql, start);
+function quoted(sql, start, lexicon) {
+  if (lexicon.hasEscapes && sql[start] === "'") return escaped(sql, start);
+  const open = lexicon.quotes.includes(sql[start]) ? sql[start] : lexicon.hasDollarQuotes && matchAt(DOLLAR_TAG, sql, start);
   if (!open) return undefined;
   const [close, isDoubled] = [open === '[' ? ']' : open, '\'"`'.includes(open)];
   let last = sql.indexOf(close, start + open.length);
@@ -164,4 +177,11 @@ function quoted(sql, start, isPostgres) {
   const inside = sql.slice(start + open.length, last);
   const text = isDoubled ? inside.replaceAll(close + close, close) : inside;
   return { kind: '"`['.includes(open) ? 'name' : 'literal', text, start, end: last + close.length };
+}
+
+/** @type {(sql: string, start: number) => Token} */
+function escaped(sql, start) {
+  let last = start + 1;
+  while (last < sql.length && (sql[last] !== "'" || sql[last + 1] === "'")) last += "'\\".includes(sql[last]) ? 2 : 1;
+  return { kind: 'literal', text: unescapeText(sql.slice(start + 1, last)), start, end: last + 1 };
 }

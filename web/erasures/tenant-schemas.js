@@ -33,7 +33,7 @@ export class TenantSchemas {
         entry(this.#linked, table.schemaName, () => new Set()).add(table.shortName);
       }
     }
-    this.#tables.delete('public');
+    this.#tables.delete(schema.defaultName);
   }
 
   /**
@@ -76,7 +76,7 @@ export class TenantSchemas {
    * @returns {Promise<{ others: Set<string>, key?: { column: string, value: string } }>}
    */
   async find(own) {
-    ensureFits(own !== 'public', 'all tenants share the schema public');
+    ensureFits(this.database.schema.engine.isOneSchema || own !== 'public', 'all tenants share the schema public');
     const others = this.twins(own);
     const found = [];
     for (const table of this.database.schema.tables.filter(({ schemaName }) => schemaName !== own && !others.has(schemaName))) {

@@ -46,7 +46,7 @@ export class Tenants {
     tenants.isLimited = true;
     let { others, key } = own === undefined ? { others: new Set(), key: undefined } : await schemas.find(own);
     if ('key' in name) key = name.key;
-    else if (own === undefined) others = schemas.allTwins();
+    else if (own === undefined) others = schema.engine.isOneSchema ? new Set([schema.defaultName]) : schemas.allTwins();
     for (const other of others) tenants.#ofSchemas.set(other, tenants.#count++);
     if (own !== undefined) tenants.#ofSchemas.set(own, LIMIT);
     if (!key) return tenants;

@@ -2,8 +2,8 @@
 
 /** @import { Bytes, Damage, Entry, SaveOptions, Snapshot, Stream, Table, Tree, ZipOptions } from '../snapshot/types.js' */
 import { concat, utf8 } from '../snapshot/bytes.js';
+import { TABLE_ENGINES } from '../snapshot/engines.js';
 import { report } from '../snapshot/errors.js';
-import { TABLE_ENGINES } from '../snapshot/table.js';
 import { writeCsvLine } from './csv.js';
 import { Folder } from './names.js';
 import { Output } from './output.js';

@@ -1,6 +1,7 @@
 // Tables as CSV, as JSON, and as their exact streams. All apply the changes of erasures.
 
 /** @import { Bytes, SaveOptions, Snapshot, Table, Value } from '../snapshot/types.js' */
+import { SQL_ENGINES } from '../snapshot/engines.js';
 import { valueText } from '../snapshot/values.js';
 import { writeCsvLine, writeCsvRow } from './csv.js';
 import { Output } from './output.js';
@@ -31,7 +32,7 @@ export async function* jsonChunks(table, options) {
   const [cells, output] = [await table.cells(options), new Output()];
   const names = table.columns.map(({ name }) => `${JSON.stringify(name)}:`);
   // Rows of plain files are JSON already, and tell an absent member from null.
-  const isJson = !['sqlite', 'postgres'].includes(table.source.engine);
+  const isJson = !SQL_ENGINES.has(table.source.engine);
   let separator = '\n';
   output.text('[');
   yield* rowChunks(table, options, output, (bytes, start, end) => {

@@ -5,10 +5,9 @@
 /** @import { Objects } from './objects.js' */
 import { LF, concat, latin1 } from './bytes.js';
 import { Cells } from './cells.js';
+import { SQL_ENGINES, TABLE_ENGINES } from './engines.js';
 import { ReadError, ensure, report } from './errors.js';
 import { jsonCodec } from './json-rows.js';
-import { postgresCodec } from './postgres.js';
-import { sqliteCodec } from './sqlite.js';
 import { StreamReader } from './stream.js';
 import { matcher } from './text.js';
 import { valueText } from './values.js';
@@ -17,8 +16,6 @@ const ROW_SIZE_MAX = 200 << 20;
 const PAGE_SIZE_MAX = 16 << 20;
 /** The beginning of `before`, which names the encoding. */
 const SETTINGS_SIZE = 256;
-
-export const TABLE_ENGINES = ['sqlite', 'postgres', 'csv', 'jsonl', 'json'];
 
 /** @typedef {{ objects: Objects, before?: Stream, changes: () => Changes }} Context */
 
@@ -119,7 +116,8 @@ export class TableReader {
   async #codec({ signal, onDamage }) {
     const { engine } = this.source;
     if (!TABLE_ENGINES.includes(engine)) throw new ReadError('unsupported', `the engine ${engine} is unknown`, this.name);
-    if (engine !== 'sqlite' && engine !== 'postgres') return jsonCodec(this.columns);
+    const codec = SQL_ENGINES.get(engine)?.codec;
+    if (!codec) return jsonCodec(this.columns);
     const reader = new StreamReader(this.#context.objects, this.#context.before?.lists ?? [], { signal });
     let settings = '';
     try {
@@ -128,7 +126,7 @@ export class TableReader {
       // The rows are then read as UTF-8, and other text stays bytes.
       report(error, this.source.name, onDamage);
     }
-    return engine === 'sqlite' ? sqliteCodec(settings) : postgresCodec(settings, this.columns);
+    return codec(settings, this.columns);
   }
 }
 

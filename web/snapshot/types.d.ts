@@ -138,6 +138,7 @@ export interface Manifest {
 /**
  * A value as the snapshot has it. `valueText` in values.js gives its text.
  * - PostgreSQL: NULL, a number, `json` for booleans and JSON, or text for all other types. Text that is not in the encoding stays bytes.
+ * - MySQL: NULL, a number, `json`, text, or bytes for binary and spatial values and for text that does not survive UTF-8.
  * - SQLite: NULL, text, the literal of a number, or bytes for a blob and for malformed text.
  * - Plain files: null, text, the literal of a number, or `json` for true, false, arrays and objects. An absent member is null.
  */

@@ -13,21 +13,21 @@ process.setMaxListeners(100);
 
 export const ALICE = 'alice@example.org';
 
-/** A service with one database, which is SQLite unless `postgres` is a server. */
+/** A service with one database, which is SQLite unless there is a `server`. */
 export class Service extends Scratch {
   #count = 0;
 
-  constructor(script, { map, postgres } = {}) {
+  constructor(script, { map, server } = {}) {
     super();
-    this.postgres = postgres;
-    this.url = postgres?.create() ?? 'sqlite:shop.sqlite';
+    this.server = server;
+    this.url = server?.create() ?? 'sqlite:shop.sqlite';
     this.sql(script);
     this.mapFile = this.souverain('subject', 'map', this.url).trim();
     if (map) this.setMap(map);
   }
 
   sql(script) {
-    if (this.postgres) this.run('psql', ['-Xq', '-v', 'ON_ERROR_STOP=1', this.url], { input: script });
+    if (this.server) this.server.execute(this.url, script);
     else this.sqlite('shop.sqlite', script);
   }
 
@@ -97,7 +97,7 @@ export class Service extends Scratch {
     const copy = `restored-${this.#count++}.car`;
     if (!this.hasOtherHome) this.attempt('--home', 'other', 'init', '--recipient-only', '--to', 'home/recipients.txt').succeeded();
     this.hasOtherHome = true;
-    const target = this.postgres?.create() ?? `sqlite:${copy}.sqlite`;
+    const target = this.server?.create() ?? `sqlite:${copy}.sqlite`;
     const options = ['--identity', 'home/identity.txt', '--erasures', list, '--into', target, '--trust-snapshot'];
     const { stdout, stderr } = this.attempt('--home', 'other', '--json', 'import', car, ...options).succeeded();
     this.attempt('--home', 'other', 'export', target, '--car', copy).succeeded();

@@ -74,7 +74,7 @@ test('refuses a damaged table, the first format and an unknown engine, but passe
   const failing = (error) => ({ ...input, read: (stream) => (stream === streamOf('orders') ? assert.fail(error) : input.read(stream)) });
   const damaged = await applyErasures(entries, failing(new ReadError('changed', 'a block differs')));
   assert.deepEqual([refusals(damaged), damaged.changes.size], [[['unreadable']], 0]);
-  for (const change of [{ version: 1 }, { sources: [{ engine: 'mysql', name: 'shop' }] }]) {
+  for (const change of [{ version: 1 }, { sources: [{ engine: 'oracle', name: 'shop' }] }]) {
     assert.deepEqual(refusals(await applyErasures(entries, { ...input, ...change })), [['unsupported']]);
   }
   const stop = new Error('stopped');

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Service } from './erasing.js';
+import { MYSQL_SERVERS, toMysql } from './mysql.js';
 import { seeded } from './support.js';
 
 const ROUNDS = Number(process.env.ROUNDS ?? 3);
@@ -51,13 +52,13 @@ function generate(random) {
   return { script: script.join('\n'), map, drift: drift() + drift(), erasures: [erasure(), erasure(), erasure()] };
 }
 
-test('agrees with the program on seeded databases, maps and erasures', async () => {
+async function compareSeeded(server, adapt = (script) => script) {
   let changed = 0;
   for (let seed = 1; seed <= ROUNDS; seed++) {
     const { script, map, drift, erasures } = generate(seeded(seed * 7919));
-    const service = new Service(script, { map });
+    const service = new Service(adapt(script), { map, server });
     const car = service.snapshot();
-    service.sql(drift);
+    service.sql(adapt(drift));
     // The program refuses some of them, for example if an address is that of two persons.
     for (const erasure of erasures) service.attempt('--home', 'home', 'subject', 'erase', '--yes', ...erasure);
     service.souverain('subject', 'erasures', 'list.txt');
@@ -65,4 +66,7 @@ test('agrees with the program on seeded databases, maps and erasures', async () 
     changed += deleted + overwritten;
   }
   assert.ok(changed > 3 * ROUNDS, `only ${changed} rows changed`);
-});
+}
+
+test('agrees with the program on seeded databases, maps and erasures', () => compareSeeded());
+test('agrees with the program on the same databases in MySQL', () => compareSeeded(MYSQL_SERVERS[0], toMysql));

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { ALICE, Service, summary } from './erasing.js';
+import { MYSQL_SERVERS, toMysql } from './mysql.js';
 import { Postgres } from './postgres.js';
 
 const postgres = new Postgres();
@@ -27,9 +28,13 @@ async function compareAll(service, deliveries) {
   return results;
 }
 
-for (const [engine, server, column] of [['SQLite', undefined, 'tenant_id'], ['PostgreSQL', postgres, 'tenants.id']]) {
+const ENGINES = [
+  ['SQLite', undefined, 'tenant_id', SHOP], ['PostgreSQL', postgres, 'tenants.id', SHOP],
+  ...MYSQL_SERVERS.map((server) => [server.name, server, 'tenants.id', toMysql(SHOP)]),
+];
+for (const [engine, server, column, script] of ENGINES) {
   test(`applies the list of each tenant to its delivery from ${engine}`, async () => {
-    const service = new Service(SHOP, { postgres: server });
+    const service = new Service(script, { server });
     const deliveries = service.deliver(['1', '2'], '--each-tenant', column);
     service.erase(ALICE, '--all-tenants');
     assert.deepEqual(await compareAll(service, deliveries), [[3, 0], [4, 0]]);
@@ -70,7 +75,7 @@ test('limits an erasure to the schema of its tenant', async () => {
     INSERT INTO tenants VALUES (${id}, '${name}'); INSERT INTO members VALUES (${id}, ${id}, '${ALICE}');`;
   const shared = `CREATE TABLE tenants (id INT PRIMARY KEY, schema_name TEXT);
     CREATE TABLE members (id INT PRIMARY KEY, tenant_id INT REFERENCES tenants, email TEXT);`;
-  const service = new Service(shared + schema('north', 1) + schema('south', 2), { postgres });
+  const service = new Service(shared + schema('north', 1) + schema('south', 2), { server: postgres });
   const [delivery] = service.deliver(['north', 'south'], '--each-tenant', 'schema');
   const whole = service.snapshot();
   service.erase(ALICE, '--tenant-schema', 'north');
@@ -96,7 +101,7 @@ test('overwrites the types of PostgreSQL, in partitions and with domains', async
     INSERT INTO visits SELECT 1, day, id, 'home' FROM "Users", unnest(ARRAY['2019-01-01', '2021-01-01']::date[]) AS day;`;
   const map = `[personal.Users]\nidentifiers = ["email"]\nerase = "overwrite"\nreplacements.bio = "a\\tb\\\\"
     [personal.visits]\nvia = ["user_id"]\nerase = "overwrite"`;
-  const service = new Service(script, { map, postgres });
+  const service = new Service(script, { map, server: postgres });
   const car = service.snapshot();
   service.erase(ALICE);
   assert.deepEqual(summary(await service.compare(car)), [0, 3, 'kept-value']);

@@ -32,6 +32,10 @@ export class Postgres {
     return `postgres://app@/${name}?host=${this.#folder}`;
   }
 
+  execute(url, input) {
+    execFileSync(join(this.#programs, 'psql'), ['-Xq', '-v', 'ON_ERROR_STOP=1', url], { input, env: { LC_ALL: 'C.UTF-8' }, stdio: 'pipe' });
+  }
+
   stop() {
     this.#run('pg_ctl', 'stop', '--pgdata=data', '--mode=immediate', '--timeout=300');
     rmSync(this.#folder, { recursive: true });

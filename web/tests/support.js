@@ -37,7 +37,7 @@ export class Scratch {
   }
 
   run(program, args, options = {}) {
-    const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^(PG|AWS_|SOUVERAIN_)/.test(name)));
+    const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^(PG|MYSQL_|AWS_|SOUVERAIN_)/.test(name)));
     return execFileSync(program, args, { cwd: this.folder, env, encoding: 'utf8', stdio: 'pipe', maxBuffer: 1 << 28, ...options });
   }
 

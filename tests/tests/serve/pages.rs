@@ -2,7 +2,7 @@
 
 use std::{fs, path::Path};
 
-use souverain_tests::{child, program::program};
+use souverain_tests::{child, mysql::Flavor, program::program};
 
 use super::{Host, succeed};
 
@@ -18,6 +18,8 @@ fn modules_of_the_reader_pass_their_tests_in_node() {
         child::command("node")
             .arg("--test")
             .args(tests)
+            .env("MYSQL_URL", Flavor::Mysql.shared().named("mysql").url())
+            .env("MARIADB_URL", Flavor::Mariadb.shared().named("mysql").url())
             .env("SOUVERAIN", program())
             .env("PROJECT", PROJECT)
             .current_dir(&web),

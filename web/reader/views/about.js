@@ -1,6 +1,7 @@
 // The facts of the manifest: warnings, sources, and what they leave out.
 
 import { element, fill } from '../../common/dom.js';
+import { SQL_ENGINES } from '../../snapshot/engines.js';
 import { currentLanguage, lasting, say, size } from '../text.js';
 import { button, note, notesView, part, watch } from './parts.js';
 
@@ -36,10 +37,13 @@ export function aboutView(session, saves) {
     );
   }, () => [session.unlock.result]);
   const save = button(lasting('saveExact'), () => saves.start({ what: 'everything', exact: true, language: currentLanguage(), erasures: session.erasureState }));
-  const scripts = element('p', { class: 'row' }, save, element('span', { class: 'quiet' }, lasting('saveExactNote')));
+  const advice = element('div');
+  const scripts = element('div', {}, element('p', { class: 'row' }, save, element('span', { class: 'quiet' }, lasting('saveExactNote'))), advice);
   watch(session, () => {
-    scripts.hidden = !session.maySaveTables || !session.unlock.result?.sources.some(({ engine }) => engine === 'sqlite' || engine === 'postgres');
-  });
+    const commands = new Set(session.unlock.result?.sources.flatMap(({ engine }) => SQL_ENGINES.get(engine)?.loadCommand ?? []));
+    scripts.hidden = !session.maySaveTables || !commands.size;
+    fill(advice, Array.from(commands, (command) => element('p', { class: 'quiet' }, element('code', {}, command))));
+  }, () => [session.unlock.result, session.maySaveTables]);
   return element('div', {}, warnings, part('about', null, facts, scripts));
 }
 
