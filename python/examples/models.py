@@ -3,17 +3,20 @@
 import os
 from datetime import UTC, date, datetime
 
-from sqlalchemy import ForeignKey, create_engine, make_url
-from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column, relationship
+from sqlalchemy import ForeignKey, String, create_engine, make_url
+from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column, registry, relationship
 from werkzeug.security import generate_password_hash
+
+DRIVERS = {"sqlite": "sqlite", "mysql": "mysql+pymysql", "mariadb": "mariadb+pymysql"}
 
 # Souverain reads the same variable, and knows nothing of Python's drivers.
 url = make_url(os.environ["DATABASE_URL"])
-engine = create_engine(url if url.drivername == "sqlite" else url.set(drivername="postgresql+psycopg"))
+engine = create_engine(url.set(drivername=DRIVERS.get(url.get_backend_name(), "postgresql+psycopg")))
 
 
 class Base(DeclarativeBase):
-    pass
+    # MySQL needs a length.
+    registry = registry(type_annotation_map={str: String(255)})
 
 
 class Tenant(Base):

@@ -1,12 +1,12 @@
-"""A real server on a real database. SOUVERAIN names the program, and POSTGRES_URL a server on which the tests may create databases."""
+"""A real server on a real database. SOUVERAIN names the program, and POSTGRES_URL, MYSQL_URL and MARIADB_URL servers on which the
+tests may create databases."""
 
-import os
 import secrets
 from dataclasses import dataclass
 
 import psycopg
 import pytest
-from support import TIMEOUT_S, Relay, Server, documented
+from support import TIMEOUT_S, Relay, Server, create_database, documented
 
 import souverain.flask._views
 from souverain import Client
@@ -28,10 +28,7 @@ class Member:
 
 @pytest.fixture(scope="session")
 def database_url():
-    name = f"shop_{secrets.token_hex(4)}"
-    with psycopg.connect(os.environ["POSTGRES_URL"], autocommit=True) as connection:
-        connection.execute(f"CREATE DATABASE {name}")
-    return f"{os.environ['POSTGRES_URL'].rpartition('/')[0]}/{name}"
+    return create_database("POSTGRES_URL")
 
 
 @pytest.fixture(scope="session")

@@ -2,6 +2,7 @@
 
 import os
 import re
+import secrets
 import socket
 import socketserver
 import subprocess
@@ -9,6 +10,8 @@ import threading
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from urllib.parse import urlsplit
+
+from sqlalchemy import NullPool, create_engine, make_url
 
 PROJECT = Path(__file__).resolve().parents[2]
 TIMEOUT_S = 300
@@ -19,6 +22,15 @@ def documented(language, word):
     blocks = re.findall(rf"```{language}\n(.*?)```", (PROJECT / "docs/python.md").read_text(encoding="utf-8"), re.DOTALL)
     [block] = [block for block in blocks if word in block]
     return block
+
+
+def create_database(variable):
+    """Returns the URL of a new database on the server that a variable names."""
+    url, name = make_url(os.environ[variable]).difference_update_query(["no-defaults"]), f"db_{secrets.token_hex(4)}"
+    driver = "postgresql+psycopg" if variable == "POSTGRES_URL" else "mysql+pymysql"
+    with create_engine(url.set(drivername=driver), isolation_level="AUTOCOMMIT", poolclass=NullPool).connect() as connection:
+        connection.exec_driver_sql(f"CREATE DATABASE {name}")
+    return url.set(database=name).render_as_string(hide_password=False)
 
 
 class Server:

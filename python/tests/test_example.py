@@ -1,10 +1,10 @@
-"""The example runs on a SQLite copy of the delivery of one tenant."""
+"""The example runs on each server, and on a SQLite copy of the delivery of one tenant."""
 
 import os
 import secrets
 
-import psycopg
-from support import PROJECT, Server
+import pytest
+from support import PROJECT, Server, create_database
 
 DELIVER = """
 souverain init
@@ -37,27 +37,63 @@ print(engine.name, log_in("carol@birch.example"), log_in("alice@acme.example"))
 print(*re.findall(r'<th scope="row">(.*?)</th><td>(\\w+)</td><td>[\\d-]{10}<', client.get("/").text))
 """
 
+REQUESTS = """
+import io
+import re
+import zipfile
 
-def test_example_runs_on_a_sqlite_copy_of_a_delivery(tmp_path):
-    name = f"atelier_{secrets.token_hex(4)}"
-    with psycopg.connect(os.environ["POSTGRES_URL"], autocommit=True) as connection:
-        connection.execute(f"CREATE DATABASE {name}")
-    examples = PROJECT / "python/examples"
-    variables = {
-        "PYTHONPATH": f"{os.environ['PYTHONPATH']}:{examples}",
-        "PYTHONDONTWRITEBYTECODE": "1",
-        "FLASK_APP": str(examples / "app.py"),
-        "SECRET_KEY": secrets.token_hex(),
-        "SOUVERAIN_TOKEN": "unused",
-    }
-    url = f"{os.environ['POSTGRES_URL'].rpartition('/')[0]}/{name}"
-    Server(tmp_path, DATABASE_URL=url, SOUVERAIN_TENANTS=str(tmp_path / "tenants"), **variables).shell(DELIVER)
+from app import app
+from models import Order, User, engine
+from souverain.flask import _views
+from sqlalchemy import select
 
-    (tmp_path / "own").mkdir()
-    tenant = Server(tmp_path / "own", DATABASE_URL=f"sqlite:///{tmp_path}/own/acme.sqlite", **variables)
+def submit(path, page, **fields):
+    return client.post(path, data=dict(re.findall(r'name="(\\w+)" value="([^"]*)"', page.text), **fields), follow_redirects=True)
+
+_views.WAIT_S = 300
+client = app.test_client()
+submit("/login", client.get("/login"), email="bob@acme.example", password="atelier")
+submit("/my-data/export", client.get("/my-data/"))
+archive = zipfile.ZipFile(io.BytesIO(client.get("/my-data/export/download").data))
+text = b"".join(map(archive.read, archive.namelist())).decode()
+print(*sorted(set(re.findall(r"\\w+@\\w+.example|Swivel chair|Oak desk|scrypt", text))))
+page = submit("/my-data/erasure", submit("/my-data/erasure/preview", client.get("/my-data/")))
+print(re.search("<h1>(.*)</h1>", page.text)[1])
+with engine.connect() as database:
+    print(*sorted(database.scalars(select(User.name))), len(database.scalars(select(Order.id)).all()))
+"""
+
+EXAMPLES = PROJECT / "python/examples"
+VARIABLES = {
+    "PYTHONPATH": f"{os.environ['PYTHONPATH']}:{EXAMPLES}",
+    "PYTHONDONTWRITEBYTECODE": "1",
+    "FLASK_APP": str(EXAMPLES / "app.py"),
+    "SECRET_KEY": secrets.token_hex(),
+    "SOUVERAIN_TOKEN": "unused",
+}
+
+
+@pytest.fixture(scope="module", params=["POSTGRES_URL", "MYSQL_URL", "MARIADB_URL"])
+def provider(request, tmp_path_factory):
+    """Sets the example up, and writes a delivery of Acme."""
+    folder = tmp_path_factory.mktemp("provider")
+    server = Server(folder, DATABASE_URL=create_database(request.param), SOUVERAIN_TENANTS=str(folder / "tenants"), **VARIABLES)
+    server.shell(DELIVER)
+    return server
+
+
+def test_example_runs_on_a_sqlite_copy_of_a_delivery(provider, tmp_path):
+    tenant = Server(tmp_path, DATABASE_URL=f"sqlite:///{tmp_path}/acme.sqlite", **VARIABLES)
     (tenant.folder / "visit.py").write_text(VISIT)
-    tenant.shell("souverain import ../delivery.car -i ../acme.key --into sqlite:acme.sqlite")
+    tenant.shell(f"souverain import '{provider.folder}/delivery.car' -i '{provider.folder}/acme.key' --into sqlite:acme.sqlite")
     assert tenant.shell("python3 visit.py").splitlines() == [
         "sqlite 401 302",
         "('Oak desk', 'Alice') ('Desk lamp', 'Alice') ('Swivel chair', 'Bob') ('Stool', 'Alice')",
     ]
+
+
+def test_user_of_the_example_gets_their_data_and_deletes_their_account(provider):
+    (provider.folder / "visit.py").write_text(REQUESTS)
+    with provider.running():
+        output = provider.shell(f"SOUVERAIN_URL={provider.url} SOUVERAIN_TOKEN=$(souverain token create --scope subject portal) python3 visit.py")
+    assert output.splitlines() == ["Swivel chair bob@acme.example", "Your account is deleted.", "Alice Carol David 5"]

@@ -1,8 +1,8 @@
-//! The Python package, with its example on PostgreSQL. Installing it and starting Chromium take long.
+//! The Python package, with its example on each database server. Installing it and starting Chromium take long.
 
 use std::{env, path::Path, process::Command};
 
-use souverain_tests::{child, npm, postgres::PostgresServer, program::program};
+use souverain_tests::{child, mysql::Flavor, npm, postgres::PostgresServer, program::program};
 
 use super::succeed;
 
@@ -45,6 +45,8 @@ fn client_and_blueprint_pass_their_tests() {
     let output = run_with_package(
         child::command("python3")
             .args(["-m", "pytest", "-q", "-p", "no:cacheprovider"])
+            .env("MYSQL_URL", Flavor::Mysql.shared().named("mysql").url())
+            .env("MARIADB_URL", Flavor::Mariadb.shared().named("mysql").url())
             .current_dir(format!("{PROJECT}/python/tests")),
     );
     assert!(!output.contains("skipped"), "{output}");
