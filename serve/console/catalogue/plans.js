@@ -16,8 +16,8 @@ export default {
   'Remove plan': 'Supprimer le plan',
   'Keep plan': 'Garder le plan',
   'Sources': 'Sources',
-  'One on each line: `/srv/files`, `sqlite:/srv/shop.db` or `postgres://…`':
-    'Une par ligne : `/srv/files`, `sqlite:/srv/shop.db` ou `postgres://…`',
+  'One on each line: `/srv/files`, `sqlite:/srv/shop.db`, `postgres://…` or `mysql://…`':
+    'Une par ligne : `/srv/files`, `sqlite:/srv/shop.db`, `postgres://…` ou `mysql://…`',
   'Row filter': 'Filtre de lignes',
   'Such as `tenant_id=42`. Without it, the tenant gets all rows.':
     'Par exemple `tenant_id=42`. Sans filtre, le client reçoit toutes les lignes.',
@@ -57,7 +57,7 @@ export default {
   'Only these tables': 'Seulement ces tables',
   'Tables to leave out': 'Tables à exclure',
   'Schema of the tenant': 'Schéma du client',
-  'For PostgreSQL with one schema for each tenant': 'Pour PostgreSQL avec un schéma par client',
+  'If each tenant has a schema of PostgreSQL, or a database of MySQL': 'Si chaque client a un schéma PostgreSQL, ou une base MySQL',
   'References to rows of others': 'Références aux lignes des autres',
   'Default': 'Par défaut',
   'Name the rows, and fail': 'Nommer les lignes et échouer',
@@ -132,8 +132,8 @@ export default {
   'Directory for the restored data': 'Répertoire des données restaurées',
   'Also restore persons who were erased later': 'Restaurer aussi les personnes effacées depuis',
   'Ask peers under the peer id of this home': 'Interroger les pairs sous l’identifiant de ce nœud',
-  'Trust the snapshot: restore PostgreSQL as a superuser, and run its recover.sh':
-    'Se fier à l’instantané : restaurer PostgreSQL en superutilisateur, et lancer son recover.sh',
+  'Trust the snapshot: restore a database as a superuser, and run its recover.sh':
+    'Se fier à l’instantané : restaurer une base en superutilisateur, et lancer son recover.sh',
 
   // Preview
   'Preview': 'Prévisualiser',

@@ -44,7 +44,7 @@ export function planOptions() {
 const commonOptions = () => ({
   sources: [
     list('sources', t('Sources'), {
-      note: t('One on each line: `/srv/files`, `sqlite:/srv/shop.db` or `postgres://…`'), attributes: { rows: 3, required: true },
+      note: t('One on each line: `/srv/files`, `sqlite:/srv/shop.db`, `postgres://…` or `mysql://…`'), attributes: { rows: 3, required: true },
     }),
   ],
   rows: [
@@ -68,7 +68,7 @@ const commonOptions = () => ({
 const tables = () => [
   list('export.table', t('Only these tables'), linesSuchAs('orders')),
   list('export.exclude_table', t('Tables to leave out'), linesSuchAs('log_*')),
-  text('export.tenant_schema', t('Schema of the tenant'), { note: t('For PostgreSQL with one schema for each tenant') }),
+  text('export.tenant_schema', t('Schema of the tenant'), { note: t('If each tenant has a schema of PostgreSQL, or a database of MySQL') }),
   choice('export.foreign_rows', t('References to rows of others'), {
     choices: [['', t('Default')], ['refuse', t('Name the rows, and fail')], ['unlink', t('Set them to NULL')], ['include', t('Include the rows')]],
   }),
@@ -141,7 +141,7 @@ const drills = () => [
   text('drill.scratch', t('Directory for the restored data'), onServer()),
   flag('drill.ignore_erasures', t('Also restore persons who were erased later')),
   flag('drill.as_node', t('Ask peers under the peer id of this home')),
-  flag('drill.trust_snapshot', t('Trust the snapshot: restore PostgreSQL as a superuser, and run its recover.sh')),
+  flag('drill.trust_snapshot', t('Trust the snapshot: restore a database as a superuser, and run its recover.sh')),
 ];
 
 const ipfs = () => [
