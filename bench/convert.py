@@ -34,15 +34,18 @@ ROWS = """WITH RECURSIVE s (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM s WHERE 
 DUCKDB = """import sys, duckdb
 duckdb.connect(config={"autoinstall_known_extensions": False}).execute(sys.argv[1])"""
 TO_POSTGRES, TO_SQLITE, TO_PARQUET = "SQLite to PostgreSQL", "PostgreSQL to SQLite", "PostgreSQL to Parquet"
-GOALS = {TO_POSTGRES: 1.5, TO_SQLITE: 1.0, TO_PARQUET: 1.0}
+GOALS = {(TO_POSTGRES, "pgloader"): 1.5, (TO_POSTGRES, "sling"): 1.5, (TO_SQLITE, "DuckDB"): 1.0, (TO_PARQUET, "DuckDB"): 1.0}
+TOOLS = Path(__file__).parent.parent / "target/tools/bench-convert"
+SLING = "sling_linux_amd64/bin/sling-linux-amd64"
 Command = list[str | Path]
 
 
-class Bench:
-    def __init__(self, args: argparse.Namespace, server: Postgres, work: Path) -> None:
-        self.args, self.server, self.work = args, server, work
+class Comparison:
+    """Times tools on the same tasks."""
+
+    def __init__(self, args: argparse.Namespace, work: Path) -> None:
+        self.args, self.work = args, work
         self.results: dict[str, dict[str, list[Usage]]] = defaultdict(lambda: defaultdict(list))
-        self.source = work / "shop.sqlite"
 
     def souverain(self, home: str, *arguments: str | Path) -> Command:
         return [self.args.program.resolve(), "--quiet", "--home", self.work / home, *arguments]
@@ -63,6 +66,24 @@ class Bench:
             total.mib = max(total.mib, used.ru_maxrss / 1024)
             total.processor_seconds += used.ru_utime + used.ru_stime
         self.results[task][tool].append(total)
+        print(f"{task}, {tool}: {total.seconds:.2f} s, {total.mib:.0f} MiB", file=sys.stderr)
+
+    def print(self, goals: dict[tuple[str, str], float]) -> None:
+        print(f"| {self.args.rows:,} rows | tool | seconds | processor seconds | MiB | speed of souverain against it | goal |\n|{'---|' * 7}")
+        for task, tools in self.results.items():
+            own = statistics.median(used.seconds for used in tools["souverain"])
+            for tool, runs in tools.items():
+                seconds = statistics.median(used.seconds for used in runs)
+                processor = statistics.median(used.processor_seconds for used in runs)
+                ratio = "" if tool == "souverain" else f"{seconds / own:.2f}"
+                goal = goals.get((task, tool), "")
+                print(f"| {task} | {tool} | {seconds:.2f} | {processor:.2f} | {max(used.mib for used in runs):.0f} | {ratio} | {goal} |")
+
+
+class Bench(Comparison):
+    def __init__(self, args: argparse.Namespace, server: Postgres, work: Path) -> None:
+        super().__init__(args, work)
+        self.server, self.source = server, work / "shop.sqlite"
 
     def prepare(self) -> None:
         """Makes the same rows as a SQLite database, as a snapshot of PostgreSQL in the home `stored`, and as a CSV file."""
@@ -80,7 +101,7 @@ class Bench:
         run(*self.souverain("new", "init"))
         tools = {"souverain": [self.souverain("new", "export", f"sqlite:{source}"), self.souverain("new", "import", "latest", "--into", url)]}
         tools["pgloader"] = [["pgloader", "-D", self.work / "pgloader", source, f"postgresql://postgres@unix:{socket}:5432/copy"]]
-        sling = self.args.tools / "sling_linux_amd64/bin/sling-linux-amd64"
+        sling = self.args.tools / SLING
         streams: Command = ["--src-conn", f"sqlite://{source}", "--src-stream", "main.orders", "--tgt-object", "public.orders"]
         target = f"postgresql://postgres@/copy?host={socket}&sslmode=disable"
         tools["sling"] = [[sling, "run", *streams, "--tgt-conn", target, "--mode", "full-refresh"]]
@@ -106,17 +127,6 @@ class Bench:
         self.measure(TO_SQLITE, "sqlite3 .import", ["sqlite3", out / "stock.sqlite", SCHEMA, ".import --csv --skip 1 orders.csv orders"])
         shutil.rmtree(out)
 
-    def print(self) -> None:
-        print(f"| {self.args.rows:,} rows | tool | seconds | processor seconds | MiB | speed of souverain against it | goal |\n|{'---|' * 7}")
-        for task, tools in self.results.items():
-            own = statistics.median(used.seconds for used in tools["souverain"])
-            for tool, runs in tools.items():
-                seconds = statistics.median(used.seconds for used in runs)
-                processor = statistics.median(used.processor_seconds for used in runs)
-                ratio = "" if tool == "souverain" else f"{seconds / own:.2f}"
-                goal = GOALS[task] if tool in ("pgloader", "sling", "DuckDB") else ""
-                print(f"| {task} | {tool} | {seconds:.2f} | {processor:.2f} | {max(used.mib for used in runs):.0f} | {ratio} | {goal} |")
-
 
 def install(folder: Path) -> None:
     extension = folder / "sqlite_scanner.duckdb_extension"
@@ -131,7 +141,7 @@ def main() -> None:
     parser.add_argument("program", type=Path)
     parser.add_argument("--rows", type=int, default=3_000_000)
     parser.add_argument("--rounds", type=int, default=3)
-    parser.add_argument("--tools", type=Path, default=Path(__file__).parent.parent / "target/tools/bench-convert")
+    parser.add_argument("--tools", type=Path, default=TOOLS)
     args = parser.parse_args()
     if missing := [program for program in ("pgloader", "sqlite3") if not shutil.which(program)]:
         sys.exit(f"first run: apt-get install {' '.join(missing)}")
@@ -143,7 +153,7 @@ def main() -> None:
         for _ in range(args.rounds):
             bench.to_postgres()
             bench.from_snapshot()
-        bench.print()
+        bench.print(GOALS)
 
 
 if __name__ == "__main__":

@@ -23,7 +23,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith(("PG", "AWS_", "SOUVERAIN_"))}
+ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith(("PG", "MYSQL_", "AWS_", "SOUVERAIN_"))}
 # Columns after the keys, with their values in row `n` of table `{t}`. Wider tables repeat the last column.
 COLUMNS = [
     ("tenant_id integer NOT NULL", "n % 4"),
