@@ -45,8 +45,11 @@ pub trait RewritableDatabase: Database {
         None
     }
 
-    /// Returns true if [`RewritableDatabase::write`] itself keeps other sessions from deleting the parents of its rows.
-    fn keeps_parents(&self, triggers: Triggers) -> bool;
+    /// Returns true if [`RewritableDatabase::write`] itself keeps other sessions from deleting the parents of its rows. By default,
+    /// foreign keys do so, and are off together with the triggers.
+    fn keeps_parents(&self, triggers: Triggers) -> bool {
+        triggers == Triggers::Run
+    }
 
     /// Fails if a rollback would not take back a change of these tables.
     fn check_reversible(&mut self, _tables: &[usize]) -> Result<(), SourceError> {

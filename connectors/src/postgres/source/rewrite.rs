@@ -162,11 +162,6 @@ impl RewritableDatabase for Rewriter {
         Ok((attempt.map_err(refused("cannot check the privileges of the role"))?).is_ok())
     }
 
-    /// The foreign keys are off together with the triggers.
-    fn keeps_parents(&self, triggers: Triggers) -> bool {
-        triggers == Triggers::Run
-    }
-
     fn write(
         &mut self,
         changes: &[TableChange<'_>],
