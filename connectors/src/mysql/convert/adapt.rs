@@ -230,10 +230,18 @@ fn checks(table: &mut Table, left_out: &mut Vec<LeftOut>) {
     for mut check in std::mem::take(&mut table.checks) {
         let expression = &mut check.formula.expression;
         let columns = expression.columns();
+        let formulas = columns
+            .iter()
+            .filter_map(|&at| table.columns[at].generated.as_ref());
+        let inputs = Vec::from_iter(
+            formulas
+                .flat_map(|formula| formula.expression.columns())
+                .chain(columns.clone()),
+        );
         let changes = |key: &ForeignKey| {
             let is_active = key.rules.on_delete == Action::SetNull
                 || matches!(key.rules.on_update, Action::Cascade | Action::SetNull);
-            is_active && key.columns.iter().any(|at| columns.contains(at))
+            is_active && key.columns.iter().any(|at| inputs.contains(at))
         };
         if reads_counter(table, expression) || table.foreign.iter().any(changes) {
             let reason = "the target checks no column that a counter or a foreign key sets";
@@ -247,7 +255,8 @@ fn checks(table: &mut Table, left_out: &mut Vec<LeftOut>) {
         }
         match expression {
             // Such a column gets this check anyway.
-            Expression::Call(Function::IsJson, _) if matches!(columns[..], [at] if table.columns[at].kind == Type::Json) => {
+            Expression::Call(Function::IsJson, _) if matches!(columns[..], [at] if table.columns[at].kind == Type::Json) =>
+            {
                 continue;
             }
             Expression::Call(Function::IsJson, _) => {}

@@ -44,6 +44,10 @@ impl ExpressionDialect for Dialect {
         "DIV"
     }
 
+    fn is_size_dependent(&self, constant: f64) -> bool {
+        f64::from(constant as f32) != constant
+    }
+
     fn own_call(
         &self,
         function: Function,

@@ -19,6 +19,12 @@ pub(crate) trait ExpressionDialect {
         "/"
     }
 
+    /// Returns true if the result of a comparison with a floating-point number of 4 bytes can depend on the size of this constant,
+    /// which the neutral form does not have.
+    fn is_size_dependent(&self, _constant: f64) -> bool {
+        false
+    }
+
     /// Returns a call if the function with the usual name means something else.
     fn own_call(&self, _: Function, _arguments: &str, _has_ascii_rules: bool) -> Option<String> {
         None

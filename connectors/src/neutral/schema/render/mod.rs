@@ -142,6 +142,12 @@ impl Renderer<'_> {
         let value = |(at, expression): (usize, &&Expression)| {
             let value = match expression {
                 _ if at == leader => first.clone(),
+                Expression::Constant(Constant::Float(float))
+                    if kind == (Type::Float { bytes: 4 })
+                        && self.dialect.is_size_dependent(*float) =>
+                {
+                    return None;
+                }
                 Expression::Constant(
                     Constant::Integer(_) | Constant::Decimal(_) | Constant::Float(_),
                 ) if kind != Type::Boolean => self.value(expression)?,
