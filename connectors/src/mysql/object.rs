@@ -90,6 +90,9 @@ impl ObjectKind {
 impl Object {
     /// Reads the head of a statement without its `;`.
     pub(crate) fn parse(sql: &str, context: Context) -> Option<Self> {
+        // MySQL stores the `;` after a body if another statement has followed in the same query.
+        let sql =
+            sql.trim_end_matches(|letter: char| letter == ';' || letter.is_ascii_whitespace());
         let tokens = tokens(sql);
         let mut cursor = Cursor(&tokens);
         cursor.take("CREATE").then_some(())?;

@@ -5,6 +5,7 @@ use std::ops::Range;
 use protocol::manifest::{Column, StreamMeta};
 use snapshot::target::{Content, StreamReport, TargetError};
 
+use super::rounding::Precision;
 use crate::{
     lines::{Lines, ROW_LEN_MAX},
     mysql::{
@@ -45,6 +46,8 @@ pub(super) type Sink<'a> = dyn FnMut(Batch) -> Result<(), TargetError> + 'a;
 pub(super) struct Insert<'a> {
     pub(super) table: &'a str,
     pub(super) query_len_max: usize,
+    /// Positions of the columns that can round a value.
+    pub(super) precisions: Vec<(usize, Precision)>,
 }
 
 impl Insert<'_> {
@@ -88,6 +91,7 @@ impl Insert<'_> {
                     format!("row {} is malformed", report.rows + 1),
                 ));
             }
+            self.refuse_rounding(meta, line, &fields)?;
             let row = &line[prefix.len()..line.len() - SUFFIX.len()];
             let is_full = batch.sql.len() + row.len() + 3 > len_max
                 || !batch.values.is_empty()
@@ -119,6 +123,29 @@ impl Insert<'_> {
         }
         Ok(report)
     }
+
+    fn refuse_rounding(
+        &self,
+        meta: &StreamMeta,
+        line: &[u8],
+        fields: &[Range<usize>],
+    ) -> Result<(), TargetError> {
+        let rounds =
+            |(at, precision): &&(usize, Precision)| !precision.keeps(&line[fields[*at].clone()]);
+        let Some((at, _)) = self.precisions.iter().find(rounds) else {
+            return Ok(());
+        };
+        let Column {
+            name, native_type, ..
+        } = &meta.columns[*at];
+        Err(refused(format!(
+            "cannot load rows into table {}",
+            meta.name
+        ))(Failure::new(
+            format!("the column {name} would round a value"),
+            format!("give it the type that it has in the snapshot: {native_type}"),
+        )))
+    }
 }
 
 impl Batch {
@@ -145,6 +172,13 @@ impl Batch {
             set_variable(client, number, value)?;
         }
         let outcome = client.execute(&self.sql)?;
+        if outcome.rows != self.rows.end - self.rows.start {
+            let message = format!("the server has inserted {} rows", outcome.rows);
+            return Err(Failure::new(
+                message,
+                "check whether a trigger or a proxy skips rows",
+            ));
+        }
         let mut warnings = client.warnings(outcome)?;
         if warnings
             .iter()

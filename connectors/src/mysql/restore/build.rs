@@ -83,6 +83,7 @@ impl Build {
             loaded => return loaded,
         };
         let skipped = vec![import.tolerate(error)?];
+        self.refused.insert(meta.name.clone());
         std::io::copy(content, &mut std::io::sink())
             .map_err(TargetError::unreadable(&meta.name))?;
         if self.created.contains(&meta.name) {
@@ -105,7 +106,17 @@ impl Build {
     ) -> Result<StreamReport, TargetError> {
         // To go on after an error, the import must know its table.
         let is_large = meta.bytes >= LARGE_SIZE && !import.options.keeps_going;
-        let indexes = self.create(import, &meta.name, is_large)?;
+        // A conversion has a stream for each partition of a table.
+        if self.refused.contains(&meta.name) {
+            return Err(cannot_create(&meta.name)(Failure::new(
+                "an earlier part was refused",
+                KEEP_GOING,
+            )));
+        }
+        let indexes = match self.created.contains(&meta.name) {
+            true => self.await_loaders(import).map(|()| None)?,
+            false => self.create(import, &meta.name, is_large)?,
+        };
         let load = Arc::new(Load {
             table: meta.name.clone(),
             indexes,
@@ -123,6 +134,7 @@ impl Build {
         let insert = Insert {
             table: &self.stage.name(&meta.name),
             query_len_max: client.query_len_max,
+            precisions: Vec::new(),
         };
         let mut run = |load: Arc<Load>, batch| match loaders {
             Some(loaders) => loaders.run(client, load, batch),
@@ -177,9 +189,7 @@ impl Build {
     }
 
     pub(super) fn finish(&mut self, import: &mut Import) -> Result<Conclusion, TargetError> {
-        self.loaders
-            .take()
-            .map_or(Ok(()), |loaders| loaders.finish(&mut import.client))?;
+        self.await_loaders(import)?;
         if !import.options.partial {
             let names = import.schema.tables.keys().cloned();
             for name in Vec::from_iter(
@@ -211,6 +221,11 @@ impl Build {
             .warnings
             .extend(std::mem::take(&mut self.dialect.warnings));
         Ok(std::mem::take(&mut self.conclusion))
+    }
+
+    fn await_loaders(&mut self, import: &mut Import) -> Result<(), TargetError> {
+        let loaders = self.loaders.take();
+        loaders.map_or(Ok(()), |loaders| loaders.finish(&mut import.client))
     }
 
     fn note<T>(

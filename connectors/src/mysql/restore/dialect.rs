@@ -198,6 +198,14 @@ impl Dialect {
                 .last()
                 .is_some_and(|word| word.is("VIRTUAL") || word.is("STORED"));
             let (count, text) = match item.kind {
+                // After such a prefix, MariaDB stores a text without its escapes.
+                _ if (is_next("_utf8mb4") || is_next("_utf8mb3"))
+                    && rest
+                        .get(1)
+                        .is_some_and(|text| text.text.contains(['\'', '\\'])) =>
+                {
+                    (1, "")
+                }
                 // This is the default, but `ALTER TABLE` would turn it into NO ACTION.
                 ItemKind::Foreign
                     if is_next("ON DELETE RESTRICT") || is_next("ON UPDATE RESTRICT") =>

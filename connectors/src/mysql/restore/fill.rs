@@ -1,11 +1,11 @@
 //! Loads rows into tables that exist, in one transaction.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use protocol::manifest::StreamMeta;
 use snapshot::target::{Content, Existing, StreamReport, TargetError};
 
-use super::{Import, batch::Insert};
+use super::{Import, batch::Insert, rounding::Precision};
 use crate::mysql::{
     catalog::tables,
     client::Client,
@@ -31,25 +31,26 @@ pub(super) fn foreign_keys(client: &mut Client) -> Result<Keys, Failure> {
     Ok(keys)
 }
 
-/// Fails unless an existing table can take the rows of a stream.
-pub(super) fn check(import: &mut Import, meta: &StreamMeta) -> Result<(), TargetError> {
+/// Fails unless an existing table can take the rows of a stream. Returns the columns that can round a value.
+pub(super) fn check(
+    import: &mut Import,
+    meta: &StreamMeta,
+) -> Result<Vec<(usize, Precision)>, TargetError> {
     let (name, client) = (&meta.name, &mut import.client);
     let cannot = || refused(format!("cannot load rows into table {name}"));
     let table = tables::definition(client, name).map_err(cannot())?;
-    let columns = BTreeSet::from_iter(
-        table
-            .columns()
-            .into_iter()
-            .map(|column| column.name.to_lowercase()),
-    );
-    if let Some(column) = meta
-        .row_columns()
-        .find(|column| !columns.contains(&column.name.to_lowercase()))
-    {
-        return Err(TargetError::OtherSchema(format!(
-            "table {name} has no column {}",
-            column.name
-        )));
+    let columns = table.columns().into_iter();
+    let columns = BTreeMap::from_iter(columns.map(|column| (column.name.to_lowercase(), column)));
+    let mut precisions = Vec::new();
+    for (position, column) in meta.row_columns().enumerate() {
+        let missing =
+            || TargetError::OtherSchema(format!("table {name} has no column {}", column.name));
+        let present = columns
+            .get(&column.name.to_lowercase())
+            .ok_or_else(missing)?;
+        if present.native_type != column.native_type {
+            precisions.extend(Precision::of(present).map(|precision| (position, precision)));
+        }
     }
     if !table.has_transactions() {
         let hint =
@@ -61,14 +62,15 @@ pub(super) fn check(import: &mut Import, meta: &StreamMeta) -> Result<(), Target
     }
     let rows = client.raw_rows(&format!("SELECT 1 FROM {} LIMIT 1 FOR UPDATE", quote(name)));
     match rows.map_err(cannot())?.is_empty() || import.options.existing == Existing::Replace {
-        true => Ok(()),
+        true => Ok(precisions),
         false => Err(TargetError::TableNotEmpty(format!("table {name}"))),
     }
 }
 
 #[derive(Default)]
 pub(super) struct Fill {
-    tables: BTreeSet<String>,
+    /// Filled tables, with their columns that can round a value.
+    tables: BTreeMap<String, Vec<(usize, Precision)>>,
 }
 
 impl Fill {
@@ -85,17 +87,21 @@ impl Fill {
                 .execute("START TRANSACTION")
                 .map_err(cannot())?;
         }
-        self.tables.insert(meta.name.clone());
-        check(import, meta)?;
-        let client = &mut import.client;
-        if import.options.existing == Existing::Replace {
-            client
-                .execute(format!("DELETE FROM {}", quote(&meta.name)))
-                .map_err(cannot())?;
+        // A conversion has a stream for each partition of a table.
+        if !self.tables.contains_key(&meta.name) {
+            self.tables.insert(meta.name.clone(), check(import, meta)?);
+            if import.options.existing == Existing::Replace {
+                let emptied = import
+                    .client
+                    .execute(format!("DELETE FROM {}", quote(&meta.name)));
+                emptied.map_err(cannot())?;
+            }
         }
+        let (client, precisions) = (&mut import.client, self.tables[&meta.name].clone());
         let insert = Insert {
             table: &meta.name,
             query_len_max: client.query_len_max,
+            precisions,
         };
         insert.read(meta, content, &mut |batch| batch.run(client, &meta.name))
     }
@@ -103,7 +109,7 @@ impl Fill {
     /// Checks the foreign keys from and to the tables. The server has not, because keys can form a cycle.
     pub(super) fn check_keys(&self, import: &mut Import) -> Result<(), Failure> {
         let is_filled = |database: &str, table| {
-            database == import.endpoint.database && self.tables.contains(table)
+            database == import.endpoint.database && self.tables.contains_key(table)
         };
         for ([home, child, parent_home, parent, name], columns) in
             &foreign_keys(&mut import.client)?
@@ -166,7 +172,7 @@ impl Fill {
         for (name, next) in schema
             .counters
             .iter()
-            .filter(|(name, _)| self.tables.contains(*name))
+            .filter(|(name, _)| self.tables.contains_key(*name))
         {
             let present = tables::definition(client, name)?.option("AUTO_INCREMENT");
             if present.and_then(|text| text.parse().ok()).unwrap_or(1_u64) < *next {

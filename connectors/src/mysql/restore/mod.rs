@@ -9,7 +9,9 @@ mod dialect;
 mod fill;
 mod loaders;
 mod rehearsal;
+mod rounding;
 pub(crate) mod schema;
+mod semicolons;
 mod session;
 mod stage;
 mod swap;
@@ -248,7 +250,7 @@ impl Target for MysqlTarget {
 
     fn check_table(&mut self, meta: &StreamMeta) -> Result<(), TargetError> {
         if self.fills(&meta.name)? {
-            return fill::check(&mut self.import, meta);
+            return fill::check(&mut self.import, meta).map(drop);
         }
         self.require(&BUILDING)?;
         let Import {
@@ -316,7 +318,17 @@ impl Target for MysqlTarget {
         }
         let (build, import) = self.building()?;
         let failure = match build.swap.run(&mut import.client) {
-            Ok(()) => return Ok(()),
+            Ok(()) => {
+                return match semicolons::remove(&mut import.client, &build.objects) {
+                    // Without a connection, the server still completes its last query.
+                    Err(failure) if failure.is_refusal() => {
+                        Err(refused("the tables are restored, but not all code")(
+                            failure.or_hint("import again with `--replace`"),
+                        ))
+                    }
+                    _ => Ok(()),
+                };
+            }
             Err(SwapError::Undone(failure)) => failure,
             Err(SwapError::Unknown(failure)) => match self.find_outcome() {
                 Some(true) => return Ok(()),
