@@ -13,11 +13,11 @@ from pathlib import Path
 # These crates test and measure the program.
 AROUND = {"bench", "fuzz", "tests"}
 NOT_IN_CLI = {"connectors", "network", "privacy", "store"}
-ENGINE = re.compile(r'Engine::(POSTGRES|SQLITE|CSV|JSONL?)\b|"(postgres(ql)?|sqlite)(:|://)?"')
+ENGINE = re.compile(r'Engine::(POSTGRES|SQLITE|CSV|JSONL?)\b|"(postgres(ql)?|sqlite|mysql|mariadb)(:|://)?"')
 # The folders `csv` and `json` also have the parsers of these formats, which everybody may use.
-ENGINE_FOLDERS = {"postgres", "sqlite"}
+ENGINE_FOLDERS = {"mysql", "postgres", "sqlite"}
 MAY_NAME_ENGINES = (
-    *(f"connectors/src/{name}" for name in ("postgres/", "sqlite/", "csv/", "json/", "registry.rs")),
+    *(f"connectors/src/{name}" for name in ("mysql/", "postgres/", "sqlite/", "csv/", "json/", "registry.rs")),
     # Stored manifests have their names.
     "protocol/src/manifest/",
     # Messages must not show the password in a mistyped address.

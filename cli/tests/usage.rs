@@ -23,7 +23,7 @@ fn commands_of_other_backup_programs_are_explained() {
 #[test]
 fn invalid_command_line_exits_with_2() {
     let trap = Trap::start();
-    let mysql = format!("mysql://{}/d", trap.address);
+    let oracle = format!("oracle://{}/d", trap.address);
     let cases: &[&[&str]] = &[
         &[],
         &["nonsense"],
@@ -42,7 +42,7 @@ fn invalid_command_line_exits_with_2() {
         &["get", "short", "d"],
         &["show", ""],
         &["get", "bafybeig", ""],
-        &["export", &mysql],
+        &["export", &oracle],
         &["export", "parquet:x"],
         &["export", ""],
         &["export", "sqlite:"],
@@ -50,7 +50,7 @@ fn invalid_command_line_exits_with_2() {
         &["init", "--recipient-only", "--to", "age1x"],
         &["import", "made.car", "--into", ""],
         &["import", "made.car", "--into", "sqlite:"],
-        &["import", "made.car", "--into", &mysql],
+        &["import", "made.car", "--into", &oracle],
         &["recipients", "add", "bafybeig", "age1x"],
     ];
     let sandbox = Sandbox::new();

@@ -15,7 +15,7 @@ pub(crate) enum VariableError {
     Malformed,
     #[error("the variable {0} is not set")]
     Missing(String),
-    #[error("the variable {0} does not hold the address of a PostgreSQL database or a SQLite file")]
+    #[error("the variable {0} does not hold the address of a database")]
     Unknown(String),
 }
 
@@ -60,7 +60,7 @@ impl VariableError {
                 "export it in the shell, or add it to the service or the timer that runs this command"
             }
             Self::Unknown(_) => {
-                "set it to postgres://USER:PASSWORD@HOST/DATABASE or to sqlite:PATH, without quotes"
+                "set it to postgres://USER:PASSWORD@HOST/DATABASE, to mysql://… or to sqlite:PATH, without quotes"
             }
         };
         Some(hint.to_owned())

@@ -30,6 +30,7 @@ pub mod files;
 pub mod json;
 mod lines;
 pub mod location;
+pub mod mysql;
 pub mod neutral;
 mod origin;
 pub mod plain;
@@ -357,6 +358,8 @@ mod tests {
             "postgresql+psycopg2://h/d",
             "jdbc:postgresql://h/d",
             "host=h password=secret",
+            "mysql://h/d",
+            "mariadb+pymysql://h/d",
             "csv:x",
             "jsonl:x",
             "json:x",
@@ -366,11 +369,11 @@ mod tests {
         for unknown in [
             "",
             "sqlite:",
-            "mysql://h/d",
+            "oracle://h/d",
             "postgres:h",
             "postgres//me:secret@h/d",
             "//me:secret@h/d",
-            "mysql+pymysql://h/d",
+            "mssql+pyodbc://h/d",
             "Server=h;Password=secret",
         ] {
             assert!(is_unknown(OsStr::new(unknown)), "{unknown}");

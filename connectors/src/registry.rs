@@ -14,15 +14,17 @@ use crate::{
     csv::Csv,
     files::Files,
     json::{Json, Layout},
+    mysql::Mysql,
     postgres::Postgres,
     rows::RowSyntax,
     sqlite::Sqlite,
 };
 
-pub static CONNECTORS: [&dyn Connector; 6] = [
+pub static CONNECTORS: [&dyn Connector; 7] = [
     &Files,
     &Sqlite,
     &Postgres,
+    &Mysql,
     &Csv,
     &Json(Layout::Lines),
     &Json(Layout::Array),

@@ -51,6 +51,7 @@ targets! {
     log_witness
     manifest
     migration
+    mysql
     neutral
     note
     objects

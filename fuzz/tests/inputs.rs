@@ -61,6 +61,7 @@ tests! {
     log_witness
     manifest
     migration
+    mysql
     neutral
     note
     objects

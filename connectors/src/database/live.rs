@@ -54,7 +54,7 @@ fn dbms(url: &str) -> Result<&'static dyn Dbms, SourceError> {
     let found = registry::by_prefix(url.as_ref()).and_then(|connector| connector.dbms());
     found.ok_or_else(|| SourceError::Unsupported {
         what: format!(
-            "{} is not a database: write postgres://… or sqlite:PATH",
+            "{} is not a database: write postgres://…, mysql://… or sqlite:PATH",
             location::redact(url)
         ),
     })

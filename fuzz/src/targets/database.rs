@@ -26,6 +26,7 @@ pub(crate) fn run(input: &[u8]) {
     let mut parts = input.splitn(2, |byte| *byte == 0);
     let (sql, rows) = (parts.next().unwrap_or_default(), parts.next().unwrap_or_default());
     let engine = match rows.first() {
+        Some(b'I') if sql.contains(&b'`') => Engine::named("mysql"),
         Some(b'I') => Engine::SQLITE,
         Some(b'{') => Engine::JSONL,
         _ => Engine::POSTGRES,

@@ -17,6 +17,7 @@ pub(crate) fn run(bytes: &[u8]) {
     for (engine, tail) in [
         (Engine::POSTGRES, "\\.\n"),
         (Engine::SQLITE, ""),
+        (Engine::named("mysql"), "COMMIT;\n"),
         (Engine::JSONL, ""),
     ] {
         let stream = [bytes, tail.as_bytes()].concat();

@@ -3,8 +3,12 @@
 //! Sessions of these servers can only share a state while a lock stops all writers, so no second connection helps. The
 //! concatenated streams are a script that the stock clients load into an empty database.
 
+mod chosen;
 mod database;
+pub(crate) mod edit;
+pub(crate) mod rewrite;
 mod rows;
+pub(crate) mod stable;
 mod transaction;
 
 use std::{collections::HashSet, ops::ControlFlow};

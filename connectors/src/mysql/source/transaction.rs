@@ -40,7 +40,7 @@ pub(crate) struct Transaction {
     pub(crate) rights: Rights,
     inventory: Inventory,
     /// Titles of the objects whose code the account may not read.
-    unreadable: Vec<String>,
+    pub(super) unreadable: Vec<String>,
 }
 
 impl Transaction {

@@ -12,6 +12,9 @@ impl SequenceSyntax for Sequences {
     }
 
     fn set_sequence(&self, name: &str, value: i64, is_called: bool) -> String {
-        format!("{SET_SEQUENCE}({name}, {value}, {});\n", u8::from(is_called))
+        format!(
+            "{SET_SEQUENCE}({name}, {value}, {});\n",
+            u8::from(is_called)
+        )
     }
 }

@@ -1,0 +1,169 @@
+//! Rows as statements, and the SQL of MySQL and MariaDB.
+
+mod cells;
+mod condition;
+mod decoder;
+mod sequences;
+mod types;
+
+use std::ops::Range;
+
+use protocol::manifest::{Column, StreamKind, StreamMeta};
+
+use super::{
+    literal::{self, Field},
+    script, table,
+};
+use crate::rows::{
+    ColumnDetails, ColumnType, Evaluator, Features, Frame, MalformedRow, RowCodec, RowSyntax,
+    SchemaObjects, SequenceSyntax, Syntax, TableDescription, Value, ValueKind,
+    cell::Cells,
+    decode::{RowDecoder, size_without},
+    sql::{FirstToken, Token},
+};
+
+pub(crate) const SYNTAX: RowSyntax = &Inserts;
+
+#[derive(Debug)]
+struct Inserts;
+
+impl Syntax for Inserts {
+    fn features(&self) -> &'static Features {
+        &Features {
+            has_sql: true,
+            has_schemas: false,
+            is_one_schema: true,
+            has_inline_definitions: true,
+            name_quote: "`",
+            ignores_case: false,
+            is_strict: true,
+            internal_prefix: None,
+            samples_table: None,
+            row_number_names: &[],
+            caseless_collation: None,
+            unpadded_collation: None,
+            own_statements: &[
+                "SET",
+                "ALTER DATABASE",
+                "ALTER TABLE",
+                sequences::SET_SEQUENCE,
+            ],
+        }
+    }
+
+    fn for_schema(&'static self, _: &[u8]) -> RowSyntax {
+        self
+    }
+
+    fn is_utf8(&self, _: &[u8]) -> bool {
+        true
+    }
+
+    fn script_name(&self, kind: StreamKind, _: &str) -> Option<String> {
+        let is_before = kind == StreamKind::Before;
+        Some(if is_before { "before" } else { "after" }.to_owned())
+    }
+
+    fn head_and_tail(&self, _: &TableDescription, _: &str) -> Option<(String, Vec<u8>)> {
+        Some((table::HEAD.into(), table::TAIL.into()))
+    }
+
+    fn frame(&self, table: &TableDescription) -> Frame {
+        Frame {
+            prefix: table::prefix(&table.name, &table.columns).into_bytes(),
+            separator: b',',
+            suffix: literal::SUFFIX,
+            has_names: false,
+        }
+    }
+
+    fn split(&self, codec: &RowCodec, line: &[u8], fields: &mut Vec<Range<usize>>) -> Option<()> {
+        literal::split(&codec.frame.prefix, line, fields)
+    }
+
+    fn is_verbatim(&self, _: &[u8]) -> bool {
+        false
+    }
+
+    fn decode<'a>(&self, field: &'a [u8]) -> Result<Option<Value<'a>>, MalformedRow> {
+        Ok(match Field::parse(field).ok_or(MalformedRow)? {
+            Field::Null => None,
+            Field::Number(digits) => Some(Value::new(ValueKind::Number, digits)),
+            Field::Text(text) => Some(Value::text(literal::unescape(text))),
+            Field::Hex(digits) => Some(Value::binary(&literal::unhex(digits).ok_or(MalformedRow)?)),
+        })
+    }
+
+    fn encode(&self, value: Option<&Value<'_>>, out: &mut Vec<u8>) {
+        let Some(Value { kind, text }) = value else {
+            return out.extend_from_slice(b"NULL");
+        };
+        if *kind == ValueKind::Number
+            && matches!(Field::parse(text.as_bytes()), Some(Field::Number(_)))
+        {
+            out.extend_from_slice(text.as_bytes());
+        } else if *kind == ValueKind::Binary
+            && let Some(bytes) = text
+                .as_bytes()
+                .strip_prefix(b"\\x")
+                .and_then(literal::unhex)
+        {
+            literal::put_binary(&bytes, out);
+        } else {
+            literal::put_text(text, out);
+        }
+    }
+
+    fn decoder(&self, table: &StreamMeta) -> Box<dyn RowDecoder> {
+        Box::new(decoder::InsertRows::new(table))
+    }
+
+    fn cells(&self, columns: &[&Column]) -> Option<Box<dyn Cells>> {
+        Some(Box::new(cells::InsertCells::new(columns)))
+    }
+
+    fn min_plain_size(&self, meta: &StreamMeta) -> u64 {
+        // CSV has no bytes for NULL. An escape can become a single byte.
+        let frame = table::prefix(&meta.name, &meta.columns).len() + literal::SUFFIX.len();
+        size_without(meta, frame + meta.columns.len() * "NULL".len())
+            .saturating_sub(meta.tail.into())
+            / 2
+    }
+
+    /// `LOAD DATA` cannot tell NULL from empty text in these files, and would take the text `NULL` for NULL.
+    fn load_command(&self, _: &StreamMeta, _: &str) -> Option<String> {
+        None
+    }
+
+    fn statements(&self, sql: &str) -> Result<Vec<Range<usize>>, String> {
+        script::statements(sql)
+    }
+
+    fn first_token(&self, sql: &str, previous: Option<&Token>) -> FirstToken {
+        script::first_token(sql, previous)
+    }
+
+    fn table_name(&self, database: String, table: String) -> String {
+        format!("{database}.{table}")
+    }
+
+    fn column_type(&self, sql: &str, _: &str, numbers: &[i32]) -> ColumnType {
+        types::column_type(sql, numbers)
+    }
+
+    fn column_details(&self, column: &Column) -> Option<ColumnDetails> {
+        Some(types::column_details(column))
+    }
+
+    fn sequences(&self) -> Option<&'static dyn SequenceSyntax> {
+        Some(&sequences::Sequences)
+    }
+
+    fn evaluator(&self) -> Box<dyn Evaluator> {
+        condition::evaluator()
+    }
+
+    fn objects(&self) -> Option<&'static dyn SchemaObjects> {
+        None
+    }
+}
