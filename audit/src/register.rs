@@ -11,7 +11,7 @@ pub const JSON_START: &str = "{\n  \"souverain_register\": ";
 const VERSION: u32 = 1;
 
 /// Name and description of each format of a delivery.
-const FORMATS: [(&str, &str); 6] = [
+const FORMATS: [(&str, &str); 7] = [
     (
         "Snapshot",
         "A delivery is a snapshot: IPFS blocks, which can be kept in one CAR file. The data is compressed with zstd, and \
@@ -20,6 +20,10 @@ const FORMATS: [(&str, &str); 6] = [
     (
         "PostgreSQL",
         "Tables of PostgreSQL are an SQL script for psql, with their definitions, and their rows in the text format of COPY.",
+    ),
+    (
+        "MySQL",
+        "Tables of MySQL and MariaDB are an SQL script for mysql or mariadb, with their definitions, and one INSERT statement for each row.",
     ),
     (
         "SQLite",

@@ -18,7 +18,7 @@ use crate::context::Context;
 /// Export data into an encrypted snapshot, and print its CID
 ///
 /// A SOURCE is a directory or file, s3://BUCKET/PREFIX, sqlite:PATH, postgres://USER@HOST/DATABASE (with the password in PGPASSWORD, PGPASSFILE or
-/// ~/.pgpass), env:VARIABLE for a URL in a variable, a table as csv:FILE, jsonl:FILE or json:FILE, or - for standard input. Data that earlier exports contain is reused. If an export is interrupted, run the same command
+/// ~/.pgpass), mysql://… or mariadb://… (with the password in ~/.my.cnf or MYSQL_PWD), env:VARIABLE for a URL in a variable, a table as csv:FILE, jsonl:FILE or json:FILE, or - for standard input. Data that earlier exports contain is reused. If an export is interrupted, run the same command
 /// again to continue.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:\n  \
@@ -29,7 +29,7 @@ use crate::context::Context;
     souverain export postgres://backup@db/shop --tenant tenant_id=42 --files 'uploads/{tenant_id}/**'\n  \
     souverain export postgres://backup@db/shop --each-tenant tenants.id --tenants /srv/tenants\n  \
     souverain export postgres://backup@db/shop --format json --output shop.json\n  \
-    mysqldump shop | souverain export - --stdin-name shop.sql\n  \
+    mongodump --archive | souverain export - --stdin-name shop.archive\n  \
     souverain export ~/photos --backend kubo=http://127.0.0.1:5001")]
 // A file can also take all rows of a snapshot. `Options::check` refuses `--from` alone.
 #[command(mut_arg("from", |arg| arg.requires(clap::builder::Resettable::Reset)))]

@@ -13,9 +13,9 @@ use crate::{context::Context, output::stderr_is_terminal};
 
 /// Restore a snapshot, or some of its streams, into a target
 ///
-/// A TARGET is a directory, s3://BUCKET/PREFIX, or sqlite:PATH, postgres://USER@HOST/DATABASE or env:VARIABLE for a database. Tables of
+/// A TARGET is a directory, s3://BUCKET/PREFIX, or sqlite:PATH, postgres://USER@HOST/DATABASE, mysql://… or env:VARIABLE for a database. Tables of
 /// another engine, and of CSV and JSON files, are converted; the import is refused if that would lose something. In a
-/// directory, a PostgreSQL database becomes schema.sql and a file for each table. The target must be empty, unless you pass --merge or
+/// directory, a PostgreSQL or MySQL database becomes schema.sql and a file for each table. The target must be empty, unless you pass --merge or
 /// --replace. The data appears all at once at the end. If an import fails, the target is unchanged; only a bucket keeps what was written.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:\n  \

@@ -333,7 +333,7 @@ impl Options {
 
 fn no_tables() -> Error {
     Error::usage("cannot export to `--output`: the source has no tables").with_hint(
-        "name a database as postgres://… or sqlite:PATH, or a table as csv:FILE, jsonl:FILE or json:FILE",
+        "name a database as postgres://…, mysql://… or sqlite:PATH, or a table as csv:FILE, jsonl:FILE or json:FILE",
     )
 }
 

@@ -71,7 +71,7 @@ pub struct Options {
     /// Restore the owners and privileges of a PostgreSQL database, as far as the roles exist
     #[arg(long)]
     pub grants: bool,
-    /// Leave out the objects and tables that PostgreSQL refuses, and list them; the exit code is then 3
+    /// Leave out the objects and tables that the server refuses, and list them; the exit code is then 3
     #[arg(long, conflicts_with = "replace")]
     pub keep_going: bool,
     #[command(flatten)]

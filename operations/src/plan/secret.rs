@@ -6,7 +6,7 @@ use snapshot::location::{has_password, redact};
 
 use crate::input::secrets;
 
-const DATABASE_HINT: &str = "leave the password out, and put it into ~/.pgpass or into the file that PGPASSFILE names; the \
+const DATABASE_HINT: &str = "leave the password out, and put it into ~/.my.cnf, into ~/.pgpass or into the file that PGPASSFILE names; the \
      environment variable PGPASSWORD works too, and so does the source env:VARIABLE with the whole URL in that variable";
 pub(super) const SECRET_HINT: &str = "put the secret into a file with mode 0600, and name the file: `--passphrase-file`, `--kubo-auth` and \
      `souverain pin service add --token-file` take one; commands can also read environment variables";

@@ -61,7 +61,7 @@ pub struct Settings {
     /// Restore only this file, or this directory and everything in it (see `souverain ls`); can be a glob, and repeated
     #[arg(long = "path", value_name = "PATH", value_parser = path_pattern(), conflicts_with_all = ["streams", "replace"])]
     pub paths: Vec<PathPattern>,
-    /// Write tables to a directory or to standard output in this plain format [default for PostgreSQL: csv]
+    /// Write tables to a directory or to standard output in this plain format [default for PostgreSQL and MySQL: csv]
     #[arg(long, value_name = "FORMAT", value_enum)]
     pub format: Option<Format>,
     #[command(flatten)]
@@ -77,7 +77,7 @@ pub struct Settings {
     /// Restore the owners and privileges of a PostgreSQL database, as far as the roles exist
     #[arg(long)]
     pub grants: bool,
-    /// Leave out the objects and tables that PostgreSQL refuses, and list them; the exit code is then 3
+    /// Leave out the objects and tables that the server refuses, and list them; the exit code is then 3
     #[arg(long, conflicts_with = "replace")]
     pub keep_going: bool,
     #[command(flatten)]

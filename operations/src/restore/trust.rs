@@ -13,7 +13,7 @@ use crate::{Error, Session, own_sql};
 #[derive(Clone, Debug, Default, clap::Args)]
 #[non_exhaustive]
 pub struct TrustOptions {
-    /// Trust a snapshot of others: allow PostgreSQL roles that can run programs, SQLite databases of any size, and setuid programs
+    /// Trust a snapshot of others: allow accounts with rights beyond the database, SQLite databases of any size, and setuid programs
     #[arg(long)]
     pub trust_snapshot: bool,
     /// True if the snapshot was made from a folder of plain files.
@@ -24,7 +24,7 @@ pub struct TrustOptions {
 impl TrustOptions {
     /// Checks the targets, and returns the options to import with, and the data that this would delete.
     ///
-    /// Unless the user trusts the snapshot or this home exported it, PostgreSQL roles that can run programs are refused, and
+    /// Unless the user trusts the snapshot or this home exported it, accounts with rights beyond the database are refused, and
     /// root restores no setuid bits, setgid bits and capabilities.
     pub(super) fn check(
         &self,

@@ -350,7 +350,7 @@ impl Session {
             self.warn(
                 "password-in-arguments",
                 "every user of this machine can read the password in the arguments; \
-                 use PGPASSFILE or PGPASSWORD",
+                 use PGPASSFILE or PGPASSWORD, or for MySQL ~/.my.cnf or MYSQL_PWD",
             )?;
         }
         Ok(())

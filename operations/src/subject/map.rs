@@ -12,7 +12,7 @@ use crate::{Error, Session, text::Printable};
 #[derive(Clone, Debug, Default, clap::Args)]
 #[non_exhaustive]
 pub struct Options {
-    /// sqlite:PATH, env:VARIABLE, or postgres://USER@HOST/DATABASE with the password in PGPASSWORD, PGPASSFILE or ~/.pgpass
+    /// sqlite:PATH, env:VARIABLE, mysql://…, or postgres://USER@HOST/DATABASE with the password in PGPASSWORD, PGPASSFILE or ~/.pgpass
     #[arg(value_name = "DATABASE")]
     pub database: String,
     /// Declare that a table, or the unclassified tables that match a pattern, have no personal data; can be repeated

@@ -348,7 +348,7 @@ impl JobRequest {
             ),
             Self::Anonymize { source, .. } if !connectors::has_prefix(source.as_ref()) => invalid(
                 "`source` is not a live database",
-                "begin it with postgres:// or sqlite:; masking a snapshot needs an identity",
+                "begin it with postgres://, mysql:// or sqlite:; masking a snapshot needs an identity",
             ),
             Self::Anonymize { rules, .. } if rules.parse::<Name>().is_err() => invalid(
                 "`rules` is not a name",

@@ -134,7 +134,7 @@ pub(crate) fn refuse_password(url: &str) -> Result<()> {
     match location::has_password(url) {
         true => Err(Refusal::Invalid.with(
             "a URL cannot contain a password",
-            "the operator can put the password into `.pgpass` in the home of the tenant",
+            "the operator can put the password into `.pgpass` or `.my.cnf` in the home of the tenant",
         )),
         false => Ok(()),
     }

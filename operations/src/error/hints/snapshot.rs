@@ -27,8 +27,8 @@ use crate::{
     text::{Printable, Size},
 };
 
-const SOURCES: &str = "a SOURCE is a directory or file, `s3://BUCKET/PREFIX`, `sqlite:PATH`, `postgres://USER@HOST/DATABASE`, `csv:FILE`, `jsonl:FILE` or `json:FILE`";
-const TARGETS: &str = "a TARGET is a directory, `s3://BUCKET/PREFIX`, or `sqlite:PATH` or `postgres://USER@HOST/DATABASE` for a database of the same kind";
+const SOURCES: &str = "a SOURCE is a directory or file, `s3://BUCKET/PREFIX`, `sqlite:PATH`, `postgres://USER@HOST/DATABASE`, `mysql://…`, `csv:FILE`, `jsonl:FILE` or `json:FILE`";
+const TARGETS: &str = "a TARGET is a directory, `s3://BUCKET/PREFIX`, or `sqlite:PATH`, `postgres://USER@HOST/DATABASE` or `mysql://…` for a database";
 const SKIP_DAMAGED: &str = "nothing was restored; `souverain verify --all --repair` repairs a home from its holders; or pass \
      `--skip-damaged` to restore everything that is undamaged";
 const UNDAMAGED_FILE: &str = "get an undamaged copy of the file";
