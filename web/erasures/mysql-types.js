@@ -22,17 +22,19 @@ const ORIGIN = '\\x00000000010100000000000000000000000000000000000000';
 /** The letters outside of ASCII whose case and accents all collations know. */
 const KNOWN = /(?=\p{Alphabetic})[\xc0-\u012f\u0131-\u017fƠơƯư\u0218-\u021b\u0386-\u03ce\u0400-\u045fҐґ\u1e00-\u1e95\u1ea0-\u1ef9]/u;
 const unchanged = (/** @type {string} */ letters) => Object.fromEntries(Array.from(letters, (letter) => [letter, letter]));
-const UNICODE = { ß: 'ss', ς: 'σ', İ: 'i' };
+const UNICODE = { ß: 'ss', ς: 'σ', İ: 'i', ſ: 's', Ĳ: 'ij', ĳ: 'ij', Œ: 'oe', œ: 'oe' };
+const LATER_UNICODE = {
+  ...UNICODE, Æ: 'ae', æ: 'ae', Ð: 'd', ð: 'd', Đ: 'd', đ: 'd', Ħ: 'h', ħ: 'h', Ŀ: 'l', ŀ: 'l', Ł: 'l', ł: 'l', Ø: 'o', ø: 'o',
+};
 /** @type {[RegExp, Folding][]} The first pattern that matches a collation without `_nopad` applies. */
 const FOLDINGS = [
-  [/^latin1_swedish_ci$/, { accented: 'äåöüÿšž', exceptions: unchanged('ŒŠŸŽ') }],
+  [/^latin1_swedish_ci$/, { accented: 'äåöüÿšž', exceptions: { ...unchanged('ŒŠŸŽ'), Ð: 'd', ð: 'd', Ü: 'y', ü: 'y' } }],
   [/^latin1_.*_ci$/, { exceptions: unchanged('ŒŠŸŽ') }],
   [/(turkish|^[^_]*_tr_).*_ci$/, { exceptions: { I: 'ı', İ: 'i', ...unchanged('ÌÍÎÏĨĪĬĮḬḮỈỊ') } }],
-  [/^(utf[^_]*|ucs2)_general_ci$/, { accented: 'й', exceptions: { ...UNICODE, ß: 's', ı: 'i' } }],
-  [/^[^_]*_unicode(_520)?_ci$/, { accented: 'йѓїќў', exceptions: UNICODE }],
-  [/^[^_]*_(0900|uca1400)_ai_ci$/, {
-    accented: 'й', exceptions: { ...UNICODE, Ø: 'o', ø: 'o', Ł: 'l', ł: 'l', Đ: 'd', đ: 'd', Æ: 'ae', æ: 'ae', Œ: 'oe', œ: 'oe' },
-  }],
+  [/^(utf[^_]*|ucs2)_general_ci$/, { accented: 'й', exceptions: { ß: 's', ς: 'σ', İ: 'i', ı: 'i', ſ: 's' } }],
+  [/^[^_]*_unicode_ci$/, { accented: 'йѓїќў', exceptions: UNICODE }],
+  [/^[^_]*_unicode_520_ci$/, { accented: 'йѓїќў', exceptions: LATER_UNICODE }],
+  [/^[^_]*_(0900|uca1400)_ai_ci$/, { accented: 'й', exceptions: LATER_UNICODE }],
   [/_ci$/, { exceptions: {} }],
 ];
 

@@ -1,7 +1,7 @@
 // Hashes that recognise a person in any state of a database.
 
 import { blake3 } from '@noble/hashes/blake3.js';
-import { utf8ToBytes } from '@noble/hashes/utils.js';
+import { hexToBytes, utf8ToBytes } from '@noble/hashes/utils.js';
 import { addAll, entry } from './collections.js';
 
 /**
@@ -98,7 +98,7 @@ export function keyOf(row) {
  * @param {number[]} columns
  */
 export function identifiersOf(row, columns) {
-  return columns.flatMap((column) => identifier(row.text(column) ?? ''));
+  return columns.flatMap((column) => identifier(readable(row.text(column) ?? '')));
 }
 
 /**
@@ -109,7 +109,7 @@ export function identifiersOf(row, columns) {
 export function matchingIdentifiers(row, columns) {
   return columns.flatMap((column) => {
     const text = row.text(column) ?? '';
-    return [...new Set([text, text.normalize('NFC'), text.normalize('NFD')])].flatMap(identifier);
+    return [...new Set([text, text.normalize('NFC'), text.normalize('NFD'), readable(text)])].flatMap(identifier);
   });
 }
 
@@ -141,5 +141,19 @@ export function tellingColumns({ columns }, identifiers = []) {
 function identifier(text) {
   // `trim` differs from the white space of Unicode in two characters.
   const trimmed = /\P{White_Space}(?:[^]*\P{White_Space})?/u.exec(text)?.[0];
-  return trimmed ? [digest('identifier', trimmed.toLowerCase())] : [];
+  return trimmed && readable(trimmed) ? [digest('identifier', trimmed.toLowerCase())] : [];
+}
+
+/**
+ * Returns the text that a binary value holds, without the zeros that fill its column. Returns other values as they are.
+ * @param {string} value
+ */
+function readable(value) {
+  if (!/^\\x[0-9a-f]*$/.test(value)) return value;
+  try {
+    const bytes = hexToBytes(value.slice(2));
+    return new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(bytes.subarray(0, bytes.findLastIndex(Boolean) + 1));
+  } catch {
+    return value;
+  }
 }

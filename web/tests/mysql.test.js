@@ -37,7 +37,7 @@ const OWN_TYPES = {
   MariaDB: "ALTER TABLE Users ADD device uuid NOT NULL DEFAULT uuid() UNIQUE, ADD ip inet6 NOT NULL DEFAULT '::2', ADD old inet4 NOT NULL DEFAULT '10.0.0.1'",
 };
 const COLLATIONS = ['utf8mb4_general_ci', 'utf8mb4_unicode_ci', 'utf8mb4_turkish_ci', 'utf8mb4_bin', 'latin1_swedish_ci', 'latin1_general_ci'];
-const OWN_COLLATIONS = { MySQL: ['utf8mb4_0900_ai_ci', 'utf8mb4_0900_as_ci'], MariaDB: ['utf8mb4_uca1400_ai_ci', 'utf8mb4_general_nopad_ci'] };
+const OWN_COLLATIONS = { MySQL: ['utf8mb4_unicode_520_ci', 'utf8mb4_0900_ai_ci', 'utf8mb4_0900_as_ci'], MariaDB: ['utf8mb4_uca1400_ai_ci', 'utf8mb4_general_nopad_ci'] };
 const SPELLINGS = ['iéäßøš', 'Iéäßøš', 'iÉÄßØš', 'ieäßøš', 'iéaßøš', 'iéäsøš', 'iéässøš', 'iéäßoš', 'iéäßøŠ', 'iéäßøš ', 'other'];
 
 for (const server of MYSQL_SERVERS) {

@@ -48,6 +48,10 @@ pub struct ColumnDetails {
     pub folding: Option<Folding>,
     /// Value that says nothing, exactly as the engine returns it, unless the kind determines it.
     pub neutral: Option<String>,
+    /// Times that the column takes beside the zero date, as texts that sort in their order.
+    pub times: Option<std::ops::Range<&'static str>>,
+    /// Last character up to which the column takes all, and those that it takes above it.
+    pub letters: Option<(char, &'static str)>,
 }
 
 /// Latin, Greek and Cyrillic letters that a collation considers equal, beside those that differ only in case.

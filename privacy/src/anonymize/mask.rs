@@ -253,7 +253,7 @@ impl Masker<'_> {
                 .map_err(|problem| row.error_in(column, problem))?,
         };
         // SQLite accepts NULL in some primary keys, and a text such as `16/05/1984` in any column.
-        if !transformer.keeps_type()
+        if (!transformer.keeps_type() || value.as_ref().is_some_and(|new| domain.lacks(&new.text)))
             && let Some(reason) = domain.refusal(value.as_ref())
             && let old = row.value(column)?
             && (value.is_some() || old.is_some())

@@ -286,6 +286,18 @@ impl Domain {
         (!fits).then(|| format!("the new value does not fit the type {}", self.sql))
     }
 
+    /// Returns true for a time or a letter that the column cannot have, although others of its kind can.
+    pub(crate) fn lacks(&self, text: &str) -> bool {
+        let Some(details) = &self.details else {
+            return false;
+        };
+        let lacks_letter =
+            |(last, others): (char, &str)| text.contains(|c| c > last && !others.contains(c));
+        (details.times.as_ref())
+            .is_some_and(|times| !times.contains(&text) && !text.starts_with("0000-00-00"))
+            || details.letters.is_some_and(lacks_letter)
+    }
+
     fn exceeds_limits(&self, text: &str) -> bool {
         let Some(details) = &self.details else {
             return false;
@@ -299,7 +311,8 @@ impl Domain {
                 .ok()
                 .or_else(|| Some(text.parse::<f64>().ok()?.floor() as i128))
         };
-        details.bytes_max.is_some_and(|max| len > max)
+        self.lacks(text)
+            || details.bytes_max.is_some_and(|max| len > max)
             || self
                 .range()
                 .is_some_and(|range| number().is_some_and(|number| !range.contains(&number)))

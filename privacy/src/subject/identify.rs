@@ -70,9 +70,9 @@ impl Inquiry<'_> {
         }
         let coverage = Coverage {
             scope: self.tenants.clone(),
-            synonyms: searches
+            keys: searches
                 .iter()
-                .map(|search| search.tenants.synonyms())
+                .filter_map(|search| search.tenants.key())
                 .collect(),
             found: BTreeSet::new(),
         };

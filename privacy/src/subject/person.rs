@@ -231,7 +231,21 @@ impl Person {
 /// Hashes the value of an identity column, whatever its case. Returns `None` for blank text.
 pub(super) fn identifier(text: &str) -> Option<Digest> {
     let text = text.trim().to_lowercase();
-    (!text.is_empty()).then(|| digest(["identifier", &text]))
+    let is_blank = text.is_empty() || text_in_bytes(&text).is_some_and(|inner| inner.is_empty());
+    (!is_blank).then(|| digest(["identifier", &text]))
+}
+
+/// Returns the text that a binary value holds, without the zeros that fill its column.
+fn text_in_bytes(value: &str) -> Option<String> {
+    let bytes = data_encoding::HEXLOWER
+        .decode(value.strip_prefix("\\x")?.as_bytes())
+        .ok()?;
+    Some(
+        std::str::from_utf8(&bytes)
+            .ok()?
+            .trim_end_matches('\0')
+            .to_owned(),
+    )
 }
 
 /// Hashes an identifier as it is, and with its accents composed and decomposed. Lists hold only the first, and any of them matches.
@@ -240,6 +254,7 @@ pub(super) fn equivalent_identifiers(text: &str) -> impl Iterator<Item = Digest>
     equivalents(text)
         .into_iter()
         .filter_map(|form| identifier(&form))
+        .chain(text_in_bytes(text).and_then(|inner| identifier(&inner)))
 }
 
 /// Hashes all equivalent forms of the values that a row has in some identity columns.
@@ -263,7 +278,11 @@ pub(super) fn identifiers(
 ) -> Result<BTreeSet<Digest>, PrivacyError> {
     let mut digests = BTreeSet::new();
     for &column in columns {
-        digests.extend(row.value(column)?.and_then(|value| identifier(&value.text)));
+        if let Some(value) = row.value(column)? {
+            digests.extend(identifier(
+                text_in_bytes(&value.text).as_deref().unwrap_or(&value.text),
+            ));
+        }
     }
     Ok(digests)
 }

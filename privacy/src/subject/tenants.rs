@@ -14,7 +14,7 @@ use crate::{
     input::Input,
     map::Map,
     model::Model,
-    schema::Schema,
+    schema::{Domain, Schema},
     subset::{Request, Scope, Tenant, row_tenants::RowTenants, schemas::Schemas},
 };
 
@@ -80,8 +80,8 @@ impl TenantScope {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Coverage {
     pub(super) scope: TenantScope,
-    /// Names of the columns that name tenants, for each database.
-    pub(super) synonyms: Vec<BTreeSet<String>>,
+    /// Names of the columns that name tenants, with the type that decides which values are equal, for each database.
+    pub(super) keys: Vec<(BTreeSet<String>, Domain)>,
     /// Tenants in which the person has rows.
     pub(super) found: BTreeSet<TenantName>,
 }
@@ -93,11 +93,11 @@ impl Coverage {
             tenant.column().is_some_and(|column| names.contains(column))
         };
         a == b
-            || (a.value() == b.value()
-                && self
-                    .synonyms
-                    .iter()
-                    .any(|names| has(names, a) && has(names, b)))
+            || self.keys.iter().any(|(names, domain)| {
+                has(names, a)
+                    && has(names, b)
+                    && domain.canonical(a.value()) == domain.canonical(b.value())
+            })
     }
 
     /// Fails if the person has rows in several tenants, and the operator has not chosen among them.
@@ -232,6 +232,11 @@ impl Tenants {
         owners
             .map(|owners| owners.names.clone())
             .unwrap_or_default()
+    }
+
+    /// Returns the same names, with the type of their values.
+    pub(super) fn key(&self) -> Option<(BTreeSet<String>, Domain)> {
+        Some((self.synonyms(), self.owners.as_ref()?.domain.clone()))
     }
 
     /// Returns the tenants of a row, given by its table and its position.

@@ -27,7 +27,7 @@ pub(crate) struct RowTenants {
     is_owned: Vec<bool>,
     /// Position in `keys` of the tenant that each row names.
     named: Vec<u32>,
-    domain: Domain,
+    pub(crate) domain: Domain,
     pub(crate) keys: Vec<String>,
     /// Names with which `--tenant` chooses among the same tenants, such as `clinics.id` and `clinic_id`.
     pub(crate) names: BTreeSet<String>,

@@ -158,3 +158,18 @@ fn conditions_select_the_same_rows_of_a_snapshot_as_in_mysql() {
         );
     }
 }
+
+#[test]
+fn refuses_a_time_or_a_letter_that_its_column_lacks() {
+    let sandbox = Sandbox::new();
+    let source = Engine::Mariadb.create(&sandbox, "CREATE TABLE t (seen timestamp NULL, note text CHARSET latin1); INSERT INTO t VALUES ('1975-01-18', 'x')");
+    for rules in [
+        "seen = { rule = 'generalize', interval = 'decade' }\nnote = 'keep'",
+        "seen = 'keep'\nnote = { rule = 'replace', value = 'Ł' }",
+    ] {
+        sandbox.write("rules.toml", format!("[tables.t]\n{rules}"));
+        let refused = sandbox.run(&["anonymize", &source.url, "--rules", "rules.toml"]);
+        refused.assert_stderr_has("does not fit the type");
+        assert!(sandbox.snapshot_cids().is_empty());
+    }
+}

@@ -139,3 +139,16 @@ fn request_stays_open_while_a_history_has_the_person() {
     assert_eq!(database.query("SELECT body FROM notes"), "of lou");
     assert!(sandbox.ok(&["subject", "requests"]).contains("open"));
 }
+
+#[test]
+fn an_identifier_can_be_stored_as_bytes() {
+    let (sandbox, database) = mapped(
+        Engine::Mariadb,
+        "CREATE TABLE readers (id int PRIMARY KEY, email binary(20)); INSERT INTO readers VALUES (1, 'Kim@home.test'), (2, ''), (3, '')",
+        "personal.readers.identifiers = ['email']",
+    );
+    erase_everywhere(&sandbox, &database);
+    // Two empty values do not make one person.
+    sandbox.ok(&["subject", "erase", "readers.id=2", "--yes"]);
+    assert_eq!(database.query("SELECT id FROM readers"), "3");
+}

@@ -219,3 +219,26 @@ fn binary_key_of_a_tenant_can_be_written_as_a_uuid() {
     );
     assert_eq!(copy.query("SELECT n FROM t"), "1");
 }
+
+#[test]
+fn rows_and_erasures_reach_a_tenant_under_each_spelling_of_its_key() {
+    let (sandbox, engine) = (Sandbox::new(), Engine::Mariadb);
+    let live = engine.create(
+        &sandbox,
+        "ALTER DATABASE COLLATE utf8mb4_unicode_520_ci; CREATE TABLE tenants (id varchar(9) PRIMARY KEY);
+         CREATE TABLE users (id int PRIMARY KEY, tenant_id varchar(9), email text, FOREIGN KEY (tenant_id) REFERENCES tenants (id));
+         INSERT INTO tenants VALUES ('Lodz'); INSERT INTO users VALUES (1, 'Lodz', 'kim@home.test'), (2, 'Łódź', 'lou@home.test')",
+    );
+    host(&sandbox, &[["acme", "Lodz"]]);
+    sandbox.ok(&words(&format!(
+        "export {} --each-tenant tenants.id --tenants tenants",
+        live.url
+    )));
+    sandbox.ok(&["subject", "map", &live.url]);
+    let erase = words("subject erase kim@home.test --yes --tenant tenants.id=lodz");
+    sandbox
+        .run_with(&[("SOUVERAIN_TENANTS", "tenants")], &erase)
+        .succeeded();
+    let copy = restore(&sandbox, engine, &delivery("acme"));
+    assert_eq!(copy.query("SELECT email FROM users"), "lou@home.test");
+}

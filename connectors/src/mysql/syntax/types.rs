@@ -13,6 +13,41 @@ use crate::{
 const ORIGIN: &str = "\\x00000000010100000000000000000000000000000000000000";
 /// The collations of `latin1` do not know that these letters are capitals.
 const LATIN1_CAPITALS: &[(char, &str)] = &[('Œ', "Œ"), ('Š', "Š"), ('Ÿ', "Ÿ"), ('Ž', "Ž")];
+const SWEDISH_LETTERS: &[(char, &str)] = &[
+    ('Œ', "Œ"),
+    ('Š', "Š"),
+    ('Ÿ', "Ÿ"),
+    ('Ž', "Ž"),
+    ('Ð', "d"),
+    ('ð', "d"),
+    ('Ü', "y"),
+    ('ü', "y"),
+];
+/// Unicode 4.0 has only the first eight.
+const UNICODE_LETTERS: &[(char, &str)] = &[
+    ('ß', "ss"),
+    ('ς', "σ"),
+    ('İ', "i"),
+    ('ſ', "s"),
+    ('Ĳ', "ij"),
+    ('ĳ', "ij"),
+    ('Œ', "oe"),
+    ('œ', "oe"),
+    ('Æ', "ae"),
+    ('æ', "ae"),
+    ('Ð', "d"),
+    ('ð', "d"),
+    ('Đ', "d"),
+    ('đ', "d"),
+    ('Ħ', "h"),
+    ('ħ', "h"),
+    ('Ŀ', "l"),
+    ('ŀ', "l"),
+    ('Ł', "l"),
+    ('ł', "l"),
+    ('Ø', "o"),
+    ('ø', "o"),
+];
 const TURKISH_CAPITALS: &[(char, &str)] = &[
     ('I', "ı"),
     ('İ', "i"),
@@ -76,6 +111,13 @@ pub(super) fn column_details(column: &Column) -> ColumnDetails {
             .is_some_and(|name| !name.contains("_0900_") && !name.contains("_nopad_")),
         folding: collation.and_then(folding),
         neutral: neutral(sql),
+        times: (kind == Kind::Timestamp).then_some("1970-01-01 00:00:01".."2038-01-19 03:14:08"),
+        letters: match collation.and_then(|name| name.split('_').next()) {
+            Some("ascii") => Some(('\x7f', "")),
+            Some("latin1") => Some(('ÿ', "€‚ƒ„…†‡ˆ‰Š‹ŒŽ‘’“”•–—˜™š›œžŸ")),
+            Some("utf8" | "utf8mb3" | "ucs2") => Some(('\u{ffff}', "")),
+            _ => None,
+        },
     }
 }
 
@@ -131,29 +173,16 @@ fn folding(collation: &str) -> Option<Folding> {
     let (charset, rules) = name.split_once('_')?;
     let is_unicode = charset.starts_with("utf") || charset == "ucs2";
     let (accented, exceptions): (_, &[_]) = match rules {
-        "swedish" if charset == "latin1" => (Some("äåöüÿšž"), LATIN1_CAPITALS),
+        "swedish" if charset == "latin1" => (Some("äåöüÿšž"), SWEDISH_LETTERS),
         _ if charset == "latin1" => (None, LATIN1_CAPITALS),
         _ if rules.contains("turkish") || rules.starts_with("tr_") => (None, TURKISH_CAPITALS),
-        "general" if is_unicode => (Some("й"), &[('ß', "s"), ('ς', "σ"), ('İ', "i"), ('ı', "i")]),
-        "unicode" | "unicode_520" => (Some("йѓїќў"), &[('ß', "ss"), ('ς', "σ"), ('İ', "i")]),
-        "0900_ai" | "uca1400_ai" => (
+        "general" if is_unicode => (
             Some("й"),
-            &[
-                ('ß', "ss"),
-                ('ς', "σ"),
-                ('İ', "i"),
-                ('Ø', "o"),
-                ('ø', "o"),
-                ('Ł', "l"),
-                ('ł', "l"),
-                ('Đ', "d"),
-                ('đ', "d"),
-                ('Æ', "ae"),
-                ('æ', "ae"),
-                ('Œ', "oe"),
-                ('œ', "oe"),
-            ],
+            &[('ß', "s"), ('ς', "σ"), ('İ', "i"), ('ı', "i"), ('ſ', "s")],
         ),
+        "unicode" => (Some("йѓїќў"), &UNICODE_LETTERS[..8]),
+        "unicode_520" => (Some("йѓїќў"), UNICODE_LETTERS),
+        "0900_ai" | "uca1400_ai" => (Some("й"), UNICODE_LETTERS),
         _ => (None, &[]),
     };
     Some(Folding {
