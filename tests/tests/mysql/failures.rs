@@ -104,7 +104,10 @@ fn existing_tables_take_only_rows_that_fit_exactly() {
         import(&sandbox, &url, &["--merge", "--stream", "a"]).failed(1, "that b lacks");
         import(&sandbox, &url, &["--merge"]).succeeded();
         import(&sandbox, &url, &["--merge"]).failed(1, "is not empty");
-        target.execute("UPDATE b SET v = 'mistake'");
+        target.execute("UPDATE b SET v = 'mistake'; CREATE TRIGGER wipe AFTER DELETE ON b FOR EACH ROW DELETE FROM a");
+        import(&sandbox, &url, &["--replace", "--yes", "--stream", "b"]).failed(1, "trigger wipe");
+        target.execute("DROP TRIGGER wipe");
+
         import(&sandbox, &url, &["--replace", "--yes", "--stream", "b"]).succeeded();
         assert_eq!(target.dump(), source.dump());
     }
@@ -148,4 +151,14 @@ fn missing_privileges_are_named() {
             .failed(1, "cannot create view v");
         assert_eq!(target.query("SHOW TABLES"), "");
     }
+}
+
+#[test]
+fn refuses_a_name_that_would_split_the_rows() {
+    let source = Flavor::Mariadb.shared().database();
+    let sandbox = exported(&source, "CREATE TABLE t (a int)");
+    source.execute("RENAME TABLE t TO `a\nb`");
+    sandbox
+        .run(&["export", &source.url()])
+        .failed(1, "line break");
 }

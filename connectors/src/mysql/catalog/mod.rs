@@ -1,5 +1,6 @@
 //! Reads the schema of a database from its server, and writes it as the SQL before and after the rows.
 
+mod constants;
 mod inventory;
 pub(crate) mod objects;
 mod rights;

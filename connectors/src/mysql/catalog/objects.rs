@@ -44,7 +44,9 @@ pub(crate) fn read(
         return Ok(None);
     }
     // The code keeps the bytes that its author has sent, unless a script in UTF-8 cannot contain them.
-    if sql.as_bytes() != row[at] {
+    if sql.as_bytes() != row[at] && context.charset.starts_with("utf8") {
+        sql = super::tables::as_utf8(&row[at]);
+    } else if sql.as_bytes() != row[at] {
         let converted = client.raw_rows(&show)?.into_iter().flatten().nth(at);
         sql = String::from_utf8_lossy(&converted.unwrap_or_default()).into_owned();
         context.charset = Context::default().charset;

@@ -4,12 +4,11 @@ use std::collections::HashMap;
 
 use protocol::manifest::Column;
 
-use super::{objects::without_database, show_as_stored, unknown_syntax};
+use super::{constants, objects::without_database, show_as_stored, unknown_syntax};
 use crate::{
     mysql::{
         client::Client,
-        column::Kind,
-        definition::{Definition, Item, ItemKind, word_after},
+        definition::{Definition, ItemKind, word_after},
         failure::Failure,
         lexer::{rewrite, with_comments},
         literal::{self, quote},
@@ -76,8 +75,8 @@ impl Table {
                 let clause = format!(" COLLATE {}", default.as_deref().unwrap_or("\0"));
                 item.sql = item.sql.replacen(&clause, "", 1);
             }
-            if item.sql.contains('?') && !is_remote {
-                restore_characters(client, name, item)?;
+            if !is_remote {
+                constants::restore(client, name, item)?;
             }
         }
         let with_collation = |column: Column| Column {
@@ -104,7 +103,7 @@ impl Table {
 }
 
 /// Writes the constants that are not UTF-8 in hexadecimal.
-fn as_utf8(mut sql: &[u8]) -> String {
+pub(super) fn as_utf8(mut sql: &[u8]) -> String {
     let mut out = String::new();
     while let Some(start) = memchr::memchr2(b'\'', b'`', sql)
         && let Some(len) = literal::quoted_len(&sql[start..])
@@ -156,56 +155,4 @@ fn without_state(options: &str) -> String {
         cursor.next()?;
         Some((rest.len() - cursor.0.len(), String::new()))
     })
-}
-
-/// The server prints `?` for each character of four bytes in a default or a label. The default and the rows still have it.
-fn restore_characters(client: &mut Client, table: &str, item: &mut Item) -> Result<(), Failure> {
-    let column = item.column();
-    let (kind, name, table) = (
-        Kind::of(&column.native_type),
-        quote(&column.name),
-        quote(table),
-    );
-    let mut default = None;
-    if column
-        .default
-        .is_some_and(|text| text.starts_with("0x") || text.starts_with('\'') && text.contains('?'))
-    {
-        let query = format!(
-            "SELECT DEFAULT(t.{name}) FROM (SELECT 1) AS one LEFT JOIN {table} AS t ON FALSE UNION ALL (SELECT DEFAULT({name}) FROM {table} LIMIT 1)"
-        );
-        default = client
-            .raw_rows(&query)?
-            .into_iter()
-            .flatten()
-            .find(|value| !value.is_empty());
-    }
-    let mut values = Vec::from_iter(default.clone());
-    if matches!(kind, Kind::Enum | Kind::Set) && column.native_type.contains('?') {
-        values.extend(
-            client
-                .raw_rows(&format!("SELECT DISTINCT {name} FROM {table}"))?
-                .concat(),
-        );
-    }
-    let parts = values
-        .iter()
-        .flat_map(|value| value.split(|byte| kind == Kind::Set && *byte == b','));
-    let labels: HashMap<_, _> = parts.map(|label| (as_printed(label), label)).collect();
-    let type_len = column.native_type.rfind(')').unwrap_or(0);
-    item.sql = rewrite(&item.sql, |before, rest| {
-        let exact = match &rest[0] {
-            token if token.kind != TokenKind::Literal || !token.text.contains('?') => None,
-            token if token.span.start < type_len => labels.get(&token.text).copied(),
-            _ => default
-                .as_deref()
-                .filter(|_| before.last().is_some_and(|word| word.is("DEFAULT"))),
-        };
-        Some((1, literal::bytes(exact?)))
-    });
-    Ok(())
-}
-
-fn as_printed(label: &[u8]) -> String {
-    String::from_utf8_lossy(label).replace(|letter| letter >= char::REPLACEMENT_CHARACTER, "?")
 }

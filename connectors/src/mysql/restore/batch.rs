@@ -5,7 +5,7 @@ use std::ops::Range;
 use protocol::manifest::{Column, StreamMeta};
 use snapshot::target::{Content, StreamReport, TargetError};
 
-use super::rounding::Precision;
+use super::{labels::Labels, rounding::Precision};
 use crate::{
     lines::{Lines, ROW_LEN_MAX},
     mysql::{
@@ -25,7 +25,7 @@ const SHORT_FIELD_LEN: usize = 128;
 const TRUNCATED: u16 = 1265;
 /// Number of such values from which a statement is sent. MariaDB lists 64 warnings.
 const ERROR_VALUES_MAX: usize = 16;
-const UNFIT: &str = "the value does not fit the column, or the row breaks a constraint; correct it in the source, or pass `--keep-going` to restore the other tables";
+const UNFIT: &str = "the value does not fit the column, or the row breaks a constraint; correct it in the source, or restore the other tables into an empty database with `--keep-going`";
 
 /// Rows that one statement inserts.
 #[derive(Debug, Default)]
@@ -37,6 +37,8 @@ pub(super) struct Batch {
     rows: Range<u64>,
     /// Number of the error values of enumerations. The server warns of each, and stores it as it was in the source.
     error_values: usize,
+    /// The server notes each time that it rounds a generated value, as it did in the source.
+    ignores_notes: bool,
 }
 
 /// Function that inserts rows, now or later.
@@ -46,6 +48,7 @@ pub(super) type Sink<'a> = dyn FnMut(Batch) -> Result<(), TargetError> + 'a;
 pub(super) struct Insert<'a> {
     pub(super) table: &'a str,
     pub(super) query_len_max: usize,
+    pub(super) labels: Labels,
     /// Positions of the columns that can round a value.
     pub(super) precisions: Vec<(usize, Precision)>,
 }
@@ -92,7 +95,11 @@ impl Insert<'_> {
                 ));
             }
             self.refuse_rounding(meta, line, &fields)?;
-            let row = &line[prefix.len()..line.len() - SUFFIX.len()];
+            let numbered = self.labels.replace(line, &fields);
+            let joined = numbered.as_ref().map(|fields| fields.join(&b','));
+            let row = joined
+                .as_deref()
+                .unwrap_or(&line[prefix.len()..line.len() - SUFFIX.len()]);
             let is_full = batch.sql.len() + row.len() + 3 > len_max
                 || !batch.values.is_empty()
                 || batch.error_values >= ERROR_VALUES_MAX;
@@ -100,14 +107,17 @@ impl Insert<'_> {
                 sink(std::mem::take(&mut batch))?;
             }
             if batch.rows.is_empty() {
-                batch.rows.start = report.rows;
+                (batch.rows.start, batch.ignores_notes) = (report.rows, count < meta.columns.len());
                 batch.sql.extend(start.bytes().chain(*b"("));
             } else {
                 batch.sql.extend_from_slice(b",(");
             }
-            match batch.sql.len() + row.len() < self.query_len_max {
-                true => batch.sql.extend_from_slice(row),
-                false => batch.push_long(fields.iter().map(|field| &line[field.clone()])),
+            match &numbered {
+                _ if batch.sql.len() + row.len() < self.query_len_max => {
+                    batch.sql.extend_from_slice(row)
+                }
+                Some(fields) => batch.push_long(fields.iter().map(Vec::as_slice)),
+                None => batch.push_long(fields.iter().map(|field| &line[field.clone()])),
             }
             batch.sql.push(b')');
             batch.error_values += error_values
@@ -143,7 +153,7 @@ impl Insert<'_> {
             meta.name
         ))(Failure::new(
             format!("the column {name} would round a value"),
-            format!("give it the type that it has in the snapshot: {native_type}"),
+            format!("correct the value, or widen the column; in the snapshot it is {native_type}"),
         )))
     }
 }
@@ -171,6 +181,7 @@ impl Batch {
         for (number, value) in self.values.iter().enumerate() {
             set_variable(client, number, value)?;
         }
+        client.execute(format!("SET sql_notes={}", u8::from(!self.ignores_notes)))?;
         let outcome = client.execute(&self.sql)?;
         if outcome.rows != self.rows.end - self.rows.start {
             let message = format!("the server has inserted {} rows", outcome.rows);

@@ -9,8 +9,10 @@ use super::{
     Import,
     batch::Insert,
     dialect::Dialect,
+    labels::Labels,
     loaders::{Load, Loaders},
     rehearsal::Rehearsal,
+    rounding::Precision,
     stage::Stage,
     swap::Swap,
     tables::{Tables, alter, is_ordered_by_key},
@@ -27,8 +29,7 @@ use crate::mysql::{
 
 /// Size of the rows from which a table gets several connections, and its indexes after its rows.
 const LARGE_SIZE: u64 = 2 << 20;
-const KEEP_GOING: &str =
-    "use a server like that of the source, or pass `--keep-going` to restore everything else";
+const KEEP_GOING: &str = "repair it in the source, or use a server like that one; or restore everything else into an empty database with `--keep-going`";
 
 pub(super) struct Build {
     pub(super) stage: Stage,
@@ -134,7 +135,12 @@ impl Build {
         let insert = Insert {
             table: &self.stage.name(&meta.name),
             query_len_max: client.query_len_max,
-            precisions: Vec::new(),
+            labels: Labels::new(&import.schema.tables[&meta.name], meta.row_columns()),
+            precisions: meta
+                .row_columns()
+                .enumerate()
+                .filter_map(Precision::for_edits)
+                .collect(),
         };
         let mut run = |load: Arc<Load>, batch| match loaders {
             Some(loaders) => loaders.run(client, load, batch),

@@ -193,6 +193,17 @@ impl Dialect {
     fn for_mariadb(&mut self, table: &str, item: &Item) -> String {
         let column = format!("{table}.{}", item.name.as_deref().unwrap_or_default());
         rewrite(&item.sql, |before, rest| {
+            let mut call = Cursor(rest);
+            if call.take("regexp_like")
+                && let [text, pattern] = Cursor(call.group()?).items()[..]
+            {
+                let [text, pattern] =
+                    [text, pattern].map(|part| item.sql[span(part)].trim_start_matches("_utf8mb4"));
+                return Some((
+                    rest.len() - call.0.len(),
+                    format!("({text} REGEXP {pattern})"),
+                ));
+            }
             let is_next = |words| Cursor(rest).take(words);
             let is_computed = before
                 .last()

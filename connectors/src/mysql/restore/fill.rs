@@ -5,18 +5,21 @@ use std::collections::BTreeMap;
 use protocol::manifest::StreamMeta;
 use snapshot::target::{Content, Existing, StreamReport, TargetError};
 
-use super::{Import, batch::Insert, rounding::Precision};
+use super::{Import, batch::Insert, labels::Labels, rounding::Precision};
 use crate::mysql::{
     catalog::tables,
     client::Client,
     failure::{Failure, refused},
-    literal::quote,
+    literal::{quote, string},
 };
 
 /// Each column of the foreign keys from and to the current database.
 const KEYS: &str = "SELECT TABLE_SCHEMA, TABLE_NAME, REFERENCED_TABLE_SCHEMA, REFERENCED_TABLE_NAME, CONSTRAINT_NAME, \
     COLUMN_NAME, REFERENCED_COLUMN_NAME FROM information_schema.KEY_COLUMN_USAGE \
     WHERE REFERENCED_TABLE_NAME IS NOT NULL AND DATABASE() IN (TABLE_SCHEMA, REFERENCED_TABLE_SCHEMA)";
+
+const DELETE_TRIGGERS: &str = "SELECT TRIGGER_NAME FROM information_schema.TRIGGERS \
+    WHERE EVENT_OBJECT_SCHEMA = DATABASE() AND EVENT_MANIPULATION = 'DELETE'";
 
 /// Foreign keys by the database and the table of the child, those of the parent, and their name.
 pub(super) type Keys = BTreeMap<[String; 5], Vec<[String; 2]>>;
@@ -48,9 +51,10 @@ pub(super) fn check(
         let present = columns
             .get(&column.name.to_lowercase())
             .ok_or_else(missing)?;
-        if present.native_type != column.native_type {
-            precisions.extend(Precision::of(present).map(|precision| (position, precision)));
-        }
+        precisions.extend(match present.native_type == column.native_type {
+            true => Precision::for_edits((position, present)),
+            false => Precision::of(present).map(|precision| (position, precision)),
+        });
     }
     if !table.has_transactions() {
         let hint =
@@ -61,9 +65,22 @@ pub(super) fn check(
         )));
     }
     let rows = client.raw_rows(&format!("SELECT 1 FROM {} LIMIT 1 FOR UPDATE", quote(name)));
-    match rows.map_err(cannot())?.is_empty() || import.options.existing == Existing::Replace {
-        true => Ok(precisions),
-        false => Err(TargetError::TableNotEmpty(format!("table {name}"))),
+    if rows.map_err(cannot())?.is_empty() {
+        return Ok(precisions);
+    }
+    if import.options.existing != Existing::Replace {
+        return Err(TargetError::TableNotEmpty(format!("table {name}")));
+    }
+    let triggers = client.rows(&format!(
+        "{DELETE_TRIGGERS} AND EVENT_OBJECT_TABLE = {}",
+        string(name)
+    ));
+    match triggers.map_err(cannot())?.pop() {
+        None => Ok(precisions),
+        Some([trigger]) => Err(cannot()(Failure::new(
+            format!("emptying it would fire the trigger {trigger}, which can change other tables"),
+            "drop the trigger for the import, or restore into an empty database",
+        ))),
     }
 }
 
@@ -101,6 +118,10 @@ impl Fill {
         let insert = Insert {
             table: &meta.name,
             query_len_max: client.query_len_max,
+            labels: Labels::new(
+                &tables::definition(client, &meta.name).map_err(cannot())?,
+                meta.row_columns(),
+            ),
             precisions,
         };
         insert.read(meta, content, &mut |batch| batch.run(client, &meta.name))

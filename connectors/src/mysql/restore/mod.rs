@@ -7,6 +7,7 @@ mod batch;
 mod build;
 mod dialect;
 mod fill;
+mod labels;
 mod loaders;
 mod rehearsal;
 mod rounding;

@@ -119,7 +119,12 @@ impl<'a> Rehearsal<'a> {
         let names_source = tokens(&object.sql)
             .windows(2)
             .any(|pair| pair[0].names(source) && pair[1].is("."));
-        if names_source && source != self.stage.target && !self.staged.contains(source) {
+        // The export has removed the name from views.
+        if names_source
+            && object.kind != ObjectKind::View
+            && source != self.stage.target
+            && !self.staged.contains(source)
+        {
             self.warnings.push(format!("{object} names the database {source}, and so uses that one instead of the restored one"));
         }
     }

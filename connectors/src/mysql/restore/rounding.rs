@@ -1,4 +1,4 @@
-//! Finds the values that a column of an existing table would round. For these types, the server gives no warning.
+//! Finds the values that a column would round or cut. The server then gives no warning, or only a note.
 
 use protocol::manifest::Column;
 
@@ -10,6 +10,7 @@ pub(super) enum Precision {
     Scale(usize),
     /// Number of digits after the seconds.
     Seconds(usize),
+    Day,
     Float,
     Double,
 }
@@ -28,14 +29,28 @@ impl Precision {
         match Kind::of(&column.native_type) {
             Kind::Integer | Kind::Bit | Kind::Year => Some(Self::Scale(0)),
             Kind::DateTime | Kind::Timestamp | Kind::Time => Some(Self::Seconds(last.unwrap_or(0))),
+            Kind::Decimal => Some(Self::Scale(last.unwrap_or(0))),
+            Kind::Date => Some(Self::Day),
             Kind::Float => Some(last.map_or(Self::Float, Self::Scale)),
             Kind::Double => Some(last.map_or(Self::Double, Self::Scale)),
             _ => None,
         }
     }
 
+    /// Returns the precision of a column that has the same type as in the snapshot. Only an edited value can exceed it. Reals
+    /// are left out: their shortest digits can differ from those of their scale.
+    pub(super) fn for_edits((position, column): (usize, &Column)) -> Option<(usize, Self)> {
+        let is_real = matches!(Kind::of(&column.native_type), Kind::Float | Kind::Double);
+        Some((position, Self::of(column).filter(|_| !is_real)?))
+    }
+
     /// Returns true if the column keeps all digits of a field. The server refuses what is no number or time.
     pub(super) fn keeps(self, field: &[u8]) -> bool {
+        if matches!(self, Self::Scale(_) | Self::Seconds(_))
+            && !field.iter().any(|b| matches!(b, b'.' | b'e' | b'E'))
+        {
+            return true;
+        }
         let text = std::str::from_utf8(field)
             .unwrap_or_default()
             .trim_matches('\'');
@@ -46,6 +61,10 @@ impl Precision {
                 fraction(&number.to_string()) <= scale
             }
             (Self::Scale(scale) | Self::Seconds(scale), _) => fraction(text) <= scale,
+            (Self::Day, _) => text
+                .bytes()
+                .skip("2000-01-01".len())
+                .all(|b| !matches!(b, b'1'..=b'9')),
             (Self::Float, Ok(number)) => {
                 same((number as f32).to_string()) || same(f64::from(number as f32).to_string())
             }
@@ -78,6 +97,7 @@ mod tests {
                 "'2020-01-01 00:00:00.123000'",
                 "'2020-01-01 00:00:00.1234'",
             ),
+            ("date", "'2020-01-01 00:00:00'", "'2020-01-01 00:00:01'"),
             ("float", "0.10", "16777217"),
             ("float(7,2)", "1.25", "1e-3"),
             ("double", "1e300", "9007199254740993"),

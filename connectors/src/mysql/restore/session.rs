@@ -32,7 +32,7 @@ pub(super) fn connect(endpoint: &Endpoint) -> Result<Client, Failure> {
 
 /// Returns the statement that ends the settings of an object.
 pub(super) fn reset() -> String {
-    format!("{SETTINGS}, NAMES utf8mb4")
+    format!("{SETTINGS}, sql_notes=1, NAMES utf8mb4")
 }
 
 /// Keeps other imports out of a database until the session ends.

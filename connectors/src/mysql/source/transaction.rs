@@ -18,6 +18,7 @@ use crate::{
         failure::{Failure, code, failed},
         literal::{SUFFIX, quote},
         object::Object,
+        restore::schema::Schema,
         syntax::SYNTAX,
         table,
     },
@@ -110,10 +111,16 @@ impl Transaction {
         )))
     }
 
-    /// Fails if the account may not read the code of a view or a routine.
+    /// Fails if the account may not read the code of a view or a routine, or if an import would refuse the SQL.
     pub(crate) fn require_all_code(&self) -> Result<(), SourceError> {
         if self.unreadable.is_empty() {
-            return Ok(());
+            let Description { before, after, .. } = &self.description;
+            return Schema::default()
+                .add(&format!("{before}{after}"))
+                .map_err(|what| {
+                    let hint = "report this as a bug, with the output of `mysqldump --no-data`";
+                    failed("an import could not read the schema")(Failure::new(what, hint))
+                });
         }
         let routines = if self.client.is_mariadb() {
             "SELECT ON mysql.proc"
@@ -159,6 +166,14 @@ impl Transaction {
         );
         sql.extend(scan.limit.map(|limit| format!(" LIMIT {limit}")));
         let mut line = table::prefix(&table.name, &table.columns).into_bytes();
+        if line.contains(&b'\n') {
+            return Err(failed(format!("cannot read table {:?}", table.name))(
+                Failure::new(
+                    "its name, or that of a column, has a line break",
+                    "rename it, or leave the table out with `--exclude-table`",
+                ),
+            ));
+        }
         let (prefix_len, mut is_done) = (line.len(), false);
         let read = self.client.for_each_row(sql, &mut |mut row| {
             line.truncate(prefix_len);
@@ -210,6 +225,10 @@ fn try_read_schema(
         "SELECT MIN(TABLE_NAME) FROM information_schema.TABLES WHERE TABLE_SCHEMA = DATABASE() AND TABLE_TYPE <> 'SEQUENCE' \
          AND ENGINE IN ('InnoDB', 'RocksDB', 'TokuDB') AND TABLE_NAME NOT LIKE 'souverain\\_import\\_%' GROUP BY ENGINE",
     )?;
+    // Otherwise MariaDB would not show a view that uses a sequence.
+    if !inventory.sequences.is_empty() && !inventory.objects.is_empty() {
+        client.execute("SET TRANSACTION READ WRITE")?;
+    }
     client.execute("START TRANSACTION")?;
     for name in &inventory.tables {
         client.execute(format!("SELECT * FROM {} LIMIT 0", quote(name)))?;

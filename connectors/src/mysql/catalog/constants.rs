@@ -1,0 +1,88 @@
+//! Gets the exact labels and defaults of a column.
+//!
+//! `SHOW CREATE TABLE` prints `?` for each character of four bytes, and six digits of a `FLOAT`.
+
+use std::collections::HashMap;
+
+use crate::{
+    mysql::{
+        client::Client,
+        column::Kind,
+        definition::{Item, clause},
+        failure::Failure,
+        lexer::rewrite,
+        literal::{self, quote},
+    },
+    rows::sql::TokenKind,
+};
+
+pub(super) fn restore(client: &mut Client, table: &str, item: &mut Item) -> Result<(), Failure> {
+    let kind = Kind::of(&item.sql);
+    if kind != Kind::Float && !item.sql.contains('?') {
+        return Ok(());
+    }
+    let column = item.column();
+    let (name, table, printed) = (
+        quote(&column.name),
+        quote(table),
+        column.default.unwrap_or_default(),
+    );
+    // The join gives a row for an empty table, but there some defaults are NULL.
+    let defaults = |values: &str| {
+        format!(
+            "SELECT {values} FROM (SELECT 1) AS one LEFT JOIN {table} AS t ON FALSE UNION ALL (SELECT {values} FROM {table} AS t LIMIT 1)"
+        )
+    };
+    let mut first = |values: String| {
+        let rows = client.raw_rows(&defaults(&values));
+        rows.map(|rows| rows.into_iter().flatten().find(|value| !value.is_empty()))
+    };
+    let mut default = None;
+    if let (Kind::Float, Ok(short)) = (kind, printed.trim_matches('\'').parse::<f32>()) {
+        let digits = first(format!("DEFAULT(t.{name})*1e0"))?
+            .and_then(|digits| String::from_utf8(digits).ok());
+        default = digits.filter(|digits| digits.parse() != Ok(short));
+    } else if printed.starts_with('\'') && printed.contains('?') {
+        default = first(format!("DEFAULT(t.{name})"))?.map(|text| literal::bytes(&text));
+    }
+    let mut labels = HashMap::new();
+    if matches!(kind, Kind::Enum | Kind::Set) && column.native_type.contains('?') {
+        let mut rows = client.raw_rows(&format!(
+            "SELECT DISTINCT CAST({name} AS UNSIGNED), {name} FROM {table}"
+        ))?;
+        if printed.starts_with(['\'', '0']) {
+            rows.extend(client.raw_rows(&defaults(&format!(
+                "CAST(DEFAULT(t.{name}) AS UNSIGNED), DEFAULT(t.{name})"
+            )))?);
+        }
+        labels.extend(rows.iter().filter_map(|row| numbered(kind, row)).flatten());
+    }
+    let (type_len, mut number) = (column.native_type.rfind(')').unwrap_or(0), 0);
+    item.sql = rewrite(&item.sql, |before, rest| {
+        if rest[0].kind == TokenKind::Literal && rest[0].span.start < type_len {
+            number += 1;
+            return Some((
+                1,
+                labels
+                    .remove(&number)
+                    .filter(|_| rest[0].text.contains('?'))?,
+            ));
+        }
+        let exact = default.take_if(|_| before.last().is_some_and(|word| word.is("DEFAULT")))?;
+        Some((clause(rest).len(), exact))
+    });
+    Ok(())
+}
+
+/// Returns the labels in the number and the text of a value, each with its position from 1.
+fn numbered(kind: Kind, row: &[Vec<u8>]) -> Option<Vec<(u64, String)>> {
+    let [number, text] = row else { return None };
+    let number: u64 = std::str::from_utf8(number).ok()?.parse().ok()?;
+    let bits = (1..=64).filter(|position| number >> (position - 1) & 1 == 1);
+    Some(match kind {
+        Kind::Set => bits
+            .zip(text.split(|byte| *byte == b',').map(literal::bytes))
+            .collect(),
+        _ => vec![(number, literal::bytes(text))],
+    })
+}
