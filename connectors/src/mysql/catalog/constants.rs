@@ -43,16 +43,17 @@ pub(super) fn restore(client: &mut Client, table: &str, item: &mut Item) -> Resu
             .and_then(|digits| String::from_utf8(digits).ok());
         default = digits.filter(|digits| digits.parse() != Ok(short));
     } else if printed.starts_with('\'') && printed.contains('?') {
-        default = first(format!("DEFAULT(t.{name})"))?.map(|text| literal::bytes(&text));
+        default = first(format!("CONCAT(DEFAULT(t.{name}))"))?.map(|text| literal::bytes(&text));
     }
     let mut labels = HashMap::new();
     if matches!(kind, Kind::Enum | Kind::Set) && column.native_type.contains('?') {
+        // Without CONCAT, the temporary table of the query would confuse labels that its collation considers equal.
         let mut rows = client.raw_rows(&format!(
-            "SELECT DISTINCT CAST({name} AS UNSIGNED), {name} FROM {table}"
+            "SELECT DISTINCT CAST({name} AS UNSIGNED), CONCAT({name}) FROM {table}"
         ))?;
         if printed.starts_with(['\'', '0']) {
             rows.extend(client.raw_rows(&defaults(&format!(
-                "CAST(DEFAULT(t.{name}) AS UNSIGNED), DEFAULT(t.{name})"
+                "CAST(DEFAULT(t.{name}) AS UNSIGNED), CONCAT(DEFAULT(t.{name}))"
             )))?);
         }
         labels.extend(rows.iter().filter_map(|row| numbered(kind, row)).flatten());
