@@ -6,7 +6,7 @@ use crate::{
         column::{Category, classify},
         column_name::{has_word, words_of},
     },
-    schema::Table,
+    schema::{ColumnType, Table},
 };
 
 /// Words, in the singular, for tables with one row for each person.
@@ -133,6 +133,10 @@ pub(crate) fn emails(table: &Table) -> Vec<String> {
                 .find_map(|ending| word.strip_suffix(ending))
                 .unwrap_or(word)
         });
-        is_email && table.columns[column].domain.is_text() && qualifiers.all(is_own)
+        // Where columns have character sets, applications store text as bytes to avoid them.
+        let domain = &table.columns[column].domain;
+        let is_text =
+            domain.is_text() || domain.details.is_some() && domain.kind == ColumnType::Binary;
+        is_email && is_text && qualifiers.all(is_own)
     })
 }

@@ -151,4 +151,9 @@ fn an_identifier_can_be_stored_as_bytes() {
     // Two empty values do not make one person.
     sandbox.ok(&["subject", "erase", "readers.id=2", "--yes"]);
     assert_eq!(database.query("SELECT id FROM readers"), "3");
+
+    let sandbox = Sandbox::new();
+    let database = Engine::Mariadb.create(&sandbox, &SHOP.replace("varchar", "varbinary"));
+    sandbox.ok(&["subject", "map", &database.url]);
+    erase_everywhere(&sandbox, &database);
 }
