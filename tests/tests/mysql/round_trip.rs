@@ -3,11 +3,11 @@ use souverain_tests::{mysql::Flavor, program::Sandbox};
 use super::{LARGE, VALUES, exported, import};
 
 /// Values that a dump does not show exactly, and the behaviour of the code.
-const EXACT: &str = "SELECT hex(b) FROM one_byte; SELECT DEFAULT(f) + 0e0, f + 0e0, g + 0e0, fixed + 0e0, d, u, b + 0, y + 0 FROM numbers ORDER BY id;
+const EXACT: &str = "SELECT hex(b) FROM one_byte; SELECT f + 0e0, g + 0e0, fixed + 0e0, d, u, b + 0, y + 0 FROM numbers ORDER BY id;
     SELECT hex(t), hex(l), hex(j), hex(w), hex(b), hex(DEFAULT(e)), hex(DEFAULT(b)) FROM `te``xts; é`;
     SELECT e + 0, blank + 0, l, s, m FROM labels; SELECT * FROM times; SELECT hex(g) FROM shapes; SELECT * FROM heaps;
     SELECT *, secret FROM players ORDER BY id; SELECT * FROM a_top; CALL greet();
-    BEGIN; INSERT INTO parts VALUES (10, '2030-01-01'); SELECT * FROM parts; ROLLBACK;";
+    BEGIN; INSERT INTO unused () VALUES (); SELECT f + 0e0, mood, ask FROM unused; INSERT INTO parts VALUES (10, '2030-01-01'); SELECT * FROM parts; ROLLBACK;";
 
 #[test]
 fn a_database_comes_back_equal_on_both_servers() {
@@ -62,7 +62,9 @@ fn an_account_with_one_database_and_one_connection_restores_a_foreign_snapshot()
                     &format!("{q}root{q}@{q}localhost"),
                 )
             };
-            let dump = target.dump().replace(name, "DATABASE");
+            let dump = target
+                .dump()
+                .replace(&format!("\"{name}\"@"), "\"DATABASE\"@");
             assert_eq!(as_root(as_root(dump, '`'), '"'), source.dump());
         }
         assert!(

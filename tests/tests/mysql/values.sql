@@ -29,6 +29,7 @@ INSERT INTO players (id, team, secret) VALUES (1, 1, 7), (2, NULL, NULL);
 UPDATE teams SET captain = 1;
 CREATE TABLE prices (id int PRIMARY KEY, net decimal(6,2), gross decimal(6,2) AS (net * 1.19) STORED);
 INSERT INTO prices (id, net) VALUES (1, 9.99);
+CREATE TABLE unused (f float NOT NULL DEFAULT 7654321, mood enum('ok','😡') NOT NULL DEFAULT '😡', ask varchar(9) NOT NULL DEFAULT 'why?');
 CREATE TABLE parts (id int, d date) PARTITION BY RANGE COLUMNS (d) (PARTITION old VALUES LESS THAN ('2020-01-01'), PARTITION new VALUES LESS THAN (MAXVALUE));
 INSERT INTO parts VALUES (2, '2021-01-01'), (1, '2019-01-01'), (1, '2019-01-01');
 CREATE TABLE heap (a int) ENGINE=MyISAM;

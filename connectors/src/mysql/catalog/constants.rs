@@ -27,15 +27,8 @@ pub(super) fn restore(client: &mut Client, table: &str, item: &mut Item) -> Resu
         quote(table),
         column.default.unwrap_or_default(),
     );
-    // The join gives a row for an empty table, but there some defaults are NULL.
-    let defaults = |values: &str| {
-        format!(
-            "SELECT {values} FROM (SELECT 1) AS one LEFT JOIN {table} AS t ON FALSE UNION ALL (SELECT {values} FROM {table} AS t LIMIT 1)"
-        )
-    };
-    let mut first = |values: String| {
-        let rows = client.raw_rows(&defaults(&values));
-        rows.map(|rows| rows.into_iter().flatten().find(|value| !value.is_empty()))
+    let mut first = |value: String| {
+        select_default(client, &table, &name, &value).map(|row| row.into_iter().flatten().next())
     };
     let mut default = None;
     if let (Kind::Float, Ok(short)) = (kind, printed.trim_matches('\'').parse::<f32>()) {
@@ -52,9 +45,8 @@ pub(super) fn restore(client: &mut Client, table: &str, item: &mut Item) -> Resu
             "SELECT DISTINCT CAST({name} AS UNSIGNED), CONCAT({name}) FROM {table}"
         ))?;
         if printed.starts_with(['\'', '0']) {
-            rows.extend(client.raw_rows(&defaults(&format!(
-                "CAST(DEFAULT(t.{name}) AS UNSIGNED), CONCAT(DEFAULT(t.{name}))"
-            )))?);
+            let values = format!("CAST(DEFAULT(t.{name}) AS UNSIGNED), CONCAT(DEFAULT(t.{name}))");
+            rows.extend(select_default(client, &table, &name, &values)?);
         }
         labels.extend(rows.iter().filter_map(|row| numbered(kind, row)).flatten());
     }
@@ -73,6 +65,31 @@ pub(super) fn restore(client: &mut Client, table: &str, item: &mut Item) -> Resu
         Some((clause(rest).len(), exact))
     });
     Ok(())
+}
+
+/// Selects expressions on the default of a column of `t`. For an empty table, each server has its own way to give a row.
+fn select_default(
+    client: &mut Client,
+    table: &str,
+    column: &str,
+    values: &str,
+) -> Result<Option<Vec<Vec<u8>>>, Failure> {
+    let if_empty = match client.is_mariadb() {
+        true => format!(
+            "(SELECT 1) AS one LEFT JOIN (SELECT {column} FROM {table} LIMIT 0) AS t ON TRUE"
+        ),
+        false => format!("{table} AS t HAVING COUNT(*) = 0"),
+    };
+    let if_nullable = format!("(SELECT 1) AS one LEFT JOIN {table} AS t ON FALSE");
+    for from in [format!("{table} AS t LIMIT 1"), if_nullable, if_empty] {
+        let row = client
+            .raw_rows(&format!("SELECT {values} FROM {from}"))?
+            .pop();
+        if row.iter().flatten().any(|value| !value.is_empty()) {
+            return Ok(row);
+        }
+    }
+    Ok(None)
 }
 
 /// Returns the labels in the number and the text of a value, each with its position from 1.
