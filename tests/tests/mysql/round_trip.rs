@@ -3,7 +3,7 @@ use souverain_tests::{mysql::Flavor, program::Sandbox};
 use super::{LARGE, VALUES, exported, import};
 
 /// Values that a dump does not show exactly, and the behaviour of the code.
-const EXACT: &str = "SELECT hex(b) FROM one_byte; SELECT f + 0e0, g + 0e0, fixed + 0e0, d, u, b + 0, y + 0 FROM numbers ORDER BY id;
+const EXACT: &str = "SELECT hex(b) FROM one_byte; SELECT DEFAULT(f) + 0e0, f + 0e0, g + 0e0, fixed + 0e0, d, u, b + 0, y + 0 FROM numbers ORDER BY id;
     SELECT hex(t), hex(l), hex(j), hex(w), hex(b), hex(DEFAULT(e)), hex(DEFAULT(b)) FROM `te``xts; é`;
     SELECT e + 0, blank + 0, l, s, m FROM labels; SELECT * FROM times; SELECT hex(g) FROM shapes; SELECT * FROM heaps;
     SELECT *, secret FROM players ORDER BY id; SELECT * FROM a_top; CALL greet();

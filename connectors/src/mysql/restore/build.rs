@@ -15,7 +15,7 @@ use super::{
     rounding::Precision,
     stage::Stage,
     swap::Swap,
-    tables::{Tables, alter, is_ordered_by_key},
+    tables::{Tables, alter, exact_defaults, is_ordered_by_key},
 };
 use crate::mysql::{
     address::Endpoint,
@@ -263,6 +263,7 @@ impl Build {
             parent.is_none()
         });
         let mut clauses = self.tables.foreign_keys(&self.stage, &table, &self.created);
+        self.tables.after_drop.extend(exact_defaults(&table));
         clauses.extend(
             import
                 .schema

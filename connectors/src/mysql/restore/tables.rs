@@ -6,6 +6,7 @@ use super::stage::Stage;
 use crate::{
     mysql::{
         client::Client,
+        column::Kind,
         definition::{Definition, Item, ItemKind, clause},
         failure::Failure,
         lexer::{rewrite, span},
@@ -148,6 +149,24 @@ impl Tables {
             Some((1 + value.len(), String::new()))
         });
     }
+}
+
+/// Returns the statement that sets the long defaults of `FLOAT` columns again. Each `ALTER TABLE` can round them to six digits.
+pub(super) fn exact_defaults(table: &Definition) -> Option<String> {
+    let clause = |item: &Item| {
+        let column = (Kind::of(&item.sql) == Kind::Float).then(|| item.column())?;
+        let digits = column
+            .default
+            .filter(|text| text.len() > 6 && text.parse::<f64>().is_ok())?;
+        Some(format!(
+            "ALTER COLUMN {} SET DEFAULT {digits}",
+            quote(&column.name)
+        ))
+    };
+    alter(
+        &table.name,
+        &Vec::from_iter(table.all(ItemKind::Column).filter_map(clause)),
+    )
 }
 
 /// Returns true if the primary key decides the order of the rows, so that they can arrive in any order.
