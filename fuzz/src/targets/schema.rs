@@ -24,7 +24,9 @@ pub(crate) fn run(input: &[u8]) {
             };
             let written = writer.schema().write_schema(&schema);
             let again = read(target, &written.before, &written.after).expect("the written SQL");
-            assert!(again.left_out.is_empty(), "{:?}", again.left_out);
+            // MySQL gets an invisible column for a key that it cannot declare, and its reader notes each such column.
+            let mut notes = again.left_out.iter();
+            assert!(notes.all(|note| note.name.starts_with("INVISIBLE of column")), "{:?}", again.left_out);
             assert_eq!(again.tables.len(), schema.tables.len());
             for (table, written) in again.tables.iter().zip(&written.tables) {
                 assert_eq!(table.source_name, written.description.name);
