@@ -1,4 +1,4 @@
-//! One database of a server, as the stock programs see it.
+//! Database of a server, as the stock programs see it.
 
 use std::process::Command;
 

@@ -1,6 +1,6 @@
 //! Place beside the target in which an import builds its objects.
 //!
-//! It is a database of its own if the account may create one. Otherwise the objects get temporary names in the target.
+//! The stage is a database of its own if the account may create one. Otherwise the objects get temporary names in the target.
 
 use crate::mysql::{
     catalog::{Inventory, staging_name},

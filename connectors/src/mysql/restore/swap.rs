@@ -1,6 +1,6 @@
 //! Replaces the objects of the target by the new ones.
 //!
-//! One `RENAME TABLE` swaps all tables. Other objects need statements of their own. All of them go to the server in one query,
+//! A single `RENAME TABLE` swaps all tables. Other objects need statements of their own. All of them go to the server in one query,
 //! which it completes even if this process dies. If one fails, the earlier ones are undone: the old tables are dropped last.
 
 use super::{rehearsal::execute_in, session, stage::Stage};
