@@ -107,6 +107,12 @@ fn cutting_relay(target: u16, cuts: Arc<AtomicU64>) -> u16 {
 
 #[test]
 fn copy_continues_after_cuts_of_the_network() {
+    // The holder announces its own address. After a cut, the owner sometimes dials that one, and so avoids the relay.
+    assert!((0..10).any(|_| copy_through_cuts() >= 4));
+}
+
+/// Copies a snapshot through a cutting relay, and recovers it. Returns the number of cuts.
+fn copy_through_cuts() -> u64 {
     let (owner, cuts) = (Sandbox::new(), Arc::new(AtomicU64::new(0)));
     let lyon = Friend::of(&owner, "lyon", "1GiB");
     let port = lyon
@@ -130,6 +136,8 @@ fn copy_continues_after_cuts_of_the_network() {
         assert_eq!(state(&owner, &root) == "copied", is_copied);
         is_copied
     });
-    assert!(is_copied && cuts.load(Ordering::Relaxed) >= 4);
+    assert!(is_copied);
+    let cuts = cuts.load(Ordering::Relaxed);
     lyon.assert_recovers(&owner, &[&root]);
+    cuts
 }
