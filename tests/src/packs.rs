@@ -1,6 +1,7 @@
 //! Reads the packs of a home directly, as CAR files, to check them independently of the index.
 
 use std::{
+    cell::RefCell,
     collections::{BTreeMap, HashSet},
     fs::{self, File},
     io::BufReader,
@@ -89,12 +90,20 @@ pub fn check_listed(store: &Store) -> Vec<Cid> {
         each_object(store, root, &mut |object| {
             if seen.insert(object.block) {
                 let block = store.get(&object.cid()).expect("reads").expect("is there");
-                check(&object.cid(), &block.bytes).expect("matches its CID");
+                check_once(&object.cid(), &block.bytes);
                 assert_eq!(block.bytes.len(), object.len as usize);
             }
         });
     }
     listed.into_iter().map(|(root, _)| root).collect()
+}
+
+/// Checks bytes against their CID, unless the same bytes have passed before. BLAKE3 recognises them much faster than SHA-256.
+fn check_once(cid: &Cid, bytes: &[u8]) {
+    thread_local!(static PASSED: RefCell<HashSet<(Cid, blake3::Hash)>> = RefCell::default());
+    if PASSED.with_borrow_mut(|passed| passed.insert((*cid, blake3::hash(bytes)))) {
+        check(cid, bytes).expect("matches its CID");
+    }
 }
 
 /// Walks a snapshot, calls `take` for each encrypted object, and returns the CIDs of its public blocks.
