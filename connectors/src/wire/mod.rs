@@ -1,6 +1,7 @@
 //! Sockets and TLS for the clients of database servers.
 
 mod certificate;
+mod pace;
 mod pem;
 mod transport;
 

@@ -20,6 +20,7 @@ use rustix::{
 use rustls::ClientConnection;
 use socket2::{SockAddr, Socket, TcpKeepalive, Type};
 
+use super::pace::Pace;
 use crate::rows::memory;
 
 const KEEPALIVE: TcpKeepalive = TcpKeepalive::new()
@@ -74,6 +75,7 @@ pub(crate) struct Transport {
     unread: Range<usize>,
     /// Body of the last message in `buffer`.
     body: Range<usize>,
+    pace: Pace,
     /// Time at which waiting fails. It is only set for connecting and closing.
     pub(crate) deadline: Option<Instant>,
     pub(crate) stop: Stop,
@@ -99,6 +101,7 @@ impl Transport {
             buffer: vec![0; BUFFER_SIZE],
             unread: 0..0,
             body: 0..0,
+            pace: Pace::default(),
             deadline: Some(Instant::now() + timeout),
             stop: stop.clone(),
         };
@@ -149,6 +152,7 @@ impl Transport {
     }
 
     pub(crate) fn send(&mut self, mut bytes: &[u8]) -> io::Result<()> {
+        self.pace.begin_answer();
         loop {
             let socket = self.socket.get_mut();
             let sent = match &mut self.tls {
@@ -207,6 +211,7 @@ impl Transport {
         }
     }
 
+    #[inline]
     fn take_message(&mut self) -> io::Result<Option<u8>> {
         let Some((kind, len)) = self
             .next_header()?
@@ -222,7 +227,10 @@ impl Transport {
 
     fn receive(&mut self) -> io::Result<()> {
         while !self.try_receive()? {
-            self.wait(PollFlags::IN)?;
+            match self.pace.pause() {
+                Some(pause) if !self.stop.is_set() => std::thread::sleep(pause),
+                _ => self.wait(PollFlags::IN)?,
+            }
         }
         Ok(())
     }
@@ -240,6 +248,7 @@ impl Transport {
                 Ok(0) => return Err(ErrorKind::UnexpectedEof.into()),
                 Ok(len) => {
                     self.unread.end += len;
+                    self.pace.count(len);
                     return Ok(true);
                 }
                 Err(error) if error.kind() != ErrorKind::WouldBlock => return Err(error),

@@ -46,10 +46,14 @@ impl Dumper {
     /// Finds the oldest `pg_dump` that is not older than the server. Its output can be loaded into the same
     /// or a later server version.
     pub(super) fn find(server_major: u32) -> Result<Self, Failure> {
-        let mut found: Vec<(u32, PathBuf)> = candidates()
-            .into_iter()
-            .filter_map(|directory| Some((major_version(&directory)?, directory)))
-            .collect();
+        let mut found = Vec::new();
+        for directory in candidates() {
+            match major_version(&directory) {
+                // No other is better, and asking a wrapper for its version is slow.
+                Some(major) if major == server_major => return Ok(Self { directory }),
+                major => found.extend(major.map(|major| (major, directory))),
+            }
+        }
         found.sort_by_key(|(major, _)| *major);
         let newest = found.last().map(|(major, _)| *major);
         let hint = format!(

@@ -20,6 +20,7 @@ pub(crate) mod error;
 mod grants;
 mod large_objects;
 mod locks;
+mod ranges;
 mod readers;
 mod relay;
 mod rewrite;
@@ -217,7 +218,7 @@ impl PostgresSource {
         } = self.begin(&Stop(vec![output.stop_flag()]))?;
         self.script(output, 0, StreamKind::Before, &before)?;
         let next = u32::try_from(catalog.tables.len()).unwrap_or(u32::MAX - 2) + 1;
-        Readers::new(self, &encoding, output, catalog.tables).run(&mut leader)?;
+        Readers::new(self, &encoding, output, catalog.tables, &mut leader)?.run(&mut leader)?;
         let decl = self.decl(next, StreamKind::After, LARGE_OBJECTS);
         if self.rules.only.is_empty() {
             large_objects::read(&mut leader, decl, &encoding, output)?;

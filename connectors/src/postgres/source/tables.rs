@@ -1,21 +1,19 @@
-//! Copies the rows of a table to its stream.
+//! Reads the rows of a table.
 
 use std::ops::ControlFlow;
 
 use protocol::manifest::{Column, TableKeys};
-use snapshot::{
-    source::SourceError,
-    writing::{SnapshotWriter, Stopped, StreamDecl},
-};
+use snapshot::{source::SourceError, writing::Stopped};
 
 use super::{encoding::StreamEncoding, error::failed};
 use crate::postgres::{
     client::{Client, Stop},
-    name::{COPY_TAIL, CopyHead, TableName, quote},
+    failure::Failure,
+    name::{CopyHead, TableName, quote},
 };
 
 /// Number of bytes to collect before writing, because COPY returns single rows.
-const CHUNK_SIZE: usize = 64 << 10;
+pub(super) const CHUNK_SIZE: usize = 64 << 10;
 
 /// Table with its own rows.
 #[derive(Debug)]
@@ -36,14 +34,15 @@ pub(super) struct Table {
 }
 
 impl Table {
-    fn copy_out(&self) -> String {
+    /// Returns the statement that reads the rows with a `WHERE …` condition, which can be empty.
+    pub(super) fn copy_out(&self, condition: &str) -> String {
         let own = CopyHead {
             table: self.name.clone(),
             columns: self.head.columns.clone(),
         };
-        match self.condition.as_deref() {
-            None | Some("") => format!("COPY {} TO STDOUT", own.relation()),
-            Some(condition) => {
+        match condition {
+            "" => format!("COPY {} TO STDOUT", own.relation()),
+            _ => {
                 let columns: Vec<String> = own.columns.iter().map(|c| quote(c)).collect();
                 let table = self.name.quoted();
                 format!(
@@ -54,37 +53,38 @@ impl Table {
         }
     }
 
-    /// Writes the stream of the table. Stops early if `stop` is set, with the same error as if the user had
-    /// stopped it.
-    pub(super) fn read(
+    /// Passes the rows of a COPY to `write`. Stops early if `stop` is set, with the same error as if the user had stopped it.
+    pub(super) fn copy(
         &self,
         client: &mut Client,
-        decl: StreamDecl,
+        sql: &str,
         encoding: &StreamEncoding,
-        output: &SnapshotWriter,
         stop: &Stop,
+        write: &mut dyn FnMut(&[u8]) -> Result<(), Stopped>,
     ) -> Result<(), SourceError> {
-        let failed = || failed(format!("cannot read table {}", self.name));
-        let mut writer = output.stream(decl);
-        writer.head(&encoding.text(&self.head.encode()).map_err(failed())?)?;
         let (mut chunk, mut buffer) = (Vec::new(), Vec::new());
-        let copied = client.copy_out(&self.copy_out(), &mut |row| {
+        let copied = client.copy_out(sql, &mut |row| {
             let row = encoding.row(row, &mut buffer);
-            if chunk.len() + row.len() <= CHUNK_SIZE {
+            if chunk.len() + row.len() > CHUNK_SIZE {
+                if write(&chunk).is_err() || stop.is_set() {
+                    return ControlFlow::Break(());
+                }
+                chunk.clear();
+            }
+            if row.len() <= CHUNK_SIZE {
                 chunk.extend_from_slice(row);
-                return ControlFlow::Continue(());
+            } else if write(row).is_err() {
+                return ControlFlow::Break(());
             }
-            let written = writer.write(&chunk).and_then(|()| writer.write(row));
-            chunk.clear();
-            match written.is_ok() && !stop.is_set() {
-                true => ControlFlow::Continue(()),
-                false => ControlFlow::Break(()),
-            }
+            ControlFlow::Continue(())
         });
-        if stop.is_set() || copied.map_err(failed())?.is_break() {
+        if stop.is_set() || copied.map_err(self.unreadable())?.is_break() {
             return Err(Stopped.into());
         }
-        writer.write(&chunk)?;
-        Ok(writer.finish(COPY_TAIL)?)
+        Ok(write(&chunk)?)
+    }
+
+    pub(super) fn unreadable(&self) -> impl FnOnce(Failure) -> SourceError {
+        failed(format!("cannot read table {}", self.name))
     }
 }
