@@ -30,6 +30,14 @@ pub trait Blocks: Debug + Sync {
     /// Returns a block without verifying it, or `None` if it is missing.
     fn block(&self, cid: &Cid) -> Result<Option<UnverifiedBlock>, BlocksError>;
 
+    /// Announces blocks that the caller reads soon, in this order. A distant source begins to fetch them.
+    fn prefetch(&self, _cids: &[Cid]) {}
+
+    /// Returns true if each block was already checked against its CID, so that a reader need not hash it again.
+    fn is_checked(&self) -> bool {
+        false
+    }
+
     /// Returns the store that the blocks are in. It also has the records of its snapshots.
     fn store(&self) -> Option<&Store> {
         None
@@ -73,6 +81,9 @@ pub enum BlocksError {
     /// The CAR header lists no root, and the file contains no node that could be one.
     #[error("cannot find a root in {}", path.display())]
     NoRoot { path: PathBuf },
+    /// A holder that may have the block does not answer.
+    #[error("cannot read from {holder}: {reason}")]
+    Holder { holder: String, reason: String },
 }
 
 impl Blocks for Store {

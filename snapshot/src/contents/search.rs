@@ -58,6 +58,7 @@ pub(crate) fn placed_parts(
 ) -> Result<Vec<PlacedPart>, ContentsError> {
     let mut opener = opener(snapshot)?;
     let mut parts = Vec::new();
+    blocks.prefetch(&Vec::from_iter(lists.iter().map(ListRef::cid)));
     for listed in lists {
         let extents = reading::read_list(blocks, &mut opener, listed, progress)?;
         let extents = extents.map_err(|reason| {

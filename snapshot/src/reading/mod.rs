@@ -350,13 +350,12 @@ fn open_object(
     progress
         .bytes_read
         .fetch_add(unverified.bytes.len() as u64, Ordering::Relaxed);
-    let block = match unverified.verify() {
-        Ok(block) => block,
-        Err(_) => return Ok(Err("the block does not match its CID".into())),
-    };
+    if !blocks.is_checked() && protocol::block::check(cid, &unverified.bytes).is_err() {
+        return Ok(Err("the block does not match its CID".into()));
+    }
     let opener = opener.expect("zstd makes a decompressor unless memory ran out");
     Ok(opener
-        .open(block.bytes(), len)
+        .open(&unverified.bytes, len)
         .map_err(|err| error_chain(&err)))
 }
 

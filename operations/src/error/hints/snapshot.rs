@@ -107,6 +107,7 @@ impl Explain for BlocksError {
             Self::Car { cause, .. } => cause.advice(),
             Self::Io { cause, .. } => cause.advice(),
             Self::NoRoot { .. } => unverified(UNDAMAGED_FILE),
+            Self::Holder { .. } => failed("run the command again, or read `--from` another holder"),
         }
     }
 }

@@ -1,5 +1,7 @@
 //! Verifies snapshots: each block against its CID and, with an identity, each plaintext against its hash.
 
+mod distant;
+
 use std::{
     collections::HashSet,
     ops::Range,
@@ -15,6 +17,7 @@ use protocol::{
     snapshot::{Object, Visit, folder, walk},
 };
 
+pub use self::distant::check_in_one_pass;
 use crate::{
     blocks::{Blocks, BlocksError},
     format1,
@@ -151,6 +154,17 @@ pub fn check_blocks(
     sample: Option<&Sample>,
     progress: &Progress,
 ) -> Result<(BlockReport, ListedBlocks), BlocksError> {
+    check_other_blocks(blocks, root, sample, &|_| false, progress)
+}
+
+/// Does the same as [`check_blocks`], but counts the objects for which `is_intact` returns true without reading them.
+fn check_other_blocks(
+    blocks: &dyn Blocks,
+    root: &Cid,
+    sample: Option<&Sample>,
+    is_intact: &(dyn Fn(&Object) -> bool + Sync),
+    progress: &Progress,
+) -> Result<(BlockReport, ListedBlocks), BlocksError> {
     let (todo, entries) = bounded::<Object>(QUEUE_LEN);
     let total = Mutex::new(BlockReport::default());
     let lock = || total.lock().unwrap_or_else(PoisonError::into_inner);
@@ -163,7 +177,10 @@ pub fn check_blocks(
                 let (entries, lock) = (entries.clone(), &lock);
                 scope.spawn(move || {
                     for object in entries {
-                        let checked = check_object(blocks, &object, progress)?;
+                        let checked = match is_intact(&object) {
+                            true => Ok(object.len.into()),
+                            false => check_object(blocks, &object, progress)?,
+                        };
                         let mut total = lock();
                         match checked {
                             Ok(bytes) => {
@@ -183,7 +200,7 @@ pub fn check_blocks(
         let mut fallback = SampleFallback::new();
         let walked = walk(root, &mut |cid| blocks.block(cid), &mut |visit| {
             match visit {
-                Visit::Public { .. } => {}
+                Visit::Public { path, block } => distant::announce_folders(blocks, path, block),
                 Visit::Damage(found) => {
                     listed_blocks.damaged.insert(found.path.clone());
                     damage.push(BlockDamage {
@@ -203,6 +220,9 @@ pub fn check_blocks(
                         }
                         _ => {
                             fallback.has_sampled = true;
+                            if !is_intact(&object) {
+                                blocks.prefetch(&[object.cid()]);
+                            }
                             // Sending fails only if all workers have failed. Joining them returns the error.
                             let _ = todo.send(object);
                         }
