@@ -26,7 +26,11 @@ fn every_option_is_a_key_with_the_same_type_values_and_default() {
         "sources",
         "backend car commit-every draft dry-run erasures identity ignore-erasures kubo-auth pin-service stdin-name wait",
     );
-    assert_same::<verify::Options>(Stage::Verify, "input", "all");
+    assert_same::<verify::Options>(
+        Stage::Verify,
+        "input",
+        "all cache credentials endpoint from node region swarm-key",
+    );
     assert_same::<copy::Options>(Stage::Copy, "snapshots", "");
     assert_same::<pin::Options>(Stage::Pin, "snapshot", "");
     assert_same::<drill::Options>(Stage::Drill, "snapshot", "differences statement");

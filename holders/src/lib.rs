@@ -5,6 +5,7 @@ pub mod copies;
 pub mod erasure;
 mod holder;
 pub mod holding;
+pub mod in_place;
 pub mod kubo;
 mod lost_packs;
 mod meter;

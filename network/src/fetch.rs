@@ -74,7 +74,7 @@ pub struct Client {
 
 impl Client {
     /// Returns a client that keeps up to `connections` idle connections per gateway.
-    pub(super) fn new(connections: usize, redirects: Redirects) -> Result<Self, reqwest::Error> {
+    pub fn new(connections: usize, redirects: Redirects) -> Result<Self, reqwest::Error> {
         let client = |reach: Reach, connections| {
             web::client()
                 .dns_resolver(Arc::new(reach))
@@ -93,7 +93,7 @@ impl Client {
     }
 
     /// Fetches and verifies a block.
-    pub(super) async fn fetch(&self, from: &GatewayUrl, cid: &Cid) -> Result<Block, FetchError> {
+    pub async fn fetch(&self, from: &GatewayUrl, cid: &Cid) -> Result<Block, FetchError> {
         let slow = |_| Err(FetchError::Failed("timeout".to_owned()));
         let fetched = tokio::time::timeout(BLOCK_TIMEOUT, self.get(from, cid)).await;
         let (cid, bytes) = (*cid, fetched.unwrap_or_else(slow)?);

@@ -75,21 +75,35 @@ fn tls() -> ClientConfig {
 
 /// Time of the last progress of a transfer.
 #[derive(Debug)]
-pub struct LastProgress(Mutex<Instant>);
+pub struct LastProgress {
+    time: Mutex<Instant>,
+    timeout: OnceLock<Duration>,
+}
 
 impl Default for LastProgress {
     fn default() -> Self {
-        Self(Mutex::new(Instant::now()))
+        Self {
+            time: Mutex::new(Instant::now()),
+            timeout: OnceLock::new(),
+        }
     }
 }
 
 impl LastProgress {
     pub fn update(&self) {
-        *self.0.lock().expect("no panic while it is held") = Instant::now();
+        *self.time.lock().expect("no panic while it is held") = Instant::now();
+    }
+
+    /// Replaces the default time after which the transfer counts as stalled. Only the first call has an effect.
+    pub fn set_timeout(&self, timeout: Duration) {
+        self.timeout.get_or_init(|| timeout);
     }
 
     fn elapsed(&self) -> Duration {
-        self.0.lock().expect("no panic while it is held").elapsed()
+        self.time
+            .lock()
+            .expect("no panic while it is held")
+            .elapsed()
     }
 }
 
@@ -119,7 +133,7 @@ pub async fn wait_unless_stalled<T>(
             return Err(WaitError::Interrupted);
         }
         let quiet = last_progress.elapsed();
-        if quiet > STALL_TIMEOUT {
+        if quiet > *last_progress.timeout.get().unwrap_or(&STALL_TIMEOUT) {
             return Err(WaitError::Stalled(quiet));
         }
     }

@@ -10,6 +10,15 @@ use crate::{Error, Session, copy::StorageOptions};
 
 /// Returns the access to the buckets of one use case. The credentials are read only if a bucket is opened.
 pub(crate) fn access(session: &Session, storage: &StorageOptions) -> Result<Buckets, Error> {
+    access_except(session, storage, Vec::new())
+}
+
+/// Does the same as [`access`], and protects further folders as it protects those of the holders of the home.
+pub(crate) fn access_except(
+    session: &Session,
+    storage: &StorageOptions,
+    mut folders: Vec<String>,
+) -> Result<Buckets, Error> {
     let options = storage.apply_to(Options::default())?;
     let (environment, progress) = (session.environment().clone(), session.progress.clone());
     let connect = move |name: &str| match Objects::open(name, &options, &environment, &progress) {
@@ -24,7 +33,7 @@ pub(crate) fn access(session: &Session, storage: &StorageOptions) -> Result<Buck
     };
     // A restore must also work without a home, or with a damaged one.
     let home = session.open_home_if_any().ok().flatten();
-    let folders = home.as_ref().map(holder_folders).unwrap_or_default();
+    folders.extend(home.iter().flat_map(holder_folders));
     Ok(Buckets::new(Arc::new(connect), &folders))
 }
 

@@ -1,11 +1,16 @@
 //! Compares two snapshots: their streams, files and rows.
 
 use protocol::{manifest::StreamKind, paths::PathEntry};
-use snapshot::diff::{self, RowDiff, StreamChange, StreamDiff, Table, Tree};
+use snapshot::{
+    blocks::Blocks,
+    diff::{self, RowDiff, StreamChange, StreamDiff, Table, Tree},
+    open::OpenSnapshot,
+};
 
 use crate::{
     Error, Session,
     input::{KeyOptions, SnapshotRef},
+    place::PlaceOptions,
     session::resolve_and_hold,
 };
 
@@ -20,6 +25,8 @@ pub struct Options {
     pub after: SnapshotRef,
     #[command(flatten)]
     pub keys: KeyOptions,
+    #[command(flatten)]
+    pub place: PlaceOptions,
 }
 
 impl Options {
@@ -28,6 +35,7 @@ impl Options {
             before,
             after,
             keys: KeyOptions::default(),
+            place: PlaceOptions::default(),
         }
     }
 }
@@ -55,6 +63,14 @@ pub fn run(
     options: &Options,
     on_event: &mut dyn FnMut(Event<'_>) -> Result<(), Error>,
 ) -> Result<Report, Error> {
+    if let Some(place) = options.place.open(session, &options.keys)? {
+        return place.logged(session, "diff", || {
+            let before = place.resolve(session, &options.before)?;
+            let after = place.resolve(session, &options.after)?;
+            let opened = [place.open(&before)?, place.open(&after)?];
+            compare(session, &place.blocks(&[before, after]), &opened, on_event)
+        });
+    }
     session.describe_with_named_keys(&options.keys);
     let store = session.open_store_to_read("diff")?;
     let mut opened = Vec::with_capacity(2);
@@ -64,8 +80,17 @@ pub fn run(
         held.push(in_use);
         opened.push(session.open_snapshot(&store, &root, &options.keys)?);
     }
+    compare(session, &store, &opened, on_event)
+}
+
+fn compare(
+    session: &Session,
+    blocks: &dyn Blocks,
+    opened: &[OpenSnapshot],
+    on_event: &mut dyn FnMut(Event<'_>) -> Result<(), Error>,
+) -> Result<Report, Error> {
     let bar = session.step("comparing");
-    let differences = diff::diff(&store, &opened[0], &opened[1], &session.progress)?;
+    let differences = diff::diff(blocks, &opened[0], &opened[1], &session.progress)?;
     drop(bar);
     session.stop_if_interrupted()?;
     let equal = differences
@@ -81,13 +106,13 @@ pub fn run(
             match old.meta.kind {
                 StreamKind::Tree => {
                     let trees = sides.map(|(snapshot, stream)| Tree { snapshot, stream });
-                    diff::diff_files(&store, trees, &session.progress, |before, after| {
+                    diff::diff_files(blocks, trees, &session.progress, |before, after| {
                         on_event(Event::File(diff, [before, after]))
                     })?;
                 }
                 StreamKind::Table => {
                     let tables = sides.map(|(snapshot, stream)| Table { snapshot, stream });
-                    let rows = diff::diff_rows(&store, tables, &session.progress)?;
+                    let rows = diff::diff_rows(blocks, tables, &session.progress)?;
                     on_event(Event::Rows(diff, rows))?;
                 }
                 StreamKind::Before | StreamKind::After => {}

@@ -22,8 +22,10 @@ use crate::{
     Error, Session,
     erasures::ErasureOptions,
     input::{KeyOptions, SnapshotInput, path_pattern},
+    place::PlaceOptions,
     restore::{
         Format, OpenWriter, PathPattern, begin_log_entry,
+        file::hold_snapshot,
         gaps::warn_of_gaps,
         output::{Output, only_source_with_tables},
     },
@@ -49,6 +51,8 @@ pub struct Options {
     #[command(flatten)]
     pub keys: KeyOptions,
     #[command(flatten)]
+    pub place: PlaceOptions,
+    #[command(flatten)]
     pub erasures: ErasureOptions,
 }
 
@@ -70,6 +74,7 @@ impl Options {
             sources: Vec::new(),
             format: None,
             keys: KeyOptions::default(),
+            place: PlaceOptions::default(),
             erasures: ErasureOptions::default(),
         }
     }
@@ -90,15 +95,15 @@ impl Options {
         work: impl FnOnce(&dyn Blocks, &OpenSnapshot, &[PlannedSource<'_>]) -> Result<(), Error>,
     ) -> Result<(), Error> {
         self.erasures.check()?;
-        session.logged(|| {
-            session.with_blocks(&self.input, &self.keys, "dump", |blocks, root| {
-                begin_log_entry(session, &root, target)?;
-                let snapshot = session.open_snapshot(blocks, &root, &self.keys)?;
-                let sources = PLANNER.select(&snapshot, &self.selection())?;
-                work(blocks, &snapshot, &sources)?;
-                session.log_entry.record_restore()
-            })
-        })
+        let (held, opening) = hold_snapshot(session, &self.input, &self.place, &self.keys, "dump")?;
+        let read = || {
+            begin_log_entry(session, &held.root, target)?;
+            let snapshot = opening.open(session, &*held.blocks, &held.root)?;
+            let sources = PLANNER.select(&snapshot, &self.selection())?;
+            work(&*held.blocks, &snapshot, &sources)?;
+            session.log_entry.record_restore()
+        };
+        session.logged(|| read().map_err(|error| held.explain(error)))
     }
 
     fn apply_erasures(

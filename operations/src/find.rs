@@ -2,15 +2,17 @@
 
 use snapshot::{
     access,
+    blocks::Blocks,
     catalog::{self, ListedSnapshot},
     contents::{self, FileVersion, PathPattern, Search},
     import::Selection,
-    open,
+    open::{self, OpenSnapshot},
 };
 
 use crate::{
     Error, Session,
     input::{KeyOptions, path_pattern},
+    place::{Place, PlaceOptions},
     text::Printable,
 };
 
@@ -22,6 +24,8 @@ pub struct Options {
     pub pattern: PathPattern,
     #[command(flatten)]
     pub keys: KeyOptions,
+    #[command(flatten)]
+    pub place: PlaceOptions,
 }
 
 impl Options {
@@ -29,6 +33,7 @@ impl Options {
         Self {
             pattern,
             keys: KeyOptions::default(),
+            place: PlaceOptions::default(),
         }
     }
 }
@@ -47,6 +52,11 @@ pub fn run(
     options: &Options,
     on_found: &mut dyn FnMut(Found<'_>) -> Result<(), Error>,
 ) -> Result<(), Error> {
+    if let Some(place) = options.place.open(session, &options.keys)? {
+        return place.logged(session, "find", || {
+            search_place(session, &place, &options.pattern, on_found)
+        });
+    }
     let store = session.open_store_to_read("find")?;
     let identities = options
         .keys
@@ -84,31 +94,57 @@ pub fn run(
             ),
         )?;
     }
-    if versions.is_empty() {
-        let message = format!("no file in the snapshots matches {}", options.pattern);
-        let mut hint = "`souverain ls` lists the files of a snapshot".to_owned();
-        if let Some(snapshot) = &newest {
-            let trees =
-                contents::trees(&connectors::PLANNER.select(snapshot, &Selection::default())?);
-            let missed = contents::no_match(
-                &store,
-                snapshot,
-                &trees,
-                &options.pattern,
-                &session.progress,
-            );
-            if let contents::ContentsError::NoMatch {
-                nearest: Some(name),
-                ..
-            } = missed
-            {
-                hint = format!(
-                    "the nearest name in the newest snapshot is {}; {hint}",
-                    Printable(&name)
-                );
-            }
-        }
-        return Err(Error::failed(message).with_hint(hint));
+    match versions.is_empty() {
+        true => fail_without_match(session, &store, newest.as_ref(), &options.pattern),
+        false => Ok(()),
     }
-    Ok(())
+}
+
+fn search_place(
+    session: &Session,
+    place: &Place,
+    pattern: &PathPattern,
+    on_found: &mut dyn FnMut(Found<'_>) -> Result<(), Error>,
+) -> Result<(), Error> {
+    let snapshots = place.list(session)?;
+    let (mut search, mut newest, mut blocks) = (Search::new(pattern), None, place.blocks(&[]));
+    for (number, listed) in snapshots.iter().enumerate() {
+        blocks = place.blocks(&[listed.root]);
+        let snapshot = newest.insert(place.open(&listed.root)?);
+        let trees = contents::trees(&connectors::PLANNER.select(snapshot, &Selection::default())?);
+        search.add(&blocks, snapshot, &trees, &[], number, &session.progress)?;
+    }
+    let versions = search.finish();
+    on_found(Found {
+        versions: &versions,
+        snapshots: &snapshots,
+    })?;
+    match versions.is_empty() {
+        true => fail_without_match(session, &blocks, newest.as_ref(), pattern),
+        false => Ok(()),
+    }
+}
+
+fn fail_without_match(
+    session: &Session,
+    blocks: &dyn Blocks,
+    newest: Option<&OpenSnapshot>,
+    pattern: &PathPattern,
+) -> Result<(), Error> {
+    let mut hint = "`souverain ls` lists the files of a snapshot".to_owned();
+    if let Some(snapshot) = newest {
+        let trees = contents::trees(&connectors::PLANNER.select(snapshot, &Selection::default())?);
+        let missed = contents::no_match(blocks, snapshot, &trees, pattern, &session.progress);
+        if let contents::ContentsError::NoMatch {
+            nearest: Some(name),
+            ..
+        } = missed
+        {
+            hint = format!(
+                "the nearest name in the newest snapshot is {}; {hint}",
+                Printable(&name)
+            );
+        }
+    }
+    Err(Error::failed(format!("no file in the snapshots matches {pattern}")).with_hint(hint))
 }

@@ -1,14 +1,16 @@
-//! Lists the snapshots of the home.
+//! Lists the snapshots of the home, or of a holder.
 
 use jiff::{Timestamp, tz::TimeZone};
 use snapshot::{
     catalog::{self, ListedSnapshot},
     clock,
 };
+use store::Store;
 
 use crate::{
     Error, Session,
-    input::{Since, SourceRef},
+    input::{KeyOptions, Since, SourceRef},
+    place::PlaceOptions,
     text::SourceLabels,
 };
 
@@ -27,6 +29,10 @@ pub struct Options {
     /// List only the last N of these snapshots
     #[arg(long, value_name = "N")]
     pub last: Option<usize>,
+    #[command(flatten)]
+    pub place: PlaceOptions,
+    #[command(flatten)]
+    pub keys: KeyOptions,
 }
 
 #[derive(Debug)]
@@ -38,12 +44,22 @@ pub struct Report {
 }
 
 pub fn run(session: &Session, options: &Options) -> Result<Report, Error> {
-    let store = session.open_store_to_read("list")?;
-    let labels = SourceLabels::read(&store)?;
+    let Some(place) = options.place.open(session, &options.keys)? else {
+        return select(&session.open_store_to_read("list")?, options);
+    };
+    place.logged(session, "list", || {
+        place
+            .all(session)?
+            .with_catalog(|store| select(store, options))
+    })
+}
+
+fn select(store: &Store, options: &Options) -> Result<Report, Error> {
+    let labels = SourceLabels::read(store)?;
     let (now, zone) = (clock::now(), TimeZone::system());
-    let mut snapshots = catalog::listed(&store)?;
+    let mut snapshots = catalog::listed(store)?;
     if let Some(source) = &options.source {
-        let source = SourceRef::find(source, &store, &snapshots)?;
+        let source = SourceRef::find(source, store, &snapshots)?;
         snapshots.retain(|listed| source.is_in(&listed.record));
     }
     if let Some(tag) = &options.tag {

@@ -12,6 +12,7 @@ use snapshot::{
 use crate::{
     Error, Session,
     input::{KeyOptions, SnapshotInput, path_pattern},
+    place::PlaceOptions,
 };
 
 #[derive(Clone, Debug, clap::Args)]
@@ -28,6 +29,8 @@ pub struct Options {
     pub sources: Vec<String>,
     #[command(flatten)]
     pub keys: KeyOptions,
+    #[command(flatten)]
+    pub place: PlaceOptions,
 }
 
 impl Options {
@@ -37,6 +40,7 @@ impl Options {
             path: None,
             sources: Vec::new(),
             keys: KeyOptions::default(),
+            place: PlaceOptions::default(),
         }
     }
 }
@@ -62,8 +66,8 @@ pub fn run(
     options: &Options,
     on_item: &mut dyn FnMut(Item<'_>) -> Result<(), Error>,
 ) -> Result<(), Error> {
-    session.with_blocks(&options.input, &options.keys, "ls", |blocks, root| {
-        let snapshot = session.open_snapshot(blocks, &root, &options.keys)?;
+    let (input, keys, place) = (&options.input, &options.keys, &options.place);
+    place.with_snapshot(session, input, keys, "ls", |blocks, snapshot| {
         let selection = Selection {
             sources: options.sources.clone(),
             ..Selection::default()

@@ -7,6 +7,7 @@ use snapshot::catalog;
 use crate::{
     Error, Session,
     input::{KeyOptions, SnapshotInput},
+    place::PlaceOptions,
     text::SourceLabels,
 };
 
@@ -18,6 +19,8 @@ pub struct Options {
     pub input: SnapshotInput,
     #[command(flatten)]
     pub keys: KeyOptions,
+    #[command(flatten)]
+    pub place: PlaceOptions,
 }
 
 impl Options {
@@ -25,6 +28,7 @@ impl Options {
         Self {
             input,
             keys: KeyOptions::default(),
+            place: PlaceOptions::default(),
         }
     }
 }
@@ -39,10 +43,9 @@ pub struct Report {
 }
 
 pub fn run(session: &Session, options: &Options) -> Result<Report, Error> {
-    session.with_blocks(&options.input, &options.keys, "show", |blocks, root| {
-        let manifest = session
-            .open_snapshot(blocks, &root, &options.keys)?
-            .manifest;
+    let Options { input, keys, place } = options;
+    place.with_snapshot(session, input, keys, "show", |blocks, snapshot| {
+        let (root, manifest) = (snapshot.root, snapshot.manifest);
         let mut labels = Vec::new();
         if let Some(store) = blocks.store()
             && let Some(record) = catalog::snapshot(store, &root)?

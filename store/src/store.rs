@@ -245,6 +245,13 @@ impl Store {
         Ok(self.locate(cid)?.map(|location| u64::from(location.size)))
     }
 
+    /// Returns the number of the pack of a stored block, and its offset there.
+    pub fn position(&self, cid: &Cid) -> Result<Option<(u32, u64)>, StoreError> {
+        Ok(self
+            .locate(cid)?
+            .map(|location| (location.pack, location.offset)))
+    }
+
     /// Returns a stored block, without checking it against its CID.
     pub fn get(&self, cid: &Cid) -> Result<Option<UnverifiedBlock>, StoreError> {
         let found = self.read(cid, |size| vec![0; size])?;

@@ -12,7 +12,7 @@ use snapshot::{catalog::ListedSnapshot, clock};
 
 use crate::context::Context;
 
-/// List the snapshots in this home, oldest first
+/// List the snapshots in this home or at a holder, oldest first
 ///
 /// On a terminal, each line has the start of the CID, the time of the export and its age, the size of the data, the encrypted
 /// bytes that the export added, the sources and the tags. Elsewhere, each line begins with the whole CID. For snapshots from

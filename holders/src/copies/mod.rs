@@ -7,7 +7,7 @@ mod add;
 pub mod background;
 mod copier;
 mod due;
-mod ipfs;
+pub(crate) mod ipfs;
 mod lock_file;
 pub mod packs;
 mod storage;

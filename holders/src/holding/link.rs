@@ -16,13 +16,15 @@ use network::{
         hold::{Answer, Refusal, Request},
     },
     lock::{LOCK_TIMEOUT, Lock, StartError, lock_until, threads},
-    node::{self, Budgets, Dht, Handle, Listen, NodeOptions, SwarmKey},
+    node::{self, Budgets, Dht, Handle, Listen, NodeOptions, Providers, SwarmKey},
     shared_blocks::{Loan, SharedBlocks},
 };
-use protocol::bitswap::{Rates, Schedule};
+use protocol::{
+    bitswap::{Rates, Schedule},
+    block::Block,
+};
 use snapshot::{blocks::arrivals::Arrivals, clock, home::Home, progress::Progress};
 use store::Store;
-use tempfile::TempDir;
 use tokio::{
     runtime::{self, Runtime},
     task::JoinHandle,
@@ -34,7 +36,7 @@ use super::{
 };
 use crate::{
     holder::CopyError,
-    pull::{Destination, NamedSources, PullError, PullReport, Scope, from_sources},
+    pull::{Destination, NamedSources, PullError, PullReport, Scope, blocks_from, from_sources},
 };
 
 /// Interval for checking whether the user wants to stop, and for asking a busy peer again.
@@ -66,7 +68,6 @@ pub(super) struct TemporaryNode {
     shared_blocks: Arc<SharedBlocks>,
     runtime: Runtime,
     _lock: Option<Lock>,
-    _directory: Option<TempDir>,
 }
 
 impl Link {
@@ -90,8 +91,8 @@ impl Link {
             },
             ..NodeOptions::default()
         };
-        let store = Store::open_read(path, "copy")?;
-        let node = TemporaryNode::start(home.node_key(), options, store, Some(lock), None);
+        let blocks = SharedBlocks::new(Arc::new(Store::open_read(path, "copy")?));
+        let node = TemporaryNode::start(home.node_key(), options, blocks, Some(lock));
         Ok(Self::Node(Box::new(node.map_err(PeerError::from)?)))
     }
 
@@ -144,29 +145,26 @@ impl Link {
 impl TemporaryNode {
     /// Starts a node with a random key and no blocks.
     pub(super) fn guest(private: Option<SwarmKey>) -> Result<Self, CopyError> {
-        let directory = tempfile::tempdir().map_err(CopyError::io("use", &std::env::temp_dir()))?;
-        let store = Store::open(directory.path(), "guest")?;
         let options = NodeOptions {
             private,
             ..NodeOptions::default()
         };
         let key = Keypair::generate_ed25519();
-        Ok(Self::start(&key, options, store, None, Some(directory)).map_err(PeerError::from)?)
+        Ok(Self::start(&key, options, SharedBlocks::none(), None).map_err(PeerError::from)?)
     }
 
     fn start(
         key: &Keypair,
         options: NodeOptions,
-        store: Store,
+        blocks: SharedBlocks,
         lock: Option<Lock>,
-        directory: Option<TempDir>,
     ) -> Result<Self, StartError> {
         let options = NodeOptions {
             listen: Listen::Nowhere,
             dht: Dht::Off,
             ..options
         };
-        let shared_blocks = Arc::new(SharedBlocks::new(Arc::new(store)));
+        let shared_blocks = Arc::new(blocks);
         let (runtime, budgets) = (threads()?, Budgets::new(&options.rates));
         let after_kill = lock.as_ref().is_some_and(|lock| lock.after_kill);
         let blocks = shared_blocks.clone();
@@ -179,7 +177,6 @@ impl TemporaryNode {
             shared_blocks,
             runtime,
             _lock: lock,
-            _directory: directory,
         })
     }
 
@@ -206,6 +203,22 @@ impl TemporaryNode {
             let answer = answer.map_err(|error| PeerError::Unreachable(error.to_string()))?;
             Ok(Answer::decode(&answer).ok_or(PeerError::Unexpected)?)
         })
+    }
+
+    /// Returns those of the blocks that a peer has, and lets this node fetch.
+    pub(super) fn blocks(
+        &self,
+        remote: &Remote,
+        cids: &[Cid],
+        progress: &Progress,
+    ) -> Result<Vec<Block>, CopyError> {
+        let peers = remote
+            .addresses
+            .iter()
+            .map(|address| (remote.peer, address.clone()));
+        let session = self.handle.open_session(Providers::Named(peers.collect()));
+        let session = session.map_err(|_| from_pull(PullError::Stopped))?;
+        blocks_from(&session, cids, progress).map_err(from_pull)
     }
 
     pub(super) fn pull(

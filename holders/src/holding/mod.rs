@@ -28,7 +28,7 @@ use snapshot::federation::Invite;
 pub use self::{
     account::{Account, Terms},
     ledger::{Attempt, HeldCopy, Ledger},
-    recovery::{LogPart, RecoveredOwner, Recovery},
+    recovery::{Guest, LogPart, RecoveredOwner, Recovery},
     repair::repair,
 };
 pub use self::{

@@ -1,5 +1,7 @@
 //! Fetches the snapshots of an owner who has only an identity left.
 
+use std::sync::Mutex;
+
 use cid::Cid;
 use libp2p::Multiaddr;
 use memchr::memmem;
@@ -8,6 +10,7 @@ use network::{
     lock::StartError,
     node::{SwarmKey, peer_of},
 };
+use protocol::block::Block;
 use snapshot::{
     federation::{ADDRESSES_MAX, Invite},
     keys::Identities,
@@ -38,6 +41,15 @@ pub struct Recovery {
     pub owners: Vec<RecoveredOwner>,
     node: TemporaryNode,
     remote: Remote,
+    /// Snapshots that the holder was last asked to lend.
+    lent: Mutex<Vec<Cid>>,
+}
+
+/// Connection to a peer without a proof, for the snapshots that it shares with everyone.
+#[derive(Debug)]
+pub struct Guest {
+    node: TemporaryNode,
+    remote: Remote,
 }
 
 #[derive(Clone, Debug)]
@@ -48,6 +60,30 @@ pub struct RecoveredOwner {
     account: String,
 }
 
+impl Guest {
+    /// Starts a node with a random key. The addresses must end with one peer id.
+    pub fn new(addresses: &[Multiaddr], private: Option<SwarmKey>) -> Result<Self, CopyError> {
+        let first = addresses.first().cloned().unwrap_or_else(Multiaddr::empty);
+        let peer = peer_of(&first).map_err(|error| PeerError::Start(StartError::Node(error)))?;
+        let addresses = addresses
+            .iter()
+            .filter(|one| peer_of(one).ok() == Some(peer));
+        let addresses: Vec<Multiaddr> = addresses.take(ADDRESSES_MAX).cloned().collect();
+        Ok(Self {
+            node: TemporaryNode::guest(private)?,
+            remote: Remote { peer, addresses },
+        })
+    }
+
+    pub(crate) fn blocks(
+        &self,
+        cids: &[Cid],
+        progress: &Progress,
+    ) -> Result<Vec<Block>, CopyError> {
+        self.node.blocks(&self.remote, cids, progress)
+    }
+}
+
 impl Recovery {
     /// Connects to a holder with a random node key, and proves the identities. The addresses must end with one peer id.
     pub fn open(
@@ -56,13 +92,8 @@ impl Recovery {
         private: Option<SwarmKey>,
         progress: &Progress,
     ) -> Result<Self, CopyError> {
-        let first = addresses.first().cloned().unwrap_or_else(Multiaddr::empty);
-        let peer = peer_of(&first).map_err(|error| PeerError::Start(StartError::Node(error)))?;
-        let addresses = addresses
-            .iter()
-            .filter(|one| peer_of(one).ok() == Some(peer));
-        let addresses: Vec<Multiaddr> = addresses.take(ADDRESSES_MAX).cloned().collect();
-        let (node, remote) = (TemporaryNode::guest(private)?, Remote { peer, addresses });
+        let Guest { node, remote } = Guest::new(addresses, private)?;
+        let peer = remote.peer;
         let (mut holder, mut owners) = (None, Vec::<RecoveredOwner>::new());
         let (nonces, has_damage) = decrypt_nonces(&node, &remote, identities, progress)?;
         for nonce in nonces {
@@ -101,6 +132,7 @@ impl Recovery {
             owners,
             node,
             remote,
+            lent: Mutex::default(),
         })
     }
 
@@ -117,6 +149,42 @@ impl Recovery {
             .ask(&self.remote, &Request::Lend { root, to }, progress)?;
         let report = self.node.pull(&self.remote, &root, scope, into, progress)?;
         Ok(report.blocks)
+    }
+
+    pub(crate) fn holds(&self, root: &Cid) -> bool {
+        self.owners
+            .iter()
+            .flat_map(|owner| &owner.snapshots)
+            .any(|held| held.root == *root)
+    }
+
+    /// Returns those blocks of some snapshots that the holder has.
+    pub(crate) fn blocks(
+        &self,
+        roots: &[Cid],
+        cids: &[Cid],
+        progress: &Progress,
+    ) -> Result<Vec<Block>, CopyError> {
+        let (mut wanted, mut found) = (cids.to_vec(), Vec::<Block>::new());
+        // A loan can have ended.
+        for is_retry in [false, true] {
+            let mut lent = self.lent.lock().expect("no panic while it is held");
+            if is_retry || !roots.iter().all(|root| lent.contains(root)) {
+                for &root in roots.iter().filter(|root| self.holds(root)) {
+                    let to = self.node.peer;
+                    self.node
+                        .ask(&self.remote, &Request::Lend { root, to }, progress)?;
+                }
+                *lent = roots.to_vec();
+            }
+            drop(lent);
+            found.extend(self.node.blocks(&self.remote, &wanted, progress)?);
+            wanted.retain(|cid| found.iter().all(|block| block.cid() != cid));
+            if wanted.is_empty() {
+                break;
+            }
+        }
+        Ok(found)
     }
 
     /// Returns the holder's copy of the owner's log from the entry `first` on, as much as fits into one answer. Returns `None` if

@@ -12,6 +12,14 @@ impl Kubo {
         self.runtime.block_on(self.rpc.is_pinned(&root.to_string()))
     }
 
+    /// Downloads a block from Kubo's own store. Returns `None` if it is missing or does not match its CID.
+    pub(crate) fn block(&self, cid: &Cid) -> Result<Option<Block>, KuboError> {
+        match self.runtime.block_on(self.read_block(cid)) {
+            Err(KuboError::Reported { .. }) => Ok(None),
+            bytes => Ok(Block::verify(*cid, bytes?).ok()),
+        }
+    }
+
     /// Downloads blocks, and returns those that are missing or do not match their CID.
     pub(crate) fn bad_blocks(&self, blocks: Vec<Cid>) -> Result<Vec<Cid>, KuboError> {
         let bad = stream::iter(blocks)

@@ -85,20 +85,28 @@ impl Kubo {
     /// # Errors
     /// Kubo failed, or returned invalid data.
     pub fn pins(&self, home: &PeerId) -> Result<Vec<Cid>, KuboError> {
-        let name = pin_name(home);
+        let pins = self.named_pins(&pin_name(home))?.into_iter();
+        Ok(pins
+            .filter(|(_, rest)| rest.is_empty())
+            .map(|(root, _)| root)
+            .collect())
+    }
+
+    /// Returns the pins whose names begin with `name`, each with the rest of its name.
+    pub(crate) fn named_pins(&self, name: &str) -> Result<Vec<(Cid, String)>, KuboError> {
         let malformed = |what| KuboError::Malformed {
             call: "pin/ls",
             what,
         };
         let mut roots = Vec::new();
         let mut wrong = None;
-        let listing = self.rpc.pins(&name, |pin| {
+        let listing = self.rpc.pins(name, |pin| {
             // Kubo also returns names that only contain this one.
-            if pin.name != name {
+            let Some(rest) = pin.name.strip_prefix(name) else {
                 return;
-            }
+            };
             match pin.cid.parse() {
-                Ok(root) if roots.len() < PINS_MAX => roots.push(root),
+                Ok(root) if roots.len() < PINS_MAX => roots.push((root, printable(rest))),
                 Ok(_) => wrong = Some(format!("more than {PINS_MAX} pins")),
                 Err(_) => wrong = Some(format!("{:?} is not a CID", printable(&pin.cid))),
             }

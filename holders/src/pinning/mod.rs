@@ -93,8 +93,11 @@ pub enum PinningError {
 /// Returns the name for the pins of a home, at services and on Kubo nodes. The home recognises its pins by
 /// it.
 pub(crate) fn pin_name(home: &PeerId) -> String {
-    format!("souverain/{home}")
+    format!("{PIN_PREFIX}{home}")
 }
+
+/// Start of the names of the pins of all homes.
+pub(crate) const PIN_PREFIX: &str = "souverain/";
 
 pub(crate) fn suffix(details: &Option<String>) -> String {
     details.iter().map(|text| format!(": {text}")).collect()

@@ -22,6 +22,7 @@ use protocol::{
 use snapshot::{blocks::arrivals::Arrivals, catalog, listing, progress::Progress};
 use store::{Store, StoreError};
 
+mod blocks;
 mod car;
 mod peers;
 mod report;
@@ -34,6 +35,7 @@ pub use report::PullError;
 pub use sources::NamedSources;
 use sources::Sources;
 
+pub(crate) use blocks::blocks_from;
 pub(crate) use car::CarPull;
 
 /// Maximum number of requested blocks.

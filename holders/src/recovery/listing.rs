@@ -74,7 +74,11 @@ impl Readable {
 fn record(snapshot: &Readable, segments: u64) -> SnapshotRecord {
     SnapshotRecord {
         created: format!("{:.0}", snapshot.time()),
-        mode: Mode::Portable,
+        mode: if snapshot.is_erasable {
+            Mode::Erasable
+        } else {
+            Mode::Portable
+        },
         epoch: 0,
         bytes: snapshot.bytes(),
         written: None,

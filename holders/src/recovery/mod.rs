@@ -14,25 +14,23 @@ use std::{
 
 use cid::Cid;
 use jiff::{SignedDuration, Timestamp};
-use protocol::manifest::Manifest;
+use protocol::{manifest::Manifest, snapshot::DamageReason};
 use snapshot::{
     clock,
     home::HomeError,
     keys::Identities,
     open::{self, OpenSnapshotError},
-    progress::Progress,
 };
-use store::{Store, StoreError};
-use tlog::LogError;
+use store::StoreError;
+use tlog::{LogError, LogFolder};
 
 pub use crate::copies::{is_damage, packs::Offer};
 use crate::{
     copies::{
         CopyError,
-        packs::{Finder, Skipped},
+        packs::parallel::{SMALL_REQUESTS, parallel},
     },
-    holding::Recovery,
-    pull::Scope,
+    in_place::{Reader, Source},
 };
 
 pub use self::{
@@ -46,13 +44,6 @@ const CLOCK_TOLERANCE: SignedDuration = SignedDuration::from_mins(10);
 /// Difference of the clocks up to which a bucket accepts an upload.
 const BUCKET_CLOCK_TOLERANCE: SignedDuration = SignedDuration::from_mins(15);
 
-/// Connection to the holder to recover from.
-pub enum Source {
-    /// Directory or bucket.
-    Packs(Box<Finder>),
-    Peer(Box<Recovery>),
-}
-
 /// Copy that the identities decrypt.
 #[derive(Clone, Debug)]
 pub struct Readable {
@@ -60,6 +51,8 @@ pub struct Readable {
     /// Start of the export, according to the manifest.
     pub created: Timestamp,
     pub manifest: Manifest,
+    /// True if the capsule came from the home.
+    pub is_erasable: bool,
     /// Time of a snapshot that was exported before this one, if it is later than [`time`](Self::time).
     pub not_before: Option<Timestamp>,
 }
@@ -171,89 +164,59 @@ impl Survey {
     }
 }
 
-impl Source {
-    /// Returns the files that could not be read since the last call.
-    pub fn take_skipped(&mut self) -> Vec<Skipped> {
-        match self {
-            Self::Packs(finder) => finder.take_skipped(),
-            Self::Peer(_) => Vec::new(),
-        }
-    }
-
-    /// Returns the nodes whose copies cannot be listed, named as in [`Offer::owner`].
-    #[must_use]
-    pub fn unlisted_owners(&self) -> &[String] {
-        match self {
-            Self::Packs(finder) => finder.closed_folders(),
-            Self::Peer(_) => &[],
-        }
-    }
-
-    /// Returns the copies of the holder. If `only` is given, the result can lack the others.
-    pub fn offers(&mut self, only: Option<&Cid>) -> Result<Vec<Offer>, CopyError> {
-        let mut offers = Vec::new();
-        match self {
-            Self::Packs(finder) => offers = finder.snapshots(only)?,
-            Self::Peer(peer) => {
-                for owner in &peer.owners {
-                    offers.extend(owner.snapshots.iter().map(|held| Offer {
-                        root: held.root,
-                        owner: owner.invite.peer.to_string(),
-                        since: Some(held.since),
-                        uploaded: None,
-                        follows: Vec::new(),
-                    }));
-                }
-            }
-        }
-        offers.retain(|offer| only.is_none_or(|root| offer.root == *root));
-        Ok(offers)
-    }
-
-    /// Fetches the blocks of a snapshot that a store lacks. After an error, the store keeps those that arrived.
-    pub fn fetch(
-        &mut self,
-        root: &Cid,
-        scope: &Scope,
-        into: &Store,
-        progress: &Progress,
-    ) -> Result<u64, CopyError> {
-        match self {
-            Self::Packs(finder) => finder.fetch(root, scope, into),
-            Self::Peer(peer) => peer.fetch(root, scope, into, progress),
-        }
-    }
-
-    /// Fetches the manifests of copies into a store, and tries to decrypt them.
-    pub fn survey(
-        &mut self,
-        offers: Vec<Offer>,
-        identities: &Identities,
-        store: &Store,
-        progress: &Progress,
-    ) -> Result<Survey, RecoveryError> {
-        let mut survey = Survey::default();
+/// Reads the manifests of copies, and tries to decrypt them. `kept_capsule` returns the capsule of an erasable snapshot.
+pub fn survey(
+    reader: &Reader,
+    offers: &[Offer],
+    identities: &Identities,
+    kept_capsule: &dyn Fn(&Cid) -> Option<Vec<u8>>,
+) -> Result<Survey, RecoveryError> {
+    let mut survey = Survey::default();
+    // A peer lends only a few snapshots at a time.
+    let has_peer = reader
+        .holders()
+        .iter()
+        .any(|holder| matches!(holder.source, Source::Peer(_)));
+    for offers in offers.chunks(SMALL_REQUESTS) {
+        // This only fills the cache. Decrypting can ask the user, so it stays on this thread.
+        parallel(
+            SMALL_REQUESTS,
+            offers.iter().filter(|_| !has_peer),
+            |offer| Ok(open::layout(&reader.blocks(&[offer.root]), &offer.root).is_ok()),
+        )?;
         for offer in offers {
-            let root = offer.root;
-            let fetched = self.fetch(&root, &Scope::Top, store, progress);
-            let opened = open::open(store, &root, identities, None);
-            match (fetched, opened) {
-                (Err(error), _) if !is_damage(&error) => return Err(error.into()),
-                (_, Ok(snapshot)) => survey.readable.push(Readable {
+            let (root, blocks, offer) = (offer.root, reader.blocks(&[offer.root]), offer.clone());
+            let mut opened = open::open(&blocks, &root, identities, None);
+            let is_erasable = matches!(opened, Err(OpenSnapshotError::NoCapsule { .. }));
+            if is_erasable {
+                opened = open::open(&blocks, &root, identities, kept_capsule(&root));
+            }
+            match opened {
+                Ok(snapshot) => survey.readable.push(Readable {
                     offer,
                     created: (snapshot.manifest.snapshot.created.parse()).unwrap_or(Timestamp::MAX),
                     manifest: snapshot.manifest,
+                    is_erasable,
                     not_before: None,
                 }),
-                (_, Err(OpenSnapshotError::NoCapsule { .. })) => survey.erasable += 1,
-                (_, Err(error)) if is_for_others(&error) => survey.foreign += 1,
-                (Err(error), _) => survey.damaged.push((offer, error.into())),
-                (_, Err(error)) => survey.damaged.push((offer, error.into())),
+                Err(error @ OpenSnapshotError::Blocks(_)) => return Err(error.into()),
+                Err(OpenSnapshotError::NoCapsule { .. }) => survey.erasable += 1,
+                Err(error) if is_for_others(&error) => survey.foreign += 1,
+                // Kubo also has pins of published logs.
+                Err(_) if matches!(LogFolder::find(&blocks, root), Ok(Some(_))) => {}
+                Err(OpenSnapshotError::Layout { cause, .. })
+                    if matches!(cause.reason, DamageReason::Missing) =>
+                {
+                    survey
+                        .damaged
+                        .push((offer, CopyError::Missing(cause.cid).into()));
+                }
+                Err(error) => survey.damaged.push((offer, error.into())),
             }
         }
-        survey.sort();
-        Ok(survey)
     }
+    survey.sort();
+    Ok(survey)
 }
 
 /// Returns true if the time of a snapshot is forged, or one of two clocks is wrong.

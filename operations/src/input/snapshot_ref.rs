@@ -277,6 +277,14 @@ pub enum Located<'a> {
 }
 
 impl SnapshotInput {
+    /// Returns the name of a snapshot at a holder, where no file can be meant.
+    pub(crate) fn at_holder(&self) -> Result<&SnapshotRef, Error> {
+        self.snapshot.as_ref().ok_or_else(|| {
+            Error::usage("`--from` needs the name of a snapshot, not a file")
+                .with_hint("pass a CID, a tag or `latest`")
+        })
+    }
+
     /// Decides what the argument names. If it fits both a snapshot and a file, the snapshot wins. `store` opens the store,
     /// or returns `None` if there is no home.
     pub fn locate(

@@ -24,6 +24,7 @@ use crate::{
 /// Opens the blocks of the input of any restore, or of a snapshot in the home of a hosted tenant.
 pub(super) fn hold(session: &Session, options: &Options) -> Result<(HeldBlocks, Opening), Error> {
     if options.file.is_none()
+        && options.holders.from.is_empty()
         && !options.accept_edits
         && let Located::Snapshot(snapshot) = session.locate(&options.input)?
         && let Ok(root) = snapshot.full_cid()

@@ -1,25 +1,25 @@
 //! `--from`: names the holder to recover from.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use holders::{
-    copies::{Address, Options, packs::Finder},
+    copies::{Address, Options},
     holding::Recovery,
-    recovery::Source,
 };
 use network::node::Multiaddr;
-use snapshot::{federation::Invite, keys::Identities};
+use snapshot::keys::Identities;
 
 use crate::{
     Error, Session,
     copy::{self, StorageOptions},
+    place::peer_addresses,
     pull::read_swarm_key,
 };
 
 #[derive(Clone, Debug, Default, clap::Args)]
 #[non_exhaustive]
 pub struct FromOptions {
-    /// Holder with the copies: a directory, s3://BUCKET/PREFIX, gs://…, az://…, or the invite or the address (…/p2p/PEER) of a peer
+    /// Holder with the copies: a directory, s3://BUCKET/PREFIX, gs://…, az://…, the invite or the address (…/p2p/PEER) of a peer, the URL of a gateway, or kubo:URL
     // Parsed later: clap prints values that it rejects, and this one can contain a password.
     #[arg(long, value_name = "ADDRESS")]
     pub from: String,
@@ -33,27 +33,7 @@ pub struct FromOptions {
 impl FromOptions {
     /// Returns the addresses of the holder if it is a peer.
     pub(super) fn peer(&self) -> Option<Vec<Multiaddr>> {
-        let invite = self.from.parse::<Invite>().map(|invite| invite.addresses);
-        let addresses = invite.or_else(|_| self.from.parse().map(|address| vec![address]));
-        addresses.ok().filter(|_| !Path::new(&self.from).is_dir())
-    }
-
-    pub(super) fn open(&self, session: &Session, identities: &Identities) -> Result<Source, Error> {
-        Ok(match self.peer() {
-            Some(addresses) => {
-                Source::Peer(Box::new(self.open_peer(session, &addresses, identities)?))
-            }
-            None => {
-                let (address, options) = self.storage(session)?;
-                let (environment, progress) = (session.environment(), &session.progress);
-                Source::Packs(Box::new(Finder::open(
-                    &address,
-                    &options,
-                    environment,
-                    progress,
-                )?))
-            }
-        })
+        peer_addresses(&self.from)
     }
 
     pub(super) fn open_peer(
@@ -74,7 +54,7 @@ impl FromOptions {
     /// Returns the address and the options of a directory or bucket.
     pub(super) fn storage(&self, session: &Session) -> Result<(Address, Options), Error> {
         let unsupported = || {
-            Error::usage("`--from` names no directory, bucket or address of a peer").with_hint(
+            Error::usage("a new home needs a directory, a bucket or the address of a peer").with_hint(
                 "write a path with a slash, s3://BUCKET/PREFIX, gs://…, az://…, or /ip4/…/p2p/PEER; `souverain pull CID` fetches from IPFS",
             )
         };

@@ -2,12 +2,12 @@
 
 use holders::{
     copies::packs::Skipped,
-    recovery::{Readable, Source, Survey, is_future},
+    recovery::{Readable, is_future},
 };
 use serde::Serialize;
 
 use super::{Event, OnEvent, Options};
-use crate::{Error, Session, text::snapshots};
+use crate::{Error, Session, place::Found};
 
 #[derive(Debug, Serialize)]
 #[non_exhaustive]
@@ -44,7 +44,7 @@ pub struct SkippedFile<'a> {
 
 impl Options {
     pub(super) fn list(&self, session: &Session, on_event: &mut OnEvent<'_>) -> Result<(), Error> {
-        let found = self.find(session, on_event)?;
+        let (_, found) = self.find(session, on_event)?;
         for snapshot in &found.survey.readable {
             report(snapshot, on_event)?;
         }
@@ -68,23 +68,10 @@ pub(super) fn report(snapshot: &Readable, on_event: &mut OnEvent<'_>) -> Result<
     on_event(Event::Snapshot(&found))
 }
 
-/// Warns of the files that could not be read since the last call, and returns them.
-pub(super) fn report_skipped(
-    session: &Session,
-    source: &mut Source,
-) -> Result<Vec<Skipped>, Error> {
-    let skipped = source.take_skipped();
-    for one in &skipped {
-        session.warn("unreadable-file", one)?;
-    }
-    Ok(skipped)
-}
-
-/// Says which copies cannot be recovered, and which are suspicious.
-pub(super) fn explain_others(
-    session: &Session,
-    survey: &Survey,
-    skipped: &[Skipped],
+pub(super) fn report_unreadable(
+    Found {
+        survey, skipped, ..
+    }: &Found,
     on_event: &mut OnEvent<'_>,
 ) -> Result<(), Error> {
     let damaged = survey.damaged.iter();
@@ -97,45 +84,5 @@ pub(super) fn explain_others(
             .map(|Skipped { file, reason }| SkippedFile { file, reason })
             .collect(),
     };
-    on_event(Event::Unreadable(&others))?;
-    if survey.foreign > 0 {
-        let foreign = snapshots(survey.foreign);
-        session.note(format!(
-            "this identity cannot decrypt {foreign} for other recipients"
-        ));
-    }
-    if survey.erasable > 0 {
-        session.note(format!(
-            "the keys of {} stayed in the old home, as they do in erasable mode",
-            snapshots(survey.erasable)
-        ));
-    }
-    for (offer, error) in &survey.damaged {
-        let root = offer.root;
-        session.warn(
-            "damaged-copy",
-            format!("the copy of {root} is damaged: {error}"),
-        )?;
-    }
-    for snapshot in survey.readable.iter().filter(|one| is_future(one.created)) {
-        session.warn(
-            "future-date",
-            format!(
-                "{} is dated in the future ({:.0}): it is forged, or a clock is wrong",
-                snapshot.offer.root, snapshot.created
-            ),
-        )?;
-    }
-    for snapshot in survey
-        .readable
-        .iter()
-        .filter(|one| one.time() < one.created)
-    {
-        session.note(format!(
-            "{} is dated after its arrival at the holder, so it counts as made at {:.0}",
-            snapshot.offer.root,
-            snapshot.time()
-        ));
-    }
-    Ok(())
+    on_event(Event::Unreadable(&others))
 }

@@ -5,20 +5,13 @@ mod list;
 mod new_home;
 mod restore;
 
-use std::{collections::BTreeSet, ffi::OsString, path::PathBuf};
-
-use holders::{
-    copies::packs::Skipped,
-    recovery::{Source, Survey},
-};
-use snapshot::keys::Identities;
-use store::Store;
+use std::{ffi::OsString, path::PathBuf};
 
 use crate::{
     Error, Session,
     input::SnapshotRef,
+    place::{Found, HolderOptions, Place, PlaceOptions},
     restore::{Planned, Settings},
-    text::Printable,
 };
 
 pub use self::{
@@ -26,9 +19,6 @@ pub use self::{
     list::{SkippedFile, Snapshot, Unreadable},
     new_home::{NewHomeOptions, RecoveredHome},
 };
-
-const OTHER_HOLDER: &str =
-    "run the same command with `--from` another holder, which then sends only what is missing";
 
 #[derive(Clone, Debug, Default, clap::Args)]
 #[non_exhaustive]
@@ -44,7 +34,7 @@ pub struct Options {
     /// Restore a snapshot to this directory or database, as `souverain import` does
     #[arg(long, value_name = "[SOURCE=]TARGET", conflicts_with = "new_home")]
     pub into: Vec<OsString>,
-    /// Keep the encrypted blocks here until they are restored [default: ~/.cache/souverain]
+    /// Keep up to 128 MiB of encrypted blocks here until the restore succeeds [default: ~/.cache/souverain]
     #[arg(long, value_name = "DIR", requires = "into")]
     pub cache: Option<PathBuf>,
     #[command(flatten)]
@@ -91,92 +81,34 @@ pub fn run(
     }
 }
 
-/// Holder, and what it has for the identities.
-struct Found {
-    source: Source,
-    identities: Identities,
-    survey: Survey,
-    /// Temporary store with the roots and manifests.
-    manifests: Store,
-    _directory: tempfile::TempDir,
-}
-
-impl Found {
-    /// Returns the node whose copies were found. Fails if there are several: anyone who can write to the holder can add one.
-    fn owner(&self) -> Result<&str, Error> {
-        let readable = self.survey.readable.iter();
-        let owners: BTreeSet<&str> = readable.map(|one| one.offer.owner.as_str()).collect();
-        match Vec::from_iter(owners)[..] {
-            [owner] => Ok(owner),
-            ref owners => Err(Error::failed(format!(
-                "the holder has snapshots of {} nodes for this identity",
-                owners.len()
-            ))
-            .with_hint(format!(
-                "choose the lost one with `--node`: {}",
-                Printable(&owners.join(", "))
-            ))),
-        }
-    }
-}
-
 impl Options {
-    /// Connects to the holder, and reads its manifests. Fails if the identities decrypt none.
-    fn find(&self, session: &Session, on_event: &mut OnEvent<'_>) -> Result<Found, Error> {
-        let identities = self.restore.keys.load(None, &session.reporter)?;
-        let mut source = self.from.open(session, &identities)?;
-        let only = match &self.snapshot {
-            Some(SnapshotRef::Cid(root)) => Some(root),
-            _ => None,
-        };
-        let mut offers = source.offers(only)?;
-        offers.retain(|offer| self.node.as_ref().is_none_or(|node| offer.owner == *node));
-        let directory = tempfile::Builder::new().prefix("souverain-").tempdir()?;
-        let manifests = Store::open(directory.path(), "recover")?;
-        let step = session.step("listing");
-        let survey = source.survey(offers, &identities, &manifests, &session.progress);
-        drop(step);
-        session.progress.reset();
-        let skipped = list::report_skipped(session, &mut source)?;
-        let survey = survey?;
-        list::explain_others(session, &survey, &skipped, on_event)?;
-        if survey.readable.is_empty() {
-            return Err(nothing_found(&survey, &skipped, &source));
-        }
-        Ok(Found {
-            source,
-            identities,
-            survey,
-            manifests,
-            _directory: directory,
+    fn name(&self) -> SnapshotRef {
+        self.snapshot.clone().unwrap_or(SnapshotRef::Latest {
+            source: None,
+            skipped: 0,
         })
     }
-}
 
-fn nothing_found(survey: &Survey, skipped: &[Skipped], source: &Source) -> Error {
-    if !survey.damaged.is_empty() {
-        let cause = skipped.iter().find(|one| !one.file.is_empty());
-        let cause = cause.map(|cause| format!(": {cause}")).unwrap_or_default();
-        return Error::unverified(format!(
-            "the holder has no undamaged snapshot for this identity{cause}"
-        ))
-        .with_hint(OTHER_HOLDER);
+    /// Connects to the holder, and reads its manifests. Fails if the identities decrypt none.
+    fn find(&self, session: &Session, on_event: &mut OnEvent<'_>) -> Result<(Place, Found), Error> {
+        let options = PlaceOptions {
+            holders: HolderOptions {
+                from: vec![self.from.from.clone()],
+                node: self.node.clone(),
+                cache: None,
+                swarm_key: self.from.swarm_key.clone(),
+            },
+            storage: self.from.storage.clone(),
+        };
+        let place = options.connect(session, None, &self.restore.keys)?;
+        let found = match self.name() {
+            SnapshotRef::Cid(root) => Some(place.find(session, Some(&root))?),
+            _ if self.restore.paths.is_empty() => None,
+            name => place.find_quickly(session, &name)?,
+        };
+        let found = found.map_or_else(|| place.find(session, None), Ok)?;
+        list::report_unreadable(&found, on_event)?;
+        found.explain(session)?;
+        Ok((place, found))
     }
-    let is_gap = |one: &&Skipped| one.file.is_empty() || !source.unlisted_owners().is_empty();
-    if let Some(gap) = skipped
-        .iter()
-        .find(is_gap)
-        .filter(|_| survey.foreign + survey.erasable == 0)
-    {
-        return Error::failed(format!("cannot tell whether the holder has snapshots: {gap}")).with_hint(
-            "use credentials or a user with this permission, and pass the whole address of `souverain copy add`, with its prefix",
-        );
-    }
-    match survey.foreign + survey.erasable {
-            0 => Error::failed("found no snapshot at the holder").with_hint(
-                "pass the whole address of `souverain copy add`, with its prefix; without a CID and `--node`, this command lists all snapshots; if only the records are lost, `souverain car import FOLDER/packs/*.car` reads the packs",
-            ),
-            _ => Error::failed("this identity decrypts no snapshot at the holder")
-                .with_hint("pass the identity of a recipient of the snapshots"),
-        }
 }

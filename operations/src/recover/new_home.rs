@@ -5,8 +5,9 @@ use std::path::PathBuf;
 use cid::Cid;
 use holders::{
     copies::{Address, CopyError, Options, Problem, Records, Settings, packs::Finder},
+    in_place::Source,
     pull::Scope,
-    recovery::{self, ConfirmedLog, NewHome, Source, is_damage},
+    recovery::{self, ConfirmedLog, NewHome, is_damage},
 };
 use network::node::Multiaddr;
 use protocol::log::entry::Action;
@@ -21,8 +22,14 @@ use snapshot::{
 use store::Store;
 use tlog::{OwnLog, Recorded, now_ms, open_own};
 
-use super::{Event, Found, OTHER_HOLDER, OnEvent, list};
-use crate::{Error, Session, input::secrets, peer, text::snapshots};
+use super::{Event, OnEvent, list};
+use crate::{
+    Error, Session,
+    input::secrets,
+    peer,
+    place::{Found, OTHER_HOLDER, Place},
+    text::snapshots,
+};
 
 #[derive(Clone, Debug, Default, clap::Args)]
 #[non_exhaustive]
@@ -71,12 +78,12 @@ impl super::Options {
                 ));
             }
         }
-        let mut found = self.find(session, on_event)?;
+        let (place, found) = self.find(session, on_event)?;
         let identities = self.restore.keys.identity_files();
         let new = NewHome::check(&session.home()?, identities, &self.home.to)?;
         let owner = found.owner()?.to_owned();
-        let mut holder = self.holder(session, &found.source)?;
-        let confirmed = self.confirm_log(session, &new, &found, &owner)?;
+        let mut holder = self.holder(session, place.source())?;
+        let confirmed = self.confirm_log(session, &new, &place, &owner)?;
         new.create()?;
         let home = session.open_home()?;
         let _lock = session.lock(
@@ -90,12 +97,12 @@ impl super::Options {
             None => OwnLog::new(&home, id).record(now_ms(), &[])?,
         };
         session.log_entry.begin(&home, Action::RECOVER)?;
-        let address = match found.source {
+        let address = match place.source() {
             Source::Packs(_) => Finder::holder_of(&holder.address, &owner)?.0.in_log(),
-            Source::Peer(_) => holder.address.in_log(),
+            _ => holder.address.in_log(),
         };
         session.log_entry.add_holder(&address);
-        let damaged = fetch_all(session, &mut found, &store, on_event)?;
+        let damaged = fetch_all(session, (&place, &found), &store, on_event)?;
         let listed = catalog::snapshots(&store)?;
         drop(store);
         // The audit takes these for copies at the holder. An earlier run may have recovered others elsewhere.
@@ -105,7 +112,14 @@ impl super::Options {
         session.log_entry.record_success()?;
         session.log_entry.begin(&home, Action::HOLDER_ADD)?;
         session.log_entry.add_holder(&address);
-        add_holder(session, &home, &mut found, &mut holder, &owner, &damaged)?;
+        add_holder(
+            session,
+            &home,
+            (&place, &found),
+            &mut holder,
+            &owner,
+            &damaged,
+        )?;
         let count = listed.len();
         let is_lost = |root: &Cid| listed.iter().all(|(other, _)| other != root);
         let lost: Vec<Cid> = damaged.into_iter().filter(is_lost).collect();
@@ -115,7 +129,7 @@ impl super::Options {
         }
         Err(
             Error::unverified(format!("cannot recover {}", snapshots(lost.len()))).with_hint(
-                format!("the home has all others; before its first export, {OTHER_HOLDER}"),
+                format!("the home has all others; before its first export, {OTHER_HOLDER}, which then sends only what is missing"),
             ),
         )
     }
@@ -123,7 +137,6 @@ impl super::Options {
     /// Returns the settings of the holder in the new home.
     fn holder(&self, session: &Session, source: &Source) -> Result<Settings, Error> {
         let (address, options) = match source {
-            Source::Packs(_) => self.from.storage(session)?,
             Source::Peer(peer) => {
                 let options = Options {
                     gets_every_export: true,
@@ -131,6 +144,7 @@ impl super::Options {
                 };
                 (Address::Peer(peer.holder.peer), options)
             }
+            _ => self.from.storage(session)?,
         };
         let default = || "recovered".parse().expect("a valid name");
         let name: Name = self.home.name.clone().unwrap_or_else(default);
@@ -164,10 +178,10 @@ impl super::Options {
         &self,
         session: &Session,
         new: &NewHome,
-        found: &Found,
+        place: &Place,
         owner: &str,
     ) -> Result<Option<ConfirmedLog>, Error> {
-        let (Some(key), Source::Peer(first)) = (&self.home.recovery_key, &found.source) else {
+        let (Some(key), Source::Peer(first)) = (&self.home.recovery_key, place.source()) else {
             return Ok(None);
         };
         if open_own(&session.home()?)?.is_some() {
@@ -175,7 +189,7 @@ impl super::Options {
         }
         let open = |address: &Multiaddr| {
             self.from
-                .open_peer(session, std::slice::from_ref(address), &found.identities)
+                .open_peer(session, std::slice::from_ref(address), &place.identities)
         };
         let others: Vec<_> = self
             .home
@@ -237,7 +251,7 @@ fn report_home(
 /// Fetches and lists all readable snapshots. Returns those whose copies are damaged.
 fn fetch_all(
     session: &Session,
-    found: &mut Found,
+    (place, found): (&Place, &Found),
     store: &Store,
     on_event: &mut OnEvent<'_>,
 ) -> Result<Vec<Cid>, Error> {
@@ -251,9 +265,13 @@ fn fetch_all(
     for snapshot in &found.survey.readable {
         let root = snapshot.offer.root;
         let step = session.step("fetching");
-        let fetched = found.source.fetch(&root, &Scope::Whole, store, progress);
+        let fetched = match place.source() {
+            Source::Packs(packs) => packs.finder().fetch(&root, &Scope::Whole, store),
+            Source::Peer(peer) => peer.fetch(&root, &Scope::Whole, store, progress),
+            _ => unreachable!("only these kinds become holders of a new home"),
+        };
         drop(step);
-        list::report_skipped(session, &mut found.source)?;
+        place.report_problems()?;
         let problem = match fetched {
             Err(error) if is_damage(&error) => Some(error.to_string()),
             Err(error) => return Err(error.into()),
@@ -283,18 +301,18 @@ fn fetch_all(
 fn add_holder(
     session: &Session,
     home: &Home,
-    found: &mut Found,
+    (place, found): (&Place, &Found),
     holder: &mut Settings,
     owner: &str,
     damaged: &[Cid],
 ) -> Result<(), Error> {
-    match &mut found.source {
-        Source::Packs(finder) => finder.adopt(home.path(), holder, owner)?,
-        Source::Peer(_) => holder.save(home.path())?,
+    match place.source() {
+        Source::Packs(packs) => packs.finder().adopt(home.path(), holder, owner)?,
+        _ => holder.save(home.path())?,
     }
-    list::report_skipped(session, &mut found.source)?;
+    place.report_problems()?;
     Records::update(home.path(), &holder.name, |records| {
-        if matches!(found.source, Source::Peer(_)) {
+        if matches!(place.source(), Source::Peer(_)) {
             let offers = found.survey.readable.iter().map(|one| &one.offer);
             for offer in offers.filter(|offer| !damaged.contains(&offer.root)) {
                 records.want(&offer.root).since = offer.since;
@@ -308,9 +326,9 @@ fn add_holder(
         }
     })?;
     session.log_entry.record_success()?;
-    match &found.source {
+    match place.source() {
         Source::Peer(peer) => add_member(session, home, &holder.name, peer.holder.clone()),
-        Source::Packs(_) => Ok(()),
+        _ => Ok(()),
     }
 }
 

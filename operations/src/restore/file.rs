@@ -7,6 +7,7 @@ use std::{
     fs::{self, File},
     io::{self, Read},
     path::Path,
+    rc::Rc,
 };
 
 use cid::Cid;
@@ -21,8 +22,10 @@ use snapshot::{
 use super::Options;
 use crate::{
     Error, Session,
-    input::{KeyOptions, Located},
+    input::{KeyOptions, Located, SnapshotInput},
+    place::{Place, PlaceOptions},
     session::HeldBlocks,
+    settings::conflict,
     temporary_snapshot::{TemporaryBlocks, encrypt},
     text::Printable,
 };
@@ -35,6 +38,7 @@ const NAMED_MAX: usize = 10;
 /// Way to decrypt the input of a restore.
 pub(crate) enum Opening {
     WithKeys(KeyOptions),
+    AtPlace(Rc<Place>),
     File(Box<OpenSnapshot>),
     Folder(Box<OpenSnapshot>),
 }
@@ -48,14 +52,48 @@ impl Opening {
     ) -> Result<OpenSnapshot, Error> {
         match self {
             Self::WithKeys(keys) => session.open_snapshot(blocks, root, &keys),
+            Self::AtPlace(place) => {
+                place.add_to_log_entry(session);
+                place.open(root)
+            }
             Self::File(snapshot) | Self::Folder(snapshot) => Ok(*snapshot),
         }
     }
 }
 
+/// Opens the blocks of a snapshot at holders, or without `--from` in the home or a CAR file.
+pub(crate) fn hold_snapshot(
+    session: &Session,
+    input: &SnapshotInput,
+    place: &PlaceOptions,
+    keys: &KeyOptions,
+    purpose: &str,
+) -> Result<(HeldBlocks, Opening), Error> {
+    let Some(place) = place.open(session, keys)?.map(Rc::new) else {
+        return Ok((
+            session.hold_blocks(input, keys, purpose)?,
+            Opening::WithKeys(keys.clone()),
+        ));
+    };
+    let root = place.resolve(session, input.at_holder()?);
+    Ok((
+        place.hold(root.map_err(|error| place.explain(error))?),
+        Opening::AtPlace(place),
+    ))
+}
+
 /// Opens the blocks of the input of a restore. The root of a file or folder is its id, by which the log knows it.
 pub(crate) fn hold(session: &Session, options: &Options) -> Result<(HeldBlocks, Opening), Error> {
     let keys = &options.settings.keys;
+    if !options.holders.from.is_empty() {
+        conflict(("from", true), ("input", options.file.is_some()))?;
+        conflict(("from", true), ("accept-edits", options.accept_edits))?;
+        let place = PlaceOptions {
+            holders: options.holders.clone(),
+            storage: options.storage.clone(),
+        };
+        return hold_snapshot(session, &options.input, &place, keys, "import");
+    }
     let edits = if options.accept_edits {
         Edits::Accept
     } else {

@@ -79,13 +79,17 @@ pub fn prepare<'a>(session: &'a Session, options: &Options) -> Result<Planned<'a
     }
     let into = parse_targets(session, &options.into)?;
     let (input, opening) = file::hold(session, options)?;
+    let (inputs, in_buckets) = match &opening {
+        file::Opening::AtPlace(place) => place.folders(),
+        _ => Default::default(),
+    };
     let mut settings = Settings {
-        buckets: buckets::access(session, &options.storage)?,
+        buckets: buckets::access_except(session, &options.storage, in_buckets)?,
         ..options.settings.clone()
     };
     settings.trust.is_for_folder = matches!(opening, file::Opening::Folder(_));
     let open = |blocks: &dyn Blocks, root: &Cid| opening.open(session, blocks, root);
-    Planned::new(session, input, open, into, &settings, &[])
+    Planned::new(session, input, open, into, &settings, &inputs)
 }
 
 /// A restore that is checked, and has not begun. Dropping it leaves no trace.

@@ -15,6 +15,7 @@ use crate::{
     copy::StorageOptions,
     erasures::ErasureOptions,
     input::{KeyOptions, SnapshotInput, path_pattern},
+    place::HolderOptions,
     settings::{InvalidOption, conflict},
 };
 
@@ -41,6 +42,8 @@ pub struct Options {
     pub into: Vec<OsString>,
     #[command(flatten)]
     pub settings: Settings,
+    #[command(flatten)]
+    pub holders: HolderOptions,
     #[command(flatten)]
     pub storage: StorageOptions,
     // At the end, because its heading also applies to everything after it.
@@ -80,6 +83,9 @@ pub struct Settings {
     /// Leave out the objects and tables that the server refuses, and list them; the exit code is then 3
     #[arg(long, conflicts_with = "replace")]
     pub keep_going: bool,
+    /// Load tables and build indexes on this many connections to PostgreSQL or MySQL [default: several for a large database]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(1..=32))]
+    pub jobs: Option<u8>,
     #[command(flatten)]
     pub conversion: ConversionOptions,
     #[command(flatten)]
@@ -103,6 +109,7 @@ impl Options {
             accept_edits: false,
             into: vec![target.into()],
             settings: Settings::default(),
+            holders: HolderOptions::default(),
             storage: StorageOptions::default(),
             tenant: PutBackOptions::default(),
         }
@@ -117,6 +124,7 @@ impl Settings {
             || self.merge
             || self.skip_damaged
             || self.keep_going
+            || self.jobs.is_some()
             || self.dry_run
     }
 
@@ -152,6 +160,7 @@ impl Settings {
             skip_damaged: self.skip_damaged,
             restores_grants: self.grants,
             keeps_going: self.keep_going,
+            jobs: self.jobs,
             ..ImportOptions::default()
         }
     }

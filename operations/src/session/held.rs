@@ -46,9 +46,10 @@ impl Session {
                 }
                 let (root, in_use) = resolve_and_hold(snapshot, &store)?;
                 let record = catalog::snapshot(&store, &root)?;
+                let is_partial = record.is_some_and(|record| record.is_partial);
                 Ok(HeldBlocks {
                     _in_use: in_use,
-                    is_partial: record.is_some_and(|record| record.is_partial),
+                    explain: Box::new(move |error| explain_partial(root, is_partial, error)),
                     ..HeldBlocks::new(store, root)
                 })
             }
@@ -102,7 +103,7 @@ pub(crate) struct HeldBlocks {
     _in_use: Option<InUse>,
     pub(crate) blocks: Box<dyn Blocks>,
     pub(crate) root: Cid,
-    is_partial: bool,
+    explain: Box<dyn Fn(Error) -> Error>,
 }
 
 impl HeldBlocks {
@@ -111,19 +112,28 @@ impl HeldBlocks {
             _in_use: None,
             blocks: Box::new(blocks),
             root,
-            is_partial: false,
+            explain: Box::new(|error| error),
         }
     }
 
-    /// Corrects the hint of an error about missing blocks, if only some streams were pulled.
-    pub(crate) fn explain(&self, error: Error) -> Error {
-        match self.is_partial && error.is_unverified() {
-            true => error.with_hint(format!(
-                "this home has only some streams of the snapshot; `souverain pull {}` fetches the rest",
-                self.root
-            )),
-            false => error,
+    /// Sets the function that adds what the source of the blocks knows to an error.
+    pub(crate) fn explained_by(self, explain: impl Fn(Error) -> Error + 'static) -> Self {
+        Self {
+            explain: Box::new(explain),
+            ..self
         }
+    }
+
+    pub(crate) fn explain(&self, error: Error) -> Error {
+        (self.explain)(error)
+    }
+}
+
+/// Corrects the hint of an error about missing blocks, if only some streams were pulled.
+fn explain_partial(root: Cid, is_partial: bool, error: Error) -> Error {
+    match is_partial && error.is_unverified() {
+        true => error.with_hint(format!("this home has only some streams of the snapshot; `souverain pull {root}` fetches the rest")),
+        false => error,
     }
 }
 

@@ -243,7 +243,8 @@ impl LogEntry {
         self.record_or_warn("the copy is complete")
     }
 
-    fn record_or_warn(&self, done: &str) -> Result<(), Error> {
+    /// Records success. If the log cannot have an entry now, warns with a sentence that begins with `done`.
+    pub(crate) fn record_or_warn(&self, done: &str) -> Result<(), Error> {
         match self
             .pending
             .take()

@@ -145,7 +145,7 @@ impl Verifier<'_> {
         Ok(())
     }
 
-    fn report_blocks(&self, report: &BlockReport) -> Result<(), Error> {
+    pub(super) fn report_blocks(&self, report: &BlockReport) -> Result<(), Error> {
         report.damage.iter().try_for_each(|damage| {
             self.emit(Event::Problem(&Problem {
                 path: Some(&damage.path),
@@ -177,7 +177,7 @@ impl Verifier<'_> {
     }
 
     /// Reports the result, and fails if there is a problem.
-    fn conclude(
+    pub(super) fn conclude(
         &self,
         root: Cid,
         keyless: &BlockReport,

@@ -1,5 +1,6 @@
 //! Verifies a snapshot, or any other file that this program wrote.
 
+mod at_holder;
 mod audit_results;
 mod blocks;
 mod file_kind;
@@ -22,6 +23,7 @@ use crate::{
         fork::ProvenFork,
         verify::{Requirements, Verdict},
     },
+    place::PlaceOptions,
     repair::Repaired,
     settings::{InvalidOption, conflict, required, text},
     text::snapshots,
@@ -42,7 +44,7 @@ pub struct Options {
     #[arg(value_name = "CID|FILE|DIR", required_unless_present = "all")]
     #[serde(deserialize_with = "text::option")]
     pub input: Option<SnapshotInput>,
-    /// Verify all snapshots in this home; segments that several of them contain are read once
+    /// Verify all snapshots in this home or at the holder; segments that several of them contain are read once
     #[arg(long, conflicts_with = "input")]
     pub all: bool,
     /// Verify only the encrypted blocks, without a key
@@ -57,6 +59,10 @@ pub struct Options {
     pub repair: bool,
     #[command(flatten)]
     pub keys: KeyOptions,
+    // Plans and the API verify only their home.
+    #[command(flatten)]
+    #[serde(skip)]
+    pub place: PlaceOptions,
 }
 
 const REPAIR: &str = "`souverain verify --all --repair` repairs this home from its holders, and `souverain car import` from an undamaged copy; \
@@ -94,6 +100,9 @@ pub fn run(
         options,
         on_event: RefCell::new(on_event),
     };
+    if let Some(place) = options.place.open(session, &options.keys)? {
+        return place.logged(session, "verify", || verifier.verify_place(&place));
+    }
     match options.repair {
         true => verifier.verify_and_repair(),
         false => verifier.verify(),
@@ -141,6 +150,13 @@ impl Options {
             keyless,
             ("passphrase-file", self.keys.passphrase_file.is_some()),
         )?;
+        conflict(("repair", self.repair), ("from", self.place.is_given()))?;
+        if self.place.holders.cache.is_some() {
+            return Err(InvalidOption::new(
+                "cache",
+                "'--cache' would hide damage at the holder",
+            ));
+        }
         conflict(("repair", self.repair), ("sample", self.sample.is_some()))
     }
 }

@@ -63,7 +63,11 @@ impl<'a> ClusterHolder<'a> {
         settings: &Settings,
         url: &Url,
     ) -> Result<Self, CopyError> {
-        let credentials = credentials(&caller, settings, "SOUVERAIN_CLUSTER_AUTH")?;
+        let credentials = credentials(
+            caller.environment,
+            &settings.options,
+            "SOUVERAIN_CLUSTER_AUTH",
+        )?;
         let is_in_clear = url.scheme() == "http" && !web::is_local(url);
         let warning = (credentials.is_some() && is_in_clear).then_some(IN_CLEAR);
         let cluster = Cluster::open(url.clone(), credentials, caller.progress.stop.clone());

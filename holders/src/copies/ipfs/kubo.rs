@@ -50,7 +50,8 @@ impl<'a> KuboHolder<'a> {
         settings: &Settings,
         endpoint: &Endpoint,
     ) -> Result<Self, CopyError> {
-        let credentials = credentials(&caller, settings, "SOUVERAIN_KUBO_AUTH")?;
+        let credentials =
+            credentials(caller.environment, &settings.options, "SOUVERAIN_KUBO_AUTH")?;
         let warning = (credentials.is_some() && endpoint.is_in_clear()).then_some(IN_CLEAR);
         // Publishing counts the bytes itself.
         let limit = Meter::new(

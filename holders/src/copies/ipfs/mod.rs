@@ -22,7 +22,7 @@ use store::Store;
 
 pub(super) use self::cluster::ClusterHolder;
 pub use self::{kubo::KuboHolder, service::ServiceHolder};
-use super::{Caller, CopyError, Holder, IpfsError, Settings};
+use super::{Caller, CopyError, Environment, Holder, IpfsError, Options};
 use crate::{
     cluster::ClusterError,
     kubo::{Credentials, KuboError},
@@ -30,7 +30,7 @@ use crate::{
     puller,
 };
 
-const IN_CLEAR: &str = "the credentials cross the network unencrypted; use https://";
+pub(crate) const IN_CLEAR: &str = "the credentials cross the network unencrypted; use https://";
 
 /// Holder whose pins users can also manage by hand.
 pub trait PinHolder: Holder {
@@ -58,7 +58,7 @@ fn unless_not_pinned(error: CopyError) -> Result<(), CopyError> {
 }
 
 /// Converts an error of a client, and recognises the user's wish to stop.
-fn failed(error: impl Into<IpfsError>) -> CopyError {
+pub(crate) fn failed(error: impl Into<IpfsError>) -> CopyError {
     match error.into() {
         IpfsError::Kubo(KuboError::Interrupted)
         | IpfsError::Service(PinningError::Interrupted)
@@ -69,18 +69,18 @@ fn failed(error: impl Into<IpfsError>) -> CopyError {
 }
 
 /// Reads credentials from the first line of the holder's file, with or without `variable=`, or else from the variable.
-fn credentials(
-    caller: &Caller<'_>,
-    settings: &Settings,
+pub(crate) fn credentials(
+    environment: &Environment,
+    options: &Options,
     variable: &str,
 ) -> Result<Option<Credentials>, CopyError> {
-    let text = match &settings.options.credentials {
+    let text = match &options.credentials {
         Some(path) => {
             let line = secret_file::read(path).map_err(failed)?;
             let value = line.expose_secret().strip_prefix(&format!("{variable}="));
             Some(SecretString::from(value.unwrap_or(line.expose_secret())))
         }
-        None => caller.environment.get(variable).cloned(),
+        None => environment.get(variable).cloned(),
     };
     let parsed = text.map(|text| Credentials::parse(&text));
     parsed.transpose().map_err(failed)

@@ -136,7 +136,7 @@ impl Finder {
             since: clock::now(),
             kept_until: None,
             packs: used.collect(),
-            follows: Vec::new(),
+            ..Record::default()
         })
     }
 }

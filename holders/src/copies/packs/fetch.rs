@@ -107,6 +107,12 @@ impl Locations {
         result.map(|()| fetch.blocks.into_inner())
     }
 
+    /// Returns the files and ranges in which the indexes name a block.
+    pub(super) fn places(&self, cid: &Cid) -> impl Iterator<Item = (&(String, Stamp), Range<u64>)> {
+        let places = (0..).map_while(move |attempt| self.place(cid, attempt));
+        places.map(|(pack, range)| (&self.packs[*pack], range.clone()))
+    }
+
     fn place(&self, cid: &Cid, attempt: usize) -> Option<&(usize, Range<u64>)> {
         self.blocks.get(&digest_of(cid)?)?.get(attempt)
     }

@@ -3,7 +3,10 @@
 //! An attacker with the credentials can hide locked files behind newer versions or deletions. So this reads every version. It
 //! goes on after a file that it cannot read, and notes it.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::{
+    collections::{BTreeMap, BTreeSet, HashMap},
+    sync::Arc,
+};
 
 use cid::Cid;
 use jiff::Timestamp;
@@ -13,7 +16,7 @@ use store::Store;
 use super::{
     Skipped,
     fetch::Locations,
-    format::{Index, Record, parse_record_file, record_file},
+    format::{Index, Record, parse_record_file, record_file, short_name},
     parallel::{SMALL_REQUESTS, parallel},
 };
 use crate::{
@@ -40,7 +43,7 @@ pub struct Offer {
 
 #[derive(Debug)]
 pub struct Finder {
-    pub(super) storage: Storage,
+    pub(super) storage: Arc<Storage>,
     progress: Progress,
     /// Versions of each file, the oldest first; `None` without the permission to list.
     pub(super) files: Option<HashMap<String, Vec<Stamp>>>,
@@ -63,7 +66,9 @@ impl Finder {
     ) -> Result<Self, CopyError> {
         let storage = Storage::open(address, options, environment, progress)?;
         Ok(Self {
-            storage: storage.ok_or_else(|| AddressError::Malformed(address.to_string()))?,
+            storage: storage
+                .ok_or_else(|| AddressError::Malformed(address.to_string()))?
+                .into(),
             progress: progress.clone(),
             files: None,
             records: BTreeMap::new(),
@@ -77,7 +82,7 @@ impl Finder {
 
     /// Returns the snapshots in the folders of all nodes, or only the one with this root, in the order of their copies.
     pub fn snapshots(&mut self, only: Option<&Cid>) -> Result<Vec<Offer>, CopyError> {
-        let files = match (self.list(""), only) {
+        let files = match (self.list_once(), only) {
             (Err(error @ StorageError::Denied { .. }), Some(root)) => {
                 self.skipped.push(Skipped::refused("", &error));
                 vec![record_file("", root)]
@@ -85,6 +90,66 @@ impl Finder {
             (listed, _) => listed?,
         };
         self.read_records(&files, only)?;
+        Ok(self.offers(only))
+    }
+
+    /// Returns the copies of a node, or of all, without those that the last record of each folder names as older. Also
+    /// returns the snapshots whose records were believed in this way.
+    pub fn newest(&mut self, node: Option<&str>) -> Result<(Vec<Offer>, Vec<Cid>), CopyError> {
+        let mut files = self.list_once()?;
+        files.retain(|file| {
+            parse_record_file(file)
+                .is_some_and(|(folder, _)| node.is_none_or(|node| node == folder))
+        });
+        // Within a second, the later record names more copies.
+        files.sort_by_cached_key(|file| {
+            let stamp = self.files.as_ref()?.get(file)?.first()?;
+            Some((stamp.uploaded.or(stamp.changed), stamp.size))
+        });
+        let by_folder = files.iter().filter_map(|file| parse_record_file(file));
+        let last: BTreeMap<_, _> = by_folder
+            .map(|(folder, root)| (folder.to_owned(), root))
+            .collect();
+        let names = last.iter().map(|(folder, root)| record_file(folder, root));
+        self.read_records(&Vec::from_iter(names), None)?;
+        let mut believed = Vec::new();
+        for key in last {
+            // Somebody else may have written a further version.
+            let Some([(_, record)]) = self.records.get(&key).map(Vec::as_slice) else {
+                continue;
+            };
+            let is_older = |(folder, root): (&str, Cid)| {
+                folder == key.0 && record.after.contains(&short_name(&root))
+            };
+            let count = files.len();
+            files.retain(|file| !parse_record_file(file).is_some_and(is_older));
+            believed.extend((files.len() < count).then_some(key.1));
+        }
+        self.read_records(&files, None)?;
+        Ok((self.offers(None), believed))
+    }
+
+    /// Returns the roots that have a record, without reading one.
+    pub fn roots(&mut self) -> Result<Vec<Cid>, CopyError> {
+        let files = self.list_once()?;
+        Ok(files
+            .iter()
+            .filter_map(|file| Some(parse_record_file(file)?.1))
+            .collect())
+    }
+
+    fn list_once(&mut self) -> Result<Vec<String>, StorageError> {
+        match &self.files {
+            Some(files) => Ok(BTreeSet::from_iter(files.keys())
+                .into_iter()
+                .cloned()
+                .collect()),
+            None => self.list(""),
+        }
+    }
+
+    /// Returns the copies whose records were read.
+    fn offers(&self, only: Option<&Cid>) -> Vec<Offer> {
         let readable = self.records.iter().filter(|(_, valid)| !valid.is_empty());
         let readable: BTreeSet<Cid> = readable.map(|((_, root), _)| *root).collect();
         let mut found = Vec::new();
@@ -112,7 +177,7 @@ impl Finder {
             });
         }
         found.sort_by_key(|one| one.since);
-        Ok(found)
+        found
     }
 
     /// Fetches the blocks of a snapshot that [`snapshots`](Self::snapshots) returned, and returns their number. It does not
@@ -194,6 +259,9 @@ impl Finder {
             .iter()
             .filter_map(|file| Some((file, parse_record_file(file)?)));
         let named = named.filter(|(_, (_, root))| only.is_none_or(|only| only == root));
+        let named = named.filter(|(_, (folder, root))| {
+            !self.records.contains_key(&((*folder).to_owned(), *root))
+        });
         let read = parallel(SMALL_REQUESTS, named, |(file, (folder, root))| {
             let (mut valid, mut skipped) = (Vec::new(), Vec::new());
             for stamp in self.versions(file)? {

@@ -20,7 +20,7 @@ const ENTRY_SIZE: usize = CID_LEN + 4;
 const NAME_LEN: usize = 32;
 
 /// List of the packs that contain the blocks of a snapshot.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Record {
     pub v: u8,
     /// Time of the first complete copy.
@@ -31,6 +31,26 @@ pub struct Record {
     /// CIDs of snapshots that were exported before this one, although they have later dates. One of the dates is wrong.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub follows: Vec<String>,
+    /// Places of the root, the capsule and the manifest.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub top: Vec<Spot>,
+    /// Places of the pages of the map, each under the first key in it. The map has the places of all blocks, sorted by key.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub map: Vec<Spot>,
+    /// Short names of the copies that are older than this one, so that a search for `latest` need not read them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub after: Vec<u64>,
+}
+
+/// Likely place of a block. If other bytes are there, a reader uses the indexes of the packs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Spot {
+    /// First four bytes of the digest.
+    pub key: u32,
+    /// Position in [`Record::packs`].
+    pub pack: u32,
+    pub offset: u32,
+    pub len: u32,
 }
 
 /// Blocks of a pack, with their ranges in the file.
@@ -61,6 +81,42 @@ impl Record {
     pub fn to_bytes(&self) -> Vec<u8> {
         serde_json::to_vec(self).expect("plain structures serialize")
     }
+}
+
+impl Spot {
+    pub(super) fn key_of(cid: &Cid) -> u32 {
+        let [a, b, c, d, ..] = digest_of(cid).unwrap_or_default();
+        u32::from_le_bytes([a, b, c, d])
+    }
+
+    /// Returns the entries of a page of the map. All bytes are valid, and an incomplete last entry is ignored.
+    #[must_use]
+    pub fn parse_page(bytes: &[u8]) -> Vec<Self> {
+        let entries = bytes.as_chunks::<4>().0.as_chunks::<4>().0.iter();
+        let entries = entries.map(|entry| entry.map(u32::from_le_bytes));
+        entries
+            .map(|[key, pack, offset, len]| Self {
+                key,
+                pack,
+                offset,
+                len,
+            })
+            .collect()
+    }
+
+    #[must_use]
+    pub fn page_bytes(spots: &[Self]) -> Vec<u8> {
+        let fields = spots
+            .iter()
+            .flat_map(|spot| [spot.key, spot.pack, spot.offset, spot.len]);
+        fields.flat_map(u32::to_le_bytes).collect()
+    }
+}
+
+/// Returns the name of a snapshot in [`Record::after`]: six bytes of its digest, which every reader of JSON keeps exact.
+pub(super) fn short_name(root: &Cid) -> u64 {
+    let [a, b, c, d, e, f, ..] = digest_of(root).unwrap_or_default();
+    u64::from_le_bytes([a, b, c, d, e, f, 0, 0])
 }
 
 impl Index {
@@ -173,6 +229,10 @@ impl PackWriter {
             .extend_from_slice(&section_bytes(cid, block.len()));
         self.bytes.extend_from_slice(block);
         self.index.bytes.extend(entry(cid, block.len()));
+    }
+
+    pub(super) fn index(&self) -> &Index {
+        &self.index
     }
 
     pub(super) fn is_empty(&self) -> bool {

@@ -6,9 +6,11 @@ mod check;
 mod fetch;
 mod finder;
 pub mod format;
+mod hints;
 mod indexes;
-mod parallel;
+pub(crate) mod parallel;
 mod probe;
+mod ranges;
 mod release;
 mod skipped;
 mod upload;
@@ -34,6 +36,7 @@ use self::{
 };
 pub use self::{
     finder::{Finder, Offer},
+    ranges::PackReader,
     skipped::Skipped,
 };
 use super::{

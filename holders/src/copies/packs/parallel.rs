@@ -12,10 +12,10 @@ use crate::copies::CopyError;
 
 /// Number of requests at a time that each hold a pack in memory.
 pub(super) const LARGE_REQUESTS: usize = 4;
-pub(super) const SMALL_REQUESTS: usize = 16;
+pub(crate) const SMALL_REQUESTS: usize = 16;
 
 /// Calls `work` for each item, and returns the results in the order of the items. Takes no more items after an error.
-pub(super) fn parallel<I: Iterator + Send, R: Send>(
+pub(crate) fn parallel<I: Iterator + Send, R: Send>(
     threads: usize,
     items: I,
     work: impl Fn(I::Item) -> Result<R, CopyError> + Sync,

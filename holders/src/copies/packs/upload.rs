@@ -8,15 +8,21 @@ use std::{
 use cid::Cid;
 use data_encoding::HEXLOWER;
 use protocol::{
-    block::digest_of,
+    block::{CODEC_DAG_PB, digest_of},
     snapshot::{Visit, walk},
 };
-use snapshot::{blocks::Blocks, catalog, clock, transfer::TransferError};
+use snapshot::{
+    blocks::Blocks,
+    catalog::{self, ListedSnapshot},
+    clock,
+    transfer::TransferError,
+};
 use store::Store;
 
 use super::{
     Packs,
     format::{PackWriter, Record, pack_file, record_file},
+    hints::{MapWriter, older_copies},
     parallel::{LARGE_REQUESTS, parallel},
     random,
     written::{Pack, Snapshot},
@@ -77,12 +83,22 @@ pub(super) fn copy(holder: &Packs<'_>, root: &Cid) -> Result<Copied, CopyError> 
         .progress
         .bytes_total
         .fetch_add(copied.bytes, Ordering::Relaxed);
-    let unsent = blocks
-        .iter()
-        .map(|(cid, _)| cid)
-        .filter(|cid| missing.remove(&digest_of(cid)).is_some());
-    packs.extend(upload(holder, &store, root, unsent)?);
-    let mut snapshot = write_record(holder, root, known, &packs, follows(&store, root)?)?;
+    let mut unsent = Vec::from_iter(blocks.iter().map(|(cid, _)| cid));
+    unsent.retain(|cid| missing.remove(&digest_of(cid)).is_some());
+    // A restore reads the segments in about the order of their export, and fetches neighbours with one request.
+    let objects = unsent.iter().rposition(|cid| cid.codec() == CODEC_DAG_PB);
+    unsent[objects.map_or(0, |last| last + 1)..].sort_by_cached_key(|cid| store.position(cid).ok());
+    let mut map = MapWriter::new(&blocks, &packs);
+    packs.extend(upload(holder, &store, root, &unsent, &mut map)?);
+    let listed = catalog::listed(&store)?;
+    let hints = Record {
+        follows: follows(&listed, root),
+        top: map.top(&store, root),
+        map: map.pages(),
+        after: older_copies(&holder.written, &listed, root)?,
+        ..Record::default()
+    };
+    let mut snapshot = write_record(holder, root, known, &packs, hints)?;
     copied.kept_until = holder.renew_locks(root, &mut snapshot, &mut packs)?;
     Ok(copied)
 }
@@ -159,13 +175,15 @@ fn reuse(
 }
 
 /// Writes blocks to new packs. One thread at a time fills a pack, while the others upload theirs.
-fn upload<'a>(
+fn upload(
     holder: &Packs<'_>,
     store: &Store,
     root: &Cid,
-    mut blocks: impl Iterator<Item = &'a Cid> + Send,
+    blocks: &[&Cid],
+    map: &mut MapWriter<'_>,
 ) -> Result<Vec<(String, Pack)>, CopyError> {
-    let mut fill = move || -> Result<Option<PackWriter>, CopyError> {
+    let mut blocks = blocks.iter().copied();
+    let mut fill = move || -> Result<Option<(String, PackWriter)>, CopyError> {
         let mut writer = PackWriter::new();
         while !writer.is_full()
             && let Some(cid) = blocks.next()
@@ -174,14 +192,19 @@ fn upload<'a>(
             let block = store.get(cid)?.and_then(|block| block.verify().ok());
             writer.add(cid, block.ok_or(CopyError::DamagedBlock(*cid))?.bytes());
         }
-        Ok((!writer.is_empty()).then_some(writer))
+        if writer.is_empty() {
+            return Ok(None);
+        }
+        let name = HEXLOWER.encode(&random::<16>());
+        map.add(&name, &mut writer, blocks.len() == 0);
+        Ok(Some((name, writer)))
     };
     parallel(
         LARGE_REQUESTS,
         std::iter::from_fn(|| fill().transpose()),
-        |writer| {
-            let (bytes, index) = writer?.finish();
-            let name = HEXLOWER.encode(&random::<16>());
+        |filled| {
+            let (name, writer) = filled?;
+            let (bytes, index) = writer.finish();
             let mut pack = Pack {
                 stamp: None,
                 written_for: root.to_string(),
@@ -205,21 +228,20 @@ fn upload<'a>(
 }
 
 /// Returns the last snapshots of the same sources that were exported before a snapshot, but have later dates.
-fn follows(store: &Store, root: &Cid) -> Result<Vec<String>, CopyError> {
-    let listed = catalog::listed(store)?;
+fn follows(listed: &[ListedSnapshot], root: &Cid) -> Vec<String> {
     let mut earlier = listed
         .iter()
         .rev()
         .skip_while(|snapshot| snapshot.root != *root);
     let Some(own) = earlier.next().filter(|own| !own.sources().is_empty()) else {
-        return Ok(Vec::new());
+        return Vec::new();
     };
     let later =
         earlier.filter(|other| other.sources() == own.sources() && other.created() > own.created());
-    Ok(later
+    later
         .take(FOLLOWS_MAX)
         .map(|other| other.root.to_string())
-        .collect())
+        .collect()
 }
 
 fn write_record(
@@ -227,7 +249,7 @@ fn write_record(
     root: &Cid,
     known: Option<Snapshot>,
     packs: &BTreeMap<String, Pack>,
-    follows: Vec<String>,
+    hints: Record,
 ) -> Result<Snapshot, CopyError> {
     let lock = holder.lock();
     let record = Record {
@@ -240,7 +262,7 @@ fn write_record(
             .iter()
             .map(|(name, pack)| (name.clone(), pack.index.count()))
             .collect(),
-        follows,
+        ..hints
     };
     let bytes = record.to_bytes();
     let mut stamps = known.map(|known| known.stamps).unwrap_or_default();

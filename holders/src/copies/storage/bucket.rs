@@ -43,7 +43,7 @@ pub(in crate::copies) struct BucketClient {
     store: Arc<dyn ObjectStore>,
     pub(super) s3: Option<S3>,
     transport: Transport,
-    meter: Meter,
+    pub(super) meter: Meter,
     pub(super) runtime: &'static Runtime,
 }
 
@@ -285,6 +285,7 @@ fn stamp(file: ObjectMeta) -> Stamp {
     Stamp {
         size: file.size,
         etag: file.e_tag,
+        changed: Timestamp::from_millisecond(file.last_modified.timestamp_millis()).ok(),
         ..Stamp::default()
     }
 }

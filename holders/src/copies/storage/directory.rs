@@ -214,6 +214,10 @@ fn stamp(metadata: &Metadata) -> Option<Stamp> {
     metadata.is_file().then(|| Stamp {
         size: metadata.len(),
         etag: Some(format!("{}.{}", metadata.mtime(), metadata.mtime_nsec())),
+        changed: metadata
+            .modified()
+            .ok()
+            .and_then(|time| time.try_into().ok()),
         ..Stamp::default()
     })
 }

@@ -10,7 +10,7 @@ mod s3;
 mod transport;
 mod versions;
 
-use std::ops::Range;
+use std::{ops::Range, time::Duration};
 
 use bytes::Bytes;
 use jiff::Timestamp;
@@ -51,6 +51,9 @@ pub(super) struct Stamp {
     /// Time of the upload by the clock of a bucket, as a listing of versions has it.
     #[serde(skip)]
     pub(super) uploaded: Option<Timestamp>,
+    /// Time of the last change in other listings. It proves nothing.
+    #[serde(skip)]
+    pub(super) changed: Option<Timestamp>,
 }
 
 /// Files with all their versions, the oldest first.
@@ -120,6 +123,13 @@ impl Storage {
             }
             _ => None,
         })
+    }
+
+    /// Sets the time without progress after which a request to a bucket fails.
+    pub(super) fn set_timeout(&self, timeout: Duration) {
+        if let Self::Bucket(bucket) = self {
+            bucket.meter.last_progress.set_timeout(timeout);
+        }
     }
 
     pub(super) fn can_lock(&self) -> bool {

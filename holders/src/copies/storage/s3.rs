@@ -258,6 +258,7 @@ impl S3 {
                     locked_until: None,
                     is_hidden: one.is_latest != Some(true),
                     uploaded: one.last_modified.and_then(|time| time.parse().ok()),
+                    changed: None,
                 };
                 (one.key, stamp)
             }));

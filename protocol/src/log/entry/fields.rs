@@ -96,6 +96,7 @@ actions! {
     PIN = "pin": "Another system was asked to hold a snapshot.";
     UNPIN = "unpin": "It was asked to hold it no more.";
     IMPORT = "import": "A snapshot was restored.";
+    READ = "read": "Snapshots were listed, searched, compared, verified or mounted at a holder.";
     MIGRATE = "migrate": "A snapshot was fetched, restored and compared.";
     RECIPIENTS_ADD = "recipients.add": "A recipient was added to a snapshot.";
     RECIPIENTS_REMOVE = "recipients.remove": "A recipient was removed from a snapshot.";
