@@ -100,6 +100,8 @@ pub struct ImportOptions {
     pub restores_grants: bool,
     /// Leaves out the objects and tables that a database server refuses, and reports them.
     pub keeps_going: bool,
+    /// Number of connections that load tables and build indexes, or `None` to let the target choose.
+    pub jobs: Option<u8>,
 }
 
 impl ImportOptions {

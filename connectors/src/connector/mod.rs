@@ -1,5 +1,6 @@
 //! Questions that each connector answers. None has a default, so that a new engine cannot miss an erasure or a check.
 
+mod jobs;
 mod scratch;
 mod server;
 
@@ -11,7 +12,10 @@ use snapshot::{
     target::{Content, Placement, TableFormat, Target, TargetError},
 };
 
-pub(crate) use self::scratch::create_directory;
+pub(crate) use self::{
+    jobs::{FILLING, with_fewer_jobs, without_jobs},
+    scratch::create_directory,
+};
 pub use self::{
     scratch::{Program, ScratchError, ScratchOptions, ScratchServer},
     server::Server,

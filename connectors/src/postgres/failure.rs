@@ -6,6 +6,7 @@ use crate::wire::Problem;
 
 /// Codes of the server's errors (SQLSTATE).
 pub(crate) mod code {
+    pub(crate) const ADMIN_SHUTDOWN: &str = "57P01";
     pub(crate) const DEADLOCK: &str = "40P01";
     pub(crate) const DUPLICATE_SCHEMA: &str = "42P06";
     pub(crate) const FOREIGN_KEY_VIOLATION: &str = "23503";
@@ -58,7 +59,7 @@ const HINTS: [(&str, &str); 15] = [
         "one free connection is enough: close another one, or raise the limit",
     ),
     (
-        "57P01",
+        code::ADMIN_SHUTDOWN,
         "the server was stopped, or ended the session; run again when it is back",
     ),
     ("57P02", "the server crashed; run again when it is back"),

@@ -74,6 +74,9 @@ pub struct Options {
     /// Leave out the objects and tables that the server refuses, and list them; the exit code is then 3
     #[arg(long, conflicts_with = "replace")]
     pub keep_going: bool,
+    /// Load tables and build indexes on this many connections to PostgreSQL or MySQL [default: several for a large database]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(1..=32))]
+    pub jobs: Option<u8>,
     #[command(flatten)]
     pub conversion: ConversionOptions,
     #[command(flatten)]
@@ -166,6 +169,7 @@ impl Options {
             replace: ReplaceOptions::default(),
             grants: false,
             keep_going: false,
+            jobs: None,
             conversion: ConversionOptions::default(),
             trust: TrustOptions::default(),
             erasures: ErasureOptions::default(),
@@ -264,6 +268,7 @@ impl Options {
             replace: self.replace.clone(),
             grants: self.grants,
             keep_going: self.keep_going,
+            jobs: self.jobs,
             conversion: self.conversion.clone(),
             trust: self.trust.clone(),
             dry_run: self.dry_run,

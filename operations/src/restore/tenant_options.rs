@@ -100,6 +100,7 @@ impl PutBackOptions {
             ("format", settings.format.is_some()),
             ("skip-damaged", settings.skip_damaged),
             ("keep-going", settings.keep_going),
+            ("jobs", settings.jobs.is_some()),
             ("grants", settings.grants),
         ];
         (others.into_iter()).try_for_each(|other| conflict(mode, other))?;

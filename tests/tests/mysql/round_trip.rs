@@ -19,12 +19,12 @@ fn a_database_comes_back_equal_on_both_servers() {
             [flavor, flavor, other].map(|flavor| flavor.shared().database());
         let sandbox = exported(&source, &[VALUES, LARGE].concat());
         assert!(sandbox.ok(&["show", "latest"]).contains("heap (myisam)"));
-        for options in [&[][..], &["--replace", "--yes"]] {
+        for options in [&[][..], &["--replace", "--yes", "--jobs=2"]] {
             import(&sandbox, &target.url(), options).succeeded();
             assert_eq!(target.dump(), source.dump());
         }
         import(&sandbox, &target.url(), &[]).failed(1, "is not empty");
-        import(&sandbox, &foreign.url(), &[]).succeeded();
+        import(&sandbox, &foreign.url(), &["--jobs=1"]).succeeded();
         for copy in [target, foreign] {
             assert_eq!(copy.query(EXACT), source.query(EXACT));
         }
@@ -49,13 +49,15 @@ fn an_account_with_one_database_and_one_connection_restores_a_foreign_snapshot()
                 url,
                 "--replace",
                 "--yes",
+                "--jobs=3",
             ])
         };
         run(&target.url()).failed(1, "--trust-snapshot");
         let (url, name) = (target.url_with_rights("ALL"), &target.name);
         target.execute(format!("ALTER USER {name} WITH MAX_USER_CONNECTIONS 1"));
         for _ in 0..2 {
-            run(&url).exited(0, "may not set the definer root@localhost");
+            let ran = run(&url).exited(0, "may not set the definer root@localhost");
+            ran.assert_stderr_has("ran 1 of 3 jobs");
             let as_root = |dump: String, q: char| {
                 dump.replace(
                     &format!("{q}DATABASE{q}@{q}%"),

@@ -12,6 +12,7 @@ mod encodings;
 mod failures;
 mod import;
 mod order;
+mod parallel;
 mod plain;
 mod refusals;
 pub(crate) mod same;

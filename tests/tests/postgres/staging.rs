@@ -46,7 +46,7 @@ fn fill(url: &str, count: u32, value: &str) {
     SERVER.psql(url, &sql);
 }
 
-fn state(url: &str) -> String {
+pub(super) fn state(url: &str) -> String {
     format!("{}{:?}", schema(url), content(&mut SERVER.connect(url)))
 }
 
@@ -82,27 +82,32 @@ fn restores_every_kind_of_object() {
 #[test]
 fn a_failure_leaves_the_target_as_it_was() {
     let small = small_server();
-    // With 140 tables and their sequences, the switch itself takes several transactions.
-    for (name, count) in [("failing", 40), ("failing_large", 140)] {
-        let (sandbox, source, target) = prepare(&small, name, count);
-        let closed = format!("{target}?options=-c%20gate.closed%3Don");
-        let empty = state(&target);
-        import_latest(&sandbox, &closed, &[]).failed(1, "other.z");
-        assert_eq!(state(&target), empty);
-        fill(&target, 30, "old");
-        let old = state(&target);
-        import_latest(&sandbox, &closed, &["--replace", "--yes"]).failed(1, "other.z");
-        assert_eq!(state(&target), old);
-        import_latest(&sandbox, &target, &["--replace", "--yes", "--grants"]).succeeded();
-        assert_same(&source, &target);
-        assert_eq!(
-            SERVER.psql(
-                &target,
-                "SELECT has_table_privilege('public', 't1', 'SELECT')"
-            ),
-            "t\n"
-        );
-    }
+    let (sandbox, source, target) = prepare(&small, "failing", 40);
+    let closed = format!("{target}?options=-c%20gate.closed%3Don");
+    let empty = state(&target);
+    import_latest(&sandbox, &closed, &[]).failed(1, "other.z");
+    assert_eq!(state(&target), empty);
+    fill(&target, 30, "old");
+    let old = state(&target);
+    import_latest(&sandbox, &closed, &["--replace", "--yes"]).failed(1, "other.z");
+    assert_eq!(state(&target), old);
+    assert_replaces(&sandbox, &source, &target);
+}
+
+#[test]
+fn the_switch_can_take_several_transactions() {
+    let small = small_server();
+    // Moving the old and the new tables with their sequences takes more than 250 locks.
+    let (sandbox, source, target) = prepare(&small, "gradual", 140);
+    fill(&target, 30, "old");
+    assert_replaces(&sandbox, &source, &target);
+}
+
+fn assert_replaces(sandbox: &Sandbox, source: &str, target: &str) {
+    import_latest(sandbox, target, &["--replace", "--yes", "--grants"]).succeeded();
+    assert_same(source, target);
+    let is_granted = "SELECT has_table_privilege('public', 't1', 'SELECT')";
+    assert_eq!(SERVER.psql(target, is_granted), "t\n");
 }
 
 #[test]
@@ -176,7 +181,7 @@ fn after_a_kill_the_old_data_is_in_place_and_only_the_staging_goes() {
         CREATE TABLE souverain_import_0000000000000000_new_0.mine AS SELECT 1 AS a");
     import_latest(&sandbox, &target, &[]).failed(1, "is not empty");
     SERVER.psql(&target, "DROP SCHEMA souverain_import_0000000000000000, souverain_import_0000000000000000_new_0 CASCADE");
-    let ran = import_latest(&sandbox, &target, &[]).succeeded();
+    let ran = import_latest(&sandbox, &target, &["--jobs", "2"]).succeeded();
     ran.assert_stderr_has("which an interrupted import had left");
     assert_same(&source, &target);
 

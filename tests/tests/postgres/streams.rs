@@ -27,6 +27,7 @@ pub(crate) const TRUSTED: ImportOptions = ImportOptions {
     is_trusted: true,
     restores_grants: false,
     keeps_going: false,
+    jobs: None,
 };
 /// Maximum number of messages between the source and the collector.
 const QUEUE: usize = 8;

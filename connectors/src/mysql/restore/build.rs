@@ -17,6 +17,7 @@ use super::{
     swap::Swap,
     tables::{Tables, alter, exact_defaults, is_ordered_by_key},
 };
+use crate::connector::{with_fewer_jobs, without_jobs};
 use crate::mysql::{
     address::Endpoint,
     catalog::Inventory,
@@ -122,15 +123,25 @@ impl Build {
             table: meta.name.clone(),
             indexes,
         });
-        let database = self.stage.database.clone();
         let start = || {
-            Loaders::start(&Endpoint {
-                database,
+            let endpoint = Endpoint {
+                database: self.stage.database.clone(),
                 ..import.endpoint.clone()
-            })
+            };
+            Loaders::start(&endpoint, import.options.jobs)
         };
         let is_shared = is_large && is_ordered_by_key(&import.schema.tables[&meta.name]);
         let loaders = is_shared.then(|| &*self.loaders.get_or_insert_with(start));
+        let remark = match loaders {
+            Some(loaders) => with_fewer_jobs(import.options, loaders.count()),
+            None if meta.bytes < LARGE_SIZE => None,
+            None if is_large => without_jobs(
+                import.options,
+                &format!("table {} must keep the order of its rows", meta.name),
+            ),
+            None => without_jobs(import.options, "`--keep-going` tries one part at a time"),
+        };
+        self.dialect.warnings.extend(remark);
         let client = &mut import.client;
         let insert = Insert {
             table: &self.stage.name(&meta.name),

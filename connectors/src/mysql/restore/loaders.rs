@@ -18,7 +18,7 @@ use crate::mysql::{
     failure::refused,
 };
 
-/// Number of connections. They also overlap the waits for the disk, so this is not the number of processors.
+/// Default number of connections. They also overlap the waits for the disk, so this is not the number of processors.
 const CONNECTIONS: usize = 4;
 
 /// Table that is being loaded.
@@ -65,10 +65,15 @@ impl Load {
 }
 
 impl Loaders {
-    pub(super) fn start(endpoint: &Endpoint) -> Self {
+    pub(super) fn start(endpoint: &Endpoint, count: Option<u8>) -> Self {
+        let count = match count.map_or(CONNECTIONS, usize::from) {
+            // The connection of the import is enough for one job.
+            1 => 0,
+            count => count,
+        };
         let ((jobs, queue), (report, error)) = (bounded::<Job>(1), bounded(1));
         let has_failed = Arc::<AtomicBool>::default();
-        let clients = (0..CONNECTIONS).map_while(|_| session::connect(endpoint).ok());
+        let clients = (0..count).map_while(|_| session::connect(endpoint).ok());
         let start = |mut client: Client| {
             let (id, queue, report, has_failed) =
                 (client.id, queue.clone(), report.clone(), has_failed.clone());
@@ -91,6 +96,11 @@ impl Loaders {
             error,
             has_failed,
         }
+    }
+
+    /// Returns the number of jobs that can run at once.
+    pub(super) fn count(&self) -> usize {
+        self.threads.len().max(1)
     }
 
     /// Passes work to a free connection, or does it on `client` if there are none. Can return the error of earlier work.

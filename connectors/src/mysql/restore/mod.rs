@@ -36,6 +36,7 @@ use super::{
     client::Client,
     failure::{Failure, refused},
 };
+use crate::connector::{FILLING, without_jobs};
 
 const SYSTEM_DATABASES: [&str; 4] = ["mysql", "sys", "information_schema", "performance_schema"];
 /// Privileges that building tables and swapping them needs. Without DROP, a failed import could not clean up.
@@ -305,7 +306,10 @@ impl Target for MysqlTarget {
         match &self.fill {
             Some(fill) => fill
                 .check_keys(&mut self.import)
-                .map(|()| Conclusion::default())
+                .map(|()| Conclusion {
+                    warnings: Vec::from_iter(without_jobs(self.import.options, FILLING)),
+                    ..Conclusion::default()
+                })
                 .map_err(self.cannot()),
             None => self
                 .building()

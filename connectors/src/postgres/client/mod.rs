@@ -107,6 +107,12 @@ impl Client {
         self.state == State::Ready
     }
 
+    /// Returns true if another process runs the queries than the one that the login has named.
+    pub(crate) fn is_pooled(&mut self) -> Result<bool, Failure> {
+        let id: u32 = self.value("SELECT pg_catalog.pg_backend_pid()")?;
+        Ok(!self.cancel_key.starts_with(&id.to_be_bytes()))
+    }
+
     /// Returns the first notices of the last query.
     pub(crate) fn notices(&self) -> &[Notice] {
         &self.notices
@@ -115,6 +121,11 @@ impl Client {
     /// Runs statements, up to the first that fails.
     pub(crate) fn execute(&mut self, sql: &str) -> Result<(), Failure> {
         self.send_query(sql)?;
+        self.await_answer()
+    }
+
+    /// Waits for the end of the statements of [`Client::send_query`].
+    pub(crate) fn await_answer(&mut self) -> Result<(), Failure> {
         self.read_answer(&mut |_, _| Ok(()))
     }
 
@@ -204,7 +215,7 @@ impl Client {
         Ok(self.error.take().map_or(Ok(()), Err))
     }
 
-    fn send_query(&mut self, sql: &str) -> Result<(), Failure> {
+    pub(crate) fn send_query(&mut self, sql: &str) -> Result<(), Failure> {
         let sql = self.charset.encode(sql)?;
         if sql.contains(&0) {
             return Err(Failure::plain("a name or a value contains a zero byte"));

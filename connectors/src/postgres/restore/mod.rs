@@ -1,8 +1,8 @@
 //! Imports into PostgreSQL databases. An import succeeds completely or changes nothing.
 //!
-//! In an empty database, the import runs the script of [`crate::postgres::source`] (see `rebuild.rs`). The order of the rows
+//! In an empty database, the import runs the script of [`crate::postgres::source`] (see `rebuild/`). The order of the rows
 //! therefore does not matter, and no trigger fires. It takes one transaction, unless that would need more locks than the server
-//! has (see `staging/`). For other databases, the options decide:
+//! has (see `staging/`), or several connections share the work (see `parallel/`). For other databases, the options decide:
 //!
 //! - [`Existing::Refuse`] refuses the import.
 //! - [`Existing::Merge`] adds rows to existing tables, which must be empty and have the same columns. It runs
@@ -24,6 +24,7 @@ mod existing;
 mod fill;
 mod held;
 mod objects;
+mod parallel;
 mod rebuild;
 mod rights;
 mod rows;
@@ -45,6 +46,7 @@ use snapshot::target::{
 };
 use transactions::Transactions;
 
+use crate::connector::{FILLING, without_jobs};
 use crate::postgres::{
     client::Stop,
     endpoint::Endpoint,
@@ -62,7 +64,7 @@ pub struct PostgresTarget {
     checked: Option<Setup>,
     import: Option<Import>,
     state: State,
-    /// Remarks about what an interrupted import had left.
+    /// Remarks from the start, such as about what an interrupted import had left.
     warnings: Vec<String>,
     /// Tables that a merge may create.
     addable: Vec<TableName>,
@@ -189,17 +191,21 @@ impl PostgresTarget {
             self.state != State::Committed && (self.checked.is_some() || self.import.is_some());
         // Closing the connection would also roll back, but perhaps only after the caller has gone on.
         let is_usable = !is_open || transactions.client.execute("ROLLBACK").is_ok();
-        match &self.import {
+        match &mut self.import {
             Some(Import::Fill(fill)) if self.state == State::Committed => {
                 fill.clean_up(transactions)
             }
             Some(Import::Rebuild(rebuild)) if rebuild.is_staged() => {
+                let watchdog = rebuild.end_workers();
                 if !is_usable {
                     let charset = transactions.client.charset().clone();
                     transactions.client =
                         session::connect(&mut self.endpoint, Some(&charset), &Stop::default())?;
                 }
-                rebuild.clean_up(transactions)
+                rebuild.clean_up(transactions)?;
+                watchdog.map_or(Ok(()), |watchdog| {
+                    watchdog.dismiss(&mut transactions.client)
+                })
             }
             _ => Ok(()),
         }
@@ -285,8 +291,11 @@ impl Target for PostgresTarget {
             },
         )?;
         self.import = Some(match setup.plan {
-            Plan::Restore => Import::Rebuild(Rebuild::new(setup, &source.grants)?.into()),
+            Plan::Restore => {
+                Import::Rebuild(Rebuild::new(setup, &self.endpoint, &source.grants)?.into())
+            }
             Plan::Fill | Plan::Refill => {
+                self.warnings.extend(without_jobs(options, FILLING));
                 Import::Fill(Fill::begin(client, setup).map_err(cannot())?.into())
             }
         });

@@ -33,7 +33,7 @@ pub(super) struct CopyTarget<'a> {
 }
 
 /// Function that takes a part of the rows, and returns false if the server has refused one.
-type Writer<'a> = dyn FnMut(&[u8]) -> Result<bool, Failure> + 'a;
+pub(super) type Writer<'a> = dyn FnMut(&[u8]) -> Result<bool, Failure> + 'a;
 
 impl CopyTarget<'_> {
     /// Runs one COPY with the rows that `feed` writes, and returns their number.

@@ -31,7 +31,7 @@ pub(super) struct Runner {
     pub(super) is_lenient: bool,
     /// Parts that were left out, each with the reason.
     pub(super) skipped: Vec<String>,
-    warnings: Vec<String>,
+    pub(super) warnings: Vec<String>,
     /// Statements that need a role that does not exist, by the server's message.
     without_role: BTreeMap<String, Vec<String>>,
     pub(super) created_roles: Vec<String>,

@@ -173,7 +173,8 @@ impl Statement {
     }
 }
 
-fn word<'a>((token, text): &'a (Token, &'a str)) -> &'a str {
+/// Returns a key word in lower case, and any other token as it is.
+pub(super) fn word<'a>((token, text): &'a (Token, &'a str)) -> &'a str {
     match token {
         Token::Word(word) => word,
         _ => text,

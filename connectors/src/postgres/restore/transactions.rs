@@ -13,6 +13,8 @@ use crate::postgres::{
 const LOCKS_PER_STEP: u64 = 12;
 /// Range of the number of steps between two counts.
 const COUNT_INTERVALS: (u64, u64) = (8, 64);
+/// Key of the advisory lock of the import that stages objects in the database.
+pub(super) const TURN: &str = "hashtext('souverain staging'), 0";
 /// Number of attempts to take the turn of another import, whose session may still be ending after a kill.
 const TURN_ATTEMPTS_MAX: u32 = 20;
 const TURN_INTERVAL: Duration = Duration::from_millis(500);
@@ -70,8 +72,8 @@ impl Transactions {
     fn take_turn(&mut self) -> Result<(), Failure> {
         for _ in 0..TURN_ATTEMPTS_MAX {
             session::begin(&mut self.client, Purpose::Stage)?;
-            let sql = "SELECT pg_try_advisory_xact_lock(hashtext('souverain staging'), 0)";
-            if self.client.value(sql)? {
+            let sql = format!("SELECT pg_try_advisory_xact_lock({TURN})");
+            if self.client.value(&sql)? {
                 return Ok(());
             }
             self.client.execute("ROLLBACK")?;

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use super::GLOBAL_OBJECTS;
 use crate::postgres::{
     STAGING_PREFIX,
     client::Client,
@@ -180,6 +181,29 @@ impl Mark {
             .iter()
             .map(|row| Ok((row.get(0)?, row.get(1)?)))
             .collect()
+    }
+
+    /// Returns one statement that undoes an import before its switch. It leaves all that is not simple to [`Mark::remove`].
+    pub(super) fn removal(&self) -> String {
+        let body = format!(
+            "DECLARE stored jsonb := substr(obj_description({id}, 'pg_namespace'), {start}); doomed regnamespace;
+                staged oid[] := ARRAY(SELECT oid FROM pg_namespace WHERE nspname ~ '^{name}_(new|old)_[0-9]+$');
+             BEGIN
+                IF stored IS NULL OR stored->>'phase' = 'complete' THEN RETURN; END IF;
+                IF EXISTS ({dependent}) THEN RETURN; END IF;
+                FOREACH doomed IN ARRAY staged LOOP
+                    EXECUTE format('DROP SCHEMA %s %s', doomed, CASE WHEN doomed::text ~ '_new_' THEN 'CASCADE' END);
+                END LOOP;
+                IF NOT EXISTS ({GLOBAL_OBJECTS} AND stored->'created' @> format('[[%s,%s]]', class, id)::jsonb) THEN
+                    DROP SCHEMA {name};
+                END IF;
+             END",
+            id = self.id,
+            start = LABEL.len() + 1,
+            name = self.name,
+            dependent = DEPENDENT.replace("$1", "staged"),
+        );
+        format!("DO {}", literal(&body))
     }
 
     /// Removes all objects that do not count, and then the mark.

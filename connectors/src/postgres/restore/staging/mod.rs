@@ -9,6 +9,7 @@ mod mark;
 mod names;
 mod portions;
 mod schema;
+mod sharing;
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
@@ -16,6 +17,7 @@ use mark::{Mark, Phase};
 pub(super) use mark::{has_displaced_objects, leftover_schemas, remove_leftovers};
 use names::{Definitions, Key};
 use schema::StagedSchema;
+pub(super) use sharing::Watchdog;
 
 use super::{
     emptying,
@@ -31,7 +33,7 @@ use crate::postgres::{
 };
 
 /// Query for the objects outside of schemas that neither the system nor an extension has made.
-const GLOBAL_OBJECTS: &str = "
+pub(super) const GLOBAL_OBJECTS: &str = "
     SELECT class, id, is_recent FROM (
         SELECT tableoid, oid, age(xmin) <= 0 FROM pg_extension
         UNION ALL SELECT tableoid, oid, age(xmin) <= 0 FROM pg_foreign_server
@@ -45,6 +47,8 @@ const GLOBAL_OBJECTS: &str = "
 pub(super) struct Staging {
     mark: Mark,
     replaces: bool,
+    /// True if one transaction has locks for all objects, so that each puts all of them in place.
+    pub(super) opens_all: bool,
     /// Schemas by their real names.
     schemas: BTreeMap<String, StagedSchema>,
     definitions: Definitions,
@@ -89,10 +93,11 @@ fn keys_of(name: &TableName) -> [Key; 2] {
 }
 
 impl Staging {
-    pub(super) fn new(replaces: bool) -> Self {
+    pub(super) fn new(replaces: bool, opens_all: bool) -> Self {
         Self {
             mark: Mark::new(),
             replaces,
+            opens_all,
             schemas: BTreeMap::new(),
             definitions: Definitions::default(),
             opened: HashSet::new(),
@@ -229,25 +234,6 @@ impl Staging {
         self.definitions.is_dynamic(keys_of(table).into())
     }
 
-    /// Returns the schemas and the objects of fixed schemas whose names are in a row.
-    fn named_in_row(&self, row: &str) -> Vec<Key> {
-        let mut keys = Vec::new();
-        for word in names::in_row(row) {
-            let fixed = self
-                .mark
-                .fixed
-                .values()
-                .filter(|name| self.schemas[*name].has_object(&word));
-            keys.extend(fixed.map(|name| (name.clone(), word.clone())));
-            keys.extend(
-                self.schemas
-                    .contains_key(&word)
-                    .then_some((word, String::new())),
-            );
-        }
-        keys
-    }
-
     /// Moves the objects that a statement needs, if the switch has left them for later transactions.
     pub(super) fn place_for(
         &mut self,
@@ -277,7 +263,10 @@ impl Staging {
     }
 
     fn open(&mut self, transactions: &mut Transactions, mut keys: Vec<Key>) -> Result<(), Failure> {
-        if transactions.is_full()? {
+        if self.opens_all {
+            let used = self.schemas.iter().filter(|(_, schema)| schema.is_created);
+            keys.extend(used.map(|(name, _)| (name.clone(), String::new())));
+        } else if transactions.is_full()? {
             self.close(&mut transactions.client)?;
             transactions.renew()?;
         }
@@ -288,8 +277,9 @@ impl Staging {
             };
             if self.open_schemas.insert(key.0.clone()) {
                 sql += &schema.open();
+                sql.extend(self.opens_all.then(|| schema.place_all()));
             }
-            if self.opened.insert(key.clone()) {
+            if self.opened.insert(key.clone()) && !self.opens_all {
                 sql += &schema.open_name(&key.1);
                 keys.extend_from_slice(self.definitions.of(&key));
             }
@@ -378,7 +368,7 @@ impl Staging {
         roles: &[String],
     ) -> Result<(), Failure> {
         transactions.settings.clear();
-        if mark::remove_own(transactions, self.mark.name())? != Some(Phase::Abandoned) {
+        if mark::remove_own(transactions, self.mark.name())? == Some(Phase::Complete) {
             return Ok(());
         }
         for role in roles {

@@ -7,7 +7,10 @@ use std::collections::BTreeSet;
 
 use snapshot::target::StreamReport;
 
-use super::{Staging, names::Key};
+use super::{
+    Staging,
+    names::{self, Key},
+};
 use crate::postgres::{
     failure::Failure,
     restore::{
@@ -81,6 +84,25 @@ impl Staging {
             )],
             ..StreamReport::default()
         })
+    }
+
+    /// Returns the schemas and the objects of fixed schemas whose names are in a row.
+    fn named_in_row(&self, row: &str) -> Vec<Key> {
+        let mut keys = Vec::new();
+        for word in names::in_row(row) {
+            let fixed = self
+                .mark
+                .fixed
+                .values()
+                .filter(|name| self.schemas[*name].has_object(&word));
+            keys.extend(fixed.map(|name| (name.clone(), word.clone())));
+            keys.extend(
+                self.schemas
+                    .contains_key(&word)
+                    .then_some((word, String::new())),
+            );
+        }
+        keys
     }
 }
 

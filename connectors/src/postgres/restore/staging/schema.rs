@@ -23,7 +23,7 @@ pub(super) struct StagedSchema {
     /// True if the restored database has the schema.
     pub(super) is_wanted: bool,
     /// True once the schema `new` exists.
-    is_created: bool,
+    pub(super) is_created: bool,
     /// Present if the target has the schema.
     existing: Option<ExistingSchema>,
     fixed: Option<Contents>,
@@ -115,6 +115,10 @@ impl StagedSchema {
         Ok(())
     }
 
+    pub(super) fn staged_name(&self) -> &str {
+        &self.new
+    }
+
     pub(super) fn is_fixed(&self) -> bool {
         self.fixed.is_some()
     }
@@ -190,6 +194,14 @@ impl StagedSchema {
         }
     }
 
+    /// Returns the statement that moves all new objects into a fixed schema.
+    pub(super) fn place_all(&self) -> String {
+        self.fixed.as_ref().map_or_else(String::new, |contents| {
+            let ids = Vec::from_iter(contents.new.all.iter().copied());
+            objects::move_statement(&ids, &self.new, &self.name)
+        })
+    }
+
     /// Undoes all that was opened in this transaction.
     pub(super) fn close(&mut self, client: &mut Client) -> Result<(), Failure> {
         let [name, new, old] = [&self.name, &self.new, &self.old].map(|name| quote(name));
@@ -263,15 +275,10 @@ impl StagedSchema {
         self.set_aside(transactions, false)?;
         let (client, is_replaced) = (&mut transactions.client, self.is_replaced());
         let [name, old] = [&self.name, &self.old].map(|name| quote(name));
-        if let Some(contents) = &self.fixed {
-            let ids: Vec<ObjectId> = contents
-                .new
-                .all
-                .iter()
-                .copied()
-                .filter(|_| !leaves_rest)
-                .collect();
-            return client.execute(&objects::move_statement(&ids, &self.new, &self.name));
+        match (self.is_fixed(), leaves_rest) {
+            (true, true) => return Ok(()),
+            (true, false) => return client.execute(&self.place_all()),
+            (false, _) => {}
         }
         if is_replaced && !self.is_wanted {
             return client.execute(&format!("ALTER SCHEMA {name} RENAME TO {old}"));

@@ -1,37 +1,46 @@
 //! Runs the SQL of a snapshot, in the order of `pg_restore`: types and tables, rows, indexes and triggers, owners and privileges,
 //! materialized views. Event triggers come last, so that nothing of the import fires them.
 
+mod start;
+mod tables;
+
 use protocol::manifest::{Stream, StreamKind, StreamMeta};
 use snapshot::target::{Conclusion, Content, StreamReport, TargetError};
 
 use super::{
-    Setup, emptying,
+    Setup,
     encoding::Encodings,
-    existing, failed, fill,
+    existing, failed,
     held::Held,
+    parallel::{self, Parallel},
     read_statements,
-    rows::{LoadError, Rows},
     runner::Runner,
-    staging::{self, Staging},
+    staging::{Staging, Watchdog},
     statement::{Kind, Statement},
     transactions::Transactions,
 };
 use crate::{
-    postgres::{failure::Failure, name::TableName, script, session},
+    postgres::{
+        charset::Charset, endpoint::Endpoint, failure::Failure, name::TableName, script, session,
+    },
     rows::LARGE_OBJECTS,
 };
 
-/// Maximum size in bytes of the SQL before the rows.
+/// Maximum size in bytes of a script that is read as a whole.
 const SCHEMA_SIZE_MAX: u64 = 256 << 20;
-/// Number of bytes of SQL after the rows that take about one lock.
-const BYTES_PER_LOCK: u64 = 80;
 
 /// Running import that creates the objects of the snapshot.
 pub(super) struct Rebuild {
     setup: Setup,
     runner: Runner,
-    /// Present if one transaction has too few locks.
+    /// Present if one transaction has too few locks, or if workers share the work.
     staging: Option<Staging>,
+    endpoint: Endpoint,
+    /// Number of workers to ask the server for.
+    jobs: usize,
+    parallel: Option<Parallel>,
+    /// True if an existing table of an extension gets rows.
+    fills_extension: bool,
     is_started: bool,
     tables: Vec<TableName>,
     after_bytes: u64,
@@ -40,13 +49,21 @@ pub(super) struct Rebuild {
 }
 
 impl Rebuild {
-    pub(super) fn new(setup: Setup, grants: &[String]) -> Result<Self, TargetError> {
+    pub(super) fn new(
+        setup: Setup,
+        endpoint: &Endpoint,
+        grants: &[String],
+    ) -> Result<Self, TargetError> {
         let grants = grants.iter().filter(|_| setup.options.restores_grants);
         Ok(Self {
             grants: grants.map(|sql| grant(sql)).collect::<Result<_, _>>()?,
             runner: Runner::new(setup.options),
+            jobs: parallel::jobs(setup.options, &[]),
             setup,
             staging: None,
+            endpoint: endpoint.clone(),
+            parallel: None,
+            fills_extension: false,
             is_started: false,
             tables: Vec::new(),
             after_bytes: 0,
@@ -57,9 +74,16 @@ impl Rebuild {
     /// Puts the large objects last. They have no schema in which they could be staged.
     pub(super) fn arrange(&mut self, streams: &mut [&Stream]) {
         streams.sort_by_key(|stream| has_large_objects(&stream.meta));
+        self.jobs = parallel::jobs(self.setup.options, streams);
         for Stream { meta, .. } in streams.iter().copied() {
             match meta.kind {
-                StreamKind::Table => self.tables.extend(TableName::parse(&meta.name)),
+                StreamKind::Table => {
+                    let name = TableName::parse(&meta.name);
+                    let is_old = |name| self.setup.extension_tables.contains_key(name);
+                    self.fills_extension |=
+                        meta.rows != Some(0) && name.as_ref().is_some_and(is_old);
+                    self.tables.extend(name);
+                }
                 StreamKind::After if !has_large_objects(meta) => self.after_bytes += meta.bytes,
                 _ => {}
             }
@@ -104,9 +128,6 @@ impl Rebuild {
         meta: &StreamMeta,
         content: &mut dyn Content,
     ) -> Result<(), TargetError> {
-        if meta.bytes > SCHEMA_SIZE_MAX {
-            return Err(TargetError::hostile(&meta.name, "it is too large"));
-        }
         let charset = transactions.client.charset().clone();
         let encodings = Encodings::read(
             content
@@ -116,65 +137,18 @@ impl Rebuild {
         encodings
             .check(&charset)
             .map_err(failed("cannot begin the import"))?;
-        let mut statements = Vec::new();
-        read_statements(meta, content, &mut |sql| {
-            statements.push(Statement::parse(
-                encodings.decode(sql, &charset).into_owned(),
-            ));
-            Ok(())
-        })?;
+        let statements = read_whole(meta, content, &encodings, &charset)?;
         self.runner.encodings = encodings;
         self.start(transactions, &statements)?;
         let mut statements = statements.into_iter();
-        statements.try_for_each(|statement| self.statement(transactions, statement, Origin::Before))
-    }
-
-    /// Empties the target, or begins to stage the new objects beside the old ones.
-    fn start(
-        &mut self,
-        transactions: &mut Transactions,
-        schema: &[Statement],
-    ) -> Result<(), TargetError> {
-        if std::mem::replace(&mut self.is_started, true) {
-            return Ok(());
+        statements
+            .try_for_each(|statement| self.statement(transactions, statement, Origin::Before))?;
+        match (&mut self.parallel, &mut self.staging) {
+            (Some(parallel), Some(staging)) => parallel
+                .begin(transactions, staging)
+                .map_err(failed("cannot begin to load the tables")),
+            _ => Ok(()),
         }
-        self.make_room(transactions, schema)?;
-        let kept = self.staging.as_ref().map(Staging::fixed_schemas);
-        let warned = self
-            .runner
-            .warn_of_default_privileges(&mut transactions.client, kept);
-        warned.map_err(failed("cannot begin the import"))
-    }
-
-    fn make_room(
-        &mut self,
-        transactions: &mut Transactions,
-        schema: &[Statement],
-    ) -> Result<(), TargetError> {
-        let replaces = self.setup.replaces_all();
-        let cannot = || failed("cannot begin the import");
-        let mut locks = self.after_bytes / BYTES_PER_LOCK + schema.iter().map(locks).sum::<u64>();
-        if replaces {
-            emptying::check(&mut transactions.client)?;
-            locks += emptying::locks(&mut transactions.client).map_err(cannot())?;
-        }
-        // Staging would move the schema of the tables that stay.
-        if locks > transactions.capacity * 3 / 4
-            && !self.setup.adds_tables()
-            && staging::is_possible(&mut transactions.client, schema, replaces).map_err(cannot())?
-        {
-            let staging = self.staging.insert(Staging::new(replaces));
-            return staging.begin(transactions, schema).map_err(cannot());
-        }
-        if replaces {
-            let client = &mut transactions.client;
-            let emptied = emptying::drop_all(client).and_then(|()| {
-                self.setup.extension_tables = existing::extension_tables(client)?;
-                existing::empty_extension_tables(client, &self.setup, &self.tables)
-            });
-            emptied.map_err(failed("cannot empty the target"))?;
-        }
-        Ok(())
     }
 
     fn script(
@@ -185,6 +159,27 @@ impl Rebuild {
     ) -> Result<(), TargetError> {
         if has_large_objects(meta) {
             self.switch(transactions)?;
+        }
+        if let (Some(parallel), Some(staging)) = (&mut self.parallel, &mut self.staging)
+            && staging.is_building()
+        {
+            let statements = read_whole(
+                meta,
+                content,
+                &self.runner.encodings,
+                transactions.client.charset(),
+            )?;
+            let cannot = || failed("cannot build the indexes");
+            staging.share(transactions).map_err(cannot())?;
+            let rest = parallel
+                .build_indexes(statements, staging)
+                .map_err(cannot())?;
+            parallel.hand_back(transactions).map_err(cannot())?;
+            if staging.opens_all {
+                self.switch(transactions)?;
+            }
+            return (rest.into_iter())
+                .try_for_each(|statement| self.statement(transactions, statement, Origin::After));
         }
         let charset = transactions.client.charset().clone();
         read_statements(meta, content, &mut |sql| {
@@ -249,78 +244,6 @@ impl Rebuild {
         self.held.count(size)
     }
 
-    fn table(
-        &mut self,
-        transactions: &mut Transactions,
-        meta: &StreamMeta,
-        content: &mut dyn Content,
-    ) -> Result<StreamReport, TargetError> {
-        let is_building = self.staging.as_ref().is_some_and(Staging::is_building);
-        let is_old = TableName::parse(&meta.name)
-            .is_some_and(|name| self.setup.extension_tables.contains_key(&name));
-        let rows = meta.rows.unwrap_or_default();
-        if is_old && is_building && rows > 0 {
-            self.held.add_table(meta, content)?;
-            return Ok(StreamReport {
-                rows,
-                ..StreamReport::default()
-            });
-        }
-        let rows = Rows::open(
-            meta,
-            content,
-            &self.runner.encodings,
-            transactions.client.charset(),
-        )?;
-        let report = self
-            .load(transactions, rows, is_old)
-            .map_err(|error| match error {
-                LoadError::Server(failure)
-                    if failure.refusal().is_some() && transactions.client.is_usable() =>
-                {
-                    LoadError::Server(self.runner.offer_to_keep_going(failure)).of(meta)
-                }
-                error => error.of(meta),
-            })?;
-        self.runner.is_lenient |= !report.skipped.is_empty();
-        Ok(report)
-    }
-
-    fn load(
-        &mut self,
-        transactions: &mut Transactions,
-        rows: Rows<'_>,
-        is_old: bool,
-    ) -> Result<StreamReport, LoadError> {
-        // The role may have no rights on the table of an extension.
-        if rows.meta.rows == Some(0) {
-            return rows.skip();
-        }
-        if let Some(staging) = self
-            .staging
-            .as_mut()
-            .filter(|staging| staging.is_building())
-        {
-            if staging.looks_up_names(&rows.head.table) {
-                let keeps_going = self.setup.options.keeps_going;
-                return staging.load_in_portions(
-                    transactions,
-                    rows,
-                    &self.runner.encodings,
-                    keeps_going,
-                );
-            }
-            staging.open_table(transactions, &rows.head.table)?;
-        }
-        let (client, encodings) = (&mut transactions.client, &self.runner.encodings);
-        if self.setup.options.keeps_going {
-            return fill::load_or_report(client, rows, encodings);
-        }
-        let is_new = self.staging.is_none() && !is_old;
-        let freezes = is_new && !existing::is_partitioned(client, &rows.head.table)?;
-        rows.load(client, encodings, freezes)
-    }
-
     fn restore_grants(&mut self, transactions: &mut Transactions) -> Result<(), TargetError> {
         let mut grants = std::mem::take(&mut self.grants).into_iter();
         grants.try_for_each(|statement| self.statement(transactions, statement, Origin::Grants))
@@ -331,8 +254,18 @@ impl Rebuild {
         if !self.staging.as_ref().is_some_and(Staging::is_building) {
             return Ok(());
         }
-        self.restore_grants(transactions)?;
         let cannot = || failed("cannot put the restored objects in place");
+        if let Some(parallel) = &mut self.parallel {
+            parallel.hand_back(transactions).map_err(cannot())?;
+        }
+        // With enough locks, all that is left runs after the switch, in the same order as without staging.
+        let has_locks = self
+            .staging
+            .as_ref()
+            .is_some_and(|staging| staging.opens_all);
+        if !has_locks {
+            self.restore_grants(transactions)?;
+        }
         if let Some(staging) = &mut self.staging {
             staging.switch(transactions).map_err(cannot())?;
         }
@@ -343,6 +276,12 @@ impl Rebuild {
         for (meta, mut content) in std::mem::take(&mut self.held.tables) {
             let report = self.table(transactions, &meta, &mut content)?;
             self.runner.skipped.extend(report.skipped);
+        }
+        if has_locks {
+            for (statement, is_grant) in std::mem::take(&mut self.held.statements) {
+                self.runner
+                    .run(&mut transactions.client, &statement, is_grant)?;
+            }
         }
         Ok(())
     }
@@ -389,6 +328,11 @@ impl Rebuild {
         self.staging.is_some()
     }
 
+    /// Disconnects the workers, whose locks would keep [`Rebuild::clean_up`] waiting.
+    pub(super) fn end_workers(&mut self) -> Option<Watchdog> {
+        self.parallel.take().map(Parallel::into_watchdog)
+    }
+
     /// Removes the old objects after the commit, or else the new ones.
     pub(super) fn clean_up(&self, transactions: &mut Transactions) -> Result<(), Failure> {
         match &self.staging {
@@ -405,20 +349,27 @@ enum Origin {
     Grants,
 }
 
-fn has_large_objects(meta: &StreamMeta) -> bool {
-    meta.kind == StreamKind::After && meta.name == LARGE_OBJECTS
+fn read_whole(
+    meta: &StreamMeta,
+    content: &mut dyn Content,
+    encodings: &Encodings,
+    charset: &Charset,
+) -> Result<Vec<Statement>, TargetError> {
+    if meta.bytes > SCHEMA_SIZE_MAX {
+        return Err(TargetError::hostile(&meta.name, "it is too large"));
+    }
+    let mut statements = Vec::new();
+    read_statements(meta, content, &mut |sql| {
+        statements.push(Statement::parse(
+            encodings.decode(sql, charset).into_owned(),
+        ));
+        Ok(())
+    })?;
+    Ok(statements)
 }
 
-/// Returns about as many locks as a statement takes. A table also has a type, and a table with an index for its long values.
-fn locks(statement: &Statement) -> u64 {
-    let is_table = ["table", "unlogged table", "materialized view"];
-    match is_table
-        .iter()
-        .any(|kind| statement.starts_with(&format!("create {kind}")))
-    {
-        true => 4,
-        false => 1,
-    }
+fn has_large_objects(meta: &StreamMeta) -> bool {
+    meta.kind == StreamKind::After && meta.name == LARGE_OBJECTS
 }
 
 /// Refuses statements that no schema may contain, such as `COMMIT`.
