@@ -28,11 +28,22 @@ pub(crate) fn with_fitting_environment() {
     }
 }
 
-/// Returns the number of arenas that fit a limit of the address space (`ulimit -v`), unless it is set already.
-///
-/// glibc reserves 64 MiB of addresses for an arena in each thread, which is 1 GiB during an export.
+/// Returns the number of arenas that glibc should use, unless it is set already.
 fn arenas() -> Option<u64> {
-    let limit = getrlimit(Resource::As).current?;
-    let is_default = cfg!(target_env = "gnu") && env::var_os(ARENAS).is_none();
-    is_default.then_some(1 + limit / SPACE_PER_ARENA)
+    if !cfg!(target_env = "gnu") || env::var_os(ARENAS).is_some() {
+        return None;
+    }
+    // Dozens of threads receive large buffers. Each arena would keep its freed ones, which doubles the memory.
+    if may_stream_from_holder() {
+        return Some(1);
+    }
+    // Each arena reserves 64 MiB of addresses, which is 1 GiB during an export, and can exceed `ulimit -v`.
+    Some(1 + getrlimit(Resource::As).current? / SPACE_PER_ARENA)
+}
+
+/// Looks at the arguments before they are parsed. A false positive only costs a restart.
+fn may_stream_from_holder() -> bool {
+    let mut arguments = env::args_os().flat_map(|argument| argument.into_string());
+    arguments.any(|word| ["diff", "dump", "import", "recover", "verify"].contains(&word.as_str()))
+        && arguments.any(|word| word == "--from" || word.starts_with("--from="))
 }

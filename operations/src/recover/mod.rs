@@ -34,7 +34,7 @@ pub struct Options {
     /// Restore a snapshot to this directory or database, as `souverain import` does
     #[arg(long, value_name = "[SOURCE=]TARGET", conflicts_with = "new_home")]
     pub into: Vec<OsString>,
-    /// Keep up to 128 MiB of encrypted blocks here until the restore succeeds [default: ~/.cache/souverain]
+    /// Keep up to 128 MiB of encrypted blocks here until the restore succeeds [default for small snapshots: ~/.cache/souverain]
     #[arg(long, value_name = "DIR", requires = "into")]
     pub cache: Option<PathBuf>,
     #[command(flatten)]

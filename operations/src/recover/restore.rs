@@ -11,6 +11,9 @@ use crate::{
     restore::{Planned, Settings, parse_targets},
 };
 
+/// Maximum size in bytes of a snapshot that uses the default cache. A part of a larger one is not worth the writes.
+const DEFAULT_CACHE_DATA_MAX: u64 = 64 << 20;
+
 impl Options {
     pub(super) fn restore(
         &self,
@@ -28,7 +31,8 @@ impl Options {
             list::report(chosen, on_event)?;
         }
         let cache = self.cache_for(&root).filter(|_| !self.restore.dry_run);
-        if let Some(cache) = &cache {
+        let is_worthwhile = self.cache.is_some() || chosen.bytes() <= DEFAULT_CACHE_DATA_MAX;
+        if let Some(cache) = cache.as_ref().filter(|_| is_worthwhile) {
             place.use_cache(cache, chosen.bytes())?;
         }
         drop(found);
