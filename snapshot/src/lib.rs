@@ -34,6 +34,7 @@ mod received;
 pub mod retention;
 pub mod reusable;
 pub mod rewrite;
+pub mod seeking;
 pub mod source;
 pub mod source_names;
 pub mod target;

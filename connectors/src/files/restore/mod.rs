@@ -10,6 +10,7 @@ mod bucket;
 mod commit;
 mod header;
 mod journals;
+pub(crate) mod layout;
 mod merge;
 mod mover;
 pub(crate) mod new_files;
