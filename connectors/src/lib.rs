@@ -47,11 +47,14 @@ mod wire;
 pub mod tree {
     pub use crate::files::{
         compare::{Aspect, compare},
-        restore::{compare_with_bucket, read_back, read_file},
+        restore::{compare_with_bucket, layout::ArchivedFile, read_back, read_file},
     };
 }
 
-pub use files::bucket::{Buckets, is_bucket};
+pub use files::{
+    bucket::{Buckets, is_bucket},
+    source::own_mounts,
+};
 pub use registry::{
     CONNECTORS, PLANNER, RECOVERED_TABLES, UnknownEngine, is_tree, may_have_erasures, named, of,
     server_of,

@@ -10,6 +10,7 @@ mod header;
 mod known_file;
 mod mounts;
 mod options;
+pub mod own_mounts;
 mod stdin;
 mod stored;
 mod times;

@@ -15,7 +15,7 @@ use snapshot::{
     source::SourceError,
 };
 
-use super::warnings::Warnings;
+use super::{own_mounts, warnings::Warnings};
 use crate::files::{
     archive::{PATH_SIZE_MAX, Timestamp},
     selection::{FileRules, HOLDER_WARNING},
@@ -115,6 +115,8 @@ pub(super) struct Walk<'a> {
     rules: &'a FileRules,
     /// Device of the root, once it is known.
     device: Option<u64>,
+    /// Last other device that was found to be no mount of snapshots.
+    examined_device: Option<u64>,
     started: bool,
     /// True if the source is a single file. The other names in its directory are then not listed.
     is_single_file: bool,
@@ -146,6 +148,7 @@ impl<'a> Walk<'a> {
             root: crate::roots::open_directory(root)?,
             rules,
             device: None,
+            examined_device: None,
             started: single_file.is_some(),
             is_single_file: single_file.is_some(),
             levels: Vec::new(),
@@ -221,7 +224,8 @@ impl<'a> Walk<'a> {
         };
         let is_on_other_device = *self.device.get_or_insert(meta.dev) != meta.dev;
         let is_foreign = is_on_other_device && self.rules.one_file_system;
-        if !path.is_empty() && self.is_excluded(&path, &meta, is_foreign) {
+        let is_own_mount = is_on_other_device && self.shows_snapshots(meta.dev);
+        if is_own_mount || (!path.is_empty() && self.is_excluded(&path, &meta, is_foreign)) {
             return Ok(None);
         }
         let kind = match meta.file_type() {
@@ -276,6 +280,13 @@ impl<'a> Walk<'a> {
             meta,
             side_file,
         }))
+    }
+
+    /// The recipients of this export must not get all other snapshots. Their mount covers only an empty directory.
+    fn shows_snapshots(&mut self, device: u64) -> bool {
+        let is_own = self.examined_device != Some(device) && own_mounts::is_device(device);
+        self.examined_device = (!is_own).then_some(device);
+        is_own
     }
 
     fn is_excluded(&self, path: &[u8], meta: &Meta, is_foreign: bool) -> bool {
