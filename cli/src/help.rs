@@ -16,7 +16,7 @@ const GROUPS: [(&str, &str); 9] = [
     ),
     (
         "Commands to look into snapshots",
-        "show ls find dump diff reader",
+        "show ls find dump mount diff reader",
     ),
     (
         "Commands to move and recover data",

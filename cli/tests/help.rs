@@ -45,6 +45,7 @@ const PAGES: &[&str] = &[
     "ls",
     "find",
     "dump",
+    "mount",
     "diff",
     "reader",
     "get",

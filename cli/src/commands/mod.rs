@@ -26,6 +26,7 @@ mod log;
 mod ls;
 mod man;
 mod migrate;
+mod mount;
 
 mod peer;
 mod pin;
@@ -94,11 +95,12 @@ pub(crate) enum Command {
     Ls(ls::Args),
     Find(find::Args),
     Dump(dump::Args),
+    Mount(Box<mount::Args>),
     Diff(diff::Args),
     Reader(reader::Args),
     Get(get::Args),
     Verify(verify::Args),
-    Import(import::Args),
+    Import(Box<import::Args>),
     Recover(Box<recover::Args>),
     #[command(subcommand)]
     Car(car::Command),
@@ -172,6 +174,7 @@ impl Command {
             Self::Ls(args) => args.run(context),
             Self::Find(args) => args.run(context),
             Self::Dump(args) => args.run(context),
+            Self::Mount(args) => args.run(context),
             Self::Diff(args) => args.run(context),
             Self::Reader(args) => args.run(context),
             Self::Get(args) => args.run(context),

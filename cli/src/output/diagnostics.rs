@@ -10,8 +10,9 @@ use super::{options::OutputOptions, ui::Ui};
 /// Default filter: warnings, except those of:
 /// - the DHT, which warns if the node has no peers
 /// - yamux, which lets a stranger write a line per stream
+/// - fuser, which warns of each optional request that a mount does not implement
 /// - sled, whose problems this program reports as errors with a hint
-const WARNINGS: &str = "warn,libp2p_kad=error,libp2p_yamux=error,yamux=error,sled=off";
+const WARNINGS: &str = "warn,libp2p_kad=error,libp2p_yamux=error,yamux=error,fuser=off,sled=off";
 
 /// Starts logging to standard error. A server also logs its jobs and alerts, as JSON under systemd or with `--json`.
 pub(crate) fn start_logging(
