@@ -13,7 +13,7 @@ use std::{
 
 use protocol::{
     chunker::{Boundary, CHUNK_SIZE_MAX, Chunker},
-    seal::LEVEL_DEFAULT,
+    seal::{LEVEL_DEFAULT, Sealer},
 };
 
 #[derive(Default)]
@@ -36,7 +36,7 @@ impl Kernel {
 fn main() -> Result<(), Box<dyn Error>> {
     let chunker = Chunker::new(&[7; 32]);
     let recipient = age::x25519::Identity::generate().to_public();
-    let mut compressor = zstd::bulk::Compressor::new(LEVEL_DEFAULT)?;
+    let mut compressor = Sealer::new(Box::new(recipient.clone()), LEVEL_DEFAULT, false)?;
     let [mut cut, mut hash, mut compress, mut encrypt, mut digest]: [Kernel; 5] =
         Default::default();
     for path in env::args().skip(1) {
