@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
-"""Side by side, in one run and in turn: souverain, tar|zstd|age, restic, rustic, PostgreSQL's own tools.
+"""Side by side, in one run and in turn: souverain, tar|zstd|age, restic, rustic.
 
     cargo build --profile dist --locked -p souverain -p souverain-bench
-    python3 bench/compare.py [--size-mib 1024] [--rounds 3] [--work DIR] [--skip postgres,rustic] [--large-mib 16384]
+    python3 bench/compare.py [--size-mib 1024] [--rounds 3] [--work DIR] [--skip rustic] [--large-mib 16384]
 
 Prints Markdown tables: medians of wall seconds over the rounds, peak memory, and ratios. Everything is
 warm in the page cache before it is timed; every tool makes its output durable (the pipe by `sync`). The
@@ -216,14 +216,16 @@ class Bench:
             self.kernels.setdefault(name, []).append([float(figure) for figure in figures])
 
     def memory(self, label, data):
-        """Peak memory of each verb on one set of data."""
+        """Peak memory and time of each verb on one set of data."""
         home, out = fresh(self.path("homem")), fresh(self.path("out"))
         Run(self.souverain(home, "init"))
-        self.peaks[f"export, {label}"] = peak_mib(self.souverain(home, "export", data))
-        cid = Run(self.souverain(home, "list")).out.split()[0]
-        self.peaks[f"export unchanged, {label}"] = peak_mib(self.souverain(home, "export", data))
-        self.peaks[f"verify, {label}"] = peak_mib(self.souverain(home, "verify", cid))
-        self.peaks[f"import, {label}"] = peak_mib(self.souverain(home, "import", cid, "--into", out))
+        verbs = {"export": ["export", data], "export unchanged": ["export", data], "verify": ["verify", "latest"],
+                 "import": ["import", "latest", "--into", out]}
+        for verb, argv in verbs.items():
+            os.sync()
+            start = time.monotonic()
+            peak = peak_mib(self.souverain(home, *argv))
+            self.peaks[f"{verb}, {label}"] = peak, time.monotonic() - start
         fresh(home)
         fresh(out)
 
@@ -232,65 +234,6 @@ class Bench:
         Run([os.path.join(BIN, "dataset"), data, str(self.args.large_mib)])
         self.memory(f"{self.args.large_mib} MiB", data)
         fresh(data)
-
-    # PostgreSQL ----------------------------------------------------------
-
-    def postgres(self):
-        """Four tables of 15 typed columns each, in a server of its own on a Unix socket."""
-        import glob
-        bin_dir = max(glob.glob("/usr/lib/postgresql/*/bin"), key=lambda p: int(p.split("/")[-2]))
-        folder = fresh(self.path("pg"))
-        os.makedirs(folder, mode=0o755)
-        as_user = []
-        if os.geteuid() == 0:
-            shutil.chown(folder, "postgres")
-            for place in (self.work, os.path.dirname(self.work)):
-                os.chmod(place, 0o755)
-            as_user = ["runuser", "-u", "postgres", "--"]
-        data, log = os.path.join(folder, "data"), os.path.join(folder, "log")
-        Run([*as_user, os.path.join(bin_dir, "initdb"), "-D", data, "-A", "trust", "-U", "postgres", "--no-sync"])
-        server = [*as_user, os.path.join(bin_dir, "pg_ctl"), "-D", data, "-l", log, "-w"]
-        Run([*server, "-o", f"-k {folder} -c listen_addresses= -c max_wal_size=4GB", "start"])
-        try:
-            self.postgres_rounds(folder)
-        finally:
-            Run([*server, "-m", "fast", "stop"])
-
-    def postgres_rounds(self, folder):
-        psql = ["psql", "-X", "-q", "-v", "ON_ERROR_STOP=1", "-h", folder, "-U", "postgres"]
-
-        def url(database):
-            return f"postgres:///{database}?host={folder}&user=postgres"
-
-        Run([*psql, "-c", "CREATE DATABASE shop"])
-        self.rows, tables = self.args.pg_rows, 4
-        for n in range(tables):
-            Run([*psql, "-d", "shop", "-c", f"""
-                CREATE TABLE t{n} AS SELECT g AS id, (g * 7919) % 1000003 AS customer, md5(g::text) AS ref,
-                  now() - g * interval '1 second' AS at, (g % 5)::smallint AS state, (g * 31 % 10007)::numeric(12,2) / 7 AS total,
-                  g * 1.5e-3::float8 AS weight, g % 2 = 0 AS paid, md5((g * 3)::text)::uuid AS token, 'name ' || g % 5000 AS name,
-                  CASE WHEN g % 3 = 0 THEN NULL ELSE 'note ' || repeat(chr(97 + g % 26), g % 40) END AS note,
-                  jsonb_build_object('a', g % 100, 'b', g % 7) AS extra, ARRAY[g % 10, g % 20] AS tags,
-                  (now() - g * interval '1 minute')::date AS day, decode(md5(g::text), 'hex') AS digest
-                FROM generate_series(1, {self.rows // tables}) g;
-                ALTER TABLE t{n} ADD PRIMARY KEY (id); CREATE INDEX ON t{n} (customer);"""])
-        Run([*psql, "-d", "shop", "-c", "VACUUM ANALYZE", "-c", "CHECKPOINT"])
-        dump, home = self.path("pg.dump"), self.path("homepg")
-        for _ in range(self.args.rounds):
-            copy = " ".join(f"-c 'COPY t{n} TO STDOUT'" for n in range(tables))
-            self.note("postgres COPY", Run(f"{' '.join(psql)} -d shop {copy} > /dev/null", shell=True))
-            fresh(home)
-            Run(self.souverain(home, "init"))
-            cid = self.note("postgres export", Run(self.souverain(home, "export", url("shop")))).out.strip()
-            self.note("pg_dump -Fc", Run(["pg_dump", "-Fc", "-h", folder, "-U", "postgres", "-f", dump, "shop"]))
-            for name, jobs in (("pg_restore", []), ("pg_restore -j 2", ["-j", "2"])):
-                Run([*psql, "-c", "DROP DATABASE IF EXISTS copy", "-c", "CREATE DATABASE copy", "-c", "CHECKPOINT"])
-                self.note(name, Run(["pg_restore", *jobs, "-h", folder, "-U", "postgres", "-d", "copy", dump]))
-            Run([*psql, "-c", "DROP DATABASE copy", "-c", "CREATE DATABASE copy", "-c", "CHECKPOINT"])
-            self.note("postgres import", Run(self.souverain(home, "import", cid, "--into", url("copy"))))
-            for form in ("csv", "jsonl"):
-                into = fresh(self.path("plain"))
-                self.note(f"postgres to {form}", Run(self.souverain(home, "import", cid, "--into", into, "--format", form)))
 
     # report -------------------------------------------------------------
 
@@ -302,8 +245,6 @@ class Bench:
               f"Data: {size / mb:.0f} MB. Medians of {self.args.rounds} rounds.\n")
         print("| | seconds | MB/s |\n|---|---|---|")
         for name, times in self.times.items():
-            if "postgres" in name or name.startswith("pg_"):
-                continue
             rate = "" if any(w in name for w in ("unchanged", "insert", "table")) else f"{size / mb / median(name):.0f}"
             print(f"| {name} | {median(name):.2f} | {rate} |")
         print("\n| encrypted size | MB |\n|---|---|")
@@ -318,14 +259,14 @@ class Bench:
         bound = statistics.median(seconds for [seconds, *_] in self.kernels["sum"]) / cores
         insert = {n: statistics.median(self.sizes[f"{n} insert"]) for n in ("souverain", "restic")}
         rows = [
-            ("export, against the pipe", median("pipe export") / median("souverain export"), ">= 1.0"),
-            ("export, against restic", median("restic export") / median("souverain export"), ">= 2"),
+            ("export, against the pipe", median("pipe export") / median("souverain export"), ">= 1.4"),
+            ("export, against restic", median("restic export") / median("souverain export"), ">= 2.5"),
             ("size, against the pipe", self.sizes["souverain"] / self.sizes["pipe"], "<= 1.03"),
             ("export, speed relative to its kernels", bound / median("souverain export"), ">= 0.85"),
             ("unchanged, time against restic", median("souverain unchanged") / median("restic unchanged"), "<= 0.2"),
             ("export after inserting 13 KB, time against restic", median("souverain insert") / median("restic insert"), "<= 0.5"),
             ("export after inserting 13 KB, bytes against restic", insert["souverain"] / insert["restic"], "<= 0.5"),
-            ("restore, against restic", median("restic restore") / median("souverain restore"), ">= 2"),
+            ("restore, against restic", median("restic restore") / median("souverain restore"), ">= 2.2"),
             ("one table of eight, time against all", median("souverain one table") / median("souverain eight tables"), "<= 0.25"),
             ("verify without a key, MB/s of encrypted bytes", self.sizes["souverain"] / mb / median("souverain verify keyless"), ">= 500"),
         ]
@@ -334,17 +275,8 @@ class Bench:
             limit = float(goal.split()[1])
             reached = value >= limit if goal.startswith(">") else value <= limit
             print(f"| {name} | {value:.2f}{'' if reached else ' (**not reached**)'} | {goal} |")
-        if "postgres" not in self.skip:
-            print(f"| PostgreSQL export, rows/s against plain COPY | {median('postgres COPY') / median('postgres export'):.2f} | >= 0.9 |")
-            for form in ("csv", "jsonl"):
-                print(f"| {form} files, rows/s against an import | {median('postgres import') / median(f'postgres to {form}'):.2f} | >= 0.7 |")
-            print(f"| PostgreSQL import, against pg_restore | {median('pg_restore') / median('postgres import'):.2f} | >= 1.0 |")
-        for name, value in self.peaks.items():
-            print(f"| peak memory, {name}, MiB | {value:.0f}{'' if value <= 128 else ' (**not reached**)'} | <= 128 |")
-        if "postgres" not in self.skip:
-            print(f"\n| PostgreSQL, {self.rows} rows of 15 columns | seconds | rows/s |\n|---|---|---|")
-            for name in ("postgres COPY", "postgres export", "pg_dump -Fc", "postgres import", "pg_restore", "pg_restore -j 2", "postgres to csv", "postgres to jsonl"):
-                print(f"| {name} | {median(name):.2f} | {self.rows / median(name):.0f} |")
+        for name, (value, seconds) in self.peaks.items():
+            print(f"| peak memory, {name} ({seconds:.2f} s), MiB | {value:.0f}{'' if value <= 128 else ' (**not reached**)'} | <= 128 |")
         print(f"\nAfter inserting 13 KB, Souverain wrote {insert['souverain'] / 1e3:.0f} kB, and restic {insert['restic'] / 1e3:.0f} kB.")
 
 
@@ -354,11 +286,10 @@ def main():
     parser.add_argument("--size-mib", type=int, default=1024)
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--inserts", type=int, default=9, help="insertions of 13 KB, each into another place")
-    parser.add_argument("--large-mib", type=int, default=0, help="also measure memory with so much data")
+    parser.add_argument("--large-mib", type=int, default=0, help="also measure memory and time with so much data")
     parser.add_argument("--work", default=os.path.join(ROOT, "target", "bench"))
     parser.add_argument("--rustic", default="rustic", help="the rustic binary (cargo install rustic-rs --locked)")
-    parser.add_argument("--skip", default="", help="rustic, postgres")
-    parser.add_argument("--pg-rows", type=int, default=1_000_000)
+    parser.add_argument("--skip", default="", help="rustic")
     args = parser.parse_args()
     bench = Bench(args)
     bench.prepare()
@@ -374,8 +305,6 @@ def main():
         bench.large_memory()
     for number in range(args.inserts):
         bench.insert(number)
-    if "postgres" not in bench.skip:
-        bench.postgres()
     bench.report()
 
 

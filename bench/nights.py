@@ -394,7 +394,7 @@ def year(args, work):
     print(f"\nAfter the first export, Souverain wrote {written / MB:.1f} MB, and kept {len(kept)} snapshots. "
           "`import` and `recover.sh` restored the same data.")
     one, all_kept = sizes["souverain"]
-    night = min(restores)
+    night = max(restores)
     goals([
         ("year: size of the home, relative to one export", all_kept / one, "<", 3, ""),
         *((f"{name} after {night} nights, relative to one export", after / before, "<=", 1.3, "")
