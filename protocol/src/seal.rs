@@ -66,12 +66,12 @@ impl Sealed {
     }
 }
 
-/// Default compression level, the same as in zstd.
-pub const LEVEL_DEFAULT: i32 = 3;
+/// Default compression level. Level 3 takes 40 % longer, and its segments differ in size by less than 5 %.
+pub const LEVEL_DEFAULT: i32 = 2;
 
-/// Tables of half the size that zstd uses at the default level. For segments, they save a tenth of the time, and cost
-/// less than 1 % of space.
-const SMALL_TABLES: [CParameter; 2] = [CParameter::HashLog(16), CParameter::ChainLog(15)];
+/// Table of half the size that zstd uses at the default level. For segments, it saves up to a tenth of the time, and costs
+/// about 1 % of space.
+const SMALL_TABLE: CParameter = CParameter::HashLog(15);
 
 const SKIPPABLE_MAGIC: [u8; 4] = 0x184D_2A50u32.to_le_bytes();
 const SKIPPABLE_HEADER: usize = 8;
@@ -148,11 +148,9 @@ impl Sealer {
     ) -> Result<Self, SealError> {
         let mut compressor = zstd::bulk::Compressor::new(level).map_err(SealError::Compress)?;
         if level == LEVEL_DEFAULT {
-            for table in SMALL_TABLES {
-                compressor
-                    .set_parameter(table)
-                    .map_err(SealError::Compress)?;
-            }
+            compressor
+                .set_parameter(SMALL_TABLE)
+                .map_err(SealError::Compress)?;
         }
         Ok(Self {
             recipients: vec![recipient],

@@ -138,7 +138,8 @@ impl Options {
             ("post-quantum", keys.post_quantum),
             ("tag", !keys.tags.is_empty()),
             ("pad", self.pad),
-            ("level", self.level != usual.level),
+            // Callers may spell out the default of earlier releases.
+            ("level", ![usual.level, 3].contains(&self.level)),
             ("backend", self.backend.backend != usual.backend.backend),
             ("pin-service", self.service.pin_service.is_some()),
             ("new-keys", once.new_keys),

@@ -12,7 +12,7 @@ use crate::{
     settings::{InvalidOption, conflict, in_range, required, text},
 };
 
-const LEVEL: i32 = 3;
+const LEVEL: i32 = protocol::seal::LEVEL_DEFAULT;
 const STDIN_NAME: &str = "stdin";
 const COMMIT_EVERY_MIB: u64 = 64;
 
