@@ -1,7 +1,7 @@
 //! Reads streams: fetches, checks and decrypts their segments in parallel, and returns their data in order.
 //!
-//! A planner reads the lists ahead, and gives each segment to a worker before the reader needs it. The reader cuts the parts
-//! out of the segments, and keeps those segments that the planner tells it to keep.
+//! A planner reads the lists ahead, and gives each segment to a worker before the reader needs it. The worker cuts out the
+//! parts that the reader keeps until their turn.
 
 mod cache;
 pub(crate) mod content;
@@ -9,7 +9,7 @@ mod error;
 mod planner;
 mod recent;
 
-use std::{collections::HashMap, fmt, ops::Range, sync::atomic::Ordering, thread};
+use std::{collections::HashMap, fmt, iter, ops::Range, sync::atomic::Ordering, thread, vec};
 
 use cid::Cid;
 use crossbeam_channel::{Receiver, bounded};
@@ -22,11 +22,8 @@ use protocol::{
 };
 
 pub use self::error::ContentsError;
+use self::planner::{Job, Planner, Position, Step};
 pub(crate) use self::{cache::SegmentKey, recent::SharedSegments};
-use self::{
-    planner::{Job, Planner, Position, Step},
-    recent::RecentSegments,
-};
 use crate::{
     blocks::{Blocks, BlocksError},
     progress::Progress,
@@ -34,14 +31,34 @@ use crate::{
 
 /// Maximum number of segments that are decrypted before the reader needs them.
 const SEGMENTS_AHEAD_MAX: usize = 32;
-/// Maximum number of parts that are planned ahead. After many exports, a segment of a file tree has dozens of them.
-const STEPS_AHEAD_MAX: usize = 1 << 10;
+/// Maximum number of the planner's messages that wait for the reader. Each segment begins a new one.
+const MESSAGES_AHEAD_MAX: usize = 2 * SEGMENTS_AHEAD_MAX;
 
 /// Maximum length in bytes of a short stream. Its segments are likely to contain other streams too.
 pub(crate) const SHORT_STREAM_LEN_MAX: u64 = 1 << 20;
 
-/// Plaintext of a segment, or the reason why it is damaged.
-type Opened = Result<Vec<u8>, String>;
+/// Result of a worker.
+enum Opened {
+    /// Plaintext of the segment.
+    Whole(Vec<u8>),
+    /// Bytes of the parts that the reader has not taken yet.
+    Parts(vec::IntoIter<Vec<u8>>),
+    /// Reason why the segment is damaged.
+    Damaged(String),
+}
+
+impl Opened {
+    fn new(plain: Result<Vec<u8>, String>, parts: Option<Vec<Part>>) -> Self {
+        match (plain, parts.as_deref()) {
+            (Err(reason), _) => Self::Damaged(reason),
+            (Ok(plain), None) => Self::Whole(plain),
+            (Ok(plain), Some([part])) if part.is_whole() => Self::Parts(vec![plain].into_iter()),
+            (Ok(plain), Some(parts)) => {
+                Self::Parts(Vec::from_iter(parts.iter().map(|part| part.copy(&plain))).into_iter())
+            }
+        }
+    }
+}
 
 /// A damaged or missing part of a stream.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -206,9 +223,9 @@ pub type PartFilter<'a> = dyn Fn(&Part, u64) -> bool + Sync + 'a;
 
 /// Parts of several streams, one stream after the other.
 pub struct PartReader {
-    steps: Receiver<Step>,
+    steps: iter::Flatten<crossbeam_channel::IntoIter<Vec<Step>>>,
     permits: Receiver<()>,
-    kept: HashMap<SegmentKey, Opened>,
+    slots: HashMap<usize, Opened>,
 }
 
 impl fmt::Debug for PartReader {
@@ -223,20 +240,27 @@ impl PartReader {
     /// # Errors
     /// Fails if the store or the file cannot be read. Damage is returned as an item.
     pub fn next_item(&mut self) -> Result<Option<Item>, BlocksError> {
-        while let Ok(step) = self.steps.recv() {
+        while let Some(step) = self.steps.next() {
             match step {
-                Step::Receive(segment, result) => {
+                Step::Receive(slot, result) => {
                     let Ok(opened) = result.recv() else { break };
                     // The planner has taken a permit for this segment.
                     let _ = self.permits.try_recv();
-                    self.kept.insert(segment, opened?);
+                    self.slots.insert(slot, opened?);
                 }
-                Step::Cut {
+                Step::Take {
+                    slot,
                     part,
                     position,
-                    keeps,
-                } => return Ok(self.cut(part, position, keeps)),
-                Step::Release(segment) => drop(self.kept.remove(&segment)),
+                    is_wanted,
+                    is_last,
+                } => {
+                    let item = self.take(slot, part, &position, is_wanted);
+                    if is_last {
+                        self.slots.remove(&slot);
+                    }
+                    return Ok(item);
+                }
                 Step::Ready(item) => return item.map(Some),
             }
         }
@@ -244,16 +268,21 @@ impl PartReader {
     }
 
     /// Returns `None` if the segment could not be read, which an earlier call has reported.
-    fn cut(&mut self, part: Part, position: Position, keeps: bool) -> Option<Item> {
-        let key = SegmentKey::of(&part.segment);
-        let item = match self.kept.get_mut(&key)? {
-            Ok(plain) => {
-                let bytes = match part.is_whole() && !keeps {
-                    true => std::mem::take(plain),
-                    false => part.copy(plain),
-                };
-                Item::Data { bytes, part }
-            }
+    fn take(
+        &mut self,
+        slot: usize,
+        part: Part,
+        position: &Position,
+        is_wanted: bool,
+    ) -> Option<Item> {
+        let bytes = match self.slots.get_mut(&slot)? {
+            Opened::Parts(parts) => Ok(parts.next()?),
+            Opened::Whole(plain) => Ok(part.copy(plain)),
+            Opened::Damaged(reason) => Err(reason),
+        };
+        Some(match bytes {
+            _ if !is_wanted => Item::Skipped(part),
+            Ok(bytes) => Item::Data { bytes, part },
             Err(reason) => Item::Damaged(StreamDamage {
                 stream: position.stream.to_string(),
                 part: Some(position.number),
@@ -262,11 +291,7 @@ impl PartReader {
                 bytes: part.len,
                 reason: reason.clone(),
             }),
-        };
-        if !keeps {
-            self.kept.remove(&key);
-        }
-        Some(item)
+        })
     }
 }
 
@@ -281,7 +306,7 @@ pub fn read_streams<'s, R>(
 ) -> R {
     let (jobs, todo) = bounded::<Job>(SEGMENTS_AHEAD_MAX);
     let (permits, taken) = bounded(SEGMENTS_AHEAD_MAX);
-    let (steps, planned) = bounded(STEPS_AHEAD_MAX);
+    let (steps, planned) = bounded(MESSAGES_AHEAD_MAX);
     let excerpts: Vec<Excerpt<'s>> = streams.iter().map(|&stream| stream.into()).collect();
     thread::scope(|scope| {
         let workers = thread::available_parallelism()
@@ -291,9 +316,10 @@ pub fn read_streams<'s, R>(
             let todo = todo.clone();
             scope.spawn(move || {
                 let mut opener = Opener::new(identities).ok();
-                for Job { segment, result } in todo {
-                    let opened = open_segment(blocks, opener.as_mut(), &segment, progress);
-                    if result.send(opened).is_err() {
+                for job in todo {
+                    let plain = open_segment(blocks, opener.as_mut(), &job.segment, progress);
+                    let opened = plain.map(|plain| Opened::new(plain, job.parts));
+                    if job.result.send(opened).is_err() {
                         return;
                     }
                 }
@@ -308,13 +334,13 @@ pub fn read_streams<'s, R>(
             jobs,
             permits,
             steps,
-            recent: RecentSegments::default(),
+            unsent: Vec::new(),
         };
         scope.spawn(move || planner.run(&excerpts));
         body(&mut PartReader {
-            steps: planned,
+            steps: planned.into_iter().flatten(),
             permits: taken,
-            kept: HashMap::new(),
+            slots: HashMap::new(),
         })
     })
 }

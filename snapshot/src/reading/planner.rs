@@ -1,8 +1,8 @@
 //! Turns the lists of streams into jobs for the workers, and steps for the reader.
 
 use std::{
-    collections::{HashSet, VecDeque},
-    mem,
+    collections::VecDeque,
+    iter, mem,
     sync::{Arc, atomic::Ordering},
 };
 
@@ -12,17 +12,19 @@ use protocol::{keys::ClassIdentity, list::Segment, manifest::ListRef, seal::Open
 
 use super::{
     Excerpt, Item, Opened, Part, PartFilter, SHORT_STREAM_LEN_MAX, StreamDamage,
-    cache::{self, SegmentKey},
+    cache::{self, Origin},
     read_list,
-    recent::RecentSegments,
 };
 use crate::{
     blocks::{Blocks, BlocksError},
     progress::Progress,
 };
 
-/// Number of extents after which a batch of lists ends. A segment that two batches use is decrypted twice.
-const BATCH_EXTENTS_MAX: usize = 1 << 15;
+/// Numbers of extents and of lists after which a batch ends. A segment that two batches use is decrypted twice.
+const BATCH_EXTENTS_MAX: usize = 1 << 16;
+const BATCH_LISTS_MAX: usize = 1 << 9;
+/// Maximum number of steps in one message. A message for each step would wake a thread for every few rows.
+const MESSAGE_STEPS_MAX: usize = 256;
 /// Number of segments that are announced together, so that a distant source can fetch neighbours with one request.
 const SEGMENTS_ANNOUNCED: usize = 16;
 /// Number of lists that are announced together.
@@ -31,20 +33,23 @@ const LISTS_ANNOUNCED: usize = 32;
 /// Segment that a worker fetches, checks and decrypts.
 pub(super) struct Job {
     pub(super) segment: Segment,
+    /// Parts to cut out of the segment, or `None` to return all of it.
+    pub(super) parts: Option<Vec<Part>>,
     pub(super) result: Sender<Result<Opened, BlocksError>>,
 }
 
-/// Instruction for the reader.
+/// Instruction for the reader. A *slot* names the result of a job until its last part is taken.
 pub(super) enum Step {
-    /// Wait for a worker, and keep its segment.
-    Receive(SegmentKey, Receiver<Result<Opened, BlocksError>>),
-    /// Return a part of a kept segment. Release the segment, unless `keeps` is true.
-    Cut {
+    /// Wait for a worker, and keep its result in a slot.
+    Receive(usize, Receiver<Result<Opened, BlocksError>>),
+    /// Take the next part from a slot.
+    Take {
+        slot: usize,
         part: Part,
         position: Position,
-        keeps: bool,
+        is_wanted: bool,
+        is_last: bool,
     },
-    Release(SegmentKey),
     Ready(Result<Item, BlocksError>),
 }
 
@@ -63,18 +68,43 @@ pub(super) struct Planner<'a> {
     pub(super) progress: &'a Progress,
     pub(super) jobs: Sender<Job>,
     pub(super) permits: Sender<()>,
-    pub(super) steps: Sender<Step>,
-    /// Segments of short streams, which the reader keeps for the next streams.
-    pub(super) recent: RecentSegments<()>,
+    pub(super) steps: Sender<Vec<Step>>,
+    /// Steps for the next message.
+    pub(super) unsent: Vec<Step>,
 }
 
-/// Parts of consecutive lists, which share the cache.
+/// Parts of consecutive lists, also of several streams, which share the cache.
 #[derive(Default)]
 struct Batch {
     parts: Vec<Part>,
+    positions: Vec<Position>,
+    /// Ends of streams and damaged lists, each with the number of parts before it.
+    others: Vec<(usize, Item)>,
     extents: usize,
+    lists: usize,
     /// True if one of the lists returns to its segments.
     is_scattered: bool,
+}
+
+impl Batch {
+    /// Adds the parts of a list. Returns true if the next list is likely to share segments with the batch, and fits into it.
+    fn add(&mut self, parts: Vec<Part>, position: &mut Position, is_short: bool) -> bool {
+        self.is_scattered = self.is_scattered || cache::is_scattered(&parts);
+        let shares = self.is_scattered || (is_short && parts.iter().any(Part::is_partial));
+        self.lists += 1;
+        for part in parts {
+            self.positions.push(position.clone());
+            position.number += 1;
+            position.offset = position.offset.saturating_add(part.len);
+            self.extents += part.ranges.len();
+            self.parts.push(part);
+        }
+        shares && self.extents < BATCH_EXTENTS_MAX && self.lists < BATCH_LISTS_MAX
+    }
+
+    fn add_other(&mut self, item: Item) {
+        self.others.push((self.parts.len(), item));
+    }
 }
 
 /// The reader has stopped, or will receive an error.
@@ -131,16 +161,18 @@ impl Planner<'_> {
         };
         let lists = excerpts.iter().flat_map(Excerpt::lists);
         let mut lists = Upcoming::new(lists.map(|(listed, ..)| listed.cid()), LISTS_ANNOUNCED);
-        for excerpt in excerpts {
-            if self.excerpt(excerpt, &mut lists, &mut opener).is_err() {
-                return;
-            }
+        let mut batch = Batch::default();
+        let plan = |excerpt| self.excerpt(excerpt, &mut batch, &mut lists, &mut opener);
+        if excerpts.iter().try_for_each(plan).is_ok() {
+            // The reader may have stopped.
+            let _ = self.send_batch(batch);
         }
     }
 
     fn excerpt(
         &mut self,
         excerpt: &Excerpt<'_>,
+        batch: &mut Batch,
         lists: &mut Upcoming,
         opener: &mut Opener<'_>,
     ) -> Result<(), Cancelled> {
@@ -151,117 +183,133 @@ impl Planner<'_> {
             offset: 0,
         };
         let is_short = excerpt.stream.meta.bytes <= SHORT_STREAM_LEN_MAX;
-        let mut batch = Batch::default();
         for (listed, start, bytes) in excerpt.lists() {
+            self.stop_if_asked()?;
             lists.reach(&listed.cid(), self.blocks);
-            match read_list(self.blocks, opener, listed, self.progress) {
+            let goes_on = match read_list(self.blocks, opener, listed, self.progress) {
                 Ok(Ok(extents)) => {
-                    let extents = excerpt.clip(extents, start);
-                    let parts = Part::group(&extents);
-                    // Only a list that returns to its segments is likely to share them with the next one.
-                    batch.is_scattered |= cache::plan(&parts).contains(&true);
-                    batch.parts.extend(parts);
-                    batch.extents += extents.len();
-                    if !batch.is_scattered || batch.extents >= BATCH_EXTENTS_MAX {
-                        self.send_batch(mem::take(&mut batch), &mut position, is_short)?;
-                    }
+                    let parts = Part::group(&excerpt.clip(extents, start));
+                    batch.add(parts, &mut position, is_short)
                 }
                 Ok(Err(reason)) => {
-                    self.send_batch(mem::take(&mut batch), &mut position, is_short)?;
-                    self.send(Step::Ready(Ok(Item::Damaged(StreamDamage {
+                    batch.add_other(Item::Damaged(StreamDamage {
                         stream: name.clone(),
                         part: None,
                         cid: listed.cid(),
                         offset: position.offset,
                         bytes,
                         reason,
-                    }))))?;
+                    }));
                     position.offset = position.offset.saturating_add(bytes);
+                    false
                 }
                 Err(error) => {
+                    self.send_batch(mem::take(batch))?;
                     self.send(Step::Ready(Err(error)))?;
-                    return Err(Cancelled);
+                    return self.flush().and(Err(Cancelled));
                 }
+            };
+            if !goes_on {
+                self.send_batch(mem::take(batch))?;
             }
         }
-        self.send_batch(batch, &mut position, is_short)?;
-        self.send(Step::Ready(Ok(Item::End)))
+        batch.add_other(Item::End);
+        match batch.parts.is_empty() {
+            true => self.send_batch(mem::take(batch)),
+            false => Ok(()),
+        }
     }
 
-    fn send_batch(
-        &mut self,
-        batch: Batch,
-        position: &mut Position,
-        is_short: bool,
-    ) -> Result<(), Cancelled> {
-        let plan = cache::plan(&batch.parts);
-        let mut upcoming = self.upcoming(&batch.parts, &plan, position.offset);
-        let mut kept = HashSet::new();
-        for (part, keeps) in batch.parts.into_iter().zip(plan) {
-            let (key, len) = (SegmentKey::of(&part.segment), part.len);
-            if (self.is_wanted)(&part, position.offset) {
-                if kept.insert(key) {
-                    upcoming.reach(&part.segment.cid(), self.blocks);
-                    if self.recent.remove(&key).is_none() {
-                        self.open(part.segment)?;
-                    }
-                }
-                let is_shared = !keeps && is_short && part.is_partial();
-                let position = position.clone();
-                self.send(Step::Cut {
+    fn send_batch(&mut self, batch: Batch) -> Result<(), Cancelled> {
+        let origins = cache::plan(&batch.parts);
+        let mut upcoming = self.upcoming(&batch, &origins);
+        let mut is_open = vec![false; origins.len()];
+        let mut others = batch.others.into_iter().peekable();
+        for (number, position) in batch.positions.into_iter().enumerate() {
+            while let Some((_, item)) = others.next_if(|(at, _)| *at == number) {
+                self.send(Step::Ready(Ok(item)))?;
+            }
+            let (part, origin) = (batch.parts[number].clone(), origins[number]);
+            let (slot, is_wanted) = (origin.first, (self.is_wanted)(&part, position.offset));
+            if is_wanted && !mem::replace(&mut is_open[slot], true) {
+                upcoming.reach(&part.segment.cid(), self.blocks);
+                let cut = iter::successors(Some(number), |at| origins[*at].next);
+                let parts =
+                    (!origin.is_repeated).then(|| cut.map(|at| batch.parts[at].clone()).collect());
+                self.open(slot, part.segment, parts)?;
+            }
+            self.send(match is_open[slot] {
+                true => Step::Take {
+                    slot,
                     part,
                     position,
-                    keeps: keeps || is_shared,
-                })?;
-                if is_shared {
-                    for oldest in self.recent.insert(key, ()) {
-                        self.send(Step::Release(oldest))?;
-                    }
-                }
-            } else {
-                if !keeps && kept.contains(&key) {
-                    self.send(Step::Release(key))?;
-                }
-                self.send(Step::Ready(Ok(Item::Skipped(part))))?;
-            }
-            if !keeps {
-                kept.remove(&key);
-            }
-            position.number += 1;
-            position.offset = position.offset.saturating_add(len);
+                    is_wanted,
+                    is_last: origin.next.is_none(),
+                },
+                false => Step::Ready(Ok(Item::Skipped(part))),
+            })?;
         }
-        Ok(())
+        for (_, item) in others {
+            self.send(Step::Ready(Ok(item)))?;
+        }
+        self.flush()
     }
 
     /// Returns the segments that a batch opens. If the reader skips some of them later, no more are announced.
-    fn upcoming(&self, parts: &[Part], plan: &[bool], mut offset: u64) -> Upcoming {
-        let (mut kept, mut cids) = (HashSet::new(), Vec::new());
-        for (part, keeps) in parts.iter().zip(plan) {
-            let key = SegmentKey::of(&part.segment);
-            if (self.is_wanted)(part, offset) && kept.insert(key) {
+    fn upcoming(&self, batch: &Batch, origins: &[Origin]) -> Upcoming {
+        let (mut is_open, mut cids) = (vec![false; origins.len()], Vec::new());
+        for ((part, position), origin) in batch.parts.iter().zip(&batch.positions).zip(origins) {
+            if (self.is_wanted)(part, position.offset)
+                && !mem::replace(&mut is_open[origin.first], true)
+            {
                 cids.push(part.segment.cid());
             }
-            if !keeps {
-                kept.remove(&key);
-            }
-            offset = offset.saturating_add(part.len);
         }
         Upcoming::new(cids, SEGMENTS_ANNOUNCED)
     }
 
-    fn open(&self, segment: Segment) -> Result<(), Cancelled> {
-        let (result, opened) = bounded(1);
+    fn open(
+        &mut self,
+        slot: usize,
+        segment: Segment,
+        parts: Option<Vec<Part>>,
+    ) -> Result<(), Cancelled> {
+        // The reader returns a permit only after it has got the step that receives the earlier segment.
+        self.flush()?;
         self.permits.send(()).map_err(|_| Cancelled)?;
-        self.send(Step::Receive(SegmentKey::of(&segment), opened))?;
-        self.jobs
-            .send(Job { segment, result })
-            .map_err(|_| Cancelled)
+        let (result, opened) = bounded(1);
+        let job = Job {
+            segment,
+            parts,
+            result,
+        };
+        self.jobs.send(job).map_err(|_| Cancelled)?;
+        self.send(Step::Receive(slot, opened))
     }
 
-    fn send(&self, step: Step) -> Result<(), Cancelled> {
-        if self.progress.stop.load(Ordering::Relaxed) {
-            return Err(Cancelled);
+    fn send(&mut self, step: Step) -> Result<(), Cancelled> {
+        self.unsent.push(step);
+        match self.unsent.len() < MESSAGE_STEPS_MAX {
+            true => Ok(()),
+            false => self.flush(),
         }
-        self.steps.send(step).map_err(|_| Cancelled)
+    }
+
+    fn flush(&mut self) -> Result<(), Cancelled> {
+        self.stop_if_asked()?;
+        match self.unsent.is_empty() {
+            true => Ok(()),
+            false => self
+                .steps
+                .send(mem::take(&mut self.unsent))
+                .map_err(|_| Cancelled),
+        }
+    }
+
+    fn stop_if_asked(&self) -> Result<(), Cancelled> {
+        match self.progress.stop.load(Ordering::Relaxed) {
+            true => Err(Cancelled),
+            false => Ok(()),
+        }
     }
 }

@@ -9,38 +9,35 @@ const BYTES_MAX: u64 = 8 << 20;
 /// Maximum number of remembered segments.
 const SEGMENTS_MAX: usize = 256;
 
-/// Segments in the order of their last use, each with a value.
+/// Plaintext of segments in the order of their last use.
 #[derive(Default)]
-pub(crate) struct RecentSegments<T> {
-    entries: VecDeque<(SegmentKey, T)>,
+pub(crate) struct RecentSegments {
+    entries: VecDeque<(SegmentKey, Vec<u8>)>,
     bytes: u64,
 }
 
-impl<T> RecentSegments<T> {
-    pub(crate) fn remove(&mut self, key: &SegmentKey) -> Option<T> {
+impl RecentSegments {
+    pub(crate) fn remove(&mut self, key: &SegmentKey) -> Option<Vec<u8>> {
         let position = self.entries.iter().rposition(|(known, _)| known == key)?;
         self.bytes -= key.segment_len();
-        self.entries.remove(position).map(|(_, value)| value)
+        self.entries.remove(position).map(|(_, plain)| plain)
     }
 
-    /// Adds a segment that is not among the entries. Returns the segments that made room for it.
-    pub(crate) fn insert(&mut self, key: SegmentKey, value: T) -> Vec<SegmentKey> {
+    /// Adds a segment that is not among the entries.
+    pub(crate) fn insert(&mut self, key: SegmentKey, plain: Vec<u8>) {
         self.bytes += key.segment_len();
-        self.entries.push_back((key, value));
-        let mut removed = Vec::new();
+        self.entries.push_back((key, plain));
         while (self.bytes > BYTES_MAX || self.entries.len() > SEGMENTS_MAX)
             && let Some((oldest, _)) = self.entries.pop_front()
         {
             self.bytes -= oldest.segment_len();
-            removed.push(oldest);
         }
-        removed
     }
 }
 
 /// Plaintext of the segments that short streams of a snapshot used last.
 #[derive(Default)]
-pub(crate) struct SharedSegments(pub(crate) Mutex<RecentSegments<Vec<u8>>>);
+pub(crate) struct SharedSegments(pub(crate) Mutex<RecentSegments>);
 
 impl fmt::Debug for SharedSegments {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -64,10 +61,12 @@ mod tests {
             })
         });
         let mut recent = RecentSegments::default();
-        assert!(recent.insert(a, 'a').is_empty() && recent.insert(b, 'b').is_empty());
-        assert_eq!(recent.remove(&a), Some('a'));
-        assert!(recent.insert(a, 'a').is_empty());
-        assert!(recent.insert(c, 'c') == [b]);
-        assert_eq!(recent.remove(&b), None);
+        recent.insert(a, vec![1]);
+        recent.insert(b, vec![2]);
+        assert_eq!(recent.remove(&a), Some(vec![1]));
+        recent.insert(a, vec![1]);
+        recent.insert(c, vec![3]);
+        let kept = [a, b, c].map(|key| recent.remove(&key));
+        assert_eq!(kept, [Some(vec![1]), None, Some(vec![3])]);
     }
 }
