@@ -249,6 +249,14 @@ pub trait Target {
         Ok(())
     }
 
+    /// Returns true if the target must see a stream before it gets the first one, after [`Target::arrange`].
+    fn needs_preview(&self, _stream: &StreamMeta) -> bool {
+        false
+    }
+
+    /// Examines a stream for which [`Target::needs_preview`] is true. [`Target::stream`] gets it later, and reports its faults.
+    fn preview(&mut self, _meta: &StreamMeta, _content: &mut dyn Content) {}
+
     /// Restores one stream, and reads it to its end.
     ///
     /// # Errors

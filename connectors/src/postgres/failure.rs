@@ -158,9 +158,17 @@ impl From<Notice> for Failure {
     fn from(error: Notice) -> Self {
         let detail = error.detail.map(|detail| format!(" ({detail})"));
         let own = HINTS.iter().find(|(code, _)| *code == error.code);
+        let own = own.map(|(code, hint)| match *code {
+            code::INSUFFICIENT_PRIVILEGE
+                if error.message.contains("affected by row-level security") =>
+            {
+                "let the role see all rows, with `ALTER ROLE … BYPASSRLS`"
+            }
+            _ => hint,
+        });
         Self {
             message: format!("{}{}", error.message, detail.unwrap_or_default()),
-            hint: own.map(|(_, hint)| (*hint).to_owned()).or(error.hint),
+            hint: own.map(str::to_owned).or(error.hint),
             refusal: Some((error.code, error.message)),
         }
     }

@@ -129,6 +129,9 @@ pub fn import(
     for (part, target) in planned.iter().zip(&mut targets) {
         target.begin(part.source, part.options(options))?;
         arranged.push(arrange(part, target.as_mut())?);
+        for stream in &part.streams {
+            preview(blocks, snapshot, stream, target.as_mut(), progress);
+        }
     }
     let excerpts: Vec<_> = arranged
         .iter()
@@ -184,6 +187,31 @@ fn commit_all(targets: Vec<Box<dyn Target>>) -> Result<(), ImportError> {
         }
     }
     Ok(())
+}
+
+/// Shows a stream to its target in advance, if the target needs that.
+fn preview(
+    blocks: &dyn Blocks,
+    snapshot: &OpenSnapshot,
+    stream: &Stream,
+    target: &mut dyn Target,
+    progress: &Progress,
+) {
+    if target.needs_preview(&stream.meta) {
+        read_uncounted(
+            blocks,
+            snapshot,
+            stream.into(),
+            &|_, _| true,
+            progress,
+            |chunks, progress| {
+                target.preview(
+                    &stream.meta,
+                    &mut StreamContent::new(chunks, stream, false, progress),
+                );
+            },
+        );
+    }
 }
 
 /// Passes a table to its target for the second time.

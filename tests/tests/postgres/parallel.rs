@@ -2,7 +2,7 @@
 
 use souverain_tests::{
     federation::{wait_for_exit, wait_until},
-    postgres::Pooler,
+    postgres::{Pooler, PostgresServer},
     program::Sandbox,
 };
 
@@ -139,6 +139,55 @@ fn after_a_kill_the_server_removes_the_new_tables() {
     assert_eq!(state(&target), old);
     import_latest(&sandbox, &target, &REPLACE).succeeded();
     assert_same(&source, &target);
+}
+
+#[test]
+fn replace_refuses_to_delete_a_table_that_is_newer_than_its_list() {
+    let (sandbox, _, target) = exported("raced", SHOP);
+    SERVER.psql(&target, "CREATE TABLE a AS SELECT 'old'");
+    let mut gate = SERVER.connect(&target);
+    gate.batch_execute("SELECT pg_advisory_lock(1)")
+        .expect("locks");
+    let import = sandbox.spawn(&[["import", "latest", "--into", &target], REPLACE].concat());
+    let waits = "SELECT FROM pg_stat_activity WHERE datname = current_database() AND wait_event = 'advisory' AND query LIKE 'COPY%'";
+    wait_until("the import waits", || {
+        gate.query_opt(waits, &[]).expect("asks")
+    });
+    SERVER.psql(&target, "CREATE TABLE mine AS SELECT 'new'");
+    gate.batch_execute("SELECT pg_advisory_unlock(1)")
+        .expect("unlocks");
+    wait_for_exit(import).exited(1, "another session has created the table mine");
+    assert_eq!(
+        SERVER.psql(&target, "TABLE a UNION ALL TABLE mine"),
+        "old\nnew\n"
+    );
+    let staged = "SELECT count(*) FROM pg_namespace WHERE nspname LIKE 'souverain%'";
+    assert_eq!(SERVER.psql(&target, staged), "0\n");
+}
+
+#[test]
+fn no_worker_commits_rows_that_a_policy_would_hide_from_a_reader_of_all_data() {
+    // Roles belong to the server, so this one would change the imports of other tests.
+    let server = PostgresServer::start();
+    let [source, target] = ["from", "to"].map(|name| server.create_database(name));
+    server.psql(
+        &source,
+        "CREATE ROLE analyst LOGIN IN ROLE pg_read_all_data; CREATE TABLE t AS SELECT 1 AS a",
+    );
+    let sandbox = Sandbox::new();
+    let is_alone = || {
+        sandbox.ok(&["export", &source]);
+        let ran = import_latest(&sandbox, &target, &REPLACE).succeeded();
+        ran.stderr
+            .contains("the role analyst could use the new rows")
+    };
+    assert!(!is_alone());
+    server.psql(&source, "ALTER TABLE t ENABLE ROW LEVEL SECURITY");
+    assert!(is_alone());
+    let ran = sandbox.run(&["export", &url_of("analyst", &source)]);
+    ran.exited(1, "BYPASSRLS");
+    server.psql(&source, "ALTER ROLE analyst BYPASSRLS");
+    assert!(!is_alone());
 }
 
 #[test]

@@ -314,6 +314,16 @@ impl Target for PostgresTarget {
         })
     }
 
+    fn needs_preview(&self, stream: &StreamMeta) -> bool {
+        matches!(&self.import, Some(Import::Rebuild(rebuild)) if rebuild.needs_preview(stream))
+    }
+
+    fn preview(&mut self, meta: &StreamMeta, content: &mut dyn Content) {
+        if let Some(Import::Rebuild(rebuild)) = &mut self.import {
+            rebuild.preview(meta, content);
+        }
+    }
+
     fn stream(
         &mut self,
         meta: &StreamMeta,

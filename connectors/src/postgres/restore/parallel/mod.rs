@@ -12,6 +12,7 @@ mod workers;
 use std::{collections::HashMap, thread};
 
 use protocol::manifest::{Stream, StreamMeta};
+pub(super) use safety::role_of_all_data;
 use snapshot::target::ImportOptions;
 use workers::Workers;
 

@@ -67,6 +67,19 @@ pub(super) fn obstacle(leader: &mut Client, setup: &Setup) -> Result<Option<Stri
     ))
 }
 
+/// Returns a role that needs no privilege to use the staging schemas, although row-level security applies to it.
+pub(in crate::postgres::restore) fn role_of_all_data(
+    leader: &mut Client,
+) -> Result<Option<String>, Failure> {
+    leader.optional(
+        "SELECT r.rolname FROM pg_roles r, pg_roles everything
+         WHERE everything.rolname IN ('pg_read_all_data', 'pg_write_all_data') AND pg_has_role(r.oid, everything.oid, 'MEMBER')
+            AND r.rolcanlogin AND NOT (r.rolsuper OR r.rolbypassrls OR pg_has_role(r.oid, current_user, 'MEMBER'))
+            AND has_database_privilege(r.oid, current_database(), 'CONNECT')
+         ORDER BY 1 LIMIT 1",
+    )
+}
+
 /// Returns false if a load balancer has sent two connections to different servers.
 pub(super) fn is_same_server(leader: &mut Client, worker: &mut Client) -> Result<bool, Failure> {
     let sql = "SELECT extract(epoch FROM pg_catalog.pg_postmaster_start_time())";

@@ -41,6 +41,8 @@ pub(super) struct Rebuild {
     parallel: Option<Parallel>,
     /// True if an existing table of an extension gets rows.
     fills_extension: bool,
+    /// True if the SQL after the rows may turn on row-level security.
+    hides_rows: bool,
     is_started: bool,
     tables: Vec<TableName>,
     after_bytes: u64,
@@ -64,6 +66,7 @@ impl Rebuild {
             endpoint: endpoint.clone(),
             parallel: None,
             fills_extension: false,
+            hides_rows: false,
             is_started: false,
             tables: Vec::new(),
             after_bytes: 0,

@@ -1,8 +1,9 @@
 //! Chooses among one transaction, several transactions, and several connections.
 
-use snapshot::target::TargetError;
+use protocol::manifest::{StreamKind, StreamMeta};
+use snapshot::target::{Content, TargetError};
 
-use super::Rebuild;
+use super::{Rebuild, has_large_objects};
 use crate::{
     connector::{with_fewer_jobs, without_jobs},
     postgres::{
@@ -10,9 +11,10 @@ use crate::{
         failure::Failure,
         restore::{
             emptying, existing, failed,
-            parallel::Parallel,
+            parallel::{self, Parallel},
+            read_statements,
             staging::{self, Staging},
-            statement::Statement,
+            statement::{Kind, Statement},
             transactions::Transactions,
         },
     },
@@ -22,6 +24,24 @@ use crate::{
 const BYTES_PER_LOCK: u64 = 80;
 
 impl Rebuild {
+    pub(in crate::postgres::restore) fn needs_preview(&self, meta: &StreamMeta) -> bool {
+        self.jobs > 1 && meta.kind == StreamKind::After && !has_large_objects(meta)
+    }
+
+    /// Looks for row-level security, because workers commit the rows before it is on.
+    pub(in crate::postgres::restore) fn preview(
+        &mut self,
+        meta: &StreamMeta,
+        content: &mut dyn Content,
+    ) {
+        let read = read_statements(meta, content, &mut |sql| {
+            let statement = Statement::parse(String::from_utf8_lossy(sql).into_owned());
+            self.hides_rows |= statement.kind == Kind::RowSecurity;
+            Ok(())
+        });
+        self.hides_rows |= read.is_err();
+    }
+
     /// Empties the target, or begins to stage the new objects beside the old ones.
     pub(super) fn start(
         &mut self,
@@ -82,6 +102,12 @@ impl Rebuild {
             Err("the new tables cannot be built in schemas of their own".to_owned())
         } else if self.fills_extension {
             Err("an extension of the target gets rows".to_owned())
+        } else if self.hides_rows
+            && let Some(role) = parallel::role_of_all_data(leader)?
+        {
+            Err(format!(
+                "the role {role} could use the new rows before their row-level security is on"
+            ))
         } else {
             Parallel::connect(leader, &self.endpoint, &self.setup, self.jobs)?
         };

@@ -183,6 +183,30 @@ impl Mark {
             .collect()
     }
 
+    /// Fails if the old objects have a table that is not `known`. Nobody has agreed to delete it.
+    pub(super) fn refuse_other_tables(
+        &self,
+        client: &mut Client,
+        known: &[u32],
+    ) -> Result<(), Failure> {
+        let other: Option<String> = client.optional(&format!(
+            "SELECT relname FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
+             WHERE starts_with(nspname, '{}_old_') AND relkind IN ('r', 'p') AND c.oid NOT IN (SELECT unnest({}))
+                AND NOT EXISTS (SELECT FROM pg_depend WHERE classid = c.tableoid AND objid = c.oid AND deptype = 'e')
+             LIMIT 1",
+            self.name,
+            oid_array(known.iter().copied())
+        ))?;
+        other.map_or(Ok(()), |table| {
+            Err(Failure::new(
+                format!(
+                    "another session has created the table {table}, which `--replace` would delete"
+                ),
+                "stop the application, and import again; nothing was restored",
+            ))
+        })
+    }
+
     /// Returns one statement that undoes an import before its switch. It leaves all that is not simple to [`Mark::remove`].
     pub(super) fn removal(&self) -> String {
         let body = format!(

@@ -62,6 +62,8 @@ pub(super) struct Staging {
     kept_extensions: String,
     /// Objects outside of schemas that the target had before.
     old_objects: Vec<ObjectId>,
+    /// Tables that the target had before.
+    old_tables: Vec<u32>,
     /// True if the last transaction has too few locks to move all objects.
     has_rest: bool,
 }
@@ -105,6 +107,7 @@ impl Staging {
             extension_schemas: Vec::new(),
             kept_extensions: String::new(),
             old_objects: Vec::new(),
+            old_tables: Vec::new(),
             has_rest: false,
         }
     }
@@ -133,6 +136,8 @@ impl Staging {
         self.kept_extensions = format!("SELECT unnest('{{{}}}'::oid[])", kept.join(","));
         let old = client.query(GLOBAL_OBJECTS)?;
         self.old_objects = old.iter().map(ObjectId::at).collect::<Result<_, _>>()?;
+        self.old_tables = client
+            .values("SELECT oid FROM pg_class WHERE oid >= 16384 AND relkind IN ('r', 'p')")?;
         self.add_existing_schemas(client, false)?;
         for statement in schema.iter().filter(|s| s.kind == Kind::CreateSchema) {
             let (name, number) = (
@@ -348,6 +353,7 @@ impl Staging {
         for schema in self.schemas.values_mut() {
             schema.switch(transactions, self.has_rest)?;
         }
+        (self.mark).refuse_other_tables(&mut transactions.client, &self.old_tables)?;
         self.mark.update(&mut transactions.client)
     }
 
