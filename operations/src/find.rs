@@ -4,7 +4,7 @@ use snapshot::{
     access,
     blocks::Blocks,
     catalog::{self, ListedSnapshot},
-    contents::{self, FileVersion, PathPattern, Search},
+    contents::{self, ContentsError, FileVersion, PathPattern, Search},
     import::Selection,
     open::{self, OpenSnapshot},
 };
@@ -13,7 +13,7 @@ use crate::{
     Error, Session,
     input::{KeyOptions, path_pattern},
     place::{Place, PlaceOptions},
-    text::Printable,
+    text::{Printable, short_cid},
 };
 
 #[derive(Clone, Debug, clap::Args)]
@@ -63,7 +63,7 @@ pub fn run(
         .load(session.open_home_if_any()?.as_ref(), &session.reporter)?;
     let snapshots = catalog::listed(&store)?;
     let (mut search, mut unreadable) = (Search::new(&options.pattern), 0);
-    let mut newest = None;
+    let (mut newest, mut damage) = (None, Damage::default());
     for (number, listed) in snapshots.iter().enumerate() {
         let _held = store.hold(&listed.root);
         let kept = access::kept_capsule(&store, &listed.root)?;
@@ -77,7 +77,8 @@ pub fn run(
         let locations = ids.map(|id| catalog::source_location(&store, id));
         let locations: Vec<_> = locations.collect::<Result<_, _>>()?;
         let progress = &session.progress;
-        search.add(&store, &snapshot, &trees, &locations, number, progress)?;
+        let searched = search.add(&store, &snapshot, &trees, &locations, number, progress);
+        damage.note(listed, searched)?;
         newest = Some(snapshot);
     }
     let versions = search.finish();
@@ -94,6 +95,7 @@ pub fn run(
             ),
         )?;
     }
+    damage.into_result()?;
     match versions.is_empty() {
         true => fail_without_match(session, &store, newest.as_ref(), &options.pattern),
         false => Ok(()),
@@ -108,20 +110,53 @@ fn search_place(
 ) -> Result<(), Error> {
     let snapshots = place.list(session)?;
     let (mut search, mut newest, mut blocks) = (Search::new(pattern), None, place.blocks(&[]));
+    let mut damage = Damage::default();
     for (number, listed) in snapshots.iter().enumerate() {
         blocks = place.blocks(&[listed.root]);
         let snapshot = newest.insert(place.open(&listed.root)?);
         let trees = contents::trees(&connectors::PLANNER.select(snapshot, &Selection::default())?);
-        search.add(&blocks, snapshot, &trees, &[], number, &session.progress)?;
+        let searched = search.add(&blocks, snapshot, &trees, &[], number, &session.progress);
+        damage.note(listed, searched)?;
     }
     let versions = search.finish();
     on_found(Found {
         versions: &versions,
         snapshots: &snapshots,
     })?;
+    damage.into_result()?;
     match versions.is_empty() {
         true => fail_without_match(session, &blocks, newest.as_ref(), pattern),
         false => Ok(()),
+    }
+}
+
+/// Damage that must not hide the versions in other snapshots.
+#[derive(Default)]
+struct Damage {
+    first: Option<Error>,
+    roots: Vec<String>,
+}
+
+impl Damage {
+    /// Returns all errors that are not damage.
+    fn note(
+        &mut self,
+        listed: &ListedSnapshot,
+        searched: Result<(), ContentsError>,
+    ) -> Result<(), Error> {
+        match searched.map_err(Error::from) {
+            Err(error) if error.is_unverified() => {
+                self.first.get_or_insert(error);
+                self.roots.push(short_cid(&listed.root));
+                Ok(())
+            }
+            searched => searched,
+        }
+    }
+
+    fn into_result(self) -> Result<(), Error> {
+        let place = format!("cannot search all of {}", self.roots.join(", "));
+        self.first.map_or(Ok(()), |error| Err(error.within(place)))
     }
 }
 
@@ -135,7 +170,7 @@ fn fail_without_match(
     if let Some(snapshot) = newest {
         let trees = contents::trees(&connectors::PLANNER.select(snapshot, &Selection::default())?);
         let missed = contents::no_match(blocks, snapshot, &trees, pattern, &session.progress);
-        if let contents::ContentsError::NoMatch {
+        if let ContentsError::NoMatch {
             nearest: Some(name),
             ..
         } = missed

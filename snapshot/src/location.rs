@@ -147,8 +147,11 @@ fn without_password(url: &str) -> Option<String> {
     let (authority, path) = rest.split_once('/').unwrap_or((rest, ""));
     let (login, hosts) = authority.rsplit_once('@').unwrap_or(("", authority));
     let user = login.split_once(':').map_or(login, |(user, _)| user);
-    let is_well_formed = (scheme.trim_start_matches("jdbc:").bytes())
-        .all(|b| b.is_ascii_alphanumeric() || b"+_".contains(&b))
+    let is_well_formed = (scheme
+        .trim_start_matches("jdbc:")
+        .trim_start_matches("kubo:")
+        .bytes())
+    .all(|b| b.is_ascii_alphanumeric() || b"+_".contains(&b))
         && !decoded(user).contains(':')
         && hosts.split(',').all(is_host)
         && is_plain(path)

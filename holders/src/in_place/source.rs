@@ -25,8 +25,9 @@ use crate::{
 
 /// Number of blocks that a peer is asked for together.
 const PEER_GROUP_LEN: usize = 4;
-/// Number of times that a gateway is asked again after a failure.
+/// Numbers of times that a gateway is asked again after a failure, and while it is busy.
 const GATEWAY_RETRIES: u32 = 3;
+const BUSY_RETRIES: u32 = 7;
 /// Delay before the first of them. It doubles each time.
 const GATEWAY_PAUSE: Duration = Duration::from_millis(250);
 
@@ -162,6 +163,12 @@ impl Source {
                 }
             }
         }
+        // Such a holder has not promised the snapshot, and hides what it does not share.
+        let lacks =
+            |cid: &Cid| roots.contains(cid) && blocks.iter().all(|block| block.cid() != cid);
+        if !self.can_list() && cids.iter().any(lacks) {
+            return Err("it does not have the snapshot, or does not share it with everyone".into());
+        }
         let hashed = |block: Block| Some((digest_of(block.cid())?, block.into_bytes().into()));
         Ok(blocks.into_iter().filter_map(hashed).collect())
     }
@@ -176,14 +183,11 @@ async fn ask_gateway(
     loop {
         let pause = match client.fetch(url, cid).await {
             Err(FetchError::Missing) => return Ok(None),
-            // The caller limits the time.
-            Err(FetchError::Busy(pause)) => pause,
-            Err(FetchError::Failed(_)) if failures < GATEWAY_RETRIES => {
-                failures += 1;
-                GATEWAY_PAUSE * (1 << (failures - 1))
-            }
+            Err(FetchError::Busy(pause)) if failures < BUSY_RETRIES => pause,
+            Err(FetchError::Failed(_)) if failures < GATEWAY_RETRIES => Duration::ZERO,
             block => return block.map(Some),
         };
-        tokio::time::sleep(pause).await;
+        tokio::time::sleep(pause.max(GATEWAY_PAUSE * (1 << failures))).await;
+        failures += 1;
     }
 }

@@ -64,8 +64,8 @@ pub struct Survey {
     pub readable: Vec<Readable>,
     /// Number of snapshots for other recipients.
     pub foreign: usize,
-    /// Number of snapshots whose keys were only in their home.
-    pub erasable: usize,
+    /// Snapshots whose keys were only in their home.
+    pub erasable: Vec<Offer>,
     /// Snapshots that are too damaged to tell, with the reason.
     pub damaged: Vec<(Offer, RecoveryError)>,
 }
@@ -200,7 +200,7 @@ pub fn survey(
                     not_before: None,
                 }),
                 Err(error @ OpenSnapshotError::Blocks(_)) => return Err(error.into()),
-                Err(OpenSnapshotError::NoCapsule { .. }) => survey.erasable += 1,
+                Err(OpenSnapshotError::NoCapsule { .. }) => survey.erasable.push(offer),
                 Err(error) if is_for_others(&error) => survey.foreign += 1,
                 // Kubo also has pins of published logs.
                 Err(_) if matches!(LogFolder::find(&blocks, root), Ok(Some(_))) => {}

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use cid::Cid;
 use holders::{
     in_place::Source,
-    recovery::{Readable, is_future},
+    recovery::{Offer, Readable, is_future},
 };
 
 use super::{Found, Place};
@@ -131,8 +131,25 @@ impl Found {
                 return Err(Error::failed(error).with_hint(hint));
             }
             self.owner()?;
+            self.warn_of_later_copy(session, chosen)?;
             session.warn_of_lacking_data(store, &chosen.offer.root)?;
             Ok(chosen)
+        })
+    }
+
+    /// Warns of an erasable snapshot that may be newer than the chosen one. Its time is encrypted, and its keys are not here.
+    fn warn_of_later_copy(&self, session: &Session, chosen: &Readable) -> Result<(), Error> {
+        let mut erasable = self.survey.erasable.iter();
+        let is_later = |offer: &&Offer| {
+            offer.owner == chosen.offer.owner
+                && offer.since.is_none_or(|since| since >= chosen.time())
+        };
+        erasable.rfind(is_later).map_or(Ok(()), |later| {
+            let text = format!(
+                "{} may be newer than the chosen {}, but it is erasable, and only its home has its keys",
+                later.root, chosen.offer.root
+            );
+            session.caution("newer-snapshot", text)
         })
     }
 

@@ -40,6 +40,7 @@ impl Place {
         }
         let found = self.find(session, None)?;
         found.explain(session)?;
+        found.warn_of_several_nodes(session)?;
         Ok(self.all.get_or_init(|| found))
     }
 
@@ -52,7 +53,11 @@ impl Place {
     pub(crate) fn roots(&self, session: &Session, only: Option<&Cid>) -> Result<Vec<Cid>, Error> {
         let (offers, mut seen) = (self.offers(session, only)?, HashSet::new());
         if offers.is_empty() {
-            return Err(nothing_found(&self.survey(session, &[])?));
+            let error = nothing_found(&self.survey(session, &[])?);
+            return Err(match only {
+                Some(root) => error.within(format!("cannot read {root}")),
+                None => error,
+            });
         }
         Ok(offers
             .iter()
@@ -152,10 +157,10 @@ impl Found {
                 "this identity cannot decrypt {foreign} for other recipients"
             ));
         }
-        if survey.erasable > 0 {
+        if !survey.erasable.is_empty() {
             session.note(format!(
                 "the keys of {} stayed in the old home, as they do in erasable mode",
-                snapshots(survey.erasable)
+                snapshots(survey.erasable.len())
             ));
         }
         for (offer, error) in &survey.damaged {
@@ -191,11 +196,28 @@ impl Found {
         }
     }
 
-    /// Returns the node whose copies were found. Fails if there are several: anyone who can write to the holder can add one.
-    pub(crate) fn owner(&self) -> Result<&str, Error> {
+    fn warn_of_several_nodes(&self, session: &Session) -> Result<(), Error> {
+        let owners = self.owners();
+        if owners.len() < 2 {
+            return Ok(());
+        }
+        let text = format!(
+            "the snapshots are from {} nodes, and anyone who can write to the holder can add one; choose yours with `--node`: {}",
+            owners.len(),
+            Printable(&owners.join(", "))
+        );
+        session.caution("several-nodes", text)
+    }
+
+    fn owners(&self) -> Vec<&str> {
         let readable = self.survey.readable.iter();
         let owners: BTreeSet<&str> = readable.map(|one| one.offer.owner.as_str()).collect();
-        match Vec::from_iter(owners)[..] {
+        Vec::from_iter(owners)
+    }
+
+    /// Returns the node whose copies were found. Fails if there are several: anyone who can write to the holder can add one.
+    pub(crate) fn owner(&self) -> Result<&str, Error> {
+        match self.owners()[..] {
             [owner] => Ok(owner),
             ref owners => Err(Error::failed(format!(
                 "the holder has snapshots of {} nodes for this identity",
@@ -228,13 +250,13 @@ fn nothing_found(
     if let Some(gap) = skipped
         .iter()
         .find(is_gap)
-        .filter(|_| survey.foreign + survey.erasable == 0)
+        .filter(|_| survey.foreign + survey.erasable.len() == 0)
     {
         return Error::failed(format!("cannot tell whether the holder has snapshots: {gap}")).with_hint(
             "use credentials or a user with this permission, and pass the whole address of `souverain copy add`, with its prefix",
         );
     }
-    match survey.foreign + survey.erasable {
+    match survey.foreign + survey.erasable.len() {
             0 => Error::failed("found no snapshot at the holder").with_hint(
                 "pass the whole address of `souverain copy add`, with its prefix; without a CID and `--node`, `souverain list --from PLACE` lists all snapshots; if only the records are lost, `souverain car import FOLDER/packs/*.car` reads the packs",
             ),

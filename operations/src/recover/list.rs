@@ -77,7 +77,7 @@ pub(super) fn report_unreadable(
     let damaged = survey.damaged.iter();
     let others = Unreadable {
         other_recipients: survey.foreign,
-        erasable: survey.erasable,
+        erasable: survey.erasable.len(),
         damaged: damaged.map(|(offer, _)| offer.root.to_string()).collect(),
         skipped: skipped
             .iter()

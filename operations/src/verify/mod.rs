@@ -48,7 +48,7 @@ pub struct Options {
     #[arg(long, conflicts_with = "input")]
     pub all: bool,
     /// Verify only the encrypted blocks, without a key
-    #[arg(long, conflicts_with_all = ["identities", "passphrase_file"])]
+    #[arg(long)]
     pub keyless: bool,
     /// Verify only a random share of the segments, such as 5%
     #[arg(long, value_name = "PERCENT")]
@@ -144,7 +144,8 @@ impl Options {
                 "'--all' cannot be used with a snapshot",
             ));
         }
-        let keyless = ("keyless", self.keyless);
+        // At a holder, a key also finds the snapshot, and gets access to it.
+        let keyless = ("keyless", self.keyless && !self.place.is_given());
         conflict(keyless, ("identity", !self.keys.identities.is_empty()))?;
         conflict(
             keyless,

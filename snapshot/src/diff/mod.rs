@@ -14,11 +14,11 @@ use protocol::{
 };
 
 use crate::{
-    blocks::{Blocks, BlocksError},
+    blocks::Blocks,
     format1,
     open::OpenSnapshot,
     progress::Progress,
-    reading::read_list,
+    reading::{ContentsError, StreamDamage, read_list},
 };
 
 pub use files::{Tree, diff_files};
@@ -51,13 +51,13 @@ pub struct StreamDiff<'a> {
     pub only: [u64; 2],
 }
 
-/// Compares two snapshots, stream by stream. Chunks of damaged lists are not counted.
+/// Compares two snapshots, stream by stream. Fails if a list of a changed stream is damaged.
 pub fn diff<'a>(
     blocks: &dyn Blocks,
     before: &'a OpenSnapshot,
     after: &'a OpenSnapshot,
     progress: &Progress,
-) -> Result<Vec<StreamDiff<'a>>, BlocksError> {
+) -> Result<Vec<StreamDiff<'a>>, ContentsError> {
     let mut streams: BTreeMap<(String, String), [Option<&Stream>; 2]> = BTreeMap::new();
     for (side, snapshot) in [before, after].into_iter().enumerate() {
         for stream in &snapshot.manifest.streams {
@@ -85,17 +85,18 @@ pub fn diff<'a>(
             (None, _) => StreamChange::Added,
         };
         let mut segments: HashMap<[u8; 32], [u64; 2]> = HashMap::new();
-        if change != StreamChange::Same {
+        if change == StreamChange::Changed {
             for (side, (snapshot, stream)) in [(before, old), (after, new)].into_iter().enumerate()
             {
                 count_bytes(blocks, snapshot, stream, side, &mut segments, progress)?;
             }
         }
-        let only = |side: usize| {
-            segments
+        let only = |side: usize| match [old, new] {
+            [Some(_), Some(_)] => segments
                 .values()
                 .map(|used| used[side].saturating_sub(used[1 - side]))
-                .sum()
+                .sum(),
+            sides => sides[side].map_or(0, |stream| stream.meta.bytes),
         };
         let of = |field: &dyn Fn(&StreamMeta) -> Option<u64>| {
             [old, new].map(|s| s.and_then(|s| field(&s.meta)))
@@ -120,16 +121,28 @@ fn count_bytes(
     side: usize,
     segments: &mut HashMap<[u8; 32], [u64; 2]>,
     progress: &Progress,
-) -> Result<(), BlocksError> {
+) -> Result<(), ContentsError> {
     // Creating an opener fails only if memory ran out.
     let (Some(stream), Ok(mut opener)) = (stream, Opener::new(&snapshot.identities)) else {
         return Ok(());
     };
+    let mut offset = 0_u64;
     for listed in &stream.lists {
         if progress.stop.load(Ordering::Relaxed) {
             break;
         }
-        for extent in read_list(blocks, &mut opener, listed, progress)?.unwrap_or_default() {
+        let extents = read_list(blocks, &mut opener, listed, progress)?.map_err(|reason| {
+            ContentsError::Damaged(StreamDamage {
+                stream: stream.meta.name.clone(),
+                part: None,
+                cid: listed.cid(),
+                offset,
+                bytes: listed.bytes,
+                reason,
+            })
+        })?;
+        offset = offset.saturating_add(listed.bytes);
+        for extent in extents {
             segments.entry(extent.segment.hash).or_default()[side] += u64::from(extent.len);
         }
     }

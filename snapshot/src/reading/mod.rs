@@ -371,7 +371,11 @@ fn open_object(
     progress: &Progress,
 ) -> Result<Result<Vec<u8>, String>, BlocksError> {
     let Some(unverified) = blocks.block(cid)? else {
-        return Ok(Err("the block is missing".into()));
+        // A source that checks its blocks has dropped the damaged ones.
+        return Ok(Err(match blocks.is_checked() {
+            true => "the block is missing or damaged".into(),
+            false => "the block is missing".into(),
+        }));
     };
     progress
         .bytes_read

@@ -1,5 +1,6 @@
 //! Requests and bytes at a real bucket, and its failures.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{
     Arc,
     atomic::{AtomicUsize, Ordering},
@@ -83,4 +84,24 @@ fn bucket_that_fails_during_a_restore_is_named_or_replaced() {
     run(&bare, &format!("{import} --into out --skip-damaged")).failed(1, failure);
     assert!(!bare.path("out").exists());
     assert!(restores(&owner, &bare, &format!("{import} --from {disk}")).contains(failure));
+
+    // The same holds for an outage, and for a permission that ends in the middle.
+    for (status, code) in [(503, "SlowDown"), (403, "AccessDenied")] {
+        for line in [
+            format!("{import} --into out --skip-damaged"),
+            format!("verify latest -i key --from {bucket}"),
+        ] {
+            let has_begun = AtomicBool::new(false);
+            proxy.answer(move |_, forward| {
+                let answer = forward();
+                has_begun.fetch_or(answer.body().len() > 200_000, Ordering::Relaxed);
+                match has_begun.load(Ordering::Relaxed) {
+                    true => error(status, code),
+                    false => answer,
+                }
+            });
+            run(&bare, &line).failed(1, failure);
+            assert!(!bare.path("out").exists());
+        }
+    }
 }

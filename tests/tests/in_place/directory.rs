@@ -3,7 +3,10 @@
 use std::{fs, path::Path};
 
 use serde_json::{Value, json};
-use souverain_tests::{disk::SmallDisk, program::CommandOutput};
+use souverain_tests::{
+    disk::SmallDisk,
+    program::{CommandOutput, Sandbox},
+};
 
 use super::{add_disk, entries, export, machines, ok, restores, run};
 
@@ -112,6 +115,45 @@ fn damaged_holders_are_named_and_complete_each_other() {
 }
 
 #[test]
+fn a_damaged_snapshot_hides_no_other_version_and_gives_no_false_difference() {
+    let (owner, bare) = machines(0);
+    let disk = add_disk(&owner, "disk");
+    export(&owner, "one", &["disk"]);
+    let packs = entries(&disk)[0].join("packs");
+    let earlier = entries(&packs);
+    let damaged = export(&owner, "second", &["disk"]);
+    let pack = entries(&packs)
+        .into_iter()
+        .find(|pack| !earlier.contains(pack))
+        .expect("a new pack");
+    damage_objects(&owner, &damaged, &pack);
+
+    let found = run(&bare, &format!("find note -i key --from {disk}"));
+    assert_eq!(found.code, Some(3), "{found:#?}");
+    assert!(
+        found.stdout.contains("3 B") && found.stderr.contains(&damaged[..16]),
+        "{found:#?}"
+    );
+    run(&bare, &format!("diff one second -i key --from {disk}")).failed(3, "a list of stream");
+}
+
+/// Damages the objects of a snapshot that are in a pack. Its directory and its manifest stay readable.
+fn damage_objects(owner: &Sandbox, root: &str, pack: &Path) {
+    ok(owner, &format!("get {root} folder"));
+    let mut bytes = fs::read(pack).expect("reads");
+    for object in entries(owner.path("folder/s"))
+        .into_iter()
+        .flat_map(entries)
+    {
+        let object = fs::read(object).expect("reads");
+        if let Some(start) = bytes.windows(object.len()).position(|part| part == object) {
+            bytes[start + object.len() - 1] ^= 1;
+        }
+    }
+    fs::write(pack, bytes).expect("writes");
+}
+
+#[test]
 fn records_with_wrong_hints_or_none_stay_readable() {
     let (owner, bare) = machines(1);
     let disk = add_disk(&owner, "disk");
@@ -156,8 +198,25 @@ fn latest_is_not_the_last_copy_and_is_refused_in_doubt() {
     ok(&forger, &format!("export data --to {recipient}"));
     ok(&forger, "copy latest --to disk");
     run(&bare, &dump).failed(1, "--node");
+    for line in ["list", "find note"] {
+        let line = format!("{line} -i key --from {disk}");
+        run(&bare, &line)
+            .succeeded()
+            .assert_stderr_has("from 2 nodes");
+        assert_eq!(
+            run(&bare, &format!("{line} --node {node}"))
+                .succeeded()
+                .stderr,
+            ""
+        );
+    }
     let dump = format!("{dump} --node {node}");
     assert_eq!(ok(&bare, &dump), "third");
+
+    let erasable = ok(&owner, "export data --mode erasable");
+    ok(&owner, "copy latest --to disk");
+    let older = run(&bare, &format!("{dump} --quiet")).succeeded();
+    older.assert_stderr_has(&format!("{erasable} may be newer"));
 
     owner.run_at("+400d", &["export", "data"]).succeeded();
     ok(&owner, "copy latest --to disk");

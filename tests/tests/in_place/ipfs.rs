@@ -50,7 +50,11 @@ fn reads_what_a_peer_holds_or_shares_with_everyone() {
     );
 
     let import = format!("import {root} -i key --from {}", at_owner.tcp());
-    run(&bare, &format!("{import} --into out")).failed(3, at_owner.tcp());
+    run(&bare, &format!("{import} --into out")).failed(1, at_owner.tcp());
+    // A peer that refuses a stranger is not damaged.
+    let verify = format!("verify {root} --keyless --from {}", at_friend.tcp());
+    run(&bare, &verify).failed(1, "does not share it with everyone");
+    ok(&bare, &format!("{verify} -i key"));
     at_owner.stop();
     ok(&owner, &format!("share {root} --with public"));
     let at_owner = RunningAgent::start(&owner, &[]);

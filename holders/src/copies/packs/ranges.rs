@@ -2,7 +2,9 @@
 
 use std::{
     collections::{BTreeSet, HashMap},
+    io,
     ops::Range,
+    path::Path,
     sync::{Arc, Mutex, MutexGuard},
     time::{Duration, Instant},
 };
@@ -13,7 +15,7 @@ use protocol::block::{BLOCK_SIZE_MAX, digest_of, sha256};
 
 use super::{
     Finder, Skipped,
-    format::{Record, Spot, pack_file},
+    format::{Record, Spot, pack_file, record_file},
     hints::PAGES_MAX,
 };
 use crate::copies::{
@@ -117,16 +119,40 @@ impl PackReader {
                 tried = members.iter().map(|&member| top[member].clone()).collect();
             }
         }
-        let mut found = self.read_places(&tried)?;
+        let (mut found, mut lacks_some) = (self.read_places(&tried)?, false);
         for cid in cids {
             if !found
                 .iter()
                 .any(|(digest, _)| Some(*digest) == digest_of(cid))
             {
-                found.extend(self.search(roots, cid, &mut tried)?);
+                let other = self.search(roots, cid, &mut tried)?;
+                lacks_some |= other.is_empty();
+                found.extend(other);
             }
         }
+        if lacks_some {
+            self.check_answers(roots)?;
+        }
         Ok(found)
+    }
+
+    /// Fails if a record that was read before cannot be read now. The holder is then gone or closed, and not damaged.
+    fn check_answers(&self, roots: &[Cid]) -> Result<(), CopyError> {
+        let record = self
+            .finder()
+            .records
+            .iter()
+            .find_map(|((folder, root), versions)| {
+                let (stamp, _) = versions.last().filter(|_| roots.contains(root))?;
+                Some((record_file(folder, root), stamp.clone()))
+            });
+        match record {
+            Some((file, stamp)) if self.storage.get_listed(&file, &stamp, 0..1)?.is_none() => {
+                let cause = io::Error::new(io::ErrorKind::NotFound, "it has just vanished");
+                Err(CopyError::io("read", Path::new(&file))(cause))
+            }
+            _ => Ok(()),
+        }
     }
 
     /// Tries all places of a block: in the packs that the records name, and then in all others of the folder.

@@ -21,7 +21,12 @@ impl StorageError {
         match self {
             Self::Archived { .. } => true,
             Self::Io { verb, .. } | Self::Denied { verb, .. } => verb.starts_with("read"),
-            Self::Request { verb, cause, .. } => verb.starts_with("read") && cause.is::<Status>(),
+            Self::Request { verb, cause, .. } => {
+                verb.starts_with("read")
+                    && cause
+                        .downcast_ref()
+                        .is_some_and(|status: &Status| !status.is_outage())
+            }
             _ => false,
         }
     }

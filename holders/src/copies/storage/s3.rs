@@ -75,6 +75,11 @@ struct Retention {
 }
 
 impl Status {
+    /// Returns true if the server, or a proxy before it, cannot answer now. This says nothing about a file.
+    pub(super) fn is_outage(&self) -> bool {
+        matches!(self.code.as_u16(), 408 | 429 | 502..=504)
+    }
+
     /// Keeps only the code and the message of an answer, because its other parts can repeat the credentials.
     pub(super) fn new(code: StatusCode, body: &str) -> Self {
         let element = |name: &str| {
