@@ -58,7 +58,7 @@ impl LossKind {
             Self::FailedCheck => "a value that fails a check",
             Self::InvalidDate => "a zero date, or another that the calendar lacks",
             Self::OutOfRange => "NaN, infinity or a year that the target does not have",
-            Self::LeftOut => "a value that cannot be converted",
+            Self::LeftOut => "a value in a column whose type or formula cannot be converted",
         }
     }
 

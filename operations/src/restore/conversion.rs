@@ -11,7 +11,7 @@ use connectors::{
     Buckets,
     conversion::{self, Conversion, target_of},
     database::StoredDatabase,
-    neutral::{Loss, schema::LeftOut},
+    neutral::{Loss, LossKind, schema::LeftOut},
 };
 use protocol::manifest::StreamKind;
 use snapshot::{
@@ -177,8 +177,12 @@ impl Conversions {
             "the conversion would lose something in {}",
             Printable(&names.join(", "))
         );
+        let remedy = match refused.iter().all(|loss| loss.kind == LossKind::LeftOut) {
+            true => "make these ordinary columns or tables",
+            false => "correct these rows",
+        };
         Err(Error::failed(message).with_hint(format!(
-            "correct these rows in the source, or add `{options}`; the target is unchanged"
+            "{remedy} in the source, or add `{options}`; the target is unchanged"
         )))
     }
 

@@ -170,11 +170,22 @@ pub fn import(
             }
         }
     }
-    let parts = planned.iter().zip(&mut targets).zip(restored);
-    let reports = parts.map(|((part, target), streams)| finish(part, target.as_mut(), streams));
-    let reports = reports.collect::<Result<_, _>>()?;
+    let mut reports = Vec::with_capacity(planned.len());
+    for ((part, target), streams) in planned.iter().zip(&mut targets).zip(restored) {
+        stop_if_asked(progress)?;
+        reports.push(finish(part, target.as_mut(), streams)?);
+    }
+    stop_if_asked(progress)?;
     commit_all(targets)?;
     Ok(reports)
+}
+
+/// A target can work for long after the last byte was read, without noticing a signal.
+fn stop_if_asked(progress: &Progress) -> Result<(), ImportError> {
+    match progress.stop.load(Ordering::Relaxed) {
+        true => Err(ImportError::Interrupted),
+        false => Ok(()),
+    }
 }
 
 fn commit_all(targets: Vec<Box<dyn Target>>) -> Result<(), ImportError> {

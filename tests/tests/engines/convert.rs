@@ -156,6 +156,19 @@ fn sqlite_arrives_in_mysql() {
 }
 
 #[test]
+fn a_required_enumeration_keeps_its_implied_default() {
+    let sandbox = exported(
+        Engine::Mysql,
+        "CREATE TABLE t (id int PRIMARY KEY, e enum('it''s', 'y') NOT NULL, f enum('z'))",
+    );
+    for engine in [Engine::Postgres, Engine::Sqlite] {
+        let copy = convert(&sandbox, engine, &[]);
+        let sql = "INSERT INTO t (id) VALUES (1); SELECT e FROM t WHERE f IS NULL";
+        assert_eq!(copy.query(sql), "it's");
+    }
+}
+
+#[test]
 fn an_orphan_alone_stops_the_import() {
     let table = "CREATE TABLE t (id int PRIMARY KEY, up int, FOREIGN KEY (up) REFERENCES t (id)); INSERT INTO t VALUES (1, 2)";
     let sandbox = exported(

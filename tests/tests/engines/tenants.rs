@@ -101,6 +101,7 @@ fn partitions_views_definers_and_sequences_of_mysql_name_no_other_tenant() {
         CREATE VIEW second AS SELECT * FROM events PARTITION (globex);
         CREATE VIEW of_second AS SELECT * FROM second;
         CREATE VIEW names AS SELECT name FROM users;
+        CREATE EVENT purge_initech ON SCHEDULE EVERY 1 DAY DISABLE DO DELETE FROM users WHERE tenant_id = 3;
         CREATE DEFINER = 'operator'@'inner.host' TRIGGER shout BEFORE INSERT ON notes FOR EACH ROW SET NEW.body = upper(NEW.body);";
     const SEQUENCE: &str = "
         CREATE SEQUENCE numbers START WITH 500;

@@ -114,6 +114,27 @@ fn sequences_and_other_objects_of_mariadb_come_back() {
 }
 
 #[test]
+fn checks_with_one_name_in_several_tables_arrive_in_mysql() {
+    let [source, target] =
+        [Flavor::Mariadb, Flavor::Mysql].map(|flavor| flavor.shared().database());
+    let sandbox = exported(
+        &source,
+        "CREATE TABLE a (x int, CHECK (x > 1), CONSTRAINT constraint_1_2 CHECK (x > 2));
+         CREATE TABLE b (x int, CHECK (x > 3)); CREATE TABLE c (x int, CHECK (x > 4)); INSERT INTO c VALUES (5)",
+    );
+    for _ in 0..2 {
+        import(&sandbox, &target.url(), &["--replace", "--yes"]).exited(0, "get a number");
+        let checks =
+            "SELECT CONSTRAINT_NAME, CHECK_CLAUSE FROM information_schema.CHECK_CONSTRAINTS
+            WHERE CONSTRAINT_SCHEMA = DATABASE() ORDER BY 2";
+        assert_eq!(
+            target.query(checks).replace(['\t', '|'], " "),
+            "CONSTRAINT_1 (`x` > 1)\nconstraint_1_2 (`x` > 2)\nCONSTRAINT_1_3 (`x` > 3)\nCONSTRAINT_1_4 (`x` > 4)"
+        );
+    }
+}
+
+#[test]
 fn missing_definers_and_broken_views_do_not_stop_a_restore() {
     for flavor in Flavor::ALL {
         let [source, target] = [(); 2].map(|()| flavor.shared().database());

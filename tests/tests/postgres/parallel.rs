@@ -1,5 +1,6 @@
 //! Exports and imports on several connections have the same results as on one.
 
+use rustix::process::{Pid, Signal, kill_process};
 use souverain_tests::{
     federation::{wait_for_exit, wait_until},
     postgres::{Pooler, PostgresServer},
@@ -19,6 +20,7 @@ use crate::postgres::{
 
 const JOBS: [&str; 2] = ["--jobs", "3"];
 const REPLACE: [&str; 4] = ["--jobs", "3", "--replace", "--yes"];
+const WAITS: &str = "SELECT FROM pg_stat_activity WHERE datname = current_database() AND wait_event = 'advisory' AND query LIKE 'COPY%'";
 /// Only the leader can load `gated`, and it waits there for the advisory lock 1. One row of `a` is longer than a batch.
 const SHOP: &str = "
     CREATE EXTENSION citext; CREATE TYPE mood AS ENUM ('ok');
@@ -119,9 +121,8 @@ fn after_a_kill_the_server_removes_the_new_tables() {
     gate.batch_execute("SELECT pg_advisory_lock(1)")
         .expect("locks");
     let mut import = sandbox.spawn(&[["import", "latest", "--into", &target], REPLACE].concat());
-    let waits = "SELECT FROM pg_stat_activity WHERE datname = current_database() AND wait_event = 'advisory' AND query LIKE 'COPY%'";
     wait_until("the import waits", || {
-        gate.query_opt(waits, &[]).expect("asks")
+        gate.query_opt(WAITS, &[]).expect("asks")
     });
     let staged = "SELECT FROM pg_namespace WHERE nspname LIKE 'souverain%'";
     assert!(!gate.query(staged, &[]).expect("asks").is_empty());
@@ -142,6 +143,24 @@ fn after_a_kill_the_server_removes_the_new_tables() {
 }
 
 #[test]
+fn a_signal_after_the_last_byte_was_read_still_stops_the_import() {
+    let (sandbox, _, target) = exported("signalled", SHOP);
+    SERVER.psql(&target, "CREATE TABLE a AS SELECT 'old'");
+    let (old, mut gate) = (state(&target), SERVER.connect(&target));
+    gate.batch_execute("SELECT pg_advisory_lock(1)")
+        .expect("locks");
+    let import = sandbox.spawn(&[["import", "latest", "--into", &target], REPLACE].concat());
+    wait_until("the import waits", || {
+        gate.query_opt(WAITS, &[]).expect("asks")
+    });
+    kill_process(Pid::from_child(&import), Signal::TERM).expect("signals");
+    gate.batch_execute("SELECT pg_advisory_unlock(1)")
+        .expect("unlocks");
+    wait_for_exit(import).assert_stderr_has("interrupted");
+    assert_eq!(state(&target), old);
+}
+
+#[test]
 fn replace_refuses_to_delete_a_table_that_is_newer_than_its_list() {
     let (sandbox, _, target) = exported("raced", SHOP);
     SERVER.psql(&target, "CREATE TABLE a AS SELECT 'old'");
@@ -149,9 +168,8 @@ fn replace_refuses_to_delete_a_table_that_is_newer_than_its_list() {
     gate.batch_execute("SELECT pg_advisory_lock(1)")
         .expect("locks");
     let import = sandbox.spawn(&[["import", "latest", "--into", &target], REPLACE].concat());
-    let waits = "SELECT FROM pg_stat_activity WHERE datname = current_database() AND wait_event = 'advisory' AND query LIKE 'COPY%'";
     wait_until("the import waits", || {
-        gate.query_opt(waits, &[]).expect("asks")
+        gate.query_opt(WAITS, &[]).expect("asks")
     });
     SERVER.psql(&target, "CREATE TABLE mine AS SELECT 'new'");
     gate.batch_execute("SELECT pg_advisory_unlock(1)")

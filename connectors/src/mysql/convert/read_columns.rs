@@ -70,7 +70,16 @@ pub(super) fn refine(table: &mut Table, items: &[Item]) {
 
 /// Returns a default as a constant of the type of its column, if the server prints another one.
 pub(super) fn default(column: &manifest::Column) -> Option<String> {
-    let (sql, kind) = (column.default.as_ref()?, Kind::of(&column.native_type));
+    let kind = Kind::of(&column.native_type);
+    let Some(sql) = &column.default else {
+        // The server prints no default for such a column, but inserts the first label.
+        let is_implied = kind == Kind::Enum && column.required && column.generated.is_none();
+        return column
+            .labels
+            .first()
+            .filter(|_| is_implied)
+            .map(|label| literal::string(label));
+    };
     let is_number = types::declared(&column.native_type).is_number();
     Some(match &tokens(sql)[..] {
         [number] if is_number && sql.starts_with('\'') => number.text.clone(),

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeSet, HashMap};
 
+use super::check_names::CheckNames;
 use crate::{
     mysql::{
         client::Client,
@@ -31,6 +32,7 @@ pub(super) struct Dialect {
     replacements: Vec<(String, String)>,
     /// Results of the queries that have tested what the server knows.
     probes: HashMap<String, bool>,
+    checks: CheckNames,
     pub(super) warnings: BTreeSet<String>,
 }
 
@@ -40,6 +42,7 @@ impl Dialect {
             is_mariadb: client.is_mariadb(),
             replacements: replacements.to_vec(),
             probes: HashMap::new(),
+            checks: CheckNames::default(),
             warnings: BTreeSet::new(),
         }
     }
@@ -72,6 +75,7 @@ impl Dialect {
             }
         } else {
             self.options_for_mysql(table);
+            self.warnings.extend(self.checks.make_unique(table));
         }
         Ok(())
     }
@@ -228,7 +232,7 @@ impl Dialect {
                 }
                 ItemKind::Column if is_next("SRID") && rest.len() > 1 && !is_next("SRID (") => {
                     self.warnings
-                        .insert(format!("MariaDB does not limit {column} to one SRID"));
+                        .insert(format!("MariaDB does not limit {column} to one SRID, and its functions put longitude before latitude"));
                     (2, "")
                 }
                 ItemKind::Column if is_computed && is_next("NOT NULL") => {

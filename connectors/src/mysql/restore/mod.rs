@@ -5,6 +5,7 @@
 
 mod batch;
 mod build;
+mod check_names;
 mod dialect;
 mod fill;
 mod labels;

@@ -38,7 +38,7 @@ impl Explain for PrivacyError {
             Self::Home(error) => error.advice(),
             Self::Encrypt(error) => error.advice(),
             Self::Leak { .. } => unverified(
-                "no snapshot was made; change the rules for these places, for example to `redact` or `replace`; `not-identifiers` accepts harmless matches: docs/anonymize.md, \"Leak check\"",
+                "no snapshot was made; change the rules for these places, for example to `redact` or `replace`, or edit SQL that has an identifier in the source; `not-identifiers` accepts harmless matches: docs/anonymize.md, \"Leak check\"",
             ),
             Self::Temporary(_) => failed(
                 "set TMPDIR to a directory with free space; it gets only keyed hashes and numbers",

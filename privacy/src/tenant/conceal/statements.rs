@@ -20,11 +20,12 @@ const DISTINCT_LEN_MIN: usize = 4;
 /// Maximum number of words in the name of a schema or a partition that is found inside other names and texts.
 const WORDS_MAX: usize = 6;
 /// Starts of the statements whose objects the application can do without.
-const DISPENSABLE: [&str; 9] = [
+const DISPENSABLE: [&str; 10] = [
     "CREATE VIEW",
     "CREATE MATERIALIZED VIEW",
     "CREATE FUNCTION",
     "CREATE PROCEDURE",
+    "CREATE EVENT",
     "CREATE TYPE",
     "CREATE DOMAIN",
     "CREATE SEQUENCE",
