@@ -1,6 +1,6 @@
 //! Decides which decrypted bytes stay in memory.
 //!
-//! After many exports, a stream returns to hundreds of segments again and again. The lists show all later uses, so the reader
+//! After many exports, a file tree returns to hundreds of segments again and again. The lists show all later uses, so the reader
 //! keeps only the parts that it will need, and those that are needed last make room.
 
 use std::collections::{BTreeMap, HashMap};
@@ -145,7 +145,7 @@ mod tests {
 
     #[test]
     fn segments_that_take_turns_are_decrypted_once_for_each_full_cache() {
-        // As after 300 nights with changes all over a large table.
+        // As after 300 nights with changes all over a large file.
         let (segments, segment_len, len) = (300, 800 << 10, 4 << 10);
         let count = segments * segment_len / len;
         let parts = Vec::from_iter((0..count).map(|n| part(n % segments, segment_len, len)));

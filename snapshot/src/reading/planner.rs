@@ -23,7 +23,7 @@ use crate::{
 /// Numbers of extents and of lists after which a batch ends. A segment that two batches use is decrypted twice.
 const BATCH_EXTENTS_MAX: usize = 1 << 16;
 const BATCH_LISTS_MAX: usize = 1 << 9;
-/// Maximum number of steps in one message. A message for each step would wake a thread for every few rows.
+/// Maximum number of steps in one message. A message for each step would wake a thread for every few kilobytes.
 const MESSAGE_STEPS_MAX: usize = 256;
 /// Number of segments that are announced together, so that a distant source can fetch neighbours with one request.
 const SEGMENTS_ANNOUNCED: usize = 16;

@@ -1,9 +1,8 @@
 //! Requests and bytes at a real bucket, and its failures.
 
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{
     Arc,
-    atomic::{AtomicUsize, Ordering},
+    atomic::{AtomicBool, AtomicUsize, Ordering},
 };
 
 use souverain_tests::s3_proxy::{S3Proxy, error};

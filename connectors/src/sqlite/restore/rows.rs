@@ -125,7 +125,8 @@ impl DatabaseImport {
         let (failed, encoding) = (self.failed(), self.encoding);
         let sql = target.insert(encoding);
         let mut insert = self.connection.prepare(&sql).map_err(&failed)?;
-        let batch = (self.can_batch(meta)).then(|| Batch::new(&self.connection, &target));
+        let batch =
+            (self.can_batch(meta)).then(|| Batch::new(&self.connection, &target, &meta.keys));
         // The statement for several rows can exceed a limit of SQLite that the one for a single row meets.
         let mut batch = batch.and_then(Result::ok);
         let mut lines = Lines::new(content, SQL_LEN_MAX);
@@ -212,13 +213,13 @@ fn insert_row(
     encoding: Encoding,
 ) -> rusqlite::Result<()> {
     match batch {
-        Some(batch) if lines.line.len() <= batch::LINE_LEN_MAX => {
-            return batch.push(&lines.line, values);
+        Some(batch) if batch.takes(&lines.line, values) => {
+            return batch.push(&lines.line, values, insert);
         }
         Some(batch) => batch.flush(insert)?,
         None => {}
     }
-    let bound = bind(insert, 0, &lines.line, values, encoding);
+    let bound = bind(insert, &lines.line, values, encoding);
     // SQLite has copied the values, and will copy them again into a record.
     lines.release();
     bound.and_then(|()| insert.raw_execute().map(drop))
@@ -262,15 +263,13 @@ impl RowReader {
     }
 }
 
-/// Binds the values of a row, after `before` other values.
-pub(super) fn bind(
+fn bind(
     insert: &mut Statement<'_>,
-    before: usize,
     line: &[u8],
     values: &[Value],
     encoding: Encoding,
 ) -> rusqlite::Result<()> {
-    for (index, value) in (before..).zip(values) {
+    for (index, value) in values.iter().enumerate() {
         let is_stored_text = matches!(value, Value::StoredText(_));
         let value = match value {
             Value::Null => ValueRef::Null,
