@@ -161,26 +161,28 @@ fn a_signal_after_the_last_byte_was_read_still_stops_the_import() {
 }
 
 #[test]
-fn replace_refuses_to_delete_a_table_that_is_newer_than_its_list() {
+fn replace_refuses_to_delete_an_object_that_is_newer_than_its_list() {
     let (sandbox, _, target) = exported("raced", SHOP);
     SERVER.psql(&target, "CREATE TABLE a AS SELECT 'old'");
     let mut gate = SERVER.connect(&target);
-    gate.batch_execute("SELECT pg_advisory_lock(1)")
-        .expect("locks");
-    let import = sandbox.spawn(&[["import", "latest", "--into", &target], REPLACE].concat());
-    wait_until("the import waits", || {
-        gate.query_opt(WAITS, &[]).expect("asks")
-    });
-    SERVER.psql(&target, "CREATE TABLE mine AS SELECT 'new'");
-    gate.batch_execute("SELECT pg_advisory_unlock(1)")
-        .expect("unlocks");
-    wait_for_exit(import).exited(1, "another session has created the table mine");
-    assert_eq!(
-        SERVER.psql(&target, "TABLE a UNION ALL TABLE mine"),
-        "old\nnew\n"
-    );
-    let staged = "SELECT count(*) FROM pg_namespace WHERE nspname LIKE 'souverain%'";
-    assert_eq!(SERVER.psql(&target, staged), "0\n");
+    for (kind, name) in [("table", "mine"), ("view", "seen")] {
+        gate.batch_execute("SELECT pg_advisory_lock(1)")
+            .expect("locks");
+        let import = sandbox.spawn(&[["import", "latest", "--into", &target], REPLACE].concat());
+        wait_until("the import waits", || {
+            gate.query_opt(WAITS, &[]).expect("asks")
+        });
+        SERVER.psql(&target, &format!("CREATE {kind} {name} AS SELECT 'new'"));
+        gate.batch_execute("SELECT pg_advisory_unlock(1)")
+            .expect("unlocks");
+        wait_for_exit(import).exited(1, &format!("another session has created the {kind} {name}"));
+        assert_eq!(
+            SERVER.psql(&target, &format!("TABLE a UNION ALL TABLE {name}")),
+            "old\nnew\n"
+        );
+        let staged = "SELECT count(*) FROM pg_namespace WHERE nspname LIKE 'souverain%'";
+        assert_eq!(SERVER.psql(&target, staged), "0\n");
+    }
 }
 
 #[test]

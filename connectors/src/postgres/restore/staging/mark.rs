@@ -14,7 +14,7 @@ use crate::postgres::{
     failure::Failure,
     name::{literal, oid_array, quote},
     restore::{
-        objects::{self, KIND, ObjectId},
+        objects::{self, IN_SCHEMA, KIND, ObjectId},
         transactions::Transactions,
     },
     session::{self, Purpose},
@@ -183,25 +183,23 @@ impl Mark {
             .collect()
     }
 
-    /// Fails if the old objects have a table that is not `known`. Nobody has agreed to delete it.
-    pub(super) fn refuse_other_tables(
+    /// Fails if one of the old objects is not `known`. Nobody has agreed to delete it.
+    pub(super) fn refuse_other_objects(
         &self,
         client: &mut Client,
         known: &[u32],
     ) -> Result<(), Failure> {
         let other: Option<String> = client.optional(&format!(
-            "SELECT relname FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
-             WHERE starts_with(nspname, '{}_old_') AND relkind IN ('r', 'p') AND c.oid NOT IN (SELECT unnest({}))
-                AND NOT EXISTS (SELECT FROM pg_depend WHERE classid = c.tableoid AND objid = c.oid AND deptype = 'e')
+            "SELECT o.type || ' ' || coalesce(o.name, o.identity)
+             FROM pg_namespace n JOIN pg_depend d ON d.refobjid = n.oid, pg_identify_object(d.classid, d.objid, 0) o
+             WHERE starts_with(nspname, '{}_old_') AND d.objid NOT IN (SELECT unnest({})) AND {IN_SCHEMA}
              LIMIT 1",
             self.name,
             oid_array(known.iter().copied())
         ))?;
-        other.map_or(Ok(()), |table| {
+        other.map_or(Ok(()), |object| {
             Err(Failure::new(
-                format!(
-                    "another session has created the table {table}, which `--replace` would delete"
-                ),
+                format!("another session has created the {object}, which `--replace` would delete"),
                 "stop the application, and import again; nothing was restored",
             ))
         })

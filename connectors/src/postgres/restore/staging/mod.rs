@@ -44,6 +44,10 @@ pub(super) const GLOBAL_OBJECTS: &str = "
     WHERE id >= 16384
         AND NOT EXISTS (SELECT FROM pg_depend WHERE classid = class AND objid = id AND deptype IN ('e', 'i'))";
 
+/// Query for the objects in all schemas, except those of the system.
+const MEMBERS: &str =
+    "SELECT objid FROM pg_depend WHERE objid >= 16384 AND refclassid = 'pg_namespace'::regclass";
+
 pub(super) struct Staging {
     mark: Mark,
     replaces: bool,
@@ -62,8 +66,8 @@ pub(super) struct Staging {
     kept_extensions: String,
     /// Objects outside of schemas that the target had before.
     old_objects: Vec<ObjectId>,
-    /// Tables that the target had before.
-    old_tables: Vec<u32>,
+    /// Ids of the objects in schemas that the target had before.
+    old_members: Vec<u32>,
     /// True if the last transaction has too few locks to move all objects.
     has_rest: bool,
 }
@@ -107,7 +111,7 @@ impl Staging {
             extension_schemas: Vec::new(),
             kept_extensions: String::new(),
             old_objects: Vec::new(),
-            old_tables: Vec::new(),
+            old_members: Vec::new(),
             has_rest: false,
         }
     }
@@ -136,8 +140,7 @@ impl Staging {
         self.kept_extensions = format!("SELECT unnest('{{{}}}'::oid[])", kept.join(","));
         let old = client.query(GLOBAL_OBJECTS)?;
         self.old_objects = old.iter().map(ObjectId::at).collect::<Result<_, _>>()?;
-        self.old_tables = client
-            .values("SELECT oid FROM pg_class WHERE oid >= 16384 AND relkind IN ('r', 'p')")?;
+        self.old_members = client.values(MEMBERS)?;
         self.add_existing_schemas(client, false)?;
         for statement in schema.iter().filter(|s| s.kind == Kind::CreateSchema) {
             let (name, number) = (
@@ -353,7 +356,7 @@ impl Staging {
         for schema in self.schemas.values_mut() {
             schema.switch(transactions, self.has_rest)?;
         }
-        (self.mark).refuse_other_tables(&mut transactions.client, &self.old_tables)?;
+        (self.mark).refuse_other_objects(&mut transactions.client, &self.old_members)?;
         self.mark.update(&mut transactions.client)
     }
 
