@@ -344,9 +344,12 @@ impl<'a> TenantTest<'a> {
         };
         let is_view = statement.starts_with("CREATE VIEW")
             || statement.starts_with("CREATE MATERIALIZED VIEW");
+        let is_simple_event =
+            statement.starts_with("CREATE EVENT") && count("BEGIN") + count("SELECT") == 0;
         let mut rest = Cursor(&statement.tokens);
         let is_limited = statement.starts_with("CREATE INDEX")
             || (is_view && count("SELECT") == 1 && rest.find("WHERE"))
+            || (is_simple_event && rest.find("WHERE"))
             || (statement.starts_with("CREATE POLICY") && rest.find("TO"));
         let values = compared_values(rest.0, &|name| self.columns.contains(name));
         is_limited
