@@ -131,6 +131,8 @@ impl Sandbox {
         command
             .env("LD_PRELOAD", "/usr/$LIB/faketime/libfaketimeMT.so.1")
             .env("FAKETIME", time)
+            // Otherwise the program can start itself again, and libfaketime then leaves its shared memory behind.
+            .env("MALLOC_ARENA_MAX", "1")
             .env("FAKETIME_DONT_FAKE_MONOTONIC", "1");
         command
     }
