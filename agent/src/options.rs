@@ -52,7 +52,7 @@ pub struct Options {
     /// Serve HTTP at this address: IP:PORT, or PORT on 127.0.0.1
     #[arg(long, value_name = "ADDR")]
     pub http: Option<HttpAddress>,
-    /// Serve public snapshots over HTTP, below /ipfs/ (a trustless gateway, see docs/gateway.md)
+    /// Serve public snapshots over HTTP, below /ipfs/ (a trustless gateway, see docs/node.md)
     #[arg(long, requires = "http")]
     pub gateway: bool,
     /// Archive log entries older than this, such as 90d or 1y, in batches of at least 4,096

@@ -1,4 +1,4 @@
-// CSV for people: a spreadsheet runs none of its cells (docs/spreadsheets.md).
+// CSV for people: a spreadsheet runs none of its cells (docs/plain-files.md).
 
 /** @import { Cells } from '../snapshot/cells.js' */
 /** @import { Output } from './output.js' */

@@ -1,4 +1,4 @@
-//! Proposes rules from the model, the names, the types and the values of a database. `docs/draft.md` describes the result.
+//! Proposes rules from the model, the names, the types and the values of a database. `docs/anonymize.md` describes the result.
 //!
 //! 1. A first pass summarises the values of each column, and gives it a list of rules, from the most useful one to the last resort.
 //! 2. A trial checks the text of the draft like any rules, masks all rows, and runs the leak check.

@@ -1,6 +1,6 @@
 //! Folders in S3, which are sources and targets of file trees.
 //!
-//! The caller passes the client in: see [`Buckets`]. `docs/bucket-files.md` specifies how objects become entries of a tar.
+//! The caller passes the client in: see [`Buckets`]. `docs/files.md` specifies how objects become entries of a tar.
 
 pub(super) mod attributes;
 pub mod names;

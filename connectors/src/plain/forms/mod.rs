@@ -1,7 +1,7 @@
 //! Notes on the cells that a plain file does not describe exactly, such as `12` in CSV, which can be a number or a text.
 //!
 //! A restore records the form of each such cell in `datapackage.json`, and an import reads the cells by these notes.
-//! `docs/parquet.md` specifies them.
+//! `docs/json-format.md` specifies them.
 
 mod recorder;
 mod replay;

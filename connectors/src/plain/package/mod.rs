@@ -1,4 +1,4 @@
-//! Describes a folder of plain files as a Data Package of Frictionless Data. `docs/parquet.md` specifies our own members.
+//! Describes a folder of plain files as a Data Package of Frictionless Data. `docs/json-format.md` specifies our own members.
 
 mod schema;
 

@@ -1,7 +1,7 @@
 //! Writes tables as a workbook for spreadsheets (xlsx, ECMA-376).
 //!
 //! The rows are compressed and written as they come, so a workbook needs little memory and no temporary file. No cell is
-//! a formula or a link. See `docs/spreadsheets.md` for the form of each value.
+//! a formula or a link. See `docs/plain-files.md` for the form of each value.
 
 mod archive;
 mod batch;

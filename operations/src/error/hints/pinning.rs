@@ -118,7 +118,7 @@ impl Explain for IpfsError {
     fn advice(&self) -> Advice {
         match self {
             Self::Kubo(KuboError::Refused { .. }) => failed(
-                "put an AuthSecret from API.Authorizations of Kubo into a file for `souverain copy add --credentials`, or into SOUVERAIN_KUBO_AUTH; docs/kubo.md lists the calls that it needs",
+                "put an AuthSecret from API.Authorizations of Kubo into a file for `souverain copy add --credentials`, or into SOUVERAIN_KUBO_AUTH; docs/node.md lists the calls that it needs",
             ),
             Self::Kubo(cause) => cause.advice(),
             Self::Service(cause) => cause.advice(),
