@@ -475,8 +475,11 @@ fn job_refuses_a_link_that_appears_after_its_start() {
         assert!(failure.contains(error), "{failure}");
         host.shell("rm a/link");
     }
-    host.run("--within /nowhere export sqlite:home/serve/state.sqlite")
-        .failed(1, "outside of the roots");
+    let absent = host.path("absent");
+    host.run(&format!(
+        "--within {absent} export sqlite:home/serve/state.sqlite"
+    ))
+    .failed(1, "outside of the roots");
 }
 
 #[test]

@@ -423,6 +423,8 @@ impl<'a> Archiver<'a> {
         let mut attempts = 0;
         let copied = loop {
             attempts += 1;
+            #[cfg(test)]
+            tests::changes::before_read(&mut opened);
             self.buffer.clear(opened.data_size());
             match content::copy(&opened, &mut self.buffer, None)? {
                 CopyResult::Failed(cause, _) => {

@@ -187,12 +187,13 @@ fn takes_ssh_keys() {
 #[test]
 fn tells_what_is_wrong_with_a_file() {
     let silent = || Arc::new(NoPrompt);
+    let empty = tempfile::tempdir().expect("a directory");
     assert!(matches!(
-        Identities::load(&["/nonexistent/identity.txt"], None, silent()),
+        Identities::load(&[empty.path().join("absent/identity.txt")], None, silent()),
         Err(IdentityError::Missing { .. })
     ));
     assert!(matches!(
-        Identities::load(&["/"], None, silent()),
+        Identities::load(&[empty.path()], None, silent()),
         Err(IdentityError::Unreadable { .. })
     ));
     type Expected = fn(&IdentityError) -> bool;

@@ -72,6 +72,8 @@ fn rejects_what_is_no_recipient() {
     let too_many: Vec<String> = (0..=RECIPIENTS_MAX).map(|_| x25519()).collect();
     let secret = age::x25519::Identity::generate().to_string();
     let secret = age::secrecy::ExposeSecret::expose_secret(&secret);
+    let empty = tempfile::tempdir().expect("a directory");
+    let absent = empty.path().join("absent").display().to_string();
     type Expected = fn(&RecipientError) -> bool;
     let cases: [(&[&str], Expected); 7] = [
         (&[], |e| matches!(e, RecipientError::None)),
@@ -81,7 +83,7 @@ fn rejects_what_is_no_recipient() {
         (&["age1pq1nonsense"], |e| {
             matches!(e, RecipientError::Unknown { .. })
         }),
-        (&["/nonexistent"], |e| {
+        (&[absent.as_str()], |e| {
             matches!(e, RecipientError::Unknown { .. })
         }),
         (&[SSH_ECDSA], |e| matches!(e, RecipientError::Ssh { .. })),

@@ -85,8 +85,11 @@ fn tar() -> Builder {
     Builder::default()
 }
 
-/// Returns malicious tars, each with a part of the expected error message.
-fn lies() -> Vec<(&'static str, Vec<u8>)> {
+/// Returns malicious tars, each with a part of the expected error message. They aim at `outside`, the parent of the target.
+fn lies(outside: &Path) -> Vec<(&'static str, Vec<u8>)> {
+    let [out, sentinel] = ["out", "sentinel"].map(|name| outside.join(name));
+    let [outside, out, sentinel] = [outside, out.as_path(), sentinel.as_path()]
+        .map(|path| path.as_os_str().as_encoded_bytes());
     let sparse_records = |map: &str| {
         let records = [
             record("GNU.sparse.major", b"1"),
@@ -114,10 +117,10 @@ fn lies() -> Vec<(&'static str, Vec<u8>)> {
             "a path leads out",
             tar().long(b"x/../../out\0").file(b"a").end(),
         ),
-        ("a path is absolute", tar().file(b"/tmp/out").end()),
+        ("a path is absolute", tar().file(out).end()),
         (
             "a path is absolute",
-            tar().pax(&record("path", b"/out")).file(b"a").end(),
+            tar().pax(&record("path", out)).file(b"a").end(),
         ),
         (
             "a path contains NUL",
@@ -149,7 +152,7 @@ fn lies() -> Vec<(&'static str, Vec<u8>)> {
         ("the root is not a directory", tar().file(b"./").end()),
         (
             "the root is not a directory",
-            tar().symlink(b".", b"/etc").end(),
+            tar().symlink(b".", outside).end(),
         ),
         (
             "device",
@@ -168,13 +171,13 @@ fn lies() -> Vec<(&'static str, Vec<u8>)> {
         ("twice", tar().symlink(b"a", b"b").file(b"a").end()),
         ("twice", tar().symlink(b"a", b"b").symlink(b"a", b"c").end()),
         ("twice", tar().file(b"a").file(b"a/b").end()),
-        ("twice", tar().file(b"a/b").symlink(b"a", b"/etc").end()),
+        ("twice", tar().file(b"a/b").symlink(b"a", outside).end()),
         ("twice", tar().file(b"a").hard(b"a", b"a").end()),
         ("twice", directory(directory(tar(), b"d/"), b"d").end()),
-        ("twice", directory(tar().symlink(b"d", b"/tmp"), b"d").end()),
+        ("twice", directory(tar().symlink(b"d", outside), b"d").end()),
         (
             "below a symlink",
-            tar().symlink(b"d", b"/tmp").file(b"d/out").end(),
+            tar().symlink(b"d", outside).file(b"d/out").end(),
         ),
         (
             "below a symlink",
@@ -182,12 +185,12 @@ fn lies() -> Vec<(&'static str, Vec<u8>)> {
         ),
         (
             "below a symlink",
-            directory(tar().symlink(b"d", b"/tmp"), b"d/e").end(),
+            directory(tar().symlink(b"d", outside), b"d/e").end(),
         ),
         ("not an earlier file", tar().hard(b"h", b"absent").end()),
         (
             "not an earlier file",
-            tar().symlink(b"s", b"/etc/passwd").hard(b"h", b"s").end(),
+            tar().symlink(b"s", sentinel).hard(b"h", b"s").end(),
         ),
         (
             "not an earlier file",
@@ -201,8 +204,8 @@ fn lies() -> Vec<(&'static str, Vec<u8>)> {
                 .end(),
         ),
         ("not an earlier file", tar().hard(b"h", b"h").end()),
-        ("leads out", tar().hard(b"h", b"../../etc/passwd").end()),
-        ("absolute", tar().hard(b"h", b"/etc/passwd").end()),
+        ("leads out", tar().hard(b"h", b"../sentinel").end()),
+        ("absolute", tar().hard(b"h", sentinel).end()),
         ("invalid target", tar().symlink(b"s", b"").end()),
         (
             "invalid target",
@@ -324,7 +327,7 @@ fn each_is_refused_and_nothing_is_left() {
     let dir = tempfile::tempdir().expect("temp");
     let outside = dir.path().join("sentinel");
     fs::write(&outside, b"as it was").expect("file");
-    for (number, (words, tar)) in lies().into_iter().enumerate() {
+    for (number, (words, tar)) in lies(dir.path()).into_iter().enumerate() {
         let to = dir.path().join("to");
         match import(&tar, &to, Existing::Refuse) {
             Err(TargetError::Hostile { what, .. }) => {
@@ -334,6 +337,7 @@ fn each_is_refused_and_nothing_is_left() {
         }
         assert_eq!(names(dir.path()), ["sentinel"], "lie {number}");
         assert_eq!(fs::read(&outside).expect("file"), b"as it was");
+        assert_eq!(fs::metadata(&outside).expect("file").nlink(), 1);
     }
 }
 
@@ -341,19 +345,20 @@ fn each_is_refused_and_nothing_is_left() {
 fn symlinks_that_lead_out_are_kept_and_not_followed() {
     let dir = tempfile::tempdir().expect("temp");
     let to = dir.path().join("to");
+    let decoy = dir.path().join("decoy");
+    fs::create_dir(&decoy).expect("dir");
+    let before = facts(&decoy);
     let tar = tar()
-        .symlink(b"s", b"/etc")
-        .symlink(b"t/u", b"../../..")
+        .symlink(b"s", decoy.as_os_str().as_encoded_bytes())
+        .symlink(b"t/u", b"../../decoy")
         .end();
     import(&tar, &to, Existing::Refuse).expect("symlinks may say what they like");
-    assert_eq!(
-        fs::read_link(to.join("s")).expect("link"),
-        Path::new("/etc")
-    );
+    assert_eq!(fs::read_link(to.join("s")).expect("link"), decoy);
     assert_eq!(
         fs::read_link(to.join("t/u")).expect("link"),
-        Path::new("../../..")
+        Path::new("../../decoy")
     );
+    pretty_assert(&before, &facts(&decoy));
 }
 
 #[test]

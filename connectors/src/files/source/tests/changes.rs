@@ -4,14 +4,29 @@ use std::{
     cell::RefCell,
     fs::OpenOptions,
     io::Write,
-    os::unix::fs::{PermissionsExt, symlink},
+    os::{
+        fd::OwnedFd,
+        unix::fs::{PermissionsExt, symlink},
+    },
 };
 
 use super::*;
 
+type ReadHook = Box<dyn Fn(&mut OpenFile)>;
+
 thread_local! {
     /// Runs at the next call of the clock, which is between the walk and the reading of its entries.
     static MEANWHILE: RefCell<Option<Box<dyn FnOnce()>>> = RefCell::default();
+    /// Runs before each attempt to read a small file.
+    static BEFORE_READ: RefCell<Option<ReadHook>> = RefCell::default();
+}
+
+pub(in crate::files::source) fn before_read(opened: &mut OpenFile) {
+    BEFORE_READ.with_borrow(|hook| {
+        if let Some(hook) = hook {
+            hook(opened);
+        }
+    });
 }
 
 fn meanwhile() -> SystemTime {
@@ -65,10 +80,14 @@ fn a_file_that_vanishes_is_left_out_and_named() {
 fn a_file_that_becomes_a_symlink_is_not_followed() {
     let dir = tempfile::tempdir().expect("temp");
     let file = dir.path().join("f");
+    let outside = tempfile::tempdir().expect("temp");
+    let decoy = outside.path().join("decoy");
+    fs::write(&decoy, b"secret").expect("file");
     let swap = |file: PathBuf| {
+        let decoy = decoy.clone();
         move || {
             fs::remove_file(&file).expect("gone");
-            symlink("/etc/passwd", &file).expect("symlink");
+            symlink(decoy, &file).expect("symlink");
         }
     };
     fs::write(&file, b"f").expect("file");
@@ -206,24 +225,36 @@ fn a_file_that_is_written_to_is_named() {
 
 #[test]
 fn a_small_file_that_never_stays_the_same_is_named() {
-    // The file has a size of 0, but is not empty.
-    let export = export(Path::new("/proc/self/status"), settled());
-    let expected = ["./status grew while it was read; only the first 0 bytes are kept"];
-    assert_eq!(export.meta.warnings, expected);
+    let dir = tempfile::tempdir().expect("temp");
+    let path = dir.path().join("f");
+    let file = fs::File::create(&path).expect("file");
+    BEFORE_READ.set(Some(Box::new(move |_| {
+        (&file).write_all(b"x").expect("longer");
+    })));
+    let export = export(&path, settled());
+    let kept = ATTEMPTS_MAX - 1;
+    let expected = format!("./f grew while it was read; only the first {kept} bytes are kept");
+    assert_eq!(export.meta.warnings, [expected]);
 }
 
 #[test]
 fn a_file_that_cannot_be_read_fails_the_export_or_is_named() {
-    // The owner can open this file, but not read it.
-    let path = Path::new("/proc/self/clear_refs");
-    let refused = export_again(path, settled(), Units::new());
-    assert!(matches!(refused, Err(SourceError::Io { path, .. }) if path.ends_with("clear_refs")));
+    let dir = tempfile::tempdir().expect("temp");
+    let file = dir.path().join("f");
+    let write_only = fs::File::create(&file).expect("file");
+    // Opening succeeds, and reading fails.
+    BEFORE_READ.set(Some(Box::new(move |opened| {
+        let fd = OwnedFd::from(write_only.try_clone().expect("duplicated"));
+        opened.fd = Arc::new(fd.into());
+    })));
+    let refused = export_again(&file, settled(), Units::new());
+    assert!(matches!(refused, Err(SourceError::Io { path, .. }) if path == file));
     let options = TreeOptions {
         skip_unreadable: true,
         ..settled()
     };
-    let export = export(path, options);
-    assert!(export.meta.warnings[0].starts_with("./clear_refs cannot be read, and is left out"));
+    let export = export(&file, options);
+    assert!(export.meta.warnings[0].starts_with("./f cannot be read, and is left out"));
 }
 
 #[test]

@@ -63,7 +63,7 @@ pub(crate) fn torture(root: &Path) {
     fs::write(deep.join("f".repeat(200)), b"deep").expect("file");
     symlink("nowhere", at("dangling")).expect("symlink");
     symlink("../a", at("empty/up")).expect("symlink");
-    symlink("/etc/passwd", at("absolute")).expect("symlink");
+    symlink(at("a.b"), at("absolute")).expect("symlink");
     symlink("t".repeat(150), at("long-target")).expect("symlink");
     symlink(OsStr::from_bytes(b"t\xff"), bytes(b"s\xff")).expect("symlink");
     fs::hard_link(at("a/one"), at("one-again")).expect("link");

@@ -1,6 +1,6 @@
 //! Tests exports of real trees.
 
-mod changes;
+pub(super) mod changes;
 pub(crate) mod fixture;
 mod selection;
 mod units;
@@ -230,8 +230,10 @@ fn names_what_is_not_there_or_not_a_tree() {
     let dir = tempfile::tempdir().expect("temp");
     let absent = TreeSource::open(&dir.path().join("absent"), 0, settled());
     assert!(matches!(absent, Err(SourceError::Io { path, .. }) if path.ends_with("absent")));
-    let device = TreeSource::open(Path::new("/dev/null"), 0, settled());
-    assert!(matches!(device, Err(SourceError::Special { .. })));
+    let socket = dir.path().join("socket");
+    let _listener = UnixListener::bind(&socket).expect("socket");
+    let special = TreeSource::open(&socket, 0, settled());
+    assert!(matches!(special, Err(SourceError::Special { .. })));
 }
 
 #[test]
