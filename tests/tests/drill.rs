@@ -10,6 +10,7 @@ use protocol::{
 };
 use serde_json::{Value, json};
 use souverain_tests::{
+    loopback::Trap,
     program::{CommandOutput, Sandbox},
     running::RunningAgent,
 };
@@ -21,10 +22,15 @@ fn drill(sandbox: &Sandbox, args: &[&str]) -> (CommandOutput, Value) {
     let scratch = sandbox.path("tmp");
     fs::create_dir_all(&scratch).expect("creates");
     let mut command = sandbox.command(&[&["drill", "--json"], args].concat());
+    let trap = Trap::start();
+    let port = trap.address.port().to_string();
     // None of them may reach the server of the drill, or its programs.
     if !args.contains(&"--against") {
         command.envs([
-            ("PGHOSTADDR", "127.0.7.1"),
+            ("PGHOST", "127.0.0.1"),
+            ("PGPORT", port.as_str()),
+            // With the port of the drill, a valid address would lead past the trap.
+            ("PGHOSTADDR", "not an address"),
             ("PGSERVICE", "missing"),
             ("PGOPTIONS", "-c default_transaction_read_only=on"),
             ("PGSSLMODE", "require"),
@@ -32,6 +38,7 @@ fn drill(sandbox: &Sandbox, args: &[&str]) -> (CommandOutput, Value) {
         ]);
     }
     let output = CommandOutput::of(command.env("TMPDIR", &scratch).output().expect("runs"));
+    trap.assert_unused();
     assert_eq!(fs::read_dir(&scratch).expect("reads").count(), 0);
     let result = output
         .objects()

@@ -217,7 +217,7 @@ fn pulls_the_rest_from_peers_if_a_gateway_fails_and_vice_versa() {
     let _ = peer.stop();
 
     // A peer that cannot be reached.
-    let address = format!("/ip4/127.0.0.1/tcp/9/p2p/{id}");
+    let address = format!("{}/p2p/{id}", loopback::closed_multiaddr());
     let target = Sandbox::new();
     let from = ["--peer", &address, "--gateway", &gateway.url];
     let got = report(pull(&target, &snapshot.root, &from));

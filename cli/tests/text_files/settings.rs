@@ -2,6 +2,8 @@
 
 use std::fs;
 
+use souverain_tests::loopback;
+
 use super::{sandbox, saved, utf16, write};
 
 #[test]
@@ -83,7 +85,7 @@ fn settings_of_the_server_are_read_in_utf16() {
 #[test]
 fn invites_and_the_federation_survive_an_editor() {
     let (sandbox, other) = (sandbox(), sandbox());
-    let invite = other.ok(&["peer", "invite", "--address", "/ip4/127.0.0.1/tcp/1"]);
+    let invite = other.ok(&["peer", "invite", "--address", &loopback::closed_multiaddr()]);
     sandbox.ok(&[
         "peer",
         "add",
