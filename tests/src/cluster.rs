@@ -10,7 +10,7 @@ use std::{
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use crate::{child, federation::wait_until, kubo::Kubo, ports, tools};
+use crate::{child, federation::wait_until, kubo::Kubo, namespace, ports, tools};
 
 /// User and password of the REST API.
 pub const LOGIN: (&str, &str) = ("souverain", "cluster-s3cret");
@@ -33,9 +33,21 @@ struct Peer {
 }
 
 impl Cluster {
+    /// Builds the programs, which needs the network.
+    pub fn install() {
+        for module in ["kubo", "cluster"] {
+            let _ = tools::go(module);
+        }
+    }
+
     /// Starts the cluster, and waits until its first peer can allocate pins to all peers.
+    ///
+    /// # Panics
+    ///
+    /// Outside of [`namespace::isolated`]: a peer always looks for a router with UPnP and NAT-PMP.
     #[must_use]
     pub fn start() -> Self {
+        assert!(namespace::is_isolated(), "needs a network namespace");
         let nodes = thread::scope(|threads| {
             let starting = [(); PEERS].map(|()| threads.spawn(Kubo::start));
             starting.map(|thread| thread.join().expect("Kubo starts"))
@@ -92,7 +104,7 @@ impl Peer {
             let json = fs::read(directory.path().join(name)).expect("reads");
             serde_json::from_slice(&json).expect("JSON")
         };
-        let (swarm, api) = (ports::free(), ports::free());
+        let (swarm, api) = (ports::reserve(), ports::reserve());
         let local = |port| format!("/ip4/127.0.0.1/tcp/{port}");
         let mut config = read("service.json");
         config["api"] = json!({ "restapi": config["api"]["restapi"].take() });

@@ -7,6 +7,7 @@ use crate::python;
 const PACKAGE: &str = "duckdb==2.0.1";
 /// Prints each row of a query as a Python tuple.
 const QUERY: &str = "import sys, duckdb
+duckdb.sql('SET autoinstall_known_extensions = false')
 for row in duckdb.sql(sys.argv[1]).fetchall(): print(row)";
 
 /// Runs a query in a directory. Returns a line per row, as Python prints it.

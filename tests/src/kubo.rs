@@ -28,6 +28,7 @@ const CONFINED: &[(&str, &str)] = &[
     ("Provide.Enabled", "false"),
     ("Routing.DelegatedRouters", "[]"),
     ("Routing.Type", r#""none""#),
+    ("Swarm.DisableNatPortMap", "true"),
     ("Swarm.RelayClient.Enabled", "false"),
     ("Swarm.RelayService.Enabled", "false"),
 ];

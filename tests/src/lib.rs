@@ -19,6 +19,7 @@ pub mod log;
 pub mod loopback;
 pub mod member;
 pub mod mysql;
+pub mod namespace;
 pub mod node;
 pub mod npm;
 pub mod packs;

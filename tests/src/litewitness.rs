@@ -3,7 +3,6 @@
 use std::{
     fs,
     io::{BufRead, BufReader, Read},
-    net::TcpListener,
     path::Path,
     process::{Child, ChildStderr, Stdio},
     thread::JoinHandle,
@@ -12,7 +11,7 @@ use std::{
 use rusqlite::Connection;
 use tempfile::TempDir;
 
-use crate::{child, tools};
+use crate::{child, ports, tools};
 
 /// Root hash of an empty tree, in Base64.
 const EMPTY_ROOT: &str = "47DEQpj8HBSa+/TImW+5JCeuQeRkm5NMpJWZG3hSuFU=";
@@ -62,7 +61,7 @@ impl Litewitness {
         let printed = printed.expect("ssh-keygen runs").stdout;
         let printed = String::from_utf8(printed).expect("UTF-8");
         let fingerprint = printed.split(' ').nth(1).expect("a fingerprint");
-        let listen = free_address();
+        let listen = format!("127.0.0.1:{}", ports::reserve());
         let mut witness = child::command(tools::go("litewitness").join("litewitness"))
             .args(["-name", name, "-key", fingerprint, "-listen", &listen])
             .arg("-db")
@@ -118,12 +117,6 @@ impl Drop for Litewitness {
             let _ = child.wait();
         }
     }
-}
-
-/// Returns an unused loopback address.
-fn free_address() -> String {
-    let listener = TcpListener::bind("127.0.0.1:0").expect("binds");
-    listener.local_addr().expect("an address").to_string()
 }
 
 fn answers(address: &str) -> bool {

@@ -7,7 +7,7 @@ use std::{
     sync::{Mutex, PoisonError},
 };
 
-use crate::child;
+use crate::{child, namespace};
 
 /// Copies the files of a folder in `tests`, and installs its packages unless an earlier test did. Returns the copy.
 #[must_use]
@@ -22,7 +22,8 @@ pub fn install(name: &str) -> PathBuf {
         .expect("target/PROFILE/deps/TEST")
         .join("tools")
         .join(name);
-    if installed.contains(&folder) {
+    // The parent of an isolated test has made the copy, and other tests may be reading it.
+    if installed.contains(&folder) || namespace::is_isolated() {
         return folder;
     }
     fs::create_dir_all(&folder).expect("creates");

@@ -68,7 +68,7 @@ impl S3 {
         let directory = tempfile::Builder::new().prefix("s3-").tempdir();
         let directory = directory.expect("a temporary directory").keep();
         write_users(&directory);
-        let ports = PORTS.map(|_| ports::free());
+        let ports = PORTS.map(|_| ports::reserve());
         let options = PORTS.iter().zip(&ports);
         let guard = child::command("sh")
             .args(["-c", GUARD, "guard"])

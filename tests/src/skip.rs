@@ -16,12 +16,15 @@ pub fn not_permitted(action: &str) {
 /// If this user may not make the namespaces. The message marks the test as skipped.
 #[must_use]
 pub fn unshare(options: &str) -> Command {
-    let trial = child::command("unshare").args([options, "true"]).output();
+    let trial = child::command("unshare")
+        .args(options.split(' '))
+        .arg("true")
+        .output();
     assert!(
         trial.expect("unshare runs").status.success(),
         "NOT TESTED: this user may not run `unshare {options}`"
     );
     let mut command = child::command("unshare");
-    command.arg(options);
+    command.args(options.split(' '));
     command
 }

@@ -7,6 +7,7 @@ use souverain_tests::{
     cluster::{Cluster, LOGIN},
     federation::wait_until,
     kubo::Kubo,
+    namespace,
     pinning::FakeService,
     program::{CommandOutput, Sandbox, noise},
     relay::{Break, Direction, Relay},
@@ -174,6 +175,10 @@ fn service_has_access_only_while_it_pins() {
 /// Takes over five seconds, because it starts six servers.
 #[test]
 fn cluster_counts_only_with_its_minimum_of_replicas() {
+    namespace::isolated(Cluster::install, check_replicas);
+}
+
+fn check_replicas() {
     let (cluster, sandbox) = (Cluster::start(), Sandbox::new());
     let cut = Break {
         way: Direction::Up,

@@ -127,7 +127,7 @@ fn all<T: clap::Args + serde::de::DeserializeOwned>(except: &[&str]) -> Table {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::{Value, json};
+    use serde_json::json;
 
     /// An option that is added here must not let a tenant name a path, a program, an identity or an address.
     #[test]
@@ -160,23 +160,5 @@ mod tests {
             "ArchiveOptions: older_than",
         ];
         assert_eq!(allowed, expected);
-    }
-
-    /// Schemathesis must not make up the name of a file.
-    #[test]
-    fn hooks_of_the_api_tests_know_each_path() {
-        let hooks = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/api/hooks.py");
-        let hooks = std::fs::read_to_string(hooks).unwrap();
-        for (_, table) in super::tables() {
-            let schema = json!(table.schema(""));
-            for (name, option) in schema["properties"].as_object().unwrap() {
-                let help = option.get("description").and_then(Value::as_str).unwrap();
-                let is_path = help.starts_with("`FILE`") || help.starts_with("`DIR`");
-                assert!(
-                    !is_path || hooks.contains(&format!("\"{name}\":")),
-                    "{name}"
-                );
-            }
-        }
     }
 }

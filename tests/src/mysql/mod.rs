@@ -59,7 +59,8 @@ impl MysqlServer {
             true => flavor.initialise(directory.path(), options),
             false => flavor.copy_template(directory.path()),
         }
-        let (program, directory, port) = (flavor.server_program(), directory.keep(), ports::free());
+        let (program, directory, port) =
+            (flavor.server_program(), directory.keep(), ports::reserve());
         let paths = [
             ("datadir", "data"),
             ("socket", "socket"),

@@ -33,7 +33,7 @@ pub use pooler::Pooler;
 use postgres::{Client, NoTls};
 pub use programs::Version;
 
-use crate::child;
+use crate::{child, ports};
 
 /// Shell script of the guard. It reads the commands `start` and `crash`, and answers each with a line that contains
 /// the exit code.
@@ -110,7 +110,7 @@ impl PostgresServer {
 
     /// Starts a server in the data directory that `create` makes.
     fn launch(version: Version, options: &str, create: impl FnOnce(&Path)) -> Self {
-        let (bin, port) = (version.directory(), free_port());
+        let (bin, port) = (version.directory(), ports::reserve());
         let dir = version.temporary_directory();
         create(&dir.join("data"));
         let options = format!(
@@ -313,11 +313,6 @@ impl Drop for PostgresServer {
 fn assert_success(program: &str, output: &Output) {
     let complaint = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{program} failed:\n{complaint}");
-}
-
-fn free_port() -> u16 {
-    let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("a free port");
-    listener.local_addr().expect("an address").port()
 }
 
 fn encoded(name: &str) -> String {

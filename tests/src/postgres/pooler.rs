@@ -5,8 +5,8 @@ use std::{
     process::{Child, Stdio},
 };
 
-use super::{PostgresServer, Version, free_port};
-use crate::federation::wait_until;
+use super::{PostgresServer, Version};
+use crate::{federation::wait_until, ports};
 
 /// Shell script of the guard, which stops the pooler when its standard input closes.
 const GUARD: &str = r#"PATH=$PATH:/usr/sbin pgbouncer -q "$1/pgbouncer.ini" & read -r _; kill -KILL $!; rm -rf "$1""#;
@@ -22,7 +22,7 @@ impl Pooler {
     /// Starts a pooler with `size` connections to the server for each database. It hands them out in turn.
     #[must_use]
     pub fn start(server: &PostgresServer, size: u32) -> Self {
-        let (directory, port) = (Version::Debian.temporary_directory(), free_port());
+        let (directory, port) = (Version::Debian.temporary_directory(), ports::reserve());
         let settings = format!(
             "[databases]\n* = host=127.0.0.1 port={} user=postgres\n[pgbouncer]\nlisten_addr = 127.0.0.1\n\
              listen_port = {port}\nunix_socket_dir =\nauth_type = any\npool_mode = transaction\n\

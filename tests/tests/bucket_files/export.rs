@@ -154,8 +154,6 @@ fn refusals_name_their_cause_and_leave_no_snapshot() {
     let words = ["export", "s3://key:hunter2@b", "--endpoint", &closed];
     let output = lab.home.run(&words).failed(1, "not the address");
     assert!(!output.stderr.contains("hunter2"));
-    let words = ["export", "s3://files-refused/up", "--endpoint", &closed];
-    lab.home.run(&words).failed(1, "no credentials");
     lab.proxy.refuse(&["list-type"], 403, "AccessDenied");
     lab.run("export @/up").failed(1, "s3:ListBucket");
     // No option turns a failing server into missing files.

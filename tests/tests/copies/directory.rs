@@ -8,6 +8,7 @@ use souverain_tests::{
     disk::SmallDisk,
     federation::wait_until,
     loopback::Trap,
+    namespace,
     program::{CommandOutput, Sandbox, tree},
 };
 
@@ -237,7 +238,6 @@ fn refuses_holders_that_protect_nothing_or_conflict() {
         ("disk", "./other", 2, "already exists"),
         ("unmounted", "./mnt/disk/copies", 1, "does not exist"),
         ("secret", "s3://key:hunter2@bucket", 2, "password"),
-        ("nobody", "s3://bucket", 1, "no credentials"),
         ("stranger", "peer:lyon", 2, "lyon"),
     ] {
         let mut add = home.command(&["copy", "add", name, address]);
@@ -247,6 +247,23 @@ fn refuses_holders_that_protect_nothing_or_conflict() {
     }
     trap.assert_unused();
     assert_eq!(home.ok(&["copy", "list"]).lines().count(), 1);
+}
+
+/// Without this guard, the S3 client would ask the metadata service of the machine for credentials.
+#[test]
+fn refuses_a_bucket_without_credentials() {
+    let test = || {
+        let (home, trap) = (Sandbox::new(), Trap::start());
+        let endpoint = format!("http://{}", trap.address);
+        let add = ["copy", "add", "nobody", "s3://bucket"];
+        home.run_with(&[("AWS_ENDPOINT_URL", &endpoint)], &add)
+            .failed(1, "no credentials");
+        assert!(!home.ok(&["copy", "list"]).contains("nobody"));
+        home.run(&["export", "s3://bucket/up", "--endpoint", &endpoint])
+            .failed(1, "no credentials");
+        trap.assert_unused();
+    };
+    namespace::isolated(|| (), test);
 }
 
 #[test]

@@ -2,15 +2,18 @@
 
 use std::process::Command;
 
-use souverain_tests::{child, loopback::Trap, npm, program::program, python, s3::S3};
+use souverain_tests::{
+    child, loopback, namespace, npm, program::program, python, running::RunningAgent, s3::S3, tools,
+};
 
 use super::{Host, succeed};
 
 const PROJECT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
+const PYTHON_PACKAGES: [&str; 2] = ["schemathesis==4.32.5", "openapi-python-client==0.29.1"];
 
 fn python(host: &Host) -> Command {
     let mut command = child::command("python3");
-    let packages = python::install(&["schemathesis==4.32.5", "openapi-python-client==0.29.1"]);
+    let packages = python::install(&PYTHON_PACKAGES);
     command
         .env("PYTHONPATH", format!("{}:.", packages.display()))
         .env("NO_PROXY", "*")
@@ -67,25 +70,30 @@ fn description_passes_spectral_and_generated_typescript_client_runs_the_story() 
 /// Random plans of the operator would run random commands, so a limited token changes plans and starts jobs.
 #[test]
 fn schemathesis_finds_no_failure() {
-    let host = Host::new(
+    namespace::isolated(|| python::install(&PYTHON_PACKAGES), run_schemathesis);
+}
+
+fn run_schemathesis() {
+    let root = tempfile::tempdir().expect("a temporary directory");
+    let mut host = Host::stopped(
         &["a", "b"],
-        "alerts.x = { type = 'command', run = ['true'] }",
+        "alerts.x = { type = 'command', run = ['/bin/true'] }",
     );
+    let mut serve = host.sandbox.command(&["serve"]);
+    serve
+        .env("AWS_ENDPOINT_URL", format!("http://{}", loopback::closed()))
+        .env("AWS_ACCESS_KEY_ID", "made-up")
+        .env("AWS_SECRET_ACCESS_KEY", "made-up");
+    // A generated request can name any path.
+    let mut serve = namespace::in_empty_root(&serve, root.path());
+    host.server = Some(RunningAgent::run(&mut serve));
     host.call("PUT tenants/a/plans/p {'sources':['~/a']}").ok();
     let job = host.job("'run','plan':'p'", "done");
     let limited =
         host.cli("token create --scope export run verify pull share pin prune anonymize log plans");
     let spare = host.call("POST tokens {'scopes':['read']}").ok();
-    let trap = Trap::start();
-    host.write("outside/file", "");
     let variables = [
-        (
-            "SCHEMATHESIS_HOOKS",
-            format!("{PROJECT}/tests/api/hooks.py"),
-        ),
         ("PYTHONDONTWRITEBYTECODE", "1".to_owned()),
-        ("FOLDER", host.path("outside")),
-        ("TRAP_PORT", trap.address.port().to_string()),
         ("SPARE_TOKEN_ID", super::text(&spare["token"]["id"])),
         ("TOKEN", host.admin.clone()),
         ("LIMITED_TOKEN", limited),
@@ -106,12 +114,18 @@ fn schemathesis_finds_no_failure() {
             .envs(variables),
     );
     host.call("GET tenants/a").ok();
-    trap.assert_unused();
 }
 
 /// `BLESS=1` updates the screenshots in `docs/screens`.
 #[test]
 fn console_and_verifier_pass_their_tests_in_chromium() {
+    namespace::isolated(
+        || (npm::install("console"), tools::installed("weed")),
+        run_tests_in_chromium,
+    );
+}
+
+fn run_tests_in_chromium() {
     let s3 = S3::start();
     s3.create_bucket("portal", false);
     let output = succeed(

@@ -1,8 +1,10 @@
 //! The Python package, with its example on each database server. Installing it and starting Chromium take long.
 
-use std::{env, path::Path, process::Command};
+use std::{env, process::Command};
 
-use souverain_tests::{child, mysql::Flavor, npm, postgres::PostgresServer, program::program};
+use souverain_tests::{
+    child, mysql::Flavor, namespace, npm, postgres::PostgresServer, program::program, tools,
+};
 
 use super::succeed;
 
@@ -10,8 +12,8 @@ const PROJECT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
 
 /// Runs a command with a PostgreSQL server, and with the package as pip installs it from a copy of `python/`.
 fn run_with_package(command: &mut Command) -> String {
-    let flask = succeed(child::command(format!("{PROJECT}/tools/run")).args(["--path", "flask"]));
-    let libraries = Path::new(flask.trim()).ancestors().nth(2);
+    let flask = tools::installed("flask");
+    let libraries = flask.ancestors().nth(2);
     let libraries = libraries.expect("FOLDER/bin/flask");
     let folder = tempfile::tempdir().expect("a temporary directory");
     let mut copy = child::command("cp");
@@ -54,6 +56,13 @@ fn client_and_blueprint_pass_their_tests() {
 
 #[test]
 fn tenant_of_the_example_opens_its_data_in_a_browser_without_the_server() {
+    namespace::isolated(
+        || (npm::install("console"), tools::installed("flask")),
+        run_story_in_chromium,
+    );
+}
+
+fn run_story_in_chromium() {
     let output = run_with_package(
         child::command("node")
             .args(["--test", "story.js"])
