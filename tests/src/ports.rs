@@ -1,6 +1,7 @@
-//! Ports for servers that cannot choose a free one themselves.
+//! Keeps the TCP port of a server from other programs while the server is down.
 
 use std::{
+    collections::VecDeque,
     net::{Ipv4Addr, SocketAddr},
     os::fd::OwnedFd,
     sync::Mutex,
@@ -9,6 +10,9 @@ use std::{
 use rustix::net::{self, AddressFamily, SocketFlags, SocketType, sockopt};
 
 use crate::namespace;
+
+/// Number of ports that [`keep`] holds at a time. Each takes a file descriptor.
+const KEPT_MAX: usize = 128;
 
 /// Returns a port that this process holds until it ends, so that no other test gets it while its server is down.
 /// The server must set `SO_REUSEADDR`.
@@ -21,14 +25,36 @@ pub(crate) fn reserve() -> u16 {
     } else {
         20_000..32_000
     };
-    let (family, kind) = (AddressFamily::INET, SocketType::STREAM);
-    let socket = net::socket_with(family, kind, SocketFlags::CLOEXEC, None).expect("a socket");
+    let socket = tcp_socket();
     let bind = |port| net::bind(&socket, &SocketAddr::from((Ipv4Addr::LOCALHOST, port)));
     let port = ports.find(|&port| bind(port).is_ok()).expect("a free port");
     // Before `bind`, this option would let two tests reserve one port.
     sockopt::set_socket_reuseaddr(&socket, true).expect("sets");
     HELD.lock().expect("not poisoned").push(socket);
     port
+}
+
+/// Holds the port of a server that has ended, because its clients may still dial it. A new server can listen there.
+pub(crate) fn keep(port: u16) {
+    static KEPT: Mutex<VecDeque<OwnedFd>> = Mutex::new(VecDeque::new());
+    let socket = tcp_socket();
+    sockopt::set_socket_reuseaddr(&socket, true).expect("sets");
+    // This fails if the next server already listens.
+    if net::bind(&socket, &SocketAddr::from((Ipv4Addr::LOCALHOST, port))).is_ok() {
+        let mut kept = KEPT.lock().expect("not poisoned");
+        kept.push_front(socket);
+        kept.truncate(KEPT_MAX);
+    }
+}
+
+fn tcp_socket() -> OwnedFd {
+    net::socket_with(
+        AddressFamily::INET,
+        SocketType::STREAM,
+        SocketFlags::CLOEXEC,
+        None,
+    )
+    .expect("a socket")
 }
 
 #[cfg(test)]

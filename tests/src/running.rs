@@ -9,7 +9,7 @@ use std::{
 };
 
 use crate::{
-    child,
+    child, ports,
     program::{CommandOutput, Sandbox},
 };
 
@@ -145,6 +145,16 @@ impl Drop for RunningAgent {
     fn drop(&mut self) {
         let _ = self.child.kill();
         let _ = self.child.wait();
+        let tcp = self.addresses.iter().filter_map(|address| {
+            address
+                .strip_prefix("/ip4/127.0.0.1/tcp/")?
+                .split('/')
+                .next()
+        });
+        let http = self.http.iter().filter_map(|url| url.rsplit(':').next());
+        tcp.chain(http)
+            .filter_map(|port| port.parse().ok())
+            .for_each(ports::keep);
         // After a kill, libfaketime leaves these behind, and `faketime` fails when it gets the same process id.
         for name in ["sem.faketime_sem", "faketime_shm"] {
             let _ = std::fs::remove_file(format!("/dev/shm/{name}_{}", self.child.id()));
