@@ -1,4 +1,4 @@
-//! Limits of the HTTP server. `docs/network.md` explains each number.
+//! Limits of the HTTP server. `docs/network.md` has an overview.
 //!
 //! If a limit is "shared", one address can use at most half of it: see `quota.rs`.
 

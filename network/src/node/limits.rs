@@ -1,4 +1,4 @@
-//! Resource limits of a node. `docs/network.md` explains each number.
+//! Resource limits of a node. `docs/network.md` has an overview.
 
 use std::{num::NonZeroUsize, time::Duration};
 
