@@ -6,14 +6,14 @@ from collections import Counter
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
-LOG, ALL = "the log (`*/src/log/`)", "all"
+LOG, ALL = "the log (`tlog`, `*/src/log/`)", "all"
 GOALS = {"`protocol`": 90, "`store`": 90, "`snapshot`": 90, LOG: 90, ALL: 85}
 UNIT_TESTS = re.compile(r"^#\[cfg\(test\)\]\n(pub\(crate\) )?mod tests \{", re.MULTILINE)
 
 
 def parts_of(path):
     crate, _, module, *_ = path.relative_to(ROOT).parts
-    return [f"`{crate}`", ALL] + [LOG] * (module == "log")
+    return [f"`{crate}`", ALL] + [LOG] * (crate == "tlog" or module == "log")
 
 
 def last_line(path):
