@@ -320,11 +320,11 @@ impl Masker<'_> {
         if let (Some(searcher), Some((_, places)), Some(value), true) =
             (searcher, self.identifiers, &value, task.is_searched)
         {
-            search::exposed_parts(rule, &value.text, &mut |text| {
+            search::exposed_parts(rule, &value.text, self.keys, &mut |text, exposed_len| {
                 task.addresses += detect::emails(text)
                     .filter(|span| !text[span.clone()].contains("@example."))
                     .count() as u64;
-                searcher.search(text, places[column], row.number + 1);
+                searcher.search_start(text, exposed_len, places[column], row.number + 1);
             });
         }
         Ok(value)

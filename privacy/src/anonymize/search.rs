@@ -17,7 +17,7 @@ use crate::{
     json::{Json, Step},
     leak::{Collector, Filter, Ignored, LeakCheck, Place, Searcher},
     schema::{Array, ColumnType, Domain, Schema, Statement, Table, hstore},
-    transform::{JsonRules, Rule, Transformer},
+    transform::{JsonRules, Keys, Rule, Transformer},
 };
 
 /// Number of bytes of a file that are searched at once.
@@ -103,18 +103,23 @@ fn hidden_parts(rule: &Rule, text: &str, is_named: bool, visit: &mut dyn FnMut(&
     }
 }
 
-/// Passes the parts of a new value to `visit` that are not pseudonyms.
-pub(super) fn exposed_parts(rule: &Rule, text: &str, visit: &mut dyn FnMut(&str)) {
+/// Passes the parts of a new value to `visit` that are not pseudonyms as a whole, each with its [`Transformer::exposed_len`].
+pub(super) fn exposed_parts(
+    rule: &Rule,
+    text: &str,
+    keys: &Keys,
+    visit: &mut dyn FnMut(&str, usize),
+) {
     match &rule.transformer {
         transformer if rule.allows_identifiers || !transformer.can_leak() => {}
         Transformer::Json(rules) => match Json::parse(text) {
-            Some(json) => exposed_in_json(rules, &json, &mut Vec::new(), visit),
-            None => visit(text),
+            Some(json) => exposed_in_json(rules, &json, &mut Vec::new(), keys, visit),
+            None => visit(text, text.len()),
         },
-        Transformer::Elements(elements) => {
-            elements.each(text, &mut |part| exposed_parts(&elements.rule, part, visit))
-        }
-        _ => visit(text),
+        Transformer::Elements(elements) => elements.each(text, &mut |part| {
+            exposed_parts(&elements.rule, part, keys, visit)
+        }),
+        transformer => visit(text, transformer.exposed_len(text, keys)),
     }
 }
 
@@ -122,20 +127,21 @@ fn exposed_in_json<'j>(
     rules: &JsonRules,
     json: &'j Json<'j>,
     place: &mut Vec<Step<'j>>,
-    visit: &mut dyn FnMut(&str),
+    keys: &Keys,
+    visit: &mut dyn FnMut(&str, usize),
 ) {
     if let Json::Scalar(Some(value)) = json {
         match rules.rule_for(place) {
-            Some(rule) => exposed_parts(rule, &value.text, visit),
-            None => visit(&value.text),
+            Some(rule) => exposed_parts(rule, &value.text, keys, visit),
+            None => visit(&value.text, value.text.len()),
         }
     }
     for (step, child) in json.children() {
         if let Step::Member(name) = step {
-            visit(name);
+            visit(name, name.len());
         }
         place.push(step);
-        exposed_in_json(rules, child, place, visit);
+        exposed_in_json(rules, child, place, keys, visit);
         place.pop();
     }
 }

@@ -114,13 +114,24 @@ impl<'a> Searcher<'a> {
     }
 
     pub(crate) fn search(&mut self, text: &str, place: Place, row: u64) {
+        self.search_start(text, text.len(), place, row);
+    }
+
+    /// Searches a text for the identifiers that lie within its first `len` bytes.
+    pub(crate) fn search_start(&mut self, text: &str, len: usize, place: Place, row: u64) {
         let is_short_number =
             text.len() < DIGITS_MIN && text.bytes().all(|byte| byte.is_ascii_digit());
         if self.filter.is_empty || is_short_number || is_timestamp(text) {
             return;
         }
         let mut hashes = Vec::new();
-        self.collect(text, DECODINGS_MAX, &mut hashes);
+        self.collect(&text[..len], DECODINGS_MAX, &mut hashes);
+        if len < text.len() && !hashes.is_empty() {
+            // The cut can make a word of the start of a longer one.
+            let mut in_whole = Vec::new();
+            self.collect(text, DECODINGS_MAX, &mut in_whole);
+            hashes.retain(|(hash, _)| in_whole.iter().any(|(other, _)| other == hash));
+        }
         self.add(hashes, place, row);
     }
 

@@ -168,6 +168,16 @@ impl Transformer {
         }
     }
 
+    /// Returns the length in bytes of the start of a new value that can show an original other than by chance.
+    pub(crate) fn exposed_len(&self, new: &str, keys: &Keys) -> usize {
+        match self {
+            Self::Permute { first, range } => {
+                permute::exposed_len(new, *first, range.as_ref(), &keys.permute)
+            }
+            _ => new.len(),
+        }
+    }
+
     /// Returns the new value. `shuffle` and `command` work on many rows at once, so callers apply them.
     pub(crate) fn apply<'v>(
         &self,
@@ -311,20 +321,27 @@ fn redact(text: &str, keys: Option<&Keys>, identifiers: Option<&Filter>) -> Opti
         out.push_str(&text[at..span.start]);
         at = span.end;
         match keys {
-            Some(keys) => out.extend(letters(&text[span], keys)),
+            Some(keys) => out.push_str(&letters(&text[span], keys, identifiers)),
             None => out.push_str(REDACTED),
         }
     }
     (at > 0).then(|| out + &text[at..])
 }
 
-/// Returns a letter for each character of a text, from its keyed hash.
-fn letters(text: &str, keys: &Keys) -> impl Iterator<Item = char> + use<> {
+/// Returns a letter for each character of a text, from its keyed hash. Draws again if the letters spell an identifier.
+fn letters(text: &str, keys: &Keys, identifiers: Option<&Filter>) -> String {
+    const REDRAWS_MAX: usize = 8;
     let mut bytes = vec![0; text.chars().count()];
     let mut hasher = blake3::Hasher::new_keyed(&keys.redact);
-    hasher
-        .update(text.as_bytes())
-        .finalize_xof()
-        .fill(&mut bytes);
-    bytes.into_iter().map(|byte| char::from(b'a' + byte % 26))
+    let mut stream = hasher.update(text.as_bytes()).finalize_xof();
+    let mut draw = || -> String {
+        stream.fill(&mut bytes);
+        let letters = bytes.iter().map(|byte| char::from(b'a' + byte % 26));
+        letters.collect()
+    };
+    let is_free = |word: &String| identifiers.is_none_or(|filter| filter.spans(word).is_empty());
+    let free = std::iter::repeat_with(&mut draw)
+        .take(REDRAWS_MAX)
+        .find(is_free);
+    free.unwrap_or_else(draw)
 }

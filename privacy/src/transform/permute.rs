@@ -23,6 +23,8 @@ const DIGITS_MAX: usize = 38;
 const BLOCK_LEN: usize = 27;
 /// Maximum length of a value in bytes. The time grows with its square.
 const LEN_MAX: usize = 4096;
+/// Number of permuted letters and digits below which values stay the same too often to call it chance.
+const HIDING_LEN_MIN: usize = 3;
 /// Positions of the version and the variant in a UUID.
 const UUID_FIXED: [usize; 2] = [14, 19];
 
@@ -33,10 +35,7 @@ pub(super) fn within(
     range: Option<&RangeInclusive<i128>>,
     cipher: &Ff1,
 ) -> Result<String, Problem> {
-    let kept = text
-        .char_indices()
-        .nth(first)
-        .map_or(text.len(), |(at, _)| at);
+    let kept = offset(text, first);
     let step = |text: &str| {
         let mut new = apply(&text[kept..], cipher)?;
         new.insert_str(0, &text[..kept]);
@@ -51,6 +50,32 @@ pub(super) fn within(
         new = step(&new)?;
     }
     Ok(new)
+}
+
+/// Returns the length in bytes of the start of a result of [`within`] that shows the original. The key has chosen the rest.
+pub(super) fn exposed_len(
+    new: &str,
+    first: usize,
+    range: Option<&RangeInclusive<i128>>,
+    cipher: &Ff1,
+) -> usize {
+    let kept = offset(new, first);
+    let rest = &new[kept..];
+    let is_short = rest.bytes().filter(u8::is_ascii_alphanumeric).count() < HIDING_LEN_MIN;
+    let number = rest.parse().map(i128::unsigned_abs);
+    let can_be_fixed = number.is_ok_and(|number| number == 0 || LIMITS.contains(&number));
+    // A result equals its original exactly if the permutation leaves it as it is.
+    let has_stayed = || within(new, first, range, cipher).is_ok_and(|next| next == new);
+    if (is_short || can_be_fixed) && has_stayed() {
+        new.len()
+    } else {
+        kept
+    }
+}
+
+fn offset(text: &str, characters: usize) -> usize {
+    let next = text.char_indices().nth(characters);
+    next.map_or(text.len(), |(at, _)| at)
 }
 
 pub(super) fn apply(text: &str, cipher: &Ff1) -> Result<String, Problem> {

@@ -1,6 +1,6 @@
 use std::fs;
 
-use souverain_tests::program::{Sandbox, tree};
+use souverain_tests::program::{CommandOutput, Sandbox, tree};
 
 use super::{SERVER, new_database, run};
 
@@ -67,4 +67,77 @@ fn finds_a_thousand_values_in_ten_places_and_lists_no_snapshot() {
             "{path:?}"
         );
     }
+}
+
+/// Masks the table `t` of `app.db` with the rules of its columns.
+fn mask(sandbox: &Sandbox, columns: &str) -> CommandOutput {
+    sandbox.write("rules.toml", format!("[tables.t]\n{columns}"));
+    run(sandbox, "anonymize sqlite:app.db --rules rules.toml")
+}
+
+/// Restores the result of [`mask`], and runs a query on it.
+fn query_copy(sandbox: &Sandbox, masked: CommandOutput, sql: &str) -> String {
+    let cid = masked.succeeded().stdout;
+    let file = format!("{}.db", cid.trim());
+    sandbox.ok(&["import", cid.trim(), "--into", &format!("sqlite:{file}")]);
+    sandbox.sqlite(&file, sql).trim().to_owned()
+}
+
+#[test]
+fn permuted_value_may_equal_the_original_of_another_row() {
+    let sandbox = Sandbox::new();
+    // All endings are in use, so each new number is somebody's.
+    sandbox.sqlite(
+        "app.db",
+        "CREATE TABLE t AS SELECT value AS n, printf('+33639980%03d', value) AS phone,
+            json_object('fax', printf('01 99 00 0%03d', value)) AS more FROM generate_series(1, 999)",
+    );
+    let rules = "n = 'keep'\nphone = { rule = 'permute', first = 9 }
+        more = { rule = 'json', paths = { '$.fax' = { rule = 'permute', first = 10 } } }";
+    let counts = "SELECT count(DISTINCT phone), count(DISTINCT more), sum(phone = printf('+33639980%03d', n)) < 30 FROM t";
+    assert_eq!(
+        query_copy(&sandbox, mask(&sandbox, rules), counts),
+        "999|999|1"
+    );
+}
+
+#[test]
+fn finds_identifiers_that_permute_leaves_in_place() {
+    for (value, first, is_leak) in [
+        ("+33639980001", 12, true),
+        ("+33639980001", 40, true),
+        ("(0639980001)", 11, true),
+        ("+33639980000", 8, true),
+        ("+33639932768", 7, true),
+        ("Martin-48151623", 7, true),
+        ("Martin48151623", 6, true),
+        ("Martinique", 6, false),
+    ] {
+        let sandbox = Sandbox::new();
+        let table = format!("CREATE TABLE t AS SELECT 'Martin' AS name, '{value}' AS code");
+        sandbox.sqlite("app.db", &table);
+        let rules = format!("name = 'hash'\ncode = {{ rule = 'permute', first = {first} }}");
+        let masked = mask(&sandbox, &rules);
+        if is_leak {
+            masked.failed(3, "t.code: 1 of t.");
+        } else {
+            masked.succeeded();
+        }
+    }
+}
+
+#[test]
+fn redact_invents_no_word_that_is_an_identifier() {
+    let sandbox = Sandbox::new();
+    sandbox.sqlite(
+        "app.db",
+        "CREATE TABLE t AS SELECT 'Martin' AS name, 'Martin' AS note",
+    );
+    let rules = "name = 'hash'\nnote = { rule = 'redact', pseudonyms = true }";
+    let invent = || query_copy(&sandbox, mask(&sandbox, rules), "SELECT max(note) FROM t");
+    let first = invent();
+    sandbox.sqlite("app.db", &format!("INSERT INTO t VALUES ('{first}', NULL)"));
+    let second = invent();
+    assert_ne!(second, first);
+    assert_eq!(second.len(), "Martin".len());
 }

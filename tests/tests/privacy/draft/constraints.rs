@@ -4,7 +4,6 @@ use super::{Drafted, run};
 
 #[test]
 fn falls_back_until_the_rules_fit_each_kind_of_constraint() {
-    // Among 1,400 phone numbers, one would be permuted into another in 2 % of the runs, and fail the leak check.
     let drafted = Drafted::new(
         r"CREATE TABLE job_marks (id int PRIMARY KEY, job int NOT NULL, event_name text NOT NULL);
         CREATE UNIQUE INDEX ON job_marks (job, event_name) WHERE event_name IN ('begin', 'end');
@@ -15,7 +14,7 @@ fn falls_back_until_the_rules_fit_each_kind_of_constraint() {
             subject text CHECK (subject IN ('sales', 'help')), passport text, invite_token varchar(255),
             initials varchar(2) GENERATED ALWAYS AS (left(full_name, 2)) STORED);
         CREATE UNIQUE INDEX invited ON users (invite_token) WHERE invite_token !~ '^[0-9 ]*$';
-        INSERT INTO users SELECT n, 'p' || n || '@corp.test', 'q' || n || '@corp.test', 'Zebulon Quarrel' || n, CASE WHEN n <= 3 THEN '+336399' || 80000 + n END,
+        INSERT INTO users SELECT n, 'p' || n || '@corp.test', 'q' || n || '@corp.test', 'Zebulon Quarrel' || n, '+336399' || 80000 + n,
             date '1970-01-01' + n, 'help', CASE n WHEN 1400 THEN 'Žluťoučký' ELSE 'AB' || 1234000 + n END, CASE n WHEN 1 THEN 'invented-invitation' ELSE '' END
             FROM generate_series(1, 1400) n;
         CREATE TABLE mails (email text NOT NULL) PARTITION BY RANGE (email);
