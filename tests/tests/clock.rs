@@ -171,7 +171,18 @@ fn portable_snapshot_reuses_nothing_from_an_erasable_one() {
     let day = "2100-01-01";
     let sandbox = Sandbox::new();
     sandbox.write("data", b"data");
-    run_at(day, &sandbox, &["export", "data", "--mode", "erasable"]);
-    let portable = run_at(day, &sandbox, &["export", "data"]);
-    run_at(day, &sandbox, &["import", &portable, "--into", "restored"]);
+    let reused_segments = |mode| {
+        let mut export = at(day, &sandbox, &["export", "data", "--json", "--mode", mode]);
+        let objects = CommandOutput::run(&mut export).succeeded().objects();
+        let count = objects
+            .iter()
+            .find_map(|object| object["segments_reused"].as_u64());
+        count.expect("a summary")
+    };
+    assert_eq!(reused_segments("erasable"), 0);
+    assert_ne!(reused_segments("erasable"), 0);
+    assert_eq!(reused_segments("portable"), 0);
+    assert_eq!(run_at(day, &sandbox, &["dump", "latest", "data"]), "data");
+    run_at(day, &sandbox, &["import", "latest", "--into", "restored"]);
+    assert_ne!(reused_segments("portable"), 0);
 }
