@@ -2,7 +2,6 @@
 //! that fails prints its seed.
 
 mod hostile;
-mod pipe;
 mod restart;
 mod serving;
 mod swarm;

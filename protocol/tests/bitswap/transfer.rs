@@ -6,10 +6,7 @@ use bytes::Bytes;
 use cid::Cid;
 use souverain_protocol::bitswap::{Rates, Schedule};
 
-use crate::bitswap::{
-    pipe,
-    world::{Link, MIB, Seed, World, block, ms},
-};
+use crate::bitswap::world::{Link, MIB, Seed, World, block, ms};
 
 fn large_blocks(count: u64) -> Vec<(Cid, Bytes)> {
     (0..count).map(|i| block(i, MIB)).collect()
@@ -204,24 +201,4 @@ fn duplicate_bytes(world: &World, node: usize) -> u64 {
     let peers = world.peers_of(node).into_iter();
     let counts = peers.filter_map(|peer| world.engine(node).counts(&world.nodes[peer].id));
     counts.map(|counts| counts.duplicate_bytes).sum()
-}
-
-/// Measures the CPU time of the parts of a transfer, without sockets. Run it with `--release -- --ignored
-/// --nocapture`.
-#[test]
-#[ignore = "measures, and asserts nothing"]
-#[expect(clippy::print_stderr, reason = "it measures")]
-fn engine_throughput() {
-    for size in [MIB, 256 << 10, 16 << 10] {
-        let count = (1 << 30) / size / 4;
-        let blocks: Vec<_> = (0..count as u64).map(|i| block(i, size)).collect();
-        let [engine, wire, hash] = pipe::run(&blocks);
-        let rate = |time: Duration| (count * size) as f64 / 1e6 / time.as_secs_f64();
-        eprintln!(
-            "blocks of {size}: engines {:.0} MB/s, with wire {:.0} MB/s, with hash {:.0} MB/s",
-            rate(engine),
-            rate(engine + wire),
-            rate(engine + wire + hash)
-        );
-    }
 }

@@ -1,16 +1,42 @@
-//! Connects two engines without delay, and measures the CPU time of each part.
+//! Connects two engines without delay, and measures the CPU time of each part: `bitswap`.
 
 use std::{collections::BTreeMap, fs, time::Duration};
 
 use bytes::{Bytes, BytesMut};
 use cid::Cid;
 use libp2p_identity::PeerId;
-use souverain_protocol::bitswap::{
+use protocol::bitswap::{
     Answer, Config, Effect, Engine, Input, Now, Protocol, SessionId, Wanted, message::WireMessage,
 };
-use souverain_protocol::block::sha256;
+use protocol::block::{raw_cid, sha256};
 
 const SESSION: SessionId = SessionId(1);
+
+/// Bytes that are transferred for each size of blocks.
+const TOTAL_SIZE: usize = 256 << 20;
+
+#[expect(clippy::print_stdout, reason = "the measurement is the output")]
+fn main() {
+    for size in [1 << 20, 256 << 10, 16 << 10] {
+        let blocks: Vec<_> = (0..TOTAL_SIZE / size)
+            .map(|seed| block(seed, size))
+            .collect();
+        let [engines, wire, hash] = run(&blocks);
+        let all = engines + wire + hash;
+        println!(
+            "blocks of {size} bytes: {:.0} MB/s; relative to hashing: engines {:.2}, encoding and decoding {:.2}",
+            TOTAL_SIZE as f64 / 1e6 / all.as_secs_f64(),
+            engines.div_duration_f64(hash),
+            wire.div_duration_f64(hash),
+        );
+    }
+}
+
+fn block(seed: usize, size: usize) -> (Cid, Bytes) {
+    let mut bytes = seed.to_le_bytes().to_vec();
+    bytes.resize(size, 0);
+    (raw_cid(&sha256(&bytes)), bytes.into())
+}
 
 /// Returns the CPU time of this thread.
 fn ran() -> Duration {
@@ -20,7 +46,7 @@ fn ran() -> Duration {
 }
 
 /// Transfers all blocks, and returns the CPU time of the engines, of encoding and decoding, and of hashing.
-pub(crate) fn run(blocks: &[(Cid, Bytes)]) -> [Duration; 3] {
+fn run(blocks: &[(Cid, Bytes)]) -> [Duration; 3] {
     let store: BTreeMap<Cid, Bytes> = blocks.iter().cloned().collect();
     let ids = [b"a", b"b"].map(|name| {
         let bytes = [&[0x12, 0x20], &sha256(name)[..]].concat();
@@ -91,7 +117,7 @@ pub(crate) fn run(blocks: &[(Cid, Bytes)]) -> [Duration; 3] {
 fn carry(
     message: &WireMessage,
     times: &mut [Duration; 3],
-) -> souverain_protocol::bitswap::message::VerifiedMessage {
+) -> protocol::bitswap::message::VerifiedMessage {
     let start = ran();
     let mut bytes = BytesMut::with_capacity(message.encoded_len());
     for part in message.encode() {
