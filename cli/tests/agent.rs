@@ -5,7 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use crate::souverain::{RunningAgent, Sandbox, write_tree};
+use crate::souverain::{RunningAgent, Sandbox, noise, write_tree};
 use serde_json::Value;
 use souverain_tests::loopback::Trap;
 
@@ -272,6 +272,7 @@ fn holder(home: &Sandbox, purpose: &str) -> String {
             return pid.trim().to_owned();
         }
         assert!(began.elapsed() < Duration::from_secs(30), "{text:?}");
+        std::thread::sleep(Duration::from_millis(1));
     }
 }
 
@@ -321,10 +322,7 @@ fn killed_agent_or_command_damages_neither_the_other_nor_the_store() {
     write_tree(&home.path("tree"));
     let first = home.ok(&["export", "tree"]);
     // Large enough that the export is still running when the test checks it.
-    let large: Vec<u8> = (0..16_u32 << 20)
-        .flat_map(|n| n.wrapping_mul(0x9E37_79B9).to_le_bytes())
-        .collect();
-    home.write("large/file", large);
+    home.write("large/file", noise(64 << 20));
     let export = || {
         home.command(&["export", "large"])
             .stdout(std::process::Stdio::piped())

@@ -8,7 +8,7 @@ use std::{
 };
 
 use serde_json::json;
-use souverain_tests::{child, program::of_type};
+use souverain_tests::{child, part, program::of_type};
 
 use crate::souverain::{Sandbox, damage_block_of, noise};
 
@@ -246,7 +246,7 @@ fn a_kill_at_any_moment_keeps_the_snapshots_that_stay() {
     let (sandbox, mut roots) = three_snapshots(&[]);
     let began = Instant::now();
     sandbox.ok(&["forget", &roots[0], "--erase", "--yes"]);
-    let step = began.elapsed() / 16;
+    let step = began.elapsed() / part::size(6_u32, 16);
     roots = listed(&sandbox);
     let rows = sandbox.ok(&["dump", "latest", "t"]);
     for round in 1.. {

@@ -1,6 +1,6 @@
-//! The help pages match the committed ones. `BLESS=1 cargo test -p souverain --test cli help` updates them.
+//! The help pages match the committed ones. `BLESS=1 tests/run cli/tests:help` updates them.
 
-use std::{fs, path::Path};
+use std::{fs, path::Path, sync::LazyLock};
 
 use crate::souverain::souverain;
 
@@ -142,6 +142,10 @@ const PAGES: &[&str] = &[
     "drill",
 ];
 
+/// The subcommands with their pages, which all tests share.
+static PRINTED: LazyLock<Vec<(&str, String)>> =
+    LazyLock::new(|| PAGES.iter().map(|&words| (words, page(words))).collect());
+
 fn page(words: &str) -> String {
     let output = souverain()
         .args(words.split_whitespace())
@@ -164,13 +168,13 @@ fn file_of(words: &str) -> String {
 #[test]
 fn help_pages_match_committed_ones() {
     let mut differing = Vec::new();
-    for words in PAGES {
-        let (page, file) = (page(words), file_of(words));
+    for (words, page) in PRINTED.iter() {
+        let file = file_of(words);
         if std::env::var_os("BLESS").is_some() {
             let directory = Path::new(&file).parent().expect("in a directory");
             fs::create_dir_all(directory).expect("creates");
-            fs::write(&file, &page).expect("writes");
-        } else if fs::read_to_string(&file).ok().as_deref() != Some(&page) {
+            fs::write(&file, page).expect("writes");
+        } else if fs::read_to_string(&file).ok().as_ref() != Some(page) {
             differing.push((file, page));
         }
     }
@@ -186,8 +190,7 @@ fn every_command_has_a_help_page() {
             || heading.starts_with("Commands to ")
             || heading.ends_with(" commands:")
     };
-    for &words in PAGES {
-        let page = page(words);
+    for (words, page) in PRINTED.iter() {
         let verbs = page
             .split("\n\n")
             .filter_map(|section| section.split_once('\n'))
@@ -207,9 +210,9 @@ fn every_command_has_a_help_page() {
 
 #[test]
 fn no_option_takes_a_secret_as_value() {
-    for words in PAGES {
+    for (words, page) in PRINTED.iter() {
         for secret in ["--password ", "--key ", "--secret ", "--passphrase <"] {
-            assert!(!page(words).contains(secret), "{words}: {secret}");
+            assert!(!page.contains(secret), "{words}: {secret}");
         }
     }
 }

@@ -360,8 +360,8 @@ fn dry_run_of_a_merge_does_not_read_large_files() {
     // More than the import reads ahead. This makes the test slow.
     const TEXT_SIZE: usize = 40 << 20;
     let sandbox = Sandbox::new();
-    let lines = (0..).flat_map(|number: u64| format!("{number:015}\n").into_bytes());
-    let mut content: Vec<u8> = lines.take(TEXT_SIZE).collect();
+    let lines = (0..TEXT_SIZE / 16).map(|number| format!("{number:015}\n"));
+    let mut content = lines.collect::<String>().into_bytes();
     write_tree(&sandbox.path("noise"));
     // Only these segments cannot be compressed, so they are the largest, and `damage` changes one of them.
     content.extend(fs::read(sandbox.path("noise/two.bin")).expect("reads"));

@@ -1,14 +1,19 @@
 //! Long rows and large files in a limited address space: the work succeeds, or the error names the limit.
 
-use souverain_tests::child;
+use souverain_tests::{child, part};
 
 use crate::souverain::{CommandOutput, Sandbox};
 
 /// Runs the program with 420 MiB of address space, of which it needs about half for itself.
 fn limited(sandbox: &Sandbox, args: &[&str]) -> CommandOutput {
+    limited_to(420, sandbox, args)
+}
+
+fn limited_to(mib: u32, sandbox: &Sandbox, args: &[&str]) -> CommandOutput {
+    let script = format!("ulimit -v {}; exec \"$0\" \"$@\"", mib << 10);
     let mut command = child::command("/bin/sh");
     command
-        .args(["-c", "ulimit -v 430080; exec \"$0\" \"$@\""])
+        .args(["-c", &script])
         .arg(env!("CARGO_BIN_EXE_souverain"))
         .args(args)
         .env_clear()
@@ -26,15 +31,17 @@ fn sandbox_with(name: &str, content: &str) -> Sandbox {
 
 #[test]
 fn a_long_row_comes_out_again_and_masking_names_its_limit() {
-    let text = |escaped: &str| format!("{escaped}{}", "x".repeat(56)).repeat(1 << 20);
+    // Masking asks for 300 MiB and six times the row.
+    let (pieces, mib) = part::size((1 << 16, 320), (1 << 20, 420));
+    let text = |escaped: &str| format!("{escaped}{}", "x".repeat(56)).repeat(pieces);
     let json = format!("{{\"a\":\"{}\"}}\n{{\"a\":\"b\"}}\n", text("\\\"\\u0001"));
     let csv = format!("a\n\"{}\"\nb\n", text("\"\"\u{1}"));
     let sandbox = sandbox_with("t.jsonl", &json);
     limited(&sandbox, &["export", "jsonl:t.jsonl"]).succeeded();
     let dumped = limited(&sandbox, &["dump", "latest", "t", "--format", "csv"]);
     assert!(dumped.stdout == csv, "{}", dumped.stderr);
-    let refused = limited(&sandbox, &["anonymize", "jsonl:t.jsonl", "--draft"]);
-    refused.exited(1, "but the limit of the process is 420 MiB");
+    let refused = limited_to(mib, &sandbox, &["anonymize", "jsonl:t.jsonl", "--draft"]);
+    refused.exited(1, &format!("but the limit of the process is {mib} MiB"));
 }
 
 #[test]

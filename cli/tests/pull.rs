@@ -2,10 +2,10 @@
 
 use std::{net::TcpListener, process::Stdio, time::Duration};
 
-use crate::souverain::{CommandOutput, RunningAgent, Sandbox, sandbox_with_tree};
+use crate::souverain::{CommandOutput, RunningAgent, Sandbox, noise, sandbox_with_tree};
 use protocol::block::{raw_cid, sha256};
 use serde_json::Value;
-use souverain_tests::loopback;
+use souverain_tests::{loopback, part};
 
 /// A node with a snapshot of a directory.
 struct Source {
@@ -21,12 +21,9 @@ impl Source {
     }
 
     /// Creates a node whose snapshot has `mib` MiB of data that cannot be compressed.
-    fn large(mib: u32) -> Self {
+    fn large(mib: usize) -> Self {
         let home = Sandbox::new();
-        let bytes: Vec<u8> = (0..mib << 18)
-            .flat_map(|n| (n.wrapping_mul(0x9E37_79B9) ^ n >> 7).to_le_bytes())
-            .collect();
-        home.write("tree/large", bytes);
+        home.write("tree/large", noise(mib << 20));
         let root = home.ok(&["export", "tree"]);
         Self { home, root }
     }
@@ -202,7 +199,7 @@ fn whole_blocks(home: &Sandbox) -> u64 {
 
 #[test]
 fn killed_pull_does_not_fetch_complete_blocks_again() {
-    let source = Source::large(192);
+    let source = Source::large(part::size(80, 192));
     source.share("public");
     let server = RunningAgent::start(&source.home, &[]);
     let home = Sandbox::new();
@@ -212,7 +209,7 @@ fn killed_pull_does_not_fetch_complete_blocks_again() {
     };
     let (mut kills, mut whole) = (0, 0);
     for round in 0..10_u64 {
-        let enough = size() + ((1 + round * 7 % 16) << 20);
+        let enough = size() + ((1 + round * 7 % part::size(4, 16)) << 20);
         let mut child = home
             .command(&["pull", &source.root, "--peer", server.tcp()])
             .stdout(Stdio::null())
@@ -222,7 +219,7 @@ fn killed_pull_does_not_fetch_complete_blocks_again() {
         let began = std::time::Instant::now();
         while size() < enough && child.try_wait().expect("waits").is_none() {
             assert!(began.elapsed() < Duration::from_secs(60));
-            std::thread::yield_now();
+            std::thread::sleep(Duration::from_millis(1));
         }
         if child.try_wait().expect("waits").is_none() {
             child.kill().expect("it runs");
@@ -242,7 +239,7 @@ fn killed_pull_does_not_fetch_complete_blocks_again() {
 
 #[test]
 fn pulls_from_several_providers_although_one_vanishes() {
-    let first = Source::large(96);
+    let first = Source::large(part::size(48, 96));
     let second = first.copy();
     let third = first.copy();
     for source in [&first, &second, &third] {
@@ -273,7 +270,7 @@ fn pulls_from_several_providers_although_one_vanishes() {
     while std::fs::metadata(home.home().join("packs/00000000.car")).map_or(0, |m| m.len()) < 4 << 20
     {
         assert!(began.elapsed() < Duration::from_secs(60));
-        std::thread::yield_now();
+        std::thread::sleep(Duration::from_millis(1));
     }
     servers[0].signal("-KILL");
     let output = child.wait_with_output().expect("ends");
@@ -283,7 +280,7 @@ fn pulls_from_several_providers_although_one_vanishes() {
 
 #[test]
 fn stopping_the_agent_ends_the_pull_and_keeps_received_blocks() {
-    let source = Source::large(192);
+    let source = Source::large(part::size(80, 192));
     source.share("public");
     let server = RunningAgent::start(&source.home, &[]);
     let home = Sandbox::new();
@@ -298,7 +295,7 @@ fn stopping_the_agent_ends_the_pull_and_keeps_received_blocks() {
     let began = std::time::Instant::now();
     while std::fs::metadata(&pack).map_or(0, |metadata| metadata.len()) < 8 << 20 {
         assert!(began.elapsed() < Duration::from_secs(60));
-        std::thread::yield_now();
+        std::thread::sleep(Duration::from_millis(1));
     }
     agent.stop();
     let output = verb.wait_with_output().expect("ends");

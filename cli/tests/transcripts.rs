@@ -1,7 +1,7 @@
 //! Runs every `console` block of the documentation, and compares the output with the page.
 //!
 //! The blocks of a page share a shell and a new HOME. Numbers, CIDs and keys differ between runs, so only their
-//! format is compared. A line `…` matches any number of lines. `BLESS=1 cargo test -p souverain --test cli transcripts`
+//! format is compared. A line `…` matches any number of lines. `BLESS=1 tests/run cli/tests:transcripts`
 //! updates the pages.
 
 use std::{

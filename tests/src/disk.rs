@@ -39,6 +39,7 @@ impl SmallDisk {
     /// them, prints a note and returns `None`.
     #[must_use]
     pub fn mount_exfat(place: &Path, mib: u64) -> Option<Self> {
+        crate::part::needs_more("exFAT");
         // The kernel frees a detached loop device when it is unmounted.
         let script = r#"truncate -s "$1M" "$2.img" && mkfs.exfat "$2.img" >&2 && loop=$(losetup --find --show "$2.img") || exit
             mount.exfat-fuse "$loop" "$2" >&2; status=$?; losetup --detach "$loop"

@@ -13,6 +13,8 @@ use crate::{
 
 /// Maximum time that a test waits for anything.
 const TIMEOUT: Duration = Duration::from_secs(60);
+/// Longest pause between two questions. Most of them start a program.
+const PAUSE_MAX: Duration = Duration::from_millis(200);
 
 /// Calls `ask` until it returns a value. Panics with `what` after 60 seconds.
 pub fn wait_until<T>(what: &str, mut ask: impl FnMut() -> Option<T>) -> T {
@@ -22,7 +24,7 @@ pub fn wait_until<T>(what: &str, mut ask: impl FnMut() -> Option<T>) -> T {
             return answer;
         }
         assert!(began.elapsed() < TIMEOUT, "{what}");
-        std::thread::yield_now();
+        std::thread::sleep((began.elapsed() / 8).min(PAUSE_MAX));
     }
 }
 

@@ -23,6 +23,7 @@ pub mod namespace;
 pub mod node;
 pub mod npm;
 pub mod packs;
+pub mod part;
 pub mod peer;
 pub mod pinning;
 mod ports;
@@ -39,3 +40,5 @@ pub mod tools;
 pub mod web;
 pub mod wire;
 pub mod witness;
+
+pub use memchr::memmem;

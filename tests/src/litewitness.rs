@@ -80,7 +80,7 @@ impl Litewitness {
         while !answers(&listen) {
             let ended = witness.try_wait().expect("can be asked");
             assert!(ended.is_none(), "litewitness does not get ready");
-            std::thread::yield_now();
+            std::thread::sleep(std::time::Duration::from_millis(5));
         }
         Self {
             directory,

@@ -287,6 +287,6 @@ pub fn segments(store: &Store, snapshot: &OpenSnapshot) -> BTreeMap<[u8; 32], Ve
 /// Returns true if one of the segments contains a text.
 #[must_use]
 pub fn contains(segments: &BTreeMap<[u8; 32], Vec<u8>>, text: &[u8]) -> bool {
-    let holds = |plain: &Vec<u8>| plain.windows(text.len()).any(|window| window == text);
+    let holds = |plain: &Vec<u8>| memchr::memmem::find(plain, text).is_some();
     segments.values().any(holds)
 }

@@ -12,6 +12,7 @@ use crate::{child, namespace};
 /// Copies the files of a folder in `tests`, and installs its packages unless an earlier test did. Returns the copy.
 #[must_use]
 pub fn install(name: &str) -> PathBuf {
+    crate::part::needs_more(name);
     static INSTALLED: Mutex<Vec<PathBuf>> = Mutex::new(Vec::new());
     let mut installed = INSTALLED.lock().unwrap_or_else(PoisonError::into_inner);
     let source = Path::new(env!("CARGO_MANIFEST_DIR")).join(name);

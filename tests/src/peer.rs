@@ -135,7 +135,7 @@ impl RawPeer {
         let began = std::time::Instant::now();
         while !expected(self.connections()) {
             assert!(began.elapsed() < Duration::from_secs(60));
-            std::thread::yield_now();
+            std::thread::sleep(Duration::from_millis(1));
         }
     }
 

@@ -12,6 +12,7 @@ use crate::child;
 /// Installs packages with these arguments of `pip install`, unless an earlier test did. Returns their directory.
 #[must_use]
 pub fn install(arguments: &[&str]) -> PathBuf {
+    crate::part::needs_more(arguments[0]);
     let test = std::env::current_exe().expect("a running test has a path");
     let target = test.ancestors().nth(3).expect("target/PROFILE/deps/TEST");
     let folder = target.join("tools").join(arguments[0].replace("==", "-"));

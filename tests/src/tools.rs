@@ -11,12 +11,14 @@ use crate::{child, program::CommandOutput};
 /// Returns the path of a program that `tools/run` installs.
 #[must_use]
 pub fn installed(program: &str) -> PathBuf {
+    crate::part::needs_more(program);
     printed_path("../tools/run", &["--path", program])
 }
 
 /// Returns the folder with the programs of a module in `tests/go`.
 #[must_use]
 pub fn go(module: &str) -> PathBuf {
+    crate::part::needs_more(module);
     printed_path("go/build", &[module])
 }
 

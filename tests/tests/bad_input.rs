@@ -15,6 +15,7 @@ use souverain_tests::{
     child,
     loopback::Trap,
     packs::{self, BlockLocation},
+    part,
     program::{CommandOutput, Sandbox, noise, note, tree},
 };
 use store::Store;
@@ -23,9 +24,13 @@ const UNKNOWN: &str = "bafybeigdyrzt5sfp7udm7hu76uh7y26nf3efuylqabf3oclgtqy55fbz
 
 /// Creates a home with a snapshot of a directory, and returns it with the CID.
 fn exported() -> (Sandbox, String) {
+    exported_files(4)
+}
+
+fn exported_files(count: u64) -> (Sandbox, String) {
     let sandbox = Sandbox::new();
     fs::create_dir(sandbox.path("data")).expect("creates");
-    for n in 0..4 {
+    for n in 0..count {
         sandbox.write(&format!("data/{n}"), noise(n, 600 << 10));
     }
     let cid = sandbox.ok(&["export", "data"]);
@@ -269,7 +274,7 @@ fn flip(place: &BlockLocation, at: u64) {
 
 #[test]
 fn finds_damage_in_every_block() {
-    let (sandbox, cid) = exported();
+    let (sandbox, cid) = exported_files(part::size(2, 4));
     let (car, whole) = (sandbox.path("s.car"), sandbox.path("whole.car"));
     sandbox.ok(&["car", "export", &cid, "whole.car"]);
     let data = tree(&sandbox.path("data"));
@@ -340,7 +345,7 @@ fn finds_damage_in_every_block() {
 
 #[test]
 fn finds_damage_in_every_file_of_the_home() {
-    let (sandbox, cid) = exported();
+    let (sandbox, cid) = exported_files(part::size(2, 4));
     sandbox.ok(&["car", "export", &cid, "s.car"]);
     let in_snapshot = packs::blocks_in_car(&sandbox.path("s.car"));
     let in_snapshot: Vec<_> = in_snapshot.iter().map(|place| place.cid).collect();

@@ -1,13 +1,11 @@
-//! Every write of an export, a forget and a prune fails once, in every way. Acknowledged data is never lost, no incomplete
-//! snapshot is listed, and the next command resumes.
-#![cfg(feature = "fault")]
-
+//! Every write of an export, a forget and a prune fails once, and at the full size in every way. Acknowledged data is
+//! never lost, no incomplete snapshot is listed, and the next command resumes.
 use std::{
     collections::{BTreeSet, HashSet},
     error::Error,
     fs,
     path::Path,
-    sync::Arc,
+    sync::{Arc, LazyLock},
     time::{Duration, SystemTime},
 };
 
@@ -24,6 +22,7 @@ use snapshot::{
 use souverain_tests::{
     child,
     node::{Node, Rows, rows},
+    part,
 };
 use store::{FaultKind, Faults, Store, StoreError, Table};
 
@@ -34,8 +33,16 @@ const KINDS: [FaultKind; 4] = [
     FaultKind::NoSpace,
 ];
 
+/// Returns the writes that get the fault at this position in [`KINDS`]. At the quick size, the faults take turns.
+fn failing(position: usize, writes: u64) -> impl Iterator<Item = u64> {
+    let (first, step) = part::size((position, KINDS.len()), (0, 1));
+    (0..writes).skip(first).step_by(step)
+}
+
 fn source() -> Rows {
-    Rows::new(&[("a", &rows(1, 20_000)), ("b", &rows(2, 50))])
+    static SOURCE: LazyLock<Rows> =
+        LazyLock::new(|| Rows::new(&[("a", &rows(1, 20_000)), ("b", &rows(2, 50))]));
+    SOURCE.clone()
 }
 
 /// Commits often, so that faults occur before, during and after commits.
@@ -89,8 +96,8 @@ fn export_survives_failure_of_any_write() {
     let writes = counting.writes();
     assert!(writes > 20, "{writes} writes");
     let mut went_on = 0;
-    for kind in KINDS {
-        for nth in 0..writes {
+    for (position, kind) in KINDS.into_iter().enumerate() {
+        for nth in failing(position, writes) {
             let node = Node::new();
             let faults = Arc::new(Faults::new(nth, kind));
             let result = export_with(&node, &faults);
@@ -125,7 +132,7 @@ fn export_survives_failure_of_any_write() {
         }
     }
     assert!(
-        went_on > 20,
+        went_on > part::size(4, 20),
         "only {went_on} exports found durable segments"
     );
 }
@@ -147,22 +154,23 @@ fn forget_and_prune(
 
 /// Exports two snapshots that share about half of their rows. Returns the first root.
 fn export_two(node: &Node) -> cid::Cid {
-    let old = Rows::new(&[("a", &rows(1, 10_000)), ("b", &rows(3, 10_050))]);
+    static OLD: LazyLock<Rows> =
+        LazyLock::new(|| Rows::new(&[("a", &rows(1, 10_000)), ("b", &rows(3, 10_050))]));
     let store = node.store();
     let export =
         |rows| node.try_export(Destination::Store(&store), rows, &ExportOptions::default());
-    let [old, _] = [old, source()].map(|rows| export(rows).expect("exports"));
+    let [old, _] = [OLD.clone(), source()].map(|rows| export(rows).expect("exports"));
     old.root.expect("a root")
 }
 
-/// Takes over five seconds: it tries four faults at each write.
+/// Takes over five seconds: it exports twice for each write.
 #[test]
 fn forget_and_prune_survive_failure_of_any_write() {
     let (node, counting) = (Node::new(), Arc::new(Faults::none()));
     forget_and_prune(&node, export_two(&node), &counting).expect("works without a fault");
     assert!(counting.writes() > 10, "{} writes", counting.writes());
-    for kind in KINDS {
-        for nth in 0..counting.writes() {
+    for (position, kind) in KINDS.into_iter().enumerate() {
+        for nth in failing(position, counting.writes()) {
             let node = Node::new();
             let old = export_two(&node);
             let result = forget_and_prune(&node, old, &Arc::new(Faults::new(nth, kind)));

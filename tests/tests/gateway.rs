@@ -12,7 +12,7 @@ use cid::Cid;
 use protocol::{block::check, car::Reader};
 use souverain_tests::{
     kubo::Kubo,
-    packs,
+    packs, part,
     program::{Sandbox, noise, note, tree},
     running::RunningAgent,
     web::{Answer, ScriptedServer, curl},
@@ -344,7 +344,8 @@ fn car_ends_early_at_a_damaged_block() {
 
 #[test]
 fn serves_honest_clients_during_floods_and_slow_requests() {
-    let (source, root) = source(64);
+    let mib = part::size(32, 64);
+    let (source, root) = source(mib);
     source.ok(&["share", &root, "--with", "public"]);
     let server = serve(&source);
     let address = server.url("").trim_start_matches("http://").to_owned();
@@ -366,7 +367,7 @@ fn serves_honest_clients_during_floods_and_slow_requests() {
     assert_eq!((answer.status, answer.exit), (200, 0));
     assert_eq!(cids(&answer.body)[0].to_string(), root);
     note(format_args!(
-        "a CAR of 64 MiB: {calm:?} alone, {:?} beside heads that do not end",
+        "a CAR of {mib} MiB: {calm:?} alone, {:?} beside heads that do not end",
         began.elapsed()
     ));
     drop(heads);

@@ -2,16 +2,16 @@
 
 use souverain_tests::{
     helia::Helia,
+    part,
     program::{Sandbox, noise, note, tree},
     running::RunningAgent,
 };
 
-const SIZE: usize = 104 << 20;
-
 #[test]
 fn transfers_snapshot_to_helia_and_back_over_tcp_and_quic() {
+    let size: usize = part::size(8 << 20, 104 << 20);
     let source = Sandbox::new();
-    source.write("tree/noise", noise(6, SIZE));
+    source.write("tree/noise", noise(6, size));
     let root = source.ok(&["export", "tree"]);
     source.ok(&["share", &root, "--with", "public"]);
     let server = RunningAgent::start(&source, &[]);
@@ -22,7 +22,7 @@ fn transfers_snapshot_to_helia_and_back_over_tcp_and_quic() {
         let fetched = helia.fetch(&root, address.expect("listens there"));
         let fetched = fetched.expect("Helia has everything");
         note(format_args!("{transport} {fetched:?}"));
-        assert!(fetched.bytes > SIZE as u64, "{fetched:?}");
+        assert!(fetched.bytes > size as u64, "{fetched:?}");
 
         // Then another node pulls the snapshot from Helia.
         let target = Sandbox::new();

@@ -13,7 +13,7 @@ use std::{
 use protocol::block::{CODEC_DAG_PB, CODEC_RAW};
 use rustix::process::{Pid, Signal, kill_process};
 use souverain_tests::{
-    packs,
+    packs, part,
     program::{CommandOutput, Random, Sandbox, noise, note, tree},
     running::RunningAgent,
 };
@@ -32,11 +32,15 @@ const CHANGING: u64 = 6;
 const CONSTANT: u64 = 10;
 /// Number of killed exports in a round before one may finish.
 const KILLS_OF_ROUND: u64 = 5;
+/// Number of killed exports at the full size.
+const KILLS: u64 = 100;
 /// Number of killed pulls.
 const PULLS_KILLED: usize = 6;
 
-fn kills() -> u64 {
-    std::env::var("SOUVERAIN_KILLS").map_or(100, |text| text.parse().expect("a number"))
+fn kills(quick: u64) -> u64 {
+    std::env::var("SOUVERAIN_KILLS").map_or(part::size(quick, KILLS), |text| {
+        text.parse().expect("a number")
+    })
 }
 
 /// Moment at which a process is killed.
@@ -126,7 +130,8 @@ fn killed_exports_lose_no_data_and_encrypt_nothing_twice() {
     let mut promised = BTreeSet::from([first[0]["cid"].as_str().expect("a CID").to_owned()]);
     let (mut killed, mut round, mut unacknowledged) = (0, 0, 0);
     let (mut went_on, mut newest) = (0, String::new());
-    while killed < kills() {
+    // A few kills can all come too early to leave anything.
+    while killed < kills(5) || (went_on == 0 && killed < KILLS) {
         round += 1;
         write_files(&data, round);
         for _ in 0..KILLS_OF_ROUND {
@@ -192,7 +197,7 @@ fn restarted_pull_over_quic_does_not_ban_honest_peer() {
         let name = format!("tree-{seed}");
         fs::create_dir(provider.path(&name)).expect("creates");
         let file = provider.path(&name).join("noise");
-        fs::write(file, noise(seed, 32 << 20)).expect("writes");
+        fs::write(file, noise(seed, part::size(16 << 20, 32 << 20))).expect("writes");
         let root = provider.ok(&["export", &name]);
         provider.ok(&["share", &root, "--with", "public"]);
         root
@@ -206,7 +211,7 @@ fn restarted_pull_over_quic_does_not_ban_honest_peer() {
     for n in 0..PULLS_KILLED {
         // Alternate between the snapshots, so that the queued requests are useless for the next pull.
         let args = ["pull", &roots[n % 2], "--peer", quic, "--json"];
-        let enough = packs::size(&home) + (1 << 20) + random.below(3 << 20);
+        let enough = packs::size(&home) + (1 << 20) + random.below(part::size(1 << 19, 3 << 20));
         let ran = CommandOutput::of(kill_at(sandbox.spawn(&args), Moment::Packs(enough), &home));
         assert!(ran.signal.is_some(), "{n}: {ran:#?}");
     }
@@ -222,7 +227,7 @@ fn restarted_pull_over_quic_does_not_ban_honest_peer() {
 
 fn make_database(path: &Path, seed: u64) {
     let database = rusqlite::Connection::open(path).expect("opens");
-    let sql = "CREATE TABLE t (a INTEGER PRIMARY KEY, b BLOB); CREATE TABLE u (c TEXT)";
+    let sql = "BEGIN; CREATE TABLE t (a INTEGER PRIMARY KEY, b BLOB); CREATE TABLE u (c TEXT)";
     database.execute_batch(sql).expect("creates");
     for n in 0..600 {
         let row = (noise(seed + n, 8 << 10),);
@@ -230,6 +235,7 @@ fn make_database(path: &Path, seed: u64) {
             .execute("INSERT INTO t (b) VALUES (?)", row)
             .expect("inserts");
     }
+    database.execute_batch("COMMIT").expect("commits");
 }
 
 /// Returns all rows of a database.
@@ -261,7 +267,12 @@ fn killed_import_leaves_the_target_unchanged_or_complete() {
     );
     let (whole, mut usual) = (tree(&data), Duration::from_secs(1));
     let mut done = [0, 0];
-    for n in 0..kills() / 4 {
+    let rounds = kills(36) / 4;
+    for n in 0..rounds.max(KILLS / 4) {
+        // A few kills can all come too late.
+        if n >= rounds && done[0] > 0 {
+            break;
+        }
         // Import into a new directory, over a directory, or over a database.
         let target = sandbox.path(&format!("target-{n}"));
         let into = target.to_str().expect("plain");

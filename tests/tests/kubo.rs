@@ -4,16 +4,16 @@ use std::fs;
 
 use souverain_tests::{
     kubo::Kubo,
+    part,
     program::{Sandbox, noise, tree},
     running::RunningAgent,
 };
 
-const SIZE: usize = 104 << 20;
-
 #[test]
 fn transfers_snapshot_to_kubo_and_back_over_tcp_and_quic() {
+    let size: usize = part::size(8 << 20, 104 << 20);
     let source = Sandbox::new();
-    source.write("tree/noise", noise(3, SIZE));
+    source.write("tree/noise", noise(3, size));
     let root = source.ok(&["export", "tree"]);
     source.ok(&["share", &root, "--with", "public"]);
     let server = RunningAgent::start(&source, &[]);

@@ -244,7 +244,7 @@ fn can_be_interrupted_while_waiting_for_kubo() {
         let backend = format!("kubo=http://{}", relay.address);
         let child = source.spawn(&["pin", "add", &root, "--backend", &backend]);
         while !relay.is_broken() {
-            std::thread::yield_now();
+            std::thread::sleep(std::time::Duration::from_millis(5));
         }
         let id = child.id().to_string();
         let sent = child::command("kill").args(["-INT", &id]).status();

@@ -10,14 +10,19 @@ use std::{
 
 use souverain_tests::{
     disk::SmallDisk,
+    part,
     program::{CommandOutput, Random, Sandbox, note},
 };
 
 /// Maximum time before an operation is killed, unless the machine is busy.
 const LONGEST: Duration = Duration::from_millis(80);
+/// Number of kills at the full size.
+const KILLS: u64 = 100;
 
 fn kills() -> u64 {
-    std::env::var("SOUVERAIN_KILLS").map_or(100, |text| text.parse().expect("a number"))
+    std::env::var("SOUVERAIN_KILLS").map_or(part::size(20, KILLS), |text| {
+        text.parse().expect("a number")
+    })
 }
 
 /// Verifies the log, and returns the CIDs of all entries, by sequence number.
@@ -42,7 +47,11 @@ fn killed_operation_never_reuses_a_sequence_number() {
     let sandbox = Sandbox::new();
     let mut known = entries(&sandbox);
     let (mut acknowledged, mut longest) = (0, LONGEST);
-    for round in 0..kills() {
+    for round in 0..kills().max(KILLS) {
+        // A few kills can all come too early.
+        if round >= kills() && known.len() > 1 {
+            break;
+        }
         let args = group(&format!("g{}", round % 16));
         let args: Vec<&str> = args.iter().map(String::as_str).collect();
         let mut command = sandbox.command(&args);

@@ -123,6 +123,7 @@ fn all_verifiers_accept_an_archived_log_with_three_tile_levels() {
 }
 
 #[test]
+#[ignore = "takes minutes: `tests/run long` runs it"]
 fn all_verifiers_accept_a_log_of_a_million_entries() {
     logs_hold(&[1_000_000]);
 }

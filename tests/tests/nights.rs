@@ -20,6 +20,7 @@ use snapshot::{
 };
 use souverain_tests::{
     node::{HEAD, Node, Rows, TAIL},
+    part,
     program::noise,
     python,
 };
@@ -360,7 +361,7 @@ fn readable_ids(store: &Store, snapshot: &OpenSnapshot) -> BTreeSet<u64> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(12))]
+    #![proptest_config(ProptestConfig::with_cases(part::size(3, 12)))]
     #[test]
     fn any_edits_are_restored_exactly_and_deleted_rows_expire(
         nights in prop::collection::vec(prop::collection::vec(edit(), 0..8), 1..8),

@@ -14,6 +14,7 @@ use protocol::{
     block::{raw_cid, sha256},
 };
 use souverain_tests::{
+    part,
     peer::{RawPeer, encoded, framed},
     program::{Sandbox, noise, note},
     running::RunningAgent,
@@ -151,7 +152,8 @@ fn hostile_messages_only_close_the_connection() {
 
 #[test]
 fn serves_honest_peers_during_an_attack_within_memory_limit() {
-    let (sandbox, root) = source(64);
+    let mib = part::size(16, 64);
+    let (sandbox, root) = source(mib);
     let server = RunningAgent::start(&sandbox, &[]);
     let node = peer_at(server.tcp());
     let time_of_a_pull = || {
@@ -191,7 +193,7 @@ fn serves_honest_peers_during_an_attack_within_memory_limit() {
     churn.join().expect("ends");
     let memory = server.memory_kib();
     note(format_args!(
-        "a pull of 64 MiB: {calm:?} alone, {busy:?} under attack; {} streams, {memory} KiB",
+        "a pull of {mib} MiB: {calm:?} alone, {busy:?} under attack; {} streams, {memory} KiB",
         streams.len()
     ));
     assert!(memory < MEMORY_KIB_MAX, "{memory} KiB");

@@ -1,8 +1,10 @@
 //! `quickstart`: prints the committed text, and leaves nothing behind.
 //!
-//! `BLESS=1 cargo test -p souverain --test cli quickstart` updates that text.
+//! `BLESS=1 tests/run cli/tests:quickstart` updates that text.
 
 use std::{fs, path::Path};
+
+use souverain_tests::part;
 
 use crate::{souverain::Sandbox, transcripts::without_keys};
 
@@ -88,7 +90,8 @@ fn long_demo_prints_committed_text() {
 #[test]
 fn keeps_its_directory_on_request_and_prints_steps_as_json() {
     let sandbox = Sandbox::empty();
-    for (directory, more, steps) in [("short", None, 15), ("long", Some("--all"), 31)] {
+    let demos = [("short", None, 15), ("long", Some("--all"), 31)];
+    for (directory, more, steps) in demos.into_iter().take(part::size(1, 2)) {
         let args = ["quickstart", "--json", "--keep", directory];
         let args: Vec<_> = args.into_iter().chain(more).collect();
         let objects = sandbox.run(&args).succeeded().objects();

@@ -2,6 +2,8 @@
 
 use std::{fs, process::Stdio, thread, time::Instant};
 
+use souverain_tests::part;
+
 use super::{
     assert_restored, blocks, burn, damage, export, files, listed, objects, outcomes, owner, recover,
 };
@@ -180,7 +182,7 @@ fn killed_recovery_continues() {
         child.kill().expect("kills");
         child.wait().expect("ends");
     };
-    for tenths in 1..10 {
+    for tenths in (1..10_u32).step_by(part::size(3, 1)) {
         kill_after(&sandbox, &["--new-home"], tenths);
         kill_after(&sandbox, &["--into", "restored"], tenths);
     }

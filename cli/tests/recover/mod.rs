@@ -18,6 +18,8 @@ use cid::Cid;
 use protocol::{block::CODEC_RAW, car::Reader};
 use serde_json::Value;
 
+use souverain_tests::memmem;
+
 use crate::souverain::{CommandOutput, Sandbox, noise};
 
 /// Returns a home with some data, and with these directories as holders.
@@ -80,7 +82,7 @@ fn damage(directory: &Path, block: &[u8]) {
     let mut is_found = false;
     for file in files(directory) {
         let mut bytes = fs::read(&file).expect("reads");
-        if let Some(place) = bytes.windows(block.len()).position(|found| found == block) {
+        if let Some(place) = memmem::find(&bytes, block) {
             bytes[place + block.len() / 2] ^= 1;
             fs::set_permissions(&file, Permissions::from_mode(0o600)).expect("allows");
             fs::write(&file, bytes).expect("writes");

@@ -7,7 +7,7 @@ use std::{
 };
 
 use protocol::{block::CODEC_RAW, car::Reader};
-use souverain_tests::child;
+use souverain_tests::{child, memmem};
 pub(crate) use souverain_tests::{
     program::{CommandOutput, Sandbox},
     running::RunningAgent,
@@ -52,7 +52,7 @@ pub(crate) fn damage_block(sandbox: &Sandbox, block: &[u8]) {
     for pack in std::fs::read_dir(sandbox.home().join("packs")).expect("reads") {
         let pack = pack.expect("reads").path();
         let mut bytes = std::fs::read(&pack).expect("reads");
-        let place = bytes.windows(block.len()).position(|found| found == block);
+        let place = memmem::find(&bytes, block);
         if let Some(place) = place {
             bytes[place + block.len() / 2] ^= 1;
             std::fs::write(&pack, bytes).expect("writes");

@@ -51,6 +51,7 @@ impl Flavor {
     }
 
     pub(super) fn program(self, of_mysql: &str, of_mariadb: &str) -> PathBuf {
+        crate::part::needs_more("MySQL");
         match self {
             Self::Mysql => tools::installed("mysqld").with_file_name(of_mysql),
             Self::Mariadb => of_mariadb.into(),

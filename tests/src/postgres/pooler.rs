@@ -22,6 +22,7 @@ impl Pooler {
     /// Starts a pooler with `size` connections to the server for each database. It hands them out in turn.
     #[must_use]
     pub fn start(server: &PostgresServer, size: u32) -> Self {
+        crate::part::needs_more("PgBouncer");
         let (directory, port) = (Version::Debian.temporary_directory(), ports::reserve());
         let settings = format!(
             "[databases]\n* = host=127.0.0.1 port={} user=postgres\n[pgbouncer]\nlisten_addr = 127.0.0.1\n\

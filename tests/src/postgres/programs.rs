@@ -31,7 +31,10 @@ impl Version {
         });
         match self {
             Self::Debian => binaries(),
-            Self::Newest => NEWEST.clone(),
+            Self::Newest => {
+                crate::part::needs_more("PostgreSQL 18");
+                NEWEST.clone()
+            }
         }
     }
 

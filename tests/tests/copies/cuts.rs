@@ -13,15 +13,16 @@ use std::{
 use cid::Cid;
 use holders::copies::{self, Caller, Copier, CopyError, CopyState, Environment, Records, Settings};
 use snapshot::{catalog, home::Home, listing, progress::Progress};
-use souverain_tests::program::{Random, Sandbox};
+use souverain_tests::{
+    part,
+    program::{Random, Sandbox},
+};
 use store::Store;
 
 use super::{
     bucket::{SERVER, options},
     export, restore,
 };
-
-const CUTS: u64 = 200;
 
 /// Forwards connections until a number of reads has passed, and then cuts them.
 #[derive(Default)]
@@ -145,7 +146,9 @@ fn copies_that_count_as_complete_survive_cuts_during_copy_release_and_repair() {
         .expect("complete copies");
     };
     let mut previous: Option<Cid> = None;
-    for night in (0..).take_while(|_| network.cuts.load(SeqCst) < CUTS) {
+    let cuts: u64 = part::size(30, 200);
+    // The second night is the first that releases a copy.
+    for night in (0_u64..).take_while(|night| *night < 2 || network.cuts.load(SeqCst) < cuts) {
         let _ = std::fs::remove_file(
             sandbox.path(&format!("data/{}", night - random.below(night + 1))),
         );

@@ -5,6 +5,7 @@ use std::{fs, thread, time::Duration};
 use souverain_tests::{
     disk::SmallDisk,
     federation::{copy, wait_for_exit, wait_until},
+    part,
     program::{CommandOutput, Random, Sandbox, of_type},
     running::RunningAgent,
     skip,
@@ -112,11 +113,11 @@ fn delivery_that_does_not_fit_gets_no_receipt_and_arrives_later() {
 }
 
 #[test]
-fn hundred_kills_lose_nothing_and_deliver_nothing_twice() {
-    const NIGHTS: usize = 20;
+fn kills_lose_nothing_and_deliver_nothing_twice() {
+    let nights: usize = part::size(3, 20);
     let (mut service, mut random) = (Service::start(), Random::printed("deliveries"));
     let acme = service.acme();
-    for night in 0..NIGHTS {
+    for night in 0..nights {
         service.add_note(&format!("night{night}"));
         service.deliver();
         for kill in 0..5 {
@@ -133,10 +134,10 @@ fn hundred_kills_lose_nothing_and_deliver_nothing_twice() {
         }
     }
     sync(&acme);
-    assert_eq!(acme.snapshot_cids().len(), NIGHTS);
-    assert_eq!(notes(&acme, "latest").split(' ').count(), 2 + NIGHTS);
+    assert_eq!(acme.snapshot_cids().len(), nights);
+    assert_eq!(notes(&acme, "latest").split(' ').count(), 2 + nights);
     acme.ok(&["verify", "--all"]);
-    assert_eq!(service.periods(), ["confirmed"; NIGHTS]);
+    assert_eq!(service.periods(), vec!["confirmed"; nights]);
     for (home, line, action) in [
         (&acme, "log", "receive"),
         (&service.operator, "--home tenants/acme log", "deliver"),
@@ -150,6 +151,6 @@ fn hundred_kills_lose_nothing_and_deliver_nothing_twice() {
         let shown = run(home, &format!("{line} show --json")).objects();
         let entries = of_type(&shown, "entry").into_iter();
         let count = entries.filter(|one| one["action"] == action && one["outcome"] == "ok");
-        assert_eq!(count.count(), NIGHTS, "{action}");
+        assert_eq!(count.count(), nights, "{action}");
     }
 }
