@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, fs, path::Path, thread, time::Duration};
 
 use souverain_tests::{
     disk::SmallDisk,
-    packs,
+    packs, part,
     program::{CommandOutput, Random, Sandbox, noise},
     running::RunningAgent,
 };
@@ -17,7 +17,8 @@ const FORGET_ALL_BUT_ONE: [&str; 4] = ["forget", "--keep-last", "1", "--yes"];
 const PRUNE: [&str; 3] = ["prune", "--max-unused", "1%"];
 
 fn kills() -> u64 {
-    std::env::var("SOUVERAIN_KILLS").map_or(200, |text| text.parse().expect("a number"))
+    std::env::var("SOUVERAIN_KILLS")
+        .map_or(part::size(16, 200), |text| text.parse().expect("a number"))
 }
 
 fn change_files(data: &Path, random: &mut Random) {
@@ -35,7 +36,6 @@ fn check_listed(home: &Path) -> BTreeSet<String> {
     listed.iter().map(ToString::to_string).collect()
 }
 
-/// Takes over five seconds: it starts and kills hundreds of processes.
 #[test]
 fn killed_commands_never_damage_kept_snapshots() {
     let mut random = Random::printed("prune");
@@ -48,6 +48,11 @@ fn killed_commands_never_damage_kept_snapshots() {
     let agent = RunningAgent::start(&peer, &[]);
     let pull = ["pull", &shared, "--peer", agent.tcp()];
     let forget_pulled = ["forget", &shared, "--all", "--yes"];
+    // Three snapshots must exist at the end, whatever commands chance picks.
+    for _ in 0..2 {
+        change_files(&data, &mut random);
+        sandbox.ok(&EXPORT);
+    }
     for _ in 0..kills() {
         change_files(&data, &mut random);
         let command = match random.below(8) {
@@ -159,7 +164,7 @@ fn an_interrupted_export_keeps_what_it_stored() {
     let sandbox = Sandbox::new();
     let data = sandbox.path("data");
     fs::create_dir(&data).expect("creates");
-    for n in 0..12 {
+    for n in 0..part::size(5, 12) {
         fs::write(data.join(n.to_string()), noise(n, 16 << 20)).expect("writes");
     }
     // It commits nothing before the interruption.

@@ -14,7 +14,7 @@ use serde_json::Value;
 use souverain_tests::{
     kubo::Kubo,
     loopback::{self, Trap},
-    packs,
+    packs, part,
     program::{CommandOutput, Sandbox, noise, tree},
     running::RunningAgent,
     web::{ReceivedRequest, ScriptedServer, curl},
@@ -109,7 +109,7 @@ fn sent(report: &Value, name: &str) -> u64 {
 
 #[test]
 fn pulls_from_a_souverain_gateway() {
-    let snapshot = Snapshot::new(24);
+    let snapshot = Snapshot::new(part::size(6, 24));
     let server = RunningAgent::start(&snapshot.home, &["--http", "127.0.0.1:0", "--gateway"]);
     let url = server.url("");
     let target = Sandbox::new();
@@ -142,7 +142,7 @@ fn gateway_does_not_serve_private_snapshots() {
 
 #[test]
 fn pulls_from_a_kubo_gateway() {
-    let snapshot = Snapshot::new(24);
+    let snapshot = Snapshot::new(part::size(6, 24));
     let kubo = Kubo::configured(&[
         ("Addresses.Gateway", r#""/ip4/127.0.0.1/tcp/0""#),
         ("Gateway.NoFetch", "true"),
@@ -183,7 +183,7 @@ fn agent_and_migrate_use_gateways() {
 
 #[test]
 fn pulls_the_rest_from_peers_if_a_gateway_fails_and_vice_versa() {
-    let snapshot = Snapshot::new(16);
+    let snapshot = Snapshot::new(part::size(4, 16));
     let all = snapshot.blocks.len() as u64;
     let peer = RunningAgent::start(&snapshot.home, &[]);
     let id = peer.tcp().rsplit('/').next().expect("an id").to_owned();
@@ -430,7 +430,7 @@ fn killed_pull_does_not_fetch_complete_blocks_again() {
     let mut pulling = target.spawn(&["pull", &snapshot.root, "--gateway", &gateway.url]);
     while packs::size(&target.home()) < 16 << 20 {
         assert!(pulling.try_wait().expect("asks").is_none(), "it ended");
-        std::thread::yield_now();
+        std::thread::sleep(Duration::from_millis(2));
     }
     pulling.kill().expect("it runs");
     pulling.wait().expect("ends");

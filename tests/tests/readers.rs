@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, fs, process::Child, sync::LazyLock, time::Duration};
 
 use souverain_tests::{
-    packs,
+    packs, part,
     postgres::PostgresServer,
     program::{CommandOutput, Sandbox, noise, note, tree},
     running::RunningAgent,
@@ -40,7 +40,7 @@ fn is_running(child: &mut Child) -> bool {
     child.try_wait().expect("waits").is_none()
 }
 
-fn wait_until(child: &mut Child, condition: impl Fn() -> bool) {
+fn wait_until(child: &mut Child, mut condition: impl FnMut() -> bool) {
     loop {
         // In this order: the child can fulfil the condition and end between the two questions.
         let was_running = is_running(child);
@@ -72,9 +72,9 @@ fn readers_work_during_a_paused_export() {
     lock.batch_execute(locked).expect("locks");
     let mut watcher = SERVER.connect(&url);
     let waiting = "SELECT FROM pg_stat_activity WHERE wait_event_type = 'Lock'";
-    while watcher.query(waiting, &[]).expect("asks").is_empty() {
-        assert!(is_running(&mut child), "it ended too early");
-    }
+    wait_until(&mut child, || {
+        !watcher.query(waiting, &[]).expect("asks").is_empty()
+    });
     for n in 0..2 {
         read_all(&sandbox, &cid, n);
     }
@@ -98,7 +98,7 @@ fn readers_work_during_a_paused_export() {
 fn readers_and_a_busy_export_work_concurrently() {
     let sandbox = Sandbox::new();
     write(&sandbox, "old", 0, 3);
-    write(&sandbox, "new", 1000, 120);
+    write(&sandbox, "new", 1000, part::size(40, 120));
     let cid = sandbox.ok(&["export", "old"]);
     let export = ["export", "new", "--commit-every", "1"];
     let mut child = sandbox.spawn(&export);
@@ -118,7 +118,7 @@ fn reader_survives_the_end_of_the_export() {
     let sandbox = Sandbox::new();
     write(&sandbox, "old", 0, 20);
     let cid = sandbox.ok(&["export", "old"]);
-    for n in 0..5 {
+    for n in 0..part::size(1, 5) {
         // Use new data each time, because the next export would reuse what a killed one committed.
         let new = format!("new{n}");
         write(&sandbox, &new, 1000 * (n + 1), 30);

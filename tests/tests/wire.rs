@@ -8,7 +8,7 @@ use std::{
 
 use serde_json::Value;
 use souverain_tests::{
-    packs,
+    packs, part,
     program::{CommandOutput, Random, Sandbox, noise, note},
     running::RunningAgent,
     wire::{Link, Port, Wire},
@@ -16,6 +16,7 @@ use souverain_tests::{
 
 /// Maximum time that a test waits for anything.
 const TIMEOUT: Duration = Duration::from_secs(90);
+const POLL_INTERVAL: Duration = Duration::from_millis(1);
 
 /// A public snapshot at a port, and the agent that serves it.
 struct Provider {
@@ -26,10 +27,14 @@ struct Provider {
 
 impl Provider {
     fn new(port: Port, mib: usize) -> Self {
+        Self::with_options(port, mib, &[])
+    }
+
+    fn with_options(port: Port, mib: usize, options: &[&str]) -> Self {
         let home = Sandbox::new().at(port);
         home.write("tree/noise", noise(5, mib << 20));
         let root = home.ok(&["export", "tree"]);
-        Self::serve(home, root, port)
+        Self::serve(home, root, port, options)
     }
 
     /// Starts another provider with the same snapshot.
@@ -40,13 +45,14 @@ impl Provider {
             self.home.ok(&["car", "export", &self.root, "copy.car"]);
         }
         home.ok(&["car", "import", car.to_str().expect("UTF-8")]);
-        Self::serve(home, self.root.clone(), port)
+        Self::serve(home, self.root.clone(), port, &[])
     }
 
-    fn serve(home: Sandbox, root: String, port: Port) -> Self {
+    fn serve(home: Sandbox, root: String, port: Port, options: &[&str]) -> Self {
         home.ok(&["share", &root, "--with", "public"]);
         let [tcp, quic] = port.listen();
-        let agent = RunningAgent::start(&home, &["--listen", &tcp, "--listen", &quic]);
+        let listen = ["--listen", &tcp, "--listen", &quic];
+        let agent = RunningAgent::start(&home, &[&listen[..], options].concat());
         Self { home, root, agent }
     }
 
@@ -86,9 +92,10 @@ impl<'a> Pulling<'a> {
         while packs::size(&self.home.home()) < bytes {
             assert!(began.elapsed() < TIMEOUT, "too little comes");
             if self.child.try_wait().expect("waits").is_some() {
-                return false;
+                // The last bytes can arrive between the two questions.
+                return packs::size(&self.home.home()) >= bytes;
             }
-            std::thread::yield_now();
+            std::thread::sleep(POLL_INTERVAL);
         }
         true
     }
@@ -105,7 +112,7 @@ impl<'a> Pulling<'a> {
             if now != before {
                 (before, since) = (now, Instant::now());
             }
-            std::thread::yield_now();
+            std::thread::sleep(POLL_INTERVAL);
         }
     }
 
@@ -160,7 +167,9 @@ fn pull_continues_after_an_outage() {
     let Some(mut wire) = Wire::start(seed(), &[link(5), link(5)]) else {
         return;
     };
-    let provider = Provider::new(wire.port(0), 64);
+    // Without a limit, a small snapshot could arrive before the outage.
+    let options = part::size::<&[&str]>(&["--limit-upload", "4MiB"], &[]);
+    let provider = Provider::with_options(wire.port(0), part::size(16, 64), options);
     for transport in ["/tcp/", "/quic-v1"] {
         let home = Sandbox::new().at(wire.port(1));
         let address = provider.address(transport);
@@ -182,7 +191,7 @@ fn pull_from_four_peers_survives_two_failures() {
     let Some(mut wire) = Wire::start(seed(), &links) else {
         return;
     };
-    let first = Provider::new(wire.port(0), 128);
+    let first = Provider::new(wire.port(0), part::size(48, 128));
     let [second, third, fourth] = [1, 2, 3].map(|port| first.copy(wire.port(port)));
     let providers = [&first, &second, &third, &fourth];
     let addresses = providers.map(|provider| provider.address("/tcp/"));
@@ -191,7 +200,10 @@ fn pull_from_four_peers_survives_two_failures() {
     assert!(pulling.until(8 << 20));
     wire.cut(0);
     second.agent.signal("-KILL");
-    assert!(pulling.until(64 << 20), "the others serve nothing");
+    assert!(
+        pulling.until(part::size(28 << 20, 64 << 20)),
+        "the others serve nothing"
+    );
     wire.heal(0);
     let report = pulling.report();
     note(&report);
@@ -207,12 +219,12 @@ fn pull_killed_ten_times_does_not_fetch_complete_blocks_again() {
     let Some(wire) = Wire::start(seed(), &[link(10), link(10)]) else {
         return;
     };
-    let provider = Provider::new(wire.port(0), 192);
+    let provider = Provider::new(wire.port(0), part::size(72, 192));
     let home = Sandbox::new().at(wire.port(1));
     let peer = [provider.address("/tcp/")];
     let (mut kills, mut whole) = (0, 0);
     while kills < 10 {
-        let enough = packs::size(&home.home()) + random.below(16 << 20);
+        let enough = packs::size(&home.home()) + random.below(part::size(2 << 20, 16 << 20));
         let mut pulling = Pulling::start(&home, &provider.root, &peer);
         if !pulling.until(enough) {
             break;

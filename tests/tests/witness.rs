@@ -73,6 +73,7 @@ impl Witness {
         let began = Instant::now();
         while home.run(&["log", "checkpoint", "--origin", origin]).code != Some(0) {
             assert!(began.elapsed() < TIMEOUT, "the log does not arrive");
+            std::thread::sleep(std::time::Duration::from_millis(50));
         }
         let invite = home.ok(&["peer", "invite"]);
         let key = invite

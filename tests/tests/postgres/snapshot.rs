@@ -5,6 +5,8 @@ use std::{
     thread,
 };
 
+use souverain_tests::{federation::wait_until, part};
+
 use crate::postgres::{
     SERVER,
     same::assert_same,
@@ -95,13 +97,10 @@ fn waiting_alter_table_does_not_block_the_export() {
                 let pid = begun.recv().expect("begun");
                 let mut client = SERVER.connect(&url);
                 let waits = "SELECT EXISTS (SELECT FROM pg_locks WHERE pid = $1 AND NOT granted)";
-                while !client
-                    .query_one(waits, &[&pid])
-                    .expect("locks")
-                    .get::<_, bool>(0)
-                {
-                    thread::yield_now();
-                }
+                wait_until("ALTER TABLE waits", || {
+                    let row = client.query_one(waits, &[&pid]).expect("locks");
+                    row.get::<_, bool>(0).then_some(())
+                });
             }
         });
         let mut export = watched.expect("exports");
@@ -112,18 +111,19 @@ fn waiting_alter_table_does_not_block_the_export() {
 }
 
 #[test]
-fn restores_a_million_rows() {
-    let url = SERVER.create_database("million");
+fn restores_a_large_table() {
+    let rows: u64 = part::size(50_000, 1_000_000);
+    let url = SERVER.create_database("many events");
     SERVER.psql(
         &url,
-        "CREATE UNLOGGED TABLE events (id bigint, at timestamptz, amount numeric(12, 2), kind smallint, note text);
+        &format!("CREATE UNLOGGED TABLE events (id bigint, at timestamptz, amount numeric(12, 2), kind smallint, note text);
          INSERT INTO events SELECT i, '2020-01-01'::timestamptz + i * interval '1 second', i * 0.01, i % 7, 'event ' || i
-         FROM generate_series(1, 1000000) i;
-         ALTER TABLE events ADD PRIMARY KEY (id)",
+         FROM generate_series(1, {rows}) i;
+         ALTER TABLE events ADD PRIMARY KEY (id)"),
     );
-    let target = SERVER.create_database("million imported");
+    let target = SERVER.create_database("many events imported");
     let export = export(&url).expect("exports");
     let reports = import(&export, &target, TRUSTED).expect("imports");
-    assert_eq!(reports.iter().map(|r| r.rows).sum::<u64>(), 1_000_000);
+    assert_eq!(reports.iter().map(|r| r.rows).sum::<u64>(), rows);
     assert_same(&url, &target);
 }

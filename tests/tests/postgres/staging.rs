@@ -2,6 +2,7 @@
 
 use souverain_tests::{
     federation::{wait_for_exit, wait_until},
+    part,
     postgres::PostgresServer,
     program::Sandbox,
 };
@@ -192,21 +193,23 @@ fn after_a_kill_the_old_data_is_in_place_and_only_the_staging_goes() {
     assert_same(&source, &target);
 }
 
-/// Takes about half a minute: the server creates 5,000 tables twice.
+/// The server has room for 64 locks per connection, and creating a table with its key takes several.
 #[test]
-fn restores_5000_tables_with_the_default_number_of_locks() {
-    let server = PostgresServer::start_with("-c max_connections=100");
+fn restores_many_tables_with_the_default_number_of_locks() {
+    let (tables, connections) = part::size((600, 12), (5000, 100));
+    let server = PostgresServer::start_with(&format!("-c max_connections={connections}"));
     let [source, target] = ["from", "to"].map(|name| server.create_database(name));
     server.psql(
         &source,
-        "DO $$ BEGIN FOR i IN 1..5000 LOOP EXECUTE format('CREATE TABLE t%s (id int PRIMARY KEY)', i);
-            IF i % 200 = 0 THEN EXECUTE format('INSERT INTO t%s VALUES (1)', i); COMMIT; END IF; END LOOP; END $$",
+        &format!("DO $$ BEGIN FOR i IN 1..{tables} LOOP EXECUTE format('CREATE TABLE t%s (id int PRIMARY KEY)', i);
+            IF i % 200 = 0 THEN EXECUTE format('INSERT INTO t%s VALUES (1)', i); COMMIT; END IF; END LOOP; END $$"),
     );
     let sandbox = Sandbox::new();
     sandbox.ok(&["export", &source]);
     import_latest(&sandbox, &target, &[]).succeeded();
-    let counts =
-        "SELECT count(*), (SELECT id FROM t5000) FROM pg_indexes WHERE schemaname = 'public'";
-    assert_eq!(server.psql(&target, counts), "5000|1\n");
+    let counts = format!(
+        "SELECT count(*), (SELECT id FROM t{tables}) FROM pg_indexes WHERE schemaname = 'public'"
+    );
+    assert_eq!(server.psql(&target, &counts), format!("{tables}|1\n"));
     assert_eq!(server.psql(&target, STAGED), "0\n");
 }

@@ -16,7 +16,7 @@ use snapshot::{
     progress::Progress,
     transfer::export_directory,
 };
-use souverain_tests::{node::Node, program::Sandbox};
+use souverain_tests::{node::Node, part, program::Sandbox};
 
 use crate::postgres::{SERVER, same::assert_same};
 use crate::recover::{
@@ -78,7 +78,7 @@ fn tree(root: &Path) {
     for i in 0..40 {
         sparse.write_all_at(b"data", i << 17).expect("written");
     }
-    for i in 0..2000 {
+    for i in 0..part::size(700, 2000) {
         fs::write(at(&format!("a/b/{i}")), noise(i % 700, 7)).expect("written");
     }
     let mode = |name, mode| fs::set_permissions(at(name), fs::Permissions::from_mode(mode));
@@ -152,7 +152,8 @@ fn dump(database: &Path) -> Vec<String> {
 fn recovers_a_sqlite_database() {
     let source = tempfile::tempdir().expect("temporary directory");
     let database = source.path().join("shop.db");
-    let rows: String = (0..60_000)
+    let count: usize = part::size(15_000, 60_000);
+    let rows: String = (0..count)
         .map(|i| {
             format!(
                 "INSERT INTO bulk VALUES({i}, 'it''s {i}\n\\', x'00{:06x}ff', {i}.125);\n",
@@ -175,7 +176,7 @@ fn recovers_a_sqlite_database() {
     assert_eq!(recover(&node, &Shell::dash()), ["0-shop.sql", "load.sh"]);
     load(&node, "sqlite", "0-shop.sql", "back.db");
     let (before, after) = (dump(&database), dump(&node.path("back.db")));
-    assert!(before.len() > 60_000);
+    assert!(before.len() > count);
     for (before, after) in before.iter().zip(&after) {
         assert_eq!(before, after);
     }

@@ -1,14 +1,10 @@
 //! Recovery without this program: runs `recover.sh` in an environment that contains only a shell, coreutils, `age`
 //! and `zstd`.
 
-use std::{
-    fs,
-    path::Path,
-    process::Output,
-    time::{Duration, Instant},
-};
+use std::{fs, path::Path, process::Output};
 
 use fixture::{Fixture, Range, Shell, Stream, run};
+use souverain_tests::part;
 
 mod exported;
 mod fixture;
@@ -279,7 +275,7 @@ fn snapshot_of_extents(tree_extents: usize, table_extents: usize) -> (Fixture, [
 
 #[test]
 fn every_shell_restores_extents() {
-    let (fixture, expected) = snapshot_of_extents(300, 2000);
+    let (fixture, expected) = snapshot_of_extents(part::size(40, 300), part::size(200, 2000));
     for shell in [
         Shell::dash(),
         Shell::bash(),
@@ -293,14 +289,11 @@ fn every_shell_restores_extents() {
     }
 }
 
-/// Takes about 10 seconds: each extent of a file tree needs two processes.
+/// Each extent of a file tree needs two processes. `bench/nights.py` checks the speed.
 #[test]
-fn restores_ten_thousand_extents_a_minute() {
-    let (fixture, expected) = snapshot_of_extents(2000, 18_000);
-    let start = Instant::now();
+fn restores_more_extents_than_one_list_holds() {
+    let (fixture, expected) = snapshot_of_extents(part::size(100, 2000), 18_000);
     check(&fixture.recover(&Shell::dash(), &ARGS), 0, "All 2 streams");
-    let elapsed = start.elapsed();
-    assert!(elapsed < Duration::from_secs(120), "{elapsed:?}");
     assert!(fixture.restored("0-photos.tar") == expected[0]);
     assert!(fixture.restored("1-shop.sql") == expected[1]);
 }

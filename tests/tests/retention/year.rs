@@ -1,8 +1,11 @@
-//! Simulates a year of nightly runs with incidents. It takes about a minute of one core, because each night runs the program.
+//! Simulates nightly runs until each incident has happened. At its full size, it continues for a year.
 
 use std::{collections::BTreeSet, env, fs};
 
-use souverain_tests::program::{Random, note};
+use souverain_tests::{
+    part,
+    program::{Random, note},
+};
 
 use super::{Machine, first_line};
 
@@ -67,7 +70,7 @@ fn the_last_good_state_before_each_incident_is_restorable_after_it() {
         recoveries: 0,
     };
     let (mut waiting, mut seen, mut made) = (Vec::new(), BTreeSet::new(), Vec::new());
-    while year.day < 365 || seen.len() < INCIDENTS.len() {
+    while year.day < part::size(0, 365) || seen.len() < INCIDENTS.len() {
         for _ in 0..year.nights(3) {
             made.push(year.good_night());
         }

@@ -3,7 +3,8 @@
 use std::process::Command;
 
 use souverain_tests::{
-    child, loopback, namespace, npm, program::program, python, running::RunningAgent, s3::S3, tools,
+    child, loopback, namespace, npm, part, program::program, python, running::RunningAgent, s3::S3,
+    tools,
 };
 
 use super::{Host, succeed};
@@ -101,6 +102,8 @@ fn run_schemathesis() {
         ("CID", super::text(&job["snapshot"])),
     ];
     let config = format!("{PROJECT}/tests/api/schemathesis.toml");
+    // The full size adds the phase `coverage`, which tries the boundary values of each parameter.
+    let size = part::size::<&[&str]>(&["--phases=fuzzing,stateful", "--max-examples=3"], &[]);
     succeed(
         python(&host)
             .args([
@@ -111,6 +114,7 @@ fn run_schemathesis() {
                 "run",
                 &host.url("/api/v1/openapi.json"),
             ])
+            .args(size)
             .envs(variables),
     );
     host.call("GET tenants/a").ok();

@@ -8,7 +8,7 @@ use std::{
 };
 
 use ::postgres::Client;
-use souverain_tests::program::CommandOutput;
+use souverain_tests::{part, program::CommandOutput};
 
 use super::{SERVER, Shop, TENANT};
 
@@ -162,11 +162,12 @@ fn kill_in_the_write_leaves_the_old_state() {
 
 #[test]
 fn kill_after_the_undo_snapshot_leaves_the_old_or_the_new_state() {
+    let last = part::size(600, 3000);
     for shop in Shop::both() {
-        shop.sql(
-            "WITH RECURSIVE n (i) AS (SELECT 100 UNION ALL SELECT i + 1 FROM n WHERE i < 3000)
-             INSERT INTO notes SELECT i, 1, 1, 'note ' || i, 'old' FROM n",
-        );
+        shop.sql(&format!(
+            "WITH RECURSIVE n (i) AS (SELECT 100 UNION ALL SELECT i + 1 FROM n WHERE i < {last})
+             INSERT INTO notes SELECT i, 1, 1, 'note ' || i, 'old' FROM n"
+        ));
         let (snapshot, wanted) = (shop.export(""), shop.rows());
         shop.sql("UPDATE notes SET body = 'wrong' WHERE tenant_id = 1; DELETE FROM tags WHERE note_id = 1");
         let broken = shop.rows();
