@@ -1,0 +1,1 @@
+"""Lists and compares public APIs for tools/api."""
