@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
-"""Prints what a program offers to scripts: its commands, options, JSON fields and API routes, one in each line.
+"""Prints what a program offers to scripts: commands, options, exit codes, JSON fields, keys of settings and API routes, one in each line.
 
-Commands and options come from the help pages, JSON fields from the commands in session.txt, and routes from a running server.
+Commands and options come from the help pages, exit codes and JSON fields from the commands in session.txt, and keys from the error for an
+unknown one. Routes and the exports of the verifier come from a running server.
 tests/tests/upgrade/interface.rs fails if a line of a release is missing today.
 
 usage: tests/homes/interface.py PROGRAM
@@ -32,6 +33,17 @@ CREATE TABLE orders (id INTEGER PRIMARY KEY, user_id INTEGER REFERENCES users (i
 INSERT INTO users VALUES (1, 'ann@corp.test'), (2, 'bob@corp.test');
 INSERT INTO orders VALUES (1, 1), (2, 2);
 """
+CHANNELS = ("webhook", "slack", "email", "command")
+# For each file in a home: a command that reads it, and the beginnings of its tables.
+SETTINGS = {
+    "plans.toml": ("plan check", ["[a]", *(f"[a.{stage}]" for stage in ("export", "verify", "copy", "pin", "drill", "forget"))]),
+    "serve.toml": ("serve check --listen 127.0.0.1:0", ["", *(f"[alerts.a]\ntype = '{kind}'" for kind in CHANNELS)]),
+    "tenant.toml": ("serve check --listen 127.0.0.1:0", ["", "[quota]", "[maintenance]"]),
+    "audit.toml": ("audit", ["", "[limits]"]),
+    "places.toml": ("audit", ["", "[[place]]"]),
+    "map.toml": ("export sqlite:shop.sqlite --tenant users.id=1 --map settings/map.toml", ["", "[[reference]]", "[personal.users]"]),
+    "rules.toml": ("anonymize sqlite:shop.sqlite --rules settings/rules.toml", [""]),
+}
 
 
 def pages(program: str, words: list[str]) -> Iterator[str]:
@@ -82,6 +94,7 @@ class Session:
             shop.executescript(SHOP)
 
     def run(self, line: str) -> Iterator[str]:
+        written = line
         line, _, captures = string.Template(line).substitute(self.variables).partition(" => ")
         if line.startswith("sh "):
             script = f'souverain() {{ "$0" --quiet "$@"; }}; {line[3:]}'
@@ -90,7 +103,9 @@ class Session:
         words = shlex.split(line)
         mode = words.pop(0) if words[0] in ("&", "!", "?") else ""
         name = max((name for name in self.commands if f"souverain {' '.join(words)} ".startswith(f"{name} ")), key=len)
-        objects = self.objects(words, mode)
+        objects, code = self.objects(words, mode)
+        if mode == "!":
+            yield f"exit {code}: {written[2:]}"
         for one in objects:
             yield from (f"json {name}: {field}" for field in fields(one, one["type"]))
         for capture in captures.split():
@@ -100,7 +115,8 @@ class Session:
                 sys.exit(f"no field {field}: {line}: {objects}")
             self.variables[variable] = str(values[0][0] if isinstance(values[0], list) else values[0])
 
-    def objects(self, words: list[str], mode: str) -> list[dict[str, Any]]:
+    def objects(self, words: list[str], mode: str) -> tuple[list[dict[str, Any]], int | None]:
+        """Returns what a command prints, and its exit code if it has ended."""
         process = subprocess.Popen(
             [self.program, "--json", *words], cwd=self.work, env=self.environment, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE
         )
@@ -110,10 +126,25 @@ class Session:
         for line in process.stdout or ():
             objects.append(json.loads(line))
             if mode == "&" and objects[-1]["type"] == "ready":
-                return objects
+                return objects, None
         if mode != "?" and (process.wait() != 0) != (mode == "!"):
             sys.exit(f"unexpected exit code {process.returncode}: {shlex.join(words)}: {objects}")
-        return objects
+        return objects, process.returncode
+
+    def keys(self) -> Iterator[str]:
+        """Names the keys of each table of settings."""
+        self.objects(["init", "--home", "settings"], "")
+        for name, (command, tables) in SETTINGS.items():
+            file = self.work / "settings" / name
+            for table in tables:
+                file.write_text(f"{table}\nzzzzzz = 1\n")
+                words = [self.program, "--home", "settings", *command.split()]
+                error = subprocess.run(words, cwd=self.work, env=self.environment, capture_output=True, text=True, check=False).stderr
+                listed = re.search(r"(?:expected (?:one of )?|known keys: )([^;\n]*)", error)
+                if not listed:
+                    sys.exit(f"no keys of {name} in: {error}")
+                yield from (" ".join(["key", name, *table.split(), key]) for key in re.findall(r"[\w-]+", listed[1].replace(" or ", " ")))
+            file.unlink()
 
 
 def members(schema: Any, path: str) -> Iterator[str]:
@@ -141,6 +172,13 @@ def routes(url: str, token: str) -> Iterator[str]:
         yield from (f"api {member}" for member in members(schema, name))
 
 
+def verifier(url: str) -> Iterator[str]:
+    connection = http.client.HTTPConnection(url.split("/")[2])
+    connection.request("GET", "/verifier.js")
+    for one, several in re.findall(r"(?m)^export (?:(?:async )?\w+ (\w+)|\{([^}]*)\})", connection.getresponse().read().decode()):
+        yield from (f"verifier {name}" for name in re.findall(r"(\w+)\s*(?:,|$)", one or several))
+
+
 def main() -> None:
     if len(sys.argv) != 2:
         sys.exit(__doc__)
@@ -158,6 +196,8 @@ def main() -> None:
                 found.update(session.run(line))
         if "url" in session.variables:
             found.update(routes(session.variables["url"], session.variables["token"]))
+        if "souverain subscribe" in commands:
+            found.update(session.keys(), verifier(session.variables["url"]))
     print(*sorted(found), sep="\n")
 
 
