@@ -1,4 +1,4 @@
-//! The program still has each command, option, JSON field and route of each release.
+//! The program still has each command, option, exit code, JSON field, key of settings and route of each release.
 
 use std::{collections::HashSet, fs};
 
@@ -9,7 +9,7 @@ use souverain_tests::{
 
 use super::repository;
 
-/// Takes more than five seconds, because it runs about 250 commands.
+/// Takes more than five seconds, because it runs about 350 commands.
 #[test]
 fn offers_everything_that_a_release_offered() {
     let homes = repository().join("tests/homes");
@@ -29,13 +29,42 @@ fn offers_everything_that_a_release_offered() {
             let offered = fs::read_to_string(&path).expect("reads");
             let gone: Vec<_> = offered
                 .lines()
-                .filter(|line| !today.contains(line))
+                .filter(|line| !today.contains(line) && !is_hidden_option(line))
                 .collect();
             assert!(gone.is_empty(), "gone since {}: {gone:#?}", path.display());
             releases += 1;
         }
     }
-    assert!(releases >= 2);
+    assert!(releases >= 3);
+}
+
+/// Returns true if a line names an option that the program still takes. An option leaves the help when another one replaces it.
+fn is_hidden_option(line: &str) -> bool {
+    let Some(option) = line.strip_prefix("option souverain ") else {
+        return false;
+    };
+    let words = Vec::from_iter(option.split(' ').filter(|word| *word != "VALUE"));
+    let help = Sandbox::empty().run(&[&words[..], &["--help"]].concat());
+    if option.ends_with(" VALUE") {
+        help.stderr.contains("a value is required")
+    } else {
+        help.code == Some(0)
+    }
+}
+
+#[test]
+fn tells_a_hidden_option_from_a_removed_one() {
+    for (option, is_hidden) in [
+        ("car export --logged", true),
+        ("car export --logged VALUE", false),
+        ("export --commit-every VALUE", true),
+        ("export --commit-every", false),
+        ("export --gone", false),
+        ("export --gone VALUE", false),
+    ] {
+        let line = format!("option souverain {option}");
+        assert_eq!(is_hidden_option(&line), is_hidden, "{option}");
+    }
 }
 
 /// The first release did not ask. A script that deletes data must say so.

@@ -4,6 +4,8 @@ mod deliveries;
 mod format1;
 mod format1_keys;
 mod interface;
+mod long;
+mod service;
 
 use std::{
     fs,
