@@ -6,6 +6,9 @@
 //!
 //! Modules depend only on those to their left: `output`, `input`, `context`, `commands`.
 
+#[cfg(all(feature = "dev", not(debug_assertions)))]
+compile_error!("the feature `dev` lets tests inject faults: leave it out of an optimised build");
+
 mod commands;
 mod context;
 mod help;

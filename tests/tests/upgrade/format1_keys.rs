@@ -1,7 +1,5 @@
 //! Snapshots of format 1 get new keys, and lose their old ones.
 
-#![cfg(feature = "fault")]
-
 use std::{fs, path::Path, sync::Arc};
 
 use snapshot::{
