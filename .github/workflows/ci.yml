@@ -28,7 +28,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
         with: { persist-credentials: false }
-      - run: cargo run --release --locked -- quickstart
+      - run: cargo dev quickstart
 
   dependencies:
     runs-on: ubuntu-24.04
@@ -56,7 +56,7 @@ jobs:
       - run: |
           git config --global --add safe.directory '*'
           rustup component add clippy rustfmt
-      - run: ./tests/run
+      - run: .ci/run
       - name: Measure the coverage
         if: github.ref == 'refs/heads/main'
         run: |

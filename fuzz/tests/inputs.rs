@@ -9,7 +9,8 @@ use std::{
 
 use souverain_fuzz::{TARGETS, Target, target};
 
-const RANDOM_INPUTS: usize = 5000;
+const RANDOM_INPUTS: usize = 300;
+const RANDOM_INPUTS_LONG: usize = 5000;
 const LEN_MAX: usize = 4096;
 
 macro_rules! tests {
@@ -93,7 +94,13 @@ fn pass_inputs(name: &str) {
         pass(run, seed);
     }
     let mut random = fastrand::Rng::with_seed(1);
-    for _ in 0..RANDOM_INPUTS {
+    let is_long = std::env::var("SOUVERAIN_TEST_PART").is_ok_and(|part| part == "long");
+    let count = if is_long {
+        RANDOM_INPUTS_LONG
+    } else {
+        RANDOM_INPUTS
+    };
+    for _ in 0..count {
         pass(run, &mutate(&seeds, &mut random));
     }
 }

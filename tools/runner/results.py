@@ -15,7 +15,7 @@ DEBIAN = "tools/runner/debian"
 NOT_TESTED = re.compile(r"^NOT TESTED: (.*)", re.MULTILINE)
 CANNOT_GO_ON = re.compile(r"panicked at .*\nNOT TESTED: (.*)")
 CAPTURED = re.compile(r"^---- ([^\n]+) stdout ----\n(.*?)(?=^---- [^\n]+ stdout ----$|^(?:successes|failures):$)", re.MULTILINE | re.DOTALL)
-PROGRESS = re.compile(r"test .*( \.\.\. \w+|for over \d+ seconds)$| +Compiling |To install what")
+PROGRESS = re.compile(r"test .*( \.\.\. \w+( <.*>)?|for over \d+ seconds)$| +Compiling |To install what")
 BACKTRACE = re.compile(r"^stack backtrace:\n(?: +\S.*\n?)*(?:note: Some details are omitted.*)?", re.MULTILINE)
 # Size of the end of a failure's output that the summary repeats. Logs of CI are often cut to their last lines.
 EXCERPT_LINES = 15
@@ -32,7 +32,8 @@ class Job:
 
     def run(self, *arguments: str, path: str = "", quiet: bool = False) -> tuple[bool, str]:
         """Returns true if the command succeeded, and its output. `path` is appended to PATH."""
-        variables = os.environ | self.variables | {"PATH": os.environ["PATH"] + path}
+        variables = os.environ | self.variables
+        variables["PATH"] += path
         lines = []
         # A pipe would stay open as long as a server that a test left behind.
         with tempfile.NamedTemporaryFile("ab") as log, open(log.name, errors="replace") as reader:
@@ -56,13 +57,28 @@ class Results:
     excerpts: dict[str, str] = field(default_factory=dict)
     skipped: list[tuple[str, str]] = field(default_factory=list)
     seconds: list[tuple[str, float]] = field(default_factory=list)
+    # Failures that are neither tests nor checks, such as that of a build.
+    failed_steps: set[str] = field(default_factory=set)
+    # The part whose Debian packages this run needs.
+    debian_part: str = "main"
+
+    @property
+    def is_prepared(self) -> bool:
+        return not self.failed_steps
+
+    def names(self) -> set[str]:
+        return {*self.passed, *self.failed, *(name for name, _ in self.skipped)}
 
     def prepare(self, job: Job) -> bool:
         """Runs a step that counts only if it fails."""
         succeeded, output = self.timed(job)
         if not succeeded:
-            self.fail(job.name, output, missing_package(job, output))
+            self.abort(job.name, output, missing_package(self.debian_part, job, output))
         return succeeded
+
+    def abort(self, step: str, output: str, excuse: str | None = None) -> None:
+        self.failed_steps.add(step)
+        self.fail(step, output, excuse)
 
     def check(self, job: Job) -> None:
         """Runs a command that passes or fails as a whole."""
@@ -70,25 +86,26 @@ class Results:
         if succeeded:
             self.succeed(job.name, output)
         else:
-            self.fail(job.name, output, missing_package(job, output))
+            self.fail(job.name, output, missing_package(self.debian_part, job, output))
 
-    def suite(self, job: Job) -> None:
-        """Runs a program of Rust's test harness, and counts each of its tests."""
-        succeeded, output = self.timed(job, "--show-output")
+    def suite(self, job: Job, tests: Sequence[str] = (), suffix: str = "") -> None:
+        """Runs a program of Rust's test harness, and counts each test. Without `tests`, it runs all. `suffix` ends their names."""
+        succeeded, output = self.timed(job, "--show-output", "--exact", *tests)
         outputs = dict(CAPTURED.findall(output))
         # A test may print the output of another harness.
         summary = CAPTURED.sub("", output)
         passed, failed = listed(summary, "successes"), listed(summary, "failures")
         for test in passed:
-            self.succeed(f"{job.name}: {test}", outputs.get(test, ""))
+            self.succeed(f"{job.name}:{test}{suffix}", outputs.get(test, ""))
         for test in failed:
             text = outputs.get(test, "")
             refusal = CANNOT_GO_ON.search(text)
-            self.fail(f"{job.name}: {test}", text, refusal[1] if refusal else missing_package(job, text, "--exact", test))
+            excuse = refusal[1] if refusal else missing_package(self.debian_part, job, text, "--exact", test)
+            self.fail(f"{job.name}:{test}{suffix}", text, excuse)
         totals = re.findall(r"^test result: \w+\. (\d+) passed; (\d+) failed", summary, re.MULTILINE)
         is_complete = totals and sum(int(count) for total in totals for count in total) == len(passed) + len(failed)
-        if not is_complete or not (succeeded or failed):
-            self.fail(f"{job.name} did not report all its tests", output)
+        if not is_complete or not (succeeded or failed) or len(passed) + len(failed) < len(tests):
+            self.fail(job.name, f"{output}\nThe program did not report all its tests.")
 
     def timed(self, job: Job, *arguments: str) -> tuple[bool, str]:
         say(f"== {job.name}")
@@ -124,7 +141,9 @@ class Results:
             say(f"== end of the output of {name}\n{text}\n")
         for name in sorted(self.failed):
             say(f"failed: {name}")
-        subprocess.run([DEBIAN, "command"], check=False)
+        if set(self.failed) - self.failed_steps:
+            say("`tests/run failed` runs these again.")
+        subprocess.run([DEBIAN, "command", self.debian_part], check=False)
         if is_ci and self.skipped:
             say("Under CI=true, a skipped test fails the run.")
         say(f"{len(self.passed)} passed, {len(self.failed)} failed, {len(self.skipped)} skipped")
@@ -151,13 +170,13 @@ def listed(output: str, heading: str) -> list[str]:
     return [line.strip() for names in lists for line in names.splitlines()]
 
 
-def missing_package(job: Job, output: str, *arguments: str) -> str | None:
+def missing_package(part: str, job: Job, output: str, *arguments: str) -> str | None:
     """Returns the reason to skip a job that failed because a Debian package is missing.
 
     The job runs again with a stand-in for each missing program, which records that it was called. That also finds
     the programs that a shell starts, and the cause of a failure that an earlier test left in a shared server.
     """
-    rows = [line.split(" ", 2) for line in subprocess.check_output([DEBIAN, "missing"], text=True).splitlines()]
+    rows = [line.split(" ", 2) for line in subprocess.check_output([DEBIAN, "missing", part], text=True).splitlines()]
     if not rows:
         return None
     with tempfile.TemporaryDirectory() as folder:

@@ -1,117 +1,140 @@
-"""Runs the parts of `tests/run` side by side, so that the processors work while tests wait."""
+"""usage: tests/run [--no-install] [--times] [WHAT…]
 
-import json
+  main (default)  the main job and every crate, with SQLite, PostgreSQL and age
+  more            the other tests, with their real components, and all checks
+  long            the tests at their full size, and that of the previous release
+  failed          the tests and checks that failed when they last ran
+  NAME            the tests whose names contain it, such as clock::works_with or privacy/src; with a part, only those in it
+  tests           the tests of main and more, without the checks
+  format, lints, dependencies, docs, api, site, packages
+                  one group of the checks
+
+  --no-install    installs no Debian packages
+  --times         prints the time of each test
+"""
+
 import os
-import re
-import subprocess
 import sys
+import tempfile
 import time
 import traceback
 from collections.abc import Callable
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from threading import Thread
 
-from results import DEBIAN, Job, Results
+import checks
+import components
+import suites
+from results import Job, Results
+from selection import LONG, Selection, failures, parts_of, save_failures, stale_patterns
+from suites import Suite
 
-PARTS = ["format", "lints", "dependencies", "docs", "tests", "site", "packages"]
-# With other packages or features, Cargo would compile dependencies a second time. The feature makes chosen writes fail.
-WORKSPACE = ["--workspace", "--features", "souverain-tests/fault", "--locked"]
-PROGRAM = "target/debug/souverain"
-# Compilers, and tests that only compute, take the time that the other tests leave, because those have timeouts.
-IDLE = ["nice", "-n", "19"]
+OPTIONS = {"--no-install", "--times"}
 ONLY_COMPUTING = ("fuzz/", "protocol/")
 PROCESSORS = len(os.sched_getaffinity(0))
 
 
 class Run:
-    def __init__(self, parts: list[str], may_install: bool) -> None:
-        self.parts, self.may_install = parts, may_install
+    """Runs builds, tests and checks side by side, so that the processors work while tests wait."""
+
+    def __init__(self, selection: Selection, options: set[str], stand_ins: Path) -> None:
+        self.selection = selection
+        self.may_install = "--no-install" not in options
+        self.prints_times = "--times" in options
+        self.stand_ins = stand_ins
         self.results = Results()
-        self.is_built = False
-        self.suites: list[Job] = []
+        self.suites = selection.suites(suites.find())
+        self.program_checks = self.selected(checks.of_program())
+        self.end_to_end: list[Job] = []
 
     def all(self) -> None:
-        if {"lints", "tests", "site", "packages"} & set(self.parts):
-            self.build_pages()
-        self.together(self.build, self.install_and_check_files)
-        self.together(self.test_waiting, self.check_products, self.use_idle_time)
+        # The program contains the pages.
+        if self.suites or self.selection.names or self.selection.checks - {"format", "dependencies"}:
+            components.build_pages(self.results, self.may_install)
+        self.together(self.build_program, self.install)
+        self.together(partial(self.test, self.end_to_end), self.check_products, self.use_idle_time)
+        ran = self.results.names()
+        for text in self.selection.filters:
+            if self.results.is_prepared and not any(text in name for name in ran):
+                self.results.abort(f"the search for {text}", "No test has this name. See `tests/run --help`.")
 
-    def build_pages(self) -> None:
-        """Runs first, because the program contains the pages."""
-        if self.may_install and not has_node() and not has_pip():
-            self.results.prepare(Job("Debian packages", [DEBIAN, "install"]))
-        self.provide_node()
-        self.results.prepare(Job("pages", ["web/build"]))
+    def build_program(self) -> None:
+        selected = [suite for suite in self.suites if suite.runs_program]
+        if selected or self.program_checks:
+            if self.results.prepare(Job("build of the program", suites.build_command(selected))):
+                self.end_to_end = suites.programs(selected)
+            else:
+                self.suites, self.program_checks = [], []
 
-    def build(self) -> None:
-        if not {"tests", "site", "packages"} & set(self.parts):
-            return
-        command = ["cargo", "test", *WORKSPACE, "--no-run", *([] if "tests" in self.parts else ["--test", "cli"])]
-        self.is_built = self.results.prepare(Job("build", command))
-        if self.is_built and "tests" in self.parts:
-            self.suites = test_programs(command)
-
-    def install_and_check_files(self) -> None:
+    def install(self) -> None:
+        if self.selection.has_whole("more") or self.selection.has_whole("long") or "packages" in self.selection.checks:
+            self.results.debian_part = "more"
         if self.may_install:
-            self.results.prepare(Job("Debian packages", [DEBIAN, "install"]))
-        if "tests" in self.parts:
+            self.results.prepare(components.debian(self.results.debian_part))
+        components.hide_further_programs(self.stand_ins)
+        # Tests with timeouts must not compete with this build.
+        if self.selection.has_whole("more"):
             self.results.prepare(Job("Go programs", ["tests/go/build"]))
-            self.results.prepare(Job("MySQL", ["tools/run", "--path", "mysqld"]))
-        self.check("format", Job("formatting", ["cargo", "fmt", "--all", "--check"]))
-        self.check("lints", Job("workflow", ["tools/run", "actionlint"]))
-        self.check("lints", Job("structure", ["python3", "-B", "tools/structure.py"]))
-        for linter in ("ruff", "mypy", "eslint", "tsc", "shellcheck"):
-            self.check("lints", Job(linter, ["tools/lint", linter]))
-        self.check("dependencies", Job("dependencies", ["tools/run", "cargo-deny", "--locked", "check", "licenses", "bans", "sources"]))
-
-    def provide_node(self) -> None:
-        """Puts Node 20 into PATH if the system has none or, like Debian 12, an older one."""
-        job = Job("Node", ["tools/run", "--path", "node"])
-        if not has_node() and self.results.prepare(job):
-            os.environ["PATH"] = f"{Path(job.run()[1].strip()).parent}:{os.environ['PATH']}"
-
-    def test_waiting(self) -> None:
-        # Tests often wait for other programs, so more of them run than there are processors. With still more, they time out.
-        self.test([suite for suite in self.suites if not suite.name.startswith(ONLY_COMPUTING)], 2 * PROCESSORS)
 
     def check_products(self) -> None:
-        if self.is_built:
-            self.check("packages", Job("packages", ["tests/packages", PROGRAM]))
-            self.check("site", Job("site", ["docs/site/build", PROGRAM]))
+        for job in self.program_checks + self.selected(checks.of_files()):
+            self.results.check(job)
 
     def use_idle_time(self) -> None:
-        self.check_rust()
-        computing = [suite for suite in self.suites if suite.name.startswith(ONLY_COMPUTING)]
-        self.test([replace(suite, command=[*IDLE, *suite.command]) for suite in computing], PROCESSORS)
+        programs = self.build_unit_tests([suite for suite in self.suites if not suite.runs_program])
+        computing = [idle(program) for program in programs if program.name.startswith(ONLY_COMPUTING)]
+        waiting = [program for program in programs if not program.name.startswith(ONLY_COMPUTING)]
+        self.together(partial(self.test, computing), partial(self.test, waiting), self.check_rust)
+
+    def build_unit_tests(self, selected: list[Suite]) -> list[Job]:
+        if selected and self.results.prepare(idle(Job("build of the unit tests", suites.build_command(selected)))):
+            return suites.programs(selected)
+        return []
 
     def check_rust(self) -> None:
-        self.check("lints", Job("clippy", [*IDLE, "cargo", "clippy", "--quiet", *WORKSPACE, "--all-targets", "--", "-Dwarnings"]))
-        # With `--examples` and the variables that `cargo clippy` sets, Cargo does not check any crate again.
-        sysroot = subprocess.check_output(["rustc", "--print", "sysroot"], text=True).strip()
-        driver = Path(sysroot, "bin/clippy-driver")
-        as_clippy = {"RUSTC_WORKSPACE_WRAPPER": str(driver), "CLIPPY_ARGS": "-Dwarnings__CLIPPY_HACKERY__"} if driver.exists() else {}
-        document = [*IDLE, "cargo", "doc", "--quiet", *WORKSPACE, "--no-deps", "--lib", "--bins", "--examples"]
-        self.check("docs", Job("documentation", document, variables={"RUSTDOCFLAGS": "-Dwarnings", **as_clippy}))
-        self.check("site", Job("picture of the layout", ["docs/site/pictures", "layout", "--check"]))
-        if self.suites:
-            self.results.suite(Job("examples in the documentation", [*IDLE, "cargo", "test", *WORKSPACE, "--doc", "--no-fail-fast", "--"]))
+        for job in self.selected(checks.of_rust()):
+            self.results.check(idle(job))
+        if "docs" in self.selection.checks or any(name.startswith(checks.DOC_TESTS.name) for name in self.selection.names):
+            self.results.suite(idle(checks.DOC_TESTS))
 
-    def test(self, suites: list[Job], threads: int) -> None:
-        for suite in suites:
-            suite.variables["RUST_TEST_THREADS"] = os.environ.get("RUST_TEST_THREADS", str(threads))
-            self.results.suite(suite)
+    def test(self, programs: list[Job]) -> None:
+        for program in programs:
+            tests = suites.tests(program)
+            ignored = suites.tests(program, "--ignored")
+            for line in stale_patterns(program.name, tests):
+                self.results.abort("tests/parts", f"No test matches the line {line}")
+            parts = {test: parts_of(f"{program.name}:{test}", test in ignored) for test in tests}
+            for part, suffix in [("main", ""), ("more", ""), ("long", LONG)]:
+                chosen = [test for test in tests if part in parts[test] and self.selection.has_test(part, f"{program.name}:{test}{suffix}")]
+                if chosen:
+                    self.results.suite(self.prepare_part(program, part), chosen, suffix)
 
-    def check(self, part: str, job: Job) -> None:
-        if part in self.parts:
-            self.results.check(job)
+    def prepare_part(self, program: Job, part: str) -> Job:
+        # Tests often wait for other programs, so more of them run than there are processors.
+        variables = {"SOUVERAIN_TEST_PART": part, "RUST_TEST_THREADS": os.environ.get("RUST_TEST_THREADS", str(2 * PROCESSORS))}
+        command = [*program.command, "--include-ignored"]
+        if part == "main":
+            variables["PATH"] = f"{self.stand_ins}:{os.environ['PATH']}"
+        elif self.results.debian_part == "main":
+            self.results.debian_part = "more"
+            if self.may_install:
+                self.results.prepare(components.debian("more"))
+        if self.prints_times:
+            variables["RUSTC_BOOTSTRAP"] = "1"
+            command += ["-Zunstable-options", "--report-time"]
+        return replace(program, command=command, variables=program.variables | variables)
+
+    def selected(self, candidates: checks.Checks) -> list[Job]:
+        return [job for group, job in candidates if self.selection.has_check(group, job.name)]
 
     def together(self, *sequences: Callable[[], None]) -> None:
         def guarded(sequence: Callable[[], None]) -> None:
             try:
                 sequence()
             except Exception:  # noqa: BLE001
-                self.results.fail(sequence.__name__, traceback.format_exc())
+                self.results.abort("the runner", traceback.format_exc())
 
         threads = [Thread(target=guarded, args=[sequence], daemon=True) for sequence in sequences]
         for thread in threads:
@@ -120,49 +143,38 @@ class Run:
             thread.join()
 
 
-def has_node() -> bool:
-    version = re.match(r"v(\d+)", subprocess.getoutput("command -v npm >/dev/null && node --version"))
-    return version is not None and int(version[1]) >= 20
-
-
-def has_pip() -> bool:
-    return subprocess.getstatusoutput("python3 -m pip --version")[0] == 0
-
-
-def test_programs(build: list[str]) -> list[Job]:
-    """Returns the programs that a finished `cargo test --no-run` has built, to be run as Cargo would run them."""
-    suites = []
-    for line in subprocess.check_output([*build, "--quiet", "--message-format=json"], text=True).splitlines():
-        message = json.loads(line)
-        if message.get("executable") and message["profile"]["test"]:
-            folder = Path(message["manifest_path"]).parent
-            name = os.path.relpath(message["target"]["src_path"])
-            suites.append(Job(name, [message["executable"]], folder, {"CARGO_MANIFEST_DIR": str(folder)}))
-    if not any(map(is_end_to_end, suites)):
-        raise RuntimeError("Cargo has not built the end-to-end tests")
-    return sorted(suites, key=lambda suite: suite.name)
-
-
-def is_end_to_end(suite: Job) -> bool:
-    return suite.name == "tests/tests/main.rs"
+def idle(job: Job) -> Job:
+    """Lets a job take only the time that the end-to-end tests leave, because those have timeouts."""
+    return replace(job, command=["nice", "-n", "19", *job.command])
 
 
 def main(arguments: list[str]) -> int:
-    parts = [argument for argument in arguments if argument != "--no-install"]
-    if not set(parts) <= set(PARTS):
-        print(f"usage: tests/run [--no-install] [{'|'.join(PARTS)}]…", file=sys.stderr)
+    options = {argument for argument in arguments if argument.startswith("-")}
+    if options & {"-h", "--help"}:
+        print(__doc__, end="")
+        return 0
+    if not options <= OPTIONS:
+        print(__doc__, end="", file=sys.stderr)
         return 2
-    is_ci = os.environ.get("CI", "").lower() not in ("", "false", "0")
-    if is_ci:
-        # Nobody builds a second time.
-        os.environ["CARGO_INCREMENTAL"] = "0"
+    selection = Selection.parse([argument for argument in arguments if argument not in options])
+    if selection == Selection():
+        print("No failed test is on record.")
+        return 0
     os.environ["CARGO_TERM_COLOR"] = "never"
     # The harness must capture what each test prints, to show which test was skipped.
     os.environ.pop("RUST_TEST_NOCAPTURE", None)
     began = time.monotonic()
-    run = Run(parts or PARTS, may_install="--no-install" not in arguments)
-    run.all()
-    return 0 if run.results.report(time.monotonic() - began, is_ci) else 1
+    with tempfile.TemporaryDirectory() as stand_ins:
+        # Some tests change their user, who must be able to search PATH.
+        Path(stand_ins).chmod(0o755)
+        run = Run(selection, options, Path(stand_ins))
+        run.all()
+    results = run.results
+    # A name that did not run is that of a removed test, unless the run broke off.
+    settled = results.names() | (selection.names if results.is_prepared else set())
+    save_failures((failures() - settled) | (set(results.failed) - results.failed_steps))
+    is_ci = os.environ.get("CI", "").lower() not in ("", "false", "0")
+    return 0 if results.report(time.monotonic() - began, is_ci) else 1
 
 
 if __name__ == "__main__":

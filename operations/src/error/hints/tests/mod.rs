@@ -1,5 +1,5 @@
 //! Compares the kind and hint of every documented failure with `expected.txt`.
-//! `BLESS=1 cargo test -p souverain-operations hints` updates that file.
+//! `BLESS=1 tests/run error::hints` updates that file.
 
 mod agent;
 mod log;

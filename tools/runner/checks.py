@@ -1,0 +1,44 @@
+"""The checks of `tests/run more`, each with its group."""
+
+import subprocess
+from pathlib import Path
+
+from results import Job
+
+PROGRAM = "target/debug/souverain"
+WORKSPACE = ["--workspace", "--features", "souverain/dev", "--locked"]
+DOC_TESTS = Job("examples in the documentation", ["cargo", "test", *WORKSPACE, "--doc", "--no-fail-fast", "--"])
+
+Checks = list[tuple[str, Job]]
+
+
+def of_files() -> Checks:
+    return [
+        ("format", Job("formatting", ["cargo", "fmt", "--all", "--check"])),
+        ("lints", Job("workflow", ["tools/run", "actionlint"])),
+        ("lints", Job("structure", ["python3", "-B", "tools/structure.py"])),
+        *(("lints", Job(linter, ["tools/lint", linter])) for linter in ("ruff", "mypy", "eslint", "tsc", "shellcheck")),
+        ("lints", Job("runner", ["python3", "-B", "tools/runner/tests/test_runner.py"])),
+        ("dependencies", Job("dependencies", ["tools/run", "cargo-deny", "--locked", "check", "licenses", "bans", "sources"])),
+        ("dependencies", Job("features", ["tools/features"])),
+        ("api", Job("API of Python", ["tools/api", "python"])),
+        ("api", Job("checks of APIs", ["tools/api", "test"])),
+        ("site", Job("picture of the layout", ["docs/site/pictures", "layout", "--check"])),
+    ]
+
+
+def of_program() -> Checks:
+    return [("packages", Job("packages", ["tests/packages", PROGRAM])), ("site", Job("site", ["docs/site/build", PROGRAM]))]
+
+
+def of_rust() -> Checks:
+    # With `--examples` and the variables that `cargo clippy` sets, Cargo does not check any crate again.
+    sysroot = subprocess.check_output(["rustc", "--print", "sysroot"], text=True).strip()
+    driver = Path(sysroot, "bin/clippy-driver")
+    as_clippy = {"RUSTC_WORKSPACE_WRAPPER": str(driver), "CLIPPY_ARGS": "-Dwarnings__CLIPPY_HACKERY__"} if driver.exists() else {}
+    document = ["cargo", "doc", "--quiet", *WORKSPACE, "--no-deps", "--bins", "--examples"]
+    return [
+        ("lints", Job("clippy", ["cargo", "clippy", "--quiet", *WORKSPACE, "--all-targets", "--", "-Dwarnings"])),
+        ("docs", Job("documentation", document, variables={"RUSTDOCFLAGS": "-Dwarnings", **as_clippy})),
+        ("api", Job("API and documentation of the libraries", ["tools/api", "rust", "--docs"])),
+    ]
