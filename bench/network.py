@@ -49,6 +49,7 @@ CONFINED = {
     "AutoNAT.ServiceMode": "disabled", "Bootstrap": [], "DNS.Resolvers": {}, "Discovery.MDNS.Enabled": False,
     "Ipns.DelegatedPublishers": [], "Provide.Enabled": False, "Routing.DelegatedRouters": [],
     "Routing.Type": "none", "Swarm.RelayClient.Enabled": False, "Swarm.RelayService.Enabled": False,
+    "Swarm.DisableNatPortMap": True,
 }
 
 

@@ -1,7 +1,7 @@
 // Measures the reader in Chromium, from file://: the first rows of a large snapshot, and saving everything.
 //
 //     cargo build --profile dist --locked -p souverain && web/build && npm ci --prefix tests/console
-//     node bench/reader.js target/dist/souverain [MIB]
+//     unshare -rn node bench/reader.js target/dist/souverain [MIB]
 //
 // The CAR file has about MIB MiB (1024; at least 256): a fifth is one table, the rest is files of 1 MiB. TMPDIR needs four times that.
 // No program can answer the dialog of the browser, so "streamed" discards the bytes. "downloaded" writes them to the disk.
@@ -89,7 +89,8 @@ async function measure(context) {
 try {
   makeSnapshot();
   console.log(`page: ${Math.round(statSync(fileURLToPath(READER)).size / 1024)} KiB, CAR file: ${Math.round(statSync(join(folder, 'data.car')).size / MIB)} MiB`);
-  const options = { executablePath: shell('command -v chromium').trim(), locale: 'en-GB', downloadsPath: join(folder, 'downloads') };
+  const args = ['--host-resolver-rules=MAP * ~NOTFOUND'];
+  const options = { args, executablePath: shell('command -v chromium').trim(), locale: 'en-GB', downloadsPath: join(folder, 'downloads') };
   const context = await chromium.launchPersistentContext(join(folder, 'profile'), options);
   await measure(context).finally(() => context.close());
 } finally {
