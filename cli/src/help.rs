@@ -5,14 +5,15 @@
 use std::collections::BTreeMap;
 
 /// Headings and their commands. The tests and the site expect headings of the forms "… commands" and "Commands to …".
-const GROUPS: [(&str, &str); 9] = [
-    (
-        "Everyday commands",
-        "quickstart init export list import verify copy plan run status",
-    ),
+const GROUPS: [(&str, &str); 10] = [
     (
         "Commands to deliver data to tenants",
-        "serve tenant token alert subscribe sync",
+        "quickstart init plan serve tenant run token alert",
+    ),
+    ("Commands to receive deliveries", "subscribe sync status"),
+    (
+        "Commands to export and restore",
+        "export list import verify copy",
     ),
     (
         "Commands to look into snapshots",
@@ -110,8 +111,7 @@ mod tests {
             let page = Arguments::command().term_width(width).render_help();
             let page = with_groups(page.to_string());
             let words = page.split_whitespace().collect::<Vec<_>>().join(" ");
-            let first =
-                "Everyday commands: quickstart Run a demo with sample data: deliver to tenants,";
+            let first = "Commands to deliver data to tenants: quickstart Run a demo with sample data: deliver to tenants,";
             assert!(words.contains(first), "{page}");
             assert!(!words.contains("pinning service"), "{page}");
         }

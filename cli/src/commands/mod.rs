@@ -55,9 +55,12 @@ use operations::Error;
 
 use crate::context::{Context, GlobalOptions};
 
-/// Encrypted, verifiable, portable exports of your data, without a central server.
+/// Deliver to each tenant of a service its own data: encrypted, verifiable and portable.
 ///
-/// A snapshot is encrypted with age to your own keys, and its name is a single CID. Anyone can copy and verify it. Only
+/// The operator makes one plan and invites the tenants. Each tenant subscribes, and keeps its deliveries on its own node. A
+/// signed log shows whether every delivery was made.
+///
+/// A delivery is a snapshot, which you can also make of any database or folder. Anyone can copy and verify a snapshot. Only
 /// key holders can read it, with this program or with just `sh`, `age` and `zstd`.
 #[derive(Debug, Parser)]
 #[command(
