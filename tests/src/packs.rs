@@ -5,6 +5,7 @@ use std::{
     collections::{BTreeMap, HashSet},
     fs::{self, File},
     io::BufReader,
+    os::unix::fs::FileExt,
     path::{Path, PathBuf},
 };
 
@@ -29,6 +30,26 @@ pub struct BlockLocation {
     pub offset: u64,
     /// Length of the block in bytes.
     pub len: u64,
+}
+
+impl BlockLocation {
+    /// Flips a bit in the middle of the block. A second call repairs the block.
+    pub fn flip_bit(&self) {
+        let file = File::options().read(true).write(true).open(&self.pack);
+        let file = file.expect("opens");
+        let middle = self.offset + self.len / 2;
+        let mut byte = [0];
+        file.read_exact_at(&mut byte, middle).expect("reads");
+        file.write_all_at(&[byte[0] ^ 1], middle).expect("writes");
+    }
+}
+
+/// Damages the largest block of a CAR file. In a snapshot of more than 100 kB, that block is a segment.
+///
+/// The layout depends on random keys, so a fixed offset can hit a header or fingerprints, which no snapshot needs.
+pub fn damage_largest_block(car: &Path) {
+    let largest = blocks_in_car(car).into_iter().max_by_key(|block| block.len);
+    largest.expect("a block").flip_bit();
 }
 
 /// Returns all blocks in all packs of a home, in order, including duplicates.

@@ -259,19 +259,6 @@ fn recovers_undamaged_blocks_from_packs() {
     }
 }
 
-fn flip(place: &BlockLocation, at: u64) {
-    let file = fs::File::options()
-        .read(true)
-        .write(true)
-        .open(&place.pack)
-        .expect("opens");
-    let mut byte = [0];
-    file.read_exact_at(&mut byte, place.offset + at)
-        .expect("reads");
-    file.write_all_at(&[byte[0] ^ 1], place.offset + at)
-        .expect("writes");
-}
-
 #[test]
 fn finds_damage_in_every_block() {
     let (sandbox, cid) = exported_files(part::size(2, 4));
@@ -307,7 +294,7 @@ fn finds_damage_in_every_block() {
             pack: car.clone(),
             ..place
         };
-        flip(&flipped, flipped.len / 2);
+        flipped.flip_bit();
         let what = format!("{} ({} bytes)", flipped.cid, flipped.len);
         // Only `verify` reads the recovery files, which are the same in every snapshot.
         if flipped.cid.codec() == CODEC_DAG_PB || flipped.len > 30_000 {
@@ -351,7 +338,7 @@ fn finds_damage_in_every_file_of_the_home() {
     let in_snapshot: Vec<_> = in_snapshot.iter().map(|place| place.cid).collect();
     let places = packs::blocks(&sandbox.home());
     for place in &places {
-        flip(place, place.len / 2);
+        place.flip_bit();
         let what = format!("{} ({} bytes)", place.cid, place.len);
         let ran = sandbox.run(&["verify", "--keyless", &cid]);
         if !in_snapshot.contains(&place.cid) {
@@ -362,7 +349,7 @@ fn finds_damage_in_every_file_of_the_home() {
             sandbox.write("data/0", changed);
             let other = sandbox.ok(&["export", "data"]);
             sandbox.ok(&["verify", &other]);
-            flip(place, place.len / 2);
+            place.flip_bit();
             continue;
         }
         assert_eq!(ran.code, Some(3), "{what}: {ran:#?}");
@@ -374,7 +361,7 @@ fn finds_damage_in_every_file_of_the_home() {
             let _ = sandbox.run(args).failed(3, "");
             assert!(!sandbox.path("t").exists(), "{what}");
         }
-        flip(place, place.len / 2);
+        place.flip_bit();
     }
     sandbox.run(&["verify", &cid]).succeeded();
 }

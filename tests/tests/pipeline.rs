@@ -2,7 +2,6 @@
 
 use std::{
     fs,
-    os::unix::fs::FileExt,
     path::{Path, PathBuf},
 };
 
@@ -18,7 +17,10 @@ use snapshot::{
     reading::{self, Item},
     transfer, verify,
 };
-use souverain_tests::node::{HEAD, Node, Rows, TAIL, first_pack, rows};
+use souverain_tests::{
+    node::{HEAD, Node, Rows, TAIL, first_pack, rows},
+    packs::damage_largest_block,
+};
 
 fn contents(blocks: &dyn Blocks, snapshot: &OpenSnapshot) -> Vec<Vec<u8>> {
     let streams: Vec<_> = snapshot.manifest.streams.iter().collect();
@@ -250,15 +252,7 @@ fn finds_damage_with_and_without_a_key() {
         "{opened:?}"
     );
     assert_eq!(opened.rows, 120_000);
-    let pack = first_pack(&node.home());
-    let file = fs::File::options()
-        .read(true)
-        .write(true)
-        .open(&pack)
-        .expect("pack");
-    let mut byte = [0];
-    file.read_exact_at(&mut byte, 300_000).expect("reads");
-    file.write_all_at(&[byte[0] ^ 1], 300_000).expect("writes");
+    damage_largest_block(&first_pack(&node.home()));
     let (keyless, opened) = check();
     assert_eq!(
         (keyless.damage.len(), opened.damage.len()),

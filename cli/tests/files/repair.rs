@@ -6,6 +6,8 @@ use std::{
     path::Path,
 };
 
+use souverain_tests::packs::damage_largest_block;
+
 use super::sandbox_with;
 use crate::souverain::{Sandbox, noise};
 
@@ -38,7 +40,10 @@ fn the_advised_command_repairs_a_pack() {
         |pack| open(pack).set_len(100_000),
         |pack| fs::remove_file(pack),
         |pack| open(pack).write_all_at(&[0; 4096], 0),
-        |pack| open(pack).write_all_at(b"damage", 150_000),
+        |pack| {
+            damage_largest_block(pack);
+            Ok(())
+        },
     ];
     for damage in damages {
         let sandbox = copied();

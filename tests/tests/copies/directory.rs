@@ -1,6 +1,9 @@
 //! Directories as holders, and what all holders share: `status` and `forget`.
 
-use std::{fs, os::unix::fs::FileExt, path::PathBuf};
+use std::{
+    fs,
+    path::{Path, PathBuf},
+};
 
 use holders::copies::Options;
 use souverain_tests::{
@@ -9,6 +12,7 @@ use souverain_tests::{
     federation::wait_until,
     loopback::Trap,
     namespace,
+    packs::damage_largest_block,
     program::{CommandOutput, Sandbox, tree},
 };
 
@@ -41,22 +45,13 @@ fn packs(home: &Sandbox) -> Vec<PathBuf> {
     packs
 }
 
-fn flip_a_byte(pack: &PathBuf, keeps_time: bool) {
-    let file = fs::File::options()
-        .read(true)
-        .write(true)
-        .open(pack)
-        .expect("a pack");
-    let metadata = file.metadata().expect("metadata");
-    let mut byte = [0];
-    file.read_exact_at(&mut byte, metadata.len() / 2)
-        .expect("reads");
-    file.write_all_at(&[!byte[0]], metadata.len() / 2)
-        .expect("writes");
-    if keeps_time {
-        file.set_modified(metadata.modified().expect("a time"))
-            .expect("sets the time");
-    }
+/// Damages a pack, and keeps its modification time.
+fn rot(pack: &Path) {
+    let file = fs::File::options().write(true).open(pack).expect("a pack");
+    let modified = file.metadata().and_then(|metadata| metadata.modified());
+    damage_largest_block(pack);
+    file.set_modified(modified.expect("a time"))
+        .expect("sets the time");
 }
 
 #[test]
@@ -85,7 +80,7 @@ fn copy_does_not_rely_on_a_pack_that_was_deleted_or_changed() {
         let pack = packs(&home).pop().expect("a pack");
         match is_deleted {
             true => fs::remove_file(pack).expect("deletes"),
-            false => flip_a_byte(&pack, false),
+            false => damage_largest_block(&pack),
         }
         let cid = export(&home, number, 100);
         assert!(copy(&home, &cid, "disk") > 1 << 20);
@@ -98,7 +93,7 @@ fn check_finds_rot_and_sends_the_blocks_again() {
     let home = with_disk(&[]);
     let cid = export(&home, 1, 1 << 20);
     copy(&home, &cid, "disk");
-    flip_a_byte(&packs(&home)[0], true);
+    rot(&packs(&home)[0]);
     assert!(!is_restorable(&home, &[&cid]));
     home.run(&["copy", "test", "--all"])
         .failed(3, "lost or damaged");
@@ -283,7 +278,7 @@ fn status_fails_until_an_old_snapshot_is_repaired() {
     let home = with_disk(&[]);
     let old = export(&home, 1, 1 << 20);
     copy(&home, &old, "disk");
-    flip_a_byte(&home.home().join("packs/00000000.car"), false);
+    damage_largest_block(&home.home().join("packs/00000000.car"));
     assert_eq!(home.run(&["verify", &old]).code, Some(3));
     let new = export(&home, 2, 1000);
     later(1, &home, &["verify", &new]).succeeded();
@@ -341,7 +336,7 @@ fn restore_does_not_replace_a_holder() {
 fn damaged_block_in_the_home_is_not_copied() {
     let home = with_disk(&[]);
     let cid = export(&home, 1, 1 << 20);
-    flip_a_byte(&home.home().join("packs/00000000.car"), false);
+    damage_largest_block(&home.home().join("packs/00000000.car"));
     home.run(&["copy", &cid, "--to", "disk"])
         .failed(3, "damaged in this home");
     assert_eq!(states(&home), ["failed"]);

@@ -1,19 +1,20 @@
 //! Commands, names, damage and caches, with directories as holders.
 
-use std::{fs, path::Path};
+use std::{cmp::Reverse, fs, path::Path};
 
 use serde_json::{Value, json};
 use souverain_tests::{
     disk::SmallDisk,
+    packs::blocks_in_car,
     program::{CommandOutput, Sandbox},
 };
 
 use super::{add_disk, entries, export, machines, ok, restores, run};
 
-/// Flips a bit at some tenths of a file.
-fn flip(file: &Path, tenths: usize) {
+/// Flips a bit in the middle of a file.
+fn flip(file: &Path) {
     let mut bytes = fs::read(file).expect("reads");
-    let position = bytes.len() * tenths / 10;
+    let position = bytes.len() / 2;
     bytes[position] ^= 1;
     fs::write(file, bytes).expect("writes");
 }
@@ -92,8 +93,11 @@ fn damaged_holders_are_named_and_complete_each_other() {
     let (owner, bare) = machines(4);
     let [a, b] = ["a", "b"].map(|name| add_disk(&owner, name));
     export(&owner, "one", &["a", "b"]);
-    for (disk, tenths) in [(&a, 2), (&b, 8)] {
-        flip(&entries(entries(disk)[0].join("packs"))[0], tenths);
+    for (rank, disk) in [&a, &b].into_iter().enumerate() {
+        let mut blocks = blocks_in_car(&entries(entries(disk)[0].join("packs"))[0]);
+        // The largest blocks are segments, and each holder loses a different one.
+        blocks.sort_by_key(|block| (Reverse(block.len), block.cid));
+        blocks[rank].flip_bit();
     }
     for line in [
         "import latest --into out",
@@ -238,7 +242,7 @@ fn cache_is_checked_and_bounded_and_spares_other_files() {
     assert!(!large.exists() && bare.read("cache/notes.cached") == "mine");
     entries(bare.path("cache"))
         .iter()
-        .for_each(|file| flip(file, 5));
+        .for_each(|file| flip(file));
     restores(&owner, &bare, &format!("{import} cache"));
     assert!(restores(&owner, &bare, &format!("{import} key")).contains("as a cache"));
 }
