@@ -1,11 +1,19 @@
 //! While a process exports or pulls, other processes can read older snapshots of the same home, and write new ones.
 
-use std::{collections::BTreeSet, fs, process::Child, sync::LazyLock, time::Duration};
+use std::{
+    collections::BTreeSet,
+    fs,
+    net::SocketAddr,
+    process::Child,
+    sync::{LazyLock, mpsc},
+    time::Duration,
+};
 
 use souverain_tests::{
-    packs, part,
+    federation, packs, part,
     postgres::PostgresServer,
     program::{CommandOutput, Sandbox, noise, note, tree},
+    relay::{Break, Direction, Relay},
     running::RunningAgent,
 };
 use store::Store;
@@ -58,22 +66,22 @@ fn readers_work_during_a_paused_export() {
     SERVER.psql(&url, "CREATE TABLE t (a int); INSERT INTO t VALUES (1)");
     let sandbox = Sandbox::new();
     write(&sandbox, "old", 0, 3);
-    write(&sandbox, "new", 100, 60);
+    write(&sandbox, "new", 100, 6);
     let cid = sandbox.ok(&["export", "old"]);
     let size = packs::size(&sandbox.home());
     let mut lock = SERVER.connect(&url);
-    let export = ["export", "new", &url, "--commit-every", "1"];
-    let mut child = sandbox.spawn(&export);
-    // Lock the table only now: at its start, the export queries the size of the database.
-    wait_until(&mut child, || {
-        packs::size(&sandbox.home()) > size + (2 << 20)
-    });
     let locked = "BEGIN; LOCK TABLE t IN ACCESS EXCLUSIVE MODE";
     lock.batch_execute(locked).expect("locks");
+    let mut child = sandbox.spawn(&["export", "new", &url, "--commit-every", "1"]);
     let mut watcher = SERVER.connect(&url);
-    let waiting = "SELECT FROM pg_stat_activity WHERE wait_event_type = 'Lock'";
+    // The export first queries the size of the database, but gives that up after a second.
+    let waiting =
+        "SELECT FROM pg_stat_activity WHERE wait_event_type = 'Lock' AND query LIKE 'LOCK TABLE%'";
     wait_until(&mut child, || {
         !watcher.query(waiting, &[]).expect("asks").is_empty()
+    });
+    federation::wait_until("the export stores the files", || {
+        (packs::size(&sandbox.home()) > size + (2 << 20)).then_some(())
     });
     for n in 0..2 {
         read_all(&sandbox, &cid, n);
@@ -148,6 +156,20 @@ fn reader_survives_the_end_of_the_export() {
     }
 }
 
+/// Starts a relay to a port that pauses the download after 5 MiB, until the sender is dropped.
+fn pausing_relay(port: u16) -> (Relay, mpsc::SyncSender<()>) {
+    let (pause, resumed) = mpsc::sync_channel(0);
+    let breaks = Break {
+        way: Direction::Down,
+        after: 5 << 20,
+        what: Box::new(move || {
+            let _ = resumed.recv();
+        }),
+    };
+    let target = SocketAddr::from(([127, 0, 0, 1], port));
+    (Relay::hanging(target, breaks), pause)
+}
+
 /// Takes several seconds, because a peer limits the speed of the pulls.
 #[test]
 fn long_pull_does_not_block_an_export() {
@@ -156,15 +178,21 @@ fn long_pull_does_not_block_an_export() {
     let far = source.ok(&["export", "far"]);
     source.ok(&["share", &far, "--with", "public"]);
     let server = RunningAgent::start(&source, &["--limit-upload", "1MiB"]);
+    let port = server.tcp().split('/').nth(4).expect("a port");
+    let id = server.tcp().rsplit('/').next().expect("a peer id");
     for with_agent in [false, true] {
+        // The pull cannot end before the export, however slow the machine is.
+        let (relay, pause) = pausing_relay(port.parse().expect("a number"));
+        let peer = format!("/ip4/127.0.0.1/tcp/{}/p2p/{id}", relay.address.port());
         let sandbox = Sandbox::new();
         write(&sandbox, "near", 100, 2);
         let _agent = with_agent.then(|| RunningAgent::start(&sandbox, &[]));
-        let mut pull = sandbox.spawn(&["pull", &far, "--peer", server.tcp()]);
+        let mut pull = sandbox.spawn(&["pull", &far, "--peer", &peer]);
         wait_until(&mut pull, || packs::size(&sandbox.home()) > 1 << 20);
         let near = sandbox.ok(&["export", "near"]);
         assert!(is_running(&mut pull), "the pull continues after the export");
         assert_eq!(sandbox.snapshot_cids(), [near.as_str()]);
+        drop(pause);
         CommandOutput::of(pull.wait_with_output().expect("ends")).succeeded();
         for cid in [&near, &far] {
             sandbox.ok(&["verify", cid, "--keyless"]);
