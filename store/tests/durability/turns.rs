@@ -77,7 +77,7 @@ fn transaction_is_not_interrupted() {
     first.set(Table::Config, b"a", b"1").unwrap();
     assert!(is_in_use(open()));
     first.commit().unwrap();
-    drop(open().unwrap());
+    drop(Store::open(home.path(), "second").unwrap());
 
     let turn = first.keep_turn().unwrap();
     let generation = first.generation();
@@ -86,7 +86,8 @@ fn transaction_is_not_interrupted() {
     assert!(is_in_use(open()));
     assert_eq!(first.generation(), generation);
     drop(turn);
-    assert_eq!(open().unwrap().blocks().unwrap().count, 1);
+    let second = Store::open(home.path(), "second").unwrap();
+    assert_eq!(second.blocks().unwrap().count, 1);
 }
 
 #[test]
