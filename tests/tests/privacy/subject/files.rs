@@ -161,7 +161,10 @@ fn second_run_deletes_the_files_after_a_crash() {
         (files(&shop, "data").len(), shop.open_requests()),
         (6, vec![1])
     );
-    assert!(!register().contains("ivy"));
+    // Three letters can occur by chance in Base64, but not before these signs.
+    for personal in ["ivy@", "ivy."] {
+        assert!(!register().contains(personal), "{personal}");
+    }
     shop.ok("subject erase ivy@shop.test --yes");
     assert_eq!(files(&shop, "data"), REMAINING);
     assert!(shop.open_requests().is_empty());
