@@ -125,7 +125,10 @@ fn restores_snapshots_of_an_earlier_release() {
 #[test]
 fn continues_the_plan_the_log_and_the_pseudonyms_of_an_earlier_release() {
     for home in old_homes() {
-        let run = home.shell("souverain run nightly --json").objects();
+        // The archives grow older, and a long gap would stop `forget` and fail `status`.
+        let run = home
+            .shell("souverain run nightly --accept-gap --json")
+            .objects();
         let exported = run.iter().find(|object| object["type"] == "exported");
         let reused = exported.and_then(|object| object["segments_reused"].as_u64());
         assert!(reused > Some(0), "{run:?}");
