@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use serde_json::Value;
 use souverain_tests::{child, federation::wait_until, program::pipe, web::curl};
 
 use super::{OldService, assert_includes};
@@ -14,6 +15,11 @@ fn answers_as_the_release_did() {
         service.assert_prints("tenant list", "tenants.jsonl");
         service.ok("verify elm.statement");
         let server = service.serve();
+        let tokens = |list: Value| list["items"].as_array().map(Vec::len);
+        let valid = tokens(service.expected_json("api/tokens"));
+        wait_until("the server deletes the expired token", || {
+            (tokens(server.json("operator", "tokens", &[])) == valid).then_some(())
+        });
         for file in fs::read_dir(service.files.path("expected/api")).expect("a folder") {
             let name = file.expect("an entry").file_name();
             let name = name.to_string_lossy();
