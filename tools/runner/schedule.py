@@ -161,6 +161,7 @@ def main(arguments: list[str]) -> int:
         print("No failed test is on record.")
         return 0
     os.environ["CARGO_TERM_COLOR"] = "never"
+    os.environ.setdefault("PROPTEST_RNG_SEED", "1")
     # The harness must capture what each test prints, to show which test was skipped.
     os.environ.pop("RUST_TEST_NOCAPTURE", None)
     began = time.monotonic()
