@@ -22,6 +22,7 @@ const PREFIX_LEN_MIN: usize = 8;
 /// Length of the full CID of a snapshot, in Base32.
 const CID_LEN: usize = 59;
 const LATEST: &str = "latest";
+const NOTHING_YET: &str = "it has no snapshots yet: `souverain sync` gets a subscription's deliveries, and `souverain export` makes a snapshot";
 
 /// Name of a snapshot in this home.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -45,7 +46,13 @@ impl SnapshotRef {
     /// # Errors
     /// No snapshot in the store matches, or the name is ambiguous.
     pub fn resolve(&self, store: &Store) -> Result<Cid, Error> {
-        self.find(store)?.ok_or_else(|| self.unknown())
+        if let Some(root) = self.find(store)? {
+            return Ok(root);
+        }
+        if matches!(self, Self::Latest { .. }) && catalog::listed(store)?.is_empty() {
+            return Err(self.unknown().with_hint(NOTHING_YET));
+        }
+        Err(self.unknown())
     }
 
     /// Returns the root CID of the only snapshot with this name. Fails if several snapshots have the tag.

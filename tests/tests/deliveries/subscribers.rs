@@ -23,6 +23,8 @@ fn each_tenant_gets_only_its_own_data_over_libp2p_or_the_listener() {
         fingerprints.iter().all(|one| listed.contains(one)),
         "{listed}"
     );
+    acme.run(&["import", "latest", "--into", "back"])
+        .failed(1, "no snapshots yet: `souverain sync`");
     service.deliver();
     for (tenant, id, expected) in [(&acme, 1, "anvil axe"), (&birch, 2, "barrel")] {
         assert_eq!(sync(tenant).len(), 1);

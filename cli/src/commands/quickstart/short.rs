@@ -14,12 +14,12 @@ use super::{
 const RECOVERED: [&str; 2] = ["recovered/0-files.tar", "recovered/1-shop.sql"];
 
 const NEXT_STEPS: &str = "
-Now use your own data:
+Next, docs/start.md makes a first delivery, and docs/deliveries.md sets them up for your tenants.
+Or make a snapshot of your own data:
    $ souverain init                         # creates your keys
    $ souverain export DIR sqlite:FILE       # encrypts it, and prints the CID of the snapshot
    $ souverain import CID --into NEW_DIR    # restores it (`souverain verify CID` only checks it)
 
-docs/deliveries.md sets up deliveries for your own tenants.
 `souverain quickstart --all` shows more: three nodes, signed statements and audit logs.";
 
 const NAMES: &str =
