@@ -104,7 +104,8 @@ impl Peer {
             let json = fs::read(directory.path().join(name)).expect("reads");
             serde_json::from_slice(&json).expect("JSON")
         };
-        let (swarm, api) = (ports::reserve(), ports::reserve());
+        let swarm = ports::reserve();
+        let api = ports::reserve();
         let local = |port| format!("/ip4/127.0.0.1/tcp/{port}");
         let mut config = read("service.json");
         config["api"] = json!({ "restapi": config["api"]["restapi"].take() });

@@ -59,8 +59,9 @@ impl MysqlServer {
             true => flavor.initialise(directory.path(), options),
             false => flavor.copy_template(directory.path()),
         }
-        let (program, directory, port) =
-            (flavor.server_program(), directory.keep(), ports::reserve());
+        let program = flavor.server_program();
+        let directory = directory.keep();
+        let port = ports::reserve();
         let paths = [
             ("datadir", "data"),
             ("socket", "socket"),

@@ -110,7 +110,8 @@ impl PostgresServer {
 
     /// Starts a server in the data directory that `create` makes.
     fn launch(version: Version, options: &str, create: impl FnOnce(&Path)) -> Self {
-        let (bin, port) = (version.directory(), ports::reserve());
+        let bin = version.directory();
+        let port = ports::reserve();
         let dir = version.temporary_directory();
         create(&dir.join("data"));
         let options = format!(

@@ -23,7 +23,8 @@ impl Pooler {
     #[must_use]
     pub fn start(server: &PostgresServer, size: u32) -> Self {
         crate::part::needs_more("PgBouncer");
-        let (directory, port) = (Version::Debian.temporary_directory(), ports::reserve());
+        let directory = Version::Debian.temporary_directory();
+        let port = ports::reserve();
         let settings = format!(
             "[databases]\n* = host=127.0.0.1 port={} user=postgres\n[pgbouncer]\nlisten_addr = 127.0.0.1\n\
              listen_port = {port}\nunix_socket_dir =\nauth_type = any\npool_mode = transaction\n\

@@ -248,7 +248,8 @@ fn refuses_holders_that_protect_nothing_or_conflict() {
 #[test]
 fn refuses_a_bucket_without_credentials() {
     let test = || {
-        let (home, trap) = (Sandbox::new(), Trap::start());
+        let home = Sandbox::new();
+        let trap = Trap::start();
         let endpoint = format!("http://{}", trap.address);
         let add = ["copy", "add", "nobody", "s3://bucket"];
         home.run_with(&[("AWS_ENDPOINT_URL", &endpoint)], &add)
