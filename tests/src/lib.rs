@@ -23,7 +23,6 @@ pub mod namespace;
 pub mod node;
 pub mod npm;
 pub mod packs;
-pub mod part;
 pub mod peer;
 pub mod pinning;
 mod ports;
@@ -42,3 +41,5 @@ pub mod wire;
 pub mod witness;
 
 pub use memchr::memmem;
+
+pub use part;
