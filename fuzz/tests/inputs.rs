@@ -94,13 +94,7 @@ fn pass_inputs(name: &str) {
         pass(run, seed);
     }
     let mut random = fastrand::Rng::with_seed(1);
-    let is_long = std::env::var("SOUVERAIN_TEST_PART").is_ok_and(|part| part == "long");
-    let count = if is_long {
-        RANDOM_INPUTS_LONG
-    } else {
-        RANDOM_INPUTS
-    };
-    for _ in 0..count {
+    for _ in 0..part::size(RANDOM_INPUTS, RANDOM_INPUTS_LONG) {
         pass(run, &mutate(&seeds, &mut random));
     }
 }

@@ -41,5 +41,4 @@ pub mod wire;
 pub mod witness;
 
 pub use memchr::memmem;
-
 pub use part;

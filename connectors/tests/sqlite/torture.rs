@@ -222,13 +222,13 @@ fn large_values_round_trip() {
     let directory = tempfile::tempdir().expect("a directory");
     let path = directory.path().join("a.db");
     let connection = database(&path, "CREATE TABLE t(a, b)");
-    let blob: Vec<u8> = (0..100_000_000u32)
+    let blob: Vec<u8> = (0..part::size(10_000_000, 100_000_000u32))
         .map(|i| (i.wrapping_mul(2_654_435_761) >> 24) as u8)
         .collect();
     connection
         .execute(
             "INSERT INTO t VALUES(?1, ?2)",
-            params![blob, "x''".repeat(3_000_000)],
+            params![blob, "x''".repeat(part::size(500_000, 3_000_000))],
         )
         .expect("it fits");
     drop(connection);

@@ -34,7 +34,7 @@ fn affinity() -> impl Strategy<Value = &'static str> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(24))]
+    #![proptest_config(ProptestConfig::with_cases(part::size(8, 24)))]
     #[test]
     fn round_trip_in_any_column(
         types in proptest::collection::vec(affinity(), 4),

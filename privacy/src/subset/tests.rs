@@ -217,11 +217,11 @@ fn select(url: &str, request: &Request) -> Result<BTreeSet<RowId>, PrivacyError>
     Ok(rows)
 }
 
-/// Takes over five seconds, because it creates each database.
 #[test]
-fn thousand_random_schemas_give_the_closure_of_a_brute_force_search() {
+fn random_schemas_give_the_closure_of_a_brute_force_search() {
     let mut outcomes = BTreeMap::<_, u32>::new();
-    for seed in 0..1000 {
+    let seeds = part::size(200, 1000);
+    for seed in 0..u64::from(seeds) {
         let (model, file) = (
             Model::random(&mut fastrand::Rng::with_seed(seed)),
             tempfile::NamedTempFile::new().unwrap(),
@@ -262,7 +262,7 @@ fn thousand_random_schemas_give_the_closure_of_a_brute_force_search() {
         }
     }
     assert!(
-        outcomes.len() == 3 && outcomes.values().all(|count| *count > 100),
+        outcomes.len() == 3 && outcomes.values().all(|count| *count > seeds / 10),
         "{outcomes:?}"
     );
 }

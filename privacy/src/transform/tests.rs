@@ -67,8 +67,7 @@ fn word_lists_are_frozen() {
 #[test]
 fn all_ids_have_different_pseudonyms_of_the_same_type() {
     let (keys, mut seen, mut unchanged) = (keys(), RowSet::default(), 0);
-    let is_long = std::env::var("SOUVERAIN_TEST_PART").is_ok_and(|part| part == "long");
-    let last: u64 = if is_long { 10_000_000 } else { 100_000 };
+    let last: u64 = part::size(100_000, 10_000_000);
     for id in 1..=last {
         let new: u64 = permute::apply(&id.to_string(), &keys.permute)
             .unwrap()

@@ -103,8 +103,8 @@ fn what_is_assembled_reads_and_walks_back() {
 }
 
 #[test]
-fn a_million_objects_make_small_blocks_and_a_change_rewrites_few() {
-    let mut all = objects(0..1_000_000);
+fn many_objects_make_small_blocks_and_a_change_rewrites_few() {
+    let mut all = objects(0..part::size(130_000, 1_000_000));
     let mut emitted = HashMap::new();
     let mut build = |all: &mut [Object]| {
         let parts = SnapshotParts {

@@ -101,7 +101,8 @@ fn files_have_the_cids_that_boxo_gives() {
         tsize: u64,
     }
     let vectors: Vec<Vector> = serde_json::from_str(FILES).expect("JSON");
-    for vector in vectors {
+    let leaves_max = part::size(5000, u64::MAX);
+    for vector in vectors.iter().filter(|vector| vector.leaves <= leaves_max) {
         let leaves: Vec<(Cid, u64)> = (0..vector.leaves)
             .map(|i| (raw_cid(&sha256(&number(i))), 8))
             .collect();

@@ -113,14 +113,14 @@ fn swarm(seed: u64) {
 
 #[test]
 fn every_available_block_arrives_once() {
-    for seed in seeds(150) {
+    for seed in seeds(part::size(25, 150)) {
         swarm(seed);
     }
 }
 
 #[test]
 fn downloading_nodes_serve_each_other() {
-    for seed in seeds(20) {
+    for seed in seeds(part::size(5, 20)) {
         let _seed = Seed(seed);
         let mut world = World::new(seed);
         let blocks = blocks(&mut world, 100);

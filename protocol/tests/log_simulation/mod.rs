@@ -279,7 +279,7 @@ fn report(line: &str) {
 fn proves_visible_forks_and_blames_no_honest_log() {
     let seeds = match variable("SOUVERAIN_SEED") {
         Some(seed) => seed..seed + 1,
-        None => 0..variable("SOUVERAIN_SEEDS").unwrap_or(200),
+        None => 0..variable("SOUVERAIN_SEEDS").unwrap_or(part::size(100, 200)),
     };
     let count = seeds.end - seeds.start;
     let threads = std::thread::available_parallelism().map_or(1, usize::from);
@@ -336,7 +336,7 @@ fn large(seed: u64, nodes: usize, logs: usize) -> World {
 
 #[test]
 fn checkpoints_spread_quickly() {
-    let nodes = if is_full() { 1000 } else { 100 };
+    let nodes = if is_full() { 1000 } else { part::size(40, 100) };
     let logs = 10;
     let mut world = large(1, nodes, logs);
     world.run(30 * SECOND);
@@ -368,7 +368,7 @@ fn checkpoints_spread_quickly() {
 
 #[test]
 fn frontiers_converge_after_partition() {
-    let nodes = if is_full() { 1000 } else { 60 };
+    let nodes = if is_full() { 1000 } else { part::size(30, 60) };
     let logs = 10;
     let mut world = large(2, nodes, logs);
     world.run(30 * SECOND);

@@ -75,7 +75,8 @@ fn check(store: &Store, from: u32) -> Option<u32> {
 
 #[test]
 fn kill_loses_no_acknowledged_data() {
-    let kills: u64 = std::env::var("SOUVERAIN_KILLS").map_or(100, |n| n.parse().unwrap());
+    let kills: u64 =
+        std::env::var("SOUVERAIN_KILLS").map_or(part::size(30, 100), |n| n.parse().unwrap());
     let home = tempfile::tempdir().unwrap();
     let (mut random, mut checked) = (0x9e37_79b9_7f4a_7c15_u64, 0);
     for kill in 0..kills {

@@ -31,10 +31,10 @@ const TABLES: [Table; 6] = [
 
 /// Returns a block that is unique for each seed. `size` must be at least 4.
 fn block(seed: u32, size: usize) -> Block {
-    let mut bytes = vec![0; size];
-    for (n, byte) in bytes.iter_mut().enumerate() {
-        *byte = (n as u32).wrapping_mul(seed | 1).to_le_bytes()[1];
-    }
+    // The length of the pattern is a prime, so that no two pages of a block are equal.
+    let pattern = Vec::from_iter((0..1021_u32).map(|n| n.wrapping_mul(seed | 1).to_le_bytes()[1]));
+    let mut bytes = pattern.repeat(size.div_ceil(pattern.len()));
+    bytes.truncate(size);
     bytes[..4].copy_from_slice(&seed.to_le_bytes());
     let hash = Multihash::wrap(0x12, &sha256(&bytes)).unwrap();
     Block::verify(Cid::new_v1(0x55, hash), bytes).unwrap()

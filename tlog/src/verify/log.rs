@@ -376,19 +376,17 @@ mod tests {
     use crate::{Event, OwnLog};
 
     const SESSION: [u8; 16] = [0x70, 0, 0, 0, 0, 0, 0x70, 0, 0x80, 0, 0, 0, 0, 0, 0, 0];
-    /// More bundles than 64 cores read ahead.
-    const SIZE: u64 = 140 * TILE_WIDTH as u64 + 9;
 
     /// Creates a log with two keys. Returns the index of the first entry with the second key, which is inside
     /// a bundle.
-    fn log(dir: &Path) -> u64 {
+    fn log(dir: &Path, size: u64) -> u64 {
         let home = Home::init(dir, &InitOptions::default()).expect("a home");
         let log = OwnLog::new(&home, SESSION);
-        let mut events = vec![Event::success(Action::EXPORT); 3333];
+        let mut events = vec![Event::success(Action::EXPORT); size as usize / 11];
         log.record(1, &events).expect("records");
         let rotated = log.rotate(1).expect("rotates").size;
-        events.resize((SIZE - rotated) as usize, Event::success(Action::PULL));
-        assert_eq!(log.record(2, &events).expect("records").size, SIZE);
+        events.resize((size - rotated) as usize, Event::success(Action::PULL));
+        assert_eq!(log.record(2, &events).expect("records").size, size);
         rotated
     }
 
@@ -412,12 +410,14 @@ mod tests {
     fn verifies_a_large_log_and_reports_the_first_invalid_entry() {
         let dir = tempfile::tempdir().expect("a directory");
         let dir = &dir.path().join("home");
-        let rotated = log(dir);
+        // More bundles than 8 cores read ahead, or than 64 do.
+        let size = part::size(20, 140) * TILE_WIDTH as u64 + 9;
+        let rotated = log(dir, size);
         for depth in [Depth::Tree, Depth::Entries] {
             let verified = checked(dir, depth).expect("holds");
-            assert_eq!((verified.size, verified.keys), (SIZE, 2));
+            assert_eq!((verified.size, verified.keys), (size, 2));
         }
-        for index in [SIZE - 1, 20_000, 9_000, rotated] {
+        for index in [size - 1, size * 5 / 9, size / 4, rotated] {
             change(dir, index);
             let found = match checked(dir, Depth::Entries).expect_err("refused") {
                 VerifyError::Chain(error) => {

@@ -35,11 +35,11 @@ fn outcome(source: Result<TenantSource<'_>, PrivacyError>) -> Outcome {
     Ok((tables, source.cautions().to_vec()))
 }
 
-/// Takes over five seconds, because it creates each database.
 #[test]
 fn division_gives_each_tenant_the_rows_and_refusals_of_its_own_export() {
     let mut seen = BTreeMap::<&str, u32>::new();
-    for seed in 0..450 {
+    let seeds = part::size(150, 450);
+    for seed in 0..u64::from(seeds) {
         let (sample, policy) = (Sample::random(seed), POLICIES[seed as usize % 3]);
         let division = sample.divide(&IDS, policy);
         for (position, id) in IDS.into_iter().enumerate() {
@@ -68,14 +68,14 @@ fn division_gives_each_tenant_the_rows_and_refusals_of_its_own_export() {
         }
     }
     seen.remove("other");
-    assert!(seen.len() == 6 && seen["rows"] > 400, "{seen:?}");
+    assert!(seen.len() == 6 && seen["rows"] > seeds * 8 / 9, "{seen:?}");
 }
 
-/// Takes over five seconds, because it creates each database.
 #[test]
 fn indexes_find_the_rows_and_refusals_of_a_pass_over_all_rows() {
     let (mut selections, mut refusals) = (0_u32, 0_u32);
-    for seed in 0..600 {
+    let seeds = part::size(150, 600);
+    for seed in 0..u64::from(seeds) {
         let sample = Sample::random(seed);
         let request = sample.request(Some("1"), POLICIES[seed as usize % 3]);
         let context = format!("seed {seed}: {}{}", sample.sql, sample.map);
@@ -110,7 +110,7 @@ fn indexes_find_the_rows_and_refusals_of_a_pass_over_all_rows() {
         }
     }
     assert!(
-        selections > 200 && refusals > 30,
+        selections > seeds / 3 && refusals > seeds / 20,
         "{selections}, {refusals}"
     );
 }

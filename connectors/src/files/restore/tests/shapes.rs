@@ -97,7 +97,7 @@ fn make(at: &Path, shape: &Shape, files: &mut Vec<PathBuf>) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(24))]
+    #![proptest_config(ProptestConfig::with_cases(part::size(8, 24)))]
 
     #[test]
     fn any_tree_round_trips(inside in vec((name(), shape()), 0..10)) {
