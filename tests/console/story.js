@@ -30,7 +30,7 @@ before(async () => {
   const { POSTGRES_URL, PYTHONPATH } = process.env;
   const database = `atelier_${randomBytes(4).toString('hex')}`;
   Object.assign(server.env, {
-    PYTHONPATH, PYTHONDONTWRITEBYTECODE: '1', FLASK_APP: projectPath('python/examples/app.py'), DATABASE_URL: POSTGRES_URL.replace(/\w+$/, database),
+    PYTHONPATH, FLASK_APP: projectPath('python/examples/app.py'), DATABASE_URL: POSTGRES_URL.replace(/\w+$/, database),
   });
   await server.shell(`python3 -c 'import psycopg; psycopg.connect("${POSTGRES_URL}", autocommit=True).execute("CREATE DATABASE ${database}")'`);
   await server.start('--tenants', 'tenants');

@@ -75,23 +75,15 @@ fn drop_block(_: Block) -> Result<(), BuildError> {
     Ok(())
 }
 
-/// Files in a snapshot have at most 1,024 leaves. The test also covers 1,025, which need another level of nodes.
+/// Files in a snapshot have at most 1,024 leaves. At its full size, the test also covers 1,025, which need another level of nodes.
 #[test]
 fn files_have_the_same_cids_as_in_kubo() {
     let kubo = Kubo::start();
     kubo.ok(&["config", "profile", "apply", "unixfs-v1-2025"]);
     let place = Sandbox::empty();
     let path = place.path("zeros");
-    for len in [
-        0,
-        1,
-        MIB - 1,
-        MIB,
-        MIB + 1,
-        3 * MIB,
-        1024 * MIB,
-        1024 * MIB + 1,
-    ] {
+    let large = part::size(16, 1024) * MIB;
+    for len in [0, 1, MIB - 1, MIB, MIB + 1, 3 * MIB, large, large + 1] {
         let zeros = fs::File::create(&path).expect("creates");
         zeros.set_len(len).expect("grows");
         let leaf = |len: u64| (raw_cid(&sha256(&vec![0; len as usize])), len);

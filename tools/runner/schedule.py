@@ -162,6 +162,8 @@ def main(arguments: list[str]) -> int:
         return 0
     os.environ["CARGO_TERM_COLOR"] = "never"
     os.environ.setdefault("PROPTEST_RNG_SEED", "1")
+    # Packages for the tests are installed without bytecode, and each start would compile them again.
+    os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
     # The harness must capture what each test prints, to show which test was skipped.
     os.environ.pop("RUST_TEST_NOCAPTURE", None)
     began = time.monotonic()

@@ -101,7 +101,9 @@ fn trickling_readers_leave_memory_to_others() {
 fn endless_wantlists_hardly_slow_honest_peers() {
     let took = |hostile: usize| {
         let mut world = World::new(5);
-        let blocks: Vec<_> = (0..100).map(|i| block(i, 200_000)).collect();
+        let blocks: Vec<_> = (0..part::size(30, 100))
+            .map(|i| block(i, 200_000))
+            .collect();
         let peers = crowd(&mut world, 3, &blocks, Rates::default());
         for _ in 0..hostile {
             let peer = world.hostile(Hostile::EndlessWants);

@@ -50,7 +50,7 @@ fn wire_time(blocks: &[(Cid, Bytes)], link: &Link) -> Duration {
 #[test]
 fn one_peer_uses_nine_tenths_of_a_link_with_100_ms_latency() {
     let blocks = large_blocks(300);
-    for megabytes in [5, 31, 60] {
+    for megabytes in part::size(vec![60], vec![5, 31, 60]) {
         let _seed = Seed(megabytes);
         let link = Link {
             delay: ms(50),

@@ -27,7 +27,7 @@ const STORES: &str = "
 
 #[test]
 fn example_delivers_one_store_to_a_subscriber() {
-    // The example has fixed ports.
+    // The namespace ends the server even if the example fails before its `kill`.
     namespace::isolated(|| (), run_example);
 }
 

@@ -35,7 +35,6 @@ fn run_with_package(command: &mut Command) -> String {
     succeed(
         command
             .env("PYTHONPATH", packages)
-            .env("PYTHONDONTWRITEBYTECODE", "1")
             .env("POSTGRES_URL", postgres.tcp_url("postgres"))
             .env("SOUVERAIN", program())
             .env("PROJECT", PROJECT),
