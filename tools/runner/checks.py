@@ -32,13 +32,16 @@ def of_program() -> Checks:
 
 
 def of_rust() -> Checks:
+    return [("lints", Job("clippy", ["cargo", "clippy", "--quiet", *WORKSPACE, "--all-targets", "--", "-Dwarnings"]))]
+
+
+def of_documentation() -> Checks:
     # With `--examples` and the variables that `cargo clippy` sets, Cargo does not check any crate again.
     sysroot = subprocess.check_output(["rustc", "--print", "sysroot"], text=True).strip()
     driver = Path(sysroot, "bin/clippy-driver")
     as_clippy = {"RUSTC_WORKSPACE_WRAPPER": str(driver), "CLIPPY_ARGS": "-Dwarnings__CLIPPY_HACKERY__"} if driver.exists() else {}
     document = ["cargo", "doc", "--quiet", *WORKSPACE, "--no-deps", "--bins", "--examples"]
     return [
-        ("lints", Job("clippy", ["cargo", "clippy", "--quiet", *WORKSPACE, "--all-targets", "--", "-Dwarnings"])),
         ("docs", Job("documentation", document, variables={"RUSTDOCFLAGS": "-Dwarnings", **as_clippy})),
         ("api", Job("API and documentation of the libraries", ["tools/api", "rust", "--docs"])),
     ]

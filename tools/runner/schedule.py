@@ -37,7 +37,7 @@ PROCESSORS = len(os.sched_getaffinity(0))
 
 
 class Run:
-    """Runs builds, tests and checks side by side, so that the processors work while tests wait."""
+    """Builds, and then runs tests and checks side by side, so that the processors work while tests wait."""
 
     def __init__(self, selection: Selection, options: set[str], stand_ins: Path) -> None:
         self.selection = selection
@@ -48,25 +48,34 @@ class Run:
         self.suites = selection.suites(suites.find())
         self.program_checks = self.selected(checks.of_program())
         self.end_to_end: list[Job] = []
+        self.unit_tests: list[Job] = []
 
     def all(self) -> None:
         # The program contains the pages.
         if self.suites or self.selection.names or self.selection.checks - {"format", "dependencies"}:
             components.build_pages(self.results, self.may_install)
-        self.together(self.build_program, self.install)
-        self.together(partial(self.test, self.end_to_end), self.check_products, self.use_idle_time)
+        # Tests have timeouts, so the compilers finish first.
+        self.together(self.build, self.install)
+        computing = [idle(program) for program in self.unit_tests if program.name.startswith(ONLY_COMPUTING)]
+        waiting = [program for program in self.unit_tests if not program.name.startswith(ONLY_COMPUTING)]
+        self.together(*(partial(self.test, programs) for programs in (self.end_to_end, waiting, computing)), self.check_products)
         ran = self.results.names()
         for text in self.selection.filters:
             if self.results.is_prepared and not any(text in name for name in ran):
                 self.results.abort(f"the search for {text}", "No test has this name. See `tests/run --help`.")
 
-    def build_program(self) -> None:
-        selected = [suite for suite in self.suites if suite.runs_program]
-        if selected or self.program_checks:
-            if self.results.prepare(Job("build of the program", suites.build_command(selected))):
-                self.end_to_end = suites.programs(selected)
+    def build(self) -> None:
+        units = [suite for suite in self.suites if not suite.runs_program]
+        others = [suite for suite in self.suites if suite.runs_program]
+        # One build of all suites keeps all processors busy.
+        if units and self.results.prepare(Job("build of the tests", suites.build_command(self.suites))):
+            self.unit_tests = suites.programs(units)
+        if others or self.program_checks:
+            if self.results.prepare(Job("build of the program", suites.build_command(others))):
+                self.end_to_end = suites.programs(others)
             else:
-                self.suites, self.program_checks = [], []
+                self.program_checks = []
+        self.check(checks.of_rust())
 
     def install(self) -> None:
         if self.selection.has_whole("more") or self.selection.has_whole("long") or "packages" in self.selection.checks:
@@ -74,30 +83,20 @@ class Run:
         if self.may_install:
             self.results.prepare(components.debian(self.results.debian_part))
         components.hide_further_programs(self.stand_ins)
-        # Tests with timeouts must not compete with this build.
         if self.selection.has_whole("more"):
             self.results.prepare(Job("Go programs", ["tests/go/build"]))
+        self.check(checks.of_files())
 
-    def check_products(self) -> None:
-        for job in self.program_checks + self.selected(checks.of_files()):
+    def check(self, candidates: checks.Checks) -> None:
+        for job in self.selected(candidates):
             self.results.check(job)
 
-    def use_idle_time(self) -> None:
-        programs = self.build_unit_tests([suite for suite in self.suites if not suite.runs_program])
-        computing = [idle(program) for program in programs if program.name.startswith(ONLY_COMPUTING)]
-        waiting = [program for program in programs if not program.name.startswith(ONLY_COMPUTING)]
-        self.together(partial(self.test, computing), partial(self.test, waiting), self.check_rust)
-
-    def build_unit_tests(self, selected: list[Suite]) -> list[Job]:
-        if selected and self.results.prepare(idle(Job("build of the unit tests", suites.build_command(selected)))):
-            return suites.programs(selected)
-        return []
-
-    def check_rust(self) -> None:
-        for job in self.selected(checks.of_rust()):
-            self.results.check(idle(job))
+    def check_products(self) -> None:
+        for job in self.program_checks:
+            self.results.check(job)
+        self.check(checks.of_documentation())
         if "docs" in self.selection.checks or any(name.startswith(checks.DOC_TESTS.name) for name in self.selection.names):
-            self.results.suite(idle(checks.DOC_TESTS))
+            self.results.suite(checks.DOC_TESTS)
 
     def test(self, programs: list[Job]) -> None:
         for program in programs:
