@@ -10,6 +10,7 @@ use protocol::{
 use souverain_tests::{
     child,
     kubo::Kubo,
+    part,
     program::{Sandbox, noise, tree},
     running::RunningAgent,
 };
