@@ -377,9 +377,15 @@ mod tests {
 
     const SESSION: [u8; 16] = [0x70, 0, 0, 0, 0, 0, 0x70, 0, 0x80, 0, 0, 0, 0, 0, 0, 0];
 
+    /// More bundles than 8 cores read ahead, or at the full size than 64 do.
+    fn size() -> u64 {
+        part::size(20, 140) * TILE_WIDTH as u64 + 9
+    }
+
     /// Creates a log with two keys. Returns the index of the first entry with the second key, which is inside
     /// a bundle.
-    fn log(dir: &Path, size: u64) -> u64 {
+    fn log(dir: &Path) -> u64 {
+        let size = size();
         let home = Home::init(dir, &InitOptions::default()).expect("a home");
         let log = OwnLog::new(&home, SESSION);
         let mut events = vec![Event::success(Action::EXPORT); size as usize / 11];
@@ -410,9 +416,8 @@ mod tests {
     fn verifies_a_large_log_and_reports_the_first_invalid_entry() {
         let dir = tempfile::tempdir().expect("a directory");
         let dir = &dir.path().join("home");
-        // More bundles than 8 cores read ahead, or than 64 do.
-        let size = part::size(20, 140) * TILE_WIDTH as u64 + 9;
-        let rotated = log(dir, size);
+        let size = size();
+        let rotated = log(dir);
         for depth in [Depth::Tree, Depth::Entries] {
             let verified = checked(dir, depth).expect("holds");
             assert_eq!((verified.size, verified.keys), (size, 2));

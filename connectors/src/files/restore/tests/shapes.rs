@@ -112,6 +112,8 @@ proptest! {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig::with_cases(part::size(40, 256)))]
+
     #[test]
     fn any_bytes_are_read_or_refused(
         inside in vec((name(), shape()), 1..3),
