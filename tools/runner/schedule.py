@@ -29,7 +29,6 @@ import components
 import suites
 from results import Job, Results
 from selection import LONG, Selection, failures, parts_of, save_failures, stale_patterns
-from suites import Suite
 
 OPTIONS = {"--no-install", "--times"}
 ONLY_COMPUTING = ("fuzz/", "protocol/")
