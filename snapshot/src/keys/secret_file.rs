@@ -89,9 +89,9 @@ mod tests {
 
     #[test]
     fn reads_the_first_line_of_a_file_of_the_owners_alone() {
-        let directory = tempfile::tempdir().expect("a directory");
-        let path = directory.path().join("token");
         let with = |content: &[u8], mode| {
+            let directory = tempfile::tempdir().expect("a directory");
+            let path = directory.path().join("token");
             fs::write(&path, content).expect("writes");
             fs::set_permissions(&path, PermissionsExt::from_mode(mode)).expect("restricts");
             read(&path)

@@ -91,9 +91,11 @@ pub(crate) fn torture(root: &Path) {
         owned("a", 3_000_000);
         owned("fifo", 7);
     }
-    mode("setuid", 0o6751);
+    // Only root restores these bits.
+    mode("setuid", if is_root() { 0o6751 } else { 0o751 });
     mode("sticky", 0o1777);
-    mode("a/zero", 0o000);
+    // Only root can export a file without permissions.
+    mode("a/zero", if is_root() { 0o000 } else { 0o400 });
     mode("a/b/c", 0o500);
     set_mtime(&at("old"), -2, 500_000_000);
     set_mtime(&at("older"), -86_400, 0);

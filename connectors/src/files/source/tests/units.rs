@@ -22,9 +22,9 @@ fn unchanged_files_are_not_even_opened() {
     let first = export(&root, settled());
     assert!(first.written >= 3);
     assert_eq!((first.reused, first.abandoned), (0, 0));
-    // Make the files unreadable, and record their new change times.
+    // Make the files unreadable for others, and record their new change times. Without root, only the count of bytes shows a read.
     for name in names(&root) {
-        fs::set_permissions(root.join(name), fs::Permissions::from_mode(0o0)).expect("mode");
+        fs::set_permissions(root.join(name), fs::Permissions::from_mode(0o400)).expect("mode");
     }
     let second = export(&root, settled());
     let again = unprivileged(|| export_again(&root, settled(), second.units)).expect("not read");
