@@ -6,6 +6,7 @@ pub mod cosign_queue;
 pub mod fetch;
 mod gateway_url;
 pub mod gateways;
+pub mod ip;
 pub mod links;
 pub mod lock;
 pub mod logs;

@@ -8,7 +8,10 @@ use reqwest::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::{gateway_url::GatewayUrl, web};
+use crate::{
+    gateway_url::GatewayUrl,
+    ip::{Scope, is_public},
+};
 
 const NOT_ALLOWED: &str = "redirect to another server, which this pull may not use";
 const NOT_PUBLIC: &str = "redirect from the internet to a private address";
@@ -60,7 +63,7 @@ impl Redirects {
             Self::Anywhere if from.scheme() == "https" && to.scheme() == "http" => {
                 Err("redirect from HTTPS to HTTP")
             }
-            Self::Anywhere if server.is_some_and(|ip| !web::is_global(ip)) => Ok(Reach::Any),
+            Self::Anywhere if server.map(Scope::of) == Some(Scope::Private) => Ok(Reach::Any),
             // The client does not ask the resolver for an address.
             Self::Anywhere => match to
                 .host_str()
@@ -68,7 +71,7 @@ impl Redirects {
                 .trim_matches(['[', ']'])
                 .parse()
             {
-                Ok(ip) if !web::is_global(ip) => Err(NOT_PUBLIC),
+                Ok(ip) if !is_public(ip) => Err(NOT_PUBLIC),
                 _ => Ok(Reach::Public),
             },
         }
@@ -105,7 +108,7 @@ impl Resolve for Reach {
                 ],
                 false => tokio::net::lookup_host((name.as_str(), 0)).await?.collect(),
             };
-            found.retain(|address| reach == Self::Any || web::is_global(address.ip()));
+            found.retain(|address| reach == Self::Any || is_public(address.ip()));
             match found.is_empty() {
                 true => Err(NOT_PUBLIC.into()),
                 false => Ok(Box::new(found.into_iter()) as Addrs),
@@ -131,6 +134,8 @@ mod tests {
             (public, "https://cdn.example/x", Some(Reach::Public)),
             (public, "https://127.0.0.1/x", None),
             (public, "https://[::ffff:10.0.0.2]/x", None),
+            (public, "https://[2002:a00:1::]/x", None),
+            ([198, 18, 0, 1], "https://10.0.0.2/x", None),
             (public, "http://cdn.example/x", None),
             (private, "https://10.0.0.2/x", Some(Reach::Any)),
             (private, "https://me:pw@cdn.example/x", None),

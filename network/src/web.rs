@@ -146,32 +146,6 @@ pub fn is_local(url: &Url) -> bool {
     host == "localhost" || ip.is_ok_and(|ip| ip.is_loopback())
 }
 
-/// Returns true if an address is globally reachable.
-pub fn is_global(ip: IpAddr) -> bool {
-    match ip {
-        IpAddr::V4(ip) => {
-            let [a, b, ..] = ip.octets();
-            let is_shared = a == 100 && (64..128).contains(&b);
-            !(ip.is_private()
-                || ip.is_loopback()
-                || ip.is_link_local()
-                || ip.is_documentation()
-                || ip.is_multicast()
-                || is_shared
-                || a == 0
-                || a >= 240)
-        }
-        IpAddr::V6(ip) => match ip.to_ipv4_mapped() {
-            Some(ip) => is_global(ip.into()),
-            // 2000::/3 contains the allocated addresses, and 2001:db8::/32 is for documentation.
-            None => {
-                let [first, second, ..] = ip.segments();
-                first & 0xe000 == 0x2000 && (first, second) != (0x2001, 0x0db8)
-            }
-        },
-    }
-}
-
 /// Truncates untrusted text and replaces its control characters.
 pub fn printable(text: &str) -> String {
     let plain = |c: char| if c.is_control() { ' ' } else { c };

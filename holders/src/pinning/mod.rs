@@ -12,10 +12,7 @@ use std::time::Duration;
 
 use cid::Cid;
 use libp2p::{Multiaddr, PeerId, multiaddr::Protocol};
-use network::{
-    node::Status,
-    web::{Cause, is_global},
-};
+use network::{node::Status, web::Cause};
 use snapshot::keys::secret_file::SecretFileError;
 
 pub use self::{
@@ -125,8 +122,8 @@ pub fn origins(status: &Status) -> Vec<String> {
 
 fn is_public(address: &Multiaddr) -> bool {
     match address.iter().next() {
-        Some(Protocol::Ip4(ip)) => is_global(ip.into()),
-        Some(Protocol::Ip6(ip)) => is_global(ip.into()),
+        Some(Protocol::Ip4(ip)) => network::ip::is_public(ip.into()),
+        Some(Protocol::Ip6(ip)) => network::ip::is_public(ip.into()),
         Some(Protocol::Dns(name) | Protocol::Dns4(name) | Protocol::Dns6(name)) => {
             name != "localhost"
         }

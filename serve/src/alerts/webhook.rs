@@ -4,6 +4,7 @@ use std::{error::Error, net::IpAddr, path::Path, time::Duration};
 
 use data_encoding::BASE64;
 use hmac::{Hmac, KeyInit, Mac};
+use network::ip::is_public;
 use reqwest::Url;
 use secrecy::ExposeSecret;
 use snapshot::keys::secret_file;
@@ -118,26 +119,6 @@ pub(super) fn sign(key: &[u8], id: &str, body: &str) -> [(&'static str, String);
             format!("v1,{}", BASE64.encode(&signature)),
         ),
     ]
-}
-
-fn is_public(address: IpAddr) -> bool {
-    match address.to_canonical() {
-        IpAddr::V4(ip) => !matches!(
-            ip.octets(),
-            [0 | 10 | 127 | 224..=255, ..]
-                | [100, 64..128, ..]
-                | [169, 254, ..]
-                | [172, 16..32, ..]
-                | [192, 168, ..]
-                | [192, 0, 0, _]
-                | [198, 18 | 19, ..]
-        ),
-        // Teredo and 6to4 contain addresses of IPv4.
-        IpAddr::V6(ip) => matches!(
-            ip.segments(),
-            [0x2001, 0x200..=0xffff, ..] | [0x2003..0x4000, ..]
-        ),
-    }
 }
 
 #[cfg(test)]
