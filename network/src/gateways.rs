@@ -16,6 +16,7 @@ use crate::{
     fetch::{Client, FetchError, Fetched, GatewayUrl},
     node::{Budget, Inbox, SessionEvent},
     redirects::Redirects,
+    retry::Backoff,
 };
 use protocol::bitswap::Wanted;
 
@@ -81,6 +82,7 @@ struct Gateway {
     in_flight: usize,
     /// Consecutive failures.
     failures: u32,
+    backoff: Backoff,
     paused_until: Option<Instant>,
     is_banned: bool,
 }
@@ -128,6 +130,7 @@ impl Gateways {
                     url: url.clone(),
                     in_flight: 0,
                     failures: 0,
+                    backoff: Backoff::new(PAUSE_MIN, PAUSE_MAX),
                     paused_until: None,
                     is_banned: false,
                 });
@@ -217,12 +220,12 @@ impl Gateways {
         self.drawn -= fetched.drawn;
         match &fetched.outcome {
             Ok(block) => {
-                gateway.failures = 0;
+                gateway.succeed();
                 self.download.refund(fetched.drawn);
                 self.download.draw(block.bytes().len() as u64);
             }
             Err(FetchError::Missing) => {
-                gateway.failures = 0;
+                gateway.succeed();
                 self.download.refund(fetched.drawn);
             }
             Err(FetchError::Busy(wait)) => {
@@ -399,9 +402,14 @@ impl Gateway {
             && self.paused_until.is_none_or(|until| until <= now)
     }
 
+    fn succeed(&mut self) {
+        self.failures = 0;
+        self.backoff.reset();
+    }
+
     fn fail(&mut self, now: Instant) {
         if self.paused_until.is_none_or(|until| until <= now) {
-            let pause = PAUSE_MIN * 2u32.saturating_pow(self.failures);
+            let pause = self.backoff.next_delay();
             self.failures = self.failures.saturating_add(1);
             self.pause(now, pause);
         }

@@ -12,6 +12,7 @@ pub mod lock;
 pub mod logs;
 pub mod node;
 pub mod redirects;
+pub mod retry;
 pub mod shared_blocks;
 pub mod sharing;
 pub mod web;

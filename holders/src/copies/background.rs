@@ -10,6 +10,7 @@ use std::{
 };
 
 use cid::Cid;
+use network::retry::Backoff;
 use snapshot::{home::Home, name::Name, progress::Progress};
 use tokio::sync::watch;
 
@@ -149,14 +150,14 @@ impl Shared {
 
     /// Does the work of one holder until it is removed.
     fn serve(&self, name: &Name) {
-        let mut delay = RETRY_DELAY_MIN;
+        let mut backoff = Backoff::new(RETRY_DELAY_MIN, RETRY_DELAY_MAX);
         while !self.is_stopped() {
             let before = self.changes(name);
             let mut tried = Vec::new();
             match self.work(name, &mut tried) {
                 Err(CopyError::Unknown(_)) => return,
                 Ok(()) => {
-                    delay = RETRY_DELAY_MIN;
+                    backoff.reset();
                     self.wait(name, before, IDLE_INTERVAL, || true);
                 }
                 Err(_) if self.is_stopped() => return,
@@ -168,11 +169,11 @@ impl Shared {
                             .and_then(|settings| Due::find(&self.home, &settings));
                         due.is_ok_and(|due| due.copies.iter().any(|root| !tried.contains(root)))
                     };
-                    self.wait(name, self.changes(name), delay, is_new);
-                    delay = (delay * 2).min(match error {
+                    let delay = backoff.next_delay().min(match error {
                         CopyError::Peer(PeerError::Unreachable(_)) => OFFLINE_DELAY_MAX,
                         _ => RETRY_DELAY_MAX,
                     });
+                    self.wait(name, self.changes(name), delay, is_new);
                 }
             }
         }

@@ -7,6 +7,7 @@ use cid::Cid;
 use network::{
     fetch::{Client, FetchError, GatewayUrl},
     redirects::Redirects,
+    retry::Backoff,
     web::{self, Cause, LastProgress},
 };
 use protocol::block::{BLOCK_SIZE_MAX, Block, digest_of};
@@ -28,8 +29,8 @@ const PEER_GROUP_LEN: usize = 4;
 /// Numbers of times that a gateway is asked again after a failure, and while it is busy.
 const GATEWAY_RETRIES: u32 = 3;
 const BUSY_RETRIES: u32 = 7;
-/// Delay before the first of them. It doubles each time.
-const GATEWAY_PAUSE: Duration = Duration::from_millis(250);
+const GATEWAY_PAUSE_MIN: Duration = Duration::from_millis(250);
+const GATEWAY_PAUSE_MAX: Duration = Duration::from_secs(16);
 
 /// Connection to a holder.
 #[derive(Debug)]
@@ -180,6 +181,7 @@ async fn ask_gateway(
     cid: &Cid,
 ) -> Result<Option<Block>, FetchError> {
     let mut failures = 0;
+    let mut backoff = Backoff::new(GATEWAY_PAUSE_MIN, GATEWAY_PAUSE_MAX);
     loop {
         let pause = match client.fetch(url, cid).await {
             Err(FetchError::Missing) => return Ok(None),
@@ -187,7 +189,7 @@ async fn ask_gateway(
             Err(FetchError::Failed(_)) if failures < GATEWAY_RETRIES => Duration::ZERO,
             block => return block.map(Some),
         };
-        tokio::time::sleep(pause.max(GATEWAY_PAUSE * (1 << failures))).await;
+        tokio::time::sleep(pause.max(backoff.next_delay())).await;
         failures += 1;
     }
 }

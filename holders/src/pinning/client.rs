@@ -8,7 +8,10 @@ use std::{
 
 use cid::Cid;
 use libp2p_identity::PeerId;
-use network::web::{self, LastProgress, WaitError, printable};
+use network::{
+    retry::Backoff,
+    web::{self, LastProgress, WaitError, printable},
+};
 use reqwest::{Client, Method, StatusCode};
 use secrecy::{ExposeSecret, SecretString};
 use serde::de::DeserializeOwned;
@@ -247,7 +250,7 @@ impl PinningService {
         wait: Duration,
     ) -> Result<PinRequest, PinningError> {
         let end = Instant::now() + wait;
-        let mut pause = POLL_INTERVAL_MIN;
+        let mut backoff = Backoff::new(POLL_INTERVAL_MIN, POLL_INTERVAL_MAX);
         while matches!(request.status, PinStatus::Queued | PinStatus::Pinning) {
             // Each time, because idle connections close, and a request can be queued for long.
             delegates::dial(&self.home, &request);
@@ -256,9 +259,8 @@ impl PinningService {
                 break;
             }
             let last_progress = LastProgress::default();
-            let sleep = tokio::time::sleep(pause.min(left));
+            let sleep = tokio::time::sleep(backoff.next_delay().min(left));
             self.wait_unless_stalled(&last_progress, sleep).await?;
-            pause = POLL_INTERVAL_MAX.min(pause * 2);
             let path = ["pins", &request.id];
             match self.request_json(Call::new(Method::GET, &path)).await {
                 Ok(status) => {

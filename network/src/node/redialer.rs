@@ -6,6 +6,7 @@ use libp2p::{Multiaddr, PeerId};
 use tokio::time::Instant;
 
 use super::limits::{ADDRESSES_PER_PEER_MAX, REDIAL_FIRST, REDIAL_MAX};
+use crate::retry::Backoff;
 
 /// Peers to stay connected to.
 #[derive(Debug, Default)]
@@ -18,7 +19,7 @@ struct Target {
     addresses: Vec<Multiaddr>,
     /// Time of the next dial, or `None` while connected.
     next: Option<Instant>,
-    wait: std::time::Duration,
+    backoff: Backoff,
 }
 
 impl Redialer {
@@ -28,13 +29,13 @@ impl Redialer {
         let target = self.peers.entry(peer).or_insert(Target {
             addresses: Vec::new(),
             next: (!connected).then_some(now),
-            wait: REDIAL_FIRST,
+            backoff: Backoff::new(REDIAL_FIRST, REDIAL_MAX),
         });
         if target.addresses.len() < ADDRESSES_PER_PEER_MAX && !target.addresses.contains(&address) {
             target.addresses.push(address);
             if !connected {
                 target.next = Some(now);
-                target.wait = REDIAL_FIRST;
+                target.backoff.reset();
             }
         }
     }
@@ -54,8 +55,7 @@ impl Redialer {
         let mut due = Vec::new();
         for (peer, target) in &mut self.peers {
             if target.next.is_some_and(|next| next <= now) {
-                target.next = Some(now + target.wait);
-                target.wait = (target.wait * 2).min(REDIAL_MAX);
+                target.next = Some(now + target.backoff.next_delay());
                 due.push((*peer, target.addresses.clone()));
             }
         }
@@ -66,14 +66,14 @@ impl Redialer {
     pub(super) fn connected(&mut self, peer: &PeerId) {
         if let Some(target) = self.peers.get_mut(peer) {
             target.next = None;
-            target.wait = REDIAL_FIRST;
+            target.backoff.reset();
         }
     }
 
     /// Records that the last connection to a peer was closed.
     pub(super) fn disconnected(&mut self, now: Instant, peer: &PeerId) {
         if let Some(target) = self.peers.get_mut(peer) {
-            target.next = Some(now + target.wait);
+            target.next = Some(now + REDIAL_FIRST);
         }
     }
 }

@@ -24,11 +24,13 @@ use super::{
     },
     transfer::{self, ByteCounter, STEP_SIZE, fail_if_slow},
 };
+use crate::retry::Backoff;
 
 const HOLD_PROTOCOL: StreamProtocol = StreamProtocol::new("/souverain/hold/1");
 const DELIVERY_PROTOCOL: StreamProtocol = StreamProtocol::new("/souverain/delivery/1");
 /// Delay before a request is sent again. libp2p drops a stream that arrives together with another one.
-const RETRY_DELAY: Duration = Duration::from_millis(100);
+const RETRY_DELAY_MIN: Duration = Duration::from_millis(100);
+const RETRY_DELAY_MAX: Duration = Duration::from_millis(300);
 const ATTEMPTS_MAX: u32 = 4;
 
 /// Returns the answer to the request of a peer. It can block the thread.
@@ -97,13 +99,14 @@ impl Handle {
         request: &[u8],
     ) -> io::Result<Vec<u8>> {
         let mut attempts = 1;
+        let mut backoff = Backoff::new(RETRY_DELAY_MIN, RETRY_DELAY_MAX);
         loop {
             self.connect(peer, addresses.to_vec()).await?;
             match exchange(self.streams.0.clone(), protocol.clone(), peer, request).await {
                 Err(error)
                     if error.kind() != io::ErrorKind::TimedOut && attempts < ATTEMPTS_MAX =>
                 {
-                    tokio::time::sleep(RETRY_DELAY * attempts).await;
+                    tokio::time::sleep(backoff.next_delay()).await;
                     attempts += 1;
                 }
                 answer => return answer,

@@ -11,6 +11,7 @@ use std::{
 use cid::Cid;
 use delivery::{client::Client, follow, subscription::Subscription};
 use jiff::Timestamp;
+use network::retry::Backoff;
 use serde::Serialize;
 use snapshot::{catalog, home::Home};
 
@@ -100,7 +101,8 @@ pub fn keep_up(session: &Session, origin: &str, on_event: OnEvent<'_>) -> Result
     let home = session.open_home()?;
     let mut subscription = subscribe::find(&home, Some(origin))?;
     let client = Client::new(&home, &subscription, session.progress.stop.clone())?;
-    let (addresses, mut delay) = (subscription.addresses.clone(), RETRY_DELAY_MIN);
+    let addresses = subscription.addresses.clone();
+    let mut backoff = Backoff::new(RETRY_DELAY_MIN, RETRY_DELAY_MAX);
     let mut last_error = None;
     while subscription.reload(home.path())? && subscription.addresses == addresses {
         let (began, done) = (
@@ -112,13 +114,12 @@ pub fn keep_up(session: &Session, origin: &str, on_event: OnEvent<'_>) -> Result
         if let Some(new) = error.as_ref().filter(|_| error != last_error) {
             session.warn("sync-failed", new)?;
         }
-        delay = match error {
-            Some(_) => RETRY_DELAY_MAX.min(delay * 2),
-            None => RETRY_DELAY_MIN,
-        };
+        if error.is_none() {
+            backoff.reset();
+        }
         last_error = error;
         // The pause also keeps a server that answers at once from getting a flood of requests.
-        pause(session, delay)?;
+        pause(session, backoff.next_delay())?;
         while last_error.is_none()
             && began.elapsed() < RECORD_INTERVAL
             && matches!(follow::wait(&subscription, &client), Ok(false))

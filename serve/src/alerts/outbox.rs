@@ -2,6 +2,7 @@
 
 use std::{thread, time::Duration};
 
+use network::retry::Backoff;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -83,13 +84,13 @@ pub(super) fn queue(service: &Service, tables: Tables<'_>, incident: &Incident) 
 
 /// Delivers the alerts of a channel until the process ends.
 pub(crate) fn run(service: &Service, channel: &str) {
-    let mut delay = POLL_INTERVAL;
+    let mut backoff = Backoff::new(POLL_INTERVAL, RETRY_DELAY_MAX);
     loop {
-        delay = match service.report("deliver an alert", deliver_all(service, channel)) {
-            Some(()) => POLL_INTERVAL,
-            None => (delay * 2).min(RETRY_DELAY_MAX),
-        };
-        thread::sleep(delay);
+        let delivered = service.report("deliver an alert", deliver_all(service, channel));
+        if delivered.is_some() {
+            backoff.reset();
+        }
+        thread::sleep(backoff.next_delay());
     }
 }
 

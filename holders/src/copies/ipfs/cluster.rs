@@ -13,7 +13,7 @@ use std::{
 
 use cid::Cid;
 use libp2p::PeerId;
-use network::{links, shared_blocks, web};
+use network::{links, retry::Backoff, shared_blocks, web};
 use protocol::car;
 use reqwest::Url;
 use serde::{Deserialize, Serialize};
@@ -152,7 +152,8 @@ impl<'a> ClusterHolder<'a> {
 
     /// Waits until a pin has enough replicas.
     fn wait(&self, pin: &Pin) -> Result<(), CopyError> {
-        let (began, mut pause) = (Instant::now(), POLL_INTERVAL);
+        let began = Instant::now();
+        let mut backoff = Backoff::new(POLL_INTERVAL, STATUS_INTERVAL_MAX);
         let mut last_activity = began;
         loop {
             let replicas = self.cluster.replicas(pin).map_err(failed)?;
@@ -169,12 +170,11 @@ impl<'a> ClusterHolder<'a> {
             {
                 return Err(failed(ClusterError::TooFew(replicas)));
             }
-            let next = Instant::now() + pause;
+            let next = Instant::now() + backoff.next_delay();
             while Instant::now() < next {
                 self.caller.stop_if_interrupted()?;
                 thread::sleep(POLL_INTERVAL);
             }
-            pause = STATUS_INTERVAL_MAX.min(pause * 2);
         }
     }
 
