@@ -8,7 +8,9 @@ use std::time::Duration;
 pub const CONNECTIONS_MAX: usize = 256;
 /// Maximum number of connections from one address (IPv4, or IPv6 /64).
 pub const CONNECTIONS_PER_ADDRESS_MAX: usize = 64;
-/// Timeout for receiving the head of a request, and for an idle connection.
+/// Timeout for an idle connection. Load balancers keep one for 60 s, and answer 502 if the server closes it as they use it.
+pub const IDLE_TIMEOUT: Duration = Duration::from_secs(75);
+/// Timeout for receiving the head of a request, from its first byte on.
 pub const HEADER_TIMEOUT: Duration = Duration::from_secs(10);
 /// Maximum size of the head of a request in bytes.
 pub const HEAD_SIZE_MAX: usize = 16 << 10;

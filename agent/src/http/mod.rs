@@ -8,6 +8,7 @@ pub mod gateway;
 pub mod limits;
 mod log;
 mod quota;
+pub mod requests;
 mod responses;
 #[cfg(test)]
 mod test_witness;
@@ -15,7 +16,6 @@ mod witness;
 pub mod write_timeout;
 
 use std::{
-    convert::Infallible,
     io,
     net::{Ipv4Addr, SocketAddr},
     path::Path,
@@ -25,9 +25,8 @@ use std::{
 
 use connections::{Client, Connection, Connections};
 use gateway::Gateway;
-use hyper::{Method, Request, Response, body::Incoming, server::conn::http1, service::service_fn};
-use hyper_util::rt::{TokioIo, TokioTimer};
-use limits::{ACCEPT_RETRY_DELAY, HEAD_SIZE_MAX, HEADER_TIMEOUT, HEADERS_MAX, STEP_TIMEOUT};
+use hyper::{Method, Request, Response, body::Incoming};
+use limits::{ACCEPT_RETRY_DELAY, STEP_TIMEOUT};
 use log::Logs;
 use network::{cosign_queue::CosignQueue, node::Budget, shared_blocks::SharedBlocks};
 use protocol::{gateway::Refusal, log::cosignature::CosignerKey};
@@ -155,17 +154,12 @@ impl Server {
 async fn serve(stream: TcpStream, connection: Connection, routes: Arc<Routes>) {
     // Send small responses without delay.
     let _ = stream.set_nodelay(true);
-    let stream = TokioIo::new(WriteTimeoutStream::new(stream, STEP_TIMEOUT));
+    let stream = WriteTimeoutStream::new(stream, STEP_TIMEOUT);
     let answer = |asked| {
         let (routes, client) = (routes.clone(), connection.client());
-        async move { Ok::<_, Infallible>(routes.answer(asked, client).await) }
+        async move { routes.answer(asked, client).await }
     };
-    let serving = http1::Builder::new()
-        .timer(TokioTimer::new())
-        .header_read_timeout(HEADER_TIMEOUT)
-        .max_buf_size(HEAD_SIZE_MAX)
-        .max_headers(HEADERS_MAX)
-        .serve_connection(stream, service_fn(answer));
+    let serving = requests::answer_all(stream, answer);
     tokio::select! {
         ended = serving => {
             if let Err(error) = ended {

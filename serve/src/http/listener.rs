@@ -1,15 +1,15 @@
 //! Accepts connections, with or without TLS. Connections without an authenticated request make room for new ones.
 
-use std::{convert::Infallible, io, path::Path, sync::Arc};
+use std::{io, path::Path, sync::Arc};
 
 use agent::http::{
     connections::{Connection, Connections, Network},
-    limits::{ACCEPT_RETRY_DELAY, HEAD_SIZE_MAX, HEADER_TIMEOUT, HEADERS_MAX, STEP_TIMEOUT},
+    limits::{ACCEPT_RETRY_DELAY, HEADER_TIMEOUT, STEP_TIMEOUT},
+    requests,
     write_timeout::WriteTimeoutStream,
 };
 use axum::body::Body;
-use hyper::{Request, body::Incoming, server::conn::http1, service::service_fn};
-use hyper_util::rt::{TokioIo, TokioTimer};
+use hyper::{Request, body::Incoming};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use rustls::{
     ServerConfig,
@@ -113,7 +113,7 @@ pub(crate) async fn serve(listener: TcpListener, tls: Option<TlsAcceptor>, guard
 }
 
 async fn answer(
-    stream: impl AsyncRead + AsyncWrite + Unpin,
+    stream: impl AsyncRead + AsyncWrite + Unpin + Send,
     connection: &Connection,
     network: Network,
     guard: Arc<Guard>,
@@ -125,18 +125,9 @@ async fn answer(
             connection.client(),
             network,
         ));
-        async { Ok::<_, Infallible>(task.await.unwrap_or_else(|_| super::problem::bug())) }
+        async { task.await.unwrap_or_else(|_| super::problem::bug()) }
     };
-    let mut builder = http1::Builder::new();
-    builder
-        .timer(TokioTimer::new())
-        .header_read_timeout(HEADER_TIMEOUT)
-        .max_buf_size(HEAD_SIZE_MAX)
-        .max_headers(HEADERS_MAX);
-    builder
-        .serve_connection(TokioIo::new(stream), service_fn(answer))
-        .await
-        .ok()
+    requests::answer_all(stream, answer).await.ok()
 }
 
 /// Leaves three quarters of the file descriptors to jobs, homes, and connections that are closing.
