@@ -147,3 +147,9 @@ jobs:
         run: |
           cp "$SIGNATURE" packages/provenance.sigstore.json
           gh release create "$GITHUB_REF_NAME" packages/* --repo "$GITHUB_REPOSITORY" --verify-tag --notes-file notes.md
+      - name: Check the files under their published names
+        env:
+          GH_TOKEN: ${{ github.token }}
+        run: |
+          gh release download "$GITHUB_REF_NAME" --repo "$GITHUB_REPOSITORY" --dir published
+          cd published && sha256sum --check SHA256SUMS
