@@ -259,6 +259,15 @@ fn formats_are_negotiated() {
     assert_eq!(ask(&format!("/ipns/{probe}?format=raw"), &[]).status, 501);
     assert_eq!(ask("/", &[]).status, 404);
     assert_eq!(ask(&path, &["-X", "POST"]).status, 405);
+    let preflight = ask(&path, &["-X", "OPTIONS"]);
+    assert_eq!(preflight.status, 204);
+    assert_eq!(preflight.header("access-control-allow-origin"), "*");
+    assert!(
+        preflight
+            .header("access-control-allow-headers")
+            .contains("Cache-Control")
+    );
+    assert_eq!(raw.header("access-control-expose-headers"), "*");
     let body = ask(&format!("{path}?format=raw"), &["-X", "GET", "-d", "x"]);
     assert_eq!(body.status, 400);
     let old = ask(&format!("{path}?format=car"), &["--http1.0"]);

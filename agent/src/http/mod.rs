@@ -38,6 +38,11 @@ use tokio::{
 use witness::Witness;
 use write_timeout::WriteTimeoutStream;
 
+const WRONG_METHOD: Refusal = Refusal {
+    status: 405,
+    reason: "only GET and HEAD are supported",
+};
+
 /// Options of the HTTP server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct HttpOptions {
@@ -182,17 +187,10 @@ impl Routes {
             .as_ref()
             .filter(|_| path.starts_with("/ipfs/") || path.starts_with("/ipns/"));
         let of_log = path.strip_prefix(log::PREFIX);
-        if gateway.is_none() && of_log.is_none() {
-            return error_response(Refusal::NOT_FOUND);
-        }
-        if !matches!(*asked.method(), Method::GET | Method::HEAD) {
-            return error_response(Refusal {
-                status: 405,
-                reason: "only GET and HEAD are supported",
-            });
-        }
+        let is_read = matches!(*asked.method(), Method::GET | Method::HEAD);
         match (gateway, of_log) {
             (Some(gateway), _) => gateway.answer(&asked, client.busy()).await,
+            (None, Some(_)) if !is_read => error_response(WRONG_METHOD),
             (None, Some(path)) => self.logs.answer(&asked, path, client.busy()).await,
             (None, None) => error_response(Refusal::NOT_FOUND),
         }

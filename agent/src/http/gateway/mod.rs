@@ -4,6 +4,7 @@
 //! blocks did not exist. Blocks are verified before they are sent, and a CAR with a damaged block is aborted.
 
 mod car;
+mod cors;
 
 use std::{sync::Arc, time::Duration};
 
@@ -82,7 +83,11 @@ impl Gateway {
         asked: &Request<Incoming>,
         busy: Busy,
     ) -> Response<Body> {
-        let answer = self.respond(asked, busy).await;
+        let answer = match *asked.method() {
+            Method::GET | Method::HEAD => self.respond(asked, busy).await,
+            Method::OPTIONS => Ok(cors::preflight()),
+            _ => Err(super::WRONG_METHOD),
+        };
         let mut answer = answer.unwrap_or_else(|refusal| {
             let only_cached = asked
                 .headers()
@@ -97,8 +102,10 @@ impl Gateway {
                 _ => refusal,
             })
         });
-        // The reader is a page of another origin. These blocks are public anyway.
-        set(&mut answer, header::ACCESS_CONTROL_ALLOW_ORIGIN, "*");
+        if answer.status() == super::WRONG_METHOD.status {
+            set(&mut answer, header::ALLOW, cors::METHODS);
+        }
+        cors::allow_reading(&mut answer);
         answer
     }
 
