@@ -52,13 +52,17 @@ where
         stream,
         phase: phase.clone(),
     };
-    let service = service_fn(move |request| {
+    let service = service_fn(move |request: Request<Incoming>| {
         *lock(&phase) = Phase::Answering;
         let phase = phase.clone();
+        let has_body = !request.body().is_end_stream();
         let response = answer(request);
         async move {
             let response = response.await;
-            *lock(&phase) = Phase::Idle;
+            // The rest of an unread body must not count as the start of a head.
+            if !has_body {
+                *lock(&phase) = Phase::Idle;
+            }
             Ok::<_, Infallible>(response)
         }
     });

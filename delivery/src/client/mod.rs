@@ -1,9 +1,11 @@
 //! Sends the requests of a subscriber: over libp2p if possible, and otherwise over HTTP.
 
+mod http;
+
 use std::{
     cell::{Cell, OnceCell},
     error::Error,
-    io, iter,
+    iter,
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering},
@@ -15,25 +17,25 @@ use std::{
 use libp2p_identity::Keypair;
 use network::{
     lock::{StartError, threads},
-    node::{Handle, Listen, Multiaddr, limits::ANSWER_SIZE_MAX, peer_of},
-    web::{self, Cause, printable},
+    node::{Handle, Listen, Multiaddr, peer_of},
+    retry::Backoff,
+    web::{Cause, printable},
 };
-use reqwest::{NoProxy, Proxy, Url};
+use reqwest::Url;
 use snapshot::home::Home;
-use tokio::{runtime::Runtime, time::timeout};
+use tokio::runtime::Runtime;
 
 use crate::{
     Address, DeliveryError,
-    format::wire::{Answer, Ask, HTTP_PATH, Refusal, Request},
+    format::wire::{Answer, Ask, Refusal, Request},
     server::start_node,
     subscription::Subscription,
 };
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
-/// Maximum time without a byte from the server over HTTP.
-const SILENCE_MAX: Duration = Duration::from_secs(60);
-const BUSY_DELAY: Duration = Duration::from_millis(500);
-const BUSY_ATTEMPTS_MAX: u32 = 20;
+const BUSY_DELAY_MIN: Duration = Duration::from_millis(125);
+const BUSY_DELAY_MAX: Duration = Duration::from_millis(500);
+const BUSY_RETRIES_MAX: usize = 21;
 
 /// Connection of a home to the server of one subscription. Its methods block the thread.
 pub struct Client {
@@ -94,9 +96,9 @@ impl Client {
             ask,
         };
         let request = request.sign(&self.key);
-        for _ in 1..BUSY_ATTEMPTS_MAX {
+        for delay in Backoff::new(BUSY_DELAY_MIN, BUSY_DELAY_MAX).take(BUSY_RETRIES_MAX) {
             match self.ask_routes(&request) {
-                Err(DeliveryError::Refused(Refusal::Busy)) => thread::sleep(BUSY_DELAY),
+                Err(DeliveryError::Refused(Refusal::Busy)) => thread::sleep(delay),
                 answer => return answer,
             }
         }
@@ -173,23 +175,11 @@ impl Client {
         let client = match self.web.get() {
             Some(client) => client,
             None => {
-                let client = web_client()?;
+                let client = http::client()?;
                 self.web.get_or_init(|| client)
             }
         };
-        let url = format!("{}{HTTP_PATH}", server.as_str().trim_end_matches('/'));
-        let sent = client.post(url).body(request.to_vec()).send();
-        let (mut response, mut answer) = (timeout(SILENCE_MAX, sent).await??, Vec::new());
-        if !response.status().is_success() {
-            return Err(format!("status {}", response.status()).into());
-        }
-        while let Some(part) = timeout(SILENCE_MAX, response.chunk()).await?? {
-            answer.extend_from_slice(&part);
-            if answer.len() > ANSWER_SIZE_MAX {
-                return Err(io::Error::from(io::ErrorKind::FileTooLarge).into());
-            }
-        }
-        Ok(answer)
+        http::post(client, server, request).await
     }
 }
 
@@ -204,18 +194,6 @@ impl Route {
             Self::Web(url) => format!("{cause} at {}", Address::Web(url.clone())),
         })
     }
-}
-
-/// Returns a client that uses the proxy in `HTTPS_PROXY`, because networks that allow only HTTPS often need one.
-fn web_client() -> reqwest::Result<reqwest::Client> {
-    let mut named = ["HTTPS_PROXY", "https_proxy"]
-        .map(std::env::var)
-        .into_iter();
-    match named.find_map(|proxy| proxy.ok().filter(|proxy| !proxy.is_empty())) {
-        Some(proxy) => web::client().proxy(Proxy::https(proxy)?.no_proxy(NoProxy::from_env())),
-        None => web::client(),
-    }
-    .build()
 }
 
 pub(crate) fn unexpected() -> DeliveryError {

@@ -3,6 +3,7 @@
 mod each_tenant;
 mod erasures;
 mod faults;
+mod proxies;
 mod readme;
 mod register;
 mod service;
