@@ -386,6 +386,32 @@ fn limits_upload_and_rejects_invalid_limits() {
 }
 
 #[test]
+fn node_waits_for_its_relay_at_the_start_and_after_a_restart() {
+    let [relay, source, target] = [(); 3].map(|()| Sandbox::new());
+    let root = shared_noise(&source);
+    let first = RunningAgent::start(&relay, &["--relay"]);
+    let circuit = format!("{}/p2p-circuit", first.tcp());
+    let (address, _) = circuit.split_once("/p2p/").expect("a peer id");
+    first.stop();
+    let server = RunningAgent::start(&source, &["--listen", &circuit]);
+    for is_last in [false, true] {
+        wait_until(&source, |status| status["listening"][0].is_null());
+        let relay = RunningAgent::start(&relay, &["--relay", "--listen", address]);
+        let status = wait_until(&source, |status| status["listening"][0].is_string());
+        if is_last {
+            target.ok(&[
+                "pull",
+                &root,
+                "--peer",
+                status["listening"][0].as_str().expect("text"),
+            ]);
+        }
+        relay.stop();
+    }
+    server.stop();
+}
+
+#[test]
 fn relay_connects_nodes_that_cannot_reach_each_other() {
     let [relay, source, target] = &homes(3)[..] else {
         unreachable!("three were asked for");

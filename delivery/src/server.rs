@@ -77,9 +77,16 @@ pub async fn listen(
     addresses: Vec<Multiaddr>,
 ) -> Result<(Handle, Vec<Multiaddr>), DeliveryError> {
     let key = node_key(key_file)?;
-    let (node, addresses) = start_node(&key, Listen::At(addresses)).await?;
+    let (node, mut reached) = start_node(&key, Listen::At(addresses.clone())).await?;
+    // Tickets also name a relay that is down now.
+    for address in addresses {
+        let relay = node::relay_of(&address);
+        if relay.is_some() && reached.iter().all(|other| node::relay_of(other) != relay) {
+            reached.extend(address.with_p2p(key.public().to_peer_id()).ok());
+        }
+    }
     node.answer_as_server(move |request| server.clone().answer(request));
-    Ok((node, addresses))
+    Ok((node, reached))
 }
 
 /// Returns the key of the node of a server. Creates its file if necessary.

@@ -46,7 +46,7 @@ pub use security::NoTls;
 pub use session::{Inbox, Session, SessionEvent};
 pub use status::{PeerStatus, Status};
 pub use swarm_key::{SwarmKey, SwarmKeyError};
-pub use task::start;
+pub use task::{relay_of, start};
 
 /// DHT that a node joins.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

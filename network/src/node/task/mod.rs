@@ -31,11 +31,14 @@ mod eviction;
 mod extra_connections;
 mod logs;
 mod providers;
+mod reservations;
 
 use dials::DialReply;
 use eviction::Relayed;
 use logs::{next_log_command, next_stream};
 use providers::Provided;
+use reservations::Reservations;
+pub use reservations::relay_of;
 
 use super::{
     Command, Handle, NodeError, NodeOptions, PeerStatus, Status,
@@ -107,6 +110,7 @@ pub async fn start(
         work: FuturesUnordered::new(),
         peers: HashMap::new(),
         relayed: Relayed::default(),
+        reservations: Reservations::default(),
         traffic,
         metrics: NodeMetrics::new(),
         started: Instant::now(),
@@ -150,6 +154,7 @@ struct Task {
     work: FuturesUnordered<JoinHandle<Input>>,
     peers: HashMap<PeerId, Peer>,
     relayed: Relayed,
+    reservations: Reservations,
     traffic: Arc<Traffic>,
     metrics: NodeMetrics,
     started: Instant,
@@ -172,10 +177,13 @@ struct Peer {
 }
 
 impl Task {
-    /// Starts the listeners, and waits until each has an address.
+    /// Starts the listeners, and waits until each has an address. A relay that is down is no error: it may return.
     async fn listen(&mut self, addresses: Vec<Multiaddr>) -> Result<(), NodeError> {
         let mut awaited: HashMap<ListenerId, Multiaddr> = HashMap::new();
         for address in addresses {
+            if self.reservations.add_spare(&address) {
+                continue;
+            }
             let id = self
                 .swarm
                 .listen_on(address.clone())
@@ -189,21 +197,29 @@ impl Task {
                         ),
                     },
                 })?;
+            self.reservations.add(id, &address);
             awaited.insert(id, address);
         }
         let deadline = Instant::now() + LISTEN_TIMEOUT;
         while !awaited.is_empty() {
             let Ok(event) = tokio::time::timeout_at(deadline, self.swarm.select_next_some()).await
             else {
-                let address = awaited.into_values().next().expect("it is not empty");
-                return Err(NodeError::ListenTimeout { address });
+                match awaited
+                    .into_values()
+                    .find(|address| relay_of(address).is_none())
+                {
+                    Some(address) => return Err(NodeError::ListenTimeout { address }),
+                    None => break,
+                }
             };
             match &event {
                 SwarmEvent::NewListenAddr { listener_id, .. } => {
                     awaited.remove(listener_id);
                 }
                 SwarmEvent::ListenerClosed { listener_id, .. } => {
-                    if let Some(address) = awaited.remove(listener_id) {
+                    if let Some(address) = awaited.remove(listener_id)
+                        && relay_of(&address).is_none()
+                    {
                         return Err(NodeError::ListenTimeout { address });
                     }
                 }
@@ -222,6 +238,7 @@ impl Task {
     async fn run(mut self) {
         loop {
             let (redial, announce) = (self.redialer.next(), self.provided.next());
+            let reserve = self.reservations.next();
             tokio::select! {
                 event = self.swarm.select_next_some() => self.on_event(event),
                 command = self.commands.recv() => match command {
@@ -235,6 +252,7 @@ impl Task {
                 Some(command) = next_log_command(&mut self.log_commands) => self.execute(command),
                 Some(stream) = next_stream(&mut self.incoming) => self.on_inbound_stream(stream),
                 () = due(redial) => self.redial(),
+                () = due(reserve) => self.reserve_again(),
                 () = due(announce) => self.announce(),
             }
         }
@@ -355,9 +373,20 @@ impl Task {
                         });
                 }
             }
+            SwarmEvent::NewListenAddr { listener_id, .. } => {
+                self.reservations.accepted(listener_id)
+            }
             SwarmEvent::ListenerClosed {
-                addresses, reason, ..
-            } => tracing::error!(?addresses, ?reason, "stopped listening"),
+                listener_id,
+                addresses,
+                reason: result,
+            } => {
+                let why =
+                    result.map_or_else(|error| reason(&error), |()| "no connection".to_owned());
+                if !self.reservations.lost(listener_id, &why) {
+                    tracing::error!(?addresses, reason = why, "stopped listening");
+                }
+            }
             SwarmEvent::ListenerError { error, .. } => {
                 tracing::warn!(%error, "cannot accept a connection");
             }

@@ -46,6 +46,11 @@ impl Explain for NodeError {
                 ..
             } => failed("unset SSLKEYLOGFILE, or pass a TCP address"),
             Self::Clock { .. } | Self::QuicWithoutTls { .. } => failed("correct the system clock"),
+            Self::Listen { address, .. }
+                if address.protocol_stack().any(|name| name == "p2p-circuit") =>
+            {
+                failed("name the relay like /ip4/HOST/tcp/PORT/p2p/RELAY/p2p-circuit")
+            }
             Self::Listen { .. } | Self::ListenTimeout { .. } => failed(
                 "choose an address of this machine and a free port, such as /ip4/127.0.0.1/tcp/0",
             ),
