@@ -16,8 +16,9 @@ use rustix::{
 use souverain_tests::{
     child,
     federation::wait_until,
-    packs,
+    loopback, packs,
     program::{CommandOutput, Random, Sandbox, noise, program, tree},
+    running::RunningAgent,
     skip,
 };
 
@@ -327,6 +328,40 @@ fn a_damaged_block_is_an_io_error_and_the_rest_stays_readable() {
             .read("stderr")
             .contains(&hit.expect("a segment").cid.to_string())
     );
+}
+
+#[test]
+fn reads_on_after_its_peer_restarts() {
+    let [owner, friend] = [(); 2].map(|()| Sandbox::new());
+    let invite = owner.ok(&["peer", "invite", "--address", &loopback::closed_multiaddr()]);
+    friend.ok(&["peer", "add", &invite, "--name", "owner", "--hold", "1GiB"]);
+    let agent = RunningAgent::start(&friend, &["--listen", "/ip4/127.0.0.1/tcp/0"]);
+    owner.ok(&[
+        "peer",
+        "add",
+        &friend.ok(&["peer", "invite"]),
+        "--name",
+        "friend",
+    ]);
+    owner.write("data/noise", noise(1, 6 << 20));
+    shell(
+        &owner,
+        "souverain copy add friend peer:friend; souverain export data; souverain copy latest --to friend",
+    );
+    let peer = agent.tcp().to_owned();
+    let reader = Sandbox::empty();
+    reader.write("identity.txt", owner.read("home/identity.txt"));
+    shell(&reader, "chmod 600 identity.txt");
+    let mount = Mount::start(&reader, &["--from", &peer, "-i", "identity.txt"]);
+    assert!(mount.path.join("latest/data").is_dir());
+
+    agent.stop();
+    let (address, _) = peer.split_once("/p2p/").expect("a peer id");
+    let _agent = RunningAgent::start(&friend, &["--listen", address]);
+    let bytes = wait_until("the file", || {
+        fs::read(mount.path.join("latest/data/noise")).ok()
+    });
+    assert!(bytes == noise(1, 6 << 20));
 }
 
 #[test]

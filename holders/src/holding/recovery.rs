@@ -6,7 +6,7 @@ use cid::Cid;
 use libp2p::Multiaddr;
 use memchr::memmem;
 use network::{
-    control::hold::{Answer, HeldSnapshot, Owner, Owners, Request, nonce_prefix},
+    control::hold::{Answer, HeldSnapshot, Owner, Owners, Refusal, Request, nonce_prefix},
     lock::StartError,
     node::{SwarmKey, peer_of},
 };
@@ -20,6 +20,7 @@ use store::Store;
 
 use super::{
     PeerError,
+    error::refusal,
     link::{Remote, TemporaryNode},
 };
 use crate::{holder::CopyError, pull::Scope};
@@ -41,6 +42,7 @@ pub struct Recovery {
     pub owners: Vec<RecoveredOwner>,
     node: TemporaryNode,
     remote: Remote,
+    identities: Identities,
     /// Snapshots that the holder was last asked to lend.
     lent: Mutex<Vec<Cid>>,
 }
@@ -132,6 +134,7 @@ impl Recovery {
             owners,
             node,
             remote,
+            identities: identities.clone(),
             lent: Mutex::default(),
         })
     }
@@ -145,8 +148,7 @@ impl Recovery {
         progress: &Progress,
     ) -> Result<u64, CopyError> {
         let (root, to) = (*root, self.node.peer);
-        self.node
-            .ask(&self.remote, &Request::Lend { root, to }, progress)?;
+        self.ask(&Request::Lend { root, to }, progress)?;
         let report = self.node.pull(&self.remote, &root, scope, into, progress)?;
         Ok(report.blocks)
     }
@@ -172,8 +174,7 @@ impl Recovery {
             if is_retry || !roots.iter().all(|root| lent.contains(root)) {
                 for &root in roots.iter().filter(|root| self.holds(root)) {
                     let to = self.node.peer;
-                    self.node
-                        .ask(&self.remote, &Request::Lend { root, to }, progress)?;
+                    self.ask(&Request::Lend { root, to }, progress)?;
                 }
                 *lent = roots.to_vec();
             }
@@ -197,7 +198,7 @@ impl Recovery {
     ) -> Result<Option<LogPart>, CopyError> {
         let account = owner.account.clone();
         let request = Request::Log { account, first };
-        match self.node.ask(&self.remote, &request, progress)? {
+        match self.ask(&request, progress)? {
             Answer::Done => Ok(None),
             Answer::Log {
                 checkpoint,
@@ -208,6 +209,20 @@ impl Recovery {
             ))),
             _ => Err(PeerError::Unexpected.into()),
         }
+    }
+
+    /// Sends a request, and proves the identities again if needed. A holder forgets a proof when it restarts, and after a week.
+    fn ask(&self, request: &Request, progress: &Progress) -> Result<Answer, CopyError> {
+        match self.node.ask(&self.remote, request, progress) {
+            Err(error) if matches!(refusal(&error), Some(Refusal::NotHeld)) => {}
+            answer => return answer,
+        }
+        let (nonces, _) = decrypt_nonces(&self.node, &self.remote, &self.identities, progress)?;
+        for nonce in nonces {
+            self.node
+                .ask(&self.remote, &Request::Prove(nonce), progress)?;
+        }
+        self.node.ask(&self.remote, request, progress)
     }
 }
 

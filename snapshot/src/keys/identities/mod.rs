@@ -26,7 +26,8 @@ const IDENTITIES_MAX: usize = 1024;
 type Boxed = Box<dyn age::Identity + Send + Sync>;
 
 /// Identities that open capsules.
-pub struct Identities(Vec<Boxed>);
+#[derive(Clone)]
+pub struct Identities(Arc<Vec<Boxed>>);
 
 /// Errors of loading identities.
 #[derive(Debug, thiserror::Error)]
@@ -126,17 +127,17 @@ impl Identities {
             file.load()?;
         }
         identities.push(Box::new(PassphraseIdentity::new(passphrase, prompt)));
-        Ok(Self(identities))
+        Ok(Self(Arc::new(identities)))
     }
 
     /// Returns an identity that opens only capsules sealed to this passphrase.
     #[must_use]
     pub fn passphrase(passphrase: Passphrase) -> Self {
         let silent = Arc::new(NoPrompt);
-        Self(vec![Box::new(PassphraseIdentity::new(
+        Self(Arc::new(vec![Box::new(PassphraseIdentity::new(
             Some(passphrase),
             silent,
-        ))])
+        ))]))
     }
 
     /// Returns a new identity that exists only in memory, and its recipient.
@@ -144,7 +145,7 @@ impl Identities {
     pub fn ephemeral() -> (Self, String) {
         let identity = age::x25519::Identity::generate();
         let recipient = identity.to_public().to_string();
-        (Self(vec![Box::new(identity)]), recipient)
+        (Self(Arc::new(vec![Box::new(identity)])), recipient)
     }
 
     /// Decrypts the result of [`RecipientSet::encrypt`](super::RecipientSet::encrypt).
