@@ -11,6 +11,7 @@ mod failure;
 mod lexer;
 mod literal;
 mod object;
+mod projection;
 mod restore;
 mod scratch;
 mod script;

@@ -7,9 +7,11 @@ use std::{
 
 use protocol::manifest::Column;
 
-use super::{database::STORED_ORDER, rows::Projection};
+use super::database::STORED_ORDER;
 use crate::{
-    mysql::{client::Client, column::Kind, failure::Failure, literal::quote},
+    mysql::{
+        client::Client, column::Kind, failure::Failure, literal::quote, projection::Projection,
+    },
     rows::TableDescription,
 };
 

@@ -7,7 +7,6 @@ mod chosen;
 mod database;
 pub(crate) mod edit;
 pub(crate) mod rewrite;
-mod rows;
 pub(crate) mod stable;
 mod transaction;
 

@@ -8,7 +8,6 @@ use std::ops::ControlFlow;
 use protocol::manifest::SourceMeta;
 use snapshot::source::SourceError;
 
-use super::rows::Projection;
 use crate::{
     mysql::{
         ENGINE,
@@ -18,6 +17,7 @@ use crate::{
         failure::{Failure, code, failed},
         literal::{SUFFIX, quote},
         object::Object,
+        projection::Projection,
         restore::schema::Schema,
         syntax::SYNTAX,
         table,

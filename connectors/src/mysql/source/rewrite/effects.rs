@@ -15,7 +15,7 @@ use crate::{
         client::{Client, Stop},
         failure::Failure,
         literal::{SUFFIX, quote},
-        source::rows::Projection,
+        projection::Projection,
         table::prefix,
     },
     rows::{SideEffect, TableDescription},

@@ -15,7 +15,7 @@ use super::{
 use crate::{
     mysql::{
         failure::{Failure, code},
-        source::rows::Projection,
+        projection::Projection,
     },
     rows::{Record, Shape},
 };
