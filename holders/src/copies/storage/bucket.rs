@@ -15,7 +15,8 @@ use super::{
     Deleted, FILES_MAX, Stamp, StorageError,
     client::clients,
     credentials, endpoint_in, region_in,
-    s3::{S3, Status, has_code},
+    s3::S3,
+    status::{Status, has_code},
     transport::Transport,
 };
 use crate::{

@@ -1,6 +1,6 @@
 //! Tells apart the errors of directories and buckets.
 
-use super::s3::Status;
+use super::status::Status;
 use crate::holder::{CopyError, StorageError};
 
 /// Returns true if an error concerns only the copy of one snapshot, so that others can still be fetched.

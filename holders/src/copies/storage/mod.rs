@@ -7,6 +7,7 @@ mod directory;
 mod error;
 mod objects;
 mod s3;
+mod status;
 mod transport;
 mod versions;
 

@@ -21,7 +21,8 @@ use snapshot::{
 use super::{
     StorageError,
     bucket::{Action, BucketClient, DELETE, LIST, READ, WRITE},
-    s3::{S3, Status},
+    s3::S3,
+    status::Status,
 };
 use crate::{
     copies::{Bucket, Cloud, Environment, Options},

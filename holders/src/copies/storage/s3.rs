@@ -1,13 +1,13 @@
 //! Requests of S3 that `object_store` lacks: checksums, object locks, and versions of files. It still signs them.
 
-use std::{error::Error, time::Duration};
+use std::time::Duration;
 
 use bytes::Bytes;
 use data_encoding::BASE64;
 use http::{HeaderMap, Method, Response, StatusCode};
 use jiff::Timestamp;
 use md5::{Digest, Md5};
-use network::web::{Cause, printable};
+use network::web::Cause;
 use object_store::{
     ClientOptions, ObjectStoreExt,
     aws::{AmazonS3, AmazonS3Builder, AmazonS3ConfigKey, AwsAuthorizer, AwsCredentialProvider},
@@ -18,7 +18,12 @@ use protocol::block::sha256;
 use reqwest::Url;
 use serde::Deserialize;
 
-use super::{FILES_MAX, Stamp, client::RETRIES, transport::Transport};
+use super::{
+    FILES_MAX, Stamp,
+    client::RETRIES,
+    status::{Status, has_code, is_temporary},
+    transport::Transport,
+};
 
 /// No user can shorten a lock in this mode, not even the owner of the account.
 const LOCK_MODE: &str = "COMPLIANCE";
@@ -36,14 +41,6 @@ pub(super) struct S3 {
     /// Settings of the store, with its credentials.
     builder: AmazonS3Builder,
     transport: Transport,
-}
-
-/// Answer of a server that refused a request.
-#[derive(Clone, Debug, thiserror::Error)]
-#[error("the server answered {code}{detail}")]
-pub(super) struct Status {
-    pub(super) code: StatusCode,
-    pub(super) detail: String,
 }
 
 #[derive(Deserialize)]
@@ -72,65 +69,6 @@ struct Version {
 #[serde(rename_all = "PascalCase")]
 struct Retention {
     retain_until_date: Timestamp,
-}
-
-impl Status {
-    /// Returns true if the server, or a proxy before it, cannot answer now. This says nothing about a file.
-    pub(super) fn is_outage(&self) -> bool {
-        matches!(self.code.as_u16(), 408 | 429 | 502..=504)
-    }
-
-    /// Keeps only the code and the message of an answer, because its other parts can repeat the credentials.
-    pub(super) fn new(code: StatusCode, body: &str) -> Self {
-        let element = |name: &str| {
-            let rest = body.split_once(&format!("<{name}>"))?.1;
-            Some(format!(": {}", printable(rest.split('<').next()?)))
-        };
-        let detail = ["Code", "Message"]
-            .into_iter()
-            .filter_map(element)
-            .collect();
-        Self { code, detail }
-    }
-
-    /// Finds the answer in an error of this module or of `object_store`, which only has it as text.
-    pub(super) fn of(error: &(dyn Error + 'static)) -> Option<Self> {
-        if let Some(status) = error.downcast_ref::<Self>() {
-            return Some(status.clone());
-        }
-        let text = error.to_string();
-        let rest = text.split_once("status code: ")?.1;
-        Some(Self::new(rest.get(..3)?.parse().ok()?, rest))
-    }
-
-    pub(super) fn is_denied(&self) -> bool {
-        [StatusCode::UNAUTHORIZED, StatusCode::FORBIDDEN].contains(&self.code)
-    }
-
-    /// Returns true if the credentials themselves are wrong, so that no other request can succeed.
-    pub(super) fn is_wrong_key(&self) -> bool {
-        let codes = [
-            "InvalidAccessKeyId",
-            "SignatureDoesNotMatch",
-            "ExpiredToken",
-            "InvalidToken",
-        ];
-        codes.iter().any(|code| self.detail.contains(code))
-    }
-
-    /// S3 answers with 403, and Azure with 409.
-    pub(super) fn is_archived(&self) -> bool {
-        let codes = ["InvalidObjectState", "BlobArchived", "BlobBeingRehydrated"];
-        codes.iter().any(|code| self.detail.contains(code))
-    }
-
-    pub(super) fn is_permanent(&self) -> bool {
-        !is_temporary(self.code)
-    }
-
-    pub(super) fn is_unsupported(&self) -> bool {
-        self.code == StatusCode::NOT_IMPLEMENTED || self.detail.starts_with(": NotImplemented")
-    }
 }
 
 impl S3 {
@@ -352,13 +290,4 @@ fn checksum(body: &[u8]) -> Result<HeaderMap, Cause> {
     let mut headers = HeaderMap::new();
     headers.insert("content-md5", BASE64.encode(&Md5::digest(body)).parse()?);
     Ok(headers)
-}
-
-pub(super) fn has_code(error: &Cause, code: StatusCode) -> bool {
-    Status::of(&**error).is_some_and(|status| status.code == code)
-}
-
-fn is_temporary(code: StatusCode) -> bool {
-    code == StatusCode::TOO_MANY_REQUESTS
-        || (code.is_server_error() && code != StatusCode::NOT_IMPLEMENTED)
 }

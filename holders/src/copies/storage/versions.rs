@@ -6,7 +6,8 @@ use snapshot::clock;
 use super::{
     Deleted, Listing, Stamp, StorageError,
     bucket::{Action, BucketClient, DELETE},
-    s3::{NO_VERSION, S3, Status},
+    s3::{NO_VERSION, S3},
+    status::Status,
 };
 
 const LIST_VERSIONS: Action = Action("list the versions in", "s3:ListBucketVersions");

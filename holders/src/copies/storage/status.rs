@@ -1,0 +1,82 @@
+//! Refusals of a server for object storage, and their meanings.
+
+use std::error::Error;
+
+use http::StatusCode;
+use network::web::{Cause, printable};
+
+/// Answer of a server that refused a request.
+#[derive(Clone, Debug, thiserror::Error)]
+#[error("the server answered {code}{detail}")]
+pub(super) struct Status {
+    pub(super) code: StatusCode,
+    pub(super) detail: String,
+}
+
+impl Status {
+    /// Returns true if the server, or a proxy before it, cannot answer now. This says nothing about a file.
+    pub(super) fn is_outage(&self) -> bool {
+        matches!(self.code.as_u16(), 408 | 429 | 502..=504)
+    }
+
+    /// Keeps only the code and the message of an answer, because its other parts can repeat the credentials.
+    pub(super) fn new(code: StatusCode, body: &str) -> Self {
+        let element = |name: &str| {
+            let rest = body.split_once(&format!("<{name}>"))?.1;
+            Some(format!(": {}", printable(rest.split('<').next()?)))
+        };
+        let detail = ["Code", "Message"]
+            .into_iter()
+            .filter_map(element)
+            .collect();
+        Self { code, detail }
+    }
+
+    /// Finds the answer in an error of this module or of `object_store`, which only has it as text.
+    pub(super) fn of(error: &(dyn Error + 'static)) -> Option<Self> {
+        if let Some(status) = error.downcast_ref::<Self>() {
+            return Some(status.clone());
+        }
+        let text = error.to_string();
+        let rest = text.split_once("status code: ")?.1;
+        Some(Self::new(rest.get(..3)?.parse().ok()?, rest))
+    }
+
+    pub(super) fn is_denied(&self) -> bool {
+        [StatusCode::UNAUTHORIZED, StatusCode::FORBIDDEN].contains(&self.code)
+    }
+
+    /// Returns true if the credentials themselves are wrong, so that no other request can succeed.
+    pub(super) fn is_wrong_key(&self) -> bool {
+        let codes = [
+            "InvalidAccessKeyId",
+            "SignatureDoesNotMatch",
+            "ExpiredToken",
+            "InvalidToken",
+        ];
+        codes.iter().any(|code| self.detail.contains(code))
+    }
+
+    /// S3 answers with 403, and Azure with 409.
+    pub(super) fn is_archived(&self) -> bool {
+        let codes = ["InvalidObjectState", "BlobArchived", "BlobBeingRehydrated"];
+        codes.iter().any(|code| self.detail.contains(code))
+    }
+
+    pub(super) fn is_permanent(&self) -> bool {
+        !is_temporary(self.code)
+    }
+
+    pub(super) fn is_unsupported(&self) -> bool {
+        self.code == StatusCode::NOT_IMPLEMENTED || self.detail.starts_with(": NotImplemented")
+    }
+}
+
+pub(super) fn has_code(error: &Cause, code: StatusCode) -> bool {
+    Status::of(&**error).is_some_and(|status| status.code == code)
+}
+
+pub(super) fn is_temporary(code: StatusCode) -> bool {
+    code == StatusCode::TOO_MANY_REQUESTS
+        || (code.is_server_error() && code != StatusCode::NOT_IMPLEMENTED)
+}
