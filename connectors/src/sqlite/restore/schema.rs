@@ -280,6 +280,12 @@ impl DatabaseImport {
         if !same {
             return Err(differs("exists with other columns"));
         }
+        let exact = |connection| strict_any_column(connection, name).map_err(self.failed());
+        if let (Some(column), None) = (exact(&scratch)?, exact(&self.connection)?) {
+            return Err(differs(&format!(
+                "is not STRICT, so its column {column} would turn texts into numbers"
+            )));
+        }
         if has_rows {
             return Err(TargetError::TableNotEmpty(format!(
                 "table {name} of {}",
@@ -408,6 +414,17 @@ fn columns(connection: &Connection, name: &str) -> rusqlite::Result<Vec<ColumnIn
         ))
     })?
     .collect()
+}
+
+/// Returns a column of the type `ANY` in a strict table. Only there does this type keep each value as it is.
+fn strict_any_column(connection: &Connection, table: &str) -> rusqlite::Result<Option<String>> {
+    let mut columns = columns(connection, table)?.into_iter();
+    let Some((name, ..)) = columns.find(|(_, kind, ..)| kind == "any") else {
+        return Ok(None);
+    };
+    let pragma = format!("PRAGMA main.table_list({})", quoted(table));
+    let is_strict: bool = connection.query_row(&pragma, [], |row| row.get("strict"))?;
+    Ok(is_strict.then_some(name))
 }
 
 fn quote_start(statement: &str) -> String {
