@@ -8,7 +8,9 @@ use snapshot::target::{Conclusion, Content, StreamReport, TargetError};
 use super::{
     Plan, Setup,
     encoding::Encodings,
-    existing, failed, read_statements,
+    existing, failed,
+    named_types::NamedTypes,
+    read_statements,
     rows::{self, LoadError, Rows},
     statement::{Kind, Statement},
     transactions::Transactions,
@@ -25,6 +27,7 @@ use crate::postgres::{
 pub(super) struct Fill {
     setup: Setup,
     encodings: Encodings,
+    types: NamedTypes,
     /// Number of tables that the transaction has locked.
     tables: u64,
     sequences: Vec<Statement>,
@@ -39,6 +42,7 @@ impl Fill {
         Ok(Self {
             setup,
             encodings: Encodings::read(b""),
+            types: NamedTypes::default(),
             tables: 0,
             sequences: Vec::new(),
             large_object: None,
@@ -94,6 +98,15 @@ impl Fill {
                 );
                 (self.encodings.check(client.charset()))
                     .map_err(failed("cannot begin the import"))?;
+                let read = read_statements(meta, content, &mut |sql| {
+                    self.types
+                        .add(&self.encodings.decode(sql, client.charset()));
+                    Ok(())
+                });
+                // With `--skip-damaged`, existing tables are the way to save the rows of a damaged schema.
+                if content.gaps().is_empty() {
+                    read?;
+                }
             }
             _ if self.setup.options.partial => {}
             _ => read_statements(meta, content, &mut |sql| {
@@ -125,6 +138,9 @@ impl Fill {
             || !is_part_of(client, &own, &rows.head.table).map_err(cannot())?
         {
             return Err(rows::loaded_through_parent(&own));
+        }
+        if meta.rows != Some(0) {
+            self.types.check(client, &own)?;
         }
         let is_of_extension = self.setup.extension_tables.contains_key(&own);
         match self.setup.plan {

@@ -23,6 +23,7 @@ mod encoding;
 mod existing;
 mod fill;
 mod held;
+mod named_types;
 mod objects;
 mod parallel;
 mod rebuild;
