@@ -52,4 +52,11 @@ impl Kind {
             _ => Self::Other,
         }
     }
+
+    pub(crate) fn is_number(self) -> bool {
+        matches!(
+            self,
+            Self::Integer | Self::Decimal | Self::Float | Self::Double | Self::Bit | Self::Year
+        )
+    }
 }

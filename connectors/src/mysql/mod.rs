@@ -21,6 +21,7 @@ mod table;
 
 pub(crate) use connector::Mysql;
 use protocol::manifest::Engine;
+use restore::equality::Equality;
 
 const ENGINE: Engine = Engine::named("mysql");
 
@@ -37,6 +38,14 @@ pub fn decode_all(input: &[u8]) {
     drop(definition::Definition::parse(&text).map(|table| (table.columns(), table.keys())));
     let object = object::Object::parse(&text, object::Context::default());
     drop(object.map(|object| object.without_definer().disabled().renamed("a", None)));
+    for equality in [
+        Equality::Float,
+        Equality::Instant,
+        Equality::Json,
+        Equality::Identifier,
+    ] {
+        equality.canonical(input, &mut Vec::new());
+    }
     literal::split(b"", input, &mut Vec::new());
     let read = match literal::Field::parse(literal::bytes(input).as_bytes()) {
         Some(literal::Field::Text(text)) => Some(literal::unescape(text).as_bytes().to_vec()),

@@ -3,6 +3,7 @@
 mod anonymize;
 mod convert;
 mod drill;
+mod merge;
 mod plain;
 mod put_back;
 mod subjects;

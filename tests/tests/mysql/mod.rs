@@ -3,6 +3,7 @@
 mod connections;
 mod consistency;
 mod failures;
+mod managed;
 mod round_trip;
 
 use std::{

@@ -19,6 +19,8 @@ use crate::{
 const DATE_LEN: usize = "2000-01-01".len();
 /// Length up to which a `FLOAT` has its own shortest digits, and not those of a double.
 const FLOAT_LEN_MAX: usize = 15;
+/// Length up to which a decimal has no more digits after the point than the servers take.
+const LITERAL_LEN_MAX: usize = 32;
 
 pub(in crate::mysql) struct Values;
 
@@ -117,6 +119,10 @@ impl ValueWriter for Values {
             Value::Integer(_) | Value::Float(_) => value.write_text(out),
             // With an exponent, the server would read a double.
             Value::Decimal(text) => match Decimal::parse(text.as_bytes()) {
+                // An existing column of text keeps the zeros at the end: `3.10` can be a code.
+                Some(_) if text.len() <= LITERAL_LEN_MAX && !text.contains(['e', 'E']) => {
+                    out.extend(text.bytes())
+                }
                 Some(number) => number.put_plain(0, out),
                 None => literal::put_text(text, out),
             },

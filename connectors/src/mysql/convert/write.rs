@@ -10,7 +10,11 @@ use super::{
     write_indexes::Indexes,
 };
 use crate::{
-    mysql::{literal::quote, script::PREAMBLE},
+    mysql::{
+        definition::{Definition, ItemKind},
+        literal::quote,
+        script::PREAMBLE,
+    },
     neutral::{
         Type,
         schema::{
@@ -24,6 +28,8 @@ use crate::{
 /// With this collation, texts that differ in the source stay different: by case, by accents, and by spaces at their end.
 const OPTIONS: &str =
     "ENGINE=InnoDB DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_0900_bin ROW_FORMAT=DYNAMIC";
+/// Clause of a column whose source ignores spaces at the end.
+const PADDED: &str = " COLLATE utf8mb4_bin";
 /// Column of a table that has no stored column, which the servers refuse.
 const PLACEHOLDER: &str = "souverain_no_columns";
 
@@ -67,6 +73,14 @@ impl SchemaWriter for Writer {
             ..written
         }
     }
+}
+
+/// Returns true for a converted column whose source ignores spaces at the end. Only exported columns name their collation.
+pub(in crate::mysql) fn is_padded(table: &Definition, column: &manifest::Column) -> bool {
+    let mut items = table.all(ItemKind::Column);
+    column.collation.is_none()
+        && items
+            .any(|item| item.name.as_ref() == Some(&column.name) && item.has(PADDED.trim_start()))
 }
 
 /// Returns the definitions of the columns of a table, and its description.
@@ -139,9 +153,7 @@ fn definition(placed: &PlacedColumn, column: &Column, native_type: &str) -> Stri
     let mut sql = format!("{} {native_type}", placed.quoted());
     sql += match placed.kind {
         Type::Uuid => " CHARACTER SET ascii COLLATE ascii_general_ci",
-        Type::Text { .. } if column.ignores_padding && placed.generated.is_none() => {
-            " COLLATE utf8mb4_bin"
-        }
+        Type::Text { .. } if column.ignores_padding && placed.generated.is_none() => PADDED,
         _ => "",
     };
     if let Some(expression) = &placed.generated {

@@ -5,7 +5,7 @@ use std::ops::Range;
 use protocol::manifest::{Column, StreamMeta};
 use snapshot::target::{Content, StreamReport, TargetError};
 
-use super::{labels::Labels, rounding::Precision};
+use super::{labels::Labels, readback::Readback, rounding::Precision};
 use crate::{
     lines::{Lines, ROW_LEN_MAX},
     mysql::{
@@ -51,12 +51,14 @@ pub(super) struct Insert<'a> {
     pub(super) labels: Labels,
     /// Positions of the columns that can round a value.
     pub(super) precisions: Vec<(usize, Precision)>,
+    /// Record of the values for a table that the import has not created.
+    pub(super) readback: Option<&'a mut Readback>,
 }
 
 impl Insert<'_> {
     /// Passes all rows of a stream to `sink`.
     pub(super) fn read(
-        &self,
+        mut self,
         meta: &StreamMeta,
         content: &mut dyn Content,
         sink: &mut Sink<'_>,
@@ -95,6 +97,9 @@ impl Insert<'_> {
                 ));
             }
             self.refuse_rounding(meta, line, &fields)?;
+            if let Some(readback) = &mut self.readback {
+                readback.add(line, &fields);
+            }
             let numbered = self.labels.replace(line, &fields);
             let joined = numbered.as_ref().map(|fields| fields.join(&b','));
             let row = joined

@@ -9,6 +9,7 @@ use super::{
     Import,
     batch::Insert,
     dialect::Dialect,
+    generated_key,
     labels::Labels,
     loaders::{Load, Loaders},
     rehearsal::Rehearsal,
@@ -152,6 +153,7 @@ impl Build {
                 .enumerate()
                 .filter_map(Precision::for_edits)
                 .collect(),
+            readback: None,
         };
         let mut run = |load: Arc<Load>, batch| match loaders {
             Some(loaders) => loaders.run(client, load, batch),
@@ -183,9 +185,17 @@ impl Build {
         if let Err(failure) = import.client.execute(sql) {
             self.tables.after_swap.truncate(planned.0);
             self.tables.after_drop.truncate(planned.1);
-            return Err(cannot_create(name)(failure));
+            return Err(cannot_create(name)(generated_key::explain(
+                &mut import.client,
+                table,
+                failure,
+            )));
         }
         self.created.extend(self.refused.take(name));
+        let warning = generated_key::warning(&mut import.client, table, &self.stage.path(name));
+        self.dialect
+            .warnings
+            .extend(warning.map_err(cannot_create(name))?);
         Ok(indexes)
     }
 
@@ -263,7 +273,7 @@ impl Build {
         let is_missing = |parent: &String| {
             import.schema.tables.contains_key(parent)
                 && !self.created.contains(parent)
-                && (import.replaces_all() || !import.existing.has_table(parent))
+                && (import.replaces_all() || !import.has_table(parent))
         };
         table.items.retain(|item| {
             let parent = item.foreign_key().map(|key| key.table).filter(is_missing);
@@ -297,7 +307,9 @@ impl Build {
             .after_swap
             .iter()
             .any(|sql| sql.contains(&format!("({})", quote(name))));
-        if import.options.partial && (!is_used || import.existing.sequences.contains(name)) {
+        if import.options.partial
+            && (!is_used || import.case.contains(&import.existing.sequences, name))
+        {
             return Ok(());
         }
         if !import.client.is_mariadb() {

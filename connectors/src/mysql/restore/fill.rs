@@ -1,25 +1,30 @@
 //! Loads rows into tables that exist, in one transaction.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use protocol::manifest::StreamMeta;
 use snapshot::target::{Content, Existing, StreamReport, TargetError};
 
-use super::{Import, batch::Insert, labels::Labels, rounding::Precision};
+use super::{
+    Import,
+    batch::Insert,
+    labels::Labels,
+    pairing,
+    readback::{Pair, Readback},
+    rounding::Precision,
+};
 use crate::mysql::{
     catalog::tables,
     client::Client,
+    definition::Definition,
     failure::{Failure, refused},
-    literal::{quote, string},
+    literal::quote,
 };
 
 /// Each column of the foreign keys from and to the current database.
 const KEYS: &str = "SELECT TABLE_SCHEMA, TABLE_NAME, REFERENCED_TABLE_SCHEMA, REFERENCED_TABLE_NAME, CONSTRAINT_NAME, \
     COLUMN_NAME, REFERENCED_COLUMN_NAME FROM information_schema.KEY_COLUMN_USAGE \
     WHERE REFERENCED_TABLE_NAME IS NOT NULL AND DATABASE() IN (TABLE_SCHEMA, REFERENCED_TABLE_SCHEMA)";
-
-const DELETE_TRIGGERS: &str = "SELECT TRIGGER_NAME FROM information_schema.TRIGGERS \
-    WHERE EVENT_OBJECT_SCHEMA = DATABASE() AND EVENT_MANIPULATION = 'DELETE'";
 
 /// Foreign keys by the database and the table of the child, those of the parent, and their name.
 pub(super) type Keys = BTreeMap<[String; 5], Vec<[String; 2]>>;
@@ -34,28 +39,12 @@ pub(super) fn foreign_keys(client: &mut Client) -> Result<Keys, Failure> {
     Ok(keys)
 }
 
-/// Fails unless an existing table can take the rows of a stream. Returns the columns that can round a value.
-pub(super) fn check(
-    import: &mut Import,
-    meta: &StreamMeta,
-) -> Result<Vec<(usize, Precision)>, TargetError> {
-    let (name, client) = (&meta.name, &mut import.client);
+/// Fails unless an existing table can take the rows of a stream.
+pub(super) fn check(import: &mut Import, meta: &StreamMeta) -> Result<Destination, TargetError> {
+    let name = &meta.name;
     let cannot = || refused(format!("cannot load rows into table {name}"));
-    let table = tables::definition(client, name).map_err(cannot())?;
-    let columns = table.columns().into_iter();
-    let columns = BTreeMap::from_iter(columns.map(|column| (column.name.to_lowercase(), column)));
-    let mut precisions = Vec::new();
-    for (position, column) in meta.row_columns().enumerate() {
-        let missing =
-            || TargetError::OtherSchema(format!("table {name} has no column {}", column.name));
-        let present = columns
-            .get(&column.name.to_lowercase())
-            .ok_or_else(missing)?;
-        precisions.extend(match present.native_type == column.native_type {
-            true => Precision::for_edits((position, present)),
-            false => Precision::of(present).map(|precision| (position, precision)),
-        });
-    }
+    let table = tables::definition(&mut import.client, name).map_err(cannot())?;
+    let pairs = pairing::pairs(import, meta, &table)?;
     if !table.has_transactions() {
         let hint =
             "change it with `ALTER TABLE … ENGINE=InnoDB`, or restore into an empty database";
@@ -64,30 +53,57 @@ pub(super) fn check(
             hint,
         )));
     }
-    let rows = client.raw_rows(&format!("SELECT 1 FROM {} LIMIT 1 FOR UPDATE", quote(name)));
+    let destination = Destination {
+        name: name.clone(),
+        definition: table,
+        precisions: pairs.iter().enumerate().filter_map(precision).collect(),
+        readback: Readback::new(name, pairs),
+    };
+    let rows = import
+        .client
+        .raw_rows(&format!("SELECT 1 FROM {} LIMIT 1 FOR UPDATE", quote(name)));
     if rows.map_err(cannot())?.is_empty() {
-        return Ok(precisions);
+        return Ok(destination);
     }
     if import.options.existing != Existing::Replace {
         return Err(TargetError::TableNotEmpty(format!("table {name}")));
     }
-    let triggers = client.rows(&format!(
-        "{DELETE_TRIGGERS} AND EVENT_OBJECT_TABLE = {}",
-        string(name)
-    ));
+    let triggers = pairing::triggers(import, name, "EVENT_MANIPULATION = 'DELETE'");
     match triggers.map_err(cannot())?.pop() {
-        None => Ok(precisions),
-        Some([trigger]) => Err(cannot()(Failure::new(
+        None => Ok(destination),
+        Some([trigger, _]) => Err(cannot()(Failure::new(
             format!("emptying it would fire the trigger {trigger}, which can change other tables"),
             "drop the trigger for the import, or restore into an empty database",
         ))),
     }
 }
 
+fn precision(
+    (position, Pair { source, target, .. }): (usize, &Pair),
+) -> Option<(usize, Precision)> {
+    if source.native_type == target.native_type {
+        return Precision::for_edits((position, target));
+    }
+    Some((position, Precision::of(target)?))
+}
+
+/// Existing table that takes rows.
+pub(super) struct Destination {
+    /// Name in the snapshot.
+    name: String,
+    definition: Definition,
+    /// Positions of the columns that can round a value.
+    precisions: Vec<(usize, Precision)>,
+    readback: Readback,
+}
+
 #[derive(Default)]
 pub(super) struct Fill {
-    /// Filled tables, with their columns that can round a value.
-    tables: BTreeMap<String, Vec<(usize, Precision)>>,
+    /// Table that takes rows now. A conversion has a stream for each partition, and these follow each other.
+    current: Option<Destination>,
+    /// Keys of the names of the filled tables.
+    tables: BTreeSet<String>,
+    pub(super) warnings: Vec<String>,
 }
 
 impl Fill {
@@ -104,9 +120,19 @@ impl Fill {
                 .execute("START TRANSACTION")
                 .map_err(cannot())?;
         }
-        // A conversion has a stream for each partition of a table.
-        if !self.tables.contains_key(&meta.name) {
-            self.tables.insert(meta.name.clone(), check(import, meta)?);
+        if self
+            .current
+            .as_ref()
+            .is_none_or(|table| table.name != meta.name)
+        {
+            // The triggers of the next table may change the last one.
+            self.end_table(&mut import.client)?;
+            if !self.tables.insert(import.case.key(&meta.name)) {
+                return Err(TargetError::hostile(&meta.name, "the table appears twice"));
+            }
+            let table = self.current.insert(check(import, meta)?);
+            self.warnings
+                .extend(pairing::uncomputed(meta, &table.definition));
             if import.options.existing == Existing::Replace {
                 let emptied = import
                     .client
@@ -114,23 +140,33 @@ impl Fill {
                 emptied.map_err(cannot())?;
             }
         }
-        let (client, precisions) = (&mut import.client, self.tables[&meta.name].clone());
+        let table = self.current.as_mut().expect("it was just set");
+        let client = &mut import.client;
         let insert = Insert {
             table: &meta.name,
             query_len_max: client.query_len_max,
-            labels: Labels::new(
-                &tables::definition(client, &meta.name).map_err(cannot())?,
-                meta.row_columns(),
-            ),
-            precisions,
+            labels: Labels::new(&table.definition, meta.row_columns()),
+            precisions: table.precisions.clone(),
+            readback: Some(&mut table.readback),
         };
         insert.read(meta, content, &mut |batch| batch.run(client, &meta.name))
     }
 
+    /// Fails if the server has changed a value of the current table.
+    pub(super) fn end_table(&mut self, client: &mut Client) -> Result<(), TargetError> {
+        if let Some(Destination { name, readback, .. }) = self.current.take() {
+            let cannot = refused(format!("cannot load rows into table {name}"));
+            self.warnings
+                .extend(readback.compare(client).map_err(cannot)?);
+        }
+        Ok(())
+    }
+
     /// Checks the foreign keys from and to the tables. The server has not, because keys can form a cycle.
     pub(super) fn check_keys(&self, import: &mut Import) -> Result<(), Failure> {
-        let is_filled = |database: &str, table| {
-            database == import.endpoint.database && self.tables.contains_key(table)
+        let is_filled = |database: &str, table: &str| {
+            import.case.is_same(database, &import.endpoint.database)
+                && self.tables.contains(&import.case.key(table))
         };
         for ([home, child, parent_home, parent, name], columns) in
             &foreign_keys(&mut import.client)?
@@ -181,19 +217,20 @@ impl Fill {
             client,
             schema,
             existing,
+            case,
             ..
         } = import;
         for (name, position) in schema
             .positions
             .iter()
-            .filter(|(name, _)| existing.sequences.contains(name))
+            .filter(|(name, _)| case.contains(&existing.sequences, name))
         {
             client.execute(format!("DO SETVAL({}, {position})", quote(name)))?;
         }
         for (name, next) in schema
             .counters
             .iter()
-            .filter(|(name, _)| self.tables.contains_key(*name))
+            .filter(|(name, _)| self.tables.contains(&case.key(name)))
         {
             let present = tables::definition(client, name)?.option("AUTO_INCREMENT");
             if present.and_then(|text| text.parse().ok()).unwrap_or(1_u64) < *next {

@@ -7,9 +7,14 @@ mod batch;
 mod build;
 mod check_names;
 mod dialect;
+pub(super) mod equality;
 mod fill;
+mod generated_key;
 mod labels;
 mod loaders;
+mod name_case;
+mod pairing;
+mod readback;
 mod rehearsal;
 mod rounding;
 pub(crate) mod schema;
@@ -19,6 +24,8 @@ mod stage;
 mod swap;
 mod tables;
 
+use std::collections::HashMap;
+
 use protocol::manifest::{SourceMeta, Stream, StreamKind, StreamMeta};
 use snapshot::target::{
     Conclusion, Content, Deletion, Existing, ImportOptions, StreamReport, Target, TargetError,
@@ -27,6 +34,7 @@ use snapshot::target::{
 use self::{
     build::Build,
     fill::Fill,
+    name_case::NameCase,
     schema::Schema,
     stage::Stage,
     swap::{REPLACED, SwapError},
@@ -48,6 +56,8 @@ pub(crate) struct MysqlTarget {
     rights: Rights,
     /// Name of the first table of the snapshot that the target has, and of the first that it lacks.
     first_tables: [Option<String>; 2],
+    /// Names of the tables of the snapshot, by their keys.
+    spellings: HashMap<String, String>,
     build: Option<Build>,
     fill: Option<Fill>,
 }
@@ -57,6 +67,7 @@ struct Import {
     client: Client,
     endpoint: Endpoint,
     account: String,
+    case: NameCase,
     options: ImportOptions,
     /// Name of the database in the snapshot.
     source: String,
@@ -68,6 +79,11 @@ struct Import {
 impl Import {
     fn replaces_all(&self) -> bool {
         self.options.existing == Existing::Replace && !self.options.keeps_other_tables()
+    }
+
+    fn has_table(&self, name: &str) -> bool {
+        self.existing.has_table(&self.case.key(name))
+            || self.case.contains(&self.existing.tables, name)
     }
 
     /// Returns the text for the report if `--keep-going` covers an error.
@@ -85,7 +101,7 @@ impl Import {
 
 impl MysqlTarget {
     pub(crate) fn open(url: &str) -> Result<Self, TargetError> {
-        let endpoint = Endpoint::from_url(url).map_err(refused("cannot use the address"))?;
+        let mut endpoint = Endpoint::from_url(url).map_err(refused("cannot use the address"))?;
         if SYSTEM_DATABASES.contains(&&*endpoint.database.to_lowercase()) {
             let failure = Failure::new(
                 "this database belongs to the server",
@@ -96,7 +112,11 @@ impl MysqlTarget {
         let cannot = || refused(format!("cannot connect to {endpoint}"));
         let mut client = session::connect(&endpoint).map_err(cannot())?;
         let rights = Rights::read(&mut client).map_err(cannot())?;
+        let case = NameCase::read(&mut client).map_err(cannot())?;
+        // All spellings of the database must have one lock and one stage.
+        endpoint.database = case.key(&endpoint.database);
         let import = Import {
+            case,
             client,
             endpoint,
             account: rights.account.clone(),
@@ -109,6 +129,7 @@ impl MysqlTarget {
             import,
             rights,
             first_tables: [None, None],
+            spellings: HashMap::new(),
             build: None,
             fill: None,
         })
@@ -120,7 +141,15 @@ impl MysqlTarget {
 
     /// Returns true if the rows of a table go into an existing one. That must hold for all tables or for none.
     fn fills(&mut self, table: &str) -> Result<bool, TargetError> {
-        let exists = !self.import.replaces_all() && self.import.existing.has_table(table);
+        let exists = !self.import.replaces_all() && self.import.has_table(table);
+        let first = self.spellings.entry(self.import.case.key(table));
+        let first = first.or_insert_with(|| table.to_owned()).clone();
+        if first != table && (exists || !self.import.options.keeps_going) {
+            return Err(self.cannot()(Failure::new(
+                format!("the server takes {first} and {table} for one table"),
+                "use a server with lower_case_table_names=0, or select one of them with `--stream`",
+            )));
+        }
         self.first_tables[usize::from(!exists)].get_or_insert_with(|| table.to_owned());
         match &self.first_tables {
             [Some(present), Some(missing)] => Err(TargetError::OtherSchema(format!(
@@ -154,10 +183,14 @@ impl MysqlTarget {
     /// Fails if another database refers to a table that would be replaced. Its key would follow the old table.
     fn refuse_references(&mut self) -> Result<(), TargetError> {
         let keys = fill::foreign_keys(&mut self.import.client).map_err(self.cannot())?;
-        let own = &self.import.endpoint.database;
+        let is_own = |name: &str| {
+            self.import
+                .case
+                .is_same(name, &self.import.endpoint.database)
+        };
         match keys
             .into_keys()
-            .find(|[home, _, parent_home, ..]| home != own && parent_home == own)
+            .find(|[home, _, parent_home, ..]| !is_own(home) && is_own(parent_home))
         {
             Some([home, child, _, table, _]) => Err(TargetError::Referenced {
                 table,
@@ -191,8 +224,10 @@ impl MysqlTarget {
             return Some(false);
         }
         let now = Inventory::read(&mut import.client, &import.endpoint.database).ok()?;
-        let has_all =
-            (build.objects.iter()).all(|new| now.objects.contains(&(new.kind, new.name.clone())));
+        let has_all = (build.objects.iter()).all(|new| {
+            let mut found = now.objects.iter();
+            found.any(|(kind, name)| *kind == new.kind && import.case.is_same(name, &new.name))
+        });
         (has_all && !now.tables.iter().any(|name| name.starts_with(REPLACED))).then_some(true)
     }
 }
@@ -200,7 +235,7 @@ impl MysqlTarget {
 impl Target for MysqlTarget {
     fn check(&mut self, source: &SourceMeta, options: ImportOptions) -> Result<(), TargetError> {
         let (cannot, import) = (self.cannot(), &mut self.import);
-        (import.options, import.source) = (options, source.name.clone());
+        (import.options, import.source) = (options, import.case.key(&source.name));
         let database = &import.endpoint.database;
         if let Some(rights) = self.rights.beyond(database).filter(|_| !options.is_trusted) {
             return Err(TargetError::PowerfulRole {
@@ -228,8 +263,8 @@ impl Target for MysqlTarget {
             existing, endpoint, ..
         } = &self.import;
         let tables = streams.iter().map(|stream| &stream.meta);
-        let tables =
-            tables.filter(|meta| meta.kind == StreamKind::Table && existing.has_table(&meta.name));
+        let tables = tables
+            .filter(|meta| meta.kind == StreamKind::Table && self.import.has_table(&meta.name));
         let objects = match self.import.replaces_all() {
             true => existing.titles(),
             false => tables
@@ -304,18 +339,19 @@ impl Target for MysqlTarget {
     }
 
     fn finish(&mut self) -> Result<Conclusion, TargetError> {
-        match &self.fill {
-            Some(fill) => fill
-                .check_keys(&mut self.import)
-                .map(|()| Conclusion {
-                    warnings: Vec::from_iter(without_jobs(self.import.options, FILLING)),
-                    ..Conclusion::default()
-                })
-                .map_err(self.cannot()),
-            None => self
-                .building()
-                .and_then(|(build, import)| build.finish(import)),
-        }
+        let cannot = self.cannot();
+        let Some(fill) = &mut self.fill else {
+            let (build, import) = self.building()?;
+            return build.finish(import);
+        };
+        fill.end_table(&mut self.import.client)?;
+        fill.check_keys(&mut self.import).map_err(cannot)?;
+        let mut warnings = std::mem::take(&mut fill.warnings);
+        warnings.extend(without_jobs(self.import.options, FILLING));
+        Ok(Conclusion {
+            warnings,
+            ..Conclusion::default()
+        })
     }
 
     fn commit(mut self: Box<Self>) -> Result<(), TargetError> {

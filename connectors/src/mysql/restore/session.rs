@@ -11,7 +11,8 @@ use crate::mysql::{
 /// Settings under which a table is created as it is written. Not each server has them, and not each account may set them.
 const WISHES: [&str; 7] = [
     "explicit_defaults_for_timestamp=1",
-    "sql_generate_invisible_primary_key=0",
+    // Where the server requires a key, a table without one needs the generated key.
+    "sql_generate_invisible_primary_key=(@@sql_generate_invisible_primary_key AND @@sql_require_primary_key)",
     "restrict_fk_on_non_standard_key=0",
     "system_versioning_alter_history=KEEP",
     "innodb_strict_mode=0",
