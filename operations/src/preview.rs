@@ -64,6 +64,7 @@ pub struct Tenant {
 pub fn run(session: &Session, options: &Options) -> Result<Preview, Error> {
     let mut options = options.clone();
     options.dry_run = true;
+    options.tenant.is_of_plan = true;
     let mut preview = match options.tenant.each_tenant {
         Some(_) => of_deliveries(session, &options)?,
         None => of_snapshot(export::run(session, &options, &mut |_: Event<'_>| Ok(()))?),

@@ -119,7 +119,7 @@ fn offer(session: &Session, plan: &Plan) -> Result<Offer, Error> {
         columns: table.columns,
         rows: table.rows.to_owned(),
     });
-    let files = plan.export.tenant.files.iter();
+    let files = plan.export.tenant.file_patterns();
     Ok(Offer {
         name: plan.name.clone(),
         tables: tables.collect(),

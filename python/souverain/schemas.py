@@ -177,6 +177,7 @@ ExportOptions = TypedDict(
         "reread_every": NotRequired[str | None],
         "separator": NotRequired[str | None],
         "shared": NotRequired[list[str]],
+        "shared_files": NotRequired[list[str]],
         "skip_empty_rows": NotRequired[bool],
         "skip_lines": NotRequired[int | None],
         "skip_unreadable": NotRequired[bool],

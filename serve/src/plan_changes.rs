@@ -83,8 +83,8 @@ fn changed_file(
     name: &str,
     settings: Option<PlanSettings>,
 ) -> Result<String> {
-    let text = read_text(&tenant.home.join(plans::FILE))?;
-    let all = plans::parse(&text)?;
+    let before = read_text(&tenant.home.join(plans::FILE))?;
+    let all = plans::parse(&before)?;
     match all.get(name) {
         None if settings.is_none() => return Err(not_found("plan")),
         None if all.len() >= PLANS_MAX => {
@@ -101,7 +101,7 @@ fn changed_file(
     let plan = settings
         .map(|settings| authorize(service, caller, tenant, all.get(name), settings))
         .transpose()?;
-    let text = plans::edit(&text, name, plan.as_ref(), tenant.has_identity)?;
+    let text = plans::edit(&before, name, plan.as_ref(), tenant.has_identity)?;
     if text.len() > FILE_SIZE_MAX {
         return Err(Refusal::Conflict.with(
             "the plans of the tenant are larger than 1 MiB",
@@ -109,7 +109,11 @@ fn changed_file(
         ));
     }
     if plan.is_some() {
-        plan::parse(&text).map_err(|error| ServeError::Refused(Refusal::Invalid, error.into()))?;
+        let checked = plan::parse(&text).and_then(|all| {
+            let mut changed = all.iter().filter(|plan| plan.name == name);
+            changed.try_for_each(|plan| plan.check_change(&before))
+        });
+        checked.map_err(|error| ServeError::Refused(Refusal::Invalid, error.into()))?;
     }
     Ok(text)
 }

@@ -9,7 +9,7 @@ use privacy::{
     map::Map,
     subject::Reach,
     subset::Request,
-    tenant::{self, Division, EachTenant, ExportableTable, TenantSource, Tree},
+    tenant::{self, Division, EachTenant, ExportableTable, FileClaims, TenantSource, Tree},
 };
 use protocol::log::entry::Action;
 use snapshot::{home::Home, location, source::Source};
@@ -33,6 +33,7 @@ pub(crate) struct Divided<'a> {
     ids: &'a [String],
     shares: Shares<'a>,
     trees: &'a [Tree<'a>],
+    claims: FileClaims,
     source_options: &'a SourceOptions,
     /// Snapshot of another node that the rows come from. An import must not trust the new snapshots more than that one.
     foreign: Vec<Cid>,
@@ -133,8 +134,17 @@ impl Options {
         }
         let example = self.example(ids)?;
         let sources = &example.sources;
-        tenant.with_database_and_trees(session, sources, source_options, |database, trees| {
+        tenant.with_database_and_trees(session, sources, source_options, |mut database, trees| {
             let (request, _) = tenant.request(session, &*database, source_options)?;
+            let of_any = tenant.each().request(request.clone(), "");
+            let mut claims = tenant.file_claims(session, &of_any)?;
+            if let Some(pattern) = &example.pattern {
+                let mut hosted = tenant.hosted_ids(home)?;
+                hosted.extend(Vec::from_iter(hosted.iter().map(|id| pattern.name(id))));
+                claims.assume(&hosted);
+            } else {
+                claims.read(&mut *database, &of_any, trees, &session.progress)?;
+            }
             let shares = match example.pattern {
                 None => Shares::Rows(Box::new(tenant.divide(session, database, request, ids)?)),
                 Some(pattern) => {
@@ -159,6 +169,7 @@ impl Options {
                 ids,
                 shares,
                 trees,
+                claims,
                 source_options,
                 foreign,
             })
@@ -236,7 +247,7 @@ impl Divided<'_> {
         }
         let recipients = options.encryption.recipients(session, Some(home))?;
         let mut source = self.select(position, session)?;
-        let files = source.select_files(self.trees, &options.tenant.files, self.source_options)?;
+        let files = source.select_files(self.trees, &self.claims, self.source_options)?;
         session.progress.reset();
         for warning in source.warnings() {
             session.warn(warning.kind.code(), Printable(&warning))?;
@@ -304,7 +315,7 @@ impl Divided<'_> {
 
     /// Warns of patterns that had no effect for any tenant. Call this after all of them were exported.
     pub(crate) fn warn_of_unused(&self, session: &Session, has_files: bool) -> Result<(), Error> {
-        if !has_files && !self.options.tenant.files.is_empty() {
+        if !has_files && self.options.tenant.has_files() {
             session.warn(
                 "unused-pattern",
                 "no `--files` pattern matches a file of any tenant",

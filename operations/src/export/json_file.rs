@@ -147,6 +147,7 @@ impl Options {
             ("each-tenant", tenant.each_tenant.is_some()),
             ("draft", tenant.draft),
             ("files", !tenant.files.is_empty()),
+            ("shared-files", !tenant.shared_files.is_empty()),
         ];
         (of_snapshots.into_iter()).try_for_each(|other| conflict(("output", true), other))?;
         let (whole, tables) = (

@@ -16,6 +16,7 @@ mod reread;
 mod rows;
 mod selection;
 mod tenant;
+mod tenant_files;
 
 use std::{sync::atomic::Ordering, time::Instant};
 

@@ -50,6 +50,14 @@ pub struct TenantOptions {
     #[arg(long, value_name = "PATTERN", requires = "any_tenant")]
     #[serde(deserialize_with = "text::list")]
     pub files: Vec<FilePattern>,
+    /// Select files that several tenants may get, with a pattern as for --files; can be repeated
+    #[arg(long, value_name = "PATTERN", requires = "any_tenant")]
+    #[serde(deserialize_with = "text::list")]
+    pub shared_files: Vec<FilePattern>,
+    /// True for the options of a saved plan, in which a pattern that names no tenant only gives a warning.
+    #[arg(skip)]
+    #[serde(skip)]
+    pub(crate) is_of_plan: bool,
     /// Read the rows and files from this snapshot or CAR file, instead of a SOURCE
     #[arg(
         long,
@@ -93,6 +101,7 @@ impl TenantOptions {
         requires(("tenants", self.tenants.is_some()), each)?;
         requires(("draft", self.draft), tenant)?;
         requires(("files", !self.files.is_empty()), tenant)?;
+        requires(("shared-files", !self.shared_files.is_empty()), tenant)?;
         requires((from.0, from.1 && !self.is_for_file), tenant)?;
         requires(("source", !self.source_names.is_empty()), from)?;
         requires(("identity", !self.identities.is_empty()), from)?;
@@ -178,7 +187,7 @@ impl TenantOptions {
                     };
                     live?.into_iter().map(open).collect::<Result<Vec<_>, _>>()?
                 }
-                Some(_) if stored.is_empty() && !self.files.is_empty() => {
+                Some(_) if stored.is_empty() && self.has_files() => {
                     return Err(Error::usage("cannot select files: the snapshot has none")
                         .with_hint("leave out `--files`"));
                 }
@@ -260,7 +269,7 @@ impl TenantOptions {
     /// Returns the directories and buckets among the sources or, if there are none, those with which the patterns begin. A
     /// pattern that begins with a bucket always counts.
     fn roots(&self, directories: Vec<&OsString>) -> Result<Vec<PathBuf>, Error> {
-        if !directories.is_empty() && self.files.is_empty() {
+        if !directories.is_empty() && !self.has_files() {
             let name = match (&self.each_tenant, &self.rows.tenant) {
                 (Some(each), _) => each.to_string(),
                 (None, Some(tenant)) => tenant.column.clone(),
@@ -272,7 +281,7 @@ impl TenantOptions {
                 )),
             );
         }
-        let starts = self.files.iter().map(FilePattern::directory);
+        let starts = self.file_patterns().map(FilePattern::directory);
         let starts = starts.filter(|start| directories.is_empty() || is_bucket(start.as_os_str()));
         let roots: BTreeSet<PathBuf> = starts
             .chain(directories.iter().map(PathBuf::from))
@@ -286,14 +295,16 @@ impl TenantOptions {
     pub(super) fn select<'a>(
         &self,
         session: &Session,
-        database: Box<dyn Database + 'a>,
+        mut database: Box<dyn Database + 'a>,
         request: Request,
         trees: &[Tree<'a>],
         options: &SourceOptions,
     ) -> Result<OpenSources<'a>, Error> {
+        let mut claims = self.file_claims(session, &request)?;
         let bar = session.step("selecting rows");
+        claims.read(&mut *database, &request, trees, &session.progress)?;
         let mut source = TenantSource::select(database, request, &session.progress)?;
-        let mut sources = source.select_files(trees, &self.files, options)?;
+        let mut sources = source.select_files(trees, &claims, options)?;
         drop(bar);
         session.progress.reset();
         source

@@ -99,6 +99,15 @@ pub fn prepare_set(
     Ok(planned)
 }
 
+impl Plan {
+    /// Refuses settings that only existing plans may keep. `before` is the text of `plans.toml` before the change.
+    pub fn check_change(&self, before: &str) -> Result<(), Error> {
+        let plans = file::parse(Path::new(""), before).unwrap_or_default();
+        let earlier = plans.iter().find(|plan| plan.name == self.name);
+        (self.export.tenant).refuse_unnamed_files(earlier.map(|plan| &plan.export.tenant))
+    }
+}
+
 impl Planned {
     fn checked(
         path: PathBuf,
@@ -117,8 +126,10 @@ impl Planned {
             );
             return Err(Error::failed(message));
         }
+        let plan = select(plans, name)?;
+        plan.check_change(&file::text(&path)?)?;
         Ok(Self {
-            plan: select(plans, name)?,
+            plan,
             path,
             text,
             after,

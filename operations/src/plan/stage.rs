@@ -116,6 +116,7 @@ impl Plan {
             Stage::Export => {
                 table.insert("sources".to_owned(), json!(self.sources));
                 self.export = settings::read(&table)?;
+                self.export.tenant.is_of_plan = true;
                 // The tag says which snapshots belong to the plan.
                 self.export.encryption.tags.push(self.name.clone());
                 if self.export.tenant.from.is_some() && !self.delivers() {
@@ -162,7 +163,7 @@ fn for_a_snapshot<T: DeserializeOwned>(key: &str, mut table: Settings) -> Result
 /// Returns true if the value of a key is a path. It must then be absolute, because timers run in another directory.
 pub(super) fn is_path(stage: Option<Stage>, key: &Key, value: &str) -> bool {
     match (stage, key.name) {
-        (Some(Stage::Export), "files") => !connectors::is_bucket(value.as_ref()),
+        (Some(Stage::Export), "files" | "shared-files") => !connectors::is_bucket(value.as_ref()),
         // This option takes recipients, and files of recipients.
         (Some(Stage::Export), "to") => Path::new(value).is_file(),
         // This option takes names of snapshots, and CAR files.

@@ -26,7 +26,7 @@ use snapshot::{
 
 pub use division::{Division, EachTenant, ExportableTable, describe};
 pub use draft::{MapDraft, draft};
-pub use files::{FilePattern, Tree};
+pub use files::{FileClaims, FilePattern, Tree};
 
 use self::{
     conceal::{Concealment, Sequences},

@@ -65,6 +65,7 @@ export default {
   'Include the rows': 'Inclure les lignes',
   'Map of the database': 'Carte de la base',
   'Files of the tenant': 'Fichiers du client',
+  'Files that several tenants may get': 'Fichiers que plusieurs clients peuvent recevoir',
   'Files to leave out': 'Fichiers à exclure',
   'Files with patterns to leave out': 'Fichiers de motifs à exclure',
   'Leave out files above': 'Exclure les fichiers de plus de',

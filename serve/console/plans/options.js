@@ -74,6 +74,7 @@ const tables = () => [
   }),
   text('export.map', t('Map of the database'), onServer()),
   list('export.files', t('Files of the tenant'), linesSuchAs('uploads/{tenant_id}/**')),
+  list('export.shared_files', t('Files that several tenants may get'), linesSuchAs('templates/**')),
 ];
 
 const files = () => [

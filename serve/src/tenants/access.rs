@@ -30,7 +30,8 @@ pub(crate) struct Resources<'a> {
 
 impl<'a> Resources<'a> {
     pub(crate) fn of_export(sources: &'a [String], options: &ExportOptions) -> Self {
-        let names_files = options.is_set("map") || options.is_set("files");
+        let names_files =
+            options.is_set("map") || options.is_set("files") || options.is_set("shared_files");
         let delivers = options.is_set("each_tenant").then_some("use `each_tenant`");
         Self {
             sources,

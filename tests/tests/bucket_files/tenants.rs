@@ -36,6 +36,8 @@ fn patterns_select_only_the_objects_of_the_tenant() {
     assert_eq!(files.len(), 4, "{:?}", files.keys());
     assert!(files["up/1/d/b"] == noise(1, SIZE) && files.contains_key("docs/one"));
 
+    lab.run(&format!("{export} --files @/up/{{id}}*"))
+        .failed(2, "also to a tenant with the id \"10\"");
     lab.ok(&format!("{export} @ --files up/{{id}}/a"));
     let files = lab.restored("relative");
     assert_eq!(files.len(), 2);

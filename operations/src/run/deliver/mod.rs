@@ -45,6 +45,9 @@ pub fn export(
     if options.tenant.draft {
         return Err(Error::usage("cannot export and draft a map at once"));
     }
+    if !options.tenant.is_of_plan {
+        options.tenant.refuse_unnamed_files(None)?;
+    }
     options.warn_of_passwords(session)?;
     session.logged(|| at_once(session, &Plan::of_export("", options.clone()), on_event))
 }

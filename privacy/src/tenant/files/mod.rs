@@ -1,9 +1,11 @@
 //! Selects the files of a tenant by patterns such as `uploads/{tenant_id}/**` and `uploads/{attachments.path}`.
 
+mod claims;
+mod template;
+mod tree;
+
 use std::{
-    collections::BTreeSet,
-    ffi::OsStr,
-    fs, io,
+    collections::{BTreeMap, BTreeSet},
     os::unix::ffi::OsStrExt,
     path::{Component, Path, PathBuf},
     str::FromStr,
@@ -12,12 +14,10 @@ use std::{
 use connectors::{
     SourceOptions,
     files::{
-        bucket::BucketTree,
         selection::{FileRules, PathList},
-        source::{BucketSource, StoredTree},
+        source::BucketSource,
     },
 };
-use globset::{GlobBuilder, GlobMatcher};
 use protocol::{
     manifest::{SourceMeta, WarningKind},
     paths::PathKind,
@@ -29,6 +29,8 @@ use snapshot::{
     writing::SnapshotWriter,
 };
 
+use self::tree::Glob;
+pub use self::{claims::FileClaims, tree::Tree};
 use super::TenantSource;
 use crate::{PrivacyError, Problem};
 
@@ -55,6 +57,12 @@ impl FilePattern {
         &self.0
     }
 
+    /// Returns true if the pattern names neither the tenant nor a column.
+    #[must_use]
+    pub fn is_unnamed(&self) -> bool {
+        !self.0.contains('{')
+    }
+
     /// Returns the directory before the first special character.
     #[must_use]
     pub fn directory(&self) -> PathBuf {
@@ -66,148 +74,12 @@ impl FilePattern {
     }
 }
 
-/// Directory with the files of all tenants.
-#[derive(Debug)]
-pub enum Tree<'a> {
-    Live(PathBuf),
-    Bucket(BucketTree),
-    Stored(Box<StoredTree<'a>>),
-}
-
-impl Tree<'_> {
-    /// Returns a path or a pattern relative to the tree, if it begins with the path of the tree. A snapshot knows only the name.
-    fn below<'p>(&self, path: &'p Path) -> Option<&'p Path> {
-        let is_root = |start: &&Path| match self {
-            Self::Live(root) => std::path::absolute(start)
-                .is_ok_and(|start| std::path::absolute(root).is_ok_and(|root| root == start)),
-            Self::Bucket(tree) => *start == Path::new(tree.url()),
-            Self::Stored(tree) => start.file_name() == Some(OsStr::new(tree.name())),
-        };
-        path.strip_prefix(path.ancestors().filter(is_root).last()?)
-            .ok()
-    }
-
-    fn name(&self) -> String {
-        match self {
-            Self::Live(root) => root.display().to_string(),
-            Self::Bucket(tree) => tree.url().to_owned(),
-            Self::Stored(tree) => tree.name().to_owned(),
-        }
-    }
-
-    /// Returns the existing paths among those that are wanted.
-    fn find(&self, wanted: &Wanted) -> Result<BTreeSet<PathBuf>, SourceError> {
-        let (mut found, mut refusal) = (BTreeSet::new(), None);
-        match self {
-            Self::Live(root) => {
-                // A row that names a directory must not bring in the files of others.
-                let is_file = |path: &&PathBuf| {
-                    root.join(path)
-                        .symlink_metadata()
-                        .is_ok_and(|found| found.is_file())
-                };
-                found.extend(wanted.files.iter().filter(is_file).cloned());
-                for glob in &wanted.globs {
-                    walk(root, glob, &mut found)?;
-                }
-            }
-            Self::Bucket(tree) => {
-                for path in &wanted.files {
-                    found.extend(tree.has_file(path)?.then(|| path.clone()));
-                }
-                for glob in &wanted.globs {
-                    tree.visit(&glob.fixed_start(), |path, kind| {
-                        // A bucket has no symbolic links, which alone are refused.
-                        if matches!(glob.selects(path, kind), Ok(true)) {
-                            found.insert(path.to_owned());
-                        }
-                    })?;
-                }
-            }
-            Self::Stored(tree) => tree.list(|path, entry| {
-                let path = Path::new(OsStr::from_bytes(path));
-                let is_file = matches!(entry.entry.kind, PathKind::File | PathKind::HardLink);
-                if (is_file && wanted.files.contains(path))
-                    || wanted.globs.iter().any(|glob| {
-                        glob.selects(path, entry.entry.kind)
-                            .map_err(|error| refusal = Some(error))
-                            == Ok(true)
-                    })
-                {
-                    found.insert(path.to_owned());
-                }
-            })?,
-        }
-        refusal.map_or(Ok(found), Err)
-    }
-
-    /// Removes a file with the rows of all tenants from the `found` paths. Each directory above it is replaced by its entries.
-    fn leave_out(&self, file: &Path, found: &mut BTreeSet<PathBuf>) -> Result<(), SourceError> {
-        let Self::Live(root) = self else {
-            return Ok(());
-        };
-        let failed = |path: &Path, cause| SourceError::Io {
-            path: path.to_owned(),
-            cause,
-        };
-        let root = root.canonicalize().map_err(|cause| failed(root, cause))?;
-        let Ok(file) = file.strip_prefix(&root) else {
-            return Ok(());
-        };
-        let above: Vec<&Path> = file.ancestors().skip(1).collect();
-        for directory in above.into_iter().rev() {
-            if found.remove(directory) {
-                let path = root.join(directory);
-                for entry in fs::read_dir(&path).map_err(|cause| failed(&path, cause))? {
-                    found.insert(
-                        directory.join(entry.map_err(|cause| failed(&path, cause))?.file_name()),
-                    );
-                }
-            }
-        }
-        found.remove(file);
-        Ok(())
-    }
-}
-
-struct Glob {
-    /// Directory in which the search starts.
-    start: PathBuf,
-    matcher: GlobMatcher,
-    /// The pattern ended in `/**`.
-    needs_directory: bool,
-}
-
-impl Glob {
-    /// Returns the longest path at or below which all matches are.
-    fn fixed_start(&self) -> PathBuf {
-        match self.matcher.glob().glob() {
-            text if text.contains(SPECIAL) => self.start.clone(),
-            text => text.into(),
-        }
-    }
-
-    /// Returns true if the pattern selects a path, with everything below it.
-    fn selects(&self, path: &Path, kind: PathKind) -> Result<bool, SourceError> {
-        match (self.matcher.is_match(path), self.needs_directory, kind) {
-            (true, true, PathKind::Symlink) => Err(SourceError::Unsupported {
-                what: format!(
-                    "cannot select the files in {path:?}: it is a symbolic link; name its target in `--files`"
-                ),
-            }),
-            (is_match, needs_directory, _) => {
-                Ok(is_match && (!needs_directory || kind == PathKind::Directory))
-            }
-        }
-    }
-}
-
 /// Paths in one tree.
 #[derive(Default)]
 struct Wanted {
     globs: Vec<Glob>,
-    /// Paths from columns.
-    files: BTreeSet<PathBuf>,
+    /// Paths from columns, each with the number of the rows that name it.
+    files: BTreeMap<PathBuf, u64>,
     /// Number of paths from columns that lead out of the tree.
     outside: usize,
 }
@@ -219,35 +91,14 @@ impl<'a> TenantSource<'a> {
     pub fn select_files(
         &mut self,
         trees: &[Tree<'a>],
-        patterns: &[FilePattern],
+        claims: &FileClaims,
         options: &SourceOptions,
     ) -> Result<Vec<Box<dyn Source + 'a>>, PrivacyError> {
         let mut sources: Vec<Box<dyn Source + 'a>> = Vec::new();
         for tree in trees {
-            let mut wanted = Wanted::default();
-            for FilePattern(pattern) in patterns {
-                let pattern = Path::new(pattern);
-                let is_relative = trees.iter().all(|tree| tree.below(pattern).is_none());
-                if let Some(relative) = tree.below(pattern).or(is_relative.then_some(pattern)) {
-                    self.expand(tree, &relative.to_string_lossy(), &mut wanted)?;
-                }
-            }
-            let mut found = tree.find(&wanted)?;
-            for file in self.input.database.files() {
-                tree.leave_out(&file, &mut found)?;
-            }
-            let (missing, name) = (
-                wanted.files.difference(&found).count() + wanted.outside,
-                tree.name(),
-            );
-            if missing > 0 {
-                self.subset
-                    .warnings
-                    .push(WarningKind::MissingFile.with(format!(
-                        "paths in rows of the tenant that are not files in {name}: {missing}"
-                    )));
-            }
+            let found = self.find_files(tree, trees, claims)?;
             if found.is_empty() {
+                let name = tree.name();
                 let what = format!("{name} is left out: no `--files` pattern matches a file in it");
                 // Among all tenants, some have no files.
                 (self.subset.warnings)
@@ -283,6 +134,80 @@ impl<'a> TenantSource<'a> {
             }));
         }
         Ok(sources)
+    }
+
+    /// Returns the paths of the tenant in one of the `trees`.
+    ///
+    /// A wildcard that reaches the files of others is a mistake of the operator, and fails. Users can write a column, and must
+    /// not stop an export with it, so a disputed path in a row only gives a warning.
+    fn find_files(
+        &mut self,
+        tree: &Tree<'a>,
+        trees: &[Tree<'a>],
+        claims: &FileClaims,
+    ) -> Result<BTreeSet<PathBuf>, PrivacyError> {
+        let names = self.placeholders();
+        let patterns = tree.relative(&claims.patterns, trees);
+        let mut wanted: [Wanted; 4] = Default::default();
+        let [shared, by_id, by_column, unnamed] = &mut wanted;
+        for pattern in tree.relative(&claims.shared, trees) {
+            self.expand(tree, &pattern, shared)?;
+        }
+        for pattern in &patterns {
+            if names.iter().any(|(name, _)| pattern.contains(name)) {
+                self.expand(tree, pattern, by_id)?;
+            } else if pattern.contains('{') {
+                self.expand(tree, pattern, by_column)?;
+            } else {
+                self.expand(tree, pattern, unnamed)?;
+            }
+        }
+        let mut rivals =
+            claims.rivals(&patterns, names.iter().map(|(_, id)| id.as_str()).collect());
+        let mut found = tree.find(shared)?;
+        let mut own = tree.find(by_id)?;
+        rivals.refuse_overlap(tree, &own, &found)?;
+        let mut common = tree.find(unnamed)?;
+        common.retain(|path| !covers(&found, path));
+        if !claims.tolerates_unnamed {
+            rivals.refuse_neighbours(tree, &common)?;
+        }
+        found.append(&mut own);
+        found.append(&mut common);
+        let name = tree.name();
+        let mut disputed = BTreeSet::new();
+        for path in tree.find(by_column)? {
+            if !covers(&found, &path)
+                && (claims.mentions(&name, &path) > by_column.files[&path]
+                    || rivals.of(&path, PathKind::File).is_some())
+            {
+                disputed.insert(path);
+            } else {
+                found.insert(path);
+            }
+        }
+        for file in self.input.database.files() {
+            tree.leave_out(&file, &mut found)?;
+        }
+        let named = BTreeSet::from_iter(wanted.iter().flat_map(|one| one.files.keys()));
+        let missing =
+            (named.into_iter()).filter(|path| !found.contains(*path) && !disputed.contains(*path));
+        let missing = missing.count() + wanted.iter().map(|one| one.outside).sum::<usize>();
+        if missing > 0 {
+            self.subset
+                .warnings
+                .push(WarningKind::MissingFile.with(format!(
+                    "paths in rows of the tenant that are not files in {name}: {missing}"
+                )));
+        }
+        if let Some(first) = disputed.first() {
+            self.subset.warnings.push(WarningKind::MissingFile.with(format!(
+                "files in {name} that are left out because `--files` gives them to others too: {}, such as {first:?}; if several \
+                 tenants may have them, name them with `--shared-files`",
+                disputed.len()
+            )));
+        }
+        Ok(found)
     }
 
     /// Returns the names in braces that stand for the tenant, each with its value.
@@ -336,25 +261,11 @@ impl<'a> TenantSource<'a> {
             return Err(invalid(&format!("it is not below {}", tree.name())).into());
         }
         let plain = replaced(str::to_owned);
-        let Some((before, (column, after))) = plain
-            .split_once('{')
-            .and_then(|(before, rest)| Some((before, rest.split_once('}')?)))
-        else {
-            let escaped = replaced(globset::escape);
-            // A directory includes everything below it.
-            let text = escaped
-                .trim_start_matches("./")
-                .trim_end_matches("/**")
-                .trim_end_matches('/');
-            let glob = GlobBuilder::new(text)
-                .literal_separator(true)
-                .build()
-                .map_err(|error| invalid(&error.kind().to_string()))?;
-            wanted.globs.push(Glob {
-                start: normal(&FilePattern(text.to_owned()).directory()),
-                matcher: glob.compile_matcher(),
-                needs_directory: escaped.ends_with("/**"),
-            });
+        let Some((before, column, after)) = split_column(&plain) else {
+            let glob = Glob::new(&replaced(globset::escape));
+            wanted
+                .globs
+                .push(glob.map_err(|error| invalid(&error.kind().to_string()))?);
             return Ok(());
         };
         if !column.contains('.') || before.contains(SPECIAL) || after.contains(SPECIAL) {
@@ -370,15 +281,9 @@ impl<'a> TenantSource<'a> {
         {
             self.subset.rows(&mut self.input, table, &[column], |row| {
                 if let Some(value) = row.value(column)? {
-                    let path = PathBuf::from([before, &value.text, after].concat());
-                    // The value must not replace the start of the pattern, which can name the tenant.
-                    let relative = tree
-                        .below(&path)
-                        .filter(|_| before.is_empty())
-                        .unwrap_or(&path);
-                    match is_inside(relative) && !value.text.contains('\0') {
-                        true => drop(wanted.files.insert(normal(relative))),
-                        false => wanted.outside += 1,
+                    match tree.path_of(before, &value.text, after) {
+                        Some(path) => *wanted.files.entry(path).or_default() += 1,
+                        None => wanted.outside += 1,
                     }
                 }
                 Ok(())
@@ -386,6 +291,18 @@ impl<'a> TenantSource<'a> {
         }
         Ok(())
     }
+}
+
+/// Returns the text before the first name in braces, that name, and the rest.
+fn split_column(pattern: &str) -> Option<(&str, &str, &str)> {
+    let (before, rest) = pattern.split_once('{')?;
+    let (column, after) = rest.split_once('}')?;
+    Some((before, column, after))
+}
+
+/// Returns true if a path is one of `paths`, or below one.
+fn covers(paths: &BTreeSet<PathBuf>, path: &Path) -> bool {
+    path.ancestors().any(|path| paths.contains(path))
 }
 
 fn is_inside(path: &Path) -> bool {
@@ -397,42 +314,6 @@ fn normal(path: &Path) -> PathBuf {
     path.components()
         .filter(|part| *part != Component::CurDir)
         .collect()
-}
-
-/// Adds the paths that match a pattern. Follows no links, and enters no directory that matches.
-fn walk(root: &Path, glob: &Glob, found: &mut BTreeSet<PathBuf>) -> Result<(), SourceError> {
-    let text = glob.matcher.glob().glob();
-    let depth_max = if text.contains("**") {
-        usize::MAX
-    } else {
-        text.split('/').count()
-    };
-    let mut directories = vec![glob.start.clone()];
-    while let Some(directory) = directories.pop() {
-        let failed = |cause| SourceError::Io {
-            path: root.join(&directory),
-            cause,
-        };
-        let entries = match fs::read_dir(root.join(&directory)) {
-            Err(cause) if cause.kind() == io::ErrorKind::NotFound && root.is_dir() => continue,
-            entries => entries.map_err(failed)?,
-        };
-        for entry in entries {
-            let entry = entry.map_err(failed)?;
-            let path = directory.join(entry.file_name());
-            let kind = match entry.file_type().map_err(failed)? {
-                kind if kind.is_dir() => PathKind::Directory,
-                kind if kind.is_symlink() => PathKind::Symlink,
-                _ => PathKind::File,
-            };
-            if glob.selects(&path, kind)? {
-                found.insert(path);
-            } else if kind == PathKind::Directory && path.components().count() < depth_max {
-                directories.push(path);
-            }
-        }
-    }
-    Ok(())
 }
 
 /// Files of one tenant, as a source that shares nothing with other exports of the tree.

@@ -1,6 +1,7 @@
 //! Tests `--each-tenant`, with which one plan delivers to all hosted tenants.
 
 mod failures;
+mod files;
 mod resumption;
 mod schemas;
 

@@ -1,0 +1,247 @@
+//! Finds the files that the patterns give to more than one tenant, also to one that gets no export.
+
+use std::{
+    collections::{BTreeSet, HashMap},
+    path::{Path, PathBuf},
+};
+
+use connectors::database::Database;
+use protocol::paths::PathKind;
+use snapshot::progress::Progress;
+
+use super::{
+    FilePattern, Tree, split_column,
+    template::{Ids, Template},
+};
+use crate::{
+    PrivacyError, Problem,
+    input::Input,
+    map::Role,
+    model::Model,
+    schema::{Schema, Table},
+    subset::{Request, schemas::Schemas},
+};
+
+/// Patterns for the files of tenants, with the facts about all tenants that show which files are disputed.
+#[derive(Debug, Default)]
+pub struct FileClaims {
+    pub(super) patterns: Vec<FilePattern>,
+    /// Patterns for files that several tenants may get.
+    pub(super) shared: Vec<FilePattern>,
+    /// True if a pattern that names no tenant may select the directories of several.
+    pub(super) tolerates_unnamed: bool,
+    /// Names in braces that stand for the tenant.
+    names: Vec<String>,
+    ids: Ids,
+    /// Number of the rows of all tenants that name a file, by the hash of its tree and its path.
+    mentions: HashMap<blake3::Hash, u64>,
+}
+
+/// The other tenants, as one tenant meets them in one tree.
+pub(super) struct Rivals<'a> {
+    claims: &'a FileClaims,
+    templates: Vec<Template>,
+    own: Vec<&'a str>,
+}
+
+impl FileClaims {
+    /// `request` names any one tenant.
+    #[must_use]
+    pub fn new(patterns: &[FilePattern], request: &Request) -> Self {
+        let column = request.tenant.iter().map(|tenant| tenant.column.as_str());
+        let names = column.chain(["schema", "id"]);
+        Self {
+            patterns: patterns.to_vec(),
+            names: names.map(|name| format!("{{{name}}}")).collect(),
+            ..Self::default()
+        }
+    }
+
+    /// Adds files that several tenants may get.
+    #[must_use]
+    pub fn with_shared(mut self, patterns: &[FilePattern]) -> Self {
+        self.shared = patterns.to_vec();
+        self
+    }
+
+    #[must_use]
+    pub fn tolerating_unnamed(mut self, tolerates: bool) -> Self {
+        self.tolerates_unnamed = tolerates;
+        self
+    }
+
+    /// Takes the place of [`FileClaims::read`] if each tenant has a database. There can be more tenants than these.
+    pub fn assume(&mut self, ids: &[String]) {
+        ids.iter().for_each(|id| self.ids.insert(id));
+        self.ids.is_open = true;
+    }
+
+    /// Reads the ids and the paths of all tenants, as far as the patterns need them. `uploads/{id}/**` needs neither.
+    pub fn read(
+        &mut self,
+        database: &mut dyn Database,
+        request: &Request,
+        trees: &[Tree<'_>],
+        progress: &Progress,
+    ) -> Result<(), PrivacyError> {
+        let mut needs_ids =
+            !self.tolerates_unnamed && self.patterns.iter().any(|one| one.is_unnamed());
+        let mut by_column = Vec::new();
+        for tree in trees {
+            let patterns = tree.relative(&self.patterns, trees);
+            let templates = self.templates(&patterns);
+            needs_ids |= may_overlap(&templates);
+            for pattern in patterns {
+                if pattern.contains('{') && Template::new(&pattern, &self.names).is_none() {
+                    let start = super::normal(&FilePattern(pattern.clone()).directory());
+                    needs_ids |= templates.iter().any(|one| one.reaches(&start));
+                    by_column.push((tree, pattern));
+                }
+            }
+        }
+        if !needs_ids && by_column.is_empty() {
+            return Ok(());
+        }
+        let schema = Schema::read(database.description())?;
+        let roles = request.map.resolve(&schema)?.roles;
+        let is_read = |(table, _): &(&Table, usize)| roles[table.index] != Role::Excluded;
+        let schemas = Schemas::new(&schema, &Model::new(&schema, &request.map)?);
+        let mut input = Input::new(Box::new(database), progress);
+        if request.tenant_schema.is_some() {
+            schemas.names().for_each(|name| self.ids.insert(name));
+            self.ids.is_open = !schema.syntax.features().has_schemas;
+        }
+        if let Some(tenant) = request.tenant.as_ref().filter(|_| needs_ids) {
+            let named = schema.find_column(&tenant.column).unwrap_or_else(|_| {
+                let tables = schema.user_tables();
+                (tables.filter_map(|table| Some((table, table.column(&tenant.column).ok()?))))
+                    .collect()
+            });
+            for (table, column) in named.into_iter().filter(is_read) {
+                input.rows(table, &[column], |row| {
+                    if let Some(id) = row.value(column)? {
+                        self.ids.insert(id.text.trim_end());
+                    }
+                    Ok(())
+                })?;
+            }
+        }
+        for (tree, pattern) in by_column {
+            // The selection reports an invalid pattern.
+            let Some((before, name, after)) = split_column(&pattern) else {
+                continue;
+            };
+            let names = schemas.names().map(|own| format!("{own}.{name}"));
+            let names = names.chain([name.to_owned()]);
+            let columns = names.flat_map(|name| schema.find_column(&name).unwrap_or_default());
+            let columns = columns.filter(is_read).map(|(table, at)| (table.index, at));
+            let tree_name = tree.name();
+            for (table, column) in BTreeSet::from_iter(columns) {
+                input.rows(&schema.tables[table], &[column], |row| {
+                    let value = row.value(column)?;
+                    if let Some(path) =
+                        value.and_then(|value| tree.path_of(before, &value.text, after))
+                    {
+                        *self.mentions.entry(key(&tree_name, &path)).or_default() += 1;
+                    }
+                    Ok(())
+                })?;
+            }
+        }
+        Ok(())
+    }
+
+    /// `patterns` are relative to a tree, and `own` has the values that name the tenant.
+    pub(super) fn rivals<'a>(&'a self, patterns: &[String], own: Vec<&'a str>) -> Rivals<'a> {
+        Rivals {
+            claims: self,
+            templates: self.templates(patterns),
+            own,
+        }
+    }
+
+    /// Counts the rows of all tenants that name a file by a pattern without the tenant.
+    pub(super) fn mentions(&self, tree: &str, path: &Path) -> u64 {
+        self.mentions.get(&key(tree, path)).copied().unwrap_or(0)
+    }
+
+    fn templates(&self, patterns: &[String]) -> Vec<Template> {
+        let template = |pattern: &String| Template::new(pattern, &self.names);
+        patterns.iter().filter_map(template).collect()
+    }
+}
+
+impl Rivals<'_> {
+    /// Returns the id of another tenant that gets a path, or a directory above it.
+    pub(super) fn of(&mut self, path: &Path, kind: PathKind) -> Option<String> {
+        let above = path.ancestors().skip(1);
+        let mut all = [(path, kind)]
+            .into_iter()
+            .chain(above.map(|path| (path, PathKind::Directory)));
+        all.find_map(|(path, kind)| {
+            let mut templates = self.templates.iter_mut();
+            templates.find_map(|one| one.rival(path, kind, &self.claims.ids, &self.own))
+        })
+    }
+
+    /// Fails if another tenant gets one of the `found` paths, or anything below them, unless it is `shared`.
+    pub(super) fn refuse_overlap(
+        &mut self,
+        tree: &Tree<'_>,
+        found: &BTreeSet<PathBuf>,
+        shared: &BTreeSet<PathBuf>,
+    ) -> Result<(), PrivacyError> {
+        if !may_overlap(&self.templates) {
+            return Ok(());
+        }
+        let is_deep =
+            (found.iter()).any(|path| self.templates.iter().any(|one| one.looks_below(path)));
+        let mut first = None;
+        tree.visit(found, is_deep, |path, kind| {
+            if first.is_none() && !super::covers(shared, path) {
+                first = self.of(path, kind).map(|id| (path.to_owned(), id));
+            }
+        })?;
+        first.map_or(Ok(()), |(path, id)| Err(disputed(tree, &path, &id)))
+    }
+
+    /// Fails if a pattern that names no tenant has found the id of this tenant beside that of another one.
+    pub(super) fn refuse_neighbours(
+        &self,
+        tree: &Tree<'_>,
+        found: &BTreeSet<PathBuf>,
+    ) -> Result<(), PrivacyError> {
+        for path in found {
+            let name = path.file_name().unwrap_or_default().to_string_lossy();
+            if self.claims.ids.contains(&name)
+                && !self.own.contains(&&*name)
+                && (self.own.iter()).any(|own| found.contains(&path.with_file_name(own)))
+                && !(self.own.iter()).any(|own| {
+                    Path::new(&tree.name())
+                        .join(path)
+                        .iter()
+                        .any(|part| part == *own)
+                })
+            {
+                return Err(disputed(tree, path, &name));
+            }
+        }
+        Ok(())
+    }
+}
+
+fn may_overlap(templates: &[Template]) -> bool {
+    (templates.iter()).any(|one| templates.iter().any(|other| one.may_overlap(other)))
+}
+
+fn key(tree: &str, path: &Path) -> blake3::Hash {
+    blake3::hash(&[tree.as_bytes(), b"\0", path.as_os_str().as_encoded_bytes()].concat())
+}
+
+fn disputed(tree: &Tree<'_>, path: &Path, id: &str) -> PrivacyError {
+    Problem::new(
+        format!("`--files` gives {path:?} in {} also to a tenant with the id {id:?}", tree.name()),
+        "write a pattern that fits only one tenant, such as 'uploads/{id}/**'; if several may have these files, name them with `--shared-files`",
+    )
+    .into()
+}

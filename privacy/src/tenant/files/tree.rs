@@ -1,0 +1,273 @@
+//! Searches a directory, a bucket or a snapshot for paths.
+
+use std::{
+    collections::BTreeSet,
+    ffi::OsStr,
+    fs, io,
+    os::unix::ffi::OsStrExt,
+    path::{Path, PathBuf},
+};
+
+use connectors::files::{bucket::BucketTree, source::StoredTree};
+use globset::{GlobBuilder, GlobMatcher};
+use protocol::paths::PathKind;
+use snapshot::source::SourceError;
+
+use super::{FilePattern, SPECIAL, Wanted, covers, is_inside, normal};
+
+/// Directory with the files of all tenants.
+#[derive(Debug)]
+pub enum Tree<'a> {
+    Live(PathBuf),
+    Bucket(BucketTree),
+    Stored(Box<StoredTree<'a>>),
+}
+
+impl Tree<'_> {
+    /// Returns a path or a pattern relative to the tree, if it begins with the path of the tree. A snapshot knows only the name.
+    fn below<'p>(&self, path: &'p Path) -> Option<&'p Path> {
+        let is_root = |start: &&Path| match self {
+            Self::Live(root) => std::path::absolute(start)
+                .is_ok_and(|start| std::path::absolute(root).is_ok_and(|root| root == start)),
+            Self::Bucket(tree) => *start == Path::new(tree.url()),
+            Self::Stored(tree) => start.file_name() == Some(OsStr::new(tree.name())),
+        };
+        path.strip_prefix(path.ancestors().filter(is_root).last()?)
+            .ok()
+    }
+
+    pub(super) fn name(&self) -> String {
+        match self {
+            Self::Live(root) => root.display().to_string(),
+            Self::Bucket(tree) => tree.url().to_owned(),
+            Self::Stored(tree) => tree.name().to_owned(),
+        }
+    }
+
+    /// Returns the patterns that apply to this one of the `trees`, relative to it.
+    pub(super) fn relative(&self, patterns: &[FilePattern], trees: &[Self]) -> Vec<String> {
+        let relative = patterns.iter().filter_map(|pattern| {
+            let pattern = Path::new(pattern.as_str());
+            let is_relative = trees.iter().all(|tree| tree.below(pattern).is_none());
+            self.below(pattern).or(is_relative.then_some(pattern))
+        });
+        relative
+            .map(|path| path.to_string_lossy().into_owned())
+            .collect()
+    }
+
+    /// Returns the path that the value of a column makes with the texts around it, unless it leads out of the tree.
+    pub(super) fn path_of(&self, before: &str, value: &str, after: &str) -> Option<PathBuf> {
+        let path = PathBuf::from([before, value, after].concat());
+        // The value must not replace the start of the pattern, which can name the tenant.
+        let relative = before.is_empty().then(|| self.below(&path));
+        let relative = relative.flatten().unwrap_or(&path);
+        (is_inside(relative) && !value.contains('\0')).then(|| normal(relative))
+    }
+
+    /// Passes some paths to `visit` and, if the visit `is_deep`, everything below them.
+    pub(super) fn visit(
+        &self,
+        paths: &BTreeSet<PathBuf>,
+        is_deep: bool,
+        mut visit: impl FnMut(&Path, PathKind),
+    ) -> Result<(), SourceError> {
+        let mut offer = |path: &Path, kind: PathKind| {
+            if paths.contains(path) || (is_deep && covers(paths, path)) {
+                visit(path, kind);
+            }
+        };
+        match self {
+            Self::Live(root) => {
+                let mut pending = Vec::from_iter(paths.iter().cloned());
+                // The export itself reports what has vanished or is unreadable.
+                while let Some(path) = pending.pop() {
+                    let Ok(found) = root.join(&path).symlink_metadata() else {
+                        continue;
+                    };
+                    offer(&path, kind_of(found.file_type()));
+                    if is_deep
+                        && found.is_dir()
+                        && let Ok(entries) = fs::read_dir(root.join(&path))
+                    {
+                        pending.extend(entries.flatten().map(|entry| path.join(entry.file_name())));
+                    }
+                }
+                Ok(())
+            }
+            Self::Bucket(tree) => paths
+                .iter()
+                .try_for_each(|path| tree.visit(path, &mut offer)),
+            Self::Stored(tree) => tree.list(|path, entry| {
+                offer(Path::new(OsStr::from_bytes(path)), entry.entry.kind);
+            }),
+        }
+    }
+
+    /// Returns the existing paths among those that are wanted.
+    pub(super) fn find(&self, wanted: &Wanted) -> Result<BTreeSet<PathBuf>, SourceError> {
+        let (mut found, mut refusal) = (BTreeSet::new(), None);
+        if wanted.globs.is_empty() && wanted.files.is_empty() {
+            return Ok(found);
+        }
+        match self {
+            Self::Live(root) => {
+                // A row that names a directory must not bring in the files of others.
+                let is_file = |path: &&PathBuf| {
+                    root.join(path)
+                        .symlink_metadata()
+                        .is_ok_and(|found| found.is_file())
+                };
+                found.extend(wanted.files.keys().filter(is_file).cloned());
+                for glob in &wanted.globs {
+                    walk(root, glob, &mut found)?;
+                }
+            }
+            Self::Bucket(tree) => {
+                for path in wanted.files.keys() {
+                    found.extend(tree.has_file(path)?.then(|| path.clone()));
+                }
+                for glob in &wanted.globs {
+                    tree.visit(&glob.fixed_start(), |path, kind| {
+                        // A bucket has no symbolic links, which alone are refused.
+                        if matches!(glob.selects(path, kind), Ok(true)) {
+                            found.insert(path.to_owned());
+                        }
+                    })?;
+                }
+            }
+            Self::Stored(tree) => tree.list(|path, entry| {
+                let path = Path::new(OsStr::from_bytes(path));
+                let is_file = matches!(entry.entry.kind, PathKind::File | PathKind::HardLink);
+                if (is_file && wanted.files.contains_key(path))
+                    || wanted.globs.iter().any(|glob| {
+                        glob.selects(path, entry.entry.kind)
+                            .map_err(|error| refusal = Some(error))
+                            == Ok(true)
+                    })
+                {
+                    found.insert(path.to_owned());
+                }
+            })?,
+        }
+        refusal.map_or(Ok(found), Err)
+    }
+
+    /// Removes a file with the rows of all tenants from the `found` paths. Each directory above it is replaced by its entries.
+    pub(super) fn leave_out(
+        &self,
+        file: &Path,
+        found: &mut BTreeSet<PathBuf>,
+    ) -> Result<(), SourceError> {
+        let Self::Live(root) = self else {
+            return Ok(());
+        };
+        let failed = |path: &Path, cause| SourceError::Io {
+            path: path.to_owned(),
+            cause,
+        };
+        let root = root.canonicalize().map_err(|cause| failed(root, cause))?;
+        let Ok(file) = file.strip_prefix(&root) else {
+            return Ok(());
+        };
+        let above: Vec<&Path> = file.ancestors().skip(1).collect();
+        for directory in above.into_iter().rev() {
+            if found.remove(directory) {
+                let path = root.join(directory);
+                for entry in fs::read_dir(&path).map_err(|cause| failed(&path, cause))? {
+                    found.insert(
+                        directory.join(entry.map_err(|cause| failed(&path, cause))?.file_name()),
+                    );
+                }
+            }
+        }
+        found.remove(file);
+        Ok(())
+    }
+}
+
+pub(super) struct Glob {
+    /// Directory in which the search starts.
+    start: PathBuf,
+    matcher: GlobMatcher,
+    /// The pattern ended in `/**`.
+    needs_directory: bool,
+}
+
+impl Glob {
+    pub(super) fn new(pattern: &str) -> Result<Self, globset::Error> {
+        // A directory includes everything below it.
+        let text = pattern
+            .trim_start_matches("./")
+            .trim_end_matches("/**")
+            .trim_end_matches('/');
+        let glob = GlobBuilder::new(text).literal_separator(true).build()?;
+        Ok(Self {
+            start: normal(&FilePattern(text.to_owned()).directory()),
+            matcher: glob.compile_matcher(),
+            needs_directory: pattern.ends_with("/**"),
+        })
+    }
+
+    /// Returns the longest path at or below which all matches are.
+    fn fixed_start(&self) -> PathBuf {
+        match self.matcher.glob().glob() {
+            text if text.contains(SPECIAL) => self.start.clone(),
+            text => text.into(),
+        }
+    }
+
+    /// Returns true if the pattern selects a path, with everything below it.
+    pub(super) fn selects(&self, path: &Path, kind: PathKind) -> Result<bool, SourceError> {
+        match (self.matcher.is_match(path), self.needs_directory, kind) {
+            (true, true, PathKind::Symlink) => Err(SourceError::Unsupported {
+                what: format!(
+                    "cannot select the files in {path:?}: it is a symbolic link; name its target in `--files`"
+                ),
+            }),
+            (is_match, needs_directory, _) => {
+                Ok(is_match && (!needs_directory || kind == PathKind::Directory))
+            }
+        }
+    }
+}
+
+/// Adds the paths that match a pattern. Follows no links, and enters no directory that matches.
+fn walk(root: &Path, glob: &Glob, found: &mut BTreeSet<PathBuf>) -> Result<(), SourceError> {
+    let text = glob.matcher.glob().glob();
+    let depth_max = if text.contains("**") {
+        usize::MAX
+    } else {
+        text.split('/').count()
+    };
+    let mut directories = vec![glob.start.clone()];
+    while let Some(directory) = directories.pop() {
+        let failed = |cause| SourceError::Io {
+            path: root.join(&directory),
+            cause,
+        };
+        let entries = match fs::read_dir(root.join(&directory)) {
+            Err(cause) if cause.kind() == io::ErrorKind::NotFound && root.is_dir() => continue,
+            entries => entries.map_err(failed)?,
+        };
+        for entry in entries {
+            let entry = entry.map_err(failed)?;
+            let path = directory.join(entry.file_name());
+            let kind = kind_of(entry.file_type().map_err(failed)?);
+            if glob.selects(&path, kind)? {
+                found.insert(path);
+            } else if kind == PathKind::Directory && path.components().count() < depth_max {
+                directories.push(path);
+            }
+        }
+    }
+    Ok(())
+}
+
+fn kind_of(kind: fs::FileType) -> PathKind {
+    match kind {
+        _ if kind.is_dir() => PathKind::Directory,
+        _ if kind.is_symlink() => PathKind::Symlink,
+        _ => PathKind::File,
+    }
+}
