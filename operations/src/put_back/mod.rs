@@ -9,7 +9,7 @@ mod snapshot;
 use std::{fs::File, io::Write, path::Path};
 
 use cid::Cid;
-use connectors::database::{self, Intent, Location, RewritableDatabase, Triggers};
+use connectors::database::{self, Database, Intent, Location, RewritableDatabase, Triggers};
 use privacy::{
     map::Map,
     subject::StoredMap,
@@ -110,10 +110,9 @@ pub fn run(
             (&input, opening),
             (tenant, settings),
             (request, &erasures),
+            |wanted, stored| run.write(wanted, stored, &erasures, on_event),
         );
-        let (wanted, name) = read.map_err(|error| input.explain(error))?;
-        drop(input);
-        run.write(&wanted, &name, &erasures, on_event)
+        read.map_err(|error| input.explain(error))?
     })
 }
 
@@ -128,7 +127,7 @@ impl Run<'_> {
     fn write(
         &self,
         wanted: &Wanted,
-        name: &str,
+        stored: &mut dyn Database,
         erasures: &Erasures,
         on_event: OnEvent<'_>,
     ) -> Result<Report, Error> {
@@ -143,6 +142,7 @@ impl Run<'_> {
         }
         let mut database = database::open_to_rewrite(self.url, intent)?;
         let own = &database.description().source.name;
+        let name = &stored.description().source.name;
         if self.options.put_back && own != name {
             let text = format!("the snapshot is of the database {name}, and the target is {own}");
             session.caution("put-back", Printable(&text))?;
@@ -152,6 +152,7 @@ impl Run<'_> {
             let attempt = attempts.next().expect("the range has no end");
             match self.attempt(
                 &mut *database,
+                stored,
                 (wanted, erasures),
                 (intent, attempt),
                 on_event,
@@ -168,6 +169,7 @@ impl Run<'_> {
     fn attempt(
         &self,
         database: &mut dyn RewritableDatabase,
+        stored: &mut dyn Database,
         (wanted, erasures): (&Wanted, &Erasures),
         (intent, attempt): (Intent, usize),
         on_event: OnEvent<'_>,
@@ -177,7 +179,13 @@ impl Run<'_> {
             true => Triggers::Skip,
             false => Triggers::Run,
         };
-        let plan = Plan::new(database, wanted, (intent, triggers), &session.progress)?;
+        let plan = Plan::new(
+            database,
+            wanted,
+            stored,
+            (intent, triggers),
+            &session.progress,
+        )?;
         drop(step);
         for text in plan.warnings.iter().filter(|_| attempt == 1) {
             session.warn("put-back-incomplete", Printable(text))?;

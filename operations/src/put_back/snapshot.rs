@@ -1,7 +1,10 @@
 //! Finds the snapshot, decides on the trust in it, and reads the tenant from it without the erased persons.
 
 use cid::Cid;
-use connectors::{database::StoredDatabase, may_have_erasures};
+use connectors::{
+    database::{Database, StoredDatabase},
+    may_have_erasures,
+};
 use delivery::homes;
 use privacy::{PrivacyError, subset::Request, tenant::put_back::Wanted};
 use protocol::log::entry::{Action, EntryFields, Outcome};
@@ -40,13 +43,14 @@ pub(super) fn hold(session: &Session, options: &Options) -> Result<(HeldBlocks, 
     file::hold(session, options)
 }
 
-/// Reads the rows of the tenant. Returns them with the name of their database.
-pub(super) fn read(
+/// Reads the rows of the tenant, and calls `f` with them and with their database.
+pub(super) fn read<T>(
     session: &Session,
     (input, opening): (&HeldBlocks, Opening),
     (options, settings): (&PutBackOptions, &Settings),
     (request, erasures): (Request, &Erasures),
-) -> Result<(Wanted, String), Error> {
+    f: impl FnOnce(&Wanted, &mut dyn Database) -> T,
+) -> Result<T, Error> {
     let blocks = &*input.blocks;
     let snapshot = opening.open(session, blocks, &input.root)?;
     let is_own = session.is_own(&input.root, &snapshot)?;
@@ -62,16 +66,21 @@ pub(super) fn read(
     }
     let index = database(&snapshot, &settings.sources)?;
     erasures.apply_to_database(session, blocks, &snapshot, (index, is_hosted))?;
-    let source = &snapshot.manifest.sources[index];
     let streams = snapshot.manifest.streams.iter().map(|stream| &stream.meta);
     let size = streams
         .filter(|meta| meta.source as usize == index)
         .map(|meta| meta.bytes);
-    let stored = StoredDatabase::open(blocks, &snapshot, index, &session.progress)?;
-    let _step = session.step("reading the tenant");
+    let mut stored = StoredDatabase::open(blocks, &snapshot, index, &session.progress)?;
+    let step = session.step("reading the tenant");
     let request = (request, options.mode());
-    let wanted =
-        Wanted::read(Box::new(stored), size.sum(), request, &session.progress).map_err(explain)?;
+    let wanted = Wanted::read(
+        Box::new(&mut stored),
+        size.sum(),
+        request,
+        &session.progress,
+    )
+    .map_err(explain)?;
+    drop(step);
     if snapshot
         .manifest
         .sources
@@ -82,7 +91,7 @@ pub(super) fn read(
             "the files in the snapshot are not restored; `souverain import --path` restores some",
         );
     }
-    Ok((wanted, source.name.clone()))
+    Ok(f(&wanted, &mut stored))
 }
 
 /// Replaces the hints that name options of `export`.

@@ -2,7 +2,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use connectors::database::{Intent, Record, fields};
+use connectors::database::{Database, Intent, Record, fields};
 
 use super::{
     Plan,
@@ -64,21 +64,26 @@ impl Diff {
 
 impl Plan<'_> {
     /// Reads and locks the rows of the tenant, finds the differences, and checks them.
-    pub(super) fn compare(&mut self, wanted: &Wanted, intent: Intent) -> Result<(), PrivacyError> {
+    pub(super) fn compare(
+        &mut self,
+        wanted: &Wanted,
+        snapshot: &mut dyn Database,
+        intent: Intent,
+    ) -> Result<(), PrivacyError> {
         let stored = |class| self.layout().stored(wanted, class);
-        let (own, loose, joint) = (
+        let (own, mut loose, joint) = (
             stored(Class::Own)?,
             stored(Class::Loose)?,
             stored(Class::Joint)?,
         );
         self.forget_null_keys(&own);
-        self.claim(&own);
+        self.claim(&own, wanted);
         // Lookups miss the rows whose parent is gone.
         self.reader.request.reads_all = loose.iter().any(|rows| !rows.is_empty());
         loop {
             let present = self.reader.read(self.database, false)?;
             if self.forget_null_keys(&present.own) {
-                self.claim(&own);
+                self.claim(&own, wanted);
                 continue;
             }
             if self.claim_unnamed(&own, &present.own)? {
@@ -91,8 +96,10 @@ impl Plan<'_> {
             self.expected = own.clone();
             self.release(&loose);
             let left = self.leave_joint_rows(&joint);
+            let mut secrets = Vec::new();
             if wanted.origin == Origin::Delivery {
-                self.keep_withheld_values(wanted);
+                self.keep_unlinked_references();
+                secrets.extend(self.keep_secrets(&loose));
             }
             self.diffs = Diff::all(&self.layout().groups, &self.expected, &self.present.own);
             let conflicts = self.conflicts(None)?;
@@ -101,6 +108,25 @@ impl Plan<'_> {
                 continue;
             }
             conflicts.refuse()?;
+            let gained = self.find_gained(wanted, snapshot)?;
+            if gained.iter().any(|rows| !rows.is_empty()) {
+                loose
+                    .iter_mut()
+                    .zip(gained)
+                    .for_each(|(rows, more)| rows.extend(more));
+                self.reader.request.reads_all = true;
+                continue;
+            }
+            if wanted.origin == Origin::Delivery {
+                self.refuse_unknown_children(&loose)?;
+                self.refuse_blanks()?;
+            }
+            if !secrets.is_empty() {
+                self.warnings.push(format!(
+                    "values that the export of the tenant can have blanked differ, and stay as they are: {}",
+                    secrets.join(", ")
+                ));
+            }
             if !left.is_empty() && wanted.origin != Origin::Undo {
                 self.warnings.push(format!(
                     "rows that also belong to another tenant differ from the snapshot, and stay as they are: {}; \
@@ -113,10 +139,15 @@ impl Plan<'_> {
         }
     }
 
-    /// Notes the keys of the wanted children.
-    fn claim(&mut self, own: &Rows) {
+    /// Notes the keys of the wanted children. An undo also claims the rows whose tenant column its put-back has emptied.
+    fn claim(&mut self, own: &Rows, wanted: &Wanted) {
         for (at, group) in self.reader.layout.groups.iter().enumerate() {
-            if matches!(group.path, Path::Child(_)) {
+            let is_optional = group
+                .tenant_column
+                .is_some_and(|column| !group.domains[column].is_required);
+            if matches!(group.path, Path::Child(_))
+                || (is_optional && wanted.origin == Origin::Undo)
+            {
                 self.reader.claimed[at] = identities(group, &own[at]);
             }
         }
@@ -174,7 +205,7 @@ impl Plan<'_> {
         has_any
     }
 
-    /// Expects the rows that belonged to no tenant before an earlier put-back, and that it has returned to this one.
+    /// Expects the rows that belong to no tenant in the snapshot, and to this one now.
     fn release(&mut self, loose: &Rows) {
         for (at, group) in self.reader.layout.groups.iter().enumerate() {
             if loose[at].is_empty() {
@@ -215,13 +246,9 @@ impl Plan<'_> {
         counts
     }
 
-    /// Expects the present values where a delivery can have blanked a secret or unlinked a reference.
-    fn keep_withheld_values(&mut self, wanted: &Wanted) {
-        let (layout, may_be_joint) = (&self.reader.layout, self.reader.may_be_joint());
-        let mut secrets = layout.secrets(wanted);
-        for (columns, may_be_joint) in secrets.iter_mut().zip(may_be_joint) {
-            columns.retain(|_| may_be_joint);
-        }
+    /// Expects the present values where a delivery can have unlinked a reference.
+    fn keep_unlinked_references(&mut self) {
+        let layout = &self.reader.layout;
         for (at, group) in layout.groups.iter().enumerate() {
             let mut positions = HashMap::<Record, Vec<usize>>::new();
             for (position, row) in self.expected[at].iter().enumerate() {
@@ -230,7 +257,7 @@ impl Plan<'_> {
             for (position, row) in self.present.own[at].iter().enumerate() {
                 let unlinked = self.present.unlinked.get(&(at, position));
                 let unlinked = unlinked.map_or(&[][..], Vec::as_slice);
-                if unlinked.is_empty() && secrets[at].is_empty() {
+                if unlinked.is_empty() {
                     continue;
                 }
                 let mut null = Vec::new();
@@ -246,9 +273,7 @@ impl Plan<'_> {
                 };
                 let record = &mut self.expected[at][found].record;
                 for (column, field) in fields(&row.record).enumerate().take(group.known) {
-                    let is_unlinked =
-                        unlinked.contains(&column) && layout.value(record, column).is_none();
-                    if is_unlinked || secrets[at].contains(&column) {
+                    if unlinked.contains(&column) && layout.value(record, column).is_none() {
                         *record = with_field(record, column, field);
                     }
                 }

@@ -7,7 +7,10 @@ use std::{
 
 use connectors::database::{Record, Shape, Value, fields};
 
-use super::wanted::{Class, Wanted};
+use super::{
+    blanks::{self, Secret},
+    wanted::{Class, Wanted},
+};
 use crate::{
     PrivacyError,
     input::Row as Line,
@@ -78,6 +81,8 @@ pub(super) struct Layout {
     /// Group of each table, or `None` if the engine itself maintains its rows.
     pub(super) group_of: Vec<Option<usize>>,
     pub(super) links: Vec<Link>,
+    /// Columns of each group that the snapshot can have blanked.
+    pub(super) secrets: Vec<Vec<Secret>>,
     /// Group of the table of tenants.
     pub(super) tenants: Option<usize>,
     pub(super) warnings: Vec<String>,
@@ -114,10 +119,12 @@ impl Layout {
             groups,
             group_of,
             links: Vec::new(),
+            secrets: Vec::new(),
             warnings: Vec::new(),
         };
         layout.add_links(&wanted.request.map)?;
         layout.compare_schemas(wanted)?;
+        layout.secrets = blanks::secrets(&layout, wanted)?;
         Ok(layout)
     }
 
@@ -129,9 +136,7 @@ impl Layout {
     pub(super) fn stored(&self, wanted: &Wanted, class: Class) -> Result<Rows, PrivacyError> {
         let mut rows = self.no_rows();
         for (stored, lines) in wanted.schema.tables.iter().zip(&wanted.lines) {
-            let named = |name| self.schema.named(name).first().map(|table| table.index);
-            let table = named(stored.own_name()).or_else(|| named(stored.name()));
-            let Some((table, group)) = table.and_then(|at| Some((at, self.group_of[at]?))) else {
+            let Some((table, group)) = self.place_of(stored) else {
                 continue;
             };
             let known = &self.groups[group].columns[..self.groups[group].known];
@@ -142,6 +147,13 @@ impl Layout {
             }
         }
         Ok(rows)
+    }
+
+    /// Returns the live table and the group for a table of the snapshot.
+    pub(super) fn place_of(&self, stored: &Table) -> Option<(usize, usize)> {
+        let named = |name| self.schema.named(name).first().map(|table| table.index);
+        let table = named(stored.own_name()).or_else(|| named(stored.name()))?;
+        Some((table, self.group_of[table]?))
     }
 
     /// Returns the value of a column, or `None` for NULL and for a column that the record lacks.
@@ -197,18 +209,6 @@ impl Layout {
             }
         }
         order
-    }
-
-    /// Returns for each group the columns that the map calls secret.
-    pub(super) fn secrets(&self, wanted: &Wanted) -> Vec<Vec<usize>> {
-        let mut secrets = vec![Vec::new(); self.groups.len()];
-        let named = (wanted.request.map.secret.iter()).flat_map(|n| self.schema.columns_named(n));
-        for (table, column) in named {
-            if let Some(at) = self.group_of[table.index] {
-                secrets[at].extend(self.groups[at].position(&table.columns[column].name));
-            }
-        }
-        secrets
     }
 
     /// Names a row by its key, as in `orders id=7`.

@@ -7,9 +7,11 @@
 //!
 //! The rule of [`crate::subset`] decides on both sides which rows are the tenant's. Memory holds these rows.
 
+mod blanks;
 mod checks;
 mod diff;
 mod frozen;
+mod gained;
 mod key_form;
 mod layout;
 mod new_ids;
@@ -22,7 +24,7 @@ mod undo;
 mod wanted;
 mod write;
 
-use connectors::database::{Intent, RewritableDatabase, Triggers};
+use connectors::database::{Database, Intent, RewritableDatabase, Triggers};
 use serde::Serialize;
 use snapshot::{progress::Progress, source::Source};
 
@@ -83,9 +85,11 @@ pub enum Written {
 }
 
 impl<'a> Plan<'a> {
+    /// `snapshot` is the database from which `wanted` was read.
     pub fn new(
         database: &'a mut dyn RewritableDatabase,
         wanted: &Wanted,
+        snapshot: &mut dyn Database,
         (intent, triggers): (Intent, Triggers),
         progress: &Progress,
     ) -> Result<Self, PrivacyError> {
@@ -115,7 +119,7 @@ impl<'a> Plan<'a> {
             new_keys: Vec::new(),
         };
         match wanted.mode {
-            Mode::PutBack => plan.compare(wanted, intent)?,
+            Mode::PutBack => plan.compare(wanted, snapshot, intent)?,
             Mode::NewIds => plan.renumber(wanted, intent)?,
         }
         plan.check_values(wanted)?;

@@ -69,12 +69,14 @@ impl Plan<'_> {
         let keys = Vec::from_iter(rows.iter().map(|row| project(&row.record, &group.key)));
         let found = find(self.database, (group, &group.key), &keys, false)?;
         let mut found = HashMap::<usize, Record>::from_iter(found);
-        let (is_delivery, secrets) = (wanted.origin == Origin::Delivery, layout.secrets(wanted));
+        let is_delivery = wanted.origin == Origin::Delivery;
         let differs = |then: &Record, now: &Record| {
             let mut pairs = fields(then).zip(fields(now)).enumerate();
             pairs.any(|(column, (old, new))| {
-                let may_be_blank =
-                    || secrets[at].contains(&column) || layout.value(then, column).is_none();
+                let may_be_blank = || {
+                    layout.may_be_blank(at, column, then, now)
+                        || layout.value(then, column).is_none()
+                };
                 old != new && !(is_delivery && may_be_blank())
             })
         };

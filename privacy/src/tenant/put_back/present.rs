@@ -52,7 +52,7 @@ pub(super) struct Reader {
     pub(super) settled: Settled,
     /// Keys of the wanted rows of each group that have only lost their parent if they now belong to no tenant.
     pub(super) claimed: Vec<HashSet<Record>>,
-    progress: Progress,
+    pub(super) progress: Progress,
 }
 
 impl Reader {

@@ -111,6 +111,17 @@ impl Wanted {
         Ok(wanted)
     }
 
+    /// Repeats the selection of a put-back without lookups, so that it knows the class of each row.
+    pub(super) fn select_in_all_rows(&self, input: Input<'_>) -> Result<Subset, PrivacyError> {
+        let request = Request {
+            map: fitted(&self.request.map, &self.schema),
+            foreign_rows: ForeignRows::Tolerate,
+            reads_all: true,
+            ..self.request.clone()
+        };
+        Ok(lookup::select(input, &self.schema, &request, lookup::SIZE_MIN)?.1)
+    }
+
     fn read_lines(&mut self, mut input: Input<'_>) -> Result<(), PrivacyError> {
         for table in &self.schema.tables {
             let (subset, mut lines) = (&self.subset, Vec::new());
@@ -241,7 +252,7 @@ impl Class {
 }
 
 /// Returns the entries of the map of a live database that an older or partial schema has. Excludes virtual tables.
-fn fitted(map: &Map, schema: &Schema) -> Map {
+pub(super) fn fitted(map: &Map, schema: &Schema) -> Map {
     let mut map = map.clone();
     for tables in [&mut map.shared, &mut map.exclude, &mut map.framework] {
         tables.retain(|name| !schema.matching(name).is_empty());

@@ -137,3 +137,36 @@ fn json_file_serves_as_a_snapshot_and_needs_trust_after_an_edit() {
         );
     }
 }
+
+#[test]
+fn blanks_that_no_map_asks_for_are_not_written() {
+    for shop in Shop::both() {
+        shop.sql(
+            r#"CREATE TABLE accounts (id integer PRIMARY KEY, name text, password text NOT NULL, api_token text NOT NULL, settings text);
+             INSERT INTO accounts VALUES (1, 'joint', 'hash', 'one', '{"api_key":"k1"}'), (2, 'own', 'hash', 'two', NULL);
+             CREATE TABLE members (tenant_id integer NOT NULL REFERENCES tenants, account_id integer NOT NULL REFERENCES accounts);
+             INSERT INTO members VALUES (1, 1), (2, 1), (1, 2)"#,
+        );
+        let map =
+            r#"reference = [{ from = "accounts.id", to = "members.account_id", joint = true }]"#;
+        shop.sandbox.write("map.toml", map);
+        let delivery = shop.export(&format!("{TENANT} --map map.toml"));
+        let select = "SELECT * FROM accounts ORDER BY 1";
+        let wanted = shop.sql(select);
+        shop.sql(
+            "DELETE FROM members WHERE tenant_id = 2 OR account_id = 2; DELETE FROM accounts WHERE id = 2;
+             UPDATE accounts SET name = 'new'",
+        );
+        let import = shop.put_back(&delivery, "--map map.toml").succeeded();
+        import.assert_stderr_has("accounts.api_token, accounts.password, accounts.settings");
+        assert_eq!(shop.sql(select), wanted);
+
+        shop.sql("DELETE FROM members; DELETE FROM accounts");
+        shop.assert_refuses(
+            &delivery,
+            "--map map.toml",
+            "accounts id=1: accounts.api_token, accounts.password",
+        );
+        assert_eq!(shop.sql(select), "");
+    }
+}

@@ -2,6 +2,7 @@
 
 mod concurrency;
 mod deliveries;
+mod gained;
 mod new_ids;
 mod parents;
 mod postgres;

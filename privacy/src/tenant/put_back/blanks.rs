@@ -1,0 +1,234 @@
+//! Keeps the blanks of a delivery out of the database.
+//!
+//! A delivery blanks the secrets in rows that are not the tenant's alone, and does not say which rows these were. So each
+//! value counts as a blank that has the form of one, in a row that can have been such a row.
+
+use std::collections::{BTreeSet, HashMap};
+
+use connectors::database::{Record, ValueKind, fields};
+
+use super::{
+    Plan,
+    diff::identities,
+    layout::{Layout, Rows, with_field},
+    refuse_any,
+    wanted::{Origin, Wanted, fitted},
+};
+use crate::{
+    PrivacyError,
+    json::Json,
+    map::Map,
+    model::{Model, secrets::without_secrets},
+    schema::{ConstraintKind, Schema, Table},
+    tenant::secrets::linked_columns,
+};
+
+/// Number of hexadecimal digits in a random blank.
+const RANDOM_LEN: usize = 32;
+
+/// Column of a group that a delivery can have blanked.
+#[derive(Clone, Debug)]
+pub(super) struct Secret {
+    column: usize,
+    /// Length of a random blank, or `None` if the type or a constraint decides on its form.
+    random_len: Option<usize>,
+    /// True if the map lists it in `secret`. Deliveries of earlier versions blank only these.
+    is_listed: bool,
+    /// True if the map lists it in `not-secret`, which the map of the export may not have done.
+    is_denied: bool,
+}
+
+/// Returns the secrets of each group. Only a delivery has any.
+pub(super) fn secrets(layout: &Layout, wanted: &Wanted) -> Result<Vec<Vec<Secret>>, PrivacyError> {
+    let mut secrets = vec![Vec::new(); layout.groups.len()];
+    if wanted.origin != Origin::Delivery {
+        return Ok(secrets);
+    }
+    let schema = &wanted.schema;
+    let map = fitted(&wanted.request.map, schema);
+    let with_map = Model::new(schema, &map)?;
+    let without_map = Model::new(schema, &Map::default())?;
+    let keys = linked_columns(wanted.subset.references());
+    let listed = map
+        .secret
+        .iter()
+        .flat_map(|name| schema.columns_named(name));
+    let listed = BTreeSet::from_iter(listed.map(|(table, column)| (table.index, column)));
+    for table in schema.user_tables() {
+        let Some((_, at)) = layout.place_of(table) else {
+            continue;
+        };
+        for (index, own) in table.columns.iter().enumerate() {
+            let is_denied = with_map.secret(table, index).is_none();
+            if (!is_denied || without_map.secret(table, index).is_some())
+                && !keys.contains(&(table.index, index))
+                && let Some(column) = layout.groups[at].position(&own.name)
+            {
+                secrets[at].push(Secret {
+                    column,
+                    random_len: random_len(schema, table, index),
+                    is_listed: listed.contains(&(table.index, index)),
+                    is_denied,
+                });
+            }
+        }
+    }
+    Ok(secrets)
+}
+
+impl Plan<'_> {
+    /// Expects the present value in place of each possible blank. Returns the names of the columns in which they differ.
+    pub(super) fn keep_secrets(&mut self, loose: &Rows) -> BTreeSet<String> {
+        let mut kept = BTreeSet::new();
+        let layout = &self.reader.layout;
+        for (at, may_be_joint) in self.reader.may_be_joint().into_iter().enumerate() {
+            let group = &layout.groups[at];
+            let loose = identities(group, &loose[at]);
+            let present = self.present.own[at].iter();
+            let present = present.map(|row| (group.identity(&row.record), &row.record));
+            let present: HashMap<_, _> = present
+                .filter(|(key, _)| may_be_joint || loose.contains(key))
+                .collect();
+            for row in &mut self.expected[at] {
+                let Some(now) = present
+                    .get(&group.identity(&row.record))
+                    .filter(|now| ***now != row.record)
+                else {
+                    continue;
+                };
+                let then = row.record.clone();
+                for (column, (old, new)) in fields(&then).zip(fields(now)).enumerate() {
+                    if old != new && layout.may_be_blank(at, column, &then, now) {
+                        row.record = with_field(&row.record, column, new);
+                        kept.insert(format!("{}.{}", group.name, group.columns[column]));
+                    }
+                }
+            }
+        }
+        kept
+    }
+
+    /// Fails if a deleted row would return with a possible blank. JSON does not show that it has lost a member, so it only gives
+    /// a warning.
+    pub(super) fn refuse_blanks(&mut self) -> Result<(), PrivacyError> {
+        let layout = &self.reader.layout;
+        let mut cases = Vec::new();
+        let mut with_json = BTreeSet::new();
+        for (at, row) in self.returning_joint_rows() {
+            let group = &layout.groups[at];
+            let columns = Vec::from_iter(layout.blanked_columns(at, row)).join(", ");
+            if !columns.is_empty() {
+                cases.push(format!(
+                    "{}: {columns}",
+                    layout.name_without_secrets(at, row)
+                ));
+            }
+            let mut values = (0..group.known).filter_map(|column| layout.value(row, column));
+            if values.any(|value| value.text.contains('{') && Json::parse(&value.text).is_some()) {
+                with_json.insert(group.name.as_str());
+            }
+        }
+        refuse_any(
+            "rows would return with secrets that the export of the tenant can have blanked",
+            &cases,
+            "choose a snapshot of the whole database; if no other tenant had these rows, list the columns in `not-secret` of a \
+             copy of the map, and pass it only to this command",
+        )?;
+        if !with_json.is_empty() {
+            self.warnings.push(format!(
+                "rows that also belonged to another tenant return without the secrets in their JSON, if there are any in: {}",
+                Vec::from_iter(with_json).join(", ")
+            ));
+        }
+        Ok(())
+    }
+
+    /// Names the possible blanks in the rows that `--new-ids` adds. The target has no values to keep.
+    pub(super) fn warn_of_blanks(&mut self) {
+        let added = self.added.iter().enumerate();
+        let added = added.flat_map(|(at, rows)| rows.iter().map(move |row| (at, &row.record)));
+        let rows = self.returning_joint_rows().into_iter().chain(added);
+        let columns =
+            BTreeSet::from_iter(rows.flat_map(|(at, row)| self.layout().blanked_columns(at, row)));
+        if !columns.is_empty() {
+            self.warnings.push(format!(
+                "the export of the tenant can have blanked these secrets of the added rows, so set them anew: {}",
+                Vec::from_iter(columns).join(", ")
+            ));
+        }
+    }
+
+    /// Returns the rows to insert that can have belonged to several tenants, each with its group.
+    fn returning_joint_rows(&self) -> Vec<(usize, &Record)> {
+        let may_be_joint = self.reader.may_be_joint();
+        let groups = (0..self.diffs.len()).filter(|&at| may_be_joint[at]);
+        let rows = groups.flat_map(|at| self.diffs[at].inserted.iter().map(move |&row| (at, row)));
+        rows.map(|(at, row)| (at, &self.expected[at][row].record))
+            .collect()
+    }
+}
+
+impl Layout {
+    /// Returns true if a delivery with the row `then` can have withheld what the row has `now` in a column.
+    pub(super) fn may_be_blank(&self, at: usize, column: usize, then: &[u8], now: &[u8]) -> bool {
+        if let Some(secret) = self.secrets[at].iter().find(|one| one.column == column) {
+            return self.looks_blank(secret, then);
+        }
+        let has_secret = |row: &[u8]| {
+            self.value(row, column).is_some_and(|value| {
+                let whole = || Json::parse(value.text.trim_start()).map(|json| json.to_text());
+                without_secrets(&value.text).is_some_and(|rest| Some(rest) != whole())
+            })
+        };
+        has_secret(now) && !has_secret(then)
+    }
+
+    /// Names the secrets of a row, unless a real value among them shows that the export has not blanked the row.
+    fn blanked_columns(&self, at: usize, row: &[u8]) -> BTreeSet<String> {
+        let are_blank =
+            |secrets: &Vec<&Secret>| secrets.iter().all(|one| self.looks_blank(one, row));
+        let all = Vec::from_iter(self.secrets[at].iter().filter(|one| !one.is_denied));
+        let listed = Vec::from_iter(all.iter().copied().filter(|one| one.is_listed));
+        let group = &self.groups[at];
+        let blanked = [all, listed].into_iter().filter(are_blank).flatten();
+        blanked
+            .map(|one| format!("{}.{}", group.name, group.columns[one.column]))
+            .collect()
+    }
+
+    fn looks_blank(&self, secret: &Secret, row: &[u8]) -> bool {
+        let Some((value, len)) = self.value(row, secret.column).zip(secret.random_len) else {
+            return true;
+        };
+        let text = value.text.trim_end();
+        value.kind == ValueKind::Binary
+            || ["", "0", "{}", "[]"].contains(&text)
+            || (text.len() == len && text.bytes().all(|byte| byte.is_ascii_hexdigit()))
+    }
+
+    /// The key of a row can be a token, which no message may show.
+    fn name_without_secrets(&self, at: usize, row: &[u8]) -> String {
+        let group = &self.groups[at];
+        if self.secrets[at]
+            .iter()
+            .any(|one| group.key.contains(&one.column))
+        {
+            return format!("a row of {}", group.name);
+        }
+        self.name_of(group, row)
+    }
+}
+
+fn random_len(schema: &Schema, table: &Table, column: usize) -> Option<usize> {
+    let domain = &table.columns[column].domain;
+    let is_checked = schema.constraints(table).any(|one| {
+        matches!(
+            one.kind,
+            ConstraintKind::Check | ConstraintKind::Partitioning
+        ) && schema.mentioned(table, &one.expression).contains(&column)
+    });
+    let has_checked_type =
+        (domain.named.iter()).any(|name| schema.declarations.constraints.contains_key(name));
+    (domain.is_text() && !is_checked && !has_checked_type)
+        .then(|| domain.len_max.map_or(RANDOM_LEN, |max| max.min(RANDOM_LEN)))
+}
