@@ -5,13 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use cid::Cid;
 use jiff::tz::TimeZone;
 use snapshot::{
-    catalog::{self, ListedSnapshot, circumstances},
+    catalog::{self, ListedSnapshot, circumstances, delivered},
     clock, forget,
     retention::{self, Reason},
 };
 use store::Store;
 
-use super::{Decision, Options, doubts};
+use super::{Decision, Options, doubts, held};
 use crate::{
     Error, Session,
     input::SnapshotRef,
@@ -24,6 +24,13 @@ impl Options {
         let mut listed = catalog::listed(store)?;
         if !self.snapshots.is_empty() {
             return self.named(session, store, &listed, labels);
+        }
+        if let Some(series) = &self.series {
+            listed.retain(|one| {
+                series
+                    .iter()
+                    .any(|own| delivered::is_in_series(&one.record, own))
+            });
         }
         let (rules, now) = (self.rules.rules(self.tag.as_ref()), clock::now());
         if self.accept_gap {
@@ -46,6 +53,7 @@ impl Options {
                 }
             }
         }
+        held::keep_complete(session, &snapshots, &mut reasons)?;
         let decisions = snapshots.iter().zip(reasons);
         let decisions = decisions.map(|(snapshot, reasons)| {
             Decision::new(snapshot.root, Some(snapshot), reasons, labels)

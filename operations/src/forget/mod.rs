@@ -7,6 +7,7 @@ mod copies;
 mod decision;
 mod doubts;
 mod erase;
+mod held;
 mod keys;
 mod options;
 mod pins;

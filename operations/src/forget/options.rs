@@ -58,6 +58,10 @@ pub struct Options {
     #[arg(skip)]
     #[serde(skip)]
     pub skips_estimate: bool,
+    /// Limits the rules to these series of deliveries.
+    #[arg(skip)]
+    #[serde(skip)]
+    pub(crate) series: Option<Vec<String>>,
 }
 
 impl Options {

@@ -2,6 +2,8 @@
 //!
 //! Each step can be repeated, and the subscription moves past an entry only after its last one. So a kill loses nothing.
 
+use std::collections::BTreeSet;
+
 use cid::Cid;
 use delivery::{
     DeliveryError, History,
@@ -65,7 +67,7 @@ impl Receiver<'_, '_> {
             let _ = follow::update(home, self.subscription, self.client);
         }
         if deliveries > 0 && !self.subscription.keep.is_empty() {
-            self.forget()?;
+            self.forget(&history)?;
         }
         (self.on_event)(Event::Complete { tenant, deliveries })
     }
@@ -133,7 +135,7 @@ impl Receiver<'_, '_> {
         let (session, home, root) = (self.session, self.home, &delivery.root);
         let is_readable = self.describe(&store, root)?;
         let losses = self.subscription.losses(home.path(), history, delivery)?;
-        let series = format!("{}\0{}", self.subscription.origin(), delivery.plan);
+        let series = self.series(delivery);
         let lacks_data = !is_readable || !losses.is_empty();
         let smaller =
             catalog::delivered::join_series(&store, root, (&series, self.tag()), lacks_data)?;
@@ -239,14 +241,20 @@ impl Receiver<'_, '_> {
         Ok(())
     }
 
-    fn forget(&mut self) -> Result<(), Error> {
+    fn forget(&mut self, history: &History) -> Result<(), Error> {
         let mut options: forget::Options = settings::read(&self.subscription.keep)?;
         (options.tag, options.prune) = (Some(self.tag()), true);
+        let series = history.deliveries.iter().map(|one| self.series(one));
+        options.series = Some(Vec::from_iter(BTreeSet::from_iter(series)));
         let on_event = &mut |event: forget::Event<'_>| (self.on_event)(Event::Forget(event));
         forget::run(self.session, &options, on_event)
     }
 
-    /// Returns the tag that the deliveries get in this home, so that the rules of the subscription touch nothing else.
+    fn series(&self, delivery: &Delivery) -> String {
+        format!("{}\0{}", self.subscription.origin(), delivery.plan)
+    }
+
+    /// Returns the tag that the deliveries get in this home. Those of another subscription can have it too.
     fn tag(&self) -> String {
         format!(
             "{}{:.55}",

@@ -5,8 +5,9 @@ use protocol::manifest::Manifest;
 use store::{Store, Table};
 
 use super::{
-    CatalogError, ListedSnapshot, SourceId, change_circumstances, circumstances::is_much_smaller,
-    decode_snapshot, describe_imported, listed, set_recorded, sizes::data_sizes,
+    CatalogError, ListedSnapshot, SnapshotRecord, SourceId, change_circumstances,
+    circumstances::is_much_smaller, decode_snapshot, describe_imported, listed, set_recorded,
+    sizes::data_sizes,
 };
 
 /// Start of the tag that a subscriber gives its deliveries.
@@ -31,12 +32,11 @@ pub fn join_series(
     if record.epoch > 0 {
         return Ok(Vec::new());
     }
-    let id = |name: &str| SourceId::new(format!("delivery\0{series}\0{name}").as_bytes());
-    record.source_ids = match record.sources.is_empty() {
-        // The home has no key to the snapshot.
-        true => vec![id("")],
-        false => record.sources.iter().map(|name| id(name)).collect(),
-    };
+    // Nor may it take over the delivery of another server.
+    if recorded.circumstances.is_compared && !is_in_series(record, series) {
+        return Ok(Vec::new());
+    }
+    record.source_ids = source_ids(series, &record.sources);
     if let Err(place) = record.tags.binary_search(&tag) {
         record.tags.insert(place, tag);
     }
@@ -67,4 +67,36 @@ pub fn describe(store: &Store, root: &Cid, manifest: &Manifest) -> Result<(), Ca
     change_circumstances(store, root, |circumstances| {
         circumstances.sizes = data_sizes(&manifest.sources, &manifest.streams);
     })
+}
+
+/// Returns true if [`join_series`] has added a snapshot to this series.
+#[must_use]
+pub fn is_in_series(record: &SnapshotRecord, series: &str) -> bool {
+    // The home can have learned the names of the sources later.
+    record.source_ids == source_ids(series, &record.sources)
+        || record.source_ids == source_ids(series, &[])
+}
+
+/// Returns true if a snapshot lacks a source of an earlier one, or has less than half of its size.
+#[must_use]
+pub fn has_shrunk(later: &ListedSnapshot, earlier: &ListedSnapshot) -> bool {
+    let mut sources = earlier
+        .record
+        .source_ids
+        .iter()
+        .zip(&earlier.circumstances.sizes);
+    sources.any(|(id, before)| {
+        let place = later.record.source_ids.iter().position(|own| own == id);
+        let size = place.and_then(|place| later.circumstances.sizes.get(place));
+        is_much_smaller(size.copied().unwrap_or(0), *before)
+    })
+}
+
+fn source_ids(series: &str, names: &[String]) -> Vec<SourceId> {
+    let id = |name: &str| SourceId::new(format!("delivery\0{series}\0{name}").as_bytes());
+    if names.is_empty() {
+        // The home has no key to the snapshot.
+        return vec![id("")];
+    }
+    names.iter().map(|name| id(name)).collect()
 }

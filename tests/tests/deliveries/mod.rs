@@ -6,5 +6,6 @@ mod faults;
 mod proxies;
 mod readme;
 mod register;
+mod retention;
 mod service;
 mod subscribers;
