@@ -1,5 +1,8 @@
 //! HTTP client helpers: no redirects, no proxies, cancellation, and an error if a transfer stalls.
 
+mod bundle;
+mod proxies;
+
 use std::{
     error::Error,
     io,
@@ -13,9 +16,12 @@ use std::{
 };
 
 use reqwest::{ClientBuilder, Url, redirect::Policy};
-use rustls::{ClientConfig, RootCertStore, crypto::aws_lc_rs};
+use rustls::{ClientConfig, ConfigBuilder, RootCertStore, WantsVerifier, crypto::aws_lc_rs};
 use snapshot::clock;
 use tokio::runtime::{Builder, Runtime};
+
+use self::bundle::Bundle;
+pub use self::proxies::{NoProxy, proxy_url};
 
 /// Number of threads that serve the connections of all clients.
 const CLIENT_THREADS: usize = 2;
@@ -33,8 +39,22 @@ pub type Cause = Box<dyn Error + Send + Sync>;
 
 /// Returns a builder for clients that follow no redirects, so that no secret goes elsewhere, and use no proxies.
 pub fn client() -> ClientBuilder {
+    let mut roots = RootCertStore::empty();
+    roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+    client_with(tls().with_root_certificates(roots).with_no_client_auth())
+}
+
+/// As [`client`], but trusts the certificates in a PEM text in place of those of the system.
+pub fn client_trusting(pem: &str) -> Result<ClientBuilder, Cause> {
+    let bundle = Arc::new(Bundle::parse(pem)?);
+    let tls = tls().dangerous().with_custom_certificate_verifier(bundle);
+    Ok(client_with(tls.with_no_client_auth()))
+}
+
+fn client_with(mut tls: ClientConfig) -> ClientBuilder {
+    tls.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
     reqwest::Client::builder()
-        .use_preconfigured_tls(tls())
+        .use_preconfigured_tls(tls)
         .redirect(Policy::none())
         .no_proxy()
         .connect_timeout(CONNECT_TIMEOUT)
@@ -57,20 +77,12 @@ pub fn runtime() -> io::Result<&'static Runtime> {
     Ok(RUNTIME.get_or_init(|| runtime))
 }
 
-/// Returns a TLS configuration that trusts the certificates of the system.
-///
 /// The default clock of rustls panics before 1970. [`clock::TlsClock`] does not, and no certificate is valid at that time.
-fn tls() -> ClientConfig {
-    let mut roots = RootCertStore::empty();
-    roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+fn tls() -> ConfigBuilder<ClientConfig, WantsVerifier> {
     let provider = Arc::new(aws_lc_rs::default_provider());
-    let mut config = ClientConfig::builder_with_details(provider, Arc::new(clock::TlsClock))
+    ClientConfig::builder_with_details(provider, Arc::new(clock::TlsClock))
         .with_safe_default_protocol_versions()
         .expect("aws-lc has cipher suites for all versions")
-        .with_root_certificates(roots)
-        .with_no_client_auth();
-    config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
-    config
 }
 
 /// Time of the last progress of a transfer.
@@ -144,6 +156,19 @@ pub fn is_local(url: &Url) -> bool {
     let host = url.host_str().unwrap_or_default();
     let ip: Result<IpAddr, _> = host.trim_matches(['[', ']']).parse();
     host == "localhost" || ip.is_ok_and(|ip| ip.is_loopback())
+}
+
+/// Returns true if a request has failed because the certificate of the server is not trusted. No retry changes that.
+#[must_use]
+pub fn is_untrusted(error: &(dyn Error + 'static)) -> bool {
+    if let Some(error) = error.downcast_ref::<io::Error>() {
+        // Its `source` skips the error that it wraps.
+        return error.get_ref().is_some_and(|inner| is_untrusted(inner));
+    }
+    matches!(
+        error.downcast_ref(),
+        Some(rustls::Error::InvalidCertificate(_))
+    ) || error.source().is_some_and(is_untrusted)
 }
 
 /// Truncates untrusted text and replaces its control characters.
