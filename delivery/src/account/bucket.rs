@@ -18,7 +18,7 @@ use crate::{Account, DeliveryError, account::State, error::random, files};
 /// Names of the files beside the copies, in the folder of the tenant's home.
 pub const LOG_FILE: &str = "log.car";
 pub const ERASURES_FILE: &str = "erasures.txt";
-const HOLDER_NAME: &str = "tenant-bucket";
+const HOLDER_NAME: &str = Settings::TENANT_BUCKET;
 const VALUE_LEN_MAX: usize = 256;
 
 /// Bucket of S3 as a tenant names it. The caller has checked that the operator allows the endpoint.

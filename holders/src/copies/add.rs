@@ -30,7 +30,7 @@ impl Settings {
                 let mut finder = Finder::open(
                     &self.address,
                     &self.options,
-                    caller.environment,
+                    self.environment(caller.home, caller.environment),
                     caller.progress,
                 )?;
                 finder.adopt(home, self, &folder)?;
@@ -48,8 +48,8 @@ impl Settings {
         files: Vec<(String, Vec<u8>)>,
     ) -> Result<(), CopyError> {
         let (address, options) = (&self.address, &self.options);
-        let Some(storage) = Storage::open(address, options, caller.environment, caller.progress)?
-        else {
+        let environment = self.environment(caller.home, caller.environment);
+        let Some(storage) = Storage::open(address, options, environment, caller.progress)? else {
             return Ok(());
         };
         let folder = self.folder(caller.home);

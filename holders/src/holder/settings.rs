@@ -6,6 +6,7 @@ use std::{
     io,
     os::unix::fs::DirBuilderExt,
     path::{Path, PathBuf},
+    sync::LazyLock,
 };
 
 use jiff::{Span, Timestamp, tz::TimeZone};
@@ -57,6 +58,29 @@ struct Stored {
 }
 
 impl Settings {
+    /// Name of a tenant's bucket for deliveries.
+    pub const TENANT_BUCKET: &str = "tenant-bucket";
+    /// Empty file in the directory of any other holder that a tenant has added.
+    pub const TENANT_MARK: &str = "of-tenant";
+
+    /// Returns true if a tenant has added the holder with this name.
+    #[must_use]
+    pub fn is_of_tenant(home: &Path, name: &Name) -> bool {
+        name.as_str() == Self::TENANT_BUCKET
+            || directory(home, name).join(Self::TENANT_MARK).exists()
+    }
+
+    /// Returns the variables that count for this holder. That of a tenant gets none of the operator's.
+    #[must_use]
+    pub fn environment<'a>(&self, home: &Home, given: &'a Environment) -> &'a Environment {
+        static EMPTY: LazyLock<Environment> = LazyLock::new(Environment::default);
+        // A tenant cannot add a bucket without a key of its own.
+        if self.options.credentials.is_some() && Self::is_of_tenant(home.path(), &self.name) {
+            return &EMPTY;
+        }
+        given
+    }
+
     /// Returns all holders of a home, sorted by name.
     pub fn list(home: &Path) -> Result<Vec<Self>, CopyError> {
         let names = Self::names(home)?;
@@ -105,7 +129,7 @@ impl Settings {
             || self.options.profile.is_some()
             || environment
                 .variables()
-                .any(|(name, _)| !name.starts_with("SOUVERAIN_"))
+                .any(|(name, _)| !name.starts_with("SOUVERAIN_") && name != "AWS_CA_BUNDLE")
     }
 
     /// Returns the folder of this node in a directory or bucket.

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use holders::{
     copies::{
-        Address, CopyError, Options, Settings,
+        Address, CopyError, Environment, Options, Settings,
         packs::{Finder, PackReader},
     },
     holding::{Guest, PeerError, Recovery},
@@ -107,7 +107,8 @@ impl Dialer<'_> {
             address => address?,
         };
         let defaults = StorageOptions::defaults(self.session, &address);
-        self.dial_address(&address, &self.options.storage.apply_to(defaults)?)
+        let options = self.options.storage.apply_to(defaults)?;
+        self.dial_address(&address, &options, self.session.environment())
     }
 
     /// Connects to a holder or a member of the home. Returns `None` if none has this name.
@@ -126,10 +127,12 @@ impl Dialer<'_> {
             }
             // The options of the command can be those of a target, whose server must not get these credentials.
             settings => {
+                let settings = settings?;
+                let environment = settings.environment(home, self.session.environment());
                 let Settings {
                     address, options, ..
-                } = settings?;
-                let dialed = self.dial_address(&address, &options)?;
+                } = settings;
+                let dialed = self.dial_address(&address, &options, environment)?;
                 let has_folders = matches!(dialed.holder.source, Source::Packs(_));
                 let folder = has_folders
                     .then(|| options.folder.unwrap_or_else(|| home.peer_id().to_string()));
@@ -138,8 +141,13 @@ impl Dialer<'_> {
         }
     }
 
-    fn dial_address(&self, address: &Address, options: &Options) -> Result<Dialed, Error> {
-        let (environment, progress) = (self.session.environment(), &self.session.progress);
+    fn dial_address(
+        &self,
+        address: &Address,
+        options: &Options,
+        environment: &Environment,
+    ) -> Result<Dialed, Error> {
+        let progress = &self.session.progress;
         match (address, self.home) {
             (Address::Directory(_) | Address::Bucket(_), _) => {
                 let packs = PackReader::new(Finder::open(address, options, environment, progress)?);

@@ -26,9 +26,7 @@ use crate::{
 };
 
 /// Holder that `PUT bucket` manages.
-const BUCKET: &str = "tenant-bucket";
-/// Empty file in the directory of a holder that its tenant has added.
-const TENANT_MARK: &str = "of-tenant";
+const BUCKET: &str = Settings::TENANT_BUCKET;
 /// Start of the names of the files with credentials in that directory.
 const CREDENTIALS: &str = "credentials-";
 /// Number of holders from which a tenant can add no more.
@@ -76,7 +74,7 @@ pub(crate) fn set(
     remove_unused_credentials(tenant, &name);
     let warnings = added.map_err(|error| explain(error, token, &file))?;
     if old.is_none() && !token.is_operator() {
-        let mark = directory.join(TENANT_MARK);
+        let mark = directory.join(Settings::TENANT_MARK);
         durable_file::replace(&mark, b"").map_err(at(&mark))?;
     }
     Ok(warnings)
@@ -111,7 +109,7 @@ fn directory(tenant: &Tenant, name: &Name) -> PathBuf {
 }
 
 fn is_of_tenant(tenant: &Tenant, name: &Name) -> bool {
-    name.as_str() == BUCKET || directory(tenant, name).join(TENANT_MARK).exists()
+    Settings::is_of_tenant(&tenant.home, name)
 }
 
 fn require_changeable(token: &Token, tenant: &Tenant, name: &Name, exists: bool) -> Result<()> {

@@ -22,6 +22,8 @@ fn bucket_gets_deliveries_and_the_log_with_only_the_key_of_its_tenant() {
         ("AWS_SESSION_TOKEN", "made-up"),
         ("AWS_ENDPOINT_URL", &elsewhere),
         ("AWS_ENDPOINT_URL_S3", &elsewhere),
+        ("HTTP_PROXY", &elsewhere),
+        ("AWS_SERVER_SIDE_ENCRYPTION", "invalid"),
     ];
     host.server = Some(RunningAgent::run(
         host.sandbox.command(&["serve"]).envs(variables),
@@ -55,6 +57,15 @@ fn bucket_gets_deliveries_and_the_log_with_only_the_key_of_its_tenant() {
         .refused(403, "admin");
     let set = host.call_as(&token, &good).ok();
     assert_eq!(set["bucket"], "s3://acme/data");
+
+    let own = format!(
+        "PUT tenants/acme/holders/own {{'address':'s3://acme/own','endpoint':'{endpoint}','key_id':'full','secret':'{SECRET}','exports':'all'}}"
+    );
+    host.call_as(&token, &own).ok();
+    host.sandbox
+        .run_with(&variables, &["--home", "tenants/acme", "copy", "test"])
+        .succeeded();
+    host.call_as(&token, "DELETE tenants/acme/holders/own").ok();
 
     let leaving = host.call("POST tenants/acme/leave {}").ok();
     let job = host.ends(&text(&leaving["jobs"][0]), "done");

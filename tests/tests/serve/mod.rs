@@ -4,6 +4,7 @@ mod access;
 mod alerts;
 mod audits;
 mod bucket;
+mod bucket_variables;
 mod contract;
 mod copies;
 mod databases;

@@ -76,7 +76,8 @@ impl<'a> Packs<'a> {
         let Settings {
             address, options, ..
         } = settings;
-        let storage = Storage::open(address, options, caller.environment, caller.progress)?;
+        let environment = settings.environment(caller.home, caller.environment);
+        let storage = Storage::open(address, options, environment, caller.progress)?;
         Ok(Self {
             caller,
             folder: settings.folder(caller.home),
