@@ -68,6 +68,15 @@ pub struct Version {
     pub modified_ms: i64,
 }
 
+impl Version {
+    /// Returns the ETag if it has the form of an MD5. That of an encrypted object can still be something else.
+    #[must_use]
+    pub fn md5(&self) -> Option<[u8; 16]> {
+        let number = u128::from_str_radix(&self.etag, 16).ok()?;
+        (self.etag.len() == 32).then_some(number.to_be_bytes())
+    }
+}
+
 #[derive(Debug, Default)]
 pub struct Page {
     pub objects: Vec<(String, Version)>,
@@ -81,6 +90,19 @@ pub struct Fetched {
     pub headers: Headers,
     /// The whole range that was asked for.
     pub data: Bytes,
+    pub checksum: Checksum,
+}
+
+/// State of the comparison of an object with its ETag.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Checksum {
+    /// The ETag is no MD5.
+    Unknown,
+    /// The data is only a part of the object, which has this MD5.
+    Expected([u8; 16]),
+    Matches,
+    /// The data has another MD5, although it was read again.
+    Differs,
 }
 
 #[derive(Debug, thiserror::Error)]

@@ -48,6 +48,8 @@ impl Caller<'_> {
 #[derive(Clone, Debug, Default)]
 pub struct Environment {
     variables: BTreeMap<String, SecretString>,
+    /// Values of `HTTPS_PROXY`, `HTTP_PROXY` and `NO_PROXY`, which can be empty.
+    pub(crate) proxies: BTreeMap<&'static str, SecretString>,
     /// Value of `HOME`, below which the tools of providers keep their files.
     pub(crate) user_directory: Option<PathBuf>,
 }
@@ -59,9 +61,15 @@ impl Environment {
         let user_directory = variables
             .get("HOME")
             .map(|path| PathBuf::from(path.expose_secret()));
+        let proxy = |name: &'static str| {
+            let value = variables.get(&name.to_ascii_lowercase());
+            Some((name, value.or(variables.get(name))?.clone()))
+        };
+        let proxies = ["HTTPS_PROXY", "HTTP_PROXY", "NO_PROXY"].map(proxy);
         variables.retain(|name, _| Self::uses(name));
         Self {
             variables,
+            proxies: proxies.into_iter().flatten().collect(),
             user_directory: user_directory.filter(|path| path.is_absolute()),
         }
     }

@@ -15,6 +15,7 @@ use super::{
     Deleted, FILES_MAX, Stamp, StorageError,
     client::clients,
     credentials, endpoint_in, region_in,
+    route::Route,
     s3::S3,
     status::{Status, has_code},
     transport::Transport,
@@ -44,6 +45,8 @@ pub(in crate::copies) struct BucketClient {
     store: Arc<dyn ObjectStore>,
     pub(super) s3: Option<S3>,
     transport: Transport,
+    /// Variable with the proxy, for errors.
+    proxy: Option<&'static str>,
     pub(super) meter: Meter,
     pub(super) runtime: &'static Runtime,
 }
@@ -73,13 +76,16 @@ impl BucketClient {
         }
         let region = options.region.clone().or(region_in(&variables));
         let connect = || -> Result<Self, Cause> {
-            let transport = Transport::new(meter.clone())?;
+            let Route { client, proxy } =
+                Route::new(bucket.cloud, endpoint.as_deref(), &variables)?;
+            let transport = Transport::new(client, meter.clone());
             let (store, s3) = clients(bucket, &variables, endpoint, region, &transport)?;
             Ok(Self {
                 bucket: bucket.clone(),
                 store,
                 s3,
                 transport,
+                proxy,
                 meter,
                 runtime: web::runtime()?,
             })
@@ -160,6 +166,10 @@ impl BucketClient {
 
     pub(super) fn list(&self, folder: &str) -> Result<Vec<(String, Stamp)>, StorageError> {
         let list = async {
+            // `object_store` does not notice a listing that is cut short.
+            if let Some(s3) = &self.s3 {
+                return s3.list(&self.key(folder)).await;
+            }
             let mut files = Vec::new();
             let mut found = self
                 .store
@@ -228,10 +238,11 @@ impl BucketClient {
             let causes =
                 std::iter::successors(Some(&*cause as &dyn Error), |&error| error.source());
             let last = causes.last().map(ToString::to_string).unwrap_or_default();
+            let proxy = self.proxy.map(|name| format!(" ({name} names a proxy)"));
             return Err(StorageError::Request {
                 verb,
                 url,
-                cause: web::printable(&last).into(),
+                cause: (web::printable(&last) + &proxy.unwrap_or_default()).into(),
             });
         };
         if status.is_archived() {

@@ -1,7 +1,8 @@
 //! Configures the clients of `object_store`.
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
+use network::web::Cause;
 use object_store::{
     ObjectStore, RetryConfig, aws::AmazonS3Builder, azure::MicrosoftAzureBuilder,
     gcp::GoogleCloudStorageBuilder,
@@ -11,20 +12,16 @@ use secrecy::ExposeSecret;
 use super::{s3::S3, transport::Transport};
 use crate::copies::{Bucket, Cloud, Environment};
 
-/// Number of times that a failed request is repeated, within a few seconds.
-pub(super) const RETRIES: usize = 5;
-
 pub(super) fn clients(
     bucket: &Bucket,
     variables: &Environment,
     endpoint: Option<String>,
     region: Option<String>,
     transport: &Transport,
-) -> object_store::Result<(Arc<dyn ObjectStore>, Option<S3>)> {
+) -> Result<(Arc<dyn ObjectStore>, Option<S3>), Cause> {
     let retry = RetryConfig {
-        max_retries: RETRIES,
-        // Under a rate limit, the first attempt alone can take long.
-        retry_timeout: Duration::from_secs(10 * 60),
+        // The transport repeats requests.
+        max_retries: 0,
         ..RetryConfig::default()
     };
     // The three builders have the same methods, but no common trait.
@@ -47,7 +44,14 @@ pub(super) fn clients(
     Ok(match bucket.cloud {
         Cloud::S3 => {
             let builder = configured!(AmazonS3Builder, "AWS_");
-            let (store, s3) = S3::new(builder, &bucket.name, endpoint, region, transport)?;
+            let (store, s3) = S3::new(
+                builder,
+                &bucket.name,
+                variables,
+                endpoint,
+                region,
+                transport,
+            )?;
             (Arc::new(store), Some(s3))
         }
         Cloud::Google => {

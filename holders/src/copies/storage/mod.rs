@@ -4,12 +4,16 @@ mod bucket;
 mod client;
 mod credentials;
 mod directory;
+mod encryption;
 mod error;
+mod listing;
 mod objects;
+mod route;
 mod s3;
 mod status;
 mod transport;
 mod versions;
+mod xml;
 
 use std::{ops::Range, time::Duration};
 
@@ -101,9 +105,7 @@ impl Stamp {
     /// Returns true unless the two are known to be different files.
     pub(super) fn matches(&self, other: &Self) -> bool {
         let etags = self.etag.as_deref().zip(other.etag.as_deref());
-        // Listings and headers quote them differently.
-        self.size == other.size
-            && etags.is_none_or(|(a, b)| a.trim_matches('"') == b.trim_matches('"'))
+        self.size == other.size && etags.is_none_or(|(a, b)| bare_etag(a) == bare_etag(b))
     }
 }
 
@@ -259,4 +261,9 @@ impl Storage {
             _ => Ok(()),
         }
     }
+}
+
+/// Returns an ETag without quotes, in which listings and headers differ, and without the mark of a weak one, which proxies add.
+fn bare_etag(etag: &str) -> &str {
+    etag.trim_start_matches("W/").trim_matches('"')
 }

@@ -1,10 +1,10 @@
 //! Requests of S3 that `object_store` lacks: checksums, object locks, and versions of files. It still signs them.
 
-use std::time::Duration;
+use std::fmt::Write;
 
 use bytes::Bytes;
 use data_encoding::BASE64;
-use http::{HeaderMap, Method, Response, StatusCode};
+use http::{HeaderMap, Method, Response, StatusCode, header::ACCEPT_ENCODING};
 use jiff::Timestamp;
 use md5::{Digest, Md5};
 use network::web::Cause;
@@ -14,55 +14,42 @@ use object_store::{
     client::{HttpRequest, HttpService},
     path::Path,
 };
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use protocol::block::sha256;
-use reqwest::Url;
 use serde::Deserialize;
+use snapshot::objects::has_dot_part;
 
 use super::{
-    FILES_MAX, Stamp,
-    client::RETRIES,
-    status::{Status, has_code, is_temporary},
+    Stamp,
+    credentials::{first, is_true},
+    encryption::Encryption,
+    status::{Status, has_code},
     transport::Transport,
 };
+use crate::copies::Environment;
 
 /// No user can shorten a lock in this mode, not even the owner of the account.
 const LOCK_MODE: &str = "COMPLIANCE";
 /// Version of a file that was written while its bucket kept no versions.
 pub(super) const NO_VERSION: &str = "null";
-const FIRST_RETRY_DELAY: Duration = Duration::from_millis(100);
-/// Maximum number of pages of a listing, which usually have 1,000 entries.
-const PAGES_MAX: usize = FILES_MAX / 100;
+/// Characters that signatures encode in a query, and in a path.
+const IN_QUERY: &AsciiSet = &NON_ALPHANUMERIC
+    .remove(b'-')
+    .remove(b'.')
+    .remove(b'_')
+    .remove(b'~');
+const IN_PATH: &AsciiSet = &IN_QUERY.remove(b'/');
 
 pub(super) struct S3 {
     /// URL of the bucket, without a slash at the end.
-    pub(super) url: String,
+    url: String,
     pub(super) region: String,
+    pub(super) encryption: Encryption,
+    is_requester_paying: bool,
     credentials: AwsCredentialProvider,
     /// Settings of the store, with its credentials.
     builder: AmazonS3Builder,
     transport: Transport,
-}
-
-#[derive(Deserialize)]
-#[serde(rename_all = "PascalCase")]
-struct VersionPage {
-    #[serde(default)]
-    version: Vec<Version>,
-    #[serde(default)]
-    is_truncated: bool,
-    next_key_marker: Option<String>,
-    next_version_id_marker: Option<String>,
-}
-
-#[derive(Deserialize)]
-#[serde(rename_all = "PascalCase")]
-struct Version {
-    key: String,
-    version_id: Option<String>,
-    size: u64,
-    e_tag: Option<String>,
-    is_latest: Option<bool>,
-    last_modified: Option<String>,
 }
 
 #[derive(Deserialize)]
@@ -75,10 +62,13 @@ impl S3 {
     pub(super) fn new(
         builder: AmazonS3Builder,
         bucket: &str,
+        variables: &Environment,
         endpoint: Option<String>,
         region: Option<String>,
         transport: &Transport,
-    ) -> object_store::Result<(AmazonS3, Self)> {
+    ) -> Result<(AmazonS3, Self), Cause> {
+        let encryption = Encryption::new(variables)?;
+        let payer = first(variables, &["AWS_REQUEST_PAYER"]).unwrap_or_default();
         let region = region.unwrap_or_else(|| "us-east-1".to_owned());
         let endpoint = endpoint.unwrap_or_else(|| format!("https://s3.{region}.amazonaws.com"));
         let builder = builder
@@ -90,6 +80,8 @@ impl S3 {
         let s3 = Self {
             url: format!("{}/{bucket}", endpoint.trim_end_matches('/')),
             region,
+            encryption,
+            is_requester_paying: payer.eq_ignore_ascii_case("requester") || is_true(Some(&payer)),
             credentials: store.credentials().clone(),
             builder: builder.with_credentials(store.credentials().clone()),
             transport: transport.clone(),
@@ -176,69 +168,45 @@ impl S3 {
         Ok(is_marker.then(|| header("x-amz-version-id").unwrap_or(NO_VERSION).to_owned()))
     }
 
-    /// Returns all versions of the files in a folder, the oldest first.
-    pub(super) async fn list_versions(&self, folder: &str) -> Result<Vec<(String, Stamp)>, Cause> {
-        let prefix = format!("{folder}/");
-        let (mut files, mut markers) = (Vec::new(), (None::<String>, None::<String>));
-        for _ in 0..PAGES_MAX {
-            let query = [
-                ("versions", Some("")),
-                ("prefix", Some(prefix.trim_start_matches('/'))),
-                ("key-marker", markers.0.as_deref()),
-                ("version-id-marker", markers.1.as_deref()),
-            ];
-            let answer = self.send(Method::GET, "", &query, Bytes::new()).await?;
-            // A server without versions can ignore the request for them, and list the files in another format.
-            if memchr::memmem::find(answer.body(), b"<ListBucketResult").is_some() {
-                return Err(Status::new(StatusCode::NOT_IMPLEMENTED, "").into());
-            }
-            let page: VersionPage = quick_xml::de::from_reader(&answer.body()[..])?;
-            files.extend(page.version.into_iter().map(|one| {
-                let stamp = Stamp {
-                    size: one.size,
-                    etag: one.e_tag,
-                    version: one.version_id.filter(|id| !id.is_empty()),
-                    locked_until: None,
-                    is_hidden: one.is_latest != Some(true),
-                    uploaded: one.last_modified.and_then(|time| time.parse().ok()),
-                    changed: None,
-                };
-                (one.key, stamp)
-            }));
-            if !page.is_truncated || files.len() > FILES_MAX {
-                // SeaweedFS also marks a file from before the versioning as the latest, behind its successors.
-                for versions in files.chunk_by_mut(|(a, _): &(String, Stamp), (b, _)| a == b) {
-                    for (_, stamp) in &mut versions[1..] {
-                        stamp.is_hidden = true;
-                    }
-                }
-                files.reverse();
-                return Ok(files);
-            }
-            markers = (page.next_key_marker, page.next_version_id_marker);
-        }
-        Err("the listing does not end".into())
-    }
-
-    async fn send(
+    pub(super) async fn send(
         &self,
         method: Method,
         key: &str,
         query: &[(&str, Option<&str>)],
         body: Bytes,
     ) -> Result<Response<Bytes>, Cause> {
-        let mut url = Url::parse(format!("{}/{key}", self.url).trim_end_matches('/'))?;
-        for (name, value) in query
+        let query = query
             .iter()
-            .filter_map(|(name, value)| Some((name, (*value)?)))
-        {
-            url.query_pairs_mut().append_pair(name, value);
-        }
-        self.send_to(method, url.as_str(), HeaderMap::new(), body)
-            .await
+            .filter_map(|&(name, value)| Some((name, value?)));
+        let url = self.url_of(&method, key, &Vec::from_iter(query))?;
+        self.send_to(method, &url, HeaderMap::new(), body).await
     }
 
-    /// Sends a request, and repeats it after errors of the network or the server.
+    pub(super) fn url_of(
+        &self,
+        method: &Method,
+        key: &str,
+        query: &[(&str, &str)],
+    ) -> Result<String, Cause> {
+        let is_dotted = has_dot_part(key);
+        // A server that resolves the dots would change another object. A read notices that by the ETag.
+        if is_dotted && !method.is_safe() {
+            return Err("its key has a part `.` or `..`".into());
+        }
+        // With encoded slashes, the dots are no parts of the URL.
+        let encoded = if is_dotted { IN_QUERY } else { IN_PATH };
+        let mut url = self.url.clone();
+        if !key.is_empty() {
+            write!(url, "/{}", utf8_percent_encode(key, encoded))?;
+        }
+        for (index, (name, value)) in query.iter().enumerate() {
+            let separator = if index == 0 { '?' } else { '&' };
+            let value = utf8_percent_encode(value, IN_QUERY);
+            write!(url, "{separator}{name}={value}")?;
+        }
+        Ok(url)
+    }
+
     pub(super) async fn send_to(
         &self,
         method: Method,
@@ -254,27 +222,15 @@ impl S3 {
             request.headers_mut().extend(checksum(&body)?);
         }
         *request.method_mut() = method;
-        let mut delay = FIRST_RETRY_DELAY;
-        for _ in 0..RETRIES {
-            match self.send_once(request.clone(), &digest).await {
-                Err(error)
-                    if Status::of(&*error).is_none_or(|status| is_temporary(status.code)) => {}
-                answer => return answer,
-            }
-            tokio::time::sleep(delay).await;
-            delay *= 2;
-        }
-        self.send_once(request, &digest).await
-    }
-
-    async fn send_once(
-        &self,
-        mut request: HttpRequest,
-        digest: &[u8],
-    ) -> Result<Response<Bytes>, Cause> {
+        // Proxies and Google rewrite this header, which would break a signature over it.
+        let encoding = request.headers_mut().remove(ACCEPT_ENCODING);
         let credential = self.credentials.get_credential().await?;
         AwsAuthorizer::new(&credential, "s3", &self.region)
-            .try_authorize(&mut request, Some(digest))?;
+            .with_request_payer(self.is_requester_paying)
+            .try_authorize(&mut request, Some(&digest[..]))?;
+        request
+            .headers_mut()
+            .extend(encoding.map(|value| (ACCEPT_ENCODING, value)));
         let (parts, body) = self.transport.call(request).await?.into_parts();
         let body = body.bytes().await?;
         match parts.status.is_success() {

@@ -5,6 +5,18 @@ use std::error::Error;
 use http::StatusCode;
 use network::web::{Cause, printable};
 
+/// Parts of the codes of errors that pass, whatever their status is. The clients of AWS repeat the same requests.
+const PASSING: [&str; 8] = [
+    "BadDigest",
+    "LimitExceeded",
+    "PriorRequestNotComplete",
+    "RequestTimeout",
+    "SlowDown",
+    "Throttl",
+    "ThroughputExceeded",
+    "TooManyRequests",
+];
+
 /// Answer of a server that refused a request.
 #[derive(Clone, Debug, thiserror::Error)]
 #[error("the server answered {code}{detail}")]
@@ -16,7 +28,13 @@ pub(super) struct Status {
 impl Status {
     /// Returns true if the server, or a proxy before it, cannot answer now. This says nothing about a file.
     pub(super) fn is_outage(&self) -> bool {
-        matches!(self.code.as_u16(), 408 | 429 | 502..=504)
+        matches!(self.code.as_u16(), 407 | 408 | 429 | 502..=504 | 509)
+            || PASSING.iter().any(|part| self.name().contains(part))
+    }
+
+    /// Returns the code in the body, such as `SlowDown`, or an empty text.
+    pub(super) fn name(&self) -> &str {
+        self.detail.split(": ").nth(1).unwrap_or_default()
     }
 
     /// Keeps only the code and the message of an answer, because its other parts can repeat the credentials.
@@ -43,7 +61,7 @@ impl Status {
     }
 
     pub(super) fn is_denied(&self) -> bool {
-        [StatusCode::UNAUTHORIZED, StatusCode::FORBIDDEN].contains(&self.code)
+        [StatusCode::UNAUTHORIZED, StatusCode::FORBIDDEN].contains(&self.code) && !self.is_outage()
     }
 
     /// Returns true if the credentials themselves are wrong, so that no other request can succeed.
@@ -53,6 +71,7 @@ impl Status {
             "SignatureDoesNotMatch",
             "ExpiredToken",
             "InvalidToken",
+            "TokenRefreshRequired",
         ];
         codes.iter().any(|code| self.detail.contains(code))
     }
@@ -64,7 +83,7 @@ impl Status {
     }
 
     pub(super) fn is_permanent(&self) -> bool {
-        !is_temporary(self.code)
+        self.is_unsupported() || !(self.is_outage() || self.code.is_server_error())
     }
 
     pub(super) fn is_unsupported(&self) -> bool {
@@ -74,9 +93,4 @@ impl Status {
 
 pub(super) fn has_code(error: &Cause, code: StatusCode) -> bool {
     Status::of(&**error).is_some_and(|status| status.code == code)
-}
-
-pub(super) fn is_temporary(code: StatusCode) -> bool {
-    code == StatusCode::TOO_MANY_REQUESTS
-        || (code.is_server_error() && code != StatusCode::NOT_IMPLEMENTED)
 }

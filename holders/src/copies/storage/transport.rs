@@ -1,16 +1,24 @@
-//! HTTP client of `object_store`: that of the rest of the program, with a limit for the rate and for the size of answers.
+//! Sends all requests to a bucket: repeats them after passing errors, and limits the rate and the size of answers.
 
-use std::sync::{
-    Arc, Mutex,
-    atomic::{AtomicU64, Ordering},
+use std::{
+    sync::{
+        Arc, Mutex,
+        atomic::{AtomicU64, Ordering},
+    },
+    time::{Duration, Instant},
 };
 
 use async_trait::async_trait;
 use bytes::Bytes;
 use futures_util::{Stream, stream};
-use http::header::{CONTENT_LENGTH, DATE};
+use http::{
+    Response, StatusCode,
+    header::{CONTENT_LENGTH, DATE, ETAG, RANGE},
+    request::Parts,
+};
 use http_body_util::BodyExt;
 use jiff::fmt::rfc2822::DateTimeParser;
+use network::retry::Backoff;
 use object_store::{
     ClientOptions,
     client::{
@@ -19,11 +27,21 @@ use object_store::{
 };
 use snapshot::clock;
 
-use super::READ_SIZE_MAX;
+use super::{
+    READ_SIZE_MAX,
+    status::Status,
+    xml::{self, Root},
+};
 use crate::meter::{Meter, SLICE_SIZE};
 
 /// Number of received bytes that count as progress, so that a server cannot keep a request open with single bytes.
 const PROGRESS_SIZE_MIN: usize = 16 << 10;
+/// Number of times that a failed request is repeated.
+const RETRIES: usize = 5;
+const FIRST_RETRY_DELAY: Duration = Duration::from_millis(100);
+const RETRY_DELAY_MAX: Duration = Duration::from_secs(2);
+/// Age from which a request is not repeated, because its signature expires after 15 minutes.
+const RETRY_AGE_MAX: Duration = Duration::from_secs(14 * 60);
 
 #[derive(Clone, Debug)]
 pub(super) struct Transport {
@@ -34,13 +52,13 @@ pub(super) struct Transport {
 }
 
 impl Transport {
-    pub(super) fn new(meter: Meter) -> reqwest::Result<Self> {
-        Ok(Self {
-            client: network::web::client().build()?,
+    pub(super) fn new(client: reqwest::Client, meter: Meter) -> Self {
+        Self {
+            client,
             meter,
             skew_minutes: Arc::default(),
             region: Arc::default(),
-        })
+        }
     }
 
     /// Returns the difference between the time in the last answer and the clock of this machine.
@@ -56,9 +74,44 @@ impl Transport {
             .clone()
     }
 
-    async fn receive(&self, mut response: reqwest::Response) -> Result<HttpResponse, HttpError> {
+    async fn attempt(&self, head: &Parts, body: &Bytes) -> Result<Response<Bytes>, HttpError> {
+        let mut request = self
+            .client
+            .request(head.method.clone(), head.uri.to_string())
+            .headers(head.headers.clone())
+            .build()
+            .map_err(http_error)?;
+        if !body.is_empty() {
+            request
+                .headers_mut()
+                .insert(CONTENT_LENGTH, body.len().into());
+            let slices = metered(body.clone(), self.meter.clone());
+            *request.body_mut() = Some(reqwest::Body::wrap_stream(slices));
+        }
+        let response = self.client.execute(request).await.map_err(http_error)?;
+        let mut answer = self.receive(response).await?;
+        // S3 can send the status before it knows the result. The content of an object, however, can be any text.
+        let is_read = head.headers.contains_key(RANGE);
+        if answer.status() != StatusCode::OK || (is_read && answer.headers().contains_key(ETAG)) {
+            return Ok(answer);
+        }
+        let root = Root::of(answer.body());
+        if root.as_ref().is_some_and(|root| root.name == "Error")
+            && !refusal(&answer).name().is_empty()
+        {
+            *answer.status_mut() = StatusCode::INTERNAL_SERVER_ERROR;
+        } else if !is_read
+            && root.map_or_else(|| xml::is_begun(answer.body()), |root| !root.is_closed)
+        {
+            let cause = "the answer is incomplete".into();
+            return Err(HttpError::new_boxed(HttpErrorKind::Request, cause));
+        }
+        Ok(answer)
+    }
+
+    async fn receive(&self, mut response: reqwest::Response) -> Result<Response<Bytes>, HttpError> {
         let status = response.status();
-        if status.is_redirection() || status == http::StatusCode::BAD_REQUEST {
+        if status.is_redirection() || status == StatusCode::BAD_REQUEST {
             let region = response.headers().get("x-amz-bucket-region");
             let region = region.and_then(|region| region.to_str().ok());
             *self.region.lock().expect("no panic while it is held") =
@@ -87,7 +140,7 @@ impl Transport {
             }
         }
         self.meter.last_progress.update();
-        let mut received = HttpResponse::new(Bytes::from(body).into());
+        let mut received = Response::new(Bytes::from(body));
         *received.status_mut() = response.status();
         *received.headers_mut() = std::mem::take(response.headers_mut());
         Ok(received)
@@ -97,25 +150,24 @@ impl Transport {
 #[async_trait]
 impl HttpService for Transport {
     async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
-        let (parts, body) = request.into_parts();
-        let bytes = body.collect().await?.to_bytes();
-        let mut request = self
-            .client
-            .request(parts.method, parts.uri.to_string())
-            .headers(parts.headers)
-            .build()
-            .map_err(http_error)?;
-        if !bytes.is_empty() {
-            request
-                .headers_mut()
-                .insert(CONTENT_LENGTH, bytes.len().into());
-            *request.body_mut() = Some(reqwest::Body::wrap_stream(metered(
-                bytes,
-                self.meter.clone(),
-            )));
+        let (head, body) = request.into_parts();
+        let body = body.collect().await?.to_bytes();
+        let started = Instant::now();
+        let mut delays = Backoff::new(FIRST_RETRY_DELAY, RETRY_DELAY_MAX).take(RETRIES);
+        loop {
+            let answer = self.attempt(&head, &body).await;
+            // All requests of this program can be repeated.
+            let is_final = match &answer {
+                Ok(answer) => answer.status().is_success() || refusal(answer).is_permanent(),
+                Err(error) => is_too_large(error) || network::web::is_untrusted(error),
+            };
+            match delays.next() {
+                Some(delay) if !is_final && started.elapsed() < RETRY_AGE_MAX => {
+                    tokio::time::sleep(delay).await
+                }
+                _ => return Ok(answer?.map(Into::into)),
+            }
         }
-        self.receive(self.client.execute(request).await.map_err(http_error)?)
-            .await
     }
 }
 
@@ -123,6 +175,14 @@ impl HttpConnector for Transport {
     fn connect(&self, _: &ClientOptions) -> object_store::Result<HttpClient> {
         Ok(HttpClient::new(self.clone()))
     }
+}
+
+pub(super) fn is_too_large(error: &HttpError) -> bool {
+    error.kind() == HttpErrorKind::Decode
+}
+
+fn refusal(answer: &Response<Bytes>) -> Status {
+    Status::new(answer.status(), &String::from_utf8_lossy(answer.body()))
 }
 
 fn metered(bytes: Bytes, meter: Meter) -> impl Stream<Item = std::io::Result<Bytes>> {
@@ -139,10 +199,5 @@ fn metered(bytes: Bytes, meter: Meter) -> impl Stream<Item = std::io::Result<Byt
 }
 
 fn http_error(error: reqwest::Error) -> HttpError {
-    // All requests of this program can be repeated, so every failure gets a kind that `object_store` retries.
-    let kind = match error.is_connect() {
-        true => HttpErrorKind::Connect,
-        false => HttpErrorKind::Request,
-    };
-    HttpError::new(kind, error.without_url())
+    HttpError::new(HttpErrorKind::Request, error.without_url())
 }

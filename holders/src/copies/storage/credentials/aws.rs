@@ -2,7 +2,7 @@
 
 use std::{fs::File, io::ErrorKind, path::PathBuf};
 
-use super::{Profiles, endpoint_in, first, read, region_in};
+use super::{CA_BUNDLE, Profiles, endpoint_in, first, read, region_in};
 use crate::copies::{Cloud, Environment, StorageError};
 
 const KEY: &str = "AWS_ACCESS_KEY_ID";
@@ -119,13 +119,16 @@ impl Profile<'_> {
         headings.find_map(|(file, heading)| file.get(&heading, setting))
     }
 
-    /// Adds the region and the endpoint, unless the variables have them.
+    /// Adds the region, the endpoint and its certificates, unless the variables have them.
     fn add_location(&self, variables: &mut Environment) {
         if let Some(region) = self
             .get("region")
             .filter(|_| region_in(variables).is_none())
         {
             variables.set_default("AWS_REGION", region);
+        }
+        if let Some(path) = self.get("ca_bundle") {
+            variables.set_default(CA_BUNDLE, path);
         }
         let services = self.get("services").map(|name| format!("services {name}"));
         let endpoint = services

@@ -16,12 +16,19 @@ use secrecy::ExposeSecret;
 use zeroize::Zeroizing;
 
 pub use self::{aws::profile_in, profiles::Profiles, shell::Assignments};
-use super::StorageError;
+use super::{StorageError, route::CA_BUNDLE};
 use crate::copies::{Cloud, Environment, Options};
 
 const FILE_SIZE_MAX: usize = 1 << 20;
 /// File below the home directory that `gcloud auth application-default login` writes.
 const GOOGLE_DEFAULT_FILE: &str = ".config/gcloud/application_default_credentials.json";
+/// Variables for the encryption at the server. They count only together.
+pub(super) const ENCRYPTION: [&str; 4] = [
+    "AWS_SERVER_SIDE_ENCRYPTION",
+    "AWS_SSE_KMS_KEY_ID",
+    "AWS_SSE_BUCKET_KEY_ENABLED",
+    "AWS_SSE_CUSTOMER_KEY_BASE64",
+];
 
 /// Returns the variables for the client of a holder. They have complete credentials. This makes no request.
 pub(super) fn choose(
@@ -29,7 +36,10 @@ pub(super) fn choose(
     options: &Options,
     environment: &Environment,
 ) -> Result<Environment, StorageError> {
-    let variables = gather(cloud, options, environment)?;
+    let mut variables = gather(cloud, options, environment)?;
+    if options.credentials.is_some() {
+        inherit(cloud, &mut variables, environment);
+    }
     let fault = variables.variables().find_map(|(name, value)| {
         let fault = fault(value.expose_secret()).filter(|_| is_one_line(cloud, name))?;
         Some(format!("the value of {name} {fault}"))
@@ -38,6 +48,35 @@ pub(super) fn choose(
         (None, _) => Ok(variables),
         (Some(reason), Some(path)) => Err(StorageError::Credentials { path, reason }),
         (Some(reason), None) => Err(StorageError::Incomplete(reason)),
+    }
+}
+
+/// Adds those settings of the environment that a file of credentials lacks, and that are no credentials.
+fn inherit(cloud: Cloud, variables: &mut Environment, environment: &Environment) {
+    variables
+        .user_directory
+        .clone_from(&environment.user_directory);
+    for (&name, value) in &environment.proxies {
+        variables.proxies.entry(name).or_insert(value.clone());
+    }
+    if cloud != Cloud::S3 {
+        return;
+    }
+    let mut names = vec![CA_BUNDLE];
+    if first(variables, &ENCRYPTION).is_none() {
+        if first(environment, &ENCRYPTION).as_deref() == Some("sse-c") {
+            // Otherwise the file would no longer be enough to read the copies.
+            tracing::warn!(
+                "AWS_SERVER_SIDE_ENCRYPTION=sse-c is ignored: put it and its key into the file of `--credentials`"
+            );
+        } else {
+            names.extend(ENCRYPTION);
+        }
+    }
+    for name in names {
+        if let Some(value) = first(environment, &[name]) {
+            variables.set_default(name, &value);
+        }
     }
 }
 
@@ -195,11 +234,11 @@ fn setting<'a, K: std::str::FromStr + PartialEq>(
     named.last().map(|(_, value)| value.expose_secret())
 }
 
-fn is_true(value: Option<&str>) -> bool {
+pub(super) fn is_true(value: Option<&str>) -> bool {
     value.is_some_and(|value| ["1", "true", "on", "yes", "y"].contains(&&*value.to_lowercase()))
 }
 
-fn first(variables: &Environment, names: &[&str]) -> Option<String> {
+pub(super) fn first(variables: &Environment, names: &[&str]) -> Option<String> {
     let values = names.iter().filter_map(|name| variables.get(name));
     let mut values = values.map(ExposeSecret::expose_secret);
     values.find(|value| !value.is_empty()).map(str::to_owned)
