@@ -77,15 +77,27 @@ impl Relay {
     /// Starts a relay that accepts TLS connections as `localhost`, with a self-signed certificate.
     #[must_use]
     pub fn tls(target: SocketAddr) -> Self {
-        let made = rcgen::generate_simple_self_signed(["localhost".to_owned()]).expect("is made");
-        let key = PrivateKeyDer::Pkcs8(made.key_pair.serialize_der().into());
+        Self::tls_with(target, |_| {})
+    }
+
+    /// As [`Relay::tls`], with changes to the certificate.
+    #[must_use]
+    pub fn tls_with(
+        target: SocketAddr,
+        change: impl FnOnce(&mut rcgen::CertificateParams),
+    ) -> Self {
+        let mut params = rcgen::CertificateParams::new(["localhost".to_owned()]).expect("a name");
+        change(&mut params);
+        let pair = rcgen::KeyPair::generate().expect("a key");
+        let made = params.self_signed(&pair).expect("is made");
+        let key = PrivateKeyDer::Pkcs8(pair.serialize_der().into());
         let config = ServerConfig::builder_with_provider(Arc::new(aws_lc_rs::default_provider()))
             .with_safe_default_protocol_versions()
             .expect("versions")
             .with_no_client_auth()
-            .with_single_cert(vec![made.cert.der().clone()], key)
+            .with_single_cert(vec![made.der().clone()], key)
             .expect("a certificate with its key");
-        let tls = (TlsAcceptor::from(Arc::new(config)), made.cert.pem());
+        let tls = (TlsAcceptor::from(Arc::new(config)), made.pem());
         Self::start(target, Some(tls), None)
     }
 

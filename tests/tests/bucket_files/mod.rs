@@ -1,9 +1,11 @@
 //! Buckets as sources and targets of files, on a real S3 server behind a proxy.
 
+mod answers;
 mod export;
 mod keys;
 mod restore;
 mod tenants;
+mod variables;
 
 use std::collections::BTreeMap;
 
@@ -40,12 +42,16 @@ impl Lab {
 
     /// Runs a command with the endpoint and the credentials. `@` in its words stands for the address of the bucket.
     fn run(&self, command: &str) -> CommandOutput {
-        let (endpoint, credentials) = (self.proxy.endpoint(), SERVER.credentials());
+        self.run_at(&self.proxy.endpoint(), &[], command)
+    }
+
+    fn run_at(&self, endpoint: &str, variables: &[(&str, &str)], command: &str) -> CommandOutput {
+        let credentials = SERVER.credentials();
         let command = command.replace('@', &format!("s3://{}", self.bucket));
         let mut words = Vec::from_iter(command.split(' '));
         let credentials = credentials.to_str().expect("UTF-8");
-        words.extend(["--endpoint", &endpoint, "--credentials", credentials]);
-        self.home.run(&words)
+        words.extend(["--endpoint", endpoint, "--credentials", credentials]);
+        self.home.run_with(variables, &words)
     }
 
     fn ok(&self, command: &str) -> String {

@@ -3,6 +3,7 @@
 //! The caller passes the client in: see [`Buckets`]. `docs/files.md` specifies how objects become entries of a tar.
 
 pub(super) mod attributes;
+pub(super) mod checksum;
 pub mod names;
 pub(super) mod pool;
 mod tree;

@@ -12,6 +12,7 @@ use super::{failed, key_of, original_key};
 use crate::files::{
     bucket::{
         Folder, attributes,
+        checksum::EtagCheck,
         pool::{Pool, with_pool},
     },
     restore::{
@@ -159,7 +160,7 @@ impl Uploader<'_, '_> {
         let (is_written, reason) = match &entry.kind {
             Kind::HardLink(first) => (
                 self.copy(first, full_key)?,
-                "is a hard link to a file that is not restored",
+                "is a hard link to a file that is not restored, or that the server returns damaged",
             ),
             _ => (
                 self.write(full_key, headers, entry.size, body)?,
@@ -192,11 +193,14 @@ impl Uploader<'_, '_> {
         let found = read(None, 0..0)?;
         let size = found.version.size;
         self.write(key, found.headers.clone(), size, &mut |sink| {
+            let mut check = EtagCheck::default();
             for start in (0..size).step_by(PART_SIZE as usize) {
                 let range = start..size.min(start + PART_SIZE);
-                sink(start, &read(Some(&found.version), range)?.data)?;
+                let part = read(Some(&found.version), range)?;
+                check.add(&part);
+                sink(start, &part.data)?;
             }
-            Ok(true)
+            Ok(!check.has_failed())
         })
     }
 

@@ -19,7 +19,7 @@ use super::{
 };
 use crate::files::{
     archive::{BLOCK_SIZE, NAME_SIZE_MAX, PATH_SIZE_MAX, Timestamp, owners::Owners},
-    bucket::{BucketError, Entry, Folder, attributes, pool},
+    bucket::{BucketError, Entry, Folder, attributes, checksum::EtagCheck, pool},
     source::{ATTEMPTS_MAX, header::EntryHeader, name_in_tar, walk::Meta, warnings::Warnings},
 };
 
@@ -52,6 +52,7 @@ struct OpenEntry {
     /// Bytes of padded data that are not written yet.
     left: u64,
     hasher: blake3::Hasher,
+    check: EtagCheck,
     /// Hash of the data, if some of it is reused.
     known_hash: Option<blake3::Hash>,
     /// A part is replaced by zeros.
@@ -104,12 +105,15 @@ impl<'a> Archiver<'a> {
 
     fn take(&mut self, (step, answer): (Step<'_>, Answer)) -> Result<(), SourceError> {
         let entry = step.entry;
+        if let (Some(open), Some(Ok(part))) = (&mut self.open, &answer) {
+            open.check.add(part);
+        }
         match step.action {
             Action::Known(unit) => {
                 self.write_waiting(seconds(entry))?;
                 self.writer.begin_found_unit(Some(unit))?;
             }
-            Action::Begin { len, hash } => self.begin(entry, len, hash, answer)?,
+            Action::Begin { len, hash, .. } => self.begin(entry, len, hash, answer)?,
             _ if self.open.is_none() => {}
             Action::Read(range) => {
                 let data = match answer {
@@ -164,10 +168,13 @@ impl<'a> Archiver<'a> {
             xattrs.retain(fits);
         }
         let size = (!entry.is_directory).then(|| entry.size());
+        let mut check = EtagCheck::default();
+        check.add(&fetched);
         self.open = Some(OpenEntry {
             indexed: self.write_header(path, size, seconds(entry), &xattrs)?,
             left: steps::padded_len(entry),
             hasher: blake3::Hasher::new(),
+            check,
             known_hash,
             is_incomplete: false,
             is_stable: is_complete && self.changes == 0,
@@ -186,6 +193,15 @@ impl<'a> Archiver<'a> {
         let folder = self.folder;
         let mut present = entry.clone();
         match folder.store.read(&folder.full_key(&entry.key), None, 0..0) {
+            // Two descriptions agree, so the answer between them was wrong.
+            Ok(found) if self.changes > 0 && entry.version.as_ref() == Some(&found.version) => {
+                let error = ObjectError {
+                    kind: Failure::Unreadable,
+                    message: format!("the server does not return {:?} as it is stored", entry.key),
+                    cause: None,
+                };
+                return self.leave_out(entry, error);
+            }
             Ok(found) => present.version = Some(found.version),
             Err(error) => return self.leave_out(entry, error),
         }
@@ -278,6 +294,12 @@ impl<'a> Archiver<'a> {
         let Some(mut open) = self.open.take_if(is_done) else {
             return Ok(());
         };
+        if open.check.has_failed() {
+            open.is_stable = false;
+            let what = "did not match the MD5 in its ETag while it was read, and may be damaged; the next export reads it again";
+            self.warnings
+                .add(WarningKind::Changed, entry.path().as_bytes(), what);
+        }
         let hash = open.known_hash.unwrap_or_else(|| open.hasher.finalize());
         open.indexed.hash = (!entry.is_directory).then(|| hash.into());
         open.indexed.tar_len += steps::padded_len(entry);
@@ -357,6 +379,6 @@ fn seconds(entry: &Entry) -> i64 {
     version.map_or(0, |version| version.modified_ms.div_euclid(MS_PER_SECOND))
 }
 
-fn is_fatal(error: &ObjectError) -> bool {
+pub(super) fn is_fatal(error: &ObjectError) -> bool {
     matches!(error.kind, Failure::Interrupted | Failure::Unavailable)
 }

@@ -17,7 +17,7 @@ use snapshot::{
     writing::{SnapshotWriter, StreamDecl, recovery_file},
 };
 
-use self::archiver::Archiver;
+use self::archiver::{Archiver, is_fatal};
 use super::warnings::Warnings;
 use crate::{
     SourceOptions,
@@ -104,9 +104,12 @@ impl BucketSource {
             return Ok(None);
         }
         let key = folder.full_key(&entry.key);
-        let read = folder.store.read(&key, entry.version.as_ref(), 0..len);
-        let read = read.map_err(|error| BucketError::from(error).of_source(&folder.url))?;
-        Ok(start.filter(|_| read.data == CACHE_SIGNATURE))
+        match folder.store.read(&key, entry.version.as_ref(), 0..len) {
+            Ok(read) => Ok(start.filter(|_| read.data == CACHE_SIGNATURE)),
+            Err(error) if is_fatal(&error) => Err(BucketError::from(error).of_source(&folder.url)),
+            // The export reports the tag when its turn comes.
+            Err(_) => Ok(None),
+        }
     }
 }
 

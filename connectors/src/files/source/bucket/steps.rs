@@ -12,8 +12,11 @@ use crate::files::{
     bucket::{Entry, Folder},
 };
 
-/// Maximum number of bytes in one request.
+/// Number of bytes in one request for a large object.
 const PART_SIZE: u64 = 2 << 20;
+/// Size in bytes up to which an object with an MD5 is read at once, and so can be read again before any of it is written.
+/// The tools of AWS upload larger ones in parts, which leaves them without an MD5.
+const CHECKED_SIZE_MAX: u64 = 8 << 20;
 /// Size in bytes from which the data of an object begins a chunk of its own, and so can be reused without its headers.
 pub(super) const APART_SIZE_MIN: u64 = 4 << 10;
 
@@ -31,6 +34,8 @@ pub(super) enum Action {
     Begin {
         len: u64,
         hash: Option<blake3::Hash>,
+        /// Asks for one byte, and drops it. An archived object has headers, but must be left out before they are written.
+        probes: bool,
     },
     Read(Range<u64>),
     /// Has the length of the chunk.
@@ -46,12 +51,24 @@ pub(super) fn plan(
     found: Option<FoundUnit>,
 ) -> impl Iterator<Item = (Step<'_>, u64)> {
     let len = padded_len(entry);
+    let has_md5 = entry.version.as_ref().and_then(Version::md5).is_some();
     let (actions, unread) = match found {
         Some(known @ FoundUnit::Complete(_)) => (vec![Action::Known(known)], len),
-        Some(FoundUnit::File(known)) if fits(&known, entry) => (partly(known), len),
+        // Only all of the data can be compared with an MD5.
+        Some(FoundUnit::File(known)) if fits(&known, entry) && !(has_md5 && lacks_data(&known)) => {
+            (partly(known), len)
+        }
         _ => {
-            let len = len.min(PART_SIZE);
-            (vec![Action::Begin { len, hash: None }], len)
+            let is_whole = has_md5 && len <= CHECKED_SIZE_MAX;
+            let len = if is_whole { len } else { len.min(PART_SIZE) };
+            (
+                vec![Action::Begin {
+                    len,
+                    hash: None,
+                    probes: false,
+                }],
+                len,
+            )
         }
     };
     let starts = (unread..len).step_by(PART_SIZE as usize);
@@ -72,8 +89,13 @@ fn fits(known: &KnownFile, entry: &Entry) -> bool {
     entry.size() >= APART_SIZE_MIN && data.sum::<u64>() == padded_len(entry)
 }
 
+fn lacks_data(known: &KnownFile) -> bool {
+    known.chunks.iter().skip(1).any(|one| one.reused.is_none())
+}
+
 /// Reads only the headers, and the chunks whose segments must be replaced.
 fn partly(known: KnownFile) -> Vec<Action> {
+    let probes = lacks_data(&known);
     let (hash, mut end) = (Some(known.hash), 0);
     let chunks = known.chunks.into_iter().skip(1).map(|chunk| {
         let start = end;
@@ -81,13 +103,18 @@ fn partly(known: KnownFile) -> Vec<Action> {
         let reuse = |reused| Action::Reuse(reused, chunk.len);
         chunk.reused.map_or(Action::Read(start..end), reuse)
     });
-    let begin = Action::Begin { len: 0, hash };
+    let begin = Action::Begin {
+        len: 0,
+        hash,
+        probes,
+    };
     [begin].into_iter().chain(chunks).collect()
 }
 
 impl Action {
     fn range(&self) -> Option<Range<u64>> {
         match self {
+            Self::Begin { probes: true, .. } => Some(0..1),
             Self::Begin { len, .. } => Some(0..*len),
             Self::Read(range) => Some(range.clone()),
             Self::Known(_) | Self::Reuse(..) => None,
@@ -104,7 +131,11 @@ impl Step<'_> {
             (!is_padding).then(|| folder.store.read(&key, Some(version), range))
         };
         let request = self.action.range().zip(self.entry.version.as_ref());
-        let answer = request.and_then(read);
+        let mut answer = request.and_then(read);
+        if let (Action::Begin { probes: true, .. }, Some(Ok(fetched))) = (&self.action, &mut answer)
+        {
+            fetched.data.clear();
+        }
         (self, answer)
     }
 }
