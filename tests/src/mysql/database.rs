@@ -71,7 +71,7 @@ impl MysqlDatabase<'_> {
         dump.args(["--compact", "--hex-blob", "--order-by-primary"]);
         dump.args(["--skip-extended-insert", "--skip-lock-tables"]);
         dump.arg("--no-tablespaces");
-        dump.args((flavor == Flavor::Mysql).then_some("--set-gtid-purged=OFF"));
+        dump.args((flavor != Flavor::Mariadb).then_some("--set-gtid-purged=OFF"));
         let dump = output(dump.args(options).arg(&self.name), b"");
         dump.replace(&format!("`{}`", self.name), "`DATABASE`")
     }

@@ -17,15 +17,20 @@ pub enum Flavor {
     Mysql,
     /// The installed MariaDB, which is 10.11 on Debian 12.
     Mariadb,
+    /// From conda-forge, for the long tests only.
+    Mysql57,
+    /// From conda-forge, for the long tests only.
+    Mysql9,
 }
 
 impl Flavor {
+    /// Servers on which each shared test runs.
     pub const ALL: [Self; 2] = [Self::Mysql, Self::Mariadb];
 
     /// Returns the server that all tests of this process share. Change none of its global settings.
     #[must_use]
     pub fn shared(self) -> &'static MysqlServer {
-        static SERVERS: [OnceLock<MysqlServer>; 2] = [const { OnceLock::new() }; 2];
+        static SERVERS: [OnceLock<MysqlServer>; 4] = [const { OnceLock::new() }; 4];
         SERVERS[self as usize].get_or_init(|| MysqlServer::start(self, &[]))
     }
 
@@ -54,6 +59,8 @@ impl Flavor {
         crate::part::needs_more("MySQL");
         match self {
             Self::Mysql => tools::installed("mysqld").with_file_name(of_mysql),
+            Self::Mysql57 => tools::installed("mysqld-5.7").with_file_name(of_mysql),
+            Self::Mysql9 => tools::installed("mysqld-9").with_file_name(of_mysql),
             Self::Mariadb => of_mariadb.into(),
         }
     }
@@ -63,7 +70,10 @@ impl Flavor {
         let common = "--innodb-buffer-pool-size=64M --innodb-flush-log-at-trx-commit=0 --innodb-doublewrite=0 \
             --innodb-flush-method=nosync --innodb-use-native-aio=0 --performance-schema=0 --character-set-server=utf8mb4";
         let own = match self {
-            Self::Mysql => "--innodb-redo-log-capacity=32M --mysqlx=0 --skip-log-bin",
+            Self::Mysql57 => "--innodb-log-file-size=8M",
+            Self::Mysql | Self::Mysql9 => {
+                "--innodb-redo-log-capacity=32M --mysqlx=0 --skip-log-bin"
+            }
             Self::Mariadb => "--innodb-log-file-size=32M --debug-no-sync",
         };
         common.split(' ').chain(own.split(' '))
@@ -71,7 +81,7 @@ impl Flavor {
 
     /// Creates `data` in a directory, as a copy of one that is initialised once for each version.
     pub(super) fn copy_template(self, directory: &Path) {
-        static TEMPLATES: [OnceLock<PathBuf>; 2] = [const { OnceLock::new() }; 2];
+        static TEMPLATES: [OnceLock<PathBuf>; 4] = [const { OnceLock::new() }; 4];
         let template = TEMPLATES[self as usize].get_or_init(|| self.template());
         let mut copy = child::command("cp");
         run(copy.arg("-R").arg(template).arg(directory.join("data")));
@@ -99,7 +109,7 @@ impl Flavor {
         let data = directory.join("data");
         let mut command = child::command(self.program("mysqld", "mariadb-install-db"));
         command.arg("--no-defaults").args(match self {
-            Self::Mysql => ["--initialize-insecure"].as_slice(),
+            Self::Mysql | Self::Mysql57 | Self::Mysql9 => ["--initialize-insecure"].as_slice(),
             Self::Mariadb => &[
                 "--auth-root-authentication-method=normal",
                 "--skip-test-db",
@@ -108,7 +118,7 @@ impl Flavor {
         });
         command.args([option("datadir", &data), option("tmpdir", directory)]);
         run(command.args(self.options()).args(options));
-        if self == Self::Mysql {
+        if self != Self::Mariadb {
             // A replica needs a UUID of its own.
             fs::remove_file(data.join("auto.cnf")).expect("removes");
         }
