@@ -67,7 +67,10 @@ impl Client {
         if has_tls {
             let connection = tls::prepare(endpoint)?;
             client.send(&start, &[])?;
-            client.transport.begin_tls(connection)?;
+            client
+                .transport
+                .begin_tls(connection)
+                .map_err(explain_handshake)?;
         }
         // The server names the plugin of the account if it is another one.
         let plugin = if greeting.plugin == CACHING_SHA2 {
@@ -173,6 +176,35 @@ fn uses_tls(endpoint: &Endpoint, is_offered: bool) -> Result<bool, Failure> {
             "give the server a certificate; or, if nobody can listen on the way to it, set ssl-mode=DISABLED",
         )),
     }
+}
+
+/// Does not go on without TLS, even with `ssl-mode=PREFERRED`: the stock client would encrypt, with older ciphers.
+fn explain_handshake(error: io::Error) -> Failure {
+    use rustls::{AlertDescription as Alert, Error as Tls};
+    let lacks_cipher = match error
+        .get_ref()
+        .and_then(|inner| inner.downcast_ref::<Tls>())
+    {
+        Some(Tls::AlertReceived(alert)) => {
+            matches!(
+                alert,
+                Alert::HandshakeFailure | Alert::ProtocolVersion | Alert::InsufficientSecurity
+            )
+        }
+        Some(other) => matches!(other, Tls::PeerIncompatible(_) | Tls::InvalidMessage(_)),
+        None => matches!(
+            error.kind(),
+            io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset
+        ),
+    };
+    if !lacks_cipher {
+        return error.into();
+    }
+    Failure::new(
+        format!("TLS failed: {error}"),
+        "the server must offer TLS 1.3, or TLS 1.2 with ECDHE, which many builds of MySQL 5.7 lack. Use its socket; \
+         or, in a tunnel or a network where nobody can listen, set ssl-mode=DISABLED",
+    )
 }
 
 fn open(endpoint: &Endpoint, stop: &Stop) -> Result<Transport, Failure> {

@@ -5,16 +5,18 @@ use std::{thread, time::Duration};
 use super::{Client, Stop};
 use crate::mysql::{address::Endpoint, failure::Failure};
 
-/// A limit on rows would cut a table in silence, and one on time would end a long export. Locks wait for 10 minutes.
+/// A limit on time would end a long export. Locks wait for 10 minutes.
 const SETTINGS: &str = "SET NAMES utf8mb4, sql_mode='', time_zone='+00:00', autocommit=1, completion_type=0, sql_quote_show_create=1, \
-    sql_select_limit=18446744073709551615, sql_big_selects=1, sql_safe_updates=0, sql_auto_is_null=0, sql_buffer_result=0, sql_notes=1, \
+    sql_big_selects=1, sql_safe_updates=0, sql_auto_is_null=0, sql_buffer_result=0, sql_notes=1, \
     net_read_timeout=3600, net_write_timeout=86400, wait_timeout=86400, lock_wait_timeout=600";
 /// Settings that not all versions have.
-const OF_MYSQL: [&str; 2] = [
+const OF_MYSQL: &[&str] = &[
     "max_execution_time=0",
     "show_gipk_in_create_table_and_information_schema=1",
 ];
-const OF_MARIADB: [&str; 2] = [
+const OF_MARIADB: &[&str] = &[
+    // Otherwise a character set without a collation can mean another one than in the source.
+    "character_set_collations=''",
     "max_statement_time=0",
     "idle_transaction_timeout=0, idle_readonly_transaction_timeout=0, system_versioning_asof=DEFAULT",
 ];
@@ -36,6 +38,10 @@ impl Client {
             other => other,
         }?;
         client.execute(SETTINGS)?;
+        // A limit on rows would cut a table in silence. Only this value means no limit to the optimiser.
+        if !client.attempt(&format!("SET sql_select_limit={}", u64::MAX))? {
+            client.adapt_to_vitess()?;
+        }
         // A proxy greets with a version of its own.
         for [version, size] in client.rows("SELECT VERSION(), @@max_allowed_packet")? {
             let number = version.split('-').next().unwrap_or_default();
@@ -58,5 +64,22 @@ impl Client {
             client.attempt(&format!("SET {setting}"))?;
         }
         Ok(client)
+    }
+
+    /// Vitess takes only a signed limit, and refuses large results unless it streams them. It can also be set up to ignore
+    /// settings, which would shift each `TIMESTAMP`.
+    fn adapt_to_vitess(&mut self) -> Result<(), Failure> {
+        self.execute(format!("SET sql_select_limit={}", i64::MAX))?;
+        self.attempt("SET workload='olap'")?;
+        for [own, of_system] in self.rows("SELECT @@time_zone, @@system_time_zone")? {
+            let zone = if own == "SYSTEM" { of_system } else { own };
+            if zone != "+00:00" && zone != "UTC" {
+                return Err(Failure::new(
+                    format!("the server ignores `SET time_zone`, and keeps {zone}"),
+                    "start vtgate with --enable-system-settings, or connect to the MySQL server behind it",
+                ));
+            }
+        }
+        Ok(())
     }
 }
