@@ -11,6 +11,7 @@ mod failure;
 mod lexer;
 mod literal;
 mod object;
+mod old_collation;
 mod projection;
 mod restore;
 mod scratch;
@@ -34,6 +35,9 @@ pub fn decode_all(input: &[u8]) {
     let text = String::from_utf8_lossy(input);
     client::packet::decode_all(input);
     address::decode_all(&text);
+    drop(catalog::grant::Grant::parse(&text));
+    drop(catalog::languages::normalise(&text, "", "a"));
+    drop(old_collation::OldCollation::default().write_out(&text));
     drop(restore::schema::Schema::default().add(&text));
     drop(definition::Definition::parse(&text).map(|table| (table.columns(), table.keys())));
     let object = object::Object::parse(&text, object::Context::default());

@@ -1,4 +1,4 @@
-//! Views, routines, triggers and events: the objects of a database that consist of code.
+//! Views, routines, libraries, triggers and events: the objects of a database that consist of code.
 
 use std::{fmt, ops::Range};
 
@@ -12,6 +12,7 @@ use crate::rows::sql::Cursor;
 /// Kinds in the order in which they are created.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) enum ObjectKind {
+    Library,
     Package,
     PackageBody,
     Function,
@@ -21,7 +22,8 @@ pub(crate) enum ObjectKind {
     Event,
 }
 
-const KEYWORDS: [(&str, ObjectKind); 7] = [
+const KEYWORDS: [(&str, ObjectKind); 8] = [
+    ("LIBRARY", ObjectKind::Library),
     ("PACKAGE BODY", ObjectKind::PackageBody),
     ("PACKAGE", ObjectKind::Package),
     ("FUNCTION", ObjectKind::Function),
@@ -110,6 +112,7 @@ impl Object {
             cursor.next();
         }
         cursor.take("AGGREGATE");
+        cursor.take("JSON RELATIONAL DUALITY");
         let (_, kind) = *KEYWORDS.iter().find(|(word, _)| cursor.take(word))?;
         cursor.take("IF NOT EXISTS");
         let mut is_qualified = false;
@@ -125,9 +128,9 @@ impl Object {
         let (table, table_span) = table.unzip();
         // The server would run such a comment, and so could read another head.
         let head = &sql[..cursor.0.first()?.span.start];
-        let is_library =
+        let is_loadable =
             kind == ObjectKind::Function && !cursor.take("(") && !cursor.take("RETURN");
-        (!head.contains("/*!") && !head.contains("/*M!") && !is_library).then(|| Self {
+        (!head.contains("/*!") && !head.contains("/*M!") && !is_loadable).then(|| Self {
             kind,
             name,
             table,

@@ -12,8 +12,11 @@ const CODE: [&str; 3] = [
     "SELECT 'EVENT', EVENT_NAME FROM information_schema.EVENTS WHERE EVENT_SCHEMA = DATABASE() \
      AND (@@lower_case_table_names OR HEX(EVENT_SCHEMA) = HEX(DATABASE())) ORDER BY HEX(EVENT_NAME)",
 ];
+const LIBRARIES: &str = "SELECT 'LIBRARY', LIBRARY_NAME FROM information_schema.LIBRARIES WHERE LIBRARY_SCHEMA = DATABASE() ORDER BY HEX(LIBRARY_NAME)";
 /// Error of a server that was started without events.
 const EVENTS_DISABLED: u16 = 1577;
+/// Error of MySQL 9.0 and 9.1, which have no libraries.
+const UNKNOWN_TABLE: u16 = 1109;
 
 /// Names of the objects that the account can see.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -50,9 +53,10 @@ impl Inventory {
                 _ => found.tables.push(name),
             }
         }
-        for query in CODE {
+        let is_recent = !client.is_mariadb() && !client.version.starts_with(['5', '8']);
+        for query in CODE.into_iter().chain(is_recent.then_some(LIBRARIES)) {
             let rows = match client.rows(query) {
-                Err(failure) if failure.is(&[EVENTS_DISABLED]) => continue,
+                Err(failure) if failure.is(&[EVENTS_DISABLED, UNKNOWN_TABLE]) => continue,
                 rows => rows?,
             };
             for [kind, name] in rows.into_iter().filter(|[_, name]| is_wanted(name)) {

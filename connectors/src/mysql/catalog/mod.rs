@@ -1,7 +1,9 @@
 //! Reads the schema of a database from its server, and writes it as the SQL before and after the rows.
 
 mod constants;
+pub(super) mod grant;
 mod inventory;
+pub(super) mod languages;
 pub(crate) mod objects;
 mod rights;
 pub(crate) mod tables;
@@ -18,6 +20,7 @@ use super::{
     failure::Failure,
     literal::quote,
     object::{Object, ObjectKind},
+    old_collation::OldCollation,
     script::PREAMBLE,
 };
 
@@ -34,6 +37,8 @@ pub(crate) struct Catalog {
     pub(crate) before: String,
     pub(crate) after: String,
     pub(crate) warnings: Vec<SourceWarning>,
+    /// Set for MySQL 5, so that the script also keeps its meaning when a stock client loads it.
+    old_collation: Option<OldCollation>,
 }
 
 impl Catalog {
@@ -42,7 +47,10 @@ impl Catalog {
         database: &str,
         inventory: &Inventory,
     ) -> Result<Self, Failure> {
-        let mut catalog = Self::default();
+        let mut catalog = Self {
+            old_collation: client.version.starts_with("5.").then(OldCollation::default),
+            ..Self::default()
+        };
         for [charset, collation] in
             client.rows("SELECT @@character_set_database, @@collation_database")?
         {
@@ -68,7 +76,10 @@ impl Catalog {
                     catalog.warn(format!("{view} needs a table, a column or a function that does not exist, and is exported only as a comment"));
                     catalog.after += &format!("-- {}\n", view.sql.replace('\n', "\n-- "));
                 }
-                Some(object) => catalog.objects.push(object),
+                Some(object) => {
+                    let sql = catalog.with_collations(object.sql.clone());
+                    catalog.objects.push(object.with_sql(&sql));
+                }
             }
         }
         objects::sort(&mut catalog.objects);
@@ -80,6 +91,13 @@ impl Catalog {
 
     pub(crate) fn warn(&mut self, text: String) {
         self.warnings.push(WarningKind::Other.with(text));
+    }
+
+    fn with_collations(&mut self, sql: String) -> String {
+        match &mut self.old_collation {
+            Some(old) => old.write_out(&sql),
+            None => sql,
+        }
     }
 
     fn add_table(&mut self, table: Table) {
@@ -96,7 +114,8 @@ impl Catalog {
             );
             self.warnings.push(WarningKind::MissingRows.with(text));
         }
-        self.before += &format!("{};\n", definition.sql());
+        let sql = self.with_collations(definition.sql());
+        self.before += &format!("{sql};\n");
         if !definition.is_union() {
             let counter = table
                 .counter
@@ -137,9 +156,9 @@ fn show_as_stored(client: &mut Client, sql: &str) -> Result<Vec<Vec<u8>>, Failur
     } else {
         ""
     };
-    client.execute(format!(
-        "SET @mode=@@sql_mode, sql_mode='{mode}', character_set_results=binary"
-    ))?;
+    client.execute(format!("SET @mode=@@sql_mode, sql_mode='{mode}'"))?;
+    // Vitess ignores or refuses this setting.
+    client.attempt("SET character_set_results='binary'")?;
     let rows = client.raw_rows(sql);
     let reset = client.execute("SET sql_mode=@mode, character_set_results=utf8mb4");
     rows.and_then(|mut rows| reset.map(|_| rows.pop().unwrap_or_default()))

@@ -39,6 +39,13 @@ pub(crate) fn read(
         charset: text(at + 1),
         collation: text(at + 2),
     };
+    // A library has no character set of its own.
+    if kind == ObjectKind::Library {
+        context = Context {
+            sql_mode: context.sql_mode,
+            ..Context::default()
+        };
+    }
     let mut sql = text(at);
     if sql.is_empty() {
         return Ok(None);
@@ -53,6 +60,8 @@ pub(crate) fn read(
     }
     if kind == ObjectKind::View {
         sql = without_database(&sql, database);
+    } else if let Some(plain) = super::languages::normalise(&sql, &context.sql_mode, database) {
+        sql = plain;
     }
     let object = Object::parse(&sql, context).ok_or_else(|| super::unknown_syntax(&show))?;
     Ok(Some(match object.is_qualified {

@@ -44,6 +44,7 @@ use super::{
     catalog::{Inventory, Rights},
     client::Client,
     failure::{Failure, refused},
+    old_collation::OldCollation,
 };
 use crate::connector::{FILLING, without_jobs};
 
@@ -236,6 +237,8 @@ impl Target for MysqlTarget {
     fn check(&mut self, source: &SourceMeta, options: ImportOptions) -> Result<(), TargetError> {
         let (cannot, import) = (self.cannot(), &mut self.import);
         (import.options, import.source) = (options, import.case.key(&source.name));
+        import.schema.old_collation =
+            OldCollation::between(source.version.as_deref(), &import.client.version);
         let database = &import.endpoint.database;
         if let Some(rights) = self.rights.beyond(database).filter(|_| !options.is_trusted) {
             return Err(TargetError::PowerfulRole {

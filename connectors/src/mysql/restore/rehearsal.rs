@@ -8,6 +8,7 @@ use std::collections::{BTreeSet, HashMap};
 use super::{session, stage::Stage};
 use crate::{
     mysql::{
+        catalog::languages::without_libraries,
         client::Client,
         failure::{Failure, code},
         lexer::{rewrite, tokens},
@@ -88,6 +89,8 @@ impl<'a> Rehearsal<'a> {
         if self.stage.is_separate() {
             return object;
         }
+        // The libraries have temporary names.
+        object = object.with_sql(&without_libraries(&object.sql));
         let (name, table) = (
             self.stage.name(&object.name),
             object.table.as_ref().map(|t| self.stage.name(t)),

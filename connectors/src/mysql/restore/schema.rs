@@ -10,6 +10,7 @@ use crate::{
         definition::{Definition, word_after},
         lexer::{span, tokens},
         object::{Context, Object, ObjectKind},
+        old_collation::OldCollation,
         script,
     },
     rows::sql::{Cursor, Token},
@@ -32,6 +33,8 @@ pub(crate) struct Schema {
     /// Arguments of `SETVAL` after each sequence.
     pub(super) positions: BTreeMap<String, String>,
     pub(super) objects: Vec<Object>,
+    /// Set if the SQL implies another collation than it would in the target.
+    pub(super) old_collation: Option<OldCollation>,
     /// Settings for the next object.
     context: Context,
 }
@@ -57,6 +60,9 @@ impl Schema {
     pub(crate) fn add(&mut self, sql: &str) -> Result<(), String> {
         for span in script::statements(sql)? {
             let (statement, is_block) = script::content(&sql[span]);
+            let old = self.old_collation.as_mut();
+            let explicit = old.map(|old| old.write_out(statement));
+            let statement = explicit.as_deref().unwrap_or(statement);
             let added = match Object::parse(statement, self.context.clone()) {
                 Some(object)
                     if object.is_qualified || is_block && object.kind == ObjectKind::View =>

@@ -39,6 +39,7 @@ pub(crate) struct Transaction {
     /// Views, routines, triggers and events that the account can read.
     pub(crate) objects: Vec<Object>,
     pub(crate) rights: Rights,
+    sees_tables: bool,
     inventory: Inventory,
     /// Titles of the objects whose code the account may not read.
     pub(super) unreadable: Vec<String>,
@@ -56,6 +57,9 @@ impl Transaction {
     ) -> Result<Self, SourceError> {
         let (database, cannot) = (&endpoint.database, || failed("cannot read the schema"));
         let rights = Rights::read(&mut client).map_err(cannot())?;
+        let sees_tables = rights
+            .sees_tables(&mut client, database)
+            .map_err(cannot())?;
         client
             .execute(format!("SET SESSION TRANSACTION {properties}"))
             .map_err(cannot())?;
@@ -89,6 +93,7 @@ impl Transaction {
             tables: catalog.tables,
             objects: catalog.objects,
             rights,
+            sees_tables,
             inventory,
             unreadable: catalog.unreadable,
         })
@@ -97,12 +102,13 @@ impl Transaction {
     /// Fails if the account may not read all tables. The server does not even list the others.
     pub(crate) fn require_all_tables(&self) -> Result<(), SourceError> {
         let (database, account) = (&self.description.source.name, &self.rights.account);
-        if self.rights.has("SELECT", database) {
+        if self.sees_tables {
             return Ok(());
         }
         Err(failed("cannot list all tables")(Failure::new(
             format!(
-                "{account} lacks the privilege SELECT on the whole database, so the server can hide tables"
+                "{account} lacks the privilege SELECT on the whole database, so the server can hide tables{}",
+                cause(&self.rights, &["SELECT"], database)
             ),
             format!(
                 "run `GRANT SELECT ON {}.* TO …`; or export chosen tables with `--table`",
@@ -122,7 +128,7 @@ impl Transaction {
                     failed("an import could not read the schema")(Failure::new(what, hint))
                 });
         }
-        let routines = if self.client.is_mariadb() {
+        let routines = if self.rights.has_table_of_routines() {
             "SELECT ON mysql.proc"
         } else {
             "SHOW_ROUTINE ON *.*"
@@ -258,8 +264,20 @@ fn warn_of_hidden(rights: &Rights, database: &str, catalog: &mut Catalog) {
     );
     if !hidden.is_empty() {
         catalog.warn(format!(
-            "the account lacks the privileges to see {}: if the database has any, they are not exported",
-            hidden.join(", ")
+            "the account lacks the privileges to see {}: if the database has any, they are not exported{}",
+            hidden.join(", "),
+            cause(rights, &["TRIGGER", "EVENT", "EXECUTE"], database)
         ));
+    }
+}
+
+/// Returns the end of a message about missing privileges, if `SHOW GRANTS` lists one of them all the same.
+fn cause(rights: &Rights, privileges: &[&str], database: &str) -> &'static str {
+    let is_overridden =
+        |name: &&str| rights.is_granted(name, database) && !rights.has(name, database);
+    if privileges.iter().any(is_overridden) {
+        "; a partial revoke or another grant for this database overrides a wider grant, see `SHOW GRANTS`"
+    } else {
+        ""
     }
 }
