@@ -4,7 +4,10 @@ mod connections;
 mod consistency;
 mod failures;
 mod managed;
+mod rights;
 mod round_trip;
+mod versions;
+mod vitess;
 
 use std::{
     io::{BufRead, BufReader, Write},
