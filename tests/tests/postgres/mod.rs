@@ -2,6 +2,7 @@
 
 mod access;
 mod addresses;
+mod chains;
 mod conversion;
 mod converted_expressions;
 mod converted_keys;
