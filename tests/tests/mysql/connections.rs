@@ -18,6 +18,9 @@ use super::{exported, import};
 fn works_with_the_settings_of_a_managed_server() {
     let (sandbox, authority) = (Sandbox::new(), Authority::new("provider"));
     sandbox.write("ca.pem", authority.pem());
+    sandbox.write("trusted/ca.pem", authority.pem());
+    sandbox.write("trusted/README", "notes");
+    sandbox.write("trusted/none/README", "notes");
     sandbox.write("other.pem", Authority::new("other").pem());
     for name in ["server", "client"] {
         let issued = authority.issue(name, &["localhost"]);
@@ -66,6 +69,7 @@ fn check_logins(sandbox: &Sandbox, server: &MysqlServer) {
         "ssl-mode=DISABLED",
         &socket,
         "ssl-mode=VERIFY_IDENTITY&ssl-ca=ca.pem",
+        "ssl-capath=trusted",
         "user=card&ssl-cert=client.pem",
     ] {
         assert!(
@@ -85,6 +89,8 @@ fn check_logins(sandbox: &Sandbox, server: &MysqlServer) {
             "ssl-mode=VERIFY_IDENTITY&ssl-ca=ca.pem",
             "does not match the host name",
         ),
+        ("ssl-capath=trusted/none", "no readable file"),
+        ("ssl-ca=ca.pem&ssl-crlpath=trusted", "no readable file"),
         ("user=card", "Access denied"),
         ("password=hunter2", "Access denied"),
     ] {
