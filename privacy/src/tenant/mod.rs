@@ -188,7 +188,15 @@ impl<'a> TenantSource<'a> {
         for table in &self.schema.tables {
             let holds_id = |column: &usize| holds_large_object(&table.columns[*column]);
             for column in (0..table.columns.len()).filter(holds_id) {
+                let is_secret = self
+                    .blanks
+                    .columns(table)
+                    .iter()
+                    .any(|(own, _)| *own == column);
                 self.subset.rows(&mut self.input, table, &[column], |row| {
+                    if is_secret && !self.subset.owns_alone(table, row.number) {
+                        return Ok(());
+                    }
                     let ids = row
                         .value(column)?
                         .map(|value| value.text)

@@ -176,7 +176,7 @@ impl Drafter<'_, '_> {
                 match Blank::of(schema, model, &keys, table, column) {
                     Some(_) => self.lines.secret.add(&label, &reason),
                     None => self.cautions.push(format!(
-                        "the tenant can get the secrets in {label} of rows that it does not own: a key, a CHECK or its type needs the values"
+                        "a key, a CHECK or its type needs the secrets in {label}: an export stops at those that are not the tenant's alone, unless you exclude the table or list the column in `not-secret`"
                     )),
                 }
             }

@@ -2,9 +2,9 @@
 
 use connectors::database::{Value, ValueKind, sql::TokenKind};
 
-use super::{Blank, Changes};
+use super::{Blank, Changes, refusal};
 use crate::{
-    PrivacyError, Problem,
+    PrivacyError,
     input::Row,
     schema::{ColumnType, Condition, Constraint, ConstraintKind, Evaluator, Schema, Table},
     sort::random_key,
@@ -77,14 +77,18 @@ impl Checks {
         (has_values || own.domain.is_text()).then_some(checks)
     }
 
-    /// Returns the first replacement that suits a row with its earlier changes.
+    /// Returns the first replacement that suits a row with its earlier changes. It tries `preferred` before all others.
     pub(super) fn replacement(
         &self,
         evaluator: &Evaluator,
         row: Row<'_>,
         changed: &Changes,
         old: &Value<'_>,
+        preferred: Option<Value<'static>>,
     ) -> Result<Option<Value<'static>>, PrivacyError> {
+        if preferred.is_some() && self.accept(evaluator, row, changed, preferred.as_ref())? {
+            return Ok(preferred);
+        }
         let domain = &row.table.columns[self.column].domain;
         let blank = match domain.kind {
             ColumnType::Json => Blank::Empty,
@@ -111,9 +115,10 @@ impl Checks {
                 return Ok(new);
             }
         }
-        Err(Problem::new(
-            format!("cannot blank {}: a CHECK refuses NULL and random values", row.table.label(self.column)),
-            "exclude the table, or take the column out of `secret` if the tenant may have these values",
+        Err(refusal(
+            row.table,
+            self.column,
+            "a CHECK refuses NULL and random values",
         )
         .into())
     }

@@ -30,6 +30,9 @@ const NULL_TESTS: [&str; 7] = [
     "num_nonnulls",
 ];
 
+/// Number of the values that can replace a secret number.
+const NUMBERS: u32 = 1_000_000;
+
 /// New values of a row, by column.
 type Changes = BTreeMap<usize, Option<Value<'static>>>;
 
@@ -43,12 +46,16 @@ pub(super) enum Blank {
     Random,
     /// NULL or a random value, whichever the CHECK constraints accept in each row.
     Checked,
+    /// The same JSON without its secret members.
+    Members,
 }
 
-/// Columns that the map calls secret, by table.
+/// Columns with secrets, by table.
 #[derive(Default)]
 pub(super) struct Blanks {
     columns: BTreeMap<usize, Vec<(usize, Blank)>>,
+    /// Columns of which only the values with secrets in JSON change, each with its table.
+    in_json: BTreeSet<(usize, usize)>,
     /// Constraints of the columns with [`Blank::Checked`], by table and column.
     checks: BTreeMap<(usize, usize), Checks>,
     evaluator: Option<Evaluator>,
@@ -85,8 +92,18 @@ impl Blank {
             _ if is_text && is_password && !is_unique(table, &[column]) => Some(Self::Empty),
             ColumnType::Json | ColumnType::Array => Some(Self::Empty),
             ColumnType::Uuid | ColumnType::Binary => Some(Self::Random),
+            ColumnType::Integer { .. } if !is_in_key(table, column) => Some(Self::Random),
+            _ if domain.is_hstore() => Some(Self::Empty),
             _ => is_text.then_some(Self::Random),
         }
+    }
+
+    /// Returns a replacement that keeps the other members of JSON, unless only the database can evaluate a constraint.
+    fn of_members(schema: &Schema, table: &Table, column: usize) -> Option<Self> {
+        if checked::constraints(schema, table, column).next().is_none() {
+            return Some(Self::Members);
+        }
+        Checks::new(schema, table, column).map(|_| Self::Checked)
     }
 
     fn value(
@@ -102,6 +119,10 @@ impl Blank {
             _ if is_json("{") => Value::new(old.kind, "{}"),
             (Self::Empty, ColumnType::Json | ColumnType::Array) => Value::new(old.kind, "{}"),
             (Self::Empty, _) => Value::text(""),
+            (_, ColumnType::Integer { max }) => {
+                let number = getrandom::u32().map_err(|_| PrivacyError::Random)? % NUMBERS;
+                Value::new(old.kind, (i64::from(number) % max).to_string())
+            }
             (_, kind) if *kind == ColumnType::Binary || old.kind == ValueKind::Binary => {
                 Value::new(old.kind, domain.binary(&random()?))
             }
@@ -115,7 +136,7 @@ impl Blank {
 }
 
 impl Blanks {
-    /// Finds the replacements for the secrets of the map. Adds a caution for the other secrets that the tenant would get.
+    /// Finds the replacements for all secrets, and fails if one has none. Adds a caution for those that the map does not name.
     pub(super) fn new(
         input: &mut Input<'_>,
         schema: &Schema,
@@ -123,43 +144,42 @@ impl Blanks {
         map: &Map,
         subset: &mut Subset,
     ) -> Result<Self, PrivacyError> {
-        let (keys, mut blanks, mut problems) = (
-            linked_columns(subset.references()),
-            Self::default(),
-            Vec::new(),
-        );
+        let keys = linked_columns(subset.references());
+        let mut declared = BTreeMap::new();
         for name in &map.secret {
-            for (table, column) in schema.columns_named(name) {
-                if !subset.has_unowned_rows(table) || model.secret(table, column).is_none() {
-                    continue;
+            let columns = schema.columns_named(name).into_iter();
+            declared.extend(columns.map(|(table, column)| ((table.index, column), name)));
+        }
+        let mut blanks = Self::default();
+        let mut problems = Vec::new();
+        let mut undeclared = BTreeMap::<String, u64>::new();
+        for table in schema.user_tables() {
+            for (column, count) in find(input, model, map, schema, subset, table)? {
+                let id = (table.index, column);
+                let mut blank = Blank::of(schema, model, &keys, table, column);
+                if model.secret(table, column).is_none() && !keys.contains(&id) {
+                    blanks.in_json.insert(id);
+                    blank = Blank::of_members(schema, table, column).or(blank);
                 }
-                match Blank::of(schema, model, &keys, table, column) {
-                    Some(blank) => blanks.add(schema, table, column, blank),
-                    None => problems.push(map.places.locate("secret", name, Problem::new(
-                        format!("cannot blank {}: a key, a CHECK or its type needs the values", table.label(column)),
-                        "exclude the table, or take the column out of `secret` if the tenant may have these values",
-                    ))),
+                let Some(blank) = blank else {
+                    let problem =
+                        refusal(table, column, "a key, a CHECK or its type needs the values");
+                    problems.push(match declared.get(&id) {
+                        Some(name) => map.places.locate("secret", name, problem),
+                        None => problem,
+                    });
+                    continue;
+                };
+                blanks.add(schema, table, column, blank);
+                if !declared.contains_key(&id) {
+                    *undeclared.entry(table.label(column)).or_default() += count;
                 }
             }
         }
         PrivacyError::check(problems)?;
         blanks.try_out(input, schema, subset)?;
-        let mut exposed = BTreeMap::<String, (u64, bool)>::new();
-        for table in schema.user_tables() {
-            for (column, count) in find(input, model, map, schema, subset, table)? {
-                if !blanks.columns(table).iter().any(|(own, _)| *own == column) {
-                    let (total, is_fixed) = exposed.entry(table.label(column)).or_default();
-                    *total += count;
-                    *is_fixed |= Blank::of(schema, model, &keys, table, column).is_none();
-                }
-            }
-        }
-        subset.cautions.extend(exposed.into_iter().map(|(label, (count, is_fixed))| {
-            let advice = match is_fixed {
-                true => "a key, a CHECK or its type needs the values, so only excluding the table keeps them out",
-                false => "`secret` in a map blanks them, and `--draft` prints such a map",
-            };
-            format!("the tenant gets the secrets in {label} of rows that it does not own (rows: {count}); {advice}")
+        subset.cautions.extend(undeclared.into_iter().map(|(label, count)| {
+            format!("the secrets in {label} are blank in the rows that are not the tenant's alone (rows: {count}); list the column in `secret` of the map, or in `not-secret` if the tenant may have them")
         }));
         Ok(blanks)
     }
@@ -208,12 +228,22 @@ impl Blanks {
             let Some(old) = row.value(column)?.filter(|old| !old.text.is_empty()) else {
                 continue;
             };
+            let mut rest = None;
+            if self.in_json.contains(&(table.index, column)) {
+                let Some(text) = without_secrets(&old.text) else {
+                    continue;
+                };
+                rest = Some(Value::new(old.kind, text));
+            }
             let new = match self
                 .checks
                 .get(&(table.index, column))
                 .zip(self.evaluator.as_ref())
             {
-                Some((checks, evaluator)) => checks.replacement(evaluator, row, &changed, &old)?,
+                Some((checks, evaluator)) => {
+                    checks.replacement(evaluator, row, &changed, &old, rest)?
+                }
+                None if blank == Blank::Members => rest,
                 None => blank.value(&table.columns[column].domain, &old)?,
             };
             changed.insert(column, new);
@@ -228,6 +258,22 @@ impl Blanks {
         table.codec.end_row(out);
         Ok(())
     }
+}
+
+fn refusal(table: &Table, column: usize, cause: &str) -> Problem {
+    Problem::new(
+        format!(
+            "cannot blank {} in rows that are not the tenant's alone: {cause}",
+            table.label(column)
+        ),
+        "exclude the table, or list the column in `not-secret` of the map if the tenant may have these values",
+    )
+}
+
+/// Returns true for a part of a unique key, in which random numbers could collide.
+fn is_in_key(table: &Table, column: usize) -> bool {
+    let keys = &table.description.keys;
+    (keys.unique.iter().chain([&keys.primary])).any(|key| key.contains(&table.columns[column].name))
 }
 
 /// Returns the columns at both ends of references.
@@ -249,7 +295,7 @@ pub(super) fn find(
     table: &Table,
 ) -> Result<BTreeMap<usize, u64>, PrivacyError> {
     let mut counts = BTreeMap::new();
-    if !subset.has_unowned_rows(table) || model.is(table, TableKind::Framework) {
+    if !subset.has_unowned_rows(table) {
         return Ok(counts);
     }
     let all = 0..table.columns.len();
@@ -265,8 +311,10 @@ pub(super) fn find(
         denied.any(|(other, own)| (other.index, own) == (table.index, column))
     };
     let can_hold_json = |column: usize| {
-        table.columns[column].domain.kind == ColumnType::Json
-            || table.columns[column].domain.is_text()
+        let domain = &table.columns[column].domain;
+        // The JSON of a migration names columns such as `password`, and has no values of them.
+        (domain.kind == ColumnType::Json || domain.is_text())
+            && !model.is(table, TableKind::Framework)
     };
     let columns: Vec<usize> = all
         .filter(|&column| is_secret[column] || can_hold_json(column))

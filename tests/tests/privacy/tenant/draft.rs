@@ -83,7 +83,7 @@ fn secrets_of_parents_get_a_warning_that_does_not_fail_a_plan() {
     );
     run(&sandbox, "plan add one sqlite:a.db --tenant org_id=1").succeeded();
     let made = run(&sandbox, "run one").succeeded();
-    made.assert_stderr_has("secrets in users.password");
+    made.assert_stderr_has("secrets in users.password are blank");
     let plans = sandbox.read("home/plans.toml");
     sandbox.write(
         "home/plans.toml",
