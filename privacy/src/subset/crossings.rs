@@ -55,7 +55,11 @@ impl Subset {
         for row in self.selected.iter() {
             graph.to_parents.neighbours(row, |parent| {
                 let reference = &self.map.references[parent.reference];
-                let is_nullable = self.nullable[parent.reference].is_some();
+                // Without this reference, the row of another tenant would look like one of this tenant.
+                let is_evidence = policy != ForeignRows::Tolerate
+                    && self.owners.disputed.contains(row)
+                    && self.gives_away(parent, foreign);
+                let is_nullable = self.nullable[parent.reference].is_some() && !is_evidence;
                 // A key needs no children, and each of several tenants gets only its own.
                 let is_spare = self.is_reverse[parent.reference]
                     && !self.selected.contains(parent.row)
@@ -169,8 +173,13 @@ impl Subset {
             );
             let reference = &self.map.references[parent.reference];
             let place = (reference.place.as_ref()).map(|place| format!(", {place}"));
+            let doubt = if self.owners.disputed.contains(*child) {
+                "; its references give it to two tenants"
+            } else {
+                ""
+            };
             format!(
-                "{} refers to {target} ({}{})",
+                "{} refers to {target} ({}{}){doubt}",
                 names[child],
                 reference.label(schema),
                 place.unwrap_or_default()

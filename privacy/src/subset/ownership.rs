@@ -3,7 +3,11 @@
 use std::{collections::BTreeMap, ops::Range};
 
 use super::{
-    ForeignRows, RowSet, Subset, edges::Neighbour, graph::Graph, paths::Path, select::SIMILAR_ROWS,
+    ForeignRows, RowSet, Subset,
+    edges::{ABSENT, Neighbour},
+    graph::Graph,
+    paths::Path,
+    select::SIMILAR_ROWS,
     settled::Extent,
 };
 use crate::{
@@ -22,6 +26,8 @@ pub(crate) struct Owners {
     pub(crate) foreign: RowSet,
     /// Rows of the tenant that belong to another one too.
     pub(crate) joint: RowSet,
+    /// Joint rows whose own parents lead to two tenants, although no reference has `joint = true`.
+    pub(super) disputed: RowSet,
     /// Rows whose tenant differs from this one only in its spelling.
     similar: RowSet,
     /// Number of the joint rows that each declared reference causes without `joint = true`.
@@ -65,6 +71,15 @@ impl Subset {
     fn owns(&self, end: Neighbour) -> bool {
         let reference = &self.map.references[end.reference];
         reference.is_owned && self.paths[reference.child.table].has_owners()
+    }
+
+    /// Returns true if the parent of an edge gives its child to another tenant.
+    pub(super) fn gives_away(&self, parent: Neighbour, foreign: &RowSet) -> bool {
+        // The schemas of other tenants are not read.
+        let mut ends = self.map.references[parent.reference].parents.iter();
+        let is_elsewhere =
+            parent.row == ABSENT && ends.any(|key| self.scope.is_of_other(key.table));
+        self.owns(parent) && (is_elsewhere || foreign.contains(parent.row))
     }
 
     /// Reads the graph, and sorts the rows that name a tenant.
@@ -153,7 +168,7 @@ impl Subset {
             let (mut by_key, mut declared, mut is_accepted) = ([false; 2], [None; 2], false);
             graph.to_parents.neighbours(row, |parent| {
                 let is_own = owners.own.contains(parent.row);
-                if !self.owns(parent) || !(is_own || owners.foreign.contains(parent.row)) {
+                if !((is_own && self.owns(parent)) || self.gives_away(parent, &owners.foreign)) {
                     return;
                 }
                 let (reference, side) =
@@ -167,6 +182,7 @@ impl Subset {
             })?;
             if by_key[0] || declared[0].is_some() {
                 owners.joint.insert(row);
+                owners.disputed.extend((!is_accepted).then_some(row));
                 let cause = (0..2).find_map(|side| declared[side].filter(|_| !by_key[side]));
                 if let Some(cause) = cause.filter(|_| !is_accepted) {
                     *owners.conflicts.entry(cause).or_default() += 1;

@@ -170,6 +170,20 @@ impl Model {
         let foreign = closure(of_tenant(0), &reversed(&edges), |row| {
             is_ordinary(row.0) && !own.contains(&row)
         });
+        // Each declared reference has `joint = true`.
+        let leads_to = |(table, id): RowId, by_key: bool, rows: &BTreeSet<RowId>| {
+            self.references.iter().any(|(child, parent, form, ids)| {
+                *child == table
+                    && matches!(form, Form::Simple | Form::Composite) == by_key
+                    && ids[id].is_some_and(|id| rows.contains(&(*parent, id)))
+            })
+        };
+        let is_disputed = |&row: &RowId| {
+            leads_to(row, true, &foreign) && !leads_to(row, false, &(&own | &foreign))
+        };
+        if policy == ForeignRows::Unlink && own.difference(&of_tenant(1)).any(is_disputed) {
+            return Err("foreign");
+        }
         own.extend(self.shared.into_iter().flat_map(rows_of));
         let selected = closure(own, &edges, |row| {
             policy != ForeignRows::Unlink || !foreign.contains(&row)

@@ -14,6 +14,8 @@ pub(crate) struct Trial {
     pub(crate) common: BTreeSet<usize>,
     /// References that lead to rows of other tenants, each with whether it can become NULL.
     pub(crate) crossings: BTreeMap<usize, bool>,
+    /// Those of these references that give a row of the tenant to another one, which the map does not accept.
+    pub(crate) disputes: BTreeSet<usize>,
 }
 
 /// Numbers of the rows of all tenants that have a reference.
@@ -41,6 +43,7 @@ impl Trial {
         (graph.to_parents).spread(&mut of_others, |parent| !own.contains(parent.row))?;
         let mut usage = vec![Usage::default(); subset.map.references.len()];
         let (mut common, mut crossings) = (BTreeSet::new(), BTreeMap::new());
+        let mut disputes = BTreeSet::new();
         for (table, rows) in graph.rows.iter().enumerate() {
             for row in rows.clone() {
                 let is_selected = subset.selected.contains(row);
@@ -51,6 +54,11 @@ impl Trial {
                     usage[index].dangling += u64::from(parent.row == ABSENT);
                     if is_selected && foreign.contains(parent.row) {
                         crossings.insert(index, subset.nullable[index].is_some());
+                        if subset.owners.disputed.contains(row)
+                            && subset.gives_away(parent, foreign)
+                        {
+                            disputes.insert(index);
+                        }
                     }
                 })?;
             }
@@ -61,6 +69,7 @@ impl Trial {
             usage,
             common,
             crossings,
+            disputes,
         })
     }
 }

@@ -28,7 +28,7 @@ impl Explain for PrivacyError {
                 "`--foreign-rows unlink` sets these references to NULL; `--foreign-rows include` discloses the rows of other tenants",
             ),
             Self::ForeignRows { .. } => failed(
-                "some of these references cannot become NULL: correct the rows, exclude their table, or declare with `owned = false` that they are not the tenant's (docs/tenants.md); `--foreign-rows include` discloses the rows of other tenants",
+                "some of these references cannot become NULL: correct the rows, exclude their table, or declare the reference that does not decide on the tenant with `owned = false`, and pass `--foreign-rows unlink` (docs/tenants.md); `--foreign-rows include` discloses the rows of other tenants",
             ),
             Self::Row { problem, .. }
             | Self::Program(problem)

@@ -332,7 +332,9 @@ impl Drafter<'_, '_> {
             let table = &schema.tables[reference.child.table];
             let is_link =
                 Some(reference.parents[0].table) == tenants && !children.contains_key(&table.index);
-            if is_nullable {
+            if is_nullable && trial.disputes.contains(&index) {
+                self.cautions.push(format!("{label} and another reference give a row to two tenants: declare the one that does not decide with `owned = false`; then the export needs `--foreign-rows unlink`"));
+            } else if is_nullable {
                 self.cautions.push(format!("{label} leads to rows of other tenants: the export needs `--foreign-rows unlink`"));
             } else if is_link && self.base.roles[table.index] != Role::Shared {
                 let name = table.name();
