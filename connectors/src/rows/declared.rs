@@ -263,6 +263,9 @@ fn named(name: &Token) -> Column {
 /// Reads names of columns in parentheses. Returns `None` if an expression is among them.
 fn names(cursor: &mut Cursor<'_>) -> Option<Vec<String>> {
     let name = |item: &[Token]| match item {
+        [word, column] if word.text == "PERIOD" && !column.is("ASC") && !column.is("DESC") => {
+            Some(column.text.clone())
+        }
         [first, rest @ ..] if first.kind != TokenKind::Symbol => {
             // A collation, a class of operators or an order can follow.
             let is_option = |token: &Token| token.kind != TokenKind::Symbol || token.is(".");

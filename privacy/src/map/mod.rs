@@ -359,6 +359,26 @@ impl Reference {
             .map(|key| key.table)
     }
 
+    /// Returns the part of the key that is a period. A child refers to all parents whose periods overlap its own.
+    pub(crate) fn period(&self, schema: &Schema) -> Option<usize> {
+        let Key { table, columns } = &self.parents[0];
+        let is_same = |key: &&Vec<usize>| {
+            key.len() == columns.len() && key.iter().all(|own| columns.contains(own))
+        };
+        let period = schema.tables[*table]
+            .temporal_keys
+            .iter()
+            .find(is_same)?
+            .last()?;
+        columns.iter().position(|column| column == period)
+    }
+
+    /// Returns true if a column of the child is the period, which does not name the parent.
+    pub(crate) fn is_period(&self, schema: &Schema, column: usize) -> bool {
+        self.period(schema)
+            .is_some_and(|part| self.child.columns[part] == column)
+    }
+
     /// Returns true for a reference that every row has in whole columns, like a foreign key.
     pub(crate) fn is_plain(&self) -> bool {
         self.path.is_none() && self.when.is_empty()

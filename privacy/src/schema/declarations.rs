@@ -26,6 +26,10 @@ pub(crate) struct Declarations {
     pub(crate) enums: BTreeMap<String, Vec<Token>>,
     /// Base type of each domain, and true if it refuses NULL.
     pub(crate) domains: BTreeMap<String, (String, bool)>,
+    /// Type of the bounds of each range and multirange that has their usual order.
+    pub(super) ranges: BTreeMap<String, String>,
+    /// Columns of the keys with `WITHOUT OVERLAPS`.
+    pub(super) temporal_keys: BTreeMap<String, Vec<Vec<String>>>,
     /// Statement that declares each virtual table.
     pub(crate) virtual_tables: BTreeMap<String, Range<usize>>,
     /// Name in SQL of each table that is partitioned by a hash.
@@ -129,7 +133,11 @@ impl Declarations {
             self.clauses(&name, None, cursor);
             self.domains.insert(name, (base, cursor.find("NOT NULL")));
         } else if cursor.take("CREATE TYPE") {
-            let name = cursor.name().filter(|_| cursor.take("AS ENUM"))?;
+            let name = cursor.name()?;
+            if cursor.take("AS RANGE") {
+                return self.range(script, name, cursor.group()?);
+            }
+            cursor.take("AS ENUM").then_some(())?;
             let labels = cursor
                 .group()?
                 .iter()
@@ -139,6 +147,20 @@ impl Declarations {
             let name = cursor.group()?.get(2)?;
             self.virtual_tables
                 .insert(name.text.clone(), statement.span.clone());
+        }
+        Some(())
+    }
+
+    fn range(&mut self, script: &Script, name: String, options: &[Token]) -> Option<()> {
+        let option = |start: &str| {
+            let mut items = Cursor(options).items().into_iter().map(Cursor);
+            items.find_map(|mut item| item.take(start).then_some(item))
+        };
+        let bound = option("subtype =").filter(|_| option("subtype_opclass").is_none())?;
+        let bound = &script.text[span(bound.0)?];
+        let multirange = option("multirange_type_name =").and_then(|mut item| item.name());
+        for name in multirange.into_iter().chain([name]) {
+            self.ranges.insert(name, bound.to_owned());
         }
         Some(())
     }
@@ -284,6 +306,21 @@ impl Declarations {
             self.clauses(&table, None, cursor);
             cursor.take("CONSTRAINT");
             let name = cursor.name()?;
+            if cursor.take("PRIMARY KEY") || cursor.take("UNIQUE") {
+                cursor.take("NULLS NOT DISTINCT");
+                let key = cursor
+                    .group()
+                    .filter(|key| Cursor(key).find("WITHOUT OVERLAPS"))?;
+                let columns = Cursor(key)
+                    .items()
+                    .into_iter()
+                    .filter_map(|item| Cursor(item).name());
+                self.temporal_keys
+                    .entry(table)
+                    .or_default()
+                    .push(columns.collect());
+                return Some(());
+            }
             let (kind, expression) = match cursor.take("FOREIGN KEY") {
                 true => (
                     ConstraintKind::FullMatch,

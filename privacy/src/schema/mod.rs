@@ -11,6 +11,7 @@ mod declarations;
 pub mod hstore;
 pub(crate) mod inline;
 mod lookup;
+mod period;
 mod removals;
 mod script;
 mod types;
@@ -28,6 +29,7 @@ pub(crate) use connectors::database::ColumnType;
 pub(crate) use constraint::{Constraint, ConstraintKind};
 pub(crate) use declarations::{ColumnDefinition, Declarations};
 pub(crate) use lookup::by_table;
+pub use period::Timeline;
 pub(crate) use script::{Cursor, Edit, Script, Statement};
 pub(crate) use types::{Domain, is_uuid, starts_with_date, truth};
 
@@ -63,6 +65,8 @@ pub(crate) struct Table {
     /// Columns that have a value in each row.
     pub(crate) columns: Vec<Column>,
     pub(crate) primary: Vec<usize>,
+    /// Keys with `WITHOUT OVERLAPS`. The last column of each is its period.
+    pub(crate) temporal_keys: Vec<Vec<usize>>,
     pub(crate) description: TableDescription,
     pub(crate) codec: RowCodec,
     /// The table has statistics or counters of the engine. They describe all rows, so no copy contains them.
@@ -147,19 +151,22 @@ impl Schema {
         };
         let mut columns: Vec<Column> = table.row_columns().enumerate().map(column).collect();
         columns.shrink_to_fit();
+        let position = |name: &String| columns.iter().position(|column| column.name == *name);
+        let temporal_keys = (names
+            .iter()
+            .filter_map(|name| self.declarations.temporal_keys.get(name)))
+        .flatten()
+        .filter_map(|key| key.iter().map(position).collect())
+        .collect();
         Table {
+            temporal_keys,
             generated: self.generated_positions(&name, &columns),
             index,
             is_internal: features
                 .internal_prefix
                 .is_some_and(|prefix| name.starts_with(prefix)),
             is_shadow: owner.is_some(),
-            primary: table
-                .keys
-                .primary
-                .iter()
-                .filter_map(|name| columns.iter().position(|column| column.name == *name))
-                .collect(),
+            primary: table.keys.primary.iter().filter_map(position).collect(),
             names,
             entrance,
             columns,

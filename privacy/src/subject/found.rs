@@ -294,7 +294,7 @@ fn is_unique(schema: &Schema, reference: &Reference) -> bool {
                     .any(|&column| table.columns[column].name == *name)
             })
     };
-    keys.unique.iter().chain([&keys.primary]).any(is_covered)
+    reference.period(schema).is_none() && keys.unique.iter().chain([&keys.primary]).any(is_covered)
 }
 
 /// Returns the existing rows at the other ends of a row's edges.

@@ -48,6 +48,7 @@ impl Graph {
     ) -> Result<Self, PrivacyError> {
         let references = &map.references[..];
         let mut reader = KeyReader::new(schema, references);
+        reader.read_periods(input, &map.roles)?;
         let mut keys = Keys {
             schema,
             references,

@@ -4,10 +4,11 @@ use std::collections::{BTreeSet, HashMap};
 
 use connectors::database::Value;
 
+use super::periods::Periods;
 use crate::{
-    PrivacyError,
-    input::Row,
-    map::{Key, Reference, has_values},
+    PrivacyError, Problem,
+    input::{Input, Row},
+    map::{Key, Reference, Role, has_values},
     schema::{Schema, Table, by_table},
 };
 
@@ -33,6 +34,10 @@ pub(crate) struct KeyReader<'a> {
     /// Positions of the references that start or end at each table.
     by_table: Vec<Vec<usize>>,
     is_used: Vec<bool>,
+    /// For each reference, the part of its key that is a period.
+    period_parts: Vec<Option<usize>>,
+    /// Result of [`KeyReader::read_periods`], by target.
+    periods: HashMap<usize, Periods>,
     buffer: Vec<u8>,
 }
 
@@ -61,8 +66,47 @@ impl<'a> KeyReader<'a> {
                 references.iter().map(Reference::tables),
             ),
             is_used: vec![false; references.len()],
+            period_parts: references.iter().map(|own| own.period(schema)).collect(),
+            periods: HashMap::new(),
             buffer: Vec::new(),
         }
+    }
+
+    /// Reads the periods of all parents, so that a child gets the key of each one that it overlaps. Until then, periods count
+    /// as empty texts, and a key leads to the parents of all times.
+    pub(crate) fn read_periods(
+        &mut self,
+        input: &mut Input<'_>,
+        roles: &[Role],
+    ) -> Result<(), PrivacyError> {
+        let schema = self.schema;
+        for (index, reference) in self.references.iter().enumerate() {
+            let Some(part) = self.period_parts[index].filter(|_| self.targets[index] == index)
+            else {
+                continue;
+            };
+            let mut by_key = HashMap::<Vec<u8>, Vec<String>>::new();
+            for end in reference
+                .parents
+                .iter()
+                .filter(|end| roles[end.table] != Role::Excluded)
+            {
+                input.rows(&schema.tables[end.table], &end.columns, |row| {
+                    let values = end.columns.iter().map(|&column| row.value(column));
+                    self.encode(index, false, values, &mut |key: KeyUse<'_>| {
+                        let period = row
+                            .value(end.columns[part])?
+                            .map(|own| own.text.into_owned());
+                        by_key.entry(key.bytes.to_vec()).or_default().extend(period);
+                        Ok(())
+                    })
+                })?;
+            }
+            let Key { table, columns } = &reference.parents[0];
+            let can_order = schema.can_order(&schema.tables[*table].columns[columns[part]].domain);
+            self.periods.insert(index, Periods::new(by_key, can_order));
+        }
+        Ok(())
     }
 
     /// Sorts the references that start or end at a table.
@@ -148,8 +192,14 @@ impl<'a> KeyReader<'a> {
         };
         self.is_used[reference] |= is_child;
         self.buffer.clear();
+        let mut period = None;
         for (part, value) in values.enumerate() {
             let Some(value) = value? else { return Ok(()) };
+            if self.period_parts[reference] == Some(part) {
+                period = Some(value.text);
+                self.buffer.push(PART_END);
+                continue;
+            }
             let text = match is_child {
                 true => domain(child, part).without_padding(&value.text),
                 false => &value.text,
@@ -158,11 +208,35 @@ impl<'a> KeyReader<'a> {
                 .extend_from_slice(domain(&parents[0], part).canonical(text).as_bytes());
             self.buffer.push(PART_END);
         }
-        visit(KeyUse {
-            reference,
-            target: self.targets[reference],
-            is_child,
-            bytes: &self.buffer,
-        })
+        let target = self.targets[reference];
+        let mut pass = |bytes: &[u8]| {
+            visit(KeyUse {
+                reference,
+                target,
+                is_child,
+                bytes,
+            })
+        };
+        let Some((period, periods)) =
+            period.and_then(|own| Some((own, self.periods.get(&target)?)))
+        else {
+            return pass(&self.buffer);
+        };
+        let texts = if is_child {
+            periods.of_parents(&self.buffer, &period)
+        } else {
+            Some(vec![&*period])
+        };
+        let unordered = || {
+            let problem = Problem::new(
+                "cannot tell which periods overlap: their bounds are neither numbers nor times",
+                "exclude the table that has this foreign key, or give its period a built-in type of range",
+            );
+            problem.at(self.references[reference].label(self.schema))
+        };
+        for text in texts.ok_or_else(unordered)? {
+            pass(&[&self.buffer[..], text.as_bytes()].concat())?;
+        }
+        Ok(())
     }
 }

@@ -12,6 +12,7 @@ pub(crate) mod namesakes;
 pub(crate) mod objections;
 mod ownership;
 pub(crate) mod paths;
+mod periods;
 mod request;
 mod row_set;
 pub(crate) mod row_tenants;
@@ -292,6 +293,7 @@ fn nullable_columns(
     let is_free = |column: &usize| {
         !table.columns[*column].domain.is_required
             && !fixed.contains(column)
+            && !reference.is_period(schema, *column)
             && !keys.contains(&(table.index, *column))
     };
     Some(

@@ -140,6 +140,11 @@ fn foreign_key(
         true => parent.meta.keys.primary.clone(),
         false => key.references.iter().map(spelling).collect::<Option<_>>()?,
     };
+    // A range can be the `PERIOD` of its key, which a validator would compare by equality.
+    let last = (table.meta.columns.iter()).find(|own| Some(&own.name) == key.columns.last());
+    if key.columns.len() > 1 && last.is_some_and(|own| own.native_type.ends_with("range")) {
+        return None;
+    }
     let resource = if parent.meta.name == table.meta.name {
         ""
     } else {

@@ -48,7 +48,7 @@ impl Columns<'_> {
             .iter()
             .rev()
             .copied()
-            .filter(|&column| self.is_free(column));
+            .filter(|&column| self.is_free(column) && !reference.is_period(self.schema, column));
         // One NULL is enough, and a column such as `tenant_id` belongs to other keys too.
         free.min_by_key(|&column| reference_count(self.references, self.table, column))
             .map(|column| vec![column])

@@ -57,6 +57,7 @@ impl Links {
         });
         let flags: Vec<u32> = flags.collect();
         let mut reader = KeyReader::new(schema, &references);
+        reader.read_periods(input, &settled.map.roles)?;
         let mut keys = KeyNumbers::new(references.len())?;
         let (mut wanted_keys, mut own_keys) = (Lists::new(), Lists::new());
         let (mut rows, mut named) = (Vec::new(), Vec::new());

@@ -120,6 +120,7 @@ pub(super) fn has_one_parent(schema: &Schema, reference: &Reference) -> bool {
         domain.is_strict || (domain.kind != ColumnType::Any && family(domain).is_some())
     };
     (reference.is_constraint || reference.parents.len() == 1)
+        && reference.period(schema).is_none()
         && reference.parents.iter().all(|key| {
             is_unique(&schema.tables[key.table], &key.columns)
                 && (0..key.columns.len()).all(|part| is_exact(domain(schema, key, part)))

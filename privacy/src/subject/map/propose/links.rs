@@ -52,7 +52,11 @@ impl<'a> Links<'a> {
             // In a composite key, avoid a column such as `tenant_id`, which other keys have too.
             let is_common = |&(&own, &other): &(&usize, &usize)| {
                 let is_namesake = child.columns[own].name == parent.columns[other].name;
-                (uses[&(child.index, own)], is_namesake)
+                (
+                    reference.is_period(schema, own),
+                    uses[&(child.index, own)],
+                    is_namesake,
+                )
             };
             let columns = reference.child.columns.iter().zip(&key.columns);
             all.extend(columns.min_by_key(is_common).map(|(&column, _)| Link {
