@@ -5,10 +5,15 @@ use std::{collections::BTreeMap, sync::LazyLock};
 use serde::Deserialize;
 
 use super::TableKind;
-use crate::toml_file::from_toml;
+use crate::{detect::column_name::has_word, toml_file::from_toml};
 
 /// Name and text of each file.
 const FILES: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/conventions.rs"));
+
+/// Words in the names of the columns in which tools record their migrations.
+const MIGRATION_WORDS: &str = "id version versions name file filename script scriptname statements rollback description type \
+    migration schema schemaversionsid batch rank number hash checksum md5 idempotency key dirty success status lock upgraded is \
+    applied apply executed execution installed inserted created updated run at on by time timestamp date duration ms rowid";
 
 static FRAMEWORKS: LazyLock<Vec<Framework>> = LazyLock::new(|| {
     let parse = |(name, text): &(&str, &str)| {
@@ -33,6 +38,8 @@ struct Framework {
 pub(super) struct TableConvention {
     names: Vec<String>,
     with: Vec<String>,
+    /// Applications use the names too, so each column must look like one of a list of migrations.
+    only_migrations: bool,
     pub(super) kind: Option<TableKind>,
     pub(super) structure: Vec<String>,
     pub(super) password: Vec<String>,
@@ -68,6 +75,10 @@ pub(super) fn of_table(name: &str, columns: &[String]) -> Vec<Applied> {
         let mut names = columns.iter();
         names.any(|column| wildcard(pattern, column).is_some())
     };
+    let lists_migrations = || {
+        let mut words = columns.iter().flat_map(|column| column.split('_'));
+        words.all(|word| has_word(MIGRATION_WORDS, word))
+    };
     let all = FRAMEWORKS.iter().flat_map(|framework| {
         let tables = framework.table.iter();
         tables.map(|table| (framework.name.as_str(), table))
@@ -75,6 +86,7 @@ pub(super) fn of_table(name: &str, columns: &[String]) -> Vec<Applied> {
     all.filter(|(_, table)| {
         (table.names.is_empty() || is_listed(&table.names, name))
             && table.with.iter().all(has_column)
+            && (!table.only_migrations || lists_migrations())
     })
     .collect()
 }

@@ -36,7 +36,6 @@ impl<'a> Model<'a> {
                 if self.index.declared.contains_key(&child)
                     || paired.contains(&child)
                     || !can_be_key(&table.columns[column].domain)
-                    || self.is(table, TableKind::Framework)
                     || self.is_external(table, column)
                 {
                     continue;

@@ -105,6 +105,53 @@ fn by_names(table: &Table) -> Option<(TableKind, String)> {
 }
 
 impl Model<'_> {
+    /// Makes an ordinary table of each that only has the name of a framework's: it has secrets, or may refer to rows of the
+    /// application. The remaining tables of frameworks keep no guesses.
+    pub(super) fn confirm_frameworks(&mut self, map: &Map) {
+        let schema = self.index.schema;
+        let in_map = map.framework.iter().flat_map(|name| schema.matching(name));
+        let in_map: BTreeSet<usize> = in_map.map(|table| self.first(table).index).collect();
+        let tables = self
+            .index
+            .tables
+            .iter()
+            .filter(|table| self.is(table, TableKind::Framework));
+        let mut frameworks: BTreeSet<usize> = tables.map(|table| table.index).collect();
+        // A table with the parent that must be a framework's too, or with `None` if no parent can clear it.
+        let mut doubts = Vec::new();
+        for ((child, _), parents) in &self.index.declared {
+            doubts.extend(parents.iter().map(|parent| (*child, Some(*parent))));
+        }
+        doubts.extend(
+            self.guesses
+                .iter()
+                .map(|guess| (guess.child.0, Some(guess.parent))),
+        );
+        for open in &self.open {
+            doubts.extend(
+                open.candidates
+                    .iter()
+                    .map(|parent| (open.table, Some(*parent))),
+            );
+            doubts.extend(open.candidates.is_empty().then_some((open.table, None)));
+        }
+        for table in frameworks.iter().map(|&table| &schema.tables[table]) {
+            let has_secrets =
+                (0..table.columns.len()).any(|column| secrets::of_column(table, column).is_some());
+            doubts.extend(has_secrets.then_some((table.index, None)));
+        }
+        doubts.retain(|(table, _)| frameworks.contains(table) && !in_map.contains(table));
+        while let Some((table, _)) = doubts.iter().find(|(table, parent)| {
+            frameworks.contains(table) && parent.is_none_or(|parent| !frameworks.contains(&parent))
+        }) {
+            frameworks.remove(table);
+            self.kinds[*table] = None;
+        }
+        self.guesses
+            .retain(|guess| !frameworks.contains(&guess.child.0));
+        self.open.retain(|open| !frameworks.contains(&open.table));
+    }
+
     /// Returns the key of the organisations that most tables refer to, unless another table is nearly as likely.
     pub(super) fn find_tenant(&self, map: &Map) -> Option<Reasoned<String>> {
         if let Some(key) = &map.tenant {

@@ -132,6 +132,7 @@ impl<'a> Model<'a> {
         }
         let paired = model.guess_pairs(input)?;
         model.guess_by_names(&paired);
+        model.confirm_frameworks(map);
         model.guesses.sort_by_key(|guess| guess.child);
         model.open.sort_by_key(|open| (open.table, open.column));
         model.tenant = model.find_tenant(map);

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap, hash_map::Entry};
 
 use super::{
-    ColumnId, Guess, Model, Open, TableKind,
+    ColumnId, Guess, Model, Open,
     conventions::{self, PairConvention},
     guess::can_be_key,
     names::{entity, names_person, words},
@@ -58,11 +58,7 @@ impl<'a> Model<'a> {
                 let is_free = index.declared_types.contains_key(&id)
                     || !(index.declared.contains_key(&id) || table.primary == [key]);
                 let found = conventions::pair(name, |name| positions.get(name).copied());
-                let found = found.filter(|_| {
-                    is_free
-                        && can_be_key(&table.columns[key].domain)
-                        && !self.is(table, TableKind::Framework)
-                });
+                let found = found.filter(|_| is_free && can_be_key(&table.columns[key].domain));
                 pairs.extend(found.map(|(type_column, convention)| Pair {
                     table,
                     key,

@@ -22,6 +22,7 @@ pub(crate) mod select;
 pub(crate) mod settled;
 #[cfg(test)]
 mod tests;
+pub(crate) mod transient;
 pub(crate) mod trial;
 mod undeclared;
 

@@ -9,6 +9,7 @@ use super::{
     columns::{Groups, Search, TenantColumns},
     paths,
     schemas::{Registry, Schemas},
+    transient,
 };
 use crate::{
     PrivacyError, Problem,
@@ -197,6 +198,7 @@ impl Scope {
     ) -> Result<(), PrivacyError> {
         let paths = paths::trace(map, self);
         let shareable = shareable(schema, model, map);
+        let transient = transient::find(schema, model, map, self);
         let own = schema
             .tables
             .iter()
@@ -209,7 +211,7 @@ impl Scope {
                     map.roles[table.index] = Role::Shared;
                     format!("shared: the same for all tenants: {}", kind.reason)
                 }
-                (Some(kind), _) if kind.value == TableKind::Transient => {
+                (Some(kind), _) if transient[table.index] => {
                     excluded.push(table.index);
                     format!("excluded: sessions, jobs or a cache: {}", kind.reason)
                 }

@@ -14,6 +14,7 @@ use crate::{
     subset::{
         paths::{self, Path},
         scope::{has_rows, shareable},
+        transient,
     },
 };
 
@@ -38,17 +39,19 @@ impl Drafter<'_, '_> {
         }
     }
 
-    /// Shares the tables of frameworks. Excludes sessions and queues, unless other tables need their rows.
+    /// Shares the tables of frameworks. Excludes sessions and queues, unless a tenant or another table needs their rows.
     pub(super) fn follow_conventions(&mut self) {
         let (schema, paths) = (self.schema, self.paths());
-        let shareable = shareable(schema, &self.model, &self.current().0);
+        let map = self.current().0;
+        let shareable = shareable(schema, &self.model, &map);
+        let transient = transient::find(schema, &self.model, &map, &self.scope);
+        let has_other_way = transient::owned_without(&map, &self.scope, &transient);
         let references = &self.base.references;
         let ends = references
             .iter()
             .map(|reference| reference.parents.iter().map(|key| key.table));
         let by_parent = by_table(schema.tables.len(), ends);
-        let is_transient =
-            |table: usize| self.model.is(&schema.tables[table], TableKind::Transient);
+        let is_transient = |table: usize| transient[table];
         let mut needed: Vec<bool> = (0..schema.tables.len())
             .map(|table| {
                 !is_transient(table) && paths[table].is_some_and(|path| path != Path::Excluded)
@@ -63,6 +66,7 @@ impl Drafter<'_, '_> {
             let (child, table) = (&reference.child, &schema.tables[reference.child.table]);
             if by_parent[child.table].is_empty()
                 && !is_transient(child.table)
+                && !has_other_way[child.table]
                 && self.base.roles[child.table] == Role::Ordinary
                 && child
                     .columns
@@ -83,6 +87,7 @@ impl Drafter<'_, '_> {
         for table in schema.user_tables() {
             let kind = self.model.kind(table);
             let is_linked = paths[table.index].is_some_and(Path::has_owners);
+            let review = if is_linked { "review: " } else { "" };
             if let Some(kind) = kind
                 .as_ref()
                 .filter(|_| shareable[table.index] && !is_linked)
@@ -94,17 +99,17 @@ impl Drafter<'_, '_> {
                 );
             } else if kept[table.index] {
                 continue;
-            } else if let Some(kind) = kind.filter(|kind| kind.value == TableKind::Transient) {
+            } else if let Some(kind) = kind.filter(|_| is_transient(table.index)) {
                 self.assign(
                     table,
                     Role::Excluded,
-                    &format!("sessions, jobs or a cache: {}", kind.reason),
+                    &format!("{review}sessions, jobs or a cache: {}", kind.reason),
                 );
             } else if let Some(parent) = dependent.get(&table.index) {
                 self.assign(
                     table,
                     Role::Excluded,
-                    &format!("its rows need those of {parent}"),
+                    &format!("review: its rows need those of {parent}"),
                 );
             }
         }
