@@ -130,6 +130,7 @@ impl Plan<'_> {
         intent: Intent,
     ) -> Result<(), PrivacyError> {
         let (mut children, mut parents, mut broken) = (Vec::new(), Vec::new(), Vec::new());
+        let mut uncovered = Vec::new();
         let keeps = intent == Intent::Write && !self.database.keeps_parents(self.triggers);
         let states = Vec::from_iter((0..self.diffs.len()).map(|at| {
             State::new(
@@ -148,6 +149,10 @@ impl Plan<'_> {
                 child,
                 parent,
             };
+            if let Some(period) = link.period {
+                uncovered.extend(check.uncovered(self.database, period, keeps)?);
+                continue;
+            }
             // An engine that does not enforce its foreign keys can have had rows without their parent.
             let is_lax = !layout.schema.syntax.features().is_strict;
             let was_dangling = is_lax && wanted.subset.dangling.contains(&link.label);
@@ -172,6 +177,11 @@ impl Plan<'_> {
                 }
             }
         }
+        refuse_any(
+            "rows would lack a parent for a part of their period",
+            &uncovered,
+            "add these parents first, or change the rows in the application",
+        )?;
         refuse_any(
             "rows that must stay as they are refer to rows of the tenant that the snapshot lacks",
             &children,
@@ -223,9 +233,9 @@ impl Plan<'_> {
 }
 
 /// Rows of the tenant in one group, now and after the changes.
-struct State<'a> {
-    present: HashSet<&'a Record>,
-    later: Vec<&'a Record>,
+pub(super) struct State<'a> {
+    pub(super) present: HashSet<&'a Record>,
+    pub(super) later: Vec<&'a Record>,
     is_changed: bool,
 }
 
@@ -244,16 +254,16 @@ impl<'a> State<'a> {
     }
 }
 
-struct Check<'a> {
-    layout: &'a super::layout::Layout,
-    link: &'a Link,
-    child: &'a State<'a>,
-    parent: &'a State<'a>,
+pub(super) struct Check<'a> {
+    pub(super) layout: &'a super::layout::Layout,
+    pub(super) link: &'a Link,
+    pub(super) child: &'a State<'a>,
+    pub(super) parent: &'a State<'a>,
 }
 
 impl<'a> Check<'a> {
     /// Returns one row for each key that some rows have at one end of the link.
-    fn by_key(
+    pub(super) fn by_key(
         &self,
         rows: impl IntoIterator<Item = &'a &'a Record>,
         is_child: bool,

@@ -68,6 +68,8 @@ pub(super) struct End {
 pub(super) struct Link {
     pub(super) child: End,
     pub(super) parent: End,
+    /// Columns with the periods of the child and of the parent. The ends lack them, so a key leads to the parents of all times.
+    pub(super) period: Option<[usize; 2]>,
     pub(super) when: Vec<(usize, String)>,
     pub(super) path: Option<JsonPath>,
     pub(super) is_constraint: bool,
@@ -239,7 +241,8 @@ impl Layout {
                 let (table, columns) = (reference.child.table, vec![*column]);
                 Some((end(&Key { table, columns })?.columns[0], text.clone()))
             });
-            let link = Link {
+            let mut link = Link {
+                period: None,
                 child: end(&reference.child)?,
                 parent: end(&reference.parents[0])?,
                 when: when.collect::<Option<_>>()?,
@@ -247,6 +250,9 @@ impl Layout {
                 is_constraint: reference.is_constraint,
                 label: reference.label(&self.schema),
             };
+            link.period = (reference.period(&self.schema)).map(|part| {
+                [&mut link.child, &mut link.parent].map(|end| end.columns.remove(part))
+            });
             // Each partition has the same references.
             let id = (link.label.clone(), link.when.clone());
             seen.insert(id).then_some(link)

@@ -17,6 +17,7 @@ mod layout;
 mod new_ids;
 mod new_values;
 mod parents;
+mod periods;
 mod present;
 mod scanned;
 mod schemas;

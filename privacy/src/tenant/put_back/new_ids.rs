@@ -89,10 +89,13 @@ impl Renumbering<'_> {
             self.match_rows(at)?;
             let group = &layout.groups[at];
             for key in &group.unique {
+                // All versions of a row get a new key if the target has the old one at any time.
+                let mut timeless = key.clone();
+                timeless.retain(|&column| !layout.is_period(at, column));
                 let is_target = (layout.links.iter())
-                    .any(|link| link.parent.group == at && link.parent.columns == *key);
+                    .any(|link| link.parent.group == at && link.parent.columns == timeless);
                 if is_target || *key == group.key {
-                    self.avoid_collisions(at, key)?;
+                    self.avoid_collisions(at, &timeless)?;
                 }
             }
             self.copy.propagate(at)?;
@@ -331,6 +334,7 @@ impl Renumbering<'_> {
         // A date is in a key because the table has partitions.
         let is_date = group.domains[column].kind == ColumnType::Date;
         !is_date
+            && !self.layout.is_period(at, column)
             && !links.any(|link| {
                 link.child.columns.contains(&column)
                     || link.when.iter().any(|(own, _)| *own == column)

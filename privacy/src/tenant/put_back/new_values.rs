@@ -42,8 +42,8 @@ pub(super) struct Relocation<'a> {
     layout: &'a Layout,
     /// Rows of each group. The own ones come first.
     pub(super) rows: Vec<Vec<Moving>>,
-    /// For each link, the position of the parent with each old key.
-    parents: Vec<HashMap<Vec<u8>, usize>>,
+    /// For each link, the positions of the parents with each old key: one, or all its versions.
+    parents: Vec<HashMap<Vec<u8>, Vec<usize>>>,
     /// For each link, the inserted rows whose parent the snapshot lacks, with its key.
     pub(super) dangling: Vec<Vec<(usize, Record)>>,
 }
@@ -75,9 +75,13 @@ impl<'a> Relocation<'a> {
         });
         let rows = Vec::from_iter(rows);
         let parents = layout.links.iter().map(|link| {
-            let all = rows[link.parent.group].iter().enumerate();
-            (all.filter_map(|(at, row)| Some((layout.link_key(link, &row.old, false)?, at))))
-                .collect()
+            let mut by_key = HashMap::<_, Vec<_>>::new();
+            for (at, row) in rows[link.parent.group].iter().enumerate() {
+                if let Some(key) = layout.link_key(link, &row.old, false) {
+                    by_key.entry(key).or_default().push(at);
+                }
+            }
+            by_key
         });
         let mut relocation = Self {
             layout,
@@ -180,8 +184,8 @@ impl<'a> Relocation<'a> {
 
     /// Returns the new value in a column of a parent, if it is not the old one.
     fn new_value(&self, link: usize, key: &[u8], column: usize) -> Option<String> {
-        let parent =
-            &self.rows[self.layout.links[link].parent.group][*self.parents[link].get(key)?];
+        let parent = &self.rows[self.layout.links[link].parent.group]
+            [*self.parents[link].get(key)?.last()?];
         let new = self.layout.value(&parent.new.record, column)?;
         (self.layout.value(&parent.old, column)? != new).then(|| new.text.into_owned())
     }
@@ -246,15 +250,18 @@ impl<'a> Relocation<'a> {
                 let links = layout.links.iter().enumerate();
                 for (index, link) in links.filter(|(_, link)| link.child.group == group) {
                     for target in targets(layout, link, &self.rows[group][row].old) {
-                        let Some(&parent) = self.parents[index].get(&target.key) else {
+                        let Some(parents) = self.parents[index].get(&target.key) else {
                             self.dangling[index].push((row, target.fields));
                             continue;
                         };
-                        let fate = &mut self.rows[link.parent.group][parent].fate;
-                        if *fate == Fate::Unneeded {
-                            *fate = Fate::Needed;
-                            let is_shared = layout.groups[link.parent.group].path == Path::Whole;
-                            pending.extend((!is_shared).then_some((link.parent.group, parent)));
+                        for &parent in parents {
+                            let fate = &mut self.rows[link.parent.group][parent].fate;
+                            if *fate == Fate::Unneeded {
+                                *fate = Fate::Needed;
+                                let is_shared =
+                                    layout.groups[link.parent.group].path == Path::Whole;
+                                pending.extend((!is_shared).then_some((link.parent.group, parent)));
+                            }
                         }
                     }
                 }

@@ -162,6 +162,7 @@ impl Layout {
         let links = links.filter(|link| {
             link.path.is_none()
                 && link.when.is_empty()
+                && link.period.is_none()
                 && path(&link.child).has_owners()
                 && matches!(path(&link.parent), Path::Parent(_))
         });
