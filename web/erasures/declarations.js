@@ -6,7 +6,7 @@ import { Cursor, asciiLower, is, statements } from './sql.js';
 /**
  * @import { Engine } from './engines.js'
  * @import { Token } from './sql.js'
- * @typedef {'check' | 'unique' | 'full-match' | 'partitioning'} ConstraintKind
+ * @typedef {'check' | 'unique' | 'full-match' | 'partitioning' | 'period'} ConstraintKind
  */
 
 const TABLE_CONSTRAINTS = ['CONSTRAINT', 'CHECK', 'PRIMARY', 'UNIQUE', 'FOREIGN'];
@@ -121,6 +121,8 @@ export class Declarations {
     this.#checks(table, new Cursor(cursor.rest));
     const columns = cursor.find('FOREIGN KEY') ? cursor.group() : [];
     if (columns.length > 1 && cursor.find('MATCH FULL')) this.#add(table, 'full-match', columns);
+    const last = new Cursor(columns).items().at(-1) ?? [];
+    if (last.length === 2 && is(last[0], 'PERIOD')) this.#add(table, 'period', last.slice(1));
   }
 
   /** @param {Cursor} cursor */

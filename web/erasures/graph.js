@@ -39,6 +39,10 @@ export class Graph {
    * @param {Reference[]} references
    */
   static async read(database, tables, references) {
+    for (const { child: { table, columns } } of references) {
+      const hasPeriod = table.constraints.some((one) => one.kind === 'period' && columns.some((column) => one.columns.includes(column)));
+      ensureSupported(!hasPeriod, `a foreign key of ${table.name} has a PERIOD`);
+    }
     const graph = new Graph(tables, references);
     const parents = await graph.#readParents(database);
     for (const table of tables) {
