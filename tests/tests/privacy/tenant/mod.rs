@@ -4,7 +4,9 @@ mod doubts;
 mod draft;
 mod indexes;
 mod keys;
+mod leaks;
 mod others;
+mod periods;
 
 use std::fs;
 

@@ -1,0 +1,115 @@
+//! Secrets, disputed rows, and tables with the names of frameworks.
+
+use super::{export, query, with_database};
+
+const ORGS: &str = "
+    CREATE TABLE orgs (id INT PRIMARY KEY); INSERT INTO orgs VALUES (1), (2);
+    CREATE TABLE tickets (id INT PRIMARY KEY, org_id INT NOT NULL REFERENCES orgs); INSERT INTO tickets VALUES (1, 1), (2, 2);";
+const PLAIN: &str = "--tenant orgs.id=1";
+const MAPPED: &str = "--tenant orgs.id=1 --map map.toml";
+
+#[test]
+fn secrets_that_are_not_the_tenants_alone_are_blank_unless_the_map_denies_them() {
+    let sandbox = with_database(&format!(
+        r#"{ORGS}
+        CREATE TABLE users (id INT PRIMARY KEY, org_id INT REFERENCES orgs, totp_secret TEXT UNIQUE, pin INT NOT NULL, settings TEXT);
+        INSERT INTO users VALUES (1, 1, 'own', 7654321, '{{"token":1}}'), (2, NULL, 'staff', 7654321, '{{"token":2,"a":3}}'),
+            (3, NULL, NULL, 7654321, 'dark');
+        CREATE TABLE visits (org_id INT REFERENCES orgs, user_id INT REFERENCES users); INSERT INTO visits VALUES (1, 2), (1, 3)"#
+    ));
+    let users = |options| {
+        let rows = "SELECT totp_secret, pin = 7654321, settings FROM users ORDER BY id";
+        query(&sandbox, export(&sandbox, options), rows)
+    };
+    assert_eq!(users(PLAIN), r#"own|1|{"token":1} |0|{"a":3} |0|dark"#);
+    sandbox.sqlite(
+        "a.db",
+        "ALTER TABLE visits ADD seed TEXT REFERENCES users (totp_secret)",
+    );
+    export(&sandbox, PLAIN).failed(2, "cannot blank users.totp_secret");
+    sandbox.write(
+        "map.toml",
+        "not-secret = ['users.totp_secret', 'users.settings']",
+    );
+    assert_eq!(
+        users(MAPPED),
+        r#"own|1|{"token":1} staff|0|{"token":2,"a":3} |0|dark"#
+    );
+}
+
+#[test]
+fn unlinking_stops_at_a_row_of_two_tenants_until_the_map_decides() {
+    let sandbox = with_database(&format!(
+        "{ORGS}
+        CREATE TABLE users (id INT PRIMARY KEY, org_id INT REFERENCES orgs); INSERT INTO users VALUES (1, 1);
+        CREATE TABLE comments (id INT PRIMARY KEY, ticket_id INT REFERENCES tickets, author_id INT REFERENCES users);
+        INSERT INTO comments VALUES (1, 1, 1), (2, 2, 1)"
+    ));
+    let draft = export(&sandbox, &format!("{PLAIN} --draft")).succeeded();
+    draft.assert_stderr_has("give a row to two tenants");
+    sandbox.write("map.toml", draft.stdout);
+    let unlink = |id: u8| {
+        export(
+            &sandbox,
+            &format!("--tenant orgs.id={id} --map map.toml --foreign-rows unlink"),
+        )
+    };
+    for id in [1, 2] {
+        unlink(id).failed(1, "its references give it to two tenants");
+    }
+    for (word, rows) in [
+        ("owned = false", ["1|1|1", "2|2|"]),
+        ("joint = true", ["1|1|1 2||1", "2|2|"]),
+    ] {
+        sandbox.write(
+            "map.toml",
+            format!("[[reference]]\nfrom = 'comments.author_id'\nto = 'users.id'\n{word}"),
+        );
+        assert_eq!(
+            [1, 2].map(|id| query(&sandbox, unlink(id), "SELECT * FROM comments")),
+            rows
+        );
+    }
+}
+
+#[test]
+fn way_to_a_tenant_outranks_the_name_of_a_framework() {
+    let linked = [
+        ("schema_versions", "ticket_id INT"),
+        ("django_migrations", "ticket_id INT"),
+        ("delayed_jobs", "ticket_id INT"),
+        ("flow_state", "ticket_id INT REFERENCES tickets"),
+        ("django_session", "org_id INT NOT NULL REFERENCES orgs"),
+    ];
+    let tables = linked.map(|(name, key)| {
+        format!("CREATE TABLE {name} ({key}, data TEXT); INSERT INTO {name} VALUES (1, 'own'), (2, 'other');")
+    });
+    let sandbox = with_database(&format!(
+        "{ORGS}{}
+        CREATE TABLE migrations (version INT, mailbox TEXT); INSERT INTO migrations VALUES (1, 'other');
+        CREATE TABLE good_jobs (id INT PRIMARY KEY); INSERT INTO good_jobs VALUES (1), (2);
+        CREATE TABLE reports (org_id INT REFERENCES orgs, job INT NOT NULL REFERENCES good_jobs);
+        INSERT INTO reports VALUES (1, 1), (2, 2);
+        CREATE TABLE versions (id INT PRIMARY KEY, org_id INT REFERENCES orgs);
+        CREATE TABLE goose_db_version (version_id INT); INSERT INTO goose_db_version VALUES (7)",
+        tables.concat()
+    ));
+    export(&sandbox, PLAIN).failed(
+        1,
+        "tenant:\n  delayed_jobs\n  django_migrations\n  migrations\n  schema_versions\nHint",
+    );
+    let draft = export(&sandbox, &format!("{PLAIN} --draft")).succeeded();
+    assert!(
+        draft.stdout.contains("\"migrations\",  # review"),
+        "{draft:?}"
+    );
+    sandbox.write("map.toml", draft.stdout);
+    let rows = linked
+        .map(|(name, _)| format!("SELECT data FROM {name};"))
+        .concat()
+        + "SELECT * FROM migrations; SELECT job FROM reports; SELECT * FROM goose_db_version";
+    assert_eq!(
+        query(&sandbox, export(&sandbox, MAPPED), &rows),
+        "own own own own own 1 7"
+    );
+}
