@@ -48,6 +48,7 @@ fn names_match_in_any_case_where_the_server_ignores_it() {
         import(&sandbox, &url, &REPLACE).failed(1, "billing.bills");
 
         // A view must not keep the name of its database, however the URL spells that.
+        target.execute("ALTER VIEW Ids AS SELECT id FROM User LEFT JOIN billing.bills ON a = id");
         sandbox.ok(&["export", &url]);
         let copy = server.database();
         import(&sandbox, &copy.url(), &[]).succeeded();

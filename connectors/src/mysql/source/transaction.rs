@@ -63,7 +63,9 @@ impl Transaction {
         client
             .execute(format!("SET SESSION TRANSACTION {properties}"))
             .map_err(cannot())?;
-        let (inventory, mut catalog) = read_schema(&mut client, database).map_err(cannot())?;
+        // With `lower_case_table_names`, the URL can spell the name in another way than the views do.
+        let stored: String = client.value("SELECT DATABASE()").map_err(cannot())?;
+        let (inventory, mut catalog) = read_schema(&mut client, &stored).map_err(cannot())?;
         warn_of_hidden(&rights, database, &mut catalog);
         let source = SourceMeta {
             engine: ENGINE,

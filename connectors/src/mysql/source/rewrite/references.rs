@@ -34,6 +34,8 @@ struct End {
 
 impl Reference {
     pub(super) fn unchecked(transaction: &mut Transaction) -> Result<Vec<Self>, Failure> {
+        // With `lower_case_table_names`, the URL can spell the name in another way than the catalog.
+        let own: String = transaction.client.value("SELECT DATABASE()")?;
         let (mut rows, description) = (
             transaction.client.rows::<7>(KEYS)?,
             &transaction.description,
@@ -41,8 +43,8 @@ impl Reference {
         rows.sort();
         let all = rows.chunk_by(|a, b| a[..3] == b[..3]).map(|rows| Self {
             name: rows[0][0].clone(),
-            child: End::new(description, rows, 1),
-            parent: End::new(description, rows, 4),
+            child: End::new(description, &own, rows, 1),
+            parent: End::new(description, &own, rows, 4),
         });
         let is_checked = |key: &Self| {
             let primary = key
@@ -128,12 +130,17 @@ impl Reference {
 
 impl End {
     /// Reads the database, the table and the column, which begin at `start` in the rows of one key.
-    fn new(description: &Description, rows: &[[String; 7]], start: usize) -> Self {
+    fn new(
+        description: &Description,
+        own_database: &str,
+        rows: &[[String; 7]],
+        start: usize,
+    ) -> Self {
         let (database, name) = (&rows[0][start], &rows[0][start + 1]);
         let table = description.tables.iter().position(|own| own.name == *name);
         Self {
             name: format!("{}.{}", quote(database), quote(name)),
-            table: table.filter(|_| *database == description.source.name),
+            table: table.filter(|_| database == own_database),
             columns: rows.iter().map(|row| row[start + 2].clone()).collect(),
         }
     }
