@@ -294,4 +294,18 @@ fn exports_and_restores_version_18_over_direct_tls() {
         .succeeded();
     let rows = "SELECT (SELECT sum(a) FROM t), (SELECT b FROM virtual)";
     assert_eq!(lab.server.psql(&copy, rows), "1250025000|8\n");
+
+    // SASLprep changes the first password, refuses the second, and empties the third.
+    for (iterations, password) in [(100_001, "\u{2168}a"), (1, "\u{2168}\u{7}"), (1, "\u{ad}")] {
+        let sql =
+            format!("SET scram_iterations = {iterations}; ALTER ROLE scram PASSWORD '{password}'");
+        lab.server.psql(&url, &sql);
+        lab.run(
+            &[("PGPASSWORD", password)],
+            &["export", &lab.address(secure)],
+        )
+        .succeeded();
+    }
+    lab.export(secure)
+        .failed(1, "password authentication failed");
 }

@@ -11,7 +11,7 @@ use bytes::BytesMut;
 use postgres_protocol::{
     authentication::{
         md5_hash,
-        sasl::{ChannelBinding, SCRAM_SHA_256, SCRAM_SHA_256_PLUS, ScramSha256},
+        sasl::{SCRAM_SHA_256, SCRAM_SHA_256_PLUS},
     },
     message::frontend,
 };
@@ -23,6 +23,7 @@ use super::{
     Client, State, Stop, Transport, binding,
     message::{self, frame},
     message::{FRAMING, unexpected},
+    scram::{Binding, Scram},
     tls::{Handshake, TlsMode},
 };
 use crate::postgres::{
@@ -209,28 +210,22 @@ impl Attempt<'_> {
             .filter(|_| rules.binding != Some(false));
         let end_point = tls.and_then(|tls| binding::end_point(tls.peer_certificates()?.first()?));
         let (mechanism, binding) = match end_point {
-            Some(hash) if offers(SCRAM_SHA_256_PLUS) => (
-                SCRAM_SHA_256_PLUS,
-                ChannelBinding::tls_server_end_point(hash),
-            ),
+            Some(hash) if offers(SCRAM_SHA_256_PLUS) => {
+                (SCRAM_SHA_256_PLUS, Binding::EndPoint(hash))
+            }
             _ if !offers(SCRAM_SHA_256) => return Err(unsupported_method()),
-            Some(_) => (SCRAM_SHA_256, ChannelBinding::unrequested()),
-            None => (SCRAM_SHA_256, ChannelBinding::unsupported()),
+            Some(_) => (SCRAM_SHA_256, Binding::NotOffered),
+            None => (SCRAM_SHA_256, Binding::Impossible),
         };
         rules.allow("scram-sha-256", mechanism == SCRAM_SHA_256_PLUS)?;
-        let mut scram = ScramSha256::new(self.password()?.expose_secret().as_bytes(), binding);
+        let password = self.password()?;
+        let scram = Scram::new(binding)?;
         let mut first = BytesMut::new();
-        frontend::sasl_initial_response(mechanism, scram.message(), &mut first)?;
+        frontend::sasl_initial_response(mechanism, scram.first_message().as_bytes(), &mut first)?;
         client.send(&first)?;
-        let unproven = |error| {
-            let message = format!("the server cannot prove that it knows the password: {error}");
-            Failure::new(message, "check that this is the right server")
-        };
-        scram
-            .update(&client.expect_request(11)?)
-            .map_err(unproven)?;
-        client.answer_login(&[scram.message()])?;
-        scram.finish(&client.expect_request(12)?).map_err(unproven)
+        let answer = scram.answer(&client.expect_request(11)?, password.expose_secret())?;
+        client.answer_login(&[answer.message.as_bytes()])?;
+        answer.verify(&client.expect_request(12)?)
     }
 
     fn password(&self) -> Result<SecretString, Failure> {

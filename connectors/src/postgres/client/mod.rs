@@ -7,6 +7,7 @@ mod binding;
 mod login;
 pub(crate) mod message;
 mod rules;
+pub(crate) mod scram;
 mod tls;
 
 use std::{
