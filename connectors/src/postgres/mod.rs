@@ -44,6 +44,8 @@ pub fn decode_all(input: &[u8]) {
     let text = charset.decode(input);
     assert_eq!(charset.encode(&text).ok().as_deref(), Some(input));
     client::message::decode_all(input);
+    drop(client::scram::Challenge::parse(input));
+    crate::wire::decode_certificate(input);
     address::parse_service_file(&text);
     if let Ok(given) = address::Parameters::parse(&text) {
         let url = given.public_url();

@@ -6,8 +6,8 @@ mod pem;
 mod transport;
 
 pub(crate) use self::{
-    certificate::{Trust, Verifier, explain},
-    pem::{decode_key, read_all, unreadable},
+    certificate::{Trust, Verifier, decode_certificate, explain},
+    pem::{decode_key, read_all, read_paths, unreadable},
     transport::{Framing, Stop, Transport},
 };
 

@@ -1,6 +1,9 @@
 //! Reads files with certificates and keys.
 
-use std::{fs, path::Path};
+use std::{
+    fs,
+    path::{Path, PathBuf},
+};
 
 use protocol::text;
 use rustls::pki_types::{
@@ -10,6 +13,36 @@ use rustls::pki_types::{
 use secrecy::{ExposeSecret, SecretString};
 
 use super::Problem;
+
+/// Larger files in a directory are not read.
+const FILE_BYTES_MAX: u64 = 64 << 20;
+
+/// Reads all objects in files and directories. As for OpenSSL, a directory may also have other files.
+pub(crate) fn read_paths<T: PemObject + From<Vec<u8>>>(
+    paths: &[PathBuf],
+    what: &str,
+) -> Result<Vec<T>, Problem> {
+    let mut found = Vec::new();
+    for path in paths {
+        let Ok(entries) = fs::read_dir(path) else {
+            found.extend(read_all(path, what)?);
+            continue;
+        };
+        for file in entries.flatten().map(|entry| entry.path()) {
+            if fs::metadata(&file).is_ok_and(|m| m.is_file() && m.len() <= FILE_BYTES_MAX) {
+                found.extend(read_all(&file, what).unwrap_or_default());
+            }
+        }
+    }
+    match paths.first() {
+        Some(path) if found.is_empty() => Err(unreadable(
+            path,
+            what,
+            &"no readable file in this directory has one",
+        )),
+        _ => Ok(found),
+    }
+}
 
 /// Reads all objects in a PEM file, or the only one in a DER file.
 pub(crate) fn read_all<T: PemObject + From<Vec<u8>>>(

@@ -1,6 +1,6 @@
 //! Reads the certificates that an address names, and prepares the handshake.
 
-use std::{fs, path::PathBuf, sync::Arc};
+use std::{fs, sync::Arc};
 
 use rustls::{
     ClientConfig, ClientConnection,
@@ -16,7 +16,7 @@ use crate::{
         address::{Endpoint, TlsMode, TlsSettings},
         failure::TLS_OPTIONS,
     },
-    wire::{Problem, Trust, Verifier, decode_key, explain, read_all, unreadable},
+    wire::{Problem, Trust, Verifier, decode_key, explain, read_all, read_paths, unreadable},
 };
 
 pub(super) fn prepare(endpoint: &Endpoint) -> Result<ClientConnection, Problem> {
@@ -25,8 +25,7 @@ pub(super) fn prepare(endpoint: &Endpoint) -> Result<ClientConnection, Problem> 
         .then(|| trust(settings))
         .transpose()?;
     // Everybody can get a certificate from a public authority, so only its name proves anything.
-    let checks_name =
-        settings.mode == TlsMode::VerifyIdentity || trust.as_ref().is_some_and(|t| t.is_system);
+    let checks_name = settings.mode == TlsMode::VerifyIdentity || settings.roots.is_empty();
     let host = checks_name.then(|| endpoint.host.clone());
     let verifier = Verifier::new(trust, host, provider.clone(), &TLS_OPTIONS)?;
     let versions = [&TLS12, &TLS13];
@@ -55,34 +54,11 @@ pub(super) fn prepare(endpoint: &Endpoint) -> Result<ClientConnection, Problem> 
 }
 
 fn trust(settings: &TlsSettings) -> Result<Trust, Problem> {
-    let mut trust = Trust {
-        roots: Vec::new(),
-        intermediates: Vec::new(),
-        revoked: Vec::new(),
-        is_system: settings.roots.is_empty(),
+    let roots = if settings.roots.is_empty() {
+        rustls_native_certs::load_native_certs().certs
+    } else {
+        read_paths(&settings.roots, "root certificate")?
     };
-    if trust.is_system {
-        trust.roots = rustls_native_certs::load_native_certs().certs;
-    }
-    for path in files(&settings.roots) {
-        trust.roots.extend(read_all(&path, "root certificate")?);
-    }
-    for path in files(&settings.revoked) {
-        trust
-            .revoked
-            .extend(read_all(&path, "list of revoked certificates")?);
-    }
-    Ok(trust)
-}
-
-/// Replaces directories by the files in them.
-fn files(paths: &[PathBuf]) -> impl Iterator<Item = PathBuf> {
-    paths.iter().flat_map(|path| match fs::read_dir(path) {
-        Ok(entries) => entries
-            .flatten()
-            .map(|e| e.path())
-            .filter(|p| p.is_file())
-            .collect(),
-        Err(_) => vec![path.clone()],
-    })
+    let revoked = read_paths(&settings.revoked, "list of revoked certificates")?;
+    Ok(Trust { roots, revoked })
 }

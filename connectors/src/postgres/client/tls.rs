@@ -27,7 +27,10 @@ use crate::{
         address::{Parameters, describe},
         failure::Failure,
     },
-    wire::{self, TlsOptionNames, Transport, Trust, Verifier, decode_key, read_all, unreadable},
+    wire::{
+        self, TlsOptionNames, Transport, Trust, Verifier, decode_key, read_all, read_paths,
+        unreadable,
+    },
 };
 
 const OPTIONS: TlsOptionNames = TlsOptionNames {
@@ -56,9 +59,8 @@ pub(crate) struct TlsSettings {
     pub(crate) mode: TlsMode,
     /// File with the trusted certificates, or `system`.
     roots: Option<PathBuf>,
-    /// Files with lists of revoked certificates.
-    revoked: Option<PathBuf>,
-    revoked_directory: Option<PathBuf>,
+    /// Files and directories with lists of revoked certificates.
+    revoked: Vec<PathBuf>,
     /// Certificate of the client.
     certificate: Option<PathBuf>,
     key: Option<PathBuf>,
@@ -114,11 +116,17 @@ impl TlsSettings {
             ("require", Some(true)),
         ];
         let uses_certificate = given.choice("sslcertmode", &uses)?.flatten();
+        let lists = ["sslcrl", "sslcrldir"]
+            .into_iter()
+            .filter_map(|key| given.text(key));
+        let mut revoked: Vec<_> = lists.map(PathBuf::from).collect();
+        if revoked.is_empty() && given.text("sslrootcert") != Some("system") {
+            revoked.extend(file("sslcrl", "root.crl"));
+        }
         Ok(Self {
             mode,
             roots: file("sslrootcert", "root.crt"),
-            revoked: file("sslcrl", "root.crl"),
-            revoked_directory: given.text("sslcrldir").map(PathBuf::from),
+            revoked,
             certificate: file("sslcert", "postgresql.crt")
                 .filter(|_| uses_certificate != Some(false)),
             key: file("sslkey", "postgresql.key"),
@@ -201,22 +209,8 @@ impl TlsSettings {
                 return Err(Failure::new(message, hint));
             }
         };
-        let mut files: Vec<PathBuf> = self.revoked.iter().cloned().collect();
-        if let Some(directory) = &self.revoked_directory {
-            let entries =
-                fs::read_dir(directory).map_err(|e| unreadable(directory, "directory", &e))?;
-            files.extend(entries.flatten().map(|entry| entry.path()));
-        }
-        let mut revoked = Vec::new();
-        for path in files {
-            revoked.extend(read_all(&path, "list of revoked certificates")?);
-        }
-        Ok(Some(Trust {
-            roots,
-            intermediates: Vec::new(),
-            revoked,
-            is_system,
-        }))
+        let revoked = read_paths(&self.revoked, "list of revoked certificates")?;
+        Ok(Some(Trust { roots, revoked }))
     }
 
     fn client_key(&self, provider: &CryptoProvider) -> Result<Option<CertifiedKey>, Failure> {

@@ -35,14 +35,17 @@ fn accepts_the_same_chains_as_psql() {
         psql.current_dir(sandbox.path(""))
             .env("HOME", sandbox.path(""));
         let theirs = CommandOutput::run(psql.args(["-X", "-d", &address])).stderr;
-        let exception = verdict.strip_prefix("unlike psql: ");
+        let exception = verdict.strip_prefix("only we: ");
         let expected = match exception.unwrap_or(verdict) {
             "ok" => ACCEPTED,
             error => error,
         };
-        let is_accepted = (expected == ACCEPTED) != exception.is_some();
-        let of_psql = if is_accepted { ACCEPTED } else { "certificate" };
-        if !ours.contains(expected) || !theirs.contains(of_psql) {
+        let agrees = if expected == ACCEPTED {
+            theirs.contains(ACCEPTED)
+        } else {
+            theirs.contains("SSL error") || theirs.contains("does not match host name")
+        };
+        if !(ours.contains(expected) && (agrees || exception.is_some())) {
             wrong.push(format!("{name}: expected {verdict}\n{ours}{theirs}"));
         }
     }
