@@ -59,7 +59,7 @@ impl NamedTypes {
                 'AS ' || format_type(nullif(t.typbasetype, 0), t.typtypmod),
                 (SELECT '= ' || format_type(rngsubtype, NULL) FROM pg_range WHERE rngtypid = t.oid),
                 (SELECT string_agg(quote_ident(attname) || ' ' || format_type(atttypid, atttypmod), ', ' ORDER BY attnum)
-                 FROM pg_attribute WHERE attrelid = t.typrelid AND attnum > 0 AND NOT attisdropped), '')
+                 FROM pg_attribute WHERE attrelid = t.typrelid AND attnum > 0 AND NOT attisdropped), '') || ';'
              FROM used u JOIN pg_type t ON t.oid = u.id WHERE t.typtype IN ('c', 'd', 'r') ORDER BY 1, 2",
             existing::id(table)
         ));
@@ -80,6 +80,7 @@ impl NamedTypes {
     }
 }
 
+/// Splits SQL that ends in `;`.
 fn words(sql: &str) -> Vec<&str> {
     let mut words = Vec::new();
     let mut end = 0;
@@ -105,7 +106,7 @@ fn parts<'a>(list: &'a [&'a str]) -> impl Iterator<Item = Part> {
         depth == 0 && *word == ","
     });
     items.filter_map(|item| {
-        let (name, rest) = item.split_first()?;
+        let (name, rest) = item.split_first().filter(|(name, _)| **name != ";")?;
         let kind = rest
             .iter()
             .copied()
