@@ -157,6 +157,18 @@ fn numbers_of_plain_files_are_labels_and_keep_their_digits() {
 }
 
 #[test]
+fn labels_that_the_collation_confuses_stay_apart() {
+    const TABLE: &str =
+        "SET sql_mode=''; CREATE TABLE t (a enum('😀','😡') COLLATE utf8mb4_general_ci);";
+    let sandbox = Sandbox::new();
+    let source =
+        Engine::Mariadb.create(&sandbox, &format!("{TABLE} INSERT INTO t VALUES (2), (1)"));
+    let target = Engine::Mysql.create(&sandbox, TABLE);
+    merge(&sandbox, &source.url, &target).succeeded();
+    assert_eq!(target.query("SELECT a FROM t"), "😡\n😀");
+}
+
+#[test]
 fn mysql_names_columns_that_get_their_values_from_the_target() {
     let sandbox = Sandbox::new();
     for engine in Engine::MYSQL {
@@ -234,6 +246,10 @@ fn merge_cases(
 }
 
 fn merge(sandbox: &Sandbox, source: &str, target: &Database) -> CommandOutput {
-    sandbox.ok(&["export", source]);
-    sandbox.run(&["import", "latest", "--into", &target.url, "--merge"])
+    let [source, target] = [source, &target.url].map(|url| {
+        let scheme = if url.starts_with('/') { "sqlite:" } else { "" };
+        [scheme, url].concat()
+    });
+    sandbox.ok(&["export", &source]);
+    sandbox.run(&["import", "latest", "--into", &target, "--merge"])
 }

@@ -33,7 +33,10 @@ fn names_match_in_any_case_where_the_server_ignores_it() {
         import(&sandbox, &url, &["--replace", "--yes", "--stream", "User"])
             .failed(1, "trigger Wipe");
 
-        for url in [&url, &target.url_with_rights("ALL"), &url] {
+        // Only an administrator can drop the code of another one.
+        target.execute("DROP VIEW Ids; DROP TRIGGER Wipe");
+        let user = target.url_with_rights("ALL");
+        for url in [&user, &user, &url, &url] {
             import(&sandbox, url, &REPLACE).succeeded();
             assert_eq!(target.query(JOINED), "1");
             let tables =

@@ -23,7 +23,9 @@ const BATCH_LEN: usize = 1 << 20;
 const SHORT_FIELD_LEN: usize = 128;
 /// Warning for the error value of an enumeration.
 const TRUNCATED: u16 = 1265;
-/// Number of such values from which a statement is sent. MariaDB lists 64 warnings.
+/// Warnings for unusual delimiters in a date. They quote the value, and name no column.
+const DELIMITERS: [u16; 2] = [4095, 4096];
+/// Number of error values from which a statement is sent. MariaDB lists 64 warnings.
 const ERROR_VALUES_MAX: usize = 16;
 const UNFIT: &str = "the value does not fit the column, or the row breaks a constraint; correct it in the source, or restore the other tables into an empty database with `--keep-going`";
 
@@ -39,6 +41,7 @@ pub(super) struct Batch {
     error_values: usize,
     /// The server notes each time that it rounds a generated value, as it did in the source.
     ignores_notes: bool,
+    is_read_back: bool,
 }
 
 /// Function that inserts rows, now or later.
@@ -113,6 +116,7 @@ impl Insert<'_> {
             }
             if batch.rows.is_empty() {
                 (batch.rows.start, batch.ignores_notes) = (report.rows, count < meta.columns.len());
+                batch.is_read_back = self.readback.is_some();
                 batch.sql.extend(start.bytes().chain(*b"("));
             } else {
                 batch.sql.extend_from_slice(b",(");
@@ -196,6 +200,7 @@ impl Batch {
             ));
         }
         let mut warnings = client.warnings(outcome)?;
+        warnings.retain(|warning| !(self.is_read_back && warning.is(&DELIMITERS)));
         if warnings
             .iter()
             .filter(|warning| warning.is(&[TRUNCATED]))

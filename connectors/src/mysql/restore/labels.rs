@@ -39,7 +39,16 @@ impl Labels {
             .map(|c| (c.name.to_lowercase(), c.native_type))
             .collect();
         let numbering = |(at, source): (usize, &Column)| {
-            let native_type = types.get(&source.name.to_lowercase())?;
+            let mut native_type = types.get(&source.name.to_lowercase())?;
+            // An existing table shows `?` for each emoji. If it has other ones than the source, its values read back as changed.
+            let is_old = matches!(
+                source.collation.as_deref(),
+                Some("utf8mb4_general_ci" | "utf8mb4_unicode_ci")
+            );
+            let is_emoji = |letter: char| letter.len_utf8() == 4;
+            if is_old && *native_type == source.native_type.replace(is_emoji, "?") {
+                native_type = &source.native_type;
+            }
             Some((at, Numbering::of(native_type, source)?))
         };
         Self(columns.enumerate().filter_map(numbering).collect())
