@@ -80,6 +80,11 @@ impl MysqlServer {
                     .then_some("--user=root"),
             )
             .args(flavor.options())
+            // This build does not find its messages, and would not say that it is ready.
+            .args(
+                (flavor == Flavor::Mysql57)
+                    .then(|| option("lc-messages-dir", &program.with_file_name("../share/mysql"))),
+            )
             .arg("--event-scheduler=OFF")
             .args(options)
             .process_group(0)

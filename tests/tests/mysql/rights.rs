@@ -6,12 +6,14 @@ use souverain_tests::{
 };
 
 /// `READ` stands for all privileges of an export, `me` for the account, and `club` for its role.
-const GRANTS: [&str; 15] = [
+const GRANTS: [&str; 17] = [
     "GRANT READ ON `sh%`.* TO me",
     "GRANT READ ON `sh%`.* TO me; GRANT SELECT ON shop.* TO me",
     "GRANT READ ON shop.* TO me; GRANT SELECT ON `sh%`.* TO me",
     "GRANT READ ON `s%`.* TO me; GRANT SELECT ON `sho_`.* TO me",
     "GRANT READ ON `%`.* TO me; GRANT CREATE TEMPORARY TABLES ON shop.* TO me",
+    "GRANT READ ON `sh_p`.* TO me; GRANT SELECT ON `sh%`.* TO me",
+    "GRANT SELECT ON `sh%`.* TO me; GRANT READ ON `sh_p`.* TO me",
     "GRANT READ ON SHOP.* TO me",
     "GRANT SELECT ON *.* TO me",
     "GRANT SELECT ON shop.* TO me; GRANT SELECT ON mysql.* TO me",
@@ -33,7 +35,7 @@ const WITH_PARTIAL_REVOKES: [&str; 6] = [
 ];
 /// Query for an object of each kind, and the text with which an export reports that kind as hidden.
 const KINDS: [(&str, &str); 4] = [
-    ("TABLES WHERE TABLE_NAME", "privilege SELECT"),
+    ("COLUMNS WHERE TABLE_NAME", "privilege SELECT"),
     ("TRIGGERS WHERE TRIGGER_NAME", "(TRIGGER)"),
     ("EVENTS WHERE EVENT_NAME", "(EVENT)"),
     ("ROUTINES WHERE ROUTINE_NAME", "(EXECUTE)"),

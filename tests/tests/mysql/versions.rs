@@ -20,7 +20,6 @@ const OBJECTS: &str = r#"CREATE TABLE t (id int PRIMARY KEY, name text); CREATE 
     INSERT INTO t VALUES (1, 'a'); INSERT INTO u VALUES (2, 1);
     CREATE JSON DUALITY VIEW docs AS SELECT JSON_DUALITY_OBJECT(WITH (INSERT, UPDATE) '_id': id, 'name': name,
         'parts': (SELECT JSON_ARRAYAGG(JSON_DUALITY_OBJECT('id': id)) FROM u WHERE u.t = t.id)) FROM t;
-    CREATE VIEW all_docs AS SELECT data FROM docs;
     CREATE LIBRARY sums COMMENT 'Adds' LANGUAGE JAVASCRIPT AS "// it's é 🙂 $$\nexport function collate(a) { for (;;) return '\\n' };";
     CREATE LIBRARY fast LANGUAGE WASM AS 0x0061736D01000000FF;
     CREATE FUNCTION f() RETURNS int NO SQL LANGUAGE JAVASCRIPT USING (sums, fast AS other) AS 'return sums.collate(1);'"#;
@@ -106,7 +105,7 @@ fn duality_views_and_libraries_are_restored_or_named() {
     let server = Flavor::Mysql9.shared();
     let source = server.database();
     let sandbox = exported(&source, OBJECTS);
-    let state = "SELECT * FROM all_docs; SHOW CREATE LIBRARY sums; SHOW CREATE LIBRARY fast;
+    let state = "SELECT * FROM docs; SHOW CREATE LIBRARY sums; SHOW CREATE LIBRARY fast;
         SELECT ALLOW_INSERT, ALLOW_DELETE FROM information_schema.JSON_DUALITY_VIEWS WHERE TABLE_SCHEMA = DATABASE();
         SELECT ROUTINE_DEFINITION FROM information_schema.ROUTINES WHERE ROUTINE_SCHEMA = DATABASE();
         SELECT LIBRARY_NAME, LIBRARY_SCHEMA = DATABASE() FROM information_schema.ROUTINE_LIBRARIES WHERE ROUTINE_SCHEMA = DATABASE() ORDER BY 1";

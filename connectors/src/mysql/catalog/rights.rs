@@ -3,6 +3,8 @@
 //! Grants do not simply add up. A partial revoke takes a global privilege away, and of several grants whose patterns match a
 //! database, the server applies only one.
 
+use std::cmp::Reverse;
+
 use super::grant::{Grant, Grantee, matches};
 use crate::mysql::{
     client::Client,
@@ -26,22 +28,14 @@ const NO_GRANTS: u16 = 1290;
 pub(crate) struct Rights {
     /// `USER@HOST`.
     pub(crate) account: String,
+    /// Grants in the order in which the server searches them.
     grants: Vec<Grant>,
     revokes: Vec<Grant>,
-    choice: Choice,
+    /// False with `partial_revokes`.
+    has_patterns: bool,
     ignores_case: bool,
-}
-
-/// Rule by which a server chooses among the grants that match a database.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Choice {
-    /// MariaDB and MySQL 5 print the grants of each grantee in the order in which they search them.
-    First,
-    MostPrecise,
-    /// MySQL with an active role takes the grant for the name, and otherwise all patterns.
-    NameOrAll,
-    /// MySQL with `partial_revokes` has no patterns.
-    Name,
+    /// The server keeps routines in `mysql.proc`, as MariaDB and MySQL 5 do.
+    pub(crate) has_table_of_routines: bool,
 }
 
 impl Rights {
@@ -53,21 +47,18 @@ impl Rights {
             lines => lines?,
         };
         let lines = lines.iter().filter_map(|[line]| Grant::parse(line));
-        let (revokes, grants) = lines.partition(|grant| grant.is_revoke);
-        let choice = if client.is_mariadb() || client.version.starts_with("5.") {
-            Choice::First
-        } else if holds(client, "@@partial_revokes = 1")? {
-            Choice::Name
-        } else if holds(client, "CURRENT_ROLE() <> 'NONE'")? {
-            Choice::NameOrAll
-        } else {
-            Choice::MostPrecise
-        };
+        let (revokes, mut grants): (Vec<_>, Vec<_>) = lines.partition(|grant| grant.is_revoke);
+        let account: String = client.value("SELECT CURRENT_USER()")?;
+        let is_recent = !client.is_mariadb() && !client.version.starts_with("5.");
+        if is_recent {
+            sort_as_searched(client, &account, &mut grants)?;
+        }
         Ok(Self {
-            account: client.value("SELECT CURRENT_USER()")?,
+            account,
             grants,
             revokes,
-            choice,
+            has_patterns: !(is_recent && holds(client, "@@partial_revokes = 1")?),
+            has_table_of_routines: !is_recent,
             ignores_case: holds(client, "@@lower_case_table_names > 0")?,
         })
     }
@@ -107,7 +98,7 @@ impl Rights {
         {
             return true;
         }
-        if !self.has_table_of_routines() {
+        if !self.has_table_of_routines {
             return self.has_globally("SELECT", database);
         }
         self.has("SELECT", "mysql")
@@ -116,11 +107,6 @@ impl Rights {
                     && grant.object.as_deref() == Some("proc")
                     && grant.names("SELECT")
             })
-    }
-
-    /// Returns true if the server keeps routines in `mysql.proc`.
-    pub(crate) fn has_table_of_routines(&self) -> bool {
-        self.choice == Choice::First
     }
 
     /// Returns true if a grant names a privilege for a database, even if the server does not apply that grant.
@@ -154,39 +140,31 @@ impl Rights {
     fn has_through(&self, grantee: Grantee, privilege: &str, database: &str) -> bool {
         let own = self.grants.iter().filter(|grant| grant.grantee == grantee);
         let grants = Vec::from_iter(own.filter(|grant| self.covers(grant, database)));
-        // The grants of several roles for one pattern count as one.
-        let gives = |chosen: &&Grant| {
-            let mut same = grants
-                .iter()
-                .filter(|grant| grant.databases == chosen.databases);
-            same.any(|grant| grant.names(privilege))
-        };
-        match self.choice {
-            Choice::First if grantee != Grantee::Role => grants.first().is_some_and(gives),
-            Choice::NameOrAll => {
-                let is_name = |name: &String| !name.contains(['%', '_']);
-                let named = grants
-                    .iter()
-                    .find(|grant| grant.databases.iter().any(is_name));
-                named.map_or_else(|| grants.iter().any(gives), gives)
-            }
-            _ => {
-                // The order of equally precise grants is not defined.
-                let best = grants.iter().map(|grant| grant.precision()).max();
-                let mut possible = grants
-                    .iter()
-                    .filter(|grant| Some(grant.precision()) == best);
-                best.is_some() && possible.all(gives)
-            }
+        if grantee != Grantee::Role {
+            return grants.first().is_some_and(|grant| grant.names(privilege));
         }
+        // MariaDB merges the grants of all roles for one pattern, and does not show the order of the result.
+        let best = grants.iter().map(|grant| grant.precision()).max();
+        let mut possible = grants
+            .iter()
+            .filter(|grant| Some(grant.precision()) == best);
+        best.is_some()
+            && possible.all(|chosen| {
+                grants
+                    .iter()
+                    .any(|grant| grant.databases == chosen.databases && grant.names(privilege))
+            })
     }
 
     /// Returns true for a grant on whole databases that include this one.
     fn covers(&self, grant: &Grant, database: &str) -> bool {
         let pattern = grant.databases.as_ref().filter(|_| grant.object.is_none());
-        pattern.is_some_and(|pattern| match self.choice {
-            Choice::Name => self.fold(pattern) == self.fold(database),
-            _ => matches(&self.fold(pattern), &self.fold(database)),
+        pattern.is_some_and(|pattern| {
+            if self.has_patterns {
+                matches(&self.fold(pattern), &self.fold(database))
+            } else {
+                self.fold(pattern) == self.fold(database)
+            }
         })
     }
 
@@ -197,6 +175,36 @@ impl Rights {
             name.to_owned()
         }
     }
+}
+
+/// Since version 8, MySQL prints grants in another order than it searches them.
+fn sort_as_searched(
+    client: &mut Client,
+    account: &str,
+    grants: &mut [Grant],
+) -> Result<(), Failure> {
+    let is_pattern = |grant: &Grant| grant.databases.iter().any(|name| name.contains(['%', '_']));
+    if !grants.iter().any(is_pattern) {
+        return Ok(());
+    }
+    // With an active role, the order of the bytes decides among patterns, even if their wildcards are escaped.
+    if holds(client, "CURRENT_ROLE() <> 'NONE'")? {
+        grants.sort_by_cached_key(|grant| (is_pattern(grant), grant.databases.clone()));
+        return Ok(());
+    }
+    // Only this list shows the order of equally precise patterns.
+    let (user, host) = account.rsplit_once('@').unwrap_or_default();
+    let own = format!("'{user}'@'{host}'");
+    let mut searched =
+        client.rows("SELECT GRANTEE, TABLE_SCHEMA FROM information_schema.SCHEMA_PRIVILEGES")?;
+    searched.retain(|[grantee, _]| *grantee == own);
+    grants.sort_by_cached_key(|grant| {
+        let position = searched
+            .iter()
+            .position(|[_, pattern]| grant.databases.as_ref() == Some(pattern));
+        (Reverse(grant.precision()), position)
+    });
+    Ok(())
 }
 
 /// Evaluates a condition. Returns false if the server lacks its variable or function.

@@ -130,7 +130,7 @@ impl Transaction {
                     failed("an import could not read the schema")(Failure::new(what, hint))
                 });
         }
-        let routines = if self.rights.has_table_of_routines() {
+        let routines = if self.rights.has_table_of_routines {
             "SELECT ON mysql.proc"
         } else {
             "SHOW_ROUTINE ON *.*"
