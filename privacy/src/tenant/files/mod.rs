@@ -201,7 +201,8 @@ impl<'a> TenantSource<'a> {
                 )));
         }
         if let Some(first) = disputed.first() {
-            self.subset.warnings.push(WarningKind::MissingFile.with(format!(
+            // Not `MissingFile`: a plan that accepts dangling paths must still notice this.
+            self.subset.warnings.push(WarningKind::Other.with(format!(
                 "files in {name} that are left out because `--files` gives them to others too: {}, such as {first:?}; if several \
                  tenants may have them, name them with `--shared-files`",
                 disputed.len()
