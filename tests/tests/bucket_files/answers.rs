@@ -124,7 +124,7 @@ fn objects_arrive_as_stored_despite_compression_and_weak_etags() {
         }
     });
     let exported = lab.run("export @/up").succeeded();
-    assert!(!exported.stderr.contains("warning"), "{exported:?}");
+    assert!(!exported.stderr.contains("Warning"), "{exported:?}");
     assert_eq!(
         Vec::from_iter(lab.restored("back").into_values()),
         names.map(str::as_bytes)
