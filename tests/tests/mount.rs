@@ -351,7 +351,7 @@ fn reads_on_after_its_peer_restarts() {
     let peer = agent.tcp().to_owned();
     let reader = Sandbox::empty();
     reader.write("identity.txt", owner.read("home/identity.txt"));
-    shell(&reader, "chmod 600 identity.txt");
+    shell(&reader, "mkdir tmp; chmod 600 identity.txt");
     let mount = Mount::start(&reader, &["--from", &peer, "-i", "identity.txt"]);
     assert!(mount.path.join("latest/data").is_dir());
 
