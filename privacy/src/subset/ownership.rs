@@ -151,7 +151,7 @@ impl Subset {
                     "no row has the value {:?} in the column {}",
                     tenant.value, tenant.column
                 ),
-                "check the value of `--tenant`",
+                "check the value of `--tenant`, or correct an invited tenant with `souverain tenant set NAME --id VALUE`",
             )),
         }
     }
